@@ -1,10 +1,13 @@
+import { X509Certificate } from 'node:crypto';
 import { Agent, type ClientRequest, request as httpRequest } from 'node:http';
-import { request as httpsRequest, Agent as SecureAgent } from 'node:https';
+import { type AgentOptions, request as httpsRequest, Agent as SecureAgent } from 'node:https';
 import { setImmediate } from 'node:timers/promises';
+import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
 import { describeError } from '../../base/errors.ts';
 import type { HttpRequest, HttpResponse, HttpTransport } from '../../base/ports.ts';
 import { HttpTransportError } from '../../base/ports.ts';
 import type { Relay } from '../../framework/api/api-standby.ts';
+import { API_SERVER_NAME } from '../../protocol/api/api-trust.ts';
 import { exchange, type RequestBody } from './http-exchange.ts';
 import { protocolMistakeOf } from './protocol-mistake.ts';
 import { isUntrusted, trustedContext } from './trusted-certificates.ts';
@@ -28,16 +31,19 @@ export interface HttpTransportOptions {
   readonly ca?: string | null;
   /** Accepts any server certificate. Default: false. */
   readonly isInsecure?: boolean;
+  /** PEM certificates. If set, only a scheduler with a certificate of these CAs is accepted, at any address. */
+  readonly clusterCa?: string;
+  /** A PEM certificate chain. If set, a server with the same names and issuer is also accepted, at any address. */
+  readonly twinOf?: string;
+  /** Replaces the HTTPS agent, and with it all options above. */
+  readonly secureAgent?: (pool: AgentOptions) => SecureAgent;
 }
 
 /**
  * Creates an HTTP/1.1 client with its own connection pool. The client never retries and has only a connect timeout.
  * Callers set an overall timeout with the request's signal.
  */
-export function createHttpTransport({
-  ca = null,
-  isInsecure = false,
-}: HttpTransportOptions = {}): ClosableHttpTransport {
+export function createHttpTransport(trust: HttpTransportOptions = {}): ClosableHttpTransport {
   const pool = {
     keepAlive: true,
     keepAliveMsecs: TCP_PROBE_MS,
@@ -52,10 +58,12 @@ export function createHttpTransport({
     const options = { method, headers: withLength(headers, body), auth: null };
     if (target.protocol !== 'https:') return httpRequest(target, { ...options, agent });
     // Loading the system's certificates is slow, so do it only on the first HTTPS request.
-    secureAgent ??= new SecureAgent({
-      ...pool,
-      ...(isInsecure ? { rejectUnauthorized: false } : { secureContext: trustedContext(ca) }),
-    });
+    secureAgent ??=
+      trust.secureAgent?.(pool) ??
+      new SecureAgent({
+        ...pool,
+        ...verificationOf(trust),
+      });
     return httpsRequest(target, { ...options, agent: secureAgent });
   };
   const send = async (request: SentRequest, body: RequestBody): Promise<HttpResponse> => {
@@ -85,6 +93,25 @@ export function createHttpTransport({
         each.destroy();
       }
     },
+  };
+}
+
+function verificationOf({
+  ca = null,
+  isInsecure,
+  clusterCa,
+  twinOf,
+}: HttpTransportOptions): ConnectionOptions {
+  if (isInsecure === true) return { rejectUnauthorized: false };
+  if (clusterCa !== undefined) return { ca: clusterCa, servername: API_SERVER_NAME };
+  if (twinOf === undefined) return { secureContext: trustedContext(ca) };
+  const names = new X509Certificate(twinOf).subjectAltName;
+  return {
+    secureContext: trustedContext(twinOf, { allowPartialTrustChain: true }),
+    checkServerIdentity: (host, certificate) =>
+      names !== undefined && certificate.subjectaltname === names
+        ? undefined
+        : checkServerIdentity(host, certificate),
   };
 }
 

@@ -2,6 +2,7 @@ import {
   createSecureContext,
   getCACertificates,
   type SecureContext,
+  type SecureContextOptions,
   setDefaultCACertificates,
 } from 'node:tls';
 
@@ -21,9 +22,11 @@ export function trustSystem(): void {
  * Creates a TLS context that trusts the default CAs, the system's CAs and `ca`.
  * @param ca additional CA certificates in PEM format, or `null`
  */
-export function trustedContext(ca: string | null): SecureContext {
+export function trustedContext(ca: string | null, options: SecureContextOptions = {}): SecureContext {
   trustSystem();
-  return createSecureContext(ca === null ? {} : { ca: [...getCACertificates('default'), ca] });
+  return createSecureContext(
+    ca === null ? options : { ...options, ca: [...getCACertificates('default'), ca] },
+  );
 }
 
 /** Whether the error is about a bad certificate: wrong host, expired, or untrusted issuer. */
