@@ -1,0 +1,31 @@
+import { pathKind } from './option-kinds.ts';
+import { option } from './option-spec.ts';
+
+const optionalFile = (name: string, about: string, otherwise: string) =>
+  option({ name, kind: pathKind, initial: null, mayBeAbsent: true, otherwise, about, changes: 'restart' });
+
+export const ACCESS_OPTIONS = {
+  apiRolesFile: optionalFile(
+    'api-roles-file',
+    'File with further API tokens, one `TOKEN NAME ROLE` on each line. The roles are read, operate, destroy and proxy. ' +
+      'Changes to the file apply at once. With this file, clients on the scheduler’s host need a token too.',
+    'there is only one token, which has all rights',
+  ),
+  apiCertificateFile: optionalFile(
+    'api-certificate-file',
+    'PEM file with your own certificate for the API, followed by its chain. The API’s port then also serves HTTPS. ' +
+      'A renewed file is used without a restart.',
+    'the API has HTTPS only on a cluster with TLS, with a certificate from the cluster’s CA',
+  ),
+  apiKeyFile: optionalFile(
+    'api-key-file',
+    'PEM file with the key of --api-certificate-file.',
+    'the key is in --api-certificate-file',
+  ),
+  etcdPasswordFile: optionalFile(
+    'etcd-password-file',
+    'File with the password of etcd’s user root, for a cluster that has etcd’s authentication but no TLS. ' +
+      'Changes to the file apply within seconds.',
+    'the framework is root by its certificate, if the cluster has TLS',
+  ),
+};
