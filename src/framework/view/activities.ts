@@ -176,7 +176,7 @@ function wasDone(disruption: Disruption, { seats }: ClusterRecord): boolean {
       return seat.paused !== null;
     case 'move-leader':
       return begun && handoverMs < HANDOVER_MS_MAX;
-    case 'defragment':
+    default:
       return begun;
   }
 }

@@ -60,7 +60,7 @@ export function applyPodCommand(
   );
 }
 
-function commandPod(pass: Pass, membership: Membership | null, command: PodCommand): CommandAnswer {
+export function commandPod(pass: Pass, membership: Membership | null, command: PodCommand): CommandAnswer {
   const seat = seatOf(pass, command.slot);
   if (seat === undefined) return refused(`${command.slot} has not been assigned to an agent yet`, WAIT_HINT);
   switch (command.verb) {

@@ -1,0 +1,47 @@
+import * as z from 'zod';
+import { slotName, wallMs } from '../identifiers.ts';
+import { etcdOptions } from '../launch.ts';
+import { LIVE_DRILLS } from '../live-drill.ts';
+import { drillReportSchema } from './drill-report.ts';
+
+/* The bodies of the requests and responses under `/v1/drills`. */
+
+const { id, name, place, outcome } = drillReportSchema.shape;
+
+export const openDrillSchema = z.strictObject({ id, name: z.enum(LIVE_DRILLS) });
+export const faultRequestSchema = z.strictObject({ id, slot: slotName });
+/** `pauseMs` is the time since etcd last acknowledged one of the drill's writes. */
+export const heartbeatSchema = z.strictObject({ id, pauseMs: z.number().min(0) });
+
+export const heartbeatAnswerSchema = z.object({
+  /** `null` while the drill goes on. */
+  ended: z.object({ outcome, reason: z.string() }).nullable(),
+});
+export type HeartbeatAnswer = z.infer<typeof heartbeatAnswerSchema>;
+
+export const drillHistorySchema = z.object({ reports: z.array(drillReportSchema) });
+
+/** What a drill on a copy needs to know about the scheduler's options. */
+export const drillSettingsSchema = z.object({
+  etcd: z.object(etcdOptions.shape),
+  /** The timeouts in milliseconds, keyed by the name of their option. */
+  timeouts: z.record(z.string(), z.number().min(0)),
+  /** Where the archive is, without keys or credentials. `null` if there is no archive. */
+  archive: z
+    .object({
+      archive: z.string(),
+      s3Endpoint: z.string().optional(),
+      s3Region: z.string().optional(),
+      s3PathStyle: z.literal(true).optional(),
+    })
+    .nullable(),
+});
+export type DrillSettings = z.infer<typeof drillSettingsSchema>;
+
+/** The part of the cluster's status that is about drills. */
+export const drillsViewSchema = z.object({
+  running: z.object({ id, name, by: z.string(), openedAtMs: wallMs }).nullable(),
+  /** The newest result of each drill in each place, except aborted ones. `null` until the history has been read. */
+  latest: z.array(z.object({ name, place, outcome, startedAtMs: wallMs })).nullable(),
+});
+export type DrillsView = z.infer<typeof drillsViewSchema>;
