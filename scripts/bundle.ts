@@ -1,5 +1,6 @@
 import type { BuildOptions } from 'esbuild';
 import { lazyBuiltins } from './bundle-builtins.ts';
+import { etcd3Protocol } from './bundle-etcd3.ts';
 
 /** Defines `require` in the ES module bundle. Bundled CommonJS code needs it to load Node's built-in modules. */
 const REQUIRE_FOR_COMMONJS = [
@@ -16,6 +17,6 @@ export const BUNDLE = {
   target: 'node22.22',
   legalComments: 'external',
   banner: { js: REQUIRE_FOR_COMMONJS },
-  plugins: [lazyBuiltins],
+  plugins: [lazyBuiltins, etcd3Protocol],
   logLevel: 'warning',
 } as const satisfies BuildOptions;

@@ -1,6 +1,9 @@
 import * as z from 'zod';
 import { uint64Text, wallMs } from '../identifiers.ts';
 
+/** All keys that drills write begin with this. */
+export const DRILL_PREFIX = '/etcd-mesos/drills/';
+
 /** How many missing writes a report names, and how many problems. */
 export const NAMED_MAX = 20;
 
@@ -17,7 +20,7 @@ const drillTimesSchema = z.object({
   detectMs: duration.nullable(),
   /** The repair began. */
   actMs: duration.nullable(),
-  /** etcd acknowledged a write that was sent after the fault. */
+  /** etcd acknowledged a write that was sent after the fault, and that was not lost later. */
   firstWriteMs: duration.nullable(),
   /** Every member was a healthy voter again. */
   fullStrengthMs: duration.nullable(),
@@ -84,6 +87,8 @@ export const drillReportSchema = z.object({
   /** The operator's own data in a copy. It is `intact` if every key has its value and revisions as before the fault. */
   data: z.object({ keys: count, bytes: count, intact: z.boolean() }).nullable(),
   timeouts: z.array(drillTimeoutSchema).max(8),
+  /** What else would be different in production. */
+  notes: z.array(text).max(8),
   /** Why the drill failed or was aborted. Missed objectives are listed too. */
   problems: z.array(text).max(NAMED_MAX),
 });
@@ -99,4 +104,5 @@ export const NOT_MEASURED = {
   recovery: null,
   data: null,
   timeouts: [],
+  notes: [],
 } satisfies Partial<DrillReport>;

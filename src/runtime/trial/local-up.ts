@@ -21,6 +21,10 @@ export interface LocalUpOptions {
   readonly port: number | null;
   /** Extra scheduler options, which override the trial cluster's defaults. */
   readonly schedulerArgs: readonly string[];
+  /** The environment of the agents and the scheduler. Defaults to `process.env`. */
+  readonly environment?: NodeJS.ProcessEnv;
+  /** The memory and disk of one member, in MiB. The default suits an empty cluster. */
+  readonly member?: { readonly mem: number; readonly disk: number };
 }
 
 /** A trial cluster, which consists of a local Mesos and a scheduler. */
@@ -35,6 +39,8 @@ export interface LocalTrial {
    * scheduler is killed, restarts it. Rejects with a `LocalTrialError` if the scheduler exits on its own.
    */
   follow(onView: (view: PublishedView) => boolean, signal: AbortSignal): Promise<void>;
+  /** Kills the scheduler with SIGKILL, and starts another one at the same address. */
+  restartScheduler(): Promise<void>;
   /** Stops all processes and waits for them to exit. */
   close(): Promise<void>;
 }
@@ -42,9 +48,10 @@ export interface LocalTrial {
 /** The port that CLI commands try first when they look for a scheduler. */
 const DEFAULT_PORT = 23_400;
 const POLL_MS = 250;
-/** The resources of one member. An agent has room for two members, so it can also host a replacement member. */
+/** The resources of one member. */
 const MEMBER = { cpus: 0.1, mem: 256, disk: 1024 } as const;
-const AGENT = { cpus: 1, memMb: 1024, diskMb: 4096 } as const;
+/** An agent can also host a replacement member, and keep the volumes of members that have left. */
+const MEMBERS_PER_AGENT = 4;
 
 /**
  * Starts the master, the agents and the scheduler. On failure, it stops them all and rejects with a `CodedError`.
@@ -56,25 +63,34 @@ export async function startLocalTrial(
   startMesos: (options: LocalClusterOptions) => Promise<LocalCluster> = startLocalCluster,
 ): Promise<LocalTrial> {
   const directory = await openTrialDirectory({ ...options, members: options.size });
+  const { environment = process.env } = options;
+  const member = { ...MEMBER, ...options.member };
   const agents = Array.from({ length: options.agents }, (_, index) => ({
     hostname: `agent-${index + 1}`,
-    ...AGENT,
+    cpus: 1,
+    memMb: MEMBERS_PER_AGENT * member.mem,
+    diskMb: MEMBERS_PER_AGENT * member.disk,
   }));
   // Reserve the API port so that new agents do not choose it. Skip this on a restart, because the agents must get their
   // previous port ranges back.
   const apiPort = options.port ?? DEFAULT_PORT;
   const held = apiPort === 0 || existsSync(directory.configFile) ? null : await claimPorts(apiPort, apiPort);
-  const cluster = await startMesos({ directory: path.join(directory.path, 'mesos'), agents }).finally(() =>
-    held?.release(),
-  );
+  const mesos = { directory: path.join(directory.path, 'mesos'), agents, environment };
+  const cluster = await startMesos(mesos).finally(() => held?.release());
   const ended = new AbortController();
   let scheduler: TrialScheduler | null = null;
   const startScheduler = async (port: number): Promise<number> => {
-    await writeConfig(directory, { master: cluster.masterUrl, port, 'cluster-size': options.size });
+    await writeConfig(directory, {
+      master: cluster.masterUrl,
+      port,
+      'cluster-size': options.size,
+      ...member,
+    });
     scheduler = startTrialScheduler({
       configFile: directory.configFile,
       logFile: path.join(directory.path, 'scheduler.log'),
       args: options.schedulerArgs,
+      environment,
     });
     return await scheduler.port(AbortSignal.any([signal, ended.signal]));
   };
@@ -100,7 +116,11 @@ export async function startLocalTrial(
         await clock.sleep(POLL_MS, until);
       }
     };
-    return { cluster, directory: directory.path, api, apiUrl, follow, close };
+    const restartScheduler = async (): Promise<void> => {
+      await scheduler?.stop('SIGKILL');
+      await startScheduler(port);
+    };
+    return { cluster, directory: directory.path, api, apiUrl, follow, restartScheduler, close };
   } catch (error) {
     await close();
     throw error;
@@ -110,11 +130,10 @@ export async function startLocalTrial(
 /** Writes the defaults to a config file, so that the user's command-line options can override them. */
 async function writeConfig(
   directory: TrialDirectory,
-  given: Readonly<Record<'master' | 'port' | 'cluster-size', string | number>>,
+  given: Readonly<Record<string, string | number>>,
 ): Promise<void> {
   const settings = {
     ...given,
-    ...MEMBER,
     listen: '127.0.0.1',
     hostname: '127.0.0.1',
     artifact: 'checkout',

@@ -21,7 +21,7 @@ export interface TrialScheduler {
   port(signal: AbortSignal): Promise<number>;
   /** Returns how the scheduler exited, or `null` while it is running. */
   end(): SchedulerEnd | null;
-  stop(): Promise<void>;
+  stop(signal?: 'SIGTERM' | 'SIGKILL'): Promise<void>;
 }
 
 export interface SchedulerEnd {
@@ -35,9 +35,11 @@ export function startTrialScheduler(options: {
   readonly configFile: string;
   readonly logFile: string;
   readonly args: readonly string[];
+  readonly environment: NodeJS.ProcessEnv;
 }): TrialScheduler {
   const config = ['--config', options.configFile];
-  const child = spawnBound([process.execPath, programEntry(), 'scheduler', ...config, ...options.args]);
+  const command = [process.execPath, programEntry(), 'scheduler', ...config, ...options.args];
+  const child = spawnBound(command, options.environment);
   const errorLines: string[] = [];
   const log = createWriteStream(options.logFile, { flags: 'a' });
   const listening = Promise.withResolvers<number>();
@@ -72,8 +74,8 @@ export function startTrialScheduler(options: {
       const hasEnded = closed.then(({ error }) => Promise.reject(error));
       return await Promise.race([listening.promise, tooLate, hasEnded]);
     },
-    stop: async () => {
-      child.kill('SIGTERM');
+    stop: async (signal = 'SIGTERM') => {
+      child.kill(signal);
       const killing = setTimeout(() => child.kill('SIGKILL'), STOP_MS_MAX);
       await closed;
       clearTimeout(killing);
@@ -83,11 +85,11 @@ export function startTrialScheduler(options: {
 }
 
 /** Starts a child process. If `setpriv` is available, the child receives SIGTERM when this process dies. */
-function spawnBound(command: readonly string[]): ChildProcess {
+function spawnBound(command: readonly string[], variables: NodeJS.ProcessEnv): ChildProcess {
   const setpriv = ['/usr/bin/setpriv', '/bin/setpriv'].find((path) => existsSync(path));
   const [program = '', ...args] =
     setpriv === undefined ? command : [setpriv, '--pdeathsig', 'SIGTERM', '--', ...command];
-  const environment = Object.entries(process.env).filter(([name]) => !isOptionVariable(name));
+  const environment = Object.entries(variables).filter(([name]) => !isOptionVariable(name));
   return spawn(program, args, {
     // Detach the child so that Ctrl-C reaches only this process, which then stops the child.
     detached: true,
