@@ -143,12 +143,12 @@ async function resolveOrExplain(
   }
 }
 
-async function bodyOf(context: ApiContext): Promise<unknown> {
+export async function bodyOf(context: ApiContext): Promise<unknown> {
   const text = await context.req.text();
   return text.trim() === '' ? {} : (jsonOf(text) ?? text);
 }
 
-function validated<T>(
+export function validated<T>(
   context: ApiContext,
   schema: z.ZodType<T>,
   given: unknown,
