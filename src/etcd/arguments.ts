@@ -9,6 +9,16 @@ export interface EtcdTuning {
   readonly snapshotCount: number;
 }
 
+/** The absolute paths of etcd's TLS files. */
+export interface EtcdTlsFiles {
+  /** `server` and `peer` each hold a key and its certificate chain. */
+  readonly server: string;
+  readonly peer: string;
+  readonly ca: string;
+  /** In DER format. etcd refuses every connection while this file is missing. */
+  readonly revocationList: string;
+}
+
 /** The settings for starting etcd. Do not add secrets here, because any local user can read a command line. */
 export interface EtcdStart {
   /** The etcd version. The major version is always 3. */
@@ -34,6 +44,8 @@ export interface EtcdStart {
   readonly options: EtcdTuning;
   /** If true, etcd starts without its initial corruption check. Defaults to false. */
   readonly unchecked?: boolean;
+  /** Every `https` listener then requires a client certificate. Peers must have the common name `peerName`. */
+  readonly tls?: { readonly files: EtcdTlsFiles; readonly peerName: string };
 }
 
 export function etcdArguments(start: EtcdStart): readonly string[] {
@@ -62,6 +74,26 @@ export function etcdArguments(start: EtcdStart): readonly string[] {
     ...(start.version.minor <= 4 ? ['--pre-vote=true'] : []),
     ...(hasNextVersionFlag(start.version) ? ['--next-cluster-version-compatible=true'] : []),
     ...(start.unchecked === true ? [] : [corruptionCheckFlag(start.version.minor)]),
+    ...(start.tls === undefined ? [] : tlsArguments(start.tls, start.version.minor)),
+  ];
+}
+
+function tlsArguments({ files, peerName }: NonNullable<EtcdStart['tls']>, minor: number): readonly string[] {
+  return [
+    `--cert-file=${files.server}`,
+    `--key-file=${files.server}`,
+    `--trusted-ca-file=${files.ca}`,
+    `--client-crl-file=${files.revocationList}`,
+    '--client-cert-auth=true',
+    `--peer-cert-file=${files.peer}`,
+    `--peer-key-file=${files.peer}`,
+    `--peer-trusted-ca-file=${files.ca}`,
+    `--peer-crl-file=${files.revocationList}`,
+    '--peer-client-cert-auth=true',
+    // Clients have the same CA, so only the name keeps them from acting as peers.
+    `--peer-cert-allowed-cn=${peerName}`,
+    // Behind NAT or with a second interface, a peer's source address is not in its certificate.
+    `--${minor <= 5 ? 'experimental-' : ''}peer-skip-client-san-verification=true`,
   ];
 }
 

@@ -1,5 +1,7 @@
+import { checkServerIdentity } from 'node:tls';
 import { type ChannelOptions, Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
 import { jsonOf, readBody } from '../base/body.ts';
+import { withoutBrackets } from '../base/http-address.ts';
 import type { Clock, HttpTransport } from '../base/ports.ts';
 import { etcdErrorOf, provesQuorum } from './error-texts.ts';
 import {
@@ -15,24 +17,21 @@ import {
   memberListMethod,
   memberPromoteMethod,
   memberRemoveMethod,
+  memberUpdateMethod,
   moveLeaderMethod,
   putMethod,
   rangeMethod,
   statusMethod,
   type UnaryMethod,
 } from './messages.ts';
-import { type EtcdClient, EtcdError, type KvClient, type KvHash } from './port.ts';
-
-export interface EtcdEndpoint {
-  /** The member's client URL: `http://` or `https://`, followed by host and port. */
-  readonly url: string;
-  /** PEM data for `https`. By default, the client trusts the system's CAs and sends no certificate. */
-  readonly credentials?: {
-    readonly rootCertificates?: Buffer;
-    readonly privateKey?: Buffer;
-    readonly certificateChain?: Buffer;
-  };
-}
+import {
+  type ClientIdentity,
+  type EtcdClient,
+  type EtcdEndpoint,
+  EtcdError,
+  type KvClient,
+  type KvHash,
+} from './port.ts';
 
 /** The default call deadline. It exceeds etcd's own request timeout, which is 5 s plus two election timeouts. */
 const ETCD_CALL_MS_MAX = 15_000;
@@ -98,6 +97,8 @@ export function createEtcdClient(
     },
     memberRemove: async (memberId, signal) => void (await call(memberRemoveMethod, memberId, signal)),
     memberPromote: async (memberId, signal) => void (await call(memberPromoteMethod, memberId, signal)),
+    memberUpdate: async (memberId, peerUrl, signal) =>
+      void (await call(memberUpdateMethod, { memberId, peerUrl }, signal)),
     moveLeader: async (memberId, signal) => void (await call(moveLeaderMethod, memberId, signal)),
     enableDowngrade: async (to, signal) => void (await call(downgradeMethod, { to }, signal)),
     cancelDowngrade: async (signal) => void (await call(downgradeMethod, { to: null }, signal)),
@@ -167,8 +168,23 @@ type Call = ReturnType<typeof openChannel>['call'];
 /** Opens a gRPC channel to a member. Each call is cancelled when its signal aborts or its deadline expires. */
 export function openChannel(endpoint: EtcdEndpoint, clock: Clock, options: ChannelOptions = {}) {
   const all = { ...CHANNEL_OPTIONS, ...options };
-  const client = new Client(targetOf(endpoint.url), credentialsOf(endpoint), all);
+  const identityOf = (): ClientIdentity | null =>
+    endpoint.url.startsWith('https:') ? (endpoint.identity?.() ?? null) : null;
+  const open = (identity: ClientIdentity | null) => ({
+    identity,
+    client: connect(endpoint.url, identity, all),
+  });
+  let current = open(identityOf());
   const closed = new AbortController();
+  const client = (): Client => {
+    const identity = identityOf();
+    if (identity !== current.identity && !closed.signal.aborted) {
+      // Calls in progress finish on the old connection.
+      current.client.close();
+      current = open(identity);
+    }
+    return current.client;
+  };
   return {
     client,
     /** Aborts when the channel is closed. */
@@ -180,11 +196,11 @@ export function openChannel(endpoint: EtcdEndpoint, clock: Clock, options: Chann
       callMsMax = ETCD_CALL_MS_MAX,
     ): Promise<Response> => {
       const deadlineMs = clock.wallMs() + callMsMax;
-      return unary(client, method, request, { signals: [signal, closed.signal], deadlineMs });
+      return unary(client(), method, request, { signals: [signal, closed.signal], deadlineMs });
     },
     close: () => {
       closed.abort();
-      client.close();
+      current.client.close();
     },
   };
 }
@@ -221,13 +237,14 @@ function unary<Request, Response>(
   });
 }
 
-function targetOf(url: string): string {
-  const { hostname, port } = new URL(url);
-  return `${hostname}:${port === '' ? '2379' : port}`;
-}
-
-function credentialsOf(endpoint: EtcdEndpoint) {
-  if (!endpoint.url.startsWith('https:')) return credentials.createInsecure();
-  const { rootCertificates = null, privateKey = null, certificateChain = null } = endpoint.credentials ?? {};
-  return credentials.createSsl(rootCertificates, privateKey, certificateChain);
+function connect(url: string, identity: ClientIdentity | null, options: ChannelOptions): Client {
+  const { protocol, hostname, port } = new URL(url);
+  const target = `${hostname}:${port === '' ? '2379' : port}`;
+  if (protocol !== 'https:') return new Client(target, credentials.createInsecure(), options);
+  const pem = (part: keyof ClientIdentity) => (identity === null ? null : Buffer.from(identity[part]));
+  const secure = credentials.createSsl(pem('ca'), pem('key'), pem('cert'), {
+    checkServerIdentity: (_name, certificate) => checkServerIdentity(withoutBrackets(hostname), certificate),
+  });
+  // grpc-js would send an IP address as the server name, which TLS forbids. etcd ignores the name.
+  return new Client(target, secure, { ...options, 'grpc.ssl_target_name_override': 'etcd' });
 }

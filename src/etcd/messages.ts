@@ -59,6 +59,15 @@ export const memberAddMethod: UnaryMethod<{ peerUrl: string; isLearner: boolean 
 };
 export const memberRemoveMethod = idMethod('/etcdserverpb.Cluster/MemberRemove');
 export const memberPromoteMethod = idMethod('/etcdserverpb.Cluster/MemberPromote');
+export const memberUpdateMethod: UnaryMethod<{ memberId: string; peerUrl: string }, 'answered'> = {
+  path: '/etcdserverpb.Cluster/MemberUpdate',
+  encode: ({ memberId, peerUrl }) =>
+    encodeFields([
+      [1, BigInt(`0x${memberId}`)],
+      [2, peerUrl],
+    ]),
+  decode: () => 'answered',
+};
 export const moveLeaderMethod = idMethod('/etcdserverpb.Maintenance/MoveLeader');
 /** Enables a downgrade to version `to` (action 1), or cancels the downgrade (action 2) if `to` is `null`. */
 export const downgradeMethod: UnaryMethod<{ to: string | null }, 'answered'> = {

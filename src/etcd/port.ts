@@ -1,5 +1,19 @@
 import { CodedError } from '../base/errors.ts';
 
+/** A client's private key, its certificate chain, and the CAs that it trusts, all in PEM format. */
+export interface ClientIdentity {
+  readonly key: string;
+  readonly cert: string;
+  readonly ca: string;
+}
+
+export interface EtcdEndpoint {
+  /** The member's client URL: `http://` or `https://`, followed by host and port. */
+  readonly url: string;
+  /** Used for `https`. When it returns a new object, further calls use a new connection. */
+  readonly identity?: () => ClientIdentity | null;
+}
+
 /**
  * A client for a single etcd member. It uses one gRPC channel, sets a deadline on every call and never retries.
  * Responses follow etcd's `rpc.proto`. IDs are returned as hex strings, and other 64-bit integers as decimal strings.
@@ -18,6 +32,7 @@ export interface EtcdClient {
   memberAddLearner(peerUrl: string, signal: AbortSignal): Promise<{ readonly memberId: string }>;
   memberRemove(memberId: string, signal: AbortSignal): Promise<void>;
   memberPromote(memberId: string, signal: AbortSignal): Promise<void>;
+  memberUpdate(memberId: string, peerUrl: string, signal: AbortSignal): Promise<void>;
   moveLeader(memberId: string, signal: AbortSignal): Promise<void>;
   /**
    * Maintenance.Downgrade ENABLE (since etcd 3.6). Prepares the cluster for a downgrade to the previous minor version,

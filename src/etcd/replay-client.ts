@@ -1,7 +1,7 @@
 import type { Clock } from '../base/ports.ts';
-import { type EtcdEndpoint, openChannel } from './client.ts';
+import { openChannel } from './client.ts';
 import { headerOf, type UnaryMethod } from './messages.ts';
-import { EtcdError } from './port.ts';
+import { type EtcdEndpoint, EtcdError } from './port.ts';
 import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from './protobuf.ts';
 
 /** Writes archived revisions into etcd during a restore, and recreates leases with their original IDs. */

@@ -6,10 +6,10 @@ import {
   status,
 } from '@grpc/grpc-js';
 import type { Clock } from '../base/ports.ts';
-import { type EtcdEndpoint, openChannel, requestHashKv } from './client.ts';
+import { openChannel, requestHashKv } from './client.ts';
 import { etcdErrorOf } from './error-texts.ts';
 import { headerOf, hexOf, statusMethod, type UnaryMethod } from './messages.ts';
-import { EtcdError, type StreamClient, type WatchResponse } from './port.ts';
+import { type EtcdEndpoint, EtcdError, type StreamClient, type WatchResponse } from './port.ts';
 import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from './protobuf.ts';
 
 /**
@@ -35,7 +35,7 @@ export function createStreamClient(endpoint: EtcdEndpoint, clock: Clock): Stream
     status: (signal) => call(statusMethod, null, signal),
     snapshot: (signal) =>
       readResponses('Snapshot', [signal, closed], () =>
-        client.makeServerStreamRequest(
+        client().makeServerStreamRequest(
           SNAPSHOT_PATH,
           () => encodeFields([]),
           decodeBlob,
@@ -49,7 +49,7 @@ export function createStreamClient(endpoint: EtcdEndpoint, clock: Clock): Stream
         // Without `hasleader`, the watch would silently stall when the member loses its leader.
         const metadata = new Metadata();
         metadata.set('hasleader', 'true');
-        const stream: ClientDuplexStream<Buffer, WatchResponse> = client.makeBidiStreamRequest(
+        const stream: ClientDuplexStream<Buffer, WatchResponse> = client().makeBidiStreamRequest(
           WATCH_PATH,
           (request: Buffer) => request,
           decodeWatchAnswer,

@@ -1,9 +1,10 @@
 import { type EtcdClient, EtcdError } from '../etcd/port.ts';
+import { includesAddress } from '../protocol/launch.ts';
 import type { EtcdMember } from '../protocol/member-status.ts';
 import type { OrderBody } from '../protocol/orders.ts';
 
 export type ClusterOrder = OrderBody & {
-  readonly kind: 'member-add' | 'member-remove' | 'member-promote' | 'move-leader' | 'downgrade';
+  readonly kind: `member-${'add' | 'remove' | 'promote' | 'update'}` | 'move-leader' | 'downgrade';
 };
 
 /** The timeout for a cluster change. It slightly exceeds etcd's request timeout (5 s plus two election timeouts). */
@@ -30,6 +31,9 @@ export async function changeCluster(
     }
     case 'member-promote':
       await promote(client, args, signal);
+      return null;
+    case 'member-update':
+      await updatePeerUrl(client, args, signal);
       return null;
     case 'move-leader': {
       const { leaderId, memberId } = await client.status(signal);
@@ -78,12 +82,29 @@ async function promote(
   signal: AbortSignal,
 ): Promise<void> {
   const members = await confirmedMembers(client, signal);
-  const member = members.find((one) => one.id === memberId);
-  if (member === undefined)
-    throw new EtcdError('member-not-found', `member ${memberId} is not in the member list`);
-  if (!member.isLearner) return;
+  if (!listedMember(members, memberId).isLearner) return;
   assertVoters(members, voters);
   await ignoring('not-a-learner', async () => await client.memberPromote(memberId, signal));
+}
+
+/** Refuses a learner, because etcd before 3.5.31 and 3.6.12 turns an updated learner into a voter. */
+async function updatePeerUrl(
+  client: EtcdClient,
+  { memberId, peerUrl, voters }: (OrderBody & { readonly kind: 'member-update' })['args'],
+  signal: AbortSignal,
+): Promise<void> {
+  const members = await confirmedMembers(client, signal);
+  const { peerUrls, isLearner } = listedMember(members, memberId);
+  if (peerUrls.join() === peerUrl) return;
+  if (isLearner) throw new VotersError(`member ${memberId} is a learner`);
+  assertVoters(members, voters);
+  await client.memberUpdate(memberId, peerUrl, signal);
+}
+
+function listedMember(members: readonly EtcdMember[], memberId: string): EtcdMember {
+  const member = members.find((one) => one.id === memberId);
+  if (member !== undefined) return member;
+  throw new EtcdError('member-not-found', `member ${memberId} is not in the member list`);
 }
 
 /** Adds a learner. Retries are safe, because nothing is added if the peer URL is already in use (invariant S2). */
@@ -93,7 +114,7 @@ async function add(
   signal: AbortSignal,
 ): Promise<string> {
   const atUrl = (members: readonly EtcdMember[]) =>
-    members.find((member) => member.peerUrls.includes(peerUrl))?.id;
+    members.find((member) => includesAddress(member.peerUrls, peerUrl))?.id;
   const before = await confirmedMembers(client, signal);
   const known = atUrl(before);
   if (known !== undefined) return known;

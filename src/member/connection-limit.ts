@@ -10,10 +10,14 @@ import type { Socket } from 'node:net';
 export function limitConnections(server: Server, connectionsMax: number): () => void {
   let open = 0;
   let isClosing = false;
+  /** The TCP connections by address. A request over TLS has another socket, with the same address. */
+  const byAddress = new Map<string, Socket>();
   /** The idle connections, longest idle first. */
   const idle = new Set<Socket>();
   server.on('connection', (socket) => {
+    const address = addressOf(socket);
     open += 1;
+    byAddress.set(address, socket);
     idle.add(socket);
     if (open > connectionsMax) {
       const [longest = socket] = idle;
@@ -23,13 +27,15 @@ export function limitConnections(server: Server, connectionsMax: number): () => 
     }
     socket.once('close', () => {
       open -= 1;
+      if (byAddress.get(address) === socket) byAddress.delete(address);
       idle.delete(socket);
     });
   });
-  server.on('request', ({ socket }, response) => {
+  server.on('request', (request, response) => {
+    const socket = byAddress.get(addressOf(request.socket)) ?? request.socket;
     idle.delete(socket);
     response.once('close', () => {
-      if (isClosing) socket.destroySoon();
+      if (isClosing) request.socket.destroySoon();
       else if (!socket.destroyed) idle.add(socket);
     });
   });
@@ -38,3 +44,6 @@ export function limitConnections(server: Server, connectionsMax: number): () => 
     for (const socket of idle) socket.destroy();
   };
 }
+
+const addressOf = (socket: Socket): string =>
+  `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`;

@@ -1,6 +1,9 @@
 import { type EtcdStart, etcdArguments } from '../etcd/arguments.ts';
-import { clientUrlOf, type Launch, peerUrlOf } from '../protocol/launch.ts';
-import type { StartPlan } from './etcd-process.ts';
+import { clientUrlOf, type Launch, peerUrlOf, securestClientUrlOf } from '../protocol/launch.ts';
+import { PEER_NAME } from '../protocol/tls/authority.ts';
+import { servesTls, type TlsSetup } from '../protocol/tls/member-tls.ts';
+import type { MemberCredentials } from './credentials.ts';
+import type { EtcdCommand } from './etcd-process.ts';
 import type { Work } from './member-decisions.ts';
 import type { MemberVolume } from './volume.ts';
 
@@ -17,6 +20,8 @@ export function setprivArguments(program: string, args: readonly string[]): read
 export interface EtcdCommandOptions {
   readonly launch: Launch;
   readonly volume: Pick<MemberVolume, 'dataDirectory' | 'logDirectory'>;
+  /** Without credentials, the supervisor does not offer TLS. */
+  readonly credentials?: MemberCredentials | undefined;
   readonly etcdVersion: EtcdStart['version'];
   readonly listenHosts: readonly string[];
   /** The absolute path of the sandbox. */
@@ -25,34 +30,40 @@ export interface EtcdCommandOptions {
   readonly environment: Readonly<Record<string, string>>;
 }
 
-/** Builds etcd's command line. `args` is used until etcd has served requests. Later restarts use `laterArgs`. */
-export function startPlanOf(
+/** Returns the TLS settings for etcd's next start. */
+export function setupOf(credentials: MemberCredentials | undefined): TlsSetup {
+  return credentials?.stored()?.setup ?? { stage: 'open', trusted: [] };
+}
+
+/** Builds etcd's command line. */
+export function commandOf(
   options: EtcdCommandOptions,
   { identity, mode, initialCluster, unchecked }: Work & { readonly kind: 'start' },
-): StartPlan {
-  const { launch, volume, listenHosts } = options;
-  const peerUrl = peerUrlOf(launch);
-  const argumentsOf = (cluster: Pick<EtcdStart, 'state' | 'initialCluster' | 'unchecked'>) =>
-    setprivArguments(
-      launch.etcdBinary,
-      etcdArguments({
-        version: options.etcdVersion,
-        name: launch.slot,
-        dataDirectory: volume.dataDirectory(identity.epoch),
-        logDirectory: volume.logDirectory(identity.epoch),
-        listenPeerUrls: listenHosts.map((host) => peerUrlOf({ ...launch, host })),
-        listenClientUrls: listenHosts.map((host) => clientUrlOf({ ...launch, host })),
-        peerUrl,
-        clientUrl: clientUrlOf(launch),
-        token: identity.token,
-        options: launch.etcd,
-        ...cluster,
-      }),
-    );
+  hasServed: boolean,
+): EtcdCommand {
+  const { launch, volume, listenHosts, credentials } = options;
+  const member = { ...launch, tls: setupOf(credentials) };
+  const listeners = listenHosts.map((host) => ({ ...member, host }));
+  const peerUrl = peerUrlOf(member);
+  const args = etcdArguments({
+    version: options.etcdVersion,
+    name: launch.slot,
+    dataDirectory: volume.dataDirectory(identity.epoch),
+    logDirectory: volume.logDirectory(identity.epoch),
+    listenPeerUrls: listeners.map(peerUrlOf),
+    listenClientUrls: [...new Set([...listeners.map(clientUrlOf), ...listeners.map(securestClientUrlOf)])],
+    peerUrl,
+    clientUrl: clientUrlOf(member),
+    token: identity.token,
+    options: launch.etcd,
+    ...(credentials && servesTls(member) && { tls: { files: credentials.files(), peerName: PEER_NAME } }),
+    ...(hasServed
+      ? { state: 'existing', initialCluster: [{ name: launch.slot, peerUrl }] }
+      : { state: mode === 'bootstrap' ? 'new' : 'existing', initialCluster, unchecked }),
+  });
   return {
     command: SETPRIV,
-    args: argumentsOf({ state: mode === 'bootstrap' ? 'new' : 'existing', initialCluster, unchecked }),
-    laterArgs: argumentsOf({ state: 'existing', initialCluster: [{ name: launch.slot, peerUrl }] }),
+    args: setprivArguments(launch.etcdBinary, args),
     cwd: options.workDirectory,
     env: options.environment,
   };

@@ -4,14 +4,15 @@ import { type Clock, ProcessError, type Processes, type RunningProcess } from '.
 import { createExitReasonTracker, reportsRemoval, reportsServingPeers } from '../etcd/log-line.ts';
 import { decideRestart, type ExitDecision } from './restart-policy.ts';
 
-export interface StartPlan {
+export interface EtcdCommand {
   readonly command: string;
   readonly args: readonly string[];
-  /** The arguments that replace `args` once etcd has served requests. They never bootstrap a new cluster. */
-  readonly laterArgs: readonly string[];
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
 }
+/** Called for each start and restart. Once etcd has served requests, the command must not bootstrap a new cluster. */
+export type StartPlan = (hasServed: boolean) => EtcdCommand;
+
 export interface LastExit {
   readonly code: number | null;
   readonly signal: string | null;
@@ -188,12 +189,10 @@ export class EtcdProcess {
 
   /** Runs etcd once and waits for it to exit. Settles `started` as soon as the start has succeeded or failed. */
   async #runOnce(session: Session, run: Run, started: PromiseWithResolvers<void>): Promise<LastExit> {
-    const { plan } = session;
     const words = createExitReasonTracker();
     try {
       const process = await this.#options.processes.start({
-        ...plan,
-        args: session.hasServed ? plan.laterArgs : plan.args,
+        ...session.plan(session.hasServed),
         onLine: (line) => {
           words.add(line);
           this.#noteLine(run, line);

@@ -7,11 +7,13 @@ import type { Logger } from '../base/ports.ts';
 import { PREVIOUS_PROTOCOL_VERSION } from '../protocol/launch.ts';
 import { toProtocolVersion } from '../protocol/member-status.ts';
 import { STATUS_WAIT_MS_MAX } from '../protocol/members-port.ts';
-import { signedOrderSchema } from '../protocol/orders.ts';
+import { ORDER_LENGTH_MAX, signedOrderSchema } from '../protocol/orders.ts';
 import { TRANSFER_STALL_MS } from '../protocol/recovery/download.ts';
 import { TICKET_HEADER, TicketError } from '../protocol/recovery/ticket.ts';
+import { serveBothSchemes } from './both-schemes.ts';
 import { limitConnections } from './connection-limit.ts';
 import { rejectingMalformed } from './malformed-request.ts';
+import type { PortGuard } from './port-guard.ts';
 import { DataFileError, type ServedFile } from './recovery/data-file-server.ts';
 import { written } from './response-writing.ts';
 import type { Supervisor } from './supervisor.ts';
@@ -22,8 +24,8 @@ export interface MemberServer {
 /** The supervisor could not listen on its port. */
 export class MemberServerError extends CodedError<'port-in-use' | 'not-listening'> {}
 
-/** The maximum request body size. A signed order is under 64 KiB, but JSON escaping can double its size. */
-export const BODY_BYTES_MAX = 128 * 1024;
+/** The maximum request body size. JSON escaping can double the size of an order. */
+export const BODY_BYTES_MAX = 2 * ORDER_LENGTH_MAX;
 /** The maximum number of concurrent long polls. Additional status requests get an immediate response. */
 export const WAITING_MAX = 64;
 /** The maximum number of concurrent connections from schedulers, health checks and operators. */
@@ -39,13 +41,18 @@ export async function listenForSchedulers(options: {
   readonly port: number;
   /** The limit for all hosts together. Default: {@link CONNECTIONS_MAX}. */
   readonly connectionsMax?: number;
+  /** Without a guard, the port serves plain HTTP to everyone. */
+  readonly guard?: PortGuard;
   readonly log: Logger;
 }): Promise<MemberServer> {
   const closing = new AbortController();
   const handle = createHandler(options.supervisor, closing.signal);
+  const { guard } = options;
   const servers: Server[] = [];
+  const closeIdle: (() => void)[] = [];
   const close = async (): Promise<void> => {
     closing.abort();
+    for (const each of closeIdle) each();
     await Promise.all(servers.map(closed));
   };
   try {
@@ -53,6 +60,8 @@ export async function listenForSchedulers(options: {
       const server = createServer(
         { requestTimeout: REQUEST_MS_MAX, headersTimeout: REQUEST_MS_MAX },
         rejectingMalformed((request, response) => {
+          const refusal = guard?.refusal(request.socket) ?? null;
+          if (refusal !== null) return respond(response, refusal.status, { error: refusal.error });
           handle(request, response).catch((error: unknown) => {
             options.log.warn('request failed', { method: request.method, url: request.url, error });
             respond(response, 500, { error: describeError(error) });
@@ -60,7 +69,10 @@ export async function listenForSchedulers(options: {
         }),
       );
       server.keepAliveTimeout = IDLE_MS_MAX;
-      limitConnections(server, (options.connectionsMax ?? CONNECTIONS_MAX) / options.hosts.length);
+      if (guard !== undefined) serveBothSchemes(server, guard.tlsOptions);
+      closeIdle.push(
+        limitConnections(server, (options.connectionsMax ?? CONNECTIONS_MAX) / options.hosts.length),
+      );
       servers.push(server);
       await listening(server, host, options.port);
     }

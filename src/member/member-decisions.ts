@@ -1,5 +1,6 @@
 import type { EtcdStatus } from '../etcd/port.ts';
 import { compareUint64 } from '../protocol/identifiers.ts';
+import { includesAddress } from '../protocol/launch.ts';
 import type { EtcdMember, LogPosition, MemberStatus, SupervisorPhase } from '../protocol/member-status.ts';
 import type { Order, OrderProblem } from '../protocol/orders.ts';
 import type { DataDraft } from '../protocol/recovery/jobs.ts';
@@ -56,7 +57,7 @@ export type Work =
     }
   /** Make the draft the member's data, then start etcd. */
   | { readonly kind: 'adopt-draft'; readonly identity: StoredIdentity }
-  | (Order & { readonly kind: 'run-job' | 'discard' })
+  | (Order & { readonly kind: 'run-job' | 'discard' | 'tls' })
   /** A restart is already scheduled, so skip the delay and start etcd now. */
   | { readonly kind: 'retry-now' }
   | { readonly kind: 'stop'; readonly graceMs: number }
@@ -77,6 +78,7 @@ export function workFor(view: MemberView, order: Order): Work {
         ? { kind: 'nothing', message: 'etcd is not running' }
         : { kind: 'stop', graceMs: order.args.graceMs };
     case 'run-job':
+    case 'tls':
       return order;
     case 'start-draft':
       return startDraft(view, order);
@@ -365,7 +367,7 @@ export function checkPollResult(
   if (identity.clusterId === null || identity.memberId === null) {
     // The response may come from an unrelated etcd process that is listening on this member's port.
     const own = look.members.find((member) => member.id === status.memberId);
-    if (own?.peerUrls.includes(view.peerUrl) === false) return { kind: 'fine' };
+    if (own !== undefined && !includesAddress(own.peerUrls, view.peerUrl)) return { kind: 'fine' };
     // etcd reports IDs even before the cluster has formed. Trust the IDs only after a quorum read (invariant S5).
     if (identity.clusterId === null && !look.confirmed) return { kind: 'fine' };
     const { clusterId, memberId } = status;

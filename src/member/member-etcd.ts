@@ -2,9 +2,10 @@ import { type Clock, type Logger, ProcessError, type Processes } from '../base/p
 import { reportsDiskFull, reportsInconsistency } from '../etcd/log-line.ts';
 import type { EtcdClient } from '../etcd/port.ts';
 import type { EtcdVersion } from '../protocol/etcd-versions.ts';
-import { clientUrlOf, peerUrlOf } from '../protocol/launch.ts';
+import { peerUrlOf, securestClientUrlOf } from '../protocol/launch.ts';
 import type { OrderKind } from '../protocol/orders.ts';
-import { type EtcdCommandOptions, startPlanOf } from './etcd-command.ts';
+import type { TlsSetup } from '../protocol/tls/member-tls.ts';
+import { commandOf, type EtcdCommandOptions, setupOf } from './etcd-command.ts';
 import { EtcdMonitor, type PollResult, UNSETTLED_MS } from './etcd-monitor.ts';
 import { EtcdProcess, type LastExit } from './etcd-process.ts';
 import { checkPollResult, type MemberView, type Work } from './member-decisions.ts';
@@ -52,6 +53,8 @@ export class MemberEtcd {
   #exitTrouble: string | null = null;
   #portHolders: readonly PortHolder[] = [];
   #isClosing = false;
+  /** What the latest etcd process was started with. */
+  #setup: TlsSetup = setupOf(undefined);
   /** When the last successful quorum check began, in monotonic time. Reset when the data is replaced. */
   #quorumAtMs: number | null = null;
 
@@ -75,13 +78,13 @@ export class MemberEtcd {
   }
 
   view(): MemberView {
-    const { launch } = this.#options;
+    const { launch, credentials } = this.#options;
     return {
       ...this.#volume.known,
       draft: this.#volume.known.recovery.draft,
       slot: launch.slot,
       cluster: launch.cluster,
-      peerUrl: peerUrlOf(launch),
+      peerUrl: peerUrlOf({ ...launch, tls: setupOf(credentials) }),
       etcd: this.process.state,
       dataProblem: this.#volume.known.dataTrouble?.dataProblem ?? null,
     };
@@ -89,10 +92,12 @@ export class MemberEtcd {
 
   status(): Pick<
     StatusDraft,
-    'etcd' | 'probe' | 'needsUser' | 'program' | 'portsTaken' | 'differs' | 'openFilesMax'
+    'etcd' | 'probe' | 'needsUser' | 'program' | 'portsTaken' | 'differs' | 'openFilesMax' | 'tls'
   > {
     const { state, pid, restarts, lastExit, servesPeers } = this.process;
     const version = this.#options.etcdVersion.text;
+    const { credentials } = this.#options;
+    const running = state === 'running' ? this.#setup : null;
     const wasStarted = state !== 'down' || lastExit !== null;
     return {
       etcd: wasStarted ? { version, pid, restarts, lastExit, servesPeers } : null,
@@ -102,6 +107,9 @@ export class MemberEtcd {
       openFilesMax: this.#options.openFilesMax,
       portsTaken: this.#portHolders.map(({ port }) => port),
       differs: state === 'backing-off' && reportsInconsistency(lastExit?.line ?? ''),
+      ...(credentials && {
+        tls: { publicKey: credentials.publicKey(), stored: credentials.stored(), running },
+      }),
     };
   }
 
@@ -137,7 +145,10 @@ export class MemberEtcd {
     if (this.#isClosing) throw new ProcessError('start-failed', 'the supervisor is shutting down');
     // Cancel any pending restart, because it would start etcd with the arguments from an earlier order.
     await this.process.stop(STOP_GRACE_MS);
-    await this.process.start(startPlanOf(this.#options, work));
+    await this.process.start((hasServed) => {
+      this.#setup = setupOf(this.#options.credentials);
+      return commandOf(this.#options, work, hasServed);
+    });
   }
 
   async close(): Promise<void> {
@@ -186,7 +197,9 @@ export class MemberEtcd {
 
   async #monitor(ended: AbortSignal): Promise<void> {
     const { clock, launch } = this.#options;
-    const client = await this.#options.etcd(clientUrlOf({ ...launch, host: '127.0.0.1' }));
+    const client = await this.#options.etcd(
+      securestClientUrlOf({ ...launch, host: '127.0.0.1', tls: this.#setup }),
+    );
     const monitor = new EtcdMonitor({
       clock,
       client,

@@ -9,6 +9,7 @@ import {
 } from '../protocol/member-status.ts';
 import type { Order, OrderKind, OrderProblem, Receipt } from '../protocol/orders.ts';
 import { CLUSTER_ORDER_MS_MAX, changeCluster, VotersError } from './cluster-orders.ts';
+import { DeliveryError } from './credentials.ts';
 import { REFUSAL_OF, type Work, workFor } from './member-decisions.ts';
 import type { MemberEtcd } from './member-etcd.ts';
 import { compareFences, receiptOf } from './order-check.ts';
@@ -30,7 +31,7 @@ export interface OrderWorkOptions {
 }
 
 /** Orders that are allowed even if the current epoch's files are corrupt, because a recovery replaces that epoch. */
-const RECOVERY_ORDERS: ReadonlySet<OrderKind> = new Set(['fence', 'run-job', 'discard']);
+const RECOVERY_ORDERS: ReadonlySet<OrderKind> = new Set(['fence', 'tls', 'run-job', 'discard']);
 
 /** Executes accepted orders and tracks their progress for the member status. */
 export class OrderWork {
@@ -115,6 +116,9 @@ export class OrderWork {
         await jobs.forget();
         await volume.removeWorkFiles();
         return done('deleted the work files');
+      case 'tls':
+        await volume.storeCredentials(work.args);
+        return done('stored the TLS state');
       case 'retry-now':
         etcd.process.retryNow();
         return done('etcd is restarting');
@@ -124,6 +128,7 @@ export class OrderWork {
       case 'member-add':
       case 'member-remove':
       case 'member-promote':
+      case 'member-update':
       case 'move-leader':
       case 'downgrade':
         return await this.#askEtcd(order, CLUSTER_ORDER_MS_MAX, async (client, signal) => ({
@@ -183,6 +188,7 @@ export class OrderWork {
 
 function failureOf(error: unknown): OrderProblem {
   if (error instanceof VolumeError) return error.code === 'missing' ? 'volume-missing' : 'volume-error';
+  if (error instanceof DeliveryError) return 'malformed';
   return error instanceof JobError ? 'timeout' : 'etcd-refused';
 }
 

@@ -46,7 +46,7 @@ export interface SupervisorOptions extends MemberEtcdOptions {
 }
 
 export function createSupervisor(options: SupervisorOptions): Supervisor {
-  const { launch, clock, log, loadJobs, schedulerKey } = options;
+  const { launch, clock, log, loadJobs, schedulerKey, credentials } = options;
   const { cluster, slot, task } = launch;
   const owner = { volumeId: launch.volume.id, walVolumeId: launch.wal?.id ?? null, cluster, slot };
   const board = createStatusBoard(clock);
@@ -54,7 +54,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   ready.promise.catch(() => {});
 
   const publish = (): void => board.publish(draftOf(options, parts));
-  const volume = new VolumeState({ volume: options.volume, owner, clock, log, onOpen: publish });
+  const volume = new VolumeState({ volume: options.volume, credentials, owner, clock, log, onOpen: publish });
   const etcd = new MemberEtcd(options, volume, publish);
   const isEtcdDown = (): boolean => etcd.process.state === 'down';
   const jobs = new JobRunner({ clock, log, volume, loadJobs, isEtcdDown, onChange: publish });
@@ -84,6 +84,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       throw error;
     }
     await volume.open();
+    if (credentials !== undefined) await credentials.restoreFiles();
     ready.resolve();
     const { phase, identity, fence, problem } = status();
     const { epoch, started } = identity ?? {};
@@ -107,6 +108,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
       await start(signal);
       while (!signal.aborted) {
         await clock.sleep(VOLUME_RETRY_MS, signal);
+        if (credentials !== undefined) await credentials.restoreFiles();
         // Keep rechecking an empty volume, because its disk may not have been mounted yet.
         const isOpen = volume.known.trouble === null && volume.known.identity !== null;
         if (isOpen || !isEtcdDown() || signal.aborted) continue;

@@ -3,6 +3,7 @@ import type { Clock, Logger } from '../base/ports.ts';
 import { createWorkQueue } from '../base/work-queue.ts';
 import type { LogPosition } from '../protocol/member-status.ts';
 import type { DataDraft } from '../protocol/recovery/jobs.ts';
+import { DeliveryError, type MemberCredentials, type TlsDelivery } from './credentials.ts';
 import { checkData, type DataProblem, type DataState, isBehind, raiseFloor } from './member-decisions.ts';
 import {
   type Fence,
@@ -54,6 +55,7 @@ const NOTHING_KNOWN: KnownVolume = {
 
 export interface VolumeStateOptions {
   readonly volume: MemberVolume;
+  readonly credentials?: MemberCredentials | undefined;
   readonly owner: VolumeOwner;
   readonly clock: Clock;
   readonly log: Logger;
@@ -81,11 +83,12 @@ export class VolumeState {
 
   /** Opens the volume and reloads its state. Never rejects. Errors are recorded in {@link KnownVolume.trouble}. */
   async open(): Promise<void> {
-    const { volume, owner, onOpen } = this.#options;
+    const { volume, credentials, owner, onOpen } = this.#options;
     let isOwned = false;
     await this.#read('volume unusable', async () => {
       await volume.open(owner);
       this.#note({ fence: await volume.readFence() });
+      if (credentials !== undefined) await credentials.load();
       isOwned = true;
       const identity = await volume.readIdentity();
       // Reset the cached state if the volume has a newer epoch. An order may have replaced the data and then failed.
@@ -130,6 +133,13 @@ export class VolumeState {
       await this.#options.volume.writeIdentity(identity);
       this.#note({ identity });
     });
+  }
+
+  /** Rejects with a `DeliveryError` or a `VolumeError`. */
+  async storeCredentials(delivery: TlsDelivery): Promise<void> {
+    const { credentials } = this.#options;
+    if (credentials === undefined) throw new DeliveryError('this supervisor cannot use TLS');
+    await credentials.store(delivery);
   }
 
   async createData(identity: StoredIdentity): Promise<void> {

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { hostPort } from '../base/http-address.ts';
 import { slotName } from './identifiers.ts';
+import { peerSchemeOf, type Staged, servesPlain, servesTls } from './tls/member-tls.ts';
 
 /** The environment variable that passes a JSON-encoded {@link Launch} to a member's task. */
 export const LAUNCH_VARIABLE = 'ETCD_MESOS_LAUNCH';
@@ -93,13 +94,32 @@ export const launchSchema = z.strictObject({
 export type Launch = z.infer<typeof launchSchema>;
 
 /** The address fields that `Seat` and `Launch` have in common. */
-type Located<Port extends keyof Launch['ports']> = Omit<Endpoint, 'port'> & {
+interface Located<Port extends keyof Launch['ports']> extends Staged {
+  readonly host: string;
   readonly ports: Readonly<Record<Port, number>>;
-};
+}
 
-export const peerUrlOf = ({ scheme, host, ports }: Located<'peer'>): string =>
-  urlOf({ scheme, host, port: ports.peer });
-export const clientUrlOf = ({ scheme, host, ports }: Located<'client'>): string =>
-  urlOf({ scheme, host, port: ports.client });
-export const supervisorUrlOf = ({ scheme, host, ports }: Located<'supervisor'>): string =>
-  urlOf({ scheme, host, port: ports.supervisor });
+function urlAt<Port extends keyof Launch['ports']>(
+  member: Located<Port>,
+  port: Port,
+  isSecure: boolean,
+): string {
+  return urlOf({ scheme: isSecure ? 'https' : 'http', host: member.host, port: member.ports[port] });
+}
+
+export const peerUrlOf = (member: Located<'peer'>): string =>
+  urlAt(member, 'peer', peerSchemeOf(member) === 'https');
+/** The URL is `http` as long as the member serves that. */
+export const clientUrlOf = (member: Located<'client'>): string =>
+  urlAt(member, 'client', !servesPlain(member));
+/** The URL is `https` as soon as the member serves that. It is for clients that hold a certificate. */
+export const securestClientUrlOf = (member: Located<'client'>): string =>
+  urlAt(member, 'client', servesTls(member));
+export const supervisorUrlOf = (member: Located<'supervisor'>): string =>
+  urlAt(member, 'supervisor', !servesPlain(member));
+
+/** Whether one of `urls` has the host and port of `url`. A member keeps its address when its scheme changes. */
+export function includesAddress(urls: readonly string[], url: string): boolean {
+  const addressOf = (one: string): string => one.slice(one.indexOf(':'));
+  return urls.some((one) => addressOf(one) === addressOf(url));
+}

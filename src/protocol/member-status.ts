@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { etcdId, logPosition, slotName, uint64Text } from './identifiers.ts';
 import { PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from './launch.ts';
 import { recoveryStatusSchema } from './recovery/jobs.ts';
+import { tlsStatusSchema } from './tls/member-tls.ts';
 
 /*
  * Defines the response to `GET /v1/status?protocol=<n>`, which describes a supervisor and its etcd process. The
@@ -171,6 +172,8 @@ export const memberStatusSchema = z.object({
   space: spaceSchema.default(NO_MAINTENANCE_RESULTS),
   /** Absent if the supervisor is too old to take part in a recovery. */
   recovery: recoveryStatusSchema.optional(),
+  /** Absent if the supervisor is too old for TLS. */
+  tls: tlsStatusSchema.optional(),
 });
 export type MemberStatus = z.infer<typeof memberStatusSchema>;
 export type SupervisorPhase = MemberStatus['phase'];

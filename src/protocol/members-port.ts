@@ -1,13 +1,19 @@
 import { CodedError } from '../base/errors.ts';
 import type { MemberStatus } from './member-status.ts';
 import type { Receipt, SignedOrder } from './orders.ts';
+import type { Seat } from './record/seat.ts';
 
 /** The maximum `waitMs` of a status request. Larger values are rejected as `malformed`. */
 export const STATUS_WAIT_MS_MAX = 30_000;
+/** The HTTP status with which the supervisor of a closed member answers a plain request. */
+export const TLS_REQUIRED_STATUS = 426;
 
 /**
  * The scheduler's client for supervisors. On failure, all methods reject with a {@link MembersError}. Callers use
  * `signal` to set a timeout. No request is sent if the signal is already aborted.
+ *
+ * With a `pin` (see {@link pinOf}), the request uses TLS and goes only to the holder of that key. Without one, it uses
+ * the URL's scheme, or TLS if the supervisor demands that.
  */
 export interface Members {
   /**
@@ -18,9 +24,10 @@ export interface Members {
     url: string,
     wait: { after: number; waitMs: number } | null,
     signal: AbortSignal,
+    pin?: string,
   ): Promise<MemberStatus>;
   /** Sends one order. Even if the promise rejects, the supervisor may have executed the order. */
-  order(url: string, order: SignedOrder, signal: AbortSignal): Promise<Receipt>;
+  order(url: string, order: SignedOrder, signal: AbortSignal, pin?: string): Promise<Receipt>;
   /**
    * Streams the data file of a recovery. Prefer the wrapper `downloadDataFile`, which adds a timeout and verifies the
    * content.
@@ -31,6 +38,12 @@ export interface Members {
 export interface DataFileRequest {
   readonly sha256: string;
   readonly ticket: string;
+  readonly pin?: string | undefined;
+}
+
+/** Returns the public key that the seat's supervisor must prove to hold. A new task has none until it is first seen. */
+export function pinOf({ task, tls }: Pick<Seat, 'task' | 'tls'>): string | undefined {
+  return tls?.key?.task === task ? tls.key.publicKey : undefined;
 }
 
 /**

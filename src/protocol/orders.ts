@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { etcdId, logPosition, uint64Text } from './identifiers.ts';
 import { kvHashSchema } from './member-status.ts';
 import { jobSchema } from './recovery/jobs.ts';
+import { memberTlsSchema } from './tls/member-tls.ts';
 
 /*
  * The scheduler controls members only through orders, which are signed requests to their supervisors. `POST /v1/orders`
@@ -19,6 +20,13 @@ const voters = z.array(etcdId).max(32).readonly();
 export const DEFRAGMENT_MS_MAX = 600_000;
 /** The maximum timeout for scanning all keys to measure their sizes. */
 const MEASURE_MS_MAX = 30_000;
+
+/** The certificate chains for a member's key, in PEM format. `client` makes the supervisor etcd's user `root`. */
+export const memberCertificatesSchema = z.object({
+  server: z.string(),
+  peer: z.string(),
+  client: z.string(),
+});
 
 const kinds = [
   /** Make the supervisor reject orders from older schedulers. A newly active scheduler sends this order first. */
@@ -66,6 +74,27 @@ const kinds = [
   z.strictObject({ kind: z.literal('member-remove'), args: z.strictObject({ memberId: etcdId, voters }) }),
   /** Promote a learner. Succeeds if the member is already a voter. */
   z.strictObject({ kind: z.literal('member-promote'), args: z.strictObject({ memberId: etcdId, voters }) }),
+  /**
+   * Change a voter's peer URL. Succeeds if the member already has that URL. A supervisor supports this order and the
+   * next only if its status includes the `tls` field.
+   */
+  z.strictObject({
+    kind: z.literal('member-update'),
+    args: z.strictObject({ memberId: etcdId, peerUrl: url, voters }),
+  }),
+  /**
+   * Store the member's TLS state, whatever the state of its data. Certificates and revocations apply at once, and
+   * `state.setup` from etcd's next start. A file that is `null` stays as it is.
+   */
+  z.strictObject({
+    kind: z.literal('tls'),
+    args: z.strictObject({
+      state: memberTlsSchema,
+      certificates: memberCertificatesSchema.nullable(),
+      /** In DER format. */
+      revocationList: z.base64().min(1).nullable(),
+    }),
+  }),
   /** Transfer leadership to the given voter, if the local member is the leader. */
   z.strictObject({ kind: z.literal('move-leader'), args: z.strictObject({ memberId: etcdId }) }),
   /**
@@ -154,6 +183,7 @@ const CLUSTER_CHANGES: ReadonlySet<OrderKind> = new Set<OrderKind>([
   'member-add',
   'member-remove',
   'member-promote',
+  'member-update',
   'move-leader',
 ]);
 
@@ -180,9 +210,12 @@ export function protocolOf(kind: OrderKind): number {
 export const orderSchema = z.intersection(envelope, orderBodySchema);
 export type Order = z.infer<typeof orderSchema>;
 
+/** The maximum length of an order. The longest is a `tls` order with a full revocation list. */
+export const ORDER_LENGTH_MAX = 128 * 1024;
+
 export const signedOrderSchema = z.strictObject({
   /** The order as JSON. The signature covers exactly these bytes. */
-  order: z.string().max(64 * 1024),
+  order: z.string().max(ORDER_LENGTH_MAX),
   /** A base64-encoded Ed25519 signature. */
   signature: z.string().max(200),
 });

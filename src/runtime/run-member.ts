@@ -8,6 +8,7 @@ import { listenHosts } from '../etcd/arguments.ts';
 import type { EtcdClient } from '../etcd/port.ts';
 import { checkEtcd } from '../member/etcd-check.ts';
 import { etcdEnvironment } from '../member/etcd-command.ts';
+import { createFileCredentials, type FileCredentials } from '../member/file-credentials.ts';
 import { createFileVolume, type FileVolumeOptions } from '../member/file-volume.ts';
 import {
   CONNECTIONS_MAX,
@@ -15,6 +16,7 @@ import {
   type MemberServer,
   MemberServerError,
 } from '../member/http-server.ts';
+import { createPortGuard } from '../member/port-guard.ts';
 import { createProcOrphans } from '../member/proc-orphans.ts';
 import type { JobWork } from '../member/recovery/job-runner.ts';
 import { createSupervisor, type Supervisor, type SupervisorOptions } from '../member/supervisor.ts';
@@ -70,8 +72,9 @@ export async function runMember(options: {
   }
   const hosts = listenHosts(launch.host, localAddresses());
   const connectionsMax = fitConnections(CONNECTIONS_MAX, openFilesMax, log);
-  const loadEtcdClient = createClientLoader(clock);
   const volume = createFileVolume(volumePath, volumeOptions(launch, workDirectory));
+  const credentials = createFileCredentials(() => volume.roots().data, log);
+  const loadClients = createClientLoader(clock, credentials);
   let jobs: JobWork | null = null;
   const parts: SupervisorOptions = {
     launch,
@@ -79,10 +82,14 @@ export async function runMember(options: {
     clock,
     processes: isOnVolume ? withEtcdVerified(processes, volumePath, (error) => stop.abort(error)) : processes,
     volume,
-    loadJobs: async () =>
-      (jobs ??= (await importJobs(isOnVolume ? stop : null)).createMemberJobs(parts, volume)),
+    credentials,
+    loadJobs: async () => {
+      const { createMemberJobs } = await importJobs(isOnVolume ? stop : null);
+      jobs ??= createMemberJobs(parts, volume, credentials);
+      return jobs;
+    },
     orphans: createOrphans(launch, volumePath, clock),
-    etcd: async (url) => (await loadEtcdClient()).connect(url),
+    etcd: async (url) => (await loadClients()).connect(url),
     log,
     etcdLog: (line) => void process.stderr.write(`${line}\n`),
     build: `${VERSION}+${BUILD_ID}`,
@@ -97,7 +104,8 @@ export async function runMember(options: {
   void rotateLogs({ directory: workDirectory, clock, log }, signal);
   const running = supervisor.run(signal);
   try {
-    const server = await serve(supervisor, running, { launch, hosts, connectionsMax, log });
+    const guard = createPortGuard(credentials, schedulerKey, clock);
+    const server = await serve(supervisor, running, { launch, hosts, connectionsMax, guard, log });
     await running;
     await server?.close();
     stop.signal.throwIfAborted();
@@ -124,17 +132,20 @@ async function importJobs(stop: AbortController | null): Promise<typeof import('
 }
 
 /** Returns a function that imports the etcd client on first use. This way, the import does not delay etcd's start. */
-function createClientLoader(clock: Clock): () => Promise<{ connect(url: string): EtcdClient }> {
+function createClientLoader(
+  clock: Clock,
+  credentials: FileCredentials,
+): () => Promise<{ connect(url: string): EtcdClient }> {
   const load = async () => {
-    const [{ createEtcdClient }, { createHttpTransport }] = await Promise.all([
+    const [{ createEtcdClient }, { createConnector }] = await Promise.all([
       import('../etcd/client.ts'),
-      import('./http/http-transport.ts'),
+      import('./http/connector.ts'),
     ]);
     // Save the compile cache now. Node.js would save it only on a normal exit, but a fast start matters most after a
     // crash.
     flushCompileCache();
-    const transport = createHttpTransport();
-    return { connect: (url: string) => createEtcdClient({ url }, clock, transport) };
+    const connector = createConnector({ identity: credentials.clientIdentity });
+    return { connect: (url: string) => createEtcdClient(connector.etcd(url), clock, connector.http) };
   };
   let loaded: ReturnType<typeof load> | null = null;
   return () => (loaded ??= load());
@@ -166,7 +177,7 @@ export function readLaunch(text: string | undefined): Launch {
 async function serve(
   supervisor: Supervisor,
   running: Promise<void>,
-  options: Pick<Parameters<typeof listenForSchedulers>[0], 'hosts' | 'connectionsMax' | 'log'> & {
+  options: Omit<Parameters<typeof listenForSchedulers>[0], 'supervisor' | 'port'> & {
     readonly launch: Launch;
   },
 ): Promise<MemberServer | null> {

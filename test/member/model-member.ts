@@ -269,6 +269,7 @@ function clientOf(world: ModelWorld): EtcdClient {
       return { memberId: added.id };
     },
     memberRemove: async (memberId) => await change(`remove ${memberId}`),
+    memberUpdate: async (memberId, peerUrl) => await change(`update ${memberId} ${peerUrl}`),
     memberPromote: async (memberId) => await change(`promote ${memberId}`),
     moveLeader: async (memberId) => await change(`move to ${memberId}`),
     defragment: async (signal) => {

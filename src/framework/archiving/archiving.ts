@@ -9,7 +9,7 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import { highestUint64 } from '../../protocol/identifiers.ts';
-import { clientUrlOf } from '../../protocol/launch.ts';
+import { securestClientUrlOf } from '../../protocol/launch.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { hidesStatus } from '../../reconcile/members/etcd-authentication.ts';
 import type { ObservedArchive } from '../../reconcile/observation.ts';
@@ -334,7 +334,9 @@ export function sourcesOf({
   const hiding = members.filter(({ status }) => status !== null && hidesStatus(status));
   return (voters.length > 0 ? voters : hiding).flatMap(({ seat, healthy, status }) => {
     const revision = healthy && status?.probe != null ? BigInt(status.probe.revision) : undefined;
-    return record.seats.filter(({ id }) => id === seat).map((one) => ({ url: clientUrlOf(one), revision }));
+    return record.seats
+      .filter(({ id }) => id === seat)
+      .map((one) => ({ url: securestClientUrlOf(one), revision }));
   });
 }
 

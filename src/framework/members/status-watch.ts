@@ -1,5 +1,6 @@
 import { withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
+import { includesAddress } from '../../protocol/launch.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type Members, MembersError } from '../../protocol/members-port.ts';
 import { readReportOf, ServingJudge } from '../../protocol/serving.ts';
@@ -21,6 +22,7 @@ export interface WatchTarget {
   readonly seat: string;
   readonly task: string;
   readonly url: string;
+  readonly pin?: string | undefined;
 }
 
 /** The maximum number of supervisors to poll. It exceeds the number of seats and old disks in any cluster record. */
@@ -41,7 +43,7 @@ const RETRY_AWAITED_MS = 1_000;
 const RETRY_MAX_MS = 5_000;
 
 interface Watch {
-  readonly target: WatchTarget;
+  target: WatchTarget;
   readonly ended: AbortController;
   retry: AbortController;
   status: MemberStatus | null;
@@ -71,7 +73,7 @@ export function createStatusWatch(options: {
     const askedAtMs = clock.monotonicMs();
     const answerMs = RESPONSE_MS + (wait?.waitMs ?? 0);
     const status = await withDeadline(clock, answerMs, watch.ended.signal, (signal) =>
-      members.status(watch.target.url, wait, signal),
+      members.status(watch.target.url, wait, signal, watch.target.pin),
     );
     // A different task's supervisor may be listening on the same address.
     if (status.task !== watch.target.task) {
@@ -125,9 +127,12 @@ export function createStatusWatch(options: {
   return {
     follow(targets) {
       const wanted = new Map(targets.slice(0, WATCHES_MAX).map((target) => [target.seat, target]));
-      for (const [seat, { target }] of watches) {
+      for (const [seat, watch] of watches) {
         const next = wanted.get(seat);
-        if (next === undefined || next.task !== target.task || next.url !== target.url) end(seat);
+        // A new scheme or pin must not erase what is known about the member.
+        if (next?.task === watch.target.task && includesAddress([next.url], watch.target.url))
+          watch.target = next;
+        else end(seat);
       }
       for (const target of wanted.values()) {
         if (watches.has(target.seat)) continue;

@@ -10,6 +10,8 @@ import { type Launch, peerUrlOf } from '../../protocol/launch.ts';
 import type { Members } from '../../protocol/members-port.ts';
 import { downloadDataFile } from '../../protocol/recovery/download.ts';
 import type { DataFile, Job, JobResult } from '../../protocol/recovery/jobs.ts';
+import type { MemberCredentials } from '../credentials.ts';
+import { setupOf } from '../etcd-command.ts';
 import { RECOVERY_LAYOUT } from '../volume.ts';
 import {
   explainFullDisk,
@@ -30,6 +32,7 @@ export interface JobWorkOptions {
   readonly http: HttpTransport;
   readonly clock: Clock;
   readonly launch: Launch;
+  readonly credentials?: MemberCredentials;
   /** The version of this member's etcd, such as `3.5.16`. */
   readonly etcdVersion: string;
 }
@@ -166,7 +169,7 @@ async function writeDraft(job: DraftJob, run: Run): Promise<void> {
   // The draft may already exist, because a supervisor forgets its completed jobs when it restarts.
   if (draft?.epoch === epoch && draft.attempt === attempt && draft.token === token && draft.sha256 === sha256)
     return;
-  const peerUrl = peerUrlOf(launch);
+  const peerUrl = peerUrlOf({ ...launch, tls: setupOf(run.credentials) });
   if (!job.members.some((member) => member.name === launch.slot && member.peerUrl === peerUrl)) {
     throw new JobError('unusable', `the new member list does not include ${launch.slot} at ${peerUrl}`);
   }

@@ -17,6 +17,7 @@ import type { ArchiveAccess } from '../../framework/archiving/archive-access.ts'
 import { ARCHIVE_OPTIONS } from '../../protocol/options/archive-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { scheduleOf } from '../../protocol/options/schedule.ts';
+import type { Connector } from '../http/connector.ts';
 import { freeBytesAt, sizeText } from '../machine/free-space.ts';
 import { notWritable, withWorkDirectory } from '../machine/local-work-directory.ts';
 import { assertDirectory, makeDirectory } from '../machine/make-directory.ts';
@@ -38,6 +39,7 @@ const SPARE_BYTES = 32 * 1024 * 1024;
 export async function archiveAccessOf(
   options: SchedulerOptions,
   clock: Clock,
+  connector: Pick<Connector, 'etcd'> = { etcd: (url) => ({ url }) },
 ): Promise<ArchiveAccess | null> {
   if (options.archive === null) return null;
   const place = placeOf(options.archive, options);
@@ -63,7 +65,7 @@ export async function archiveAccessOf(
         return { ...(await open(true, signal).catch(refuse)), put: refuse, remove: refuse, growing: null };
       }
     },
-    connect: (url) => createStreamClient({ url }, clock),
+    connect: (url) => createStreamClient(connector.etcd(url), clock),
     openSpool: async () => {
       const store = await openDirectoryArchiveStore(path.join(options.stateDir, SPOOL_DIRECTORY));
       return {
