@@ -158,6 +158,7 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   unreachableTimeoutMs: { key: 'recovery.unreachable_timeout_seconds' },
   volumeTimeoutMs: { key: 'recovery.volume_timeout_seconds' },
   reseedTimeoutMs: { key: 'recovery.reseed_timeout_seconds' },
+  allowDrills: { key: 'recovery.allow_drills' },
   autoReseed: { key: 'recovery.auto_reseed' },
   autoReseedMaxLossMs: { key: 'recovery.auto_reseed_max_loss_seconds' },
   autoReseedIntervalMs: { key: 'recovery.auto_reseed_interval_seconds' },

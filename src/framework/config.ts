@@ -1,4 +1,5 @@
 import type { FrameworkInfo } from '../mesos/wire.ts';
+import type { DrillSettings } from '../protocol/api/drill-routes.ts';
 import { API_LABEL } from '../protocol/api/endpoint-view.ts';
 import type { PlacementConstraint } from '../protocol/options/placement-constraint.ts';
 import type { Spec } from '../reconcile/observation.ts';
@@ -20,6 +21,8 @@ export interface SchedulerConfig {
   /** The tarball URIs with credentials. The cluster record stores them without the credentials. */
   readonly privateUris?: readonly string[];
   readonly bootstrap: BootstrapMode;
+  /** Only the API uses these. */
+  readonly drillSettings?: DrillSettings;
   /** The uninstall options, or `null` if no uninstall was requested. */
   readonly uninstall: { readonly destroyData: boolean } | null;
 }

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { wallMs } from '../identifiers.ts';
 import { SUPERVISOR_PHASES } from '../member-status.ts';
 import { archiveViewSchema } from './archive-view.ts';
+import { drillsViewSchema } from './drill-routes.ts';
 import { endpointViewSchema } from './endpoint-view.ts';
 import { NO_RECOVERY, recoveryViewSchema } from './recoveries.ts';
 
@@ -278,6 +279,8 @@ export const publishedViewSchema = z.object({
   /** The result of the last consistency check between members, or `null` if no check has run yet. */
   comparison: comparedDataSchema.nullable().default(null),
   recovery: recoveryViewSchema.default(NO_RECOVERY),
+  /** Absent if the scheduler is too old for drills. */
+  drills: drillsViewSchema.optional(),
   blocked: z.array(blockedViewSchema),
   warnings: z.array(viewWarningSchema),
   /** Present only if a program has failed and the caller may read secrets. */

@@ -460,6 +460,15 @@ export const OPTIONS = {
     changes: 'restart',
   }),
   ...RECOVERY_OPTIONS,
+  allowDrills: option({
+    name: 'allow-drills',
+    kind: switchKind,
+    initial: 'false',
+    about:
+      'Allow `etcd-mesos drill run --live` to kill or replace one member of the healthy cluster. Such a drill also ' +
+      'needs the API token. See docs/drills.md.',
+    changes: 'restart',
+  }),
   ...ARCHIVE_OPTIONS,
   logLevel: option({
     name: 'log-level',

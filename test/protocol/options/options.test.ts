@@ -252,6 +252,7 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
     bad: ['abc', 'A'.repeat(64), `${'a'.repeat(64)}0`],
     with: ['--artifact-file', 'a.tar'],
   },
+  allowDrills: { good: [['true', 'true']], bad: ['yes'] },
   allowUntestedEtcd: { good: [['true', 'true']], bad: ['yes'] },
   artifactEtcdVersion: {
     good: [
