@@ -1,5 +1,6 @@
 import { isNameTaskId, slotOfTask } from '../protocol/identifiers.ts';
 import { supervisorUrlOf } from '../protocol/launch.ts';
+import { pinOf } from '../protocol/members-port.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { decide } from '../reconcile/decide.ts';
 import type { Decision } from '../reconcile/decision.ts';
@@ -152,5 +153,5 @@ function watchTargetsOf({ seats, oldDisks }: ClusterRecord, { mesos }: Observati
     .map(({ seat }) => seat);
   return [...seats, ...returned]
     .filter(({ taskEnd }) => taskEnd === null || taskEnd.standing === 'asserted')
-    .map((seat) => ({ seat: seat.id, task: seat.task, url: supervisorUrlOf(seat) }));
+    .map((seat) => ({ seat: seat.id, task: seat.task, url: supervisorUrlOf(seat), pin: pinOf(seat) }));
 }

@@ -65,10 +65,10 @@ export function portsWithin(ports: SchedulerPorts, time: ActingTime): TermPorts 
         },
       },
       members: {
-        status: async (url, last, signal) =>
-          await begin(notAsked, async () => await members.status(url, last, either(signal, over))),
-        order: async (url, order, signal) =>
-          await begin(notAsked, async () => await members.order(url, order, either(signal, over))),
+        status: async (url, last, signal, pin) =>
+          await begin(notAsked, async () => await members.status(url, last, either(signal, over), pin)),
+        order: async (url, order, signal, pin) =>
+          await begin(notAsked, async () => await members.order(url, order, either(signal, over), pin)),
         dataFile: (url, request, signal) => members.dataFile(url, request, either(signal, over)),
       },
       recovery: {

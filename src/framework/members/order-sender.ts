@@ -5,7 +5,7 @@ import { keepNewest } from '../../base/newest-entries.ts';
 import type { Clock, Ids } from '../../base/ports.ts';
 import { DEFRAGMENTED } from '../../protocol/api/answers.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
-import type { Members } from '../../protocol/members-port.ts';
+import { type Members, pinOf } from '../../protocol/members-port.ts';
 import {
   isClusterChange,
   type Order,
@@ -146,7 +146,7 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
     if (body.kind === 'run-job') order.access = options.tickets.issue(order, inputOf(body.args.job), task);
     const signed = signOrder(order, options.orderKey);
     return await withDeadline(clock, deadlineMs(body), stopped.signal, (signal) =>
-      options.members.order(supervisorUrlOf(seat), signed, signal),
+      options.members.order(supervisorUrlOf(seat), signed, signal, pinOf(seat)),
     );
   };
 
@@ -243,6 +243,10 @@ export function describeOrder(body: OrderBody): string {
       return `remove member ${body.args.memberId}`;
     case 'member-promote':
       return `promote member ${body.args.memberId}`;
+    case 'member-update':
+      return `change the peer URL of member ${body.args.memberId} to ${body.args.peerUrl}`;
+    case 'tls':
+      return 'store the certificates and TLS settings';
     case 'move-leader':
       return `hand over the leadership to member ${body.args.memberId}`;
     case 'downgrade':
