@@ -61,7 +61,7 @@ ${indent(4, optionalItems(CONSTRAINTS))}
     "DCOS_PACKAGE_FRAMEWORK_NAME": "${name}",
     "DCOS_SERVICE_NAME": "${name}",
     "DCOS_SERVICE_PORT_INDEX": "0",
-    "DCOS_SERVICE_SCHEME": "http",
+    "DCOS_SERVICE_SCHEME": "http${when('service.tls', 's')}",
     "DCOS_SERVICE_WEB_PATH": "/"
   },
   "healthChecks": [

@@ -82,6 +82,18 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
         'Marathon app can see it.',
     },
   },
+  apiRolesFile: {
+    key: 'service.api_roles_secret',
+    secret: 'further API tokens, one `TOKEN NAME ROLE` on each line',
+  },
+  apiCertificateFile: {
+    key: 'service.api_certificate_secret',
+    secret: 'your own certificate for the API, followed by its chain (PEM)',
+  },
+  apiKeyFile: { key: 'service.api_key_secret', secret: 'the key of service.api_certificate_secret (PEM)' },
+  // The app's labels depend on this key, and a template can only test whether a key is set.
+  tls: { key: 'service.tls', property: { enum: ['', 'required'], default: '' } },
+  tlsLifetimeMs: { key: 'service.tls_lifetime_seconds' },
   logLevel: {
     key: 'service.log_level',
     property: { enum: ['OFF', 'FATAL', 'ERROR', 'WARN', 'INFO', 'DEBUG', 'TRACE', 'ALL'] },
@@ -120,6 +132,10 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   snapshotCount: { key: 'etcd.snapshot_count' },
   quotaBytes: { key: 'etcd.quota_backend_bytes' },
   autoCompactionRetentionMs: { key: 'etcd.auto_compaction_retention_hours' },
+  etcdPasswordFile: {
+    key: 'etcd.root_password_secret',
+    secret: 'the password of etcd’s user root, for a cluster with authentication but without TLS',
+  },
   compactKeepRevisions: { key: 'etcd.compact_keep' },
 
   archive: {

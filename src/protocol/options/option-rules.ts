@@ -124,6 +124,10 @@ function credentialProblems(options: SchedulerOptions): readonly OptionProblem[]
     const message = '--api-token and --api-token-file are both set';
     problems.push(contradiction('--api-token', message, 'Remove one of the two options.'));
   }
+  if (options.apiKeyFile !== null && options.apiCertificateFile === null) {
+    const message = '--api-key-file is set, but --api-certificate-file is not';
+    problems.push(contradiction('--api-key-file', message, 'Set both options, or neither.'));
+  }
   if (zkAuthFile !== null && zkState === null && !masterUrls.some(isZooKeeperUrl)) {
     problems.push(
       contradiction(

@@ -1,4 +1,5 @@
 import { CLUSTER_SIZES, DEFAULT_CLUSTER_SIZE } from '../identifiers.ts';
+import { ACCESS_OPTIONS } from './access-options.ts';
 import { ARCHIVE_OPTIONS } from './archive-options.ts';
 import { ARTIFACT_OPTIONS } from './artifact-options.ts';
 import { ETCD_TUNING } from './etcd-tuning.ts';
@@ -21,6 +22,7 @@ import {
 } from './option-kinds.ts';
 import { flag, key, type OptionSpec, option, platform, variable, variable2019 } from './option-spec.ts';
 import { RECOVERY_OPTIONS } from './recovery-options.ts';
+import { TLS_OPTIONS } from './tls-options.ts';
 
 const SECOND_MS = 1000;
 const MINUTE_MS = 60 * SECOND_MS;
@@ -459,6 +461,8 @@ export const OPTIONS = {
     about: 'Time between SIGTERM and SIGKILL when a task is stopped.',
     changes: 'restart',
   }),
+  ...TLS_OPTIONS,
+  ...ACCESS_OPTIONS,
   ...RECOVERY_OPTIONS,
   allowDrills: option({
     name: 'allow-drills',

@@ -158,6 +158,12 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
     ],
     bad: ['x', 'ftp://x', ''],
   },
+  apiRolesFile: { good: [['/roles', '/roles']], bad: [''] },
+  apiCertificateFile: { good: [['/api.pem', '/api.pem']], bad: [''] },
+  apiKeyFile: { good: [['/api.key', '/api.key']], bad: [''], with: ['--api-certificate-file=/api.pem'] },
+  etcdPasswordFile: { good: [['/password', '/password']], bad: [''] },
+  tls: { good: [['required', 'required']], bad: ['on'] },
+  tlsLifetimeMs: { good: [['30d', 30 * 86_400_000]], bad: ['1s'] },
   apiTokenFile: { good: [['t', 't']], bad: [''] },
   cpus: {
     good: [
