@@ -560,6 +560,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         checkedChange(signal, (node) => remove(rejectLearner(node), memberId)),
       memberPromote: (memberId, signal) =>
         checkedChange(signal, (node) => promote(rejectLearner(node), memberId)),
+      memberUpdate: () => Promise.reject(new EtcdError('other', 'the model cannot update a member')),
       moveLeader: (memberId, signal) =>
         checkedRead(signal, async (node) => {
           if (node.role !== 'leader') throw new EtcdError('not-leader', 'etcdserver: not leader');
