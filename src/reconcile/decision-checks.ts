@@ -294,7 +294,7 @@ const riskyStop: Check = ({ seen, decision: { actions, listed, record } }) => {
 /** If the action would stop etcd on a seat, returns that seat. */
 function stoppedBy(action: Action, { seats }: ClusterRecord): Seat | undefined {
   if (action.kind === 'kill') return seats.find(({ task }) => task === action.task);
-  const isStop = action.body.kind === 'stop' || action.body.kind === 'defragment';
+  const isStop = ['stop', 'defragment', 'crash'].includes(action.body.kind);
   return isStop ? seats.find(({ id }) => id === action.seat.id) : undefined;
 }
 

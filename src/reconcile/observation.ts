@@ -42,6 +42,8 @@ export interface Spec {
   /** How long to wait for an updated member to become healthy again. Default 10 min. */
   readonly updateStepTimeoutMs: number;
   readonly recovery: RecoverySpec;
+  /** Whether a drill may break the running cluster (`--allow-drills`). Default false. */
+  readonly allowsDrills?: boolean;
   /** Default: off, with a lifetime of a year. */
   readonly tls?: TlsSpec;
 }
@@ -158,8 +160,19 @@ export interface Observation {
   /** The time since each member last completed a linearizable read, keyed by seat ID. */
   readonly upToDateAgesMs: ReadonlyMap<string, number>;
   readonly recovery: RecoveryObservation;
+  /** Absent unless the cluster record has a drill. */
+  readonly drill?: DrillContact | undefined;
   /** The certificate authorities whose keys the scheduler has, oldest first. Absent until they have been read. */
   readonly authorities?: readonly TrustedAuthority[] | undefined;
+}
+
+/** What this scheduler has heard from the command that runs a drill. */
+export interface DrillContact {
+  readonly id: string;
+  readonly silentMs: number;
+  /** How long the command's writes had stopped when it was last heard. `null` until it has been heard. */
+  readonly pauseMs: number | null;
+  readonly isInHistory: boolean;
 }
 
 export interface ObservedArchive {

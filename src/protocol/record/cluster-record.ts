@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { etcdId, operatorName, slotName, uint64Text, wallMs } from '../identifiers.ts';
+import { liveDrillSchema } from '../live-drill.ts';
 import { disruptionSchema, intentSchema, rolloutSchema, spaceSchema } from './open-changes.ts';
 import {
   OLD_DISKS_MAX,
@@ -141,6 +142,8 @@ export const recordSchema = z.strictObject({
   leaving: z.array(leavingSchema).max(256),
   intent: intentSchema.nullable(),
   disruption: disruptionSchema.nullable(),
+  /** Absent unless a drill is running on the cluster. */
+  drill: liveDrillSchema.optional(),
   rollout: rolloutSchema.nullable(),
   plans: plansSchema,
   space: spaceSchema.nullable(),

@@ -32,8 +32,9 @@ export const disruptionSchema = z.strictObject({
    * - `pause` transfers leadership and then marks the seat as `paused`.
    * - `defragment` rewrites the database, during which etcd does not respond.
    * - `move-leader` only transfers leadership.
+   * - `drill` kills etcd or its supervisor without warning, for the record's `drill`.
    */
-  kind: z.enum(['restart', 'update', 'pause', 'defragment', 'move-leader']),
+  kind: z.enum(['restart', 'update', 'pause', 'defragment', 'move-leader', 'drill']),
   slot: slotName,
   seat: z.string().min(1),
   /** The member's task when the disruption started. A `restart` or `update` disruption terminates this task. */

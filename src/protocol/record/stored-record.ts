@@ -137,6 +137,7 @@ function needsSchema6(record: ClusterRecord): boolean {
   return (
     record.tls !== undefined ||
     JSON.stringify(readBack) !== JSON.stringify(record) ||
+    record.drill !== undefined ||
     recovery?.builder?.earlierEpoch !== undefined ||
     (epoch.voters ?? []).some((voter) => seats.every(({ id }) => id !== voter)) ||
     Object.values(outage?.stopped ?? {}).some(({ kind }) => kind !== 'leaderless') ||

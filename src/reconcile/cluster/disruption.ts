@@ -85,6 +85,7 @@ const NOUNS: Readonly<Record<Disruption['kind'], string>> = {
   pause: 'pause of',
   defragment: 'defragmentation of',
   'move-leader': 'leadership transfer from',
+  drill: 'drill on',
 };
 
 /** Advances the disruption in progress, and clears it when it is complete. */
@@ -98,6 +99,8 @@ export function continueDisruption(pass: Pass, membership: Membership | null): v
     return;
   }
   wakeWithin(pass, BUSY_WAKE_MS);
+  // See `continueDrill`.
+  if (disruption.kind === 'drill') return;
   if (disruption.kind === 'move-leader') {
     moveLeader(pass, membership, disruption, seat);
   } else if (disruption.kind === 'pause') {
@@ -144,7 +147,7 @@ function isBack(pass: Pass, membership: Membership | null, seat: DraftSeat): boo
   return isServingAgain(pass, membership, seat);
 }
 
-function isServingAgain(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
+export function isServingAgain(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   // Without a quorum, no member can become healthy. In that case, only check that etcd is running.
   if (membership === null) return freshStatus(pass, seat)?.phase === 'running';
   const member = memberOf(membership, seat);
