@@ -3,6 +3,7 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
 import type { Members } from '../../protocol/members-port.ts';
+import { pinOf } from '../../protocol/members-port.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { downloadDataFile } from '../../protocol/recovery/download.ts';
@@ -208,7 +209,7 @@ function archivingFile(
   const { clock, log, archiving, tickets } = parts;
   const store = async (signal: AbortSignal): Promise<void> => {
     const { ticket } = tickets.issue(record, file.sha256, 'scheduler');
-    const source = { ...file, from: supervisorUrlOf(seat), ticket };
+    const source = { ...file, from: supervisorUrlOf(seat), ticket, pin: pinOf(seat) };
     const content = {
       file,
       memberId: seat.data?.memberId ?? '0',
