@@ -35,7 +35,8 @@ export function nextEndpointView(
 }
 
 function memberOf(seat: Seat, { disruption }: ClusterRecord): ViewMember {
-  const isInterrupted = disruption?.seat === seat.id && disruption.kind !== 'move-leader';
+  // A drill must surprise the proxies, as a real crash would.
+  const isInterrupted = disruption?.seat === seat.id && !['move-leader', 'drill'].includes(disruption.kind);
   return {
     slot: seat.slot,
     seat: seat.id,
