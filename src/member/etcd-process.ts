@@ -136,6 +136,14 @@ export class EtcdProcess {
     this.#session?.pause.abort();
   }
 
+  /** Sends SIGKILL, and resolves when etcd has exited. It is then restarted as after any other crash. */
+  async crash(): Promise<void> {
+    if (this.#state.kind !== 'running') return;
+    const { process } = this.#state;
+    process.signal('SIGKILL');
+    await isFulfilledWithin(this.#options.clock, KILL_MS_MAX, process.exit);
+  }
+
   /** Sends SIGTERM, then SIGKILL after `graceMs`. Resolves when etcd has exited. */
   async stop(graceMs: number): Promise<void> {
     const session = this.#session;
@@ -241,7 +249,11 @@ export class EtcdProcess {
   }
 }
 
-async function isFulfilledWithin(clock: Clock, durationMs: number, promise: Promise<void>): Promise<boolean> {
+async function isFulfilledWithin(
+  clock: Clock,
+  durationMs: number,
+  promise: Promise<unknown>,
+): Promise<boolean> {
   const timer = new AbortController();
   try {
     return await Promise.race([

@@ -26,12 +26,16 @@ export interface OrderWorkOptions {
   readonly etcd: MemberEtcd;
   readonly jobs: JobRunner;
   readonly dataFiles: DataFileServer;
+  readonly killSelf?: (() => void) | undefined;
   /** Called when the status may have changed. */
   readonly onChange: () => void;
 }
 
 /** Orders that are allowed even if the current epoch's files are corrupt, because a recovery replaces that epoch. */
 const RECOVERY_ORDERS: ReadonlySet<OrderKind> = new Set(['fence', 'tls', 'run-job', 'discard']);
+
+/** The time that a supervisor takes to send its receipt before it kills itself. */
+const RECEIPT_MS = 10;
 
 /** Executes accepted orders and tracks their progress for the member status. */
 export class OrderWork {
@@ -125,6 +129,8 @@ export class OrderWork {
       case 'stop':
         await etcd.process.stop(work.graceMs);
         return done('etcd has stopped');
+      case 'crash':
+        return done(await this.#crash(work.args));
       case 'member-add':
       case 'member-remove':
       case 'member-promote':
@@ -144,6 +150,14 @@ export class OrderWork {
         }
         return await this.#workOnSpace(work);
     }
+  }
+
+  async #crash({ target, pid }: (Order & { kind: 'crash' })['args']): Promise<string> {
+    const { clock, etcd, killSelf } = this.#options;
+    if (etcd.process.pid !== pid) return `etcd no longer has the pid ${pid}, so nothing was killed`;
+    if (target === 'etcd') await etcd.process.crash();
+    else void clock.sleep(RECEIPT_MS).then(killSelf);
+    return `sent SIGKILL to the ${target} process`;
   }
 
   async #workOnSpace(order: Order & SpaceOrder): Promise<Receipt> {

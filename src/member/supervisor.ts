@@ -39,6 +39,8 @@ export interface SupervisorOptions extends MemberEtcdOptions {
   readonly schedulerKey: KeyObject;
   readonly volume: MemberVolume;
   readonly loadJobs: () => Promise<JobWork>;
+  /** Sends SIGKILL to this process. Without it, the member takes no part in drills. */
+  readonly killSelf?: () => void;
   /** The version and short hash of this etcd-mesos build. */
   readonly build: string;
   /** Human-readable warnings about known bugs in this etcd version. */
@@ -46,7 +48,7 @@ export interface SupervisorOptions extends MemberEtcdOptions {
 }
 
 export function createSupervisor(options: SupervisorOptions): Supervisor {
-  const { launch, clock, log, loadJobs, schedulerKey, credentials } = options;
+  const { launch, clock, log, loadJobs, schedulerKey, credentials, killSelf } = options;
   const { cluster, slot, task } = launch;
   const owner = { volumeId: launch.volume.id, walVolumeId: launch.wal?.id ?? null, cluster, slot };
   const board = createStatusBoard(clock);
@@ -59,7 +61,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   const isEtcdDown = (): boolean => etcd.process.state === 'down';
   const jobs = new JobRunner({ clock, log, volume, loadJobs, isEtcdDown, onChange: publish });
   const dataFiles = new DataFileServer({ clock, log, cluster, schedulerKey, jobs, loadJobs });
-  const work = new OrderWork({ clock, log, volume, etcd, jobs, dataFiles, onChange: publish });
+  const work = new OrderWork({ clock, log, volume, etcd, jobs, dataFiles, killSelf, onChange: publish });
   const parts = { volume, etcd, work, jobs };
   const orders = createOrderQueue({
     clock,
@@ -129,7 +131,7 @@ interface Parts {
 }
 
 function draftOf(
-  { launch, build, warnings }: SupervisorOptions,
+  { launch, build, warnings, killSelf }: SupervisorOptions,
   { volume, etcd, work, jobs }: Parts,
 ): StatusDraft {
   const { fence, identity, floor, trouble, dataTrouble, writeTrouble } = volume.known;
@@ -150,6 +152,7 @@ function draftOf(
     warnings: [...warnings],
     ...etcd.status(),
     ...work.status(),
+    ...(killSelf === undefined ? {} : { canCrash: true }),
     recovery: {
       ...volume.known.recovery,
       job: jobs.status(),

@@ -170,6 +170,8 @@ export const memberStatusSchema = z.object({
   openFilesMax: z.number().int().optional(),
   /** The results of the latest defragmentation, compaction and HashKV call. Added in protocol version 2. */
   space: spaceSchema.default(NO_MAINTENANCE_RESULTS),
+  /** Absent if the supervisor is too old for the `crash` order. */
+  canCrash: z.literal(true).optional(),
   /** Absent if the supervisor is too old to take part in a recovery. */
   recovery: recoveryStatusSchema.optional(),
   /** Absent if the supervisor is too old for TLS. */

@@ -68,6 +68,14 @@ const kinds = [
     kind: z.literal('stop'),
     args: z.strictObject({ graceMs: z.number().int().min(0).max(600_000) }),
   }),
+  /**
+   * Send SIGKILL to etcd or to the supervisor itself, for a drill. Nothing happens unless etcd still has this `pid`, so
+   * the order can be repeated. A supervisor supports it only if its status includes the `canCrash` field.
+   */
+  z.strictObject({
+    kind: z.literal('crash'),
+    args: z.strictObject({ target: z.enum(['etcd', 'supervisor']), pid: z.number().int() }),
+  }),
   /** Add a learner with this peer URL. If such a member already exists, return its ID (invariant S2). */
   z.strictObject({ kind: z.literal('member-add'), args: z.strictObject({ peerUrl: url, voters }) }),
   /** Remove a member. Succeeds if the member has already been removed. */

@@ -92,6 +92,7 @@ export async function runMember(options: {
     etcd: async (url) => (await loadClients()).connect(url),
     log,
     etcdLog: (line) => void process.stderr.write(`${line}\n`),
+    killSelf: () => process.kill(process.pid, 'SIGKILL'),
     build: `${VERSION}+${BUILD_ID}`,
     etcdVersion: version,
     warnings,
