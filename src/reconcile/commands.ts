@@ -6,6 +6,7 @@ import { applyPodCommand, type MoveLeaderCommand, type PodCommand } from './comm
 import { applyRecoveryCommand, type RecoveryCommand } from './commands/recovery-commands.ts';
 import { applyScaleCommand, type ScaleCommand } from './commands/scale-command.ts';
 import { applySpaceCommand, type DefragmentCommand, type DisarmCommand } from './commands/space-commands.ts';
+import { applyTlsCommand, type TlsCommand } from './commands/tls-commands.ts';
 import {
   cancelUninstall,
   refuseWhileUninstalling,
@@ -24,6 +25,7 @@ export type OperatorCommand =
   | ScaleCommand
   | RecoveryCommand
   | DiscardCommand
+  | TlsCommand
   | PlanCommand;
 
 /** Computes the result of a command. The caller must store the returned record before sending the response. */
@@ -42,6 +44,7 @@ export function applyCommand(
       ? { record, answer: already('the plan is not paused') }
       : refuseWhileUninstalling(record);
   }
+  if (command.kind === 'tls') return applyTlsCommand(record, command, context);
   if (command.kind === 'discard-disk') return applyDiscardCommand(record, command, context);
   if (command.kind === 'recover' || command.kind === 'restore')
     return applyRecoveryCommand(record, command, context);

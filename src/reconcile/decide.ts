@@ -37,6 +37,8 @@ import { recordVoters } from './recovery/voters.ts';
 import { rulesOf } from './recovery-kinds.ts';
 import { compactExpired } from './space/compaction.ts';
 import { maintainSpace } from './space/space.ts';
+import { deliverStates, excuseExpired, withoutEarlyStarts } from './tls/certificates.ts';
+import { rollTls, tendTls } from './tls/rounds.ts';
 import { rollOut } from './updates/rollout.ts';
 
 /**
@@ -46,6 +48,8 @@ import { rollOut } from './updates/rollout.ts';
 export function decide(spec: Spec, record: ClusterRecord, seen: Observation): Decision {
   const pass = startPass(spec, record, seen);
   correctOlderCopy(pass);
+  tendTls(pass);
+  excuseExpired(pass);
   recordVoters(pass, membershipOf(pass));
   recordEvidence(pass);
   if (isUninstalling(pass.record)) return decideUninstall(pass);
@@ -82,7 +86,10 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
     }
   }
   continueDisruption(pass, membership);
-  if (!forming) rollOut(pass, membership);
+  if (!forming) {
+    rollOut(pass, membership);
+    rollTls(pass, membership);
+  }
   if (!isRecordStale) keepMembersRunning(pass, membership);
   updateNameTasks(pass, membership);
   removeUnknown(pass, membership);
@@ -117,7 +124,9 @@ function decisionOf(
   pass: Pass,
   rest: Pick<Decision, 'actions' | 'givenUp'> & { readonly membership: Membership | null },
 ): Decision {
-  const { actions, givenUp, membership } = rest;
+  const { givenUp, membership } = rest;
+  deliverStates(pass);
+  const actions = withoutEarlyStarts(pass, rest.actions);
   const members = memberStatesOf(pass, membership);
   listKeptData(pass);
   return {

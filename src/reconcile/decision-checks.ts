@@ -112,6 +112,8 @@ function isExplained(body: OrderBody, { intent, disruption, epoch }: ClusterReco
     }
     case 'member-promote':
       return intent?.add?.memberId === body.args.memberId;
+    case 'member-update':
+      return disruption?.kind === 'reconfigure' && disruption.begun && intent === null;
     case 'move-leader':
       return intent !== null || disruption !== null;
     default:

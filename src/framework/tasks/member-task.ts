@@ -72,7 +72,6 @@ export function launchOf(input: MemberTaskInput): Launch {
     ...(seat.wal === null ? {} : { wal: { path: WAL_VOLUME_PATH, id: seat.wal.volumeId } }),
     ...(seat.storage === 'sandbox' ? { storage: 'sandbox' } : {}),
     host: seat.host,
-    ...(seat.scheme === undefined ? {} : { scheme: seat.scheme }),
     ports: seat.ports,
     ...etcdIn(input.artifact),
     etcd: seat.pinned.etcd,

@@ -9,6 +9,7 @@ import { decommissionPhases } from './decommission-plan.ts';
 import { type Phase, phaseOf, planOf, type Step, step } from './plan-parts.ts';
 import { recoveryPhases } from './recovery-plan.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
+import { tlsPlan } from './tls-plan.ts';
 import { updatePlan, withPauseStatus } from './update-plan.ts';
 
 /**
@@ -30,6 +31,7 @@ export function plansOf(
     planOf('recovery', 'parallel', recoveryPhases(record, snapshot)),
     updatePlan(record, observation, spec),
     planOf('decommission', 'serial', decommissionPhases(record, observation)),
+    ...(record.tls === undefined ? [] : [tlsPlan(record, record.tls, snapshot.decision?.blocked ?? [])]),
   ].map((plan) => withPauseStatus(plan, record));
 }
 

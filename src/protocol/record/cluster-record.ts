@@ -41,7 +41,7 @@ const upgradeFullSchema = z.strictObject({
 export type UpgradeFull = z.infer<typeof upgradeFullSchema>;
 
 /** The plans that operators can pause or force. */
-export const PLAN_NAMES = ['deploy', 'recovery', 'update', 'decommission'] as const;
+export const PLAN_NAMES = ['deploy', 'recovery', 'update', 'decommission', 'tls'] as const;
 export type PlanName = (typeof PLAN_NAMES)[number];
 
 const plansSchema = z.strictObject({

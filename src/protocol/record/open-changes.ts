@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { etcdId, operatorName, slotName, uint64Text, wallMs } from '../identifiers.ts';
 import { etcdOptions } from '../launch.ts';
+import { tlsSetupSchema } from '../tls/member-tls.ts';
 
 /**
  * The membership change in progress. Only one change runs at a time (invariant S2). The next step is derived from
@@ -33,8 +34,9 @@ export const disruptionSchema = z.strictObject({
    * - `defragment` rewrites the database, during which etcd does not respond.
    * - `move-leader` only transfers leadership.
    * - `drill` kills etcd or its supervisor without warning, for the record's `drill`.
+   * - `reconfigure` restarts etcd, but not its task, with another TLS setup.
    */
-  kind: z.enum(['restart', 'update', 'pause', 'defragment', 'move-leader', 'drill']),
+  kind: z.enum(['restart', 'update', 'pause', 'defragment', 'move-leader', 'drill', 'reconfigure']),
   slot: slotName,
   seat: z.string().min(1),
   /** The member's task when the disruption started. A `restart` or `update` disruption terminates this task. */
@@ -48,6 +50,8 @@ export const disruptionSchema = z.strictObject({
   handoverMs: z.number().min(0),
   /** The target of a `move-leader` disruption. `null` for other kinds, which choose a new leader when needed. */
   heir: etcdId.nullable(),
+  /** What a `reconfigure` disruption changes. The seat gets the new setup when the disruption starts. */
+  change: z.strictObject({ from: tlsSetupSchema, to: tlsSetupSchema }).optional(),
   /** Whether the disruption has started. If so, the member no longer counts as healthy. Stored before taking action. */
   begun: z.boolean(),
 });

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { etcdId, logPosition, operatorName, slotName, wallMs } from '../identifiers.ts';
-import { etcdOptions, storedScheme } from '../launch.ts';
+import { etcdOptions } from '../launch.ts';
 import { seatTlsSchema } from './tls-record.ts';
 
 const taskEndSchema = z.strictObject({
@@ -57,7 +57,6 @@ export const seatSchema = z.strictObject({
   attributes: z.record(z.string(), z.string()),
   /** The agent's IP address, which peers and clients connect to. */
   host: z.string().min(1),
-  scheme: storedScheme,
   ports: z.strictObject({ peer: z.number().int(), client: z.number().int(), supervisor: z.number().int() }),
   volumeId: z.string().min(1),
   /**

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { operatorName, wallMs } from '../identifiers.ts';
+import { issuedListSchema } from '../tls/issued.ts';
 import { authorityId, grantSchema, tlsSetupSchema, trustedAuthoritySchema } from '../tls/member-tls.ts';
 
 /** What a seat's member runs with, or is being restarted with. */
@@ -18,12 +19,17 @@ export const tlsRecordSchema = z.strictObject({
   wanted: z.enum(['required', 'off']),
   /** Whether the client ports still serve the scheme from before the switch. Only an operator ends that. */
   keepsOldScheme: z.boolean(),
+  /** Counts the changes of setups and revocations. A volume with a higher number shows that the record is old. */
+  revision: z.number().int().min(1),
   /** The trusted authorities, oldest first. There are several while the authority is being replaced. */
   authorities: z.array(trustedAuthoritySchema).max(8),
   /** The authority that signs, and since when. `null` until the first authority exists. */
   signer: z.strictObject({ id: authorityId, sinceMs: wallMs }).nullable(),
-  /** Set while a new authority is needed. Only an authority that was made after `afterMs` will do. */
-  wantsAuthority: z.strictObject({ afterMs: wallMs }).nullable(),
+  /** Whether the scheduler is to create an authority. */
+  wantsAuthority: z.boolean(),
+  /** Whether the members are to trust only the signer. */
+  dropsOld: z.boolean(),
+  issued: issuedListSchema,
   /** The serial numbers that the members had as revoked when a lost record was rebuilt. */
   inheritedRevocations: z.array(z.string().min(1)).max(1024),
   /** The switch or the replacement of the authority that is in progress. */
@@ -33,6 +39,8 @@ export const tlsRecordSchema = z.strictObject({
       openedAtMs: wallMs,
       /** Whether an operator allowed restarts that interrupt the quorum, and locking out clients of an old authority. */
       forced: z.boolean(),
+      /** How long nothing has stood in the way of the next restart. */
+      steadyMs: z.number().min(0),
     })
     .nullable(),
 });

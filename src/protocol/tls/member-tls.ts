@@ -47,6 +47,8 @@ export type Grant = z.infer<typeof grantSchema>;
  * volume and shows it in its status, so the scheduler sees what is left to deliver, and can rebuild a lost record.
  */
 export const memberTlsSchema = z.object({
+  /** See `TlsRecord.revision`. */
+  revision: z.number().int().min(0),
   setup: tlsSetupSchema,
   /** The authorities that `setup` names. */
   authorities: z.array(trustedAuthoritySchema).max(8),

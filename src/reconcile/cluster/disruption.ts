@@ -17,6 +17,8 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { type Objection, objectionToStoppingVoter } from '../quorum.ts';
+import { applySetup } from '../tls/restart.ts';
+import { isSettled } from '../tls/setups.ts';
 
 /*
  * A disruption is a planned stop, restart or defragmentation of a member. Only one member is disrupted at a time, and
@@ -59,7 +61,8 @@ export function riskToQuorum(pass: Pass, membership: Membership | null, seat: Dr
 export function openDisruption(
   pass: Pass,
   seat: DraftSeat,
-  what: Pick<Disruption, 'kind' | 'by' | 'reason' | 'forced'> & Partial<Pick<Disruption, 'heir' | 'id'>>,
+  what: Pick<Disruption, 'kind' | 'by' | 'reason' | 'forced'> &
+    Partial<Pick<Disruption, 'heir' | 'id' | 'change'>>,
 ): void {
   pass.record.disruption = {
     id: `disruption-${pass.seen.freshId}`,
@@ -86,6 +89,7 @@ const NOUNS: Readonly<Record<Disruption['kind'], string>> = {
   defragment: 'defragmentation of',
   'move-leader': 'leadership transfer from',
   drill: 'drill on',
+  reconfigure: 'TLS restart of',
 };
 
 /** Advances the disruption in progress, and clears it when it is complete. */
@@ -110,6 +114,10 @@ export function continueDisruption(pass: Pass, membership: Membership | null): v
       seat.paused = null;
       pass.record.disruption = null;
     }
+  } else if (disruption.kind === 'reconfigure') {
+    if (!disruption.begun || !isSettled(pass, membership, seat))
+      stopMember(pass, membership, disruption, seat);
+    else if (isServingAgain(pass, membership, seat)) pass.record.disruption = null;
   } else if (seat.task === disruption.task && seat.taskEnd === null) {
     if (disruption.kind === 'defragment') defragment(pass, membership, disruption, seat);
     else stopMember(pass, membership, disruption, seat);
@@ -181,6 +189,9 @@ function stopMember(
   if (disruption.kind === 'pause') {
     // From now on, `keepMembersRunning` keeps etcd stopped.
     seat.paused = { by, atMs: pass.seen.wallMs };
+  } else if (disruption.kind === 'reconfigure') {
+    if (seat.tls !== undefined) Object.assign(seat.tls, disruption.change?.to);
+    applySetup(pass, membership, seat, `${what}: ${reason}`);
   } else if (disruption.kind === 'defragment') {
     const limitMs = defragmentLimitMs(freshStatus(pass, seat)?.probe?.dbSizeBytes ?? 0);
     const args = { run: disruption.id, limitMs };
@@ -195,10 +206,11 @@ function stopMember(
 /** Proxies learn within half a second that a member is about to be disrupted, and then move their clients away. */
 const DRAIN_MS = 1_000;
 
-/** Only a defragmentation waits for the proxies. An etcd that is stopped asks its clients to leave by itself. */
+/** An etcd that is stopped asks its clients to leave by itself, but with TLS it does not wait for them. */
 function waitsForDrain(pass: Pass, { kind, openedAtMs }: Draft<Disruption>): boolean {
   const waitedMs = pass.seen.wallMs - openedAtMs;
-  if (kind !== 'defragment' || pass.record.size === 1 || waitedMs < 0 || waitedMs >= DRAIN_MS) return false;
+  const isAbrupt = kind === 'defragment' || (pass.record.tls !== undefined && kind !== 'pause');
+  if (!isAbrupt || pass.record.size === 1 || waitedMs < 0 || waitedMs >= DRAIN_MS) return false;
   wakeWithin(pass, DRAIN_MS - waitedMs);
   return true;
 }

@@ -1,13 +1,14 @@
 import { readPin } from '../../protocol/artifact-pin.ts';
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { compareUint64 } from '../../protocol/identifiers.ts';
-import { peerUrlOf } from '../../protocol/launch.ts';
+import { includesAddress, peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus, Probe } from '../../protocol/member-status.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { FAILING_MS } from '../../protocol/serving.ts';
 import type { ClusterHealth, MemberList, MemberState } from '../decision.ts';
 import { FRESH_MS } from '../observation.ts';
 import { type DraftSeat, freshStatus, type Pass, viewOf } from '../pass.ts';
+import { hasExpired, hasSetup } from '../tls/setups.ts';
 import { seatsHidingStatus } from './etcd-authentication.ts';
 import { type HashVerdict, verdictOf } from './hashes.ts';
 
@@ -122,6 +123,7 @@ function isBeingStopped(pass: Pass, seat: DraftSeat): boolean {
   if (seat.paused !== null) return true;
   if (disruption === null || !disruption.begun) return false;
   if (disruption.seat !== seat.id || disruption.task !== seat.task) return false;
+  if (disruption.kind === 'reconfigure') return !hasSetup(pass, seat);
   if (disruption.kind === 'defragment') return !isDefragmented(pass, seat);
   return disruption.kind === 'restart' || disruption.kind === 'update';
 }
@@ -136,7 +138,7 @@ export function isDefragmented(pass: Pass, seat: DraftSeat): boolean {
 export function memberOf(membership: Pick<MemberList, 'members'>, seat: Seat): EtcdMember | undefined {
   const { memberId } = seat.data ?? { memberId: null };
   if (memberId !== null) return membership.members.find((member) => member.id === memberId);
-  return membership.members.find((member) => member.peerUrls.includes(peerUrlOf(seat)));
+  return membership.members.find((member) => includesAddress(member.peerUrls, peerUrlOf(seat)));
 }
 
 /** Whether the seat's member is a healthy voter. */
@@ -218,6 +220,7 @@ export function healthOf(
   if (pass.record.epoch.phase !== 'formed') return { state: 'forming', ...base };
   if (pass.outlook !== null && pass.outlook.state !== 'waiting') return { state: 'quorum-lost', ...base };
   if (silent.length > 0) return { state: 'needs-user', ...base };
+  if (pass.record.seats.some((seat) => hasExpired(pass, seat))) return { state: 'unknown', ...base };
   // If etcd restarts without a quorum, it responds to its peers but not to status requests. Report this as a lost
   // quorum.
   const isStranded =

@@ -1,0 +1,111 @@
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { TlsRecord } from '../../protocol/record/tls-record.ts';
+import { servesPlain, servesTls } from '../../protocol/tls/member-tls.ts';
+import {
+  type AppliedCommand,
+  already,
+  answerCommand,
+  type CommandAnswer,
+  type CommandContext,
+  done,
+  refused,
+} from '../command-answers.ts';
+import type { Draft, Pass } from '../pass.ts';
+import { canSign, isRotating } from '../tls/authorities.ts';
+import { newChange } from '../tls/rounds.ts';
+import { boundSeats, hasSetup } from '../tls/setups.ts';
+import { followTlsOption, want } from '../tls/wanted-state.ts';
+
+export const TLS_VERBS = ['enable', 'disable', 'close', 'rotate-ca'] as const;
+
+export interface TlsCommand {
+  readonly kind: 'tls';
+  readonly verb: (typeof TLS_VERBS)[number];
+  /**
+   * Whether to restart members even if the cluster briefly loses its quorum, which invariant S9 normally forbids. For
+   * `rotate-ca`, also whether to lock out the clients that still have a certificate of the old authority.
+   */
+  readonly force: boolean;
+  readonly by: string;
+}
+
+export function applyTlsCommand(
+  record: ClusterRecord,
+  command: TlsCommand,
+  context: CommandContext,
+): AppliedCommand {
+  return answerCommand(record, context, (pass) => {
+    followTlsOption(pass);
+    const { tls } = pass.record;
+    const { verb, force, by } = command;
+    if (tls === undefined) return answerWithoutTls(pass, command);
+    const answer = ANSWERS[verb](pass, tls);
+    if (answer.outcome === 'refused') return answer;
+    if (answer.outcome === 'done') tls.change = { ...newChange(pass, by), forced: force };
+    else if (force && tls.change?.forced === false) tls.change.forced = true;
+    else return answer;
+    return done(`${answer.message}${force ? '; members restart even if that interrupts the cluster' : ''}`);
+  });
+}
+
+function answerWithoutTls({ spec }: Pass, { verb }: TlsCommand): CommandAnswer {
+  if (spec.tls?.isRequired === true)
+    return refused('the cluster is being formed or recovered', 'The switch to TLS starts afterwards.');
+  return verb === 'disable' || verb === 'close'
+    ? already('the cluster does not use TLS')
+    : refused('the cluster does not use TLS', NEEDS_OPTION);
+}
+
+const NEEDS_OPTION = 'Restart the scheduler with --tls=required.';
+const FOLLOW = 'to follow it, run etcd-mesos plan show tls';
+
+const ANSWERS: Readonly<Record<TlsCommand['verb'], (pass: Pass, tls: Draft<TlsRecord>) => CommandAnswer>> = {
+  enable: (_, { wanted, change }) => {
+    if (wanted === 'off') return refused('the cluster is being switched away from TLS', NEEDS_OPTION);
+    return already(change === null ? 'the cluster serves TLS' : 'the switch to TLS is in progress');
+  },
+  disable,
+  close,
+  'rotate-ca': rotate,
+};
+
+function disable(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
+  if (pass.spec.tls?.isRequired === true)
+    return refused('the scheduler runs with --tls=required', 'Restart it with --tls=off first.');
+  if (tls.wanted === 'off') return already('the switch away from TLS has been started');
+  if (pass.record.epoch.phase === 'adopting' || pass.record.recovery !== null)
+    return refused('the cluster is being adopted or recovered', 'Repeat the command afterwards.');
+  want(pass, 'off');
+  return done(`the switch away from TLS has been started, and opens the cluster to everyone; ${FOLLOW}`);
+}
+
+function close(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
+  const isOn = tls.wanted === 'required';
+  const [old, next] = isOn ? ['http', 'https'] : ['https', 'http'];
+  if (!tls.keepsOldScheme) return already(`${old} is closed${tls.change === null ? '' : ', or about to be'}`);
+  const serves = isOn ? servesTls : servesPlain;
+  const late = boundSeats(pass).filter((seat) => !serves(seat) || !hasSetup(pass, seat));
+  if (late.length > 0 && tls.change !== null) {
+    return refused(
+      `not all members serve ${next} yet, so clients cannot have moved`,
+      'Wait until etcd-mesos plan show tls asks for this command.',
+    );
+  }
+  tls.keepsOldScheme = false;
+  return done(`the members stop serving ${old}, one at a time; ${FOLLOW}`);
+}
+
+/** As many as a member's setup can name. */
+const AUTHORITIES_MAX = 8;
+
+function rotate(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
+  const canFinish = tls.wantsAuthority || canSign(pass, tls.authorities.at(-1)?.id);
+  if (tls.signer === null) return refused('the first certificate authority is still being created');
+  if (isRotating(tls) && canFinish) return already('the certificate authority is being replaced');
+  if (tls.authorities.length >= AUTHORITIES_MAX) {
+    const hint = 'Check that the scheduler’s state survives a restart, and restore the newest key.';
+    return refused(`the keys of ${AUTHORITIES_MAX} certificate authorities in a row were lost`, hint);
+  }
+  tls.wantsAuthority = true;
+  return done(`the certificate authority is being replaced; ${FOLLOW}`);
+}

@@ -1,0 +1,104 @@
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { TlsRecord } from '../../protocol/record/tls-record.ts';
+import { holdersOf } from '../../protocol/tls/issued.ts';
+import { servesTls, type TrustedAuthority } from '../../protocol/tls/member-tls.ts';
+import { type Draft, type Facts, freshStatus, type Pass, wakeWithin } from '../pass.ts';
+import { isPaused } from '../paused-plans.ts';
+import { boundSeats, hasSetup, storedOn } from './setups.ts';
+
+/*
+ * Replaces the certificate authority in three steps: the members trust the new one too, the new one signs, and the
+ * members stop trusting the old one. No step needs the old authority's key.
+ */
+
+/** Whether the scheduler must create an authority. @param held see `Observation.authorities` */
+export function needsNewAuthority(
+  { tls }: Pick<ClusterRecord, 'tls'>,
+  held: readonly TrustedAuthority[],
+): boolean {
+  return tls?.wantsAuthority === true && unnamedOf(tls, held) === undefined;
+}
+
+function unnamedOf(tls: TlsRecord, held: readonly TrustedAuthority[]): TrustedAuthority | undefined {
+  return held.findLast(({ id }) => tls.authorities.every((named) => named.id !== id));
+}
+
+/** Whether the scheduler has the key of the authority. */
+export function canSign({ seen }: Pick<Facts, 'seen'>, id: string | undefined): boolean {
+  return seen.authorities?.some((held) => held.id === id) === true;
+}
+
+export function isRotating({ authorities, wantsAuthority }: TlsRecord): boolean {
+  return authorities.length + (wantsAuthority ? 1 : 0) > 1;
+}
+
+/** An authority is replaced unasked once only this share of its lifetime is left. */
+const LAST_SHARE = 0.2;
+
+export function tendAuthorities(pass: Pass, tls: Draft<TlsRecord>): void {
+  const { wallMs, authorities: held = [] } = pass.seen;
+  const created = tls.wantsAuthority ? unnamedOf(tls, held) : undefined;
+  if (created !== undefined) {
+    const { id, certificate, notBeforeMs, notAfterMs } = created;
+    tls.authorities.push({ id, certificate, notBeforeMs, notAfterMs });
+    tls.signer ??= { id, sinceMs: wallMs };
+    tls.wantsAuthority = false;
+    tls.dropsOld = false;
+  }
+  const newest = tls.authorities.at(-1);
+  if (newest === undefined || tls.wantsAuthority) {
+    wakeWithin(pass, 1000);
+  } else if (tls.authorities.length > 1) {
+    if (!isPaused(pass.record, 'tls')) continueRotation(pass, tls, newest);
+  } else if (canSign(pass, newest.id)) {
+    const { notBeforeMs, notAfterMs } = newest;
+    tls.wantsAuthority = notAfterMs - wallMs < (notAfterMs - notBeforeMs) * LAST_SHARE;
+  }
+}
+
+function continueRotation(pass: Pass, tls: Draft<TlsRecord>, newest: TrustedAuthority): void {
+  const { id } = newest;
+  wakeWithin(pass, 1000);
+  if (tls.signer?.id !== id) {
+    if (canSign(pass, id) && doAllTrust(pass, tls, (trusted) => trusted.includes(id)))
+      tls.signer = { id, sinceMs: pass.seen.wallMs };
+  } else if (!tls.dropsOld) {
+    tls.dropsOld = whoNeedsOld(pass, tls) === null;
+  } else if (doAllTrust(pass, tls, (trusted) => trusted.join() === id)) {
+    tls.authorities = [newest];
+    tls.dropsOld = false;
+  }
+}
+
+/** The members that a step waits for. A forced change does not wait for those that do not respond. */
+function awaitedSeats(facts: Facts, { change }: TlsRecord): ClusterRecord['seats'] {
+  return boundSeats(facts).filter((seat) => change?.forced !== true || freshStatus(facts, seat) !== null);
+}
+
+function doAllTrust(facts: Facts, tls: TlsRecord, isRight: (trusted: readonly string[]) => boolean): boolean {
+  return awaitedSeats(facts, tls).every(
+    (seat) =>
+      seat.tls !== undefined && hasSetup(facts, seat) && (!servesTls(seat) || isRight(seat.tls.trusted)),
+  );
+}
+
+/** Proxies notice a new signer within five seconds, and then renew their certificates. */
+const PROXIES_MS = 15_000;
+
+/** Says who would be locked out if only the signer were trusted, or returns `null`. */
+export function whoNeedsOld(facts: Facts, tls: TlsRecord): string | null {
+  const { signer, authorities, issued, change } = tls;
+  const { wallMs } = facts.seen;
+  const member = awaitedSeats(facts, tls).find(
+    (seat) => servesTls(seat) && storedOn(facts, seat)?.grant?.authority !== signer?.id,
+  );
+  if (member !== undefined) return `waiting for ${member.slot} to get its new certificates`;
+  if (Math.abs(wallMs - (signer?.sinceMs ?? wallMs)) < PROXIES_MS)
+    return 'waiting for the proxies to renew their certificates';
+  const holders = authorities.flatMap(({ id }) => (id === signer?.id ? [] : holdersOf(issued, id, wallMs)));
+  if (holders.length === 0 || change?.forced === true) return null;
+  return (
+    `waiting for ${holders.join(', ')} to get a certificate of the new authority. For each name, run etcd-mesos tls ` +
+    'issue or etcd-mesos tls revoke. To lock them all out, run etcd-mesos tls rotate-ca --force'
+  );
+}

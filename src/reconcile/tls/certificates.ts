@@ -1,0 +1,155 @@
+import type { OrderBody } from '../../protocol/orders.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
+import type { TlsRecord } from '../../protocol/record/tls-record.ts';
+import { revokedSerials } from '../../protocol/tls/issued.ts';
+import { type Grant, type MemberTls, servesTls } from '../../protocol/tls/member-tls.ts';
+import type { Action } from '../decision.ts';
+import {
+  BUSY_WAKE_MS,
+  block,
+  type Draft,
+  type DraftSeat,
+  type Facts,
+  freshStatus,
+  nameOf,
+  type Pass,
+  wakeWithin,
+} from '../pass.ts';
+import { canSign } from './authorities.ts';
+import { hasExpired, isSameSetup, OPEN, setupOf, storedOn } from './setups.ts';
+
+/*
+ * Keeps the TLS state on every volume equal to the one that the record implies. Nothing here depends on etcd, on a
+ * quorum or on a valid certificate, so it also works when everything has expired.
+ */
+
+const YEAR_MS = 365 * 24 * 3600_000;
+/** Certificates are backdated by more than this, so a clock that was set back by less does not invalidate them. */
+const CLOCK_SLACK_MS = 600_000;
+
+function supervisedSeats({ record }: Pass): DraftSeat[] {
+  return [...record.seats, ...record.oldDisks.map(({ seat }) => seat)];
+}
+
+/** Pins the members' keys, and decides on first and renewed certificates. */
+export function grantCertificates(pass: Pass, { signer }: TlsRecord): void {
+  const { wallMs } = pass.seen;
+  const lifetimeMs = pass.spec.tls?.lifetimeMs ?? YEAR_MS;
+  for (const seat of supervisedSeats(pass)) {
+    const { tls, task } = seat;
+    const shown = freshStatus(pass, seat)?.tls?.publicKey;
+    if (tls === undefined || shown === undefined) continue;
+    if (tls.key?.task !== task) tls.key = { publicKey: shown, task };
+    const { publicKey } = tls.key;
+    if (!servesTls(seat) || tls.grant?.publicKey !== publicKey) tls.grant = null;
+    if (signer === null || !canSign(pass, signer.id) || !tls.trusted.includes(signer.id)) continue;
+    if (tls.grant?.authority !== signer.id || dueInMs(tls.grant, wallMs, lifetimeMs) <= 0)
+      tls.grant = { authority: signer.id, publicKey, issuedAtMs: wallMs, notAfterMs: wallMs + lifetimeMs };
+    wakeWithin(pass, Math.ceil(dueInMs(tls.grant, wallMs, lifetimeMs)));
+  }
+}
+
+function dueInMs({ issuedAtMs, notAfterMs }: Grant, nowMs: number, lifetimeMs: number): number {
+  if (nowMs < issuedAtMs - CLOCK_SLACK_MS) return 0;
+  return issuedAtMs + Math.min(lifetimeMs, notAfterMs - issuedAtMs) / 3 - nowMs;
+}
+
+/** Returns the state that the seat's volume should hold, or `null` if it cannot be put together yet. */
+function stateOf({ tls }: ClusterRecord, seat: Seat): MemberTls | null {
+  const revision = tls?.revision ?? 0;
+  if (tls !== undefined && seat.tls === undefined) return null;
+  if (tls === undefined || !servesTls(seat))
+    return { revision, setup: OPEN, authorities: [], grant: null, revoked: [] };
+  const setup = setupOf(seat);
+  const grant = seat.tls?.grant ?? null;
+  const authorities = tls.authorities.filter(({ id }) => setup.trusted.includes(id));
+  if (grant === null || authorities.length === 0) return null;
+  const revoked = [...new Set([...tls.inheritedRevocations, ...revokedSerials(tls.issued)])].sort();
+  return { revision, setup, authorities, grant, revoked };
+}
+
+/** Compares everything that the revision counts, which is all but the certificates. */
+function isSamePolicy(one: MemberTls, other: MemberTls): boolean {
+  return isSameSetup(one.setup, other.setup) && one.revoked.join() === other.revoked.join();
+}
+
+function isStored(stored: MemberTls | null, state: MemberTls): boolean {
+  if (state.setup.stage === 'open') return stored === null || stored.setup.stage === 'open';
+  if (stored === null || stored.revision !== state.revision || !isSamePolicy(stored, state)) return false;
+  return (['authority', 'publicKey', 'issuedAtMs'] as const).every(
+    (field) => stored.grant?.[field] === state.grant?.[field],
+  );
+}
+
+/** Whether the seat's volume holds the state that the record implies. */
+export function isDelivered(facts: Facts, seat: Seat): boolean {
+  const state = stateOf(facts.record, seat);
+  return state !== null && isStored(storedOn(facts, seat), state);
+}
+
+export function deliverStates(pass: Pass): void {
+  const { record } = pass;
+  const seats = supervisedSeats(pass).filter((seat) => freshStatus(pass, seat)?.tls !== undefined);
+  if (record.tls !== undefined) countChanges(pass, record.tls, seats);
+  for (const seat of seats) {
+    const state = stateOf(record, seat);
+    const stored = storedOn(pass, seat);
+    if (state === null || isStored(stored, state)) continue;
+    // During an adoption, a volume may still turn out to belong to a closed cluster.
+    if (record.tls === undefined && record.epoch.phase === 'adopting') continue;
+    pass.deliveries.push(structuredClone({ seat, state, reason: reasonFor(stored, state) }));
+    wakeWithin(pass, BUSY_WAKE_MS);
+  }
+}
+
+/** No two different policies reach a volume under the same revision. */
+function countChanges(pass: Pass, tls: Draft<TlsRecord>, seats: readonly DraftSeat[]): void {
+  for (const seat of seats) {
+    const [stored, state] = [storedOn(pass, seat), stateOf(pass.record, seat)];
+    if (stored === null || state === null || stored.revision < tls.revision) continue;
+    tls.revision = stored.revision + (isSamePolicy(stored, state) ? 0 : 1);
+  }
+}
+
+function reasonFor(stored: MemberTls | null, state: MemberTls): string {
+  if (stored === null) return 'the member has no certificates yet';
+  if (!isSameSetup(stored.setup, state.setup)) return 'the member’s TLS setup has changed';
+  if (!isSamePolicy(stored, state)) return 'the list of revoked certificates has changed';
+  return stored.grant?.issuedAtMs === state.grant?.issuedAtMs
+    ? 'the cluster’s TLS state has changed'
+    : 'the member’s certificates are due for renewal';
+}
+
+/** Whether the order makes a member, starts an etcd or moves data. Reading a log does none of that. */
+function needsSetup(body: OrderBody): boolean {
+  if (body.kind === 'run-job') return body.args.job.kind !== 'read-log';
+  return body.kind === 'prepare' || body.kind === 'start' || body.kind === 'start-draft';
+}
+
+/** Withholds such orders until the volume has its TLS state, so that a closed cluster is never open for a moment. */
+export function withoutEarlyStarts(pass: Pass, actions: readonly Action[]): Action[] {
+  return actions.filter((action) => {
+    if (action.kind !== 'order' || !needsSetup(action.body) || isDelivered(pass, action.seat)) return true;
+    const { seat } = action;
+    const why =
+      freshStatus(pass, seat)?.tls === undefined
+        ? 'its supervisor is too old for TLS. Restart the scheduler with a tarball or image of its own release'
+        : 'it has not got its certificates yet';
+    block(pass, 'tls-waits', seat.slot, `${nameOf(seat)} cannot start, because ${why}`);
+    return false;
+  });
+}
+
+/** An expired certificate cuts a sound member off. That must not count towards a replacement or a failed election. */
+export function excuseExpired(pass: Pass): void {
+  const { seats, outage, tls } = pass.record;
+  for (const seat of seats.filter((one) => hasExpired(pass, one))) {
+    seat.absentMs = 0;
+    if (outage !== null) outage.leaderlessMs = 0;
+    const next = canSign(pass, tls?.signer?.id)
+      ? 'are being renewed'
+      : 'cannot be renewed without the key of the certificate authority; run etcd-mesos tls rotate-ca --force';
+    block(pass, 'certificate-expired', seat.slot, `the member’s certificates have expired, and ${next}`);
+  }
+}

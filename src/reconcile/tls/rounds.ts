@@ -1,0 +1,181 @@
+import type { TlsRecord } from '../../protocol/record/tls-record.ts';
+import { peerSchemeOf, stageOf, type TlsSetup } from '../../protocol/tls/member-tls.ts';
+import { conflictingOperation, openDisruption, riskToQuorum } from '../cluster/disruption.ts';
+import { isServing, type Membership, memberOf } from '../members/membership.ts';
+import {
+  block,
+  type Draft,
+  type DraftSeat,
+  everySeatOf,
+  freshStatus,
+  type Pass,
+  wakeWithin,
+} from '../pass.ts';
+import { isPaused } from '../paused-plans.ts';
+import type { Objection } from '../quorum.ts';
+import { canSign, isRotating, tendAuthorities, whoNeedsOld } from './authorities.ts';
+import { grantCertificates, isDelivered } from './certificates.ts';
+import {
+  boundSeats,
+  goalOf,
+  isSameSetup,
+  isSettled,
+  rankOf,
+  roundSetupOf,
+  setupAt,
+  setupOf,
+} from './setups.ts';
+import { assignSetups, followTlsOption, learnFromVolumes } from './wanted-state.ts';
+
+/* The `tls` plan restarts the members one at a time, leader last, until all have the wanted setup. */
+
+/** Everything that needs no restart. It comes first in a pass, because the seats' URLs depend on it. */
+export function tendTls(pass: Pass): void {
+  learnFromVolumes(pass);
+  followTlsOption(pass);
+  const { tls } = pass.record;
+  if (tls === undefined) return;
+  tendAuthorities(pass, tls);
+  assignSetups(pass, tls);
+  grantCertificates(pass, tls);
+}
+
+type Change = NonNullable<Draft<TlsRecord>['change']>;
+
+export function newChange({ seen }: Pass, by: string): Change {
+  return { by, openedAtMs: seen.wallMs, forced: false, steadyMs: 0 };
+}
+
+/** How long the other members must serve before a restart, so that clients have found the last one again. */
+const STEADY_MS = 2_000;
+
+/** Called only after the cluster has formed, and not during a recovery. */
+export function rollTls(pass: Pass, membership: Membership | null): void {
+  const { record } = pass;
+  const { tls } = record;
+  if (tls === undefined || record.disruption?.kind === 'reconfigure') return;
+  const goal = setupAt(tls, goalOf(tls));
+  const members = boundSeats<DraftSeat>(pass);
+  const isDone = (seat: DraftSeat): boolean =>
+    seat.tls !== undefined &&
+    isSameSetup(setupOf(seat), goal) &&
+    // A member that is merely away does not start a change, but one that is under way waits for it.
+    (isSettled(pass, membership, seat) || (tls.change === null && freshStatus(pass, seat) === null));
+  if (members.every(isDone) && !isRotating(tls)) {
+    finish(pass, membership, tls);
+    return;
+  }
+  tls.change ??= newChange(pass, 'the scheduler');
+  wakeWithin(pass, 500);
+  if (isPaused(record, 'tls')) return;
+  const next = nextRestart(pass, membership, tls, tls.change);
+  if (next !== undefined) restart(pass, membership, tls.change, next);
+  else if (isRotating(tls) && tls.signer?.id === tls.authorities.at(-1)?.id && !tls.dropsOld) {
+    const who = whoNeedsOld(pass, tls);
+    if (who !== null)
+      block(pass, 'tls-waits', null, `the old certificate authority is still trusted: ${who}`);
+  }
+}
+
+function finish(pass: Pass, membership: Membership | null, tls: Draft<TlsRecord>): void {
+  const { record } = pass;
+  // Only a confirmed member list shows that the peer URLs are right.
+  if (membership === null) return;
+  tls.change = null;
+  const isOpen = (seat: DraftSeat): boolean =>
+    stageOf(seat) === 'open' && freshStatus(pass, seat) !== null && isDelivered(pass, seat);
+  if (goalOf(tls) !== 'open' || !record.seats.every(isOpen)) return;
+  delete record.tls;
+  for (const seat of everySeatOf(pass)) delete seat.tls;
+  record.plans.paused = record.plans.paused.filter(({ plan }) => plan !== 'tls');
+}
+
+interface Restart {
+  readonly seat: DraftSeat;
+  readonly setup: TlsSetup;
+}
+
+/** A restart that was interrupted comes first. Members that do not serve come next, because they cost nothing. */
+function nextRestart(
+  pass: Pass,
+  membership: Membership | null,
+  tls: Draft<TlsRecord>,
+  { forced }: Change,
+): Restart | undefined {
+  const members = boundSeats<DraftSeat>(pass).filter((seat) => !forced || freshStatus(pass, seat) !== null);
+  const round = roundSetupOf(pass, tls);
+  const costOf = (seat: DraftSeat): number => {
+    if (membership === null || !isServing(membership, seat)) return 0;
+    return memberOf(membership, seat)?.id === membership.leaderId ? 2 : 1;
+  };
+  const ordered = members.toSorted((one, other) => costOf(one) - costOf(other));
+  const unsettled = ordered.find((seat) => !isSettled(pass, membership, seat));
+  if (unsettled !== undefined) return { seat: unsettled, setup: setupAt(tls, stageOf(unsettled)) };
+  // Without a quorum, or without a signer, only the trusted authorities can change.
+  const mayAdvance = membership !== null && (canSign(pass, tls.signer?.id) || !isRotating(tls));
+  return ordered
+    .map((seat) => ({ seat, setup: mayAdvance ? round : setupAt(tls, stageOf(seat)) }))
+    .find(({ seat, setup }) => !isSameSetup(setupOf(seat), setup));
+}
+
+function restart(pass: Pass, membership: Membership | null, change: Change, { seat, setup }: Restart): void {
+  const { by, forced } = change;
+  const objection =
+    objectionToSetup(pass, seat, setup) ??
+    conflictingOperation(pass, seat) ??
+    (forced ? null : objectionToRestart(pass, membership, seat));
+  change.steadyMs = objection === null ? change.steadyMs + pass.seen.elapsedMs : 0;
+  if (objection !== null)
+    block(pass, 'tls-waits', seat.slot, `cannot change the TLS setup yet: ${objection}`);
+  if (change.steadyMs < STEADY_MS) return;
+  change.steadyMs = 0;
+  const reason = describeStep(seat, setup);
+  openDisruption(pass, seat, {
+    kind: 'reconfigure',
+    by,
+    forced,
+    reason,
+    change: { from: setupOf(seat), to: setup },
+  });
+}
+
+/** Checks the conditions that `--force` cannot override. */
+function objectionToSetup(pass: Pass, seat: DraftSeat, setup: TlsSetup): Objection {
+  const { seats, rollout, tls } = pass.record;
+  if (freshStatus(pass, seat) === null) return `the supervisor of ${seat.slot} is not responding`;
+  if (rollout?.step != null) return `${rollout.step.slot} is being updated`;
+  if (setup.stage === stageOf(seat)) return null;
+  const away = seats.find((one) => one.lost !== null || freshStatus(pass, one) === null);
+  if (away !== undefined) return `waiting for ${away.slot} to return or to be replaced`;
+  const old = seats.filter((one) => freshStatus(pass, one)?.tls === undefined).map(({ slot }) => slot);
+  if (old.length > 0 && setup.stage !== 'open')
+    return `the supervisors of ${old.join(', ')} are too old for TLS; run etcd-mesos update start`;
+  if (stageOf(seat) !== 'open' || canSign(pass, tls?.signer?.id)) return null;
+  return tls?.signer === null
+    ? 'the certificate authority is being created'
+    : 'the key of the certificate authority is missing; run etcd-mesos tls rotate-ca';
+}
+
+function objectionToRestart(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
+  const risk = riskToQuorum(pass, membership, seat);
+  if (risk === null) return null;
+  const { tls, size } = pass.record;
+  if (tls === undefined || (membership !== null && size > 1 && canSign(pass, tls.signer?.id))) return risk;
+  return `${risk}. To accept an interruption, run etcd-mesos tls ${verbOf(tls)} --force`;
+}
+
+function verbOf(tls: TlsRecord): string {
+  if (isRotating(tls)) return 'rotate-ca';
+  if (!tls.keepsOldScheme) return 'close';
+  return tls.wanted === 'required' ? 'enable' : 'disable';
+}
+
+function describeStep(seat: DraftSeat, { stage }: TlsSetup): string {
+  const before = stageOf(seat);
+  if (stage === before) return 'etcd must load its TLS setup';
+  const scheme = peerSchemeOf({ tls: { stage } });
+  if (scheme !== peerSchemeOf(seat)) return `the peer port changes to ${scheme}`;
+  if (rankOf(stage) > rankOf(before))
+    return stage === 'closed' ? 'the client port stops serving http' : 'the client port also serves https';
+  return stage === 'open' ? 'the client port stops serving https' : 'the client port also serves http';
+}
