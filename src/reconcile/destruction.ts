@@ -48,9 +48,13 @@ export function isVolumeGone({ lost, storage, taskEnd }: Seat): boolean {
   return lost?.cause === 'volume-gone' || (storage === 'sandbox' && taskEnd !== null);
 }
 
+function isDiscarded({ oldData }: Seat): boolean {
+  return oldData?.every(({ discardedBy }) => discardedBy !== null) === true;
+}
+
 function objectionToOldData(facts: Facts, listed: MemberList | null, seat: Seat): Refusal | null {
   const { record } = facts;
-  if (seat.oldData?.every(({ discardedBy }) => discardedBy !== null) ?? true) return null;
+  if (seat.oldData === undefined || isDiscarded(seat)) return null;
   if (needsOperator(record, seat))
     return { code: 'old-data-kept', why: 'because it may hold writes that were not recovered' };
   const isFinished = reportOf(record, record.epoch.number)?.state === 'finished';
@@ -60,8 +64,7 @@ function objectionToOldData(facts: Facts, listed: MemberList | null, seat: Seat)
 }
 
 function objectionToCurrentData(facts: Facts, listed: MemberList | null, seat: Seat): Refusal | null {
-  const isDiscarded = seat.oldData?.every(({ discardedBy }) => discardedBy !== null) === true;
-  if (consequencesOf(seat)?.keepsVolume === true && !isDiscarded)
+  if (consequencesOf(seat)?.keepsVolume === true && !isDiscarded(seat))
     return { code: 'foreign-volume', why: `because it holds unexpected data: ${seat.lost?.message}` };
   const { phase } = facts.record.epoch;
   // No client has used the members of a bootstrap attempt that failed.
@@ -124,6 +127,6 @@ export function hasArchivedDisks({ kind, members }: Pick<RecoveryReport, 'kind' 
   return rulesOf({ kind }).steps.includes('archive-disks') && members.some(({ log }) => log?.last != null);
 }
 
-function reportOf({ recoveries }: ClusterRecord, epoch: number): RecoveryReport | undefined {
+export function reportOf({ recoveries }: ClusterRecord, epoch: number): RecoveryReport | undefined {
   return recoveries.findLast(({ result }) => result?.epoch === epoch);
 }

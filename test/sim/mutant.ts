@@ -90,12 +90,10 @@ export interface Modules {
   'src/reconcile/recovery/finish.ts': typeof import('../../src/reconcile/recovery/finish.ts');
   'src/reconcile/recovery/late-disks.ts': { lastQuorumAtMs(): null };
   'src/reconcile/recovery/lost-quorum.ts': typeof import('../../src/reconcile/recovery/lost-quorum.ts');
-  'src/reconcile/recovery/new-data.ts': {
-    isRaisedEnough(): boolean;
-    objectionToFile(pass: Pass, recovery: unknown, file: { authentication: boolean }): string | null;
-  };
+  'src/reconcile/recovery/new-data.ts': { isRaisedEnough(): boolean };
   'src/reconcile/recovery/policy.ts': { brakeOf(): null };
   'src/reconcile/recovery/recover.ts': typeof import('../../src/reconcile/recovery/recover.ts');
+  'src/reconcile/recovery/situation.ts': { dropsAuthentication(): boolean };
   'src/reconcile/recovery/sources.ts': typeof import('../../src/reconcile/recovery/sources.ts');
   'src/reconcile/recovery/stops.ts': typeof import('../../src/reconcile/recovery/stops.ts');
   'src/reconcile/recovery/write-loss.ts': typeof import('../../src/reconcile/recovery/write-loss.ts');

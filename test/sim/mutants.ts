@@ -247,8 +247,8 @@ export const MUTANTS: readonly Mutant[] = [
         },
       },
       'src/reconcile/members/unknown-tasks.ts': {
-        unknownTasks: (original) => (pass) =>
-          original(pass).filter(({ task }) => !task.includes('-client__')),
+        unknownTasks: (original) => (pass, kind) =>
+          original(pass, kind).filter(({ task }) => !task.includes('-client__')),
       },
     },
   },

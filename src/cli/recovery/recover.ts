@@ -1,7 +1,11 @@
 import { type Command, Option } from 'commander';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { SOURCE_CHOICES, type SourceChoice } from '../../protocol/record/recovery.ts';
-import type { RecoveryChoice, RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
+import {
+  BOUND_ROUNDING_MS,
+  type RecoveryChoice,
+  type RecoveryOutlook,
+} from '../../protocol/recovery/outlook.ts';
 import { fateLines, MESOS_IS_SLOW, unreachableHostsOf } from '../../protocol/status/outage-status.ts';
 import { statusLine } from '../../protocol/status/phrase.ts';
 import { describeLoss, verdictOf } from '../../protocol/status/recovery-status.ts';
@@ -100,8 +104,6 @@ async function viewWithArchive(client: SchedulerClient, stream: NodeJS.WriteStre
 
 /** The choices in a view may be this much older than the view. */
 const CHOICE_AGE_MS_MAX = 5_000;
-/** A bound that is still growing is rounded up to whole minutes. */
-const ROUNDING_MS = 60_000;
 
 /**
  * Throws if the recovery choice that was shown has become worse while the prompt was open. For example, another disk
@@ -109,7 +111,7 @@ const ROUNDING_MS = 60_000;
  */
 function assertUnchanged(shown: RecoveryChoice, outlook: RecoveryOutlook, passedMs: number): void {
   const { choices } = outlook;
-  const slackMs = CHOICE_AGE_MS_MAX + (unreachableHostsOf(outlook).length > 0 ? ROUNDING_MS : 0);
+  const slackMs = CHOICE_AGE_MS_MAX + (unreachableHostsOf(outlook).length > 0 ? BOUND_ROUNDING_MS : 0);
   const boundOf = ({ loss }: RecoveryChoice): number =>
     loss.kind === 'possible' ? (loss.boundMs ?? Infinity) : -Infinity;
   const limitMs = boundOf(shown) + Math.max(0, passedMs) + slackMs;

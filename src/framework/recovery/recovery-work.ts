@@ -92,9 +92,7 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
       const version = `${epoch.number} ${outage?.id}`;
       const of = ({ id, task }: Seat) => ({ id, version: `${version} ${task}` });
       probes.follow(probe.map((seat) => ({ ...of(seat), work: probing(parts, seat, epoch.clusterId) })));
-      // The pass that starts a new epoch still lists the old members.
-      const silent = outage === null ? [] : power;
-      powers.follow(silent.map((seat) => ({ ...of(seat), work: checkingPower(parts, seat) })));
+      powers.follow(power.map((seat) => ({ ...of(seat), work: checkingPower(parts, seat) })));
       // Recheck before retrying the fence command. The host may have returned while the scheduler was stalled.
       const isStillDue = async (seat: Seat, signal: AbortSignal): Promise<boolean> =>
         (await probeAddresses(parts, seat, epoch.clusterId, signal)) !== 'answers' && isRecent(passedAtMs);

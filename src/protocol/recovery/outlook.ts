@@ -14,6 +14,9 @@ import { estimateSchema, lossSchema, SOURCE_CHOICES } from '../record/recovery.t
 const FATES = ['present', 'broken', 'silent', 'unreachable', 'ended', 'gone'] as const;
 export type Fate = (typeof FATES)[number];
 
+/** A loss bound that is still growing is shown rounded up to a multiple of this. */
+export const BOUND_ROUNDING_MS = 60_000;
+
 /** Describes an outage for operators: the state of the cluster, and which recoveries are possible. */
 export const outlookSchema = z.object({
   /** Identifies the outage, so that an operator's approval cannot apply to a later one. */
@@ -29,6 +32,8 @@ export const outlookSchema = z.object({
   knownRevision: uint64Text,
   /** Whether etcd authentication was enabled. */
   authentication: z.boolean(),
+  /** Whether the recovery waits for `--allow-no-authentication`, because its data has authentication disabled. */
+  dropsAuthentication: z.literal(true).optional(),
   /** Whether the archive has been read, so that `choices` includes what it offers. */
   archiveRead: z.boolean().default(false),
   /** Whether the archive is being read, and no attempt has failed yet. */

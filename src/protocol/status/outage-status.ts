@@ -14,8 +14,6 @@ export interface NextStep {
 export const MESOS_IS_SLOW =
   'A dead host counts as unreachable once Mesos reports it, which takes 75 seconds by default, or after --reseed-timeout.';
 
-const NO_AUTHENTICATION = '--allow-no-authentication';
-
 /** The hosts that must be confirmed as off before a recovery. */
 export function unreachableHostsOf({ members }: RecoveryOutlook): readonly string[] {
   return [...new Set(members.flatMap(({ fate, hostname }) => (fate === 'unreachable' ? hostname : [])))];
@@ -46,7 +44,7 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
   const first = view.mesos.subscribed ? '' : 'Bring a Mesos master back first. ';
   const isArchiveBroken = view.archive !== null && !outlook.archiveRead && !outlook.isReadingArchive;
   const source = isArchiveBroken ? ['--source disks'] : [];
-  const consent = outlook.message.includes(NO_AUTHENTICATION) ? [NO_AUTHENTICATION] : [];
+  const consent = outlook.dropsAuthentication === true ? ['--allow-no-authentication'] : [];
   const hosts = unreachableHostsOf(outlook);
   const condition =
     hosts.length === 0

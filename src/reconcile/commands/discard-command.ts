@@ -8,7 +8,10 @@ import {
   refused,
 } from '../command-answers.ts';
 import { objectionToDestroying } from '../destruction.ts';
-import { retire, seatById } from '../pass.ts';
+import type { Membership } from '../members/membership.ts';
+import { contradictionOf } from '../members/staleness.ts';
+import { type DraftSeat, freshStatus, type Pass, retire, seatById } from '../pass.ts';
+import { hasConfirmedQuorum } from '../recovery/outage.ts';
 
 /** An operator's word that a seat's data of earlier epochs may be destroyed (invariant E4). */
 export interface DiscardCommand {
@@ -40,9 +43,27 @@ export function applyDiscardCommand(
         `Old volumes: ${known.join(', ') || 'none'}.`,
       );
     }
+    if (disk !== undefined && mayHoldLaterData(pass, membership, seat)) {
+      return refused(
+        'the cluster has no quorum, and nothing shows that this volume holds only old data',
+        'Recover the cluster first: see etcd-mesos status.',
+      );
+    }
     for (const data of seat.oldData) data.discardedBy = by;
     if (disk === undefined) return done('the old data will be deleted, and the member keeps running');
     retire(pass, seat, `discarded by ${by}`);
     return done(`the old volume on ${seat.hostname} will be destroyed`);
   });
+}
+
+/**
+ * A record that was restored from a copy may call a volume old on which a later epoch has run since. Only a quorum of
+ * the recorded epoch, or the volume's supervisor, shows otherwise. A recovery that has no member yet may need the space.
+ */
+function mayHoldLaterData(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
+  const { record, seen } = pass;
+  if (hasConfirmedQuorum(pass, membership) || seen.mesos.agentsGone.has(seat.agentId)) return false;
+  if (contradictionOf(pass) !== null) return true;
+  const needsRoom = record.recovery !== null && record.recovery.builder === null;
+  return freshStatus(pass, seat) === null && !needsRoom;
 }

@@ -13,11 +13,12 @@ import {
   WAIT_HINT,
 } from '../command-answers.ts';
 import type { Membership } from '../members/membership.ts';
+import { contradictionOf } from '../members/staleness.ts';
 import { nameOf, type Pass } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { fatesOf, isReportedAlive } from '../recovery/fates.ts';
 import { cancelRecovery, openRecovery, startNextAttempt } from '../recovery/lifecycle.ts';
-import { contradictionOf, mayBeApproved } from '../recovery/lost-quorum.ts';
+import { mayBeApproved } from '../recovery/lost-quorum.ts';
 import { hasConfirmedQuorum, newOutage, vouchFor } from '../recovery/outage.ts';
 import { PAUSED } from '../recovery/policy.ts';
 import { describePoint } from '../recovery/report-text.ts';

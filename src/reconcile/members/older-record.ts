@@ -1,8 +1,10 @@
 import { slotOfTask } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
+import { unknownOldData } from '../../protocol/record/seat.ts';
 import { adoptingEpoch } from '../cluster/adopting.ts';
-import { evidenceOf, freshStatus, type Pass } from '../pass.ts';
-import { unknownMembers } from './unknown-tasks.ts';
+import { reinstateSeat } from '../losses.ts';
+import { type DraftSeat, evidenceOf, freshStatus, type Pass, removeSeat, setAside } from '../pass.ts';
+import { staleness } from './staleness.ts';
 
 /**
  * Corrects a cluster record that was restored from an old copy. Such a record may be wrong about the running tasks, the
@@ -13,7 +15,8 @@ export function correctOlderCopy(pass: Pass): void {
   correctTasks(pass);
   const statuses = pass.record.seats.flatMap((seat) => freshStatus(pass, seat) ?? []);
   raiseGeneration(pass, statuses);
-  if (statuses.some((status) => isStartedSince(pass, status))) adoptAgain(pass, statuses);
+  const { startedSince } = staleness(pass);
+  if (startedSince.length > 0) adoptAgain(pass, startedSince);
 }
 
 /**
@@ -22,7 +25,7 @@ export function correctOlderCopy(pass: Pass): void {
  * is harmless, because a supervisor rejects requests that are meant for another seat.
  */
 function correctTasks(pass: Pass): void {
-  for (const { task, agentId } of unknownMembers(pass)) {
+  for (const { task, agentId } of staleness(pass).running) {
     const [seat, ...others] = pass.record.seats.filter(
       (one) => one.slot === slotOfTask(task) && one.agentId === agentId && one.lost === null,
     );
@@ -41,20 +44,23 @@ function raiseGeneration({ record }: Pass, statuses: readonly MemberStatus[]): v
 }
 
 /**
- * Whether the member was started after the cluster record was written, which means that the record is stale. This is
- * detectable because the scheduler changes the stored phase to `go` before it starts any member (invariant S5).
+ * Starts to rebuild the cluster record from the members' volumes, as if the record had been lost. Any volume that had
+ * left the cluster may have been used again since, so it is kept until it has been read.
  */
-function isStartedSince({ record }: Pass, { identity }: MemberStatus): boolean {
-  const { phase, number, attempt } = record.epoch;
-  if (identity === null || !identity.started || identity.epoch < number) return false;
-  if (identity.epoch > number) return phase !== 'adopting';
-  return phase === 'preparing' ? identity.attempt >= attempt : phase === 'go' && identity.attempt > attempt;
-}
-
-/** Starts to rebuild the cluster record from the members' volumes, as if the record had been lost. */
-function adoptAgain({ record }: Pass, statuses: readonly MemberStatus[]): void {
-  const epochs = [record.epoch.number, ...statuses.map(({ identity }) => identity?.epoch ?? 0)];
-  record.epoch = adoptingEpoch(epochs, record.epoch.openedAtMs);
+function adoptAgain(pass: Pass, startedSince: readonly DraftSeat[]): void {
+  const { record } = pass;
+  const epochs = startedSince.map((seat) => freshStatus(pass, seat)?.identity?.epoch ?? 0);
+  record.epoch = adoptingEpoch([record.epoch.number, ...epochs], record.epoch.openedAtMs);
+  for (const { seat } of [...record.oldDisks, ...record.leaving]) {
+    if (startedSince.includes(seat)) {
+      removeSeat(pass, seat);
+      reinstateSeat(seat);
+      record.seats.push(seat);
+    } else if (seat.oldData !== undefined || (seat.data?.started === true && seat.storage === 'persistent')) {
+      Object.assign(seat, { data: null, oldData: unknownOldData() });
+      setAside(pass, seat, null);
+    }
+  }
   for (const seat of record.seats) seat.data = null;
   Object.assign(record, { intent: null, outage: null, recovery: null });
 }

@@ -3,8 +3,8 @@ import type { OrderBody } from '../../protocol/orders.ts';
 import { consequencesOf } from '../losses.ts';
 import { block, type DraftSeat, freshStatus, type Pass, seatsOf, viewOf, wakeWithin } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
-import { unrecordedTasks } from '../recovery/lost-quorum.ts';
 import { type Membership, memberOf, witnessesOf } from './membership.ts';
+import { staleness } from './staleness.ts';
 import { isAwaited } from './timeouts.ts';
 
 /**
@@ -44,7 +44,7 @@ function taskOfPossibleSuccessor(pass: Pass): string | null {
   // A task in a slot without a recorded member is probably a voter that was unreachable when the cluster was adopted.
   const isRival = (task: string): boolean =>
     seatsOf(pass, slotOfTask(task) ?? '').some(({ data }) => data?.started === true);
-  return unrecordedTasks(pass, 'alive').find(isRival) ?? null;
+  return staleness(pass).running.find(({ task }) => isRival(task))?.task ?? null;
 }
 
 /** Builds the order that restarts a member with its existing data. */

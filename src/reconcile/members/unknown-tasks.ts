@@ -53,8 +53,8 @@ export function unknownMembers(pass: Pass): readonly UnknownTask[] {
   return unknownTasks(pass).filter(({ task }) => !isNameTaskId(task));
 }
 
-/** Returns this framework's running tasks that are missing from the cluster record. */
-export function unknownTasks(pass: Pass): readonly UnknownTask[] {
+/** Returns this framework's running or unreachable tasks that are missing from the cluster record. */
+export function unknownTasks(pass: Pass, kind: 'alive' | 'unreachable' = 'alive'): readonly UnknownTask[] {
   const known = new Set(
     allSeatsOf(pass.record).flatMap(({ task, nameTask }) =>
       nameTask === null ? [task] : [task, nameTask.task],
@@ -62,11 +62,11 @@ export function unknownTasks(pass: Pass): readonly UnknownTask[] {
   );
   return [...pass.seen.mesos.tasks.keys()].flatMap((task) => {
     const evidence = evidenceOf(pass, task);
-    return evidence?.kind === 'alive' && !known.has(task) ? [{ task, agentId: evidence.agentId }] : [];
+    return evidence?.kind === kind && !known.has(task) ? [{ task, agentId: evidence.agentId }] : [];
   });
 }
 
-interface UnknownTask {
+export interface UnknownTask {
   readonly task: string;
   readonly agentId: string | null;
 }

@@ -1,19 +1,33 @@
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
+import type { Examination } from '../../protocol/recovery/jobs.ts';
 import { type Draft, type DraftSeat, type Pass, viewOf } from '../pass.ts';
 
-type Verdict = Pick<RecoveryReport['lateDisks'][number], 'kept' | 'message'> &
-  Partial<Pick<RecoveryReport['lateDisks'][number], 'found'>>;
+/** What the examination of an old disk has shown. */
+export interface Verdict {
+  readonly kept: boolean;
+  readonly message: string;
+  readonly found?: Examination;
+}
 
 /** Adds what an old disk has shown to the report, and withdraws what the disk has disproved (invariant E1). */
 export function reportLateDisk(
   pass: Pass,
   report: Draft<RecoveryReport>,
   seat: DraftSeat,
-  { kept, message, found = null }: Verdict,
+  { kept, message, found }: Verdict,
 ): void {
   const { id, slot, hostname, volumeId } = seat;
   const quorumAtMs = lastQuorumAtMs(pass, seat);
-  const disk = { slot, seat: id, hostname, volumeId, atMs: pass.seen.wallMs, kept, message, found };
+  const disk = {
+    slot,
+    seat: id,
+    hostname,
+    volumeId,
+    atMs: pass.seen.wallMs,
+    kept,
+    message,
+    found: found ?? null,
+  };
   report.lateDisks.push(quorumAtMs === null ? disk : { ...disk, quorumAtMs });
   const { result } = report;
   if (result === null || result.loss.kind === 'requested') return;

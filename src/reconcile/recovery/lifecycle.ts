@@ -7,6 +7,7 @@ import {
 import { tokenOf } from '../cluster/formation.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import type { Pass } from '../pass.ts';
+import { rulesOf } from '../recovery-kinds.ts';
 import type { MemberFate } from './fates.ts';
 import { PROBLEM_LENGTH_MAX } from './jobs.ts';
 import { newRecovery } from './new-recovery.ts';
@@ -115,12 +116,16 @@ const STALL_MS_MIN = 60_000;
  * launch of a member that the recovery cannot do without does not count, because `--launch-timeout` limits it.
  */
 export function countStall(pass: Pass, recovery: Recovery): boolean {
-  const { spec, seen, record } = pass;
+  const { spec, record } = pass;
   const hasSurvivor = recovery.members.some(({ missing }) => !missing);
   const needed = record.seats.filter(({ data }) => data?.started === true || !hasSurvivor);
-  const isCounted = seen.mesos.subscribed || recovery.kind === 'restore';
-  if (isCounted && !needed.some((seat) => isLaunching(pass, seat))) recovery.stalledMs += seen.elapsedMs;
+  if (!needed.some((seat) => isLaunching(pass, seat))) recovery.stalledMs += countedMsOf(pass, recovery);
   return recovery.stalledMs >= Math.max(STALL_MS_MIN, spec.recovery.prepareTimeoutMs);
+}
+
+/** The time since the last pass. Without a master it counts only if the members must not stay stopped. */
+export function countedMsOf({ seen }: Pass, recovery: Recovery): number {
+  return seen.mesos.subscribed || rulesOf(recovery).onStall === 'cancel' ? seen.elapsedMs : 0;
 }
 
 /** A job's ID depends on the attempt, so that the result of an earlier attempt is never used. */

@@ -1,11 +1,8 @@
-import { isNameTaskId } from '../../protocol/identifiers.ts';
-import { seatsOf } from '../../protocol/record/cluster-record.ts';
 import { isDisabled } from '../members/failing-launches.ts';
-import { freshStatus, nameOf, type Pass } from '../pass.ts';
+import { nameOf, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { type MemberFate, mayRunUnseen, seatIdsOf } from './fates.ts';
 import { electionLimitMs } from './outage.ts';
-import { archiveEndOf } from './sources.ts';
 import { isQuorum, mayHaveQuorumWithout } from './voters.ts';
 
 /* Decides whether the quorum is lost for good, and whether it is certain that the old cluster has stopped. */
@@ -58,36 +55,4 @@ export function whoMayStillRun(pass: Pass, fates: readonly MemberFate[]): Object
       return `etcd still responds at the address of ${nameOf(seat)}; stop that process`;
   }
   return null;
-}
-
-/** Returns an error message if there is evidence that the cluster record is out of date, and `null` otherwise. */
-export function contradictionOf(pass: Pass): Objection {
-  const found = signOfNewerCluster(pass);
-  if (found === null) return null;
-  const remedy =
-    'Start the scheduler with the current state, or move this state aside and use --bootstrap=adopt';
-  return `the cluster record is out of date: ${found}. ${remedy}`;
-}
-
-function signOfNewerCluster(pass: Pass): string | null {
-  const { epoch, seats } = pass.record;
-  const archived = archiveEndOf(pass)?.newestEpoch ?? 0;
-  if (archived > epoch.number) return `it has epoch ${epoch.number}, but the archive has epoch ${archived}`;
-  const ahead = seats.find((seat) => (freshStatus(pass, seat)?.fence.epoch ?? 0) > epoch.number);
-  if (ahead !== undefined) return `${nameOf(ahead)} belongs to a later epoch`;
-  const [task] = unrecordedTasks(pass, 'alive');
-  return task === undefined ? null : `it does not contain the running task ${task}`;
-}
-
-/**
- * Returns the IDs of member tasks that are missing from the cluster record. `kind` selects alive or unreachable tasks.
- */
-export function unrecordedTasks({ record, seen }: Pass, kind: 'alive' | 'unreachable'): readonly string[] {
-  const known = new Set(seatsOf(record).map(({ task }) => task));
-  const isUnknown = (task: string): boolean => !known.has(task) && !isNameTaskId(task);
-  return [...seen.mesos.tasks].flatMap(([task, evidence]) =>
-    evidence.kind === kind && isUnknown(task) && !seen.mesos.agentsGone.has(evidence.agentId ?? '')
-      ? [task]
-      : [],
-  );
 }

@@ -9,11 +9,11 @@ import type { Objection } from '../quorum.ts';
 import { rulesOf, type StepOutcome, stalled } from '../recovery-kinds.ts';
 import { liveStatus, type MemberFate } from './fates.ts';
 import { runJob } from './jobs.ts';
-import { countStall, jobIdOf, nextEpochOf, startNextAttempt } from './lifecycle.ts';
+import { countedMsOf, countStall, jobIdOf, nextEpochOf, startNextAttempt } from './lifecycle.ts';
 import { type Founder, objectionToNewEpoch, startEpoch } from './new-epoch.ts';
 import { candidatesOf, mayFound } from './new-seats.ts';
 import { maySkipDisk, sourceOf } from './old-source-choice.ts';
-import { cancelled, recovering } from './situation.ts';
+import { cancelled, dropsAuthentication, recovering } from './situation.ts';
 import { excessOf, knownRevisionOf, lossOfRecovery } from './write-loss.ts';
 
 /* The later steps of a recovery: one member builds the data file, the others fetch it, and all write their drafts. */
@@ -89,7 +89,7 @@ function awaitBuilder(pass: Pass, recovery: Recovery, fates: readonly MemberFate
 export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepOutcome {
   const { file } = recovery;
   assert(file !== null, 'the data file is built before it is fetched');
-  const objection = objectionToFile(pass, recovery, file);
+  const objection = objectionToFile(pass, recovery);
   if (objection !== null) return { state: 'asking', message: objection };
   const builder = builderOf(pass, recovery);
   const status = builder === undefined ? null : liveStatus(pass, builder);
@@ -116,8 +116,7 @@ export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly Member
   const { size } = pass.record;
   const message = `${ready.length} of ${size} members have the data file`;
   if (ready.length === 0 && !isDownloading) return awaitFounder(pass, recovery, builder, message);
-  if (pass.seen.mesos.subscribed || rulesOf(recovery).onStall === 'cancel')
-    recovery.waitedMs += pass.seen.elapsedMs;
+  recovery.waitedMs += countedMsOf(pass, recovery);
   const isWorthWaiting = isDownloading || recovery.waitedMs < pass.spec.recovery.prepareTimeoutMs;
   if (ready.length < size && isWorthWaiting) return recovering(message);
   const reliable = ready.filter(({ id }) => !recovery.failedSeats.includes(id));
@@ -136,8 +135,8 @@ function awaitFounder(pass: Pass, recovery: Recovery, builder: DraftSeat, messag
 }
 
 /** Returns why an operator must approve the finished data file, or `null` if no approval is needed. */
-function objectionToFile(pass: Pass, recovery: Recovery, file: DataFile): Objection {
-  if (pass.record.authentication && !file.authentication && !recovery.mayDropAuthentication) {
+function objectionToFile(pass: Pass, recovery: Recovery): Objection {
+  if (dropsAuthentication(pass)) {
     return 'etcd authentication is disabled in the recovered data, which would open the cluster to everyone (see --allow-no-authentication)';
   }
   return excessOf(lossOfRecovery(pass, recovery), recovery.maxLossMs);
@@ -190,7 +189,7 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
   if (founders.length < seats.length)
     return recovering(problem === null ? message : `${message}; ${problem}`);
   // The loss bound may have grown since the file was fetched (invariant E2).
-  const excess = objectionToFile(pass, recovery, file);
+  const excess = objectionToFile(pass, recovery);
   if (excess !== null) return { state: 'asking', message: excess };
   const objection = objectionToNewEpoch(pass, recovery, fates);
   if (objection !== null)

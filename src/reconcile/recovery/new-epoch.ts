@@ -94,6 +94,7 @@ export function startEpoch(
   if (recovery.by === null) record.automaticAtMs = [...record.automaticAtMs.slice(-1), wallMs];
   record.authentication = file.authentication;
   record.outage = null;
+  pass.requests = { ...pass.requests, power: [] };
   record.intent = null;
   record.disruption = null;
   record.space = null;

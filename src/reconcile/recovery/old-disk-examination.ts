@@ -2,20 +2,13 @@ import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { LogPosition, MemberStatus } from '../../protocol/member-status.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 import { type OldData, unknownOldData } from '../../protocol/record/seat.ts';
-import type { Examination } from '../../protocol/recovery/jobs.ts';
 import { hasArchivedDisks } from '../destruction.ts';
 import { block, type DraftSeat, nameOf, type Pass } from '../pass.ts';
 import { runJob } from './jobs.ts';
-import { reportLateDisk } from './late-disks.ts';
+import { reportLateDisk, type Verdict } from './late-disks.ts';
 import { compareLogs, rankedDisks } from './sources.ts';
 
 /* Finds out whether the newest data on an old disk is part of the recovery that ended its epoch. */
-
-interface Verdict {
-  readonly kept: boolean;
-  readonly message: string;
-  readonly found?: Examination;
-}
 
 type Report = RecoveryReport & { readonly result: NonNullable<RecoveryReport['result']> };
 

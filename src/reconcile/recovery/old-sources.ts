@@ -1,9 +1,10 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { LogPosition } from '../../protocol/member-status.ts';
-import { seatsOf } from '../../protocol/record/cluster-record.ts';
+import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { OldData, Seat } from '../../protocol/record/seat.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
+import { hasArchivedDisks, reportOf } from '../destruction.ts';
 import { evidenceOf, nameOf, type Pass } from '../pass.ts';
 import { archiveEndOf, compareLogs, isRejected } from './sources.ts';
 
@@ -94,13 +95,32 @@ function unarchivedDataOf(pass: Pass): readonly { readonly seat: Seat; readonly 
   return seatsOf(pass.record)
     .filter(({ agentId }) => !pass.seen.mesos.agentsGone.has(agentId))
     .flatMap((seat) => (seat.oldData ?? []).map((data) => ({ seat, data })))
-    .filter(({ data }) => data.discardedBy === null && !isSuperseded(pass, data.origin?.epoch ?? 0));
+    .filter(({ seat, data }) => data.discardedBy === null && !isSuperseded(pass, seat, data));
 }
 
-/** Whether the archive can restore a later epoch. Until that epoch has a full backup, it may only offer its parent. */
-function isSuperseded(pass: Pass, epoch: number): boolean {
+/** Whether the archive can restore all of the data, or a later epoch. No revision is used twice (invariant S7). */
+function isSuperseded(pass: Pass, seat: Seat, data: OldData): boolean {
+  const { record } = pass;
   const end = archiveEndOf(pass);
-  if (end?.restorable == null || end.newestEpoch <= epoch) return false;
-  const next = pass.record.recoveries.find(({ result }) => result?.epoch === epoch + 1)?.result;
-  return compareUint64(end.restorable.revision, next?.file.headRevision ?? '0') >= 0;
+  if (end?.restorable == null) return false;
+  const epoch = data.origin?.epoch ?? 0;
+  const enough = [
+    // Until a later epoch has a full backup, the archive may only offer its parent.
+    end.newestEpoch > epoch ? (reportOf(record, epoch + 1)?.result?.file.headRevision ?? '0') : undefined,
+    // A running recovery may find the archive damaged, and then needs the disk after all.
+    record.recovery === null ? highestRevisionOf(record, seat, data) : undefined,
+  ];
+  const { revision } = end.restorable;
+  return enough.some((one) => one !== undefined && compareUint64(revision, one) >= 0);
+}
+
+/** Returns a revision that the data is known not to go beyond, from its examination or from the epoch that contains it. */
+function highestRevisionOf(record: ClusterRecord, { id }: Seat, data: OldData): string | undefined {
+  const examined = record.recoveries
+    .flatMap(({ oldEpoch, lateDisks }) => (oldEpoch?.number === data.origin?.epoch ? lateDisks : []))
+    .findLast(({ seat }) => seat === id)?.found;
+  if (examined != null) return examined.revision;
+  const report = data.containedIn === null ? undefined : reportOf(record, data.containedIn);
+  if (report?.result == null) return undefined;
+  return hasArchivedDisks(report) ? report.result.knownRevision : report.result.file.revision;
 }

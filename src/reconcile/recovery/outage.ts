@@ -3,6 +3,7 @@ import type { Outage } from '../../protocol/record/recovery.ts';
 import { shiftedOutage } from '../clock-jump.ts';
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import type { Membership } from '../members/membership.ts';
+import { isLaunching } from '../members/timeouts.ts';
 import { type DraftSeat, freshStatus, type Pass, viewOf, wakeWithin } from '../pass.ts';
 import {
   fatesOf,
@@ -48,12 +49,23 @@ export function trackOutage(pass: Pass, membership: Membership | null): void {
   if (record.recovery === null) noteContact(pass, outage, fates);
   const isQuiet = ({ status }: MemberFate): boolean =>
     status === null || (status.phase === 'running' && status.probe === null);
-  pass.requests = {
-    ...pass.requests,
-    probe: fates.filter(isQuiet).map(({ seat }) => seat),
-    power: fates.flatMap(({ seat, status }) => (status === null && !hasStopped(pass, seat) ? seat : [])),
-  };
+  pass.requests = { ...pass.requests, probe: fates.filter(isQuiet).map(({ seat }) => seat) };
   wakeWithin(pass, 1000);
+}
+
+/**
+ * Asks the power check about each member from its first silence (invariant E2). A host that fails first is then known to
+ * be off when the next one takes the quorum with it. In an outage, there is no time to wait for a request to fail.
+ */
+export function requestPowerChecks(pass: Pass): void {
+  const { seats, outage } = pass.record;
+  const isSilent = (seat: DraftSeat): boolean =>
+    liveStatus(pass, seat) === null &&
+    (outage !== null || ((viewOf(pass, seat)?.failingMs ?? 0) > 0 && !isLaunching(pass, seat)));
+  const power = seats.filter(
+    (seat) => seat.data?.started === true && isSilent(seat) && !hasStopped(pass, seat),
+  );
+  pass.requests = { ...pass.requests, power };
 }
 
 /** The clock of a scheduler that has taken over may be behind. It must not shorten the time that has been measured. */

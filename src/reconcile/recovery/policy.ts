@@ -3,6 +3,7 @@ import { untestedOf } from '../../protocol/etcd-versions.ts';
 import type { Outage, WriteLoss } from '../../protocol/record/recovery.ts';
 import { hasUnstartedDraft } from '../members/drafts.ts';
 import { isDisabled } from '../members/failing-launches.ts';
+import { contradictionOf, staleness } from '../members/staleness.ts';
 import type { RecoverySpec } from '../observation.ts';
 import { nameOf, type Pass, slotsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
@@ -10,14 +11,7 @@ import type { Objection } from '../quorum.ts';
 import type { MemberFate } from './fates.ts';
 import { FENCING_MS, fenceHosts, isDueForFencing, killFrozen, killSilent } from './fencing.ts';
 import { openRecovery } from './lifecycle.ts';
-import {
-  contradictionOf,
-  hasFailedToElect,
-  isBeyondRepair,
-  isQuorumLost,
-  unrecordedTasks,
-  whoMayStillRun,
-} from './lost-quorum.ts';
+import { hasFailedToElect, isBeyondRepair, isQuorumLost, whoMayStillRun } from './lost-quorum.ts';
 import type { Situation } from './situation.ts';
 import { archiveProblemOf, isArchiveUnread, requestSurvey, unstoredRevisionsOf } from './sources.ts';
 import { stoppedAtMsOf } from './stops.ts';
@@ -124,7 +118,7 @@ export function unknownMemberOf(pass: Pass, fates: readonly MemberFate[]): Objec
   const [stray] = pass.seen.mesos.strays;
   if (stray !== undefined)
     return `reservation ${stray.seat} is not in the cluster record and may hold newer data`;
-  const [task] = unrecordedTasks(pass, 'unreachable');
+  const task = staleness(pass).unreachable[0]?.task;
   if (task !== undefined) return `task ${task} is not in the cluster record and may still be running`;
   const slot = slotsOf(size).find((one) => fates.every(({ seat }) => seat.slot !== one));
   if (epoch.source.kind !== 'adopted' || slot === undefined) return null;

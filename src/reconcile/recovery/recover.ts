@@ -1,16 +1,16 @@
 import type { Recovery, RecoveryStep } from '../../protocol/record/recovery.ts';
 import type { Membership } from '../members/membership.ts';
+import { contradictionOf } from '../members/staleness.ts';
 import { BUSY_WAKE_MS, nameOf, type Pass, wakeWithin } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { rulesOf, type StepOutcome, stalled } from '../recovery-kinds.ts';
 import { fatesOf, type MemberFate } from './fates.ts';
 import { cancelRecovery, countStall, enterStep } from './lifecycle.ts';
-import { contradictionOf } from './lost-quorum.ts';
 import { buildFile, fetchFile, writeDrafts } from './new-data.ts';
 import { replaceOutdatedSeats, replaceUnusableSeats } from './new-seats.ts';
 import { archiveDisks, readLogs } from './old-data.ts';
 import { describeEarlierDisks } from './old-sources.ts';
-import { hasConfirmedQuorum, trackOutage } from './outage.ts';
+import { hasConfirmedQuorum, requestPowerChecks, trackOutage } from './outage.ts';
 import { considerRecovery, PAUSED, unknownMemberOf } from './policy.ts';
 import { cancelled, publishSituation, recovering, type Situation } from './situation.ts';
 import {
@@ -28,6 +28,7 @@ export function recover(pass: Pass, membership: Membership | null): void {
     // Drop the `--initial-snapshot` recovery, because the scheduler has adopted an existing cluster instead.
     if (record.recovery !== null && !rulesOf(record.recovery).hasOldCluster) record.recovery = null;
     trackOutage(pass, membership);
+    requestPowerChecks(pass);
   }
   const { recovery, outage } = record;
   if (recovery === null && outage === null) return;

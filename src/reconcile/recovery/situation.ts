@@ -1,8 +1,13 @@
-import type { RecoveryChoice, RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
+import {
+  BOUND_ROUNDING_MS,
+  type RecoveryChoice,
+  type RecoveryOutlook,
+} from '../../protocol/recovery/outlook.ts';
+import { contradictionOf } from '../members/staleness.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import { block, type DraftSeat, evidenceOf, type Pass } from '../pass.ts';
 import type { MemberFate } from './fates.ts';
-import { contradictionOf, mayBeApproved } from './lost-quorum.ts';
+import { mayBeApproved } from './lost-quorum.ts';
 import { archiveEndOf, archiveProblemOf, isArchiveUnread } from './sources.ts';
 import { stoppedAtMsOf } from './stops.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
@@ -28,16 +33,22 @@ function mayBeStarting(pass: Pass, seat: DraftSeat): boolean {
   return isLaunching(pass, seat) && !(reported?.kind === 'alive' && reported.healthy === true);
 }
 
-const MINUTE_MS = 60_000;
-
 /**
  * Rounds a long bound that is still growing up to whole minutes. The previous release's `recover` gives up if the bound
  * changes while it asks.
  */
 function steadied(pass: Pass, choice: RecoveryChoice): RecoveryChoice {
   const boundMs = choice.loss.kind === 'possible' ? (choice.loss.boundMs ?? 0) : 0;
-  if (boundMs <= MINUTE_MS || stoppedAtMsOf(pass) !== null) return choice;
-  return { ...choice, loss: { kind: 'possible', boundMs: Math.ceil(boundMs / MINUTE_MS) * MINUTE_MS } };
+  if (boundMs <= BOUND_ROUNDING_MS || stoppedAtMsOf(pass) !== null) return choice;
+  return {
+    ...choice,
+    loss: { kind: 'possible', boundMs: Math.ceil(boundMs / BOUND_ROUNDING_MS) * BOUND_ROUNDING_MS },
+  };
+}
+
+/** Whether the recovered data would open the cluster to everyone, although no operator has allowed that. */
+export function dropsAuthentication({ record: { authentication, recovery } }: Pass): boolean {
+  return authentication && recovery?.file?.authentication === false && !recovery.mayDropAuthentication;
 }
 
 /** Shows the situation to operators. */
@@ -60,6 +71,7 @@ export function publishSituation(
     message,
     knownRevision: knownRevisionOf(pass),
     authentication,
+    ...(dropsAuthentication(pass) ? { dropsAuthentication: true } : {}),
     archiveRead: archiveEndOf(pass) !== null,
     isReadingArchive: isArchiveUnread(pass) && archiveProblemOf(pass) === null,
     mayRecover: contradictionOf(pass) === null && mayBeApproved(pass, fates),

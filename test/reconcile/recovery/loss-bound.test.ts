@@ -131,6 +131,20 @@ describe('the power check', () => {
     expect(world.report).toMatchObject({ by: null, result: { loss: possible(2_000) } });
   });
 
+  test('runs from a host’s first silence, and its answer counts as soon as the quorum is gone', () => {
+    const world = new RecoveryWorld();
+    answer(world, 'off');
+    expect(world.last?.requests.power).toEqual([]);
+    world.cutOff('etcd-1');
+    world.run(5_000);
+    const checked = world.last?.requests.power.map(({ slot }) => slot);
+    expect([world.record.outage, checked]).toEqual([null, ['etcd-1']]);
+    world.cutOff('etcd-2');
+    world.until(() => world.record.outage !== null);
+    const { stopped, openedAtMs } = world.record.outage ?? {};
+    expect(stopped?.['seat-2']).toEqual({ kind: 'off', atMs: openedAtMs });
+  });
+
   test('counts from its first "off", not from the silence', () => {
     const world = new RecoveryWorld();
     world.cutOff(...MAJORITY);

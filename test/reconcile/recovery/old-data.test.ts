@@ -141,6 +141,51 @@ test('a disk of an earlier epoch is not offered once the archive has a later epo
   expect(world.last?.outlook?.choices.map(({ source }) => source)).toEqual(['archive']);
 });
 
+test.for([
+  ['149', ['all', 'disks', 'archive']],
+  ['150', ['archive']],
+] as const)(
+  'beside an archive that ends at %s, disks that end at 150 lead to the choices %j',
+  ([revision, sources]) => {
+    const world = recoveredWorld(true);
+    world.archiveEnd = { newestEpoch: 1, highestRevision: revision, restorable: { revision, atMs: null } };
+    world.loseAgents('etcd-0', 'etcd-1', 'etcd-2');
+    world.run(5_000);
+    expect(world.last?.outlook?.choices.map(({ source }) => source)).toEqual(sources);
+  },
+);
+
+describe('if the record is rolled back to when the current member’s volume was an old disk', () => {
+  function rolledBackWorld(): RecoveryWorld {
+    const world = recoveredWorld(true);
+    world.loseAgents('etcd-0', 'etcd-1', 'etcd-2');
+    world.run(5_000);
+    const copy = world.record;
+    world.approve();
+    world.untilEpoch(3);
+    world.record = copy;
+    world.story.length = 0;
+    return world;
+  }
+  const discardAll = (world: RecoveryWorld): string[] =>
+    ['seat-2', 'seat-3'].map((seat) => world.tell({ kind: 'discard-disk', seat, by: 'an operator' }).outcome);
+
+  test('the cluster is adopted from that volume', () => {
+    const world = rolledBackWorld();
+    expect(discardAll(world)).toEqual(['refused', 'refused']);
+    world.until(() => world.record.epoch.clusterId === 'c3', 60, 1_000);
+    expect([world.record.epoch.source.kind, destructions(world)]).toEqual(['adopted', []]);
+  });
+
+  test('the volume cannot be discarded while nothing runs on it', () => {
+    const world = rolledBackWorld();
+    for (const member of world.members.values()) member.up = false;
+    world.tasks.clear();
+    world.run(5_000);
+    expect([discardAll(world), destructions(world)]).toEqual([['refused', 'refused'], []]);
+  });
+});
+
 describe('old disks that were about to join when the only member was lost', () => {
   const withoutRoom = (world: RecoveryWorld): void => {
     world.offersFit = false;

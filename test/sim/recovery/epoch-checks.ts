@@ -109,7 +109,9 @@ export class EpochChecks {
     if (old !== undefined) old.lost.push(key);
     else {
       const followsLie = [...etcd().running].some(
-        (process) => process.data.clusterId === data.clusterId && this.vouchedHosts.has(process.host),
+        (process) =>
+          this.vouchedHosts.has(process.host) &&
+          process.data.log.some(({ payload }) => payload.kind === 'put' && payload.key === key),
       );
       this.#writes.push({ key, revision, host, atMs: clock.monotonicMs(), followsLie });
     }
@@ -275,6 +277,8 @@ export class EpochChecks {
     };
     for (const violation of epochViolations(facts)) this.#options.onViolation(violation);
     const lost = lostWrites(facts);
+    for (const { key, revision } of this.#request?.revision == null ? [] : lost)
+      if (revision <= facts.archivedRevision) this.#lastCopies.undone(key);
     this.#oldClusters.set(oldId, {
       sources: new Set(disks.map(({ memberId }) => memberId)),
       // The writes that a restore undoes are not lost if the archive has them.

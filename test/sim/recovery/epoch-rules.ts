@@ -9,7 +9,7 @@ export interface Write {
   /** The host that acknowledged the write. */
   readonly host: string;
   readonly atMs: number;
-  /** Whether somebody had already declared a host to be off on which a member was in fact running. */
+  /** Whether a member helped to acknowledge the write whose host somebody had already declared to be off. */
   readonly followsLie: boolean;
 }
 
@@ -102,11 +102,11 @@ function* reportViolations(facts: EpochFacts): Generator<string> {
     return;
   }
   if (loss.boundMs === null) return;
-  // A false confirmation ends the bound too early. withdrawal-check.ts covers these writes.
-  const lost = lostWrites(facts).filter(({ followsLie }) => !followsLie);
-  const endMs = servedUntilMs ?? lost.at(-1)?.atMs ?? 0;
-  for (const { key, atMs } of lost) {
-    if (atMs >= endMs - loss.boundMs && atMs <= endMs) continue;
+  const lost = lostWrites(facts);
+  const endMs = servedUntilMs ?? lost.findLast(({ followsLie }) => !followsLie)?.atMs ?? 0;
+  for (const { key, atMs, followsLie } of lost) {
+    // A false confirmation ends the bound too early, but cannot move its start. withdrawal-check.ts covers these writes.
+    if (atMs >= endMs - loss.boundMs && (atMs <= endMs || followsLie)) continue;
     yield `loss bound violated: ${key} from ${Math.round(atMs)} ms is lost, but the report only covers the ` +
       `${Math.round(loss.boundMs)} ms before ${Math.round(endMs)} ms`;
   }

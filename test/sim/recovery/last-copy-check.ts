@@ -12,7 +12,10 @@ export interface LastCopyOptions {
   readonly onViolation: (text: string) => void;
 }
 
-/** No scheduler can know that the other copies have just been lost while its order to delete is under way. */
+/**
+ * A scheduler deletes on evidence that is some seconds old, and its order takes time to arrive. It cannot know that an
+ * accident has destroyed the other copies meanwhile.
+ */
 const UNDER_WAY_MS = 10_000;
 
 /**
@@ -24,7 +27,8 @@ export class LastCopyCheck {
   readonly #hosts = new Set<string>();
   /** For each acknowledged key, the clusters that have it, and the revision from which each does. */
   readonly #writes = new Map<string, Map<string, number>>();
-  readonly #acknowledgedAtMs = new Map<string, number>();
+  /** When each data directory last existed while its cluster acknowledged a write. */
+  readonly #servedAtMs = new Map<DataDirectory, number>();
   readonly #discarded = new WeakSet<DataDirectory>();
   readonly #deleted = new WeakSet<DataDirectory>();
   /** The keys that no disk has any more, and the hosts on which their last copies were deleted. */
@@ -40,12 +44,19 @@ export class LastCopyCheck {
 
   acknowledged(clusterId: string, key: string, revision: number): void {
     this.#writes.set(key, new Map([[clusterId, revision]]));
-    this.#acknowledgedAtMs.set(clusterId, this.#options.clock.monotonicMs());
+    const { clock, dataOn } = this.#options;
+    for (const data of [...this.#hosts].flatMap(dataOn))
+      if (data.clusterId === clusterId) this.#servedAtMs.set(data, clock.monotonicMs());
   }
 
   /** Called when a cluster begins with this data. Any full backup of that cluster contains the data. */
   restored(clusterId: string, { values }: KeyStore): void {
     for (const [key, clusters] of this.#writes) if (values.has(key)) clusters.set(clusterId, 1);
+  }
+
+  /** An operator's restore has undone this write. The archive has it, and keeps it only for its retention period. */
+  undone(key: string): void {
+    this.#writes.delete(key);
   }
 
   /** An operator gives up the data that the host has now, except that of the cluster `spared`. */
@@ -62,17 +73,13 @@ export class LastCopyCheck {
     this.#deleted.add(data);
     if (this.#discarded.has(data)) return;
     let keys = [...keysOf(data).keys()].filter((key) => this.#writes.has(key));
-    for (const other of [...this.#hosts].flatMap(dataOn)) {
+    const recent = [...this.#servedAtMs].filter(([, atMs]) => clock.monotonicMs() - atMs < UNDER_WAY_MS);
+    for (const other of new Set([...[...this.#hosts].flatMap(dataOn), ...recent.map(([one]) => one)])) {
       if (keys.length === 0 || this.#deleted.has(other)) continue;
       const copies = keysOf(other);
       keys = keys.filter((key) => !copies.has(key));
     }
-    const hasJustServed = (clusterId: string): boolean =>
-      clock.monotonicMs() - (this.#acknowledgedAtMs.get(clusterId) ?? Number.NEGATIVE_INFINITY) <
-      UNDER_WAY_MS;
-    for (const key of keys) {
-      if (![...(this.#writes.get(key)?.keys() ?? [])].some(hasJustServed)) this.#orphans.set(key, host);
-    }
+    for (const key of keys) this.#orphans.set(key, host);
   }
 
   /** Must be called after every simulation step, because the archive can only be read asynchronously. */

@@ -185,10 +185,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     about: 'a cluster with authentication is recovered from data without it, and nobody is asked',
     scenario: 'authentication-not-archived',
     replace: {
-      'src/reconcile/recovery/new-data.ts': {
-        objectionToFile: (original) => (pass, recovery, file) =>
-          original(pass, recovery, { ...file, authentication: true }),
-      },
+      'src/reconcile/recovery/situation.ts': { dropsAuthentication: () => () => false },
     },
   },
 ];

@@ -50,7 +50,7 @@ export function createOperator(world: World, preferred: SourceChoice = 'all'): O
 
 function respond(
   world: World,
-  { state, message, members, outage, choices }: RecoveryOutlook,
+  { state, message, members, outage, choices, dropsAuthentication }: RecoveryOutlook,
   preferred: SourceChoice,
 ): void {
   const record = world.record();
@@ -71,6 +71,6 @@ function respond(
     if (fate === 'unreachable') void world.markGone(agentId);
   }
   const source = choices.find((choice) => choice.source === preferred)?.source ?? null;
-  const mayDropAuthentication = message.includes('--allow-no-authentication');
+  const mayDropAuthentication = dropsAuthentication === true;
   world.send({ kind: 'recover', by, outage, source, hostsOff: unreachable, mayDropAuthentication });
 }
