@@ -8,13 +8,14 @@ import type { RecoverySpec } from '../observation.ts';
 import { nameOf, type Pass, slotsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
-import type { MemberFate } from './fates.ts';
+import { type MemberFate, seatIdsOf } from './fates.ts';
 import { FENCING_MS, fenceHosts, isDueForFencing, killFrozen, killSilent } from './fencing.ts';
 import { openRecovery } from './lifecycle.ts';
 import { hasFailedToElect, isBeyondRepair, isQuorumLost, whoMayStillRun } from './lost-quorum.ts';
 import type { Situation } from './situation.ts';
 import { archiveProblemOf, isArchiveUnread, requestSurvey, unstoredRevisionsOf } from './sources.ts';
 import { stoppedAtMsOf } from './stops.ts';
+import { mayHaveQuorumWithout } from './voters.ts';
 import { choicesOf, excessOf } from './write-loss.ts';
 
 export const PAUSED = 'the recovery plan is paused';
@@ -109,7 +110,7 @@ export function whyNeverAutomatic(spec: RecoverySpec): string | null {
 function objectionToActingAlone(pass: Pass, fates: readonly MemberFate[], loss: WriteLoss): Objection {
   const { isAutomatic, maxLossMs } = pass.spec.recovery;
   if (!isAutomatic) return 'automatic recovery is disabled (--auto-reseed=false)';
-  return unknownMemberOf(pass, fates) ?? brakeOf(pass) ?? excessOf(loss, maxLossMs);
+  return unknownMemberOf(pass, fates) ?? brakeOf(pass, fates) ?? excessOf(loss, maxLossMs);
 }
 
 /** Describes a member that may exist but is missing from the cluster record. Returns `null` if there is none. */
@@ -125,13 +126,22 @@ export function unknownMemberOf(pass: Pass, fates: readonly MemberFate[]): Objec
   return `${slot} was not found when the cluster was adopted, and may still be running`;
 }
 
-/**
- * Enforces `--auto-reseed-interval`. One extra recovery is allowed if the last recovered cluster never had a quorum.
- */
-function brakeOf({ record, spec, seen }: Pass): Objection {
+/** Enforces `--auto-reseed-interval`. One extra recovery is allowed if the last recovered cluster never had a quorum. */
+function brakeOf(pass: Pass, fates: readonly MemberFate[]): Objection {
+  const { record, spec, seen } = pass;
   const { intervalMs } = spec.recovery;
   const recent = record.automaticAtMs.filter((atMs) => intervalMs > 0 && seen.wallMs - atMs < intervalMs);
-  const hasNeverServed = record.recoveries.findLast(({ result }) => result !== null)?.state === 'starting';
-  if (recent.length < (hasNeverServed ? 2 : 1)) return null;
+  if (recent.length < (hasNeverServed(pass, fates) ? 2 : 1)) return null;
   return `the cluster was already recovered automatically in the last ${formatAge(intervalMs)} (--auto-reseed-interval)`;
+}
+
+/** The scheduler may have missed a quorum. Only supervisors that have run since the epoch began can rule that out. */
+function hasNeverServed(pass: Pass, fates: readonly MemberFate[]): boolean {
+  const { recoveries, epoch } = pass.record;
+  if (recoveries.findLast(({ result }) => result !== null)?.state !== 'starting') return false;
+  const witnesses = fates.filter(
+    ({ seat, status }) =>
+      status !== null && seat.launchedAtMs <= epoch.openedAtMs && !pass.seen.upToDateAgesMs.has(seat.id),
+  );
+  return !mayHaveQuorumWithout(pass, seatIdsOf(witnesses));
 }

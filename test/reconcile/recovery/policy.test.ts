@@ -171,6 +171,22 @@ describe('approval', () => {
     world.untilEpoch(3);
   });
 
+  test.for([
+    ['asks if most of them are lost, because they may have served', 'asking'],
+    ['tries again if most of them report that they never served', 'recovering'],
+  ] as const)('if the scheduler never saw the new members’ quorum, it %s', ([, state]) => {
+    const world = new RecoveryWorld({ maxLossMs: 3_600_000 });
+    world.loseAgents('etcd-1', 'etcd-2');
+    world.until(() => world.record.epoch.number === 2);
+    if (state === 'asking') world.loseAgents('etcd-1', 'etcd-2');
+    else {
+      for (const slot of ['etcd-1', 'etcd-2'])
+        Object.assign(world.member(slot), { phase: 'failed', dataProblem: 'data-missing' });
+    }
+    world.until(() => (world.last?.outlook?.state ?? 'waiting') !== 'waiting', 60, 1_000);
+    expect([world.report?.state, world.last?.outlook?.state]).toEqual(['starting', state]);
+  });
+
   test('an unreadable archive is skipped only on request', () => {
     const world = new RecoveryWorld({ hasArchive: true });
     world.archiveEnd = { problem: 'timeout' };
