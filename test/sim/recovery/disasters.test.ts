@@ -23,6 +23,8 @@ test.for([
   [2020, 'a volume of the current epoch was reported as an old disk after the record was rolled back'],
   [6017, 'the stored record of an adopted cluster forgot which old data must be kept'],
   [6057, 'a record from before a recovery started the old cluster alongside the new one'],
+  [1000528, 'a rolled-back record let an operator discard the volume of the only member'],
+  [1000873, 'a scheduler that had missed the new epoch’s quorum recovered again without approval'],
 ] as const)('seed %i: %s', async ([seed]) => {
   await hashOfPassingRun('disasters', seed);
 });
