@@ -16,6 +16,7 @@ import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts'
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { parseRecord } from '../../src/protocol/record/stored-record.ts';
 import { decodeStateFile } from '../../src/runtime/state/state-header.ts';
+import { endpointAt } from '../member-access.ts';
 import { clock } from '../wait.ts';
 
 /*
@@ -33,7 +34,7 @@ export function readRecord(stateDirectory: string): ClusterRecord {
 
 /** Fetches the member list from `url` after confirming the quorum with a linearizable read. */
 export async function listMembers(url: string): Promise<readonly EtcdMember[]> {
-  const client = createEtcdClient({ url }, clock);
+  const client = createEtcdClient(endpointAt(url), clock);
   try {
     return await withDeadline(clock, RESPONSE_MS_MAX, NEVER, async (signal) => {
       await client.confirmQuorum(signal);
@@ -46,7 +47,7 @@ export async function listMembers(url: string): Promise<readonly EtcdMember[]> {
 
 /** Returns the leader ID reported by the member at `url`. */
 export async function leaderId(url: string): Promise<string | null> {
-  const client = createEtcdClient({ url }, clock);
+  const client = createEtcdClient(endpointAt(url), clock);
   try {
     return await withDeadline(clock, RESPONSE_MS_MAX, NEVER, async (signal) => {
       return (await client.status(signal)).leaderId;

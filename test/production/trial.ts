@@ -19,6 +19,7 @@ import {
 } from '../e2e/etcd-on-mesos.ts';
 import { type SchedulerProcess, startScheduler, stateOf } from '../e2e/scheduler-process.ts';
 import { agentNames, smallAgents } from '../e2e/small-agents.ts';
+import { endpointAt } from '../member-access.ts';
 import { type MesosOptions, startMesos } from '../mesos-under-test.ts';
 import { clock, until } from '../wait.ts';
 
@@ -180,7 +181,7 @@ export async function startTrial(
       const ledger = createLedger({
         clock,
         endpoints: () => record().seats.map(clientUrlOf),
-        open: (url) => createKvClient({ url }, clock),
+        open: (url) => createKvClient(endpointAt(url), clock),
         prefix: `${name}/`,
         onAck,
       });
@@ -222,7 +223,7 @@ export async function startTrial(
     },
     expectAllWrites: async (cluster, ledger) => {
       for (const seat of cluster.record.seats) {
-        const client = createKvClient({ url: clientUrlOf(seat) }, clock);
+        const client = createKvClient(endpointAt(clientUrlOf(seat)), clock);
         try {
           expect(await ledger.missingFrom(client, AbortSignal.timeout(RESPONSE_MS_MAX))).toEqual([]);
         } finally {

@@ -6,6 +6,7 @@ import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { REVISION_BUMP } from '../../src/protocol/recovery/jobs.ts';
+import { endpointAt } from '../member-access.ts';
 import { PHASE_MS_MAX, type Trial } from '../production/trial.ts';
 import { clock, until } from '../wait.ts';
 import { startWatcher } from './watcher.ts';
@@ -103,7 +104,7 @@ export async function withClient<T>(
   seat: Seat,
   work: (client: KvClient, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const client = createKvClient({ url: clientUrlOf(seat) }, clock);
+  const client = createKvClient(endpointAt(clientUrlOf(seat)), clock);
   return await work(client, AbortSignal.timeout(RESPONSE_MS_MAX)).finally(client.close);
 }
 
@@ -113,6 +114,6 @@ export async function keysOf(seat: Seat): Promise<ReadonlyMap<string, string>> {
 
 /** Works without a quorum. */
 export async function statusOf(seat: Seat): Promise<EtcdStatus> {
-  const client = createEtcdClient({ url: clientUrlOf(seat) }, clock);
+  const client = createEtcdClient(endpointAt(clientUrlOf(seat)), clock);
   return await client.status(AbortSignal.timeout(RESPONSE_MS_MAX)).finally(client.close);
 }

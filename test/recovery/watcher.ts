@@ -3,6 +3,7 @@ import { startDeadline } from '../../src/base/deadline.ts';
 import { createEtcdClient } from '../../src/etcd/client.ts';
 import { EtcdError } from '../../src/etcd/port.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
+import { endpointAt } from '../member-access.ts';
 import { runUntilStopped } from '../production/trial.ts';
 import { clock } from '../wait.ts';
 
@@ -40,7 +41,10 @@ export function startWatcher(endpoints: () => readonly string[]): Watcher {
 
 async function visit(url: string, seen: Watched, stopped: AbortSignal): Promise<void> {
   const { signal, release } = startDeadline(clock, VISIT_MS, stopped);
-  const [client, stream] = [createEtcdClient({ url }, clock), createStreamClient({ url }, clock)];
+  const [client, stream] = [
+    createEtcdClient(endpointAt(url), clock),
+    createStreamClient(endpointAt(url), clock),
+  ];
   try {
     await client.confirmQuorum(signal);
     const head = BigInt((await client.status(signal)).revision);

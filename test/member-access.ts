@@ -1,0 +1,44 @@
+import { readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { ClientIdentity, EtcdEndpoint } from '../src/etcd/port.ts';
+import { readProcessTable } from '../src/local/containers/process-table.ts';
+import { clock } from './wait.ts';
+
+/** How long a member's identity is used before it is read again. */
+const CACHE_MS = 500;
+
+/**
+ * Returns an endpoint with root's rights for a member on this machine, open or closed. Like an administrator on the
+ * agent, it borrows the supervisor's certificate from the volume, and so needs no scheduler.
+ */
+export function endpointAt(url: string): EtcdEndpoint {
+  let known: ClientIdentity | null = null;
+  let readAtMs = Number.NEGATIVE_INFINITY;
+  const identity = (): ClientIdentity | null => {
+    if (clock.monotonicMs() - readAtMs < CACHE_MS) return known;
+    readAtMs = clock.monotonicMs();
+    const found = identityAt(url) ?? known;
+    if (JSON.stringify(found) !== JSON.stringify(known)) known = found;
+    return known;
+  };
+  return { url, identity };
+}
+
+function identityAt(url: string): ClientIdentity | null {
+  for (const pid of readProcessTable().keys()) {
+    try {
+      const args = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
+      const flag = (name: string) => args.find((arg) => arg.startsWith(name))?.slice(name.length);
+      if (flag('--listen-client-urls=')?.split(',').includes(url) !== true) continue;
+      const file = join(dirname(flag('--cert-file=') ?? ''), 'credentials.json');
+      const { held } = JSON.parse(readFileSync(file, 'utf8')) as { held: string };
+      const { key, certificates, ca } = JSON.parse(held) as ClientIdentity & {
+        certificates: { client: string };
+      };
+      return { key, cert: certificates.client, ca };
+    } catch {
+      // The process has ended, or its volume is gone.
+    }
+  }
+  return null;
+}
