@@ -24,6 +24,12 @@ export async function probeAddresses(
   // The peer port reports the cluster ID even if etcd has no quorum or requires authentication.
   const peer = await ports.recovery.probe(`${peerUrlOf(seat)}/members`, signal);
   if (peer.kind === 'responds' && clusterId !== null && peer.clusterId === clusterId) return 'answers';
+  if (
+    peer.kind === 'responds' &&
+    peer.publicKey !== undefined &&
+    peer.publicKey === seat.tls?.grant?.publicKey
+  )
+    return 'answers';
   if (peer.kind === 'silent') return 'frozen';
   // Report `closed` only if the supervisor is gone too, because a running supervisor could start etcd again.
   return peer.kind !== 'unknown' && (await isSupervisorGone(ports, seat, signal)) ? 'closed' : 'unknown';

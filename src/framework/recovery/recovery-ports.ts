@@ -23,13 +23,14 @@ export interface RecoveryPorts {
 
 /**
  * - `responds`: the status is 200. `clusterId` is etcd's `X-Etcd-Cluster-ID` header, if present.
+ *   Over TLS, a handshake is enough. It shows the server's `publicKey` even to a client without a certificate.
  * - `refused`: the host refuses the connection.
  * - `foreign`: another kind of server is listening on the port. It does not speak HTTP or does not know the path.
  * - `silent`: the connection is accepted, but no response arrives.
  * - `unknown`: anything else, such as a host that cannot be reached.
  */
 export type PortAnswer =
-  | { readonly kind: 'responds'; readonly clusterId: string | null }
+  | { readonly kind: 'responds'; readonly clusterId: string | null; readonly publicKey?: string }
   | { readonly kind: 'refused' | 'foreign' | 'silent' | 'unknown' };
 
 /** The data that a new cluster starts with. Nothing is read until a method is called. */
