@@ -22,6 +22,7 @@ export function createMemoryAuthorities(clock: Pick<Clock, 'wallMs'>): MemoryAut
       ? Promise.resolve(value)
       : Promise.reject(missingKeyError(id, 'the simulation has lost it'));
   return {
+    isExposed: false,
     held: () => held,
     load: (id) => withKey(id, undefined),
     create: () => {
@@ -36,8 +37,7 @@ export function createMemoryAuthorities(clock: Pick<Clock, 'wallMs'>): MemoryAut
       return Promise.resolve();
     },
     sign: (request) => withKey(request.authority, `${JSON.stringify(request)}\n`),
-    revocationList: (authority, serials) =>
-      withKey(authority, Buffer.from(JSON.stringify(serials)).toString('base64')),
+    revocationList: (_, serials) => Promise.resolve(Buffer.from(JSON.stringify(serials)).toString('base64')),
     loseKeys: () => {
       held = [];
     },

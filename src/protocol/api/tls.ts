@@ -8,6 +8,7 @@ export const TLS_PATHS = {
   ca: '/v1/tls/ca',
   issue: '/v1/tls/issue',
   revoke: '/v1/tls/revoke',
+  readmit: '/v1/tls/readmit',
   proxy: '/v1/tls/proxy',
 } as const;
 

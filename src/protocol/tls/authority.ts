@@ -1,7 +1,6 @@
 import { createHash, X509Certificate } from 'node:crypto';
-import * as z from 'zod';
 import { CodedError } from '../../base/errors.ts';
-import { wallMs } from '../identifiers.ts';
+import type { Grant, TrustedAuthority } from './member-tls.ts';
 
 /** Common names that start like this belong to the framework. No client gets one. */
 export const RESERVED_PREFIX = 'etcd-mesos';
@@ -12,28 +11,19 @@ export const MEMBER_NAME: string = `${RESERVED_PREFIX}-server`;
 /** The etcd user that has all rights. */
 export const ROOT_USER = 'root';
 
+export const LOOPBACK_HOSTS: readonly string[] = ['127.0.0.1', '::1', 'localhost'];
+
 /** Certificates are valid from this long before they were signed, because clocks differ. */
 export const BACKDATE_MS = 3_600_000;
 
-/** The start of the SHA-256 hash of a CA's public key. */
-export const authorityId = z.string().regex(/^[0-9a-f]{16}$/, 'must be the ID of a CA');
-export const serialNumber = z.string().regex(/^[0-9a-f]{32}$/, 'must be a serial number');
-
 /** The public part of a certificate authority (CA). */
-export const authoritySchema = z.strictObject({
-  id: authorityId,
-  /** Self-signed, in PEM format. */
-  certificate: z.string().min(1).max(4096),
-  notBeforeMs: wallMs,
-  notAfterMs: wallMs,
-});
-export type Authority = z.infer<typeof authoritySchema>;
+export type Authority = TrustedAuthority;
 
 export interface CertificateRequest {
   /** The ID of the CA that signs. */
   readonly authority: string;
-  /** A `client` certificate cannot serve. The others can also act as clients, as etcd requires. */
-  readonly use: 'server' | 'peer' | 'client';
+  /** A `client` certificate cannot serve, and an `api` certificate can only serve. etcd needs both of the others. */
+  readonly use: 'server' | 'peer' | 'client' | 'api';
   readonly commonName: string;
   /** DNS names and IP addresses. */
   readonly hosts: readonly string[];
@@ -49,6 +39,8 @@ export interface CertificateRequest {
  * {@link AuthorityError}.
  */
 export interface Authorities {
+  /** Whether others can read the keys where they are stored. */
+  readonly isExposed: boolean;
   /** The CAs that were created or loaded, oldest first. */
   held(): readonly Authority[];
   /**
@@ -64,7 +56,10 @@ export interface Authorities {
   keepOnly(ids: readonly string[]): Promise<void>;
   /** Returns the certificate in PEM format, followed by its chain. */
   sign(request: CertificateRequest): Promise<string>;
-  /** Returns a revocation list as base64-encoded DER. etcd applies it to the certificates of every CA. */
+  /**
+   * Returns a revocation list as base64-encoded DER. etcd applies it to the certificates of every CA, and ignores its
+   * signature. So this also works if the CA's key is lost.
+   */
   revocationList(authority: string, serials: readonly string[]): Promise<string>;
 }
 
@@ -94,6 +89,7 @@ export function authorityOf(certificate: string): Authority {
   };
 }
 
+/** A CA's ID is the start of the hash of its public key. */
 export function authorityIdOf(spki: Uint8Array): string {
   return createHash('sha256').update(spki).digest('hex').slice(0, 16);
 }
@@ -117,6 +113,10 @@ export interface Validity {
 export function validityOf(nowMs: number, lifetimeMs: number): Validity {
   const wholeMs = Math.floor(nowMs / 1000) * 1000;
   return { notBeforeMs: wholeMs - BACKDATE_MS, notAfterMs: wholeMs + Math.ceil(lifetimeMs / 1000) * 1000 };
+}
+
+export function grantValidity({ issuedAtMs, notAfterMs }: Grant): Validity {
+  return validityOf(issuedAtMs, notAfterMs - issuedAtMs);
 }
 
 /** The time at which `share` of a certificate's lifetime has passed. */

@@ -1,8 +1,13 @@
 import * as z from 'zod';
 import { operatorName, wallMs } from '../identifiers.ts';
-import { authorityId, RESERVED_PREFIX, serialNumber } from './authority.ts';
+import { RESERVED_PREFIX } from './authority.ts';
+import { authorityId } from './member-tls.ts';
 
 export const ISSUED_MAX = 256;
+const DAY_MS = 86_400_000;
+export const CLIENT_LIFETIME_MS: number = 365 * DAY_MS;
+/** A certificate stays listed, and revoked, this long after its end, because clocks differ. */
+export const EXPIRED_KEPT_MS: number = 7 * DAY_MS;
 
 /** A client certificate that the cluster has handed out. */
 const issuedSchema = z.strictObject({
@@ -10,10 +15,11 @@ const issuedSchema = z.strictObject({
   name: z.string().min(1).max(64),
   /**
    * All proxies that use one token share one entry and one serial number, also across renewals. etcd revokes by serial
-   * number, so one line in the revocation list ends them all, however often proxies come and go.
+   * number, so one line in the revocation list ends them all, however often proxies come and go. The entry
+   * becomes `former-proxy` when revoked proxies are readmitted.
    */
-  kind: z.enum(['client', 'proxy']),
-  serial: serialNumber,
+  kind: z.enum(['client', 'proxy', 'former-proxy']),
+  serial: z.string().regex(/^[0-9a-f]{32}$/),
   /** The CA and the dates are those of the newest certificate. */
   authority: authorityId,
   notBeforeMs: wallMs,
@@ -34,10 +40,17 @@ export function revokedSerials(issued: readonly Issued[]): string[] {
     .sort();
 }
 
-/** The newest certificate of each name that is not revoked. */
-export function newestIssued(issued: readonly Issued[]): readonly Issued[] {
+/** Whether the entry keeps proxies from getting a certificate. */
+export function isBarred({ kind, revokedAtMs }: Issued): boolean {
+  return kind === 'proxy' && revokedAtMs !== null;
+}
+
+/** The newest certificate that is not revoked, for each name and kind. */
+export function newestIssued<T extends Pick<Issued, 'name' | 'revokedAtMs'> & { readonly kind: string }>(
+  issued: readonly T[],
+): readonly T[] {
   const inForce = issued.filter(({ revokedAtMs }) => revokedAtMs === null);
-  return [...new Map(inForce.map((entry) => [entry.name, entry])).values()];
+  return [...new Map(inForce.map((entry) => [`${entry.kind} ${entry.name}`, entry])).values()];
 }
 
 /** The names that would be locked out if the members stopped trusting a CA now. */

@@ -5,11 +5,10 @@ import { replaceFile } from '../../member/durable-file.ts';
 import { createOrderKey, type OrderKey, parseOrderKey } from '../../protocol/signature.ts';
 import { isCode, isTransient, ZooKeeperError } from '../../zookeeper/errors.ts';
 import type { FrameworkNodes } from '../../zookeeper/nodes.ts';
-import type { ZooKeeper } from '../../zookeeper/port.ts';
-import { ensureNode } from '../../zookeeper/tree.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { readTextFile } from '../machine/text-file.ts';
 import { StartError } from '../start-error.ts';
+import { readSecretNode, type SecretNodes, writeSecretNode } from './secret-node.ts';
 
 /**
  * Keeps the order-signing key in a ZooKeeper node that all schedulers share. Each scheduler also keeps a copy in memory
@@ -31,39 +30,20 @@ export interface OrderKeyNode {
   remember(): Promise<void>;
 }
 
-export interface OrderKeyNodeOptions {
-  readonly zooKeeper: ZooKeeper;
-  readonly nodes: FrameworkNodes;
+export interface OrderKeyNodeOptions extends SecretNodes {
   readonly copyFile: string;
   readonly log: Logger;
 }
 
 export function createOrderKeyNode(options: OrderKeyNodeOptions): OrderKeyNode {
-  const { zooKeeper, nodes, copyFile, log } = options;
+  const { nodes, copyFile, log } = options;
   let copy: string | null = null;
   let opened: string | null = null;
   let hasWarned = false;
 
-  const read = async (): Promise<string | null> => {
-    try {
-      const session = await zooKeeper.session();
-      const { data } = await session.get(nodes.orderKey);
-      return Buffer.from(data).toString('utf8');
-    } catch (error) {
-      if (isCode(error, 'no-node')) return null;
-      throw error;
-    }
-  };
+  const read = async (): Promise<string | null> => await readSecretNode(options, nodes.orderKey);
   const write = async (pem: string): Promise<void> => {
-    const session = await zooKeeper.session();
-    await ensureNode(session, nodes.base, nodes);
-    const data = Buffer.from(pem, 'utf8');
-    try {
-      await session.create(nodes.orderKey, data, { acl: nodes.acl });
-    } catch (error) {
-      if (!isCode(error, 'node-exists')) throw error;
-      await session.set(nodes.orderKey, data, null);
-    }
+    await writeSecretNode(options, nodes.orderKey, pem);
     log.info('order key stored in zookeeper', { node: nodes.orderKey });
   };
   const makeCopies = async (pem: string): Promise<void> => {

@@ -12,6 +12,8 @@ import { frameworkNodes } from '../../zookeeper/nodes.ts';
 import { forgetFramework } from '../../zookeeper/tree.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
+import type { AuthorityKeys } from '../tls/authorities.ts';
+import { authorityKeysIn, keyFilesIn, keyNodesIn } from './authority-keys.ts';
 import { awaitSession, createEnsembles, type Ensembles, mastersOf, validZooKeeperUrl } from './ensembles.ts';
 import { openFileStateStore, readRecordIn } from './file-state-store.ts';
 import { findOldNodes } from './old-nodes.ts';
@@ -51,7 +53,9 @@ export interface SchedulerState {
    * as {@link orderKey}.
    */
   rememberOrderKey(): Promise<void>;
-  /** Removes the remaining ZooKeeper nodes after `store.clear()`: the key, election and base nodes. Idempotent. */
+  /** The keys of the cluster's CAs. They are kept in the same places as the order key. */
+  readonly authorityKeys: AuthorityKeys;
+  /** Removes the CAs' keys and the remaining ZooKeeper nodes after `store.clear()`. Idempotent. */
   removeRest(): Promise<void>;
   close(): Promise<void>;
 }
@@ -133,8 +137,10 @@ async function openStateInFiles(
 ): Promise<StoredState> {
   const store = await openFileStateStore(stateDir);
   if (store.warning !== null) log.warn('state directory', { warning: store.warning });
+  const authorityKeys = authorityKeysIn(keyFilesIn(stateDir), [], log);
   return {
     store,
+    authorityKeys,
     election: null,
     endpointsNode: null,
     connected: () => Promise.resolve(),
@@ -143,7 +149,7 @@ async function openStateInFiles(
       await openOrderKey(orderKeyFile ?? orderKeyFileIn(stateDir), {
         mayCreate: (await store.load()) === null,
       }),
-    removeRest: () => Promise.resolve(),
+    removeRest: async () => await authorityKeys.keepOnly([]),
     close: () => store.close(),
   };
 }
@@ -163,7 +169,10 @@ async function openStateInZooKeeper(
   const store = await openZooKeeperStateStore(shared);
   const keyNode = createOrderKeyNode({ ...shared, copyFile: orderKeyFileIn(stateDir) });
   const fromFile = orderKeyFile !== null;
+  const sealingKey = fromFile ? async () => await openOrderKey(orderKeyFile, { mayCreate: false }) : null;
+  const authorityKeys = authorityKeysIn(keyNodesIn(shared, sealingKey), [keyFilesIn(stateDir)], log);
   return {
+    authorityKeys,
     store: {
       ...store,
       save: async (bytes, expectedVersion) => {
@@ -186,7 +195,10 @@ async function openStateInZooKeeper(
         ? await openOrderKey(orderKeyFile, { mayCreate: !hasRecord })
         : await keyNode.open(hasRecord);
     },
-    removeRest: async () => await forgetFramework(await zooKeeper.session(), nodes),
+    removeRest: async () => {
+      await authorityKeys.keepOnly([]);
+      await forgetFramework(await zooKeeper.session(), nodes);
+    },
     close: () => Promise.resolve(),
   };
 }

@@ -6,6 +6,7 @@ import {
   type Authority,
   authorityOf,
   missingKeyError,
+  type Validity,
   validityOf,
 } from '../../protocol/tls/authority.ts';
 import type { Signer } from './signing.ts';
@@ -15,6 +16,7 @@ import type { Signer } from './signing.ts';
  * PEM format. A text never changes. Methods reject with an `AuthorityError`.
  */
 export interface AuthorityKeys {
+  readonly isExposed: boolean;
   /** Returns an intact text, and writes it to each place that has lost it. `known` is the copy in memory. */
   read(id: string, known: string | null): Promise<string>;
   write(id: string, text: string): Promise<void>;
@@ -39,6 +41,7 @@ export function createAuthorities(keys: AuthorityKeys, clock: Pick<Clock, 'wallM
     return found;
   };
   return {
+    isExposed: keys.isExposed,
     held: () =>
       [...held.values()].map(({ authority }) => authority).sort((a, b) => a.notBeforeMs - b.notBeforeMs),
     async load(id) {
@@ -69,11 +72,18 @@ export function createAuthorities(keys: AuthorityKeys, clock: Pick<Clock, 'wallM
       return [await signCertificate(request, signer), ...signer.chain].join('');
     },
     async revocationList(id, serials) {
-      const signer = signerOf(id);
       const { signRevocationList } = await import('./signing.ts');
-      return await signRevocationList(serials, validityOf(clock.wallMs(), AUTHORITY_LIFETIME_MS), signer);
+      const validity = validityOf(clock.wallMs(), AUTHORITY_LIFETIME_MS);
+      return await signRevocationList(serials, validity, held.get(id) ?? (await throwawaySigner(validity)));
     },
   };
+}
+
+/** A CA that nobody trusts, for signatures that nobody checks. */
+export async function throwawaySigner(validity: Validity): Promise<Signer> {
+  const { signAuthority } = await import('./signing.ts');
+  const privateKey = createPrivateKey(createKeyPair().key);
+  return { privateKey, certificate: await signAuthority(privateKey, validity, null) };
 }
 
 /** Throws unless `text` holds the key and the certificate of the CA `id`. */

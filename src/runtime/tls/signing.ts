@@ -45,6 +45,8 @@ export async function signAuthority(
 
 export async function signCertificate(request: CertificateRequest, signer: Signer): Promise<string> {
   const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
+  const both = [serverAuth, clientAuth];
+  const usages = { client: [clientAuth], api: [serverAuth], server: both, peer: both };
   const names = [...new Set(request.hosts)].map(
     (value): x509.JsonGeneralName => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }),
   );
@@ -56,7 +58,7 @@ export async function signCertificate(request: CertificateRequest, signer: Signe
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension(request.use === 'client' ? [clientAuth] : [serverAuth, clientAuth]),
+      new x509.ExtendedKeyUsageExtension(usages[request.use]),
       ...(names.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(names)]),
     ],
   });

@@ -1,0 +1,24 @@
+import type { TlsView } from '../api/tls-view.ts';
+import { highlight, type StatusLine, statusLine } from './phrase.ts';
+
+export const TLS_WARNING_CODES: readonly string[] = [
+  'ca-cannot-sign',
+  'ca-ending',
+  'renewal-overdue',
+  'certificate-ending',
+];
+
+/** The state of TLS in one line, and a further line for each notice. An older scheduler reports no state. */
+export function tlsLines(tls: TlsView | undefined): readonly StatusLine[] {
+  if (tls === undefined) return [];
+  const notices = tls.notices.map(({ code, message }) => [highlight(code, 'warning'), `: ${message}`]);
+  const isPlain = tls.wanted === 'off' && !tls.servesTls && !tls.isChanging;
+  const phrases = isPlain && notices.length > 0 ? notices : [[stateOf(tls)], ...notices];
+  return phrases.map((phrase) => statusLine('tls', ...phrase));
+}
+
+function stateOf({ wanted, isChanging, servesPlain, servesTls, authorities }: TlsView): string {
+  if (wanted === 'off') return isChanging || servesTls ? 'being switched off' : 'off';
+  if (isChanging && authorities.length > 1) return 'the CA is being replaced';
+  return servesPlain ? 'being switched on' : 'required';
+}

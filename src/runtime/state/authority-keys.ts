@@ -1,0 +1,171 @@
+import { createHash, createPrivateKey } from 'node:crypto';
+import { readdir, rm } from 'node:fs/promises';
+import path from 'node:path';
+import { describeError, hasCode } from '../../base/errors.ts';
+import type { Logger } from '../../base/ports.ts';
+import { DRAFT_SUFFIX, replaceFile } from '../../member/durable-file.ts';
+import type { OrderKey } from '../../protocol/signature.ts';
+import { AuthorityError, missingKeyError } from '../../protocol/tls/authority.ts';
+import { isCode } from '../../zookeeper/errors.ts';
+import { childPath } from '../../zookeeper/nodes.ts';
+import { removeTree } from '../../zookeeper/tree.ts';
+import { makeDirectory } from '../machine/make-directory.ts';
+import { readTextFile } from '../machine/text-file.ts';
+import { type AuthorityKeys, certificatesIn, parseAuthorityKey } from '../tls/authorities.ts';
+import { readSecretNode, type SecretNodes, writeSecretNode } from './secret-node.ts';
+
+/** A directory or a ZooKeeper node that holds one entry for each CA. */
+export interface KeyPlace {
+  readonly isExposed: boolean;
+  nameOf(id: string): string;
+  /** `null` if there is no such entry. */
+  read(id: string): Promise<string | null>;
+  write(id: string, text: string): Promise<void>;
+  keepOnly(ids: readonly string[]): Promise<void>;
+}
+
+/** A new key must reach `main`. A failure to write it to one of the `copies` is only logged. */
+export function authorityKeysIn(main: KeyPlace, copies: readonly KeyPlace[], log: Logger): AuthorityKeys {
+  const places = [main, ...copies];
+  const copyTo = async (place: KeyPlace, id: string, text: string): Promise<void> => {
+    const fields = { place: place.nameOf(id) };
+    await place.write(id, text).then(
+      () => log.info('saved a copy of the ca key', fields),
+      (error: unknown) => log.warn('failed to save a copy of the ca key', { ...fields, error }),
+    );
+  };
+  return {
+    isExposed: main.isExposed,
+    async read(id, known) {
+      const found = await Promise.all(places.map(async (place) => await lookIn(place, id)));
+      const text = known ?? found.find(({ kind }) => kind === 'intact')?.text;
+      if (text === undefined) {
+        const detail = found.map((one) => `${one.place.nameOf(id)} ${one.text}`).join(', and ');
+        if (found[0]?.kind !== 'unreadable') throw missingKeyError(id, detail);
+        throw unavailable(detail);
+      }
+      for (const { place, kind } of found) if (kind === 'lost') await copyTo(place, id, text);
+      return text;
+    },
+    async write(id, text) {
+      await main.write(id, text).catch((error: unknown) => {
+        throw unavailable(`${main.nameOf(id)} cannot be written: ${describeError(error)}`);
+      });
+      for (const place of copies) await copyTo(place, id, text);
+    },
+    async keepOnly(ids) {
+      await Promise.all(places.map(async (place) => await place.keepOnly(ids))).catch((error: unknown) => {
+        throw unavailable(`an old key cannot be deleted: ${describeError(error)}`);
+      });
+    },
+  };
+}
+
+interface Found {
+  readonly place: KeyPlace;
+  readonly kind: 'intact' | 'lost' | 'unreadable';
+  /** The entry if it is intact, and else what is wrong with it. */
+  readonly text: string;
+}
+
+async function lookIn(place: KeyPlace, id: string): Promise<Found> {
+  let text: string | null;
+  try {
+    text = await place.read(id);
+  } catch (error) {
+    return { place, kind: 'unreadable', text: `cannot be read: ${describeError(error)}` };
+  }
+  if (text === null) return { place, kind: 'lost', text: 'is missing' };
+  try {
+    parseAuthorityKey(id, text);
+    return { place, kind: 'intact', text };
+  } catch (error) {
+    return { place, kind: 'lost', text: `is damaged: ${describeError(error)}` };
+  }
+}
+
+function unavailable(detail: string): AuthorityError {
+  return new AuthorityError('ca-store-unavailable', `the CA’s key is not available: ${detail}`, {
+    hint: 'Check --state-dir and ZooKeeper. The scheduler keeps trying.',
+  });
+}
+
+const ENTRY = /^ca-([0-9a-f]{16})(\.pem)?$/;
+
+function isUnwanted(entry: string, ids: readonly string[]): boolean {
+  const id = ENTRY.exec(entry)?.[1];
+  return id !== undefined && !ids.includes(id);
+}
+
+export function keyFilesIn(directory: string): KeyPlace {
+  const nameOf = (id: string): string => path.join(directory, `ca-${id}.pem`);
+  const unlessMissing = (error: unknown): null => {
+    if (hasCode(error, 'ENOENT')) return null;
+    throw error;
+  };
+  return {
+    isExposed: false,
+    nameOf,
+    read: async (id) => await readTextFile(nameOf(id)).catch(unlessMissing),
+    async write(id, text) {
+      await makeDirectory(directory, { mode: 0o700 });
+      await replaceFile(nameOf(id), text);
+    },
+    async keepOnly(ids) {
+      for (const entry of (await readdir(directory).catch(unlessMissing)) ?? []) {
+        if (isUnwanted(path.basename(entry, DRAFT_SUFFIX), ids)) await rm(path.join(directory, entry));
+      }
+    },
+  };
+}
+
+/**
+ * @param orderKey is given if the operator keeps the order key out of ZooKeeper. It then encrypts the CAs' keys, so
+ * that they are no easier to get than it is.
+ */
+export function keyNodesIn(secrets: SecretNodes, orderKey: (() => Promise<OrderKey>) | null): KeyPlace {
+  const { zooKeeper, nodes } = secrets;
+  const nameOf = (id: string): string => childPath(nodes.base, `ca-${id}`);
+  return {
+    isExposed: !nodes.isProtected && orderKey === null,
+    nameOf,
+    async read(id) {
+      const text = await readSecretNode(secrets, nameOf(id));
+      return text === null || orderKey === null ? text : decrypted(text, passphraseOf(await orderKey()));
+    },
+    async write(id, text) {
+      const stored = orderKey === null ? text : encrypted(text, passphraseOf(await orderKey()));
+      await writeSecretNode(secrets, nameOf(id), stored);
+    },
+    async keepOnly(ids) {
+      const session = await zooKeeper.session();
+      const entries = await session.children(nodes.base).catch((error: unknown) => {
+        if (isCode(error, 'no-node')) return [];
+        throw error;
+      });
+      for (const entry of entries) {
+        if (isUnwanted(entry, ids)) await removeTree(session, childPath(nodes.base, entry));
+      }
+    },
+  };
+}
+
+const PKCS8 = { type: 'pkcs8', format: 'pem' } as const;
+
+function passphraseOf({ privateKey }: OrderKey): string {
+  return createHash('sha256').update(privateKey.export(PKCS8)).digest('hex');
+}
+
+function encrypted(text: string, passphrase: string): string {
+  const key = createPrivateKey(text).export({ ...PKCS8, cipher: 'aes-256-cbc', passphrase });
+  return [key, ...certificatesIn(text)].join('');
+}
+
+/** Returns the text as it is if another order key has encrypted it. The check then rejects it. */
+function decrypted(text: string, passphrase: string): string {
+  try {
+    return [createPrivateKey({ key: text, passphrase }).export(PKCS8), ...certificatesIn(text)].join('');
+  } catch {
+    return text;
+  }
+}
