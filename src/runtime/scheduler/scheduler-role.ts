@@ -21,12 +21,12 @@ import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { createSystemRandom } from '../machine/random.ts';
-import { readSecret } from '../machine/secret-file.ts';
 import { withFormerPath } from '../state/former-path.ts';
 import { openSchedulerState, type SchedulerState } from '../state/scheduler-state.ts';
 import { type ActiveSchedulerOptions, createActiveScheduler } from './active-scheduler.ts';
 import { serverAddressOf } from './advertised-host.ts';
 import { createApiFront } from './api-front.ts';
+import { openApiSecurity } from './api-security.ts';
 import { API_CONNECTIONS_MAX, type ApiServer, startApiServer } from './api-server.ts';
 import { readConfigFile } from './config-file.ts';
 import { fenceCommandOf, powerCheckOf } from './host-commands.ts';
@@ -97,10 +97,6 @@ async function runWith(
     if (warnings.length === 0) log.info('etcd found', { path, version });
     else log.warn('this etcd version has known defects or is untested', { path, version, defects: warnings });
   }
-  const token =
-    options.apiTokenFile === null
-      ? options.apiToken
-      : await readSecret('--api-token-file', options.apiTokenFile, 'header');
   const access = await openMasterAccess(options, sandbox);
   const clock = createSystemClock();
   const archive = await archiveAccessOf(options, clock);
@@ -122,7 +118,6 @@ async function runWith(
         options,
         log,
         wrapPorts,
-        token,
         access,
         archive,
         hostCommands,
@@ -158,7 +153,6 @@ interface Parts {
   readonly options: SchedulerOptions;
   readonly log: Logger;
   readonly wrapPorts: NonNullable<SchedulerInputs['wrapPorts']>;
-  readonly token: string | null;
   readonly access: MasterAccess;
   readonly archive: ArchiveAccess | null;
   readonly hostCommands: Pick<RecoveryPorts, 'fence' | 'checkPower'>;
@@ -175,6 +169,7 @@ async function serve(
   signal: AbortSignal,
 ): Promise<void> {
   const { options, log, state, clock } = parts;
+  const security = await openApiSecurity(options, { identity: () => null, clock, log });
   const memberTransport = createHttpTransport();
   // Use a separate transport for the masters, because --master-ca-file must not apply to other connections.
   const masterTransport = createHttpTransport({ ca: parts.access.ca });
@@ -183,13 +178,19 @@ async function serve(
     relay: memberTransport.relay,
     clock,
     log: log.child({ part: 'api' }),
-    token: parts.token,
+    security,
+    store: state.store,
     programOutputs: parts.outputs.list,
     build: `${VERSION} (${BUILD_ID})`,
   });
   const { listen, host } = await serverAddressOf(options);
-  const server = await startApiServer(front.app, { listen, port: options.port }, parts.connectionsMax);
+  const server = await startApiServer(
+    front.app,
+    { listen, port: options.port, tlsOptions: security.tlsOptions },
+    parts.connectionsMax,
+  );
   try {
+    await security.start(server.port);
     const baseUrl = urlOf({ host, port: server.port });
     log.info('api listens', { address: listen, port: server.port, url: baseUrl });
     const leadership = state.election?.(baseUrl) ?? null;
@@ -227,7 +228,7 @@ async function serve(
     }
   } finally {
     await closeQuietly(server, log);
-    await Promise.all([memberTransport.close(), masterTransport.close()]);
+    await Promise.all([memberTransport.close(), masterTransport.close(), security.close()]);
   }
 }
 
