@@ -13,7 +13,7 @@ import { OPTION_KEYS, optionSpec, variableOf } from '../../src/protocol/options/
 import { RETIRED } from '../../src/protocol/options/retired-options.ts';
 import type { PrefixReport } from '../../src/protocol/orders.ts';
 import { exitCodeOf } from '../../src/runtime/exit-code.ts';
-import { NO_RECOVERIES } from '../framework/api/api-fixture.ts';
+import { gateOf, NO_RECOVERIES } from '../framework/api/api-fixture.ts';
 import { sampleArchive, sampleView } from '../framework/sample-view.ts';
 import { silentLogger } from '../silent-logger.ts';
 
@@ -128,7 +128,7 @@ function sampleApi(): ReturnType<typeof createApi> {
     liveness: () => ({ role: 'leader', leader: view.scheduler.url, terms: 1 }),
     ...NO_RECOVERIES,
     artifacts: [],
-    token: null,
+    gate: gateOf(null),
     logger: silentLogger,
   });
 }

@@ -55,7 +55,7 @@ export function schedulerOption(): Option {
 
 /** The `--token-file` option, for commands that need the API token when run from another machine. */
 export function tokenFileOption(): Option {
-  const exception = dcosMode() === null ? ', or if you run this command on the scheduler’s machine' : '';
+  const exception = dcosMode() === null ? ', or on the machine of a scheduler without TLS and roles' : '';
   return new Option(
     '--token-file <path>',
     `File with the API token; not needed if ETCD_MESOS_API_TOKEN is set${exception}`,

@@ -1,14 +1,9 @@
-import { createHash, timingSafeEqual } from 'node:crypto';
 import type { Handler, Hono, MiddlewareHandler } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { jsonOf } from '../../base/body.ts';
-import { isLoopback } from '../../base/http-address.ts';
 import { excerpt } from '../../base/printable-text.ts';
-import { isDcosLogin, TOKEN_HEADER } from '../../protocol/api/token-header.ts';
-import { type ApiContext, type ApiEnvironment, type ApiRoute, problem } from './api-routes.ts';
-
-/** Marks a request as forwarded by a scheduler. Such a request is not forwarded again or treated as local. */
-export const FORWARDED_BY = 'x-etcd-mesos-forwarded-by';
+import { type Gate, guardOf } from './api-guard.ts';
+import { type ApiEnvironment, type ApiRoute, problem } from './api-routes.ts';
 
 export const BODY_BYTES_MAX = 1024 * 1024;
 
@@ -19,7 +14,7 @@ export const BODY_BYTES_MAX = 1024 * 1024;
 export function mountRoutes(
   app: Hono<ApiEnvironment>,
   routes: readonly ApiRoute[],
-  token: string | null,
+  gate: Gate,
   ownUrl: () => string | null = () => null,
 ): void {
   app.use(
@@ -37,7 +32,7 @@ export function mountRoutes(
   for (const route of routes) {
     const isOpen = route.method === 'get' && route.access === 'status';
     const guard = [
-      ...(isOpen ? [] : [guardOf(token, ownUrl)]),
+      ...(isOpen ? [] : [guardOf(route, gate, ownUrl)]),
       ...(route.method === 'get' ? [] : [knownQuery(route.query ?? []), wellFormedBody]),
     ];
     app.on(route.method.toUpperCase(), [route.path], ...guard, route.handler);
@@ -85,69 +80,3 @@ const wellFormedBody: MiddlewareHandler<ApiEnvironment> = async (context, next) 
   if (text.trim() === '' || jsonOf(text) !== undefined) return await next();
   return problem(context, 400, `the request body is not JSON: ${excerpt(text)}`, 'Nothing was changed.');
 };
-
-function guardOf(token: string | null, ownUrl: () => string | null): MiddlewareHandler<ApiEnvironment> {
-  return async (context, next) => {
-    if (isLocal(context) || hasToken(context, token)) return await next();
-    if (token === null) {
-      return problem(
-        context,
-        403,
-        'no API token is configured, so this path is only available from the scheduler’s host',
-        `Start every scheduler with the same --api-token-file, or ${withoutToken(ownUrl())}.`,
-      );
-    }
-    context.header('www-authenticate', 'Bearer');
-    const error = givenToken(context) === undefined ? 'the API token is needed' : 'the API token is wrong';
-    const header = isDcosLogin(context.req.header('authorization'))
-      ? 'X-Etcd-Mesos-Token:'
-      : 'Authorization: Bearer';
-    const hint = `Use --token-file, set the header "${header} <token>", or ${withoutToken(ownUrl())}.`;
-    return problem(context, 401, error, hint);
-  };
-}
-
-/** Passwords for other systems are also kept from the other tasks on this machine, once there is a token. */
-export function mayReadSecrets(context: ApiContext, token: string | null): boolean {
-  return token === null ? isLocal(context) : hasToken(context, token);
-}
-
-function hasToken(context: ApiContext, token: string | null): boolean {
-  const given = givenToken(context);
-  return token !== null && given !== undefined && timingSafeEqual(digestOf(given), digestOf(token));
-}
-
-function givenToken({ req }: ApiContext): string | undefined {
-  return req.header(TOKEN_HEADER) ?? /^Bearer +(\S+)$/i.exec(req.header('authorization') ?? '')?.[1];
-}
-
-/**
- * Explains how to call the API without a token. The hint includes the active scheduler's URL, because the request may
- * have been forwarded by a standby.
- */
-function withoutToken(ownUrl: string | null): string {
-  if (ownUrl === null) return 'send the request from the active scheduler’s host';
-  const loopbackUrl = new URL(ownUrl);
-  loopbackUrl.hostname = loopbackUrl.hostname.startsWith('[') ? '[::1]' : '127.0.0.1';
-  return `send the request to ${loopbackUrl.origin} from the active scheduler’s host (${ownUrl})`;
-}
-
-/** Tokens are hashed to a fixed length so that they can be compared in constant time. */
-const digestOf = (token: string): Buffer => createHash('sha256').update(token).digest();
-
-/**
- * Whether the request comes directly from a program on this machine. Returns false for proxied requests. Also returns
- * false if a third-party web page sent the request through a local browser, even if the page used DNS rebinding.
- */
-function isLocal(context: ApiContext): boolean {
-  if (!isLoopback(context.env.remoteAddress ?? '')) return false;
-  const header = (name: string): string | undefined => context.req.header(name);
-  if (FORWARDING_HEADERS.some((name) => header(name) !== undefined)) return false;
-  if (isDcosLogin(header('authorization'))) return false;
-  const target = new URL(context.req.url);
-  if (!isLoopback(target.hostname)) return false;
-  const origin = header('origin');
-  return origin === undefined || URL.parse(origin)?.host === target.host;
-}
-
-const FORWARDING_HEADERS = ['forwarded', 'x-forwarded-for', 'x-real-ip', FORWARDED_BY] as const;

@@ -1,8 +1,10 @@
 import { OPERATOR_HEADER } from '../../protocol/api/answers.ts';
+import { SINGLE_TOKEN_NAME } from '../../protocol/api/api-tokens.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { CommandAnswer } from '../../reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../reconcile/commands.ts';
 import { SchedulerError } from '../scheduler-error.ts';
+import { CLAIM_CHARS_MAX, claimIn } from './api-audit.ts';
 import { type ApiContext, json, problem } from './api-routes.ts';
 
 /** Rejects with a {@link SchedulerError} (`command-not-stored`) if the command cannot be stored. */
@@ -51,12 +53,11 @@ export function forceOf(context: ApiContext): boolean | Response {
   return problem(context, 400, `force must be true or false, not ${text}`, 'Nothing was changed.');
 }
 
-const OPERATOR_CHARS_MAX = 120;
-
-/** Identifies the operator by client address and user name. The client supplies the name, which is not verified. */
+/** Identifies the operator by the token's name, the client's address and the unverified name that the client gives. */
 export function operatorOf(context: ApiContext): string {
   const address = context.env.remoteAddress ?? 'an unknown address';
-  const printable = context.req.header(OPERATOR_HEADER)?.replace(/[^\x20-\x7e]/g, '') ?? '';
-  const name = printable.trim().slice(0, OPERATOR_CHARS_MAX);
-  return name === '' ? address : `${name} at ${address}`;
+  const name = claimIn(context, OPERATOR_HEADER);
+  const origin = name === undefined ? address : `${name} at ${address}`;
+  const token = context.get('token')?.name ?? SINGLE_TOKEN_NAME;
+  return token === SINGLE_TOKEN_NAME ? origin : `${token} (${origin.slice(0, CLAIM_CHARS_MAX)})`;
 }

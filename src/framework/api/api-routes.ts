@@ -1,13 +1,20 @@
 import type { Context, Handler } from 'hono';
 import { printableJson } from '../../base/printable-text.ts';
+import type { ApiToken } from '../../protocol/api/api-tokens.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 
 /** Connection details that the server attaches to each request. */
 export interface ApiBindings {
   /** The client's address, or `null` if unknown. A client with an unknown address is treated as remote. */
   readonly remoteAddress: string | null;
+  /** Whether the request came over TLS. Default: false. */
+  readonly isEncrypted?: boolean;
 }
-export type ApiEnvironment = { Bindings: ApiBindings };
+export type ApiEnvironment = {
+  Bindings: ApiBindings;
+  /** `token` is the valid token that came with the request. It is not set on `status` routes. */
+  Variables: { token: ApiToken | undefined };
+};
 export type ApiContext = Context<ApiEnvironment>;
 
 /**
@@ -25,6 +32,10 @@ export interface ApiRoute {
   readonly method: 'get' | 'post' | 'put' | 'delete';
   readonly path: string;
   readonly access: Access;
+  /** Demands a token also where loopback is trusted. Routes that issue certificates always do. */
+  readonly needsToken?: true;
+  /** Marks a POST that programs repeat all the time. The audit log treats it like a read. */
+  readonly isRoutine?: true;
   readonly about: string;
   /**
    * The query parameters that a non-GET route accepts. Defaults to none. Any other parameter is rejected, so that a

@@ -2,8 +2,9 @@ import { Hono } from 'hono';
 import { startDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import { type Clock, type HttpResponse, HttpTransportError, type Logger } from '../../base/ports.ts';
-import { isDcosLogin } from '../../protocol/api/token-header.ts';
-import { BODY_BYTES_MAX, FORWARDED_BY } from './api-access.ts';
+import { isDcosLogin, TOKEN_HEADER } from '../../protocol/api/token-header.ts';
+import { BODY_BYTES_MAX } from './api-access.ts';
+import { FORWARDED_BY, givenToken, isPrivate } from './api-guard.ts';
 import { type Liveness, livenessRoute } from './api-health.ts';
 import { type ApiContext, type ApiEnvironment, type ProblemStatus, problem } from './api-routes.ts';
 
@@ -25,6 +26,11 @@ export interface StandbyApiOptions {
   /** Returns the external base URL of this scheduler, or `null` if the URL is not known yet. */
   readonly ownUrl: () => string | null;
   readonly relay: Relay;
+  /**
+   * Returns a relay that verifies the active scheduler's certificate, `unverifiable` if this scheduler serves HTTPS but
+   * knows no CA for that, or `null` if it serves no HTTPS. Default: `null`.
+   */
+  readonly secureRelay?: () => Relay | 'unverifiable' | null;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -102,8 +108,10 @@ function leaderFor(context: ApiContext, options: StandbyApiOptions): Leader | Re
 async function forward(
   context: ApiContext,
   leader: Leader & { readonly onEnd: () => void },
-  { clock, relay }: StandbyApiOptions,
+  options: StandbyApiOptions,
 ): Promise<Response> {
+  const { clock } = options;
+  const { relay, url, headers } = legOf(context, leader.url, options);
   const { onEnd } = leader;
   const { pathname, search } = new URL(context.req.url);
   const { method, raw } = context.req;
@@ -112,9 +120,9 @@ async function forward(
   try {
     const answer = await relay({
       method,
-      url: leader.url + pathname + search,
+      url: url + pathname + search,
       headers: {
-        ...endToEnd(withoutDcosLogin(raw.headers)),
+        ...endToEnd(headers),
         'x-forwarded-for': [context.req.header('x-forwarded-for'), context.env.remoteAddress ?? 'unknown']
           .filter((address) => address !== undefined)
           .join(', '),
@@ -139,6 +147,20 @@ async function forward(
     if (over.isTooMuch) return tooLarge(context);
     return unanswered(context, leader.url, error, deadline.passed);
   }
+}
+
+/** Chooses how to reach the active scheduler. A token that came in private never continues in plain text. */
+function legOf(
+  context: ApiContext,
+  url: string,
+  { relay, secureRelay }: StandbyApiOptions,
+): { readonly relay: Relay; readonly url: string; readonly headers: Headers } {
+  const headers = withoutDcosLogin(context.req.raw.headers);
+  const secure = isPrivate(context) && givenToken(context) !== undefined ? (secureRelay?.() ?? null) : null;
+  if (secure === null) return { relay, url, headers };
+  if (secure !== 'unverifiable') return { relay: secure, url: url.replace(/^http:/, 'https:'), headers };
+  for (const name of ['authorization', TOKEN_HEADER]) headers.delete(name);
+  return { relay, url, headers };
 }
 
 /** Streams the response body. Aborts if the active scheduler stalls or the client stops reading. */

@@ -8,10 +8,12 @@ import type {
 } from '../../protocol/api/offer-report.ts';
 import type { ProgramOutput } from '../../protocol/api/view.ts';
 import type { Metrics } from '../view/metrics.ts';
-import { mayReadSecrets, mountRoutes } from './api-access.ts';
+import { mountRoutes } from './api-access.ts';
 import { artifactRoute, type ServedArtifact } from './api-artifact.ts';
+import { auditRoute } from './api-audit.ts';
 import { type BackupSource, backupRoutes } from './api-backup.ts';
 import { endpointRoutes } from './api-endpoints.ts';
+import { type Gate, mayReadSecrets } from './api-guard.ts';
 import { healthRoutes, type Liveness, livenessRoute } from './api-health.ts';
 import { planRoutes } from './api-plans.ts';
 import { podRoutes } from './api-pods.ts';
@@ -20,6 +22,7 @@ import { rootRoute } from './api-root.ts';
 import { type ApiEnvironment, type ApiRoute, json, problem, status, withView } from './api-routes.ts';
 import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
+import { type TrustSource, trustRoute } from './api-trust.ts';
 
 export interface ApiOptions extends SpaceSource, BackupSource, RecoverySource {
   /** Reports why recent offers were accepted or rejected. */
@@ -27,9 +30,12 @@ export interface ApiOptions extends SpaceSource, BackupSource, RecoverySource {
   readonly metrics: Metrics;
   readonly liveness: () => Liveness;
   readonly artifacts: readonly ServedArtifact[];
-  /** The bearer token. If `null`, remote clients can only read the status. */
-  readonly token: string | null;
-  /** Shown only to callers who may read data. Default: none. */
+  readonly gate: Gate;
+  /** Default: the scheduler has no TLS. */
+  readonly trust?: TrustSource;
+  /** Returns the entries of the audit log, oldest first. Default: none. */
+  readonly auditLog?: () => Promise<readonly string[]>;
+  /** Shown only to callers who have all rights. Default: none. */
   readonly programOutputs?: () => readonly ProgramOutput[];
   readonly logger: Logger;
 }
@@ -48,10 +54,12 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
     ...backupRoutes(options),
     ...recoveryRoutes(options),
     livenessRoute(options.liveness),
+    trustRoute(options),
+    auditRoute(options.auditLog),
     ...viewRoutes(options),
     artifactRoute(options.artifacts),
   ];
-  mountRoutes(app, routes, options.token, () => options.liveness().leader);
+  mountRoutes(app, routes, options.gate, () => options.liveness().leader);
   app.onError((error, context) => {
     options.logger.error('api request failed', { path: context.req.path, error });
     return problem(
@@ -64,7 +72,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
   return app;
 }
 
-function viewRoutes({ view, offers, metrics, token, programOutputs }: ApiOptions): readonly ApiRoute[] {
+function viewRoutes({ view, offers, metrics, gate, programOutputs }: ApiOptions): readonly ApiRoute[] {
   const debugOffers = withView(view, (context) => {
     const { summaries, explanations } = offers();
     return json(context, { summary: summaries.map(summaryOf), offers: explanations.map(offerOf) });
@@ -101,9 +109,10 @@ function viewRoutes({ view, offers, metrics, token, programOutputs }: ApiOptions
     status(
       '/v1/view',
       'everything that etcd-mesos status shows',
-      withView(view, (context, current) => {
-        const outputs = mayReadSecrets(context, token) ? (programOutputs?.() ?? []) : [];
-        return json(context, outputs.length === 0 ? current : { ...current, programOutputs: outputs });
+      withView(view, async (context, current) => {
+        const outputs = programOutputs?.() ?? [];
+        const isShown = outputs.length > 0 && mayReadSecrets(context, await gate.policy());
+        return json(context, isShown ? { ...current, programOutputs: outputs } : current);
       }),
     ),
   ];

@@ -2,14 +2,15 @@ import { hostname, userInfo } from 'node:os';
 import pRetry from 'p-retry';
 import type * as z from 'zod';
 import { readBody } from '../../base/body.ts';
-import { CodedError, describeError } from '../../base/errors.ts';
-import { type HttpTransport, HttpTransportError } from '../../base/ports.ts';
+import { CodedError, describeError, hintOf } from '../../base/errors.ts';
+import { HttpTransportError } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { OPERATOR_HEADER } from '../../protocol/api/answers.ts';
 import { type DebugOffers, debugOffersSchema } from '../../protocol/api/offer-report.ts';
 import { type PublishedView, publishedViewSchema } from '../../protocol/api/view.ts';
 import { secretProblem } from '../../text/secret-text.ts';
 import { readTextFile } from '../machine/text-file.ts';
+import { type ApiChannel, directChannel } from './api-channel.ts';
 import { createHttpTransport, type HttpTransportOptions, reasonOf } from './http-transport.ts';
 
 /** The CLI's client for the scheduler's HTTP API. All methods reject with a {@link SchedulerClientError}. */
@@ -77,6 +78,9 @@ function directRoute(url: string): SchedulerRoute {
       unreachable:
         'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.\n' +
         'If no scheduler is running, etcd-mesos status --direct asks the members instead.',
+      untrusted:
+        'If the certificate is from the cluster’s CA, add --token-file: the token vouches for that CA.\n' +
+        'For another CA, set NODE_EXTRA_CA_CERTS to its certificate.',
     },
   };
 }
@@ -84,7 +88,7 @@ function directRoute(url: string): SchedulerRoute {
 export interface SchedulerClientOptions {
   /** Whether to retry refused connections for two seconds, because the scheduler may be restarting. Default: false. */
   readonly retryDuringRestart?: boolean;
-  /** The API token. It is not needed on the scheduler's own machine. */
+  /** The API token. Default: the token that a closed scheduler on this machine has generated, if there is one. */
   readonly token?: string | null;
 }
 
@@ -98,13 +102,18 @@ export function createSchedulerClient(
   const retries = options.retryDuringRestart === true ? RESTART_RETRIES : 0;
   const { token = null } = options;
   // Avoid the built-in fetch, because it blocks some ports that a scheduler may use, such as 10080.
-  const http = createHttpTransport(route.tls);
+  const given: ApiChannel = { http: createHttpTransport(route.tls), base, token, problem: null };
+  const channel = typeof target === 'string' ? directChannel(given) : async () => given;
   const send = async (request: ApiRequest): Promise<string> => {
-    const { status, body } = await sendWithRetries(http, route, request, retries);
+    const { status, body, problem } = await sendWithRetries(channel, route, request, retries);
     if (status === 200 || status === 202 || status === 208) return body;
+    if (problem !== null && (status === 401 || status === 403))
+      throw new SchedulerClientError('refused', problem.message, {
+        hint: hintOf(problem, 'Check the token.'),
+      });
     throw errorIn(route, request, { status, body });
   };
-  const text = (path: string): Promise<string> => send({ method: 'GET', path, token, body: null });
+  const text = (path: string): Promise<string> => send({ method: 'GET', path, body: null });
   const read = async <T>(path: string, schema: z.ZodType<T>): Promise<T> => {
     const body = await text(path);
     try {
@@ -119,7 +128,7 @@ export function createSchedulerClient(
   return {
     text,
     read,
-    post: (path, body) => send({ method: 'POST', path, token, body: JSON.stringify(body) }),
+    post: (path, body) => send({ method: 'POST', path, body: JSON.stringify(body) }),
     view: async () => await read(VIEW_PATH, publishedViewSchema),
     offers: async () => await read('/v1/debug/offers', debugOffersSchema),
   };
@@ -133,7 +142,6 @@ interface ApiResponse {
 interface ApiRequest {
   readonly method: 'GET' | 'POST';
   readonly path: string;
-  readonly token: string | null;
   readonly body: string | null;
 }
 
@@ -170,14 +178,14 @@ function unreadable(file: string, reason: string, cause: unknown): SchedulerClie
 
 /** Sends a request. Retries only if it is certain that the scheduler did not receive the request. */
 async function sendWithRetries(
-  http: HttpTransport,
+  channel: () => Promise<ApiChannel>,
   route: SchedulerRoute,
   request: ApiRequest,
   retries: number,
-): Promise<ApiResponse> {
+): Promise<ApiResponse & Pick<ApiChannel, 'problem'>> {
   const { base, hints } = route;
   try {
-    return await pRetry(async () => await sendOnce(http, route, request), {
+    return await pRetry(async () => await sendOnce(await channel(), route, request), {
       retries,
       factor: 1,
       minTimeout: RETRY_DELAY_MS,
@@ -207,13 +215,13 @@ const timeoutMsOf = (path: string): number =>
   path.startsWith('/v1/restore') ? RESTORE_TIMEOUT_MS : RESPONSE_TIMEOUT_MS;
 
 async function sendOnce(
-  http: HttpTransport,
+  { http, base, token, problem }: ApiChannel,
   route: SchedulerRoute,
-  { method, path, token, body }: ApiRequest,
-): Promise<ApiResponse> {
+  { method, path, body }: ApiRequest,
+): Promise<ApiResponse & Pick<ApiChannel, 'problem'>> {
   const response = await http.request({
     method,
-    url: route.base + path,
+    url: base + path,
     headers: {
       ...route.headers(token),
       ...(method === 'GET' ? {} : { [OPERATOR_HEADER]: operatorName() }),
@@ -224,7 +232,7 @@ async function sendOnce(
   });
   const { text, isComplete } = await readBody(response.body, RESPONSE_BYTES_MAX);
   if (!isComplete) throw new Error(`the response is longer than ${RESPONSE_BYTES_MAX} bytes`);
-  return { status: response.status, body: text };
+  return { status: response.status, body: text, problem };
 }
 
 /** Returns `user@host` as a valid header value. The scheduler records this name but does not verify it. */

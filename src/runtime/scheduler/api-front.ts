@@ -1,9 +1,11 @@
 import type { Hono } from 'hono';
 import { collectDefaultMetrics } from 'prom-client';
 import { ArchiveError } from '../../backup/errors.ts';
-import type { Clock, Leadership, LeadershipTerm, Logger } from '../../base/ports.ts';
-import { createApi } from '../../framework/api/api.ts';
+import type { Clock, Leadership, LeadershipTerm, Logger, StateStore } from '../../base/ports.ts';
+import { type ApiOptions, createApi } from '../../framework/api/api.ts';
 import type { ServedArtifact } from '../../framework/api/api-artifact.ts';
+import { createAudit } from '../../framework/api/api-audit.ts';
+import type { Gate } from '../../framework/api/api-guard.ts';
 import type { Liveness } from '../../framework/api/api-health.ts';
 import { withUnavailablePage } from '../../framework/api/api-root.ts';
 import type { ApiEnvironment } from '../../framework/api/api-routes.ts';
@@ -13,7 +15,9 @@ import type { SchedulerConfig } from '../../framework/config.ts';
 import { SchedulerError } from '../../framework/scheduler-error.ts';
 import { createMetrics } from '../../framework/view/metrics.ts';
 import { publishedViewOf } from '../../framework/view/published-view.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
 import type { ActiveScheduler } from './active-scheduler.ts';
+import type { ApiSecurity } from './api-security.ts';
 import { withGateway } from './gateway-route.ts';
 import type { ProgramOutputs } from './program-outputs.ts';
 
@@ -45,12 +49,14 @@ export interface ApiFrontOptions {
   readonly relay: Relay;
   readonly clock: Clock;
   readonly log: Logger;
-  readonly token: string | null;
+  readonly security: ApiSecurity;
+  /** Holds the audit log. */
+  readonly store: Pick<StateStore, 'append' | 'read'>;
   readonly build: string;
 }
 
 export function createApiFront(options: ApiFrontOptions): ApiFront {
-  const { isElected, log } = options;
+  const { isElected, security } = options;
   const metrics = createMetrics();
   collectDefaultMetrics({ register: metrics.registry });
   let baseUrl: string | null = null;
@@ -67,48 +73,14 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
     terms,
   });
   const apiOf = (source: ApiSource | null): Hono<ApiEnvironment> =>
-    createApi({
-      view: () => {
-        const snapshot = source?.scheduler()?.snapshot();
-        if (source === null || snapshot === undefined) return null;
-        const scheduler = { url: baseUrl ?? '', elected: isElected, terms };
-        return publishedViewOf(snapshot, source.config, { build: options.build, scheduler });
-      },
-      offers: () => source?.scheduler()?.snapshot().offers ?? { summaries: [], explanations: [] },
-      submit: async (command) => {
-        const scheduler = source?.scheduler();
-        if (scheduler != null) return await scheduler.submit(command);
-        throw new SchedulerError('command-not-stored', 'the scheduler is starting', {
-          hint: 'Try again in a moment.',
-        });
-      },
-      measure: async () =>
-        (await source?.scheduler()?.measure()) ?? {
-          slot: null,
-          problem: 'the scheduler is starting',
-        },
-      fulls: createFullRequests({
-        clock: options.clock,
-        fullNow: async (reason) => {
-          const scheduler = source?.scheduler();
-          if (scheduler != null) return await scheduler.fullNow(reason);
-          throw new ArchiveError('missing', 'the scheduler is starting');
-        },
-      }),
-      reports: async () => (await source?.scheduler()?.reports()) ?? [],
-      resolveRestore: async (query) => {
-        const scheduler = source?.scheduler();
-        if (scheduler != null) return await scheduler.resolveRestore(query);
-        throw new ArchiveError('missing', 'the scheduler is starting');
-      },
+    activeApiOf(source, options, {
       metrics,
       liveness,
-      artifacts: source?.artifacts ?? [],
-      token: options.token,
-      programOutputs: options.programOutputs,
-      logger: log,
+      scheduler: () => ({ url: baseUrl ?? '', elected: isElected, terms }),
     });
-  const standby = withUnavailablePage(createStandbyApi({ ...options, liveness, ownUrl: () => baseUrl }));
+  const standby = withUnavailablePage(
+    createStandbyApi({ ...options, liveness, ownUrl: () => baseUrl, secureRelay: security.secureRelay }),
+  );
   let api = apiOf(null);
 
   return {
@@ -118,6 +90,7 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
       leadership = newLeadership;
     },
     setSource(source) {
+      security.followRecord(() => source.scheduler()?.snapshot().record?.tls !== undefined);
       api = withGateway(apiOf(source), () => source.scheduler()?.serveSource ?? null);
     },
     endElection() {
@@ -128,4 +101,66 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
       if (newTerm !== null) terms += 1;
     },
   };
+}
+
+function activeApiOf(
+  source: ApiSource | null,
+  options: ApiFrontOptions,
+  front: Pick<ApiOptions, 'metrics' | 'liveness'> & { readonly scheduler: () => PublishedView['scheduler'] },
+): Hono<ApiEnvironment> {
+  const { security, store, log } = options;
+  return createApi({
+    view: () => {
+      const snapshot = source?.scheduler()?.snapshot();
+      if (source === null || snapshot === undefined) return null;
+      const view = publishedViewOf(snapshot, source.config, {
+        build: options.build,
+        scheduler: front.scheduler(),
+      });
+      return { ...view, warnings: [...view.warnings, ...security.warnings()] };
+    },
+    offers: () => source?.scheduler()?.snapshot().offers ?? { summaries: [], explanations: [] },
+    submit: async (command) => {
+      const scheduler = source?.scheduler();
+      if (scheduler != null) return await scheduler.submit(command);
+      throw new SchedulerError('command-not-stored', 'the scheduler is starting', {
+        hint: 'Try again in a moment.',
+      });
+    },
+    measure: async () =>
+      (await source?.scheduler()?.measure()) ?? {
+        slot: null,
+        problem: 'the scheduler is starting',
+      },
+    fulls: createFullRequests({
+      clock: options.clock,
+      fullNow: async (reason) => {
+        const scheduler = source?.scheduler();
+        if (scheduler != null) return await scheduler.fullNow(reason);
+        throw new ArchiveError('missing', 'the scheduler is starting');
+      },
+    }),
+    reports: async () => (await source?.scheduler()?.reports()) ?? [],
+    resolveRestore: async (query) => {
+      const scheduler = source?.scheduler();
+      if (scheduler != null) return await scheduler.resolveRestore(query);
+      throw new ArchiveError('missing', 'the scheduler is starting');
+    },
+    metrics: front.metrics,
+    liveness: front.liveness,
+    artifacts: source?.artifacts ?? [],
+    gate: gateOf(source, options),
+    trust: security.trust,
+    auditLog: async () => await store.read('audit'),
+    programOutputs: options.programOutputs,
+    logger: log,
+  });
+}
+
+function gateOf(source: ApiSource | null, { security, store, clock, log }: ApiFrontOptions): Gate {
+  const append = async (entry: string): Promise<void> => {
+    // An entry after the uninstall would create the scheduler's state again.
+    if (source?.scheduler()?.snapshot().uninstalled === false) await store.append('audit', entry);
+  };
+  return { policy: security.policy, audit: createAudit({ clock, log, append }) };
 }

@@ -1,8 +1,10 @@
 import { createServer, type Server } from 'node:http';
+import { TLSSocket, type TlsOptions } from 'node:tls';
 import { getRequestListener, type HttpBindings } from '@hono/node-server';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Hono } from 'hono';
 import type { ApiEnvironment } from '../../framework/api/api-routes.ts';
+import { serveBothSchemes } from '../../member/both-schemes.ts';
 import { limitConnections } from '../../member/connection-limit.ts';
 import { rejectingMalformed } from '../../member/malformed-request.ts';
 import { sendFileResponse } from '../http/file-response.ts';
@@ -29,18 +31,27 @@ export interface ApiServer {
   close(): Promise<void>;
 }
 
-/** Serves the API over HTTP/1.1. Rejects with a `StartError`. */
+/** Serves the API over HTTP/1.1, and on the same port over HTTPS while there are `tlsOptions`. Rejects with a `StartError`. */
 export async function startApiServer(
   app: () => Pick<Hono<ApiEnvironment>, 'fetch'>,
   {
     flags = SCHEDULER_FLAGS,
+    tlsOptions,
     ...address
-  }: { readonly listen: string; readonly port: number; readonly flags?: ListenFlags },
+  }: {
+    readonly listen: string;
+    readonly port: number;
+    readonly flags?: ListenFlags;
+    readonly tlsOptions?: () => TlsOptions | null;
+  },
   connectionsMax = API_CONNECTIONS_MAX,
 ): Promise<ApiServer> {
   const listener = getRequestListener(async (request, bindings) => {
     const { incoming, outgoing } = bindings as HttpBindings;
-    const response = await app().fetch(request, { remoteAddress: incoming.socket.remoteAddress ?? null });
+    const response = await app().fetch(request, {
+      remoteAddress: incoming.socket.remoteAddress ?? null,
+      isEncrypted: incoming.socket instanceof TLSSocket,
+    });
     return (await sendFileResponse(response, outgoing)) ? RESPONSE_ALREADY_SENT : response;
   });
   const server = createServer(
@@ -53,6 +64,7 @@ export async function startApiServer(
     },
     rejectingMalformed((request, response) => void listener(request, response)),
   );
+  if (tlsOptions !== undefined) serveBothSchemes(server, tlsOptions);
   const closeIdle = limitConnections(server, connectionsMax);
   return {
     port: await listen(server, { host: address.listen, port: address.port }, flags),

@@ -2,7 +2,7 @@ import { Hono } from 'hono';
 import { describe, expect, test } from 'vitest';
 import { BODY_BYTES_MAX, mountRoutes } from '../../../src/framework/api/api-access.ts';
 import { type ApiEnvironment, type ApiRoute, status } from '../../../src/framework/api/api-routes.ts';
-import { FAR, NEAR } from './api-fixture.ts';
+import { FAR, gateOf, NEAR } from './api-fixture.ts';
 
 describe('access', () => {
   const routes: readonly ApiRoute[] = [
@@ -31,7 +31,7 @@ describe('access', () => {
     headers: Record<string, string> = {},
   ) => {
     const app = new Hono<ApiEnvironment>();
-    mountRoutes(app, routes, token);
+    mountRoutes(app, routes, gateOf(token));
     return await app.request(`http://127.0.0.1:1${path}`, { method, headers }, bindings);
   };
   const DATA = ['GET', '/data'] as const;
@@ -101,14 +101,14 @@ describe('access', () => {
     }
     expect((await send('t', CHANGE, NEAR, { origin: 'http://127.0.0.1:1' })).status).toBe(200);
     const app = new Hono<ApiEnvironment>();
-    mountRoutes(app, routes, 't');
+    mountRoutes(app, routes, gateOf('t'));
     const rebound = await app.request('http://evil.example:1/change', { method: 'POST' }, NEAR);
     expect(rebound.status).toBe(401);
   });
 
   test('the size of a body is limited', async () => {
     const app = new Hono<ApiEnvironment>();
-    mountRoutes(app, routes, null);
+    mountRoutes(app, routes, gateOf(null));
     const put = async (sizeBytes: number) =>
       await app.request('http://localhost/body', { method: 'PUT', body: 'x'.repeat(sizeBytes) }, NEAR);
     expect(await (await put(BODY_BYTES_MAX)).text()).toBe(String(BODY_BYTES_MAX));

@@ -10,6 +10,7 @@ import { createFullRequests } from '../../../src/framework/archiving/full-reques
 import { backupAnswerSchema } from '../../../src/protocol/api/answers.ts';
 import type { PublishedArchive } from '../../../src/protocol/api/archive-view.ts';
 import { sampleArchive, sampleView } from '../sample-view.ts';
+import { gateOf } from './api-fixture.ts';
 
 const FULL: Full = {
   name: '000000000005000-00000003',
@@ -53,7 +54,7 @@ function apiOf(
     },
   });
   const app = new Hono<ApiEnvironment>();
-  mountRoutes(app, backupRoutes({ view: () => sampleView({ archive }), fulls }), null);
+  mountRoutes(app, backupRoutes({ view: () => sampleView({ archive }), fulls }), gateOf(null));
   const get = async (path = '/v1/backup') => await app.request(path, {}, { remoteAddress: '10.9.9.9' });
   const post = async (body = '', remoteAddress = '127.0.0.1') => {
     const headers = { 'x-etcd-mesos-operator': 'alice@desk' };

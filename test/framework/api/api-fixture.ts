@@ -1,8 +1,10 @@
 import { type ApiOptions, createApi } from '../../../src/framework/api/api.ts';
 import type { BackupSource } from '../../../src/framework/api/api-backup.ts';
 import type { SubmitCommand } from '../../../src/framework/api/api-commands.ts';
+import type { AccessPolicy, Gate } from '../../../src/framework/api/api-guard.ts';
 import type { RecoverySource } from '../../../src/framework/api/api-recovery.ts';
 import { createMetrics } from '../../../src/framework/view/metrics.ts';
+import { singleToken } from '../../../src/protocol/api/api-tokens.ts';
 import type { OfferReport } from '../../../src/protocol/api/offer-report.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import type { PrefixReport } from '../../../src/protocol/orders.ts';
@@ -31,6 +33,19 @@ export const NO_RECOVERIES: Recoveries = {
 };
 export const ACCEPTED: SubmitCommand = () => Promise.resolve({ outcome: 'done', message: 'accepted' });
 
+/** The gate of a scheduler without TLS and roles, unless `policy` says otherwise. */
+export function gateOf(
+  token: string | null,
+  policy: Partial<AccessPolicy> = {},
+  audit: Gate['audit'] = () => undefined,
+): Gate {
+  const single =
+    token === null
+      ? ({ tokens: [], configured: 'none' } as const)
+      : ({ tokens: [singleToken(token)], configured: 'single' } as const);
+  return { policy: () => Promise.resolve({ ...single, generated: null, tls: 'off', ...policy }), audit };
+}
+
 export function apiOf(
   view: PublishedView | null,
   {
@@ -55,7 +70,7 @@ export function apiOf(
         open: () => new Blob([TARBALL]).stream(),
       },
     ],
-    token: null,
+    gate: gateOf(null),
     logger: silentLogger,
     ...others,
   });

@@ -7,7 +7,7 @@ import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import type { CommandAnswer } from '../../../src/reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../../src/reconcile/commands.ts';
 import { emptySlot, sampleMember, sampleView } from '../sample-view.ts';
-import { bodyOf, get } from './api-fixture.ts';
+import { bodyOf, gateOf, get } from './api-fixture.ts';
 
 const NEAR = { remoteAddress: '127.0.0.1' };
 const DONE: CommandAnswer = { outcome: 'done', message: 'etcd-1 is restarted in place', disruption: 'd-1' };
@@ -19,7 +19,7 @@ function apiOf(view: PublishedView = sampleView(), answer: CommandAnswer = DONE)
     submitted.push(command);
     return Promise.resolve(answer);
   };
-  mountRoutes(app, podRoutes({ view: () => view, submit }), null);
+  mountRoutes(app, podRoutes({ view: () => view, submit }), gateOf(null));
   const send = async (path: string, method = 'POST') =>
     await app.request(path, { method, headers: { 'x-etcd-mesos-operator': 'alice@desk' } }, NEAR);
   return { submitted, send };

@@ -1,12 +1,14 @@
 import { Hono } from 'hono';
 import { describe, expect, test } from 'vitest';
 import { type HttpResponse, HttpTransportError } from '../../../src/base/ports.ts';
-import { BODY_BYTES_MAX, FORWARDED_BY, mountRoutes } from '../../../src/framework/api/api-access.ts';
+import { BODY_BYTES_MAX, mountRoutes } from '../../../src/framework/api/api-access.ts';
+import { FORWARDED_BY } from '../../../src/framework/api/api-guard.ts';
 import type { Liveness } from '../../../src/framework/api/api-health.ts';
 import type { ApiContext, ApiEnvironment } from '../../../src/framework/api/api-routes.ts';
 import { createStandbyApi, type RelayedRequest } from '../../../src/framework/api/api-standby.ts';
 import { silentLogger } from '../../silent-logger.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
+import { gateOf } from './api-fixture.ts';
 
 const LEADER = 'http://10.0.0.8:23400';
 const OWN = 'http://10.0.0.7:23400';
@@ -112,7 +114,11 @@ describe('a standby', () => {
   test('never makes a forwarded request count as local, even on the same machine', async () => {
     const leader = new Hono<ApiEnvironment>();
     const handler = (context: ApiContext) => context.text('changed');
-    mountRoutes(leader, [{ method: 'post', path: '/v1/x', access: 'operate', about: '', handler }], 'secret');
+    mountRoutes(
+      leader,
+      [{ method: 'post', path: '/v1/x', access: 'operate', about: '', handler }],
+      gateOf('secret'),
+    );
     const local = 'http://127.0.0.1:23400';
     const { ask } = standby({
       leader: local,
@@ -139,7 +145,7 @@ describe('a standby', () => {
     const leader = new Hono<ApiEnvironment>();
     const handler = (context: ApiContext) => context.text('changed');
     const routes = [{ method: 'post', path: '/v1/x', access: 'operate', about: '', handler }] as const;
-    mountRoutes(leader, routes, token, () => LEADER);
+    mountRoutes(leader, routes, gateOf(token), () => LEADER);
     const { ask } = standby({
       relay: async ({ url, method, headers }) => {
         const response = await leader.request(url, { method, headers }, { remoteAddress: '10.0.0.7' });

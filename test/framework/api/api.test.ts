@@ -11,6 +11,7 @@ import {
   bodyOf,
   FAR,
   FORMING,
+  gateOf,
   get,
   LEADS,
   NEAR,
@@ -268,7 +269,7 @@ describe('the API', () => {
       ...NO_RECOVERIES,
       liveness: () => LEADS,
       artifacts: [],
-      token: null,
+      gate: gateOf(null),
       logger: silentLogger,
     });
     const answer = await app.request('/v1/view', {}, FAR);

@@ -7,7 +7,7 @@ import { createProxyApi } from '../../../src/proxy/proxy-api.ts';
 import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
 import { startApiServer } from '../../../src/runtime/scheduler/api-server.ts';
 import { withGateway } from '../../../src/runtime/scheduler/gateway-route.ts';
-import { apiOf, PHASE } from '../../framework/api/api-fixture.ts';
+import { apiOf, gateOf, PHASE } from '../../framework/api/api-fixture.ts';
 import { sampleView } from '../../framework/sample-view.ts';
 import { createModelWorld } from '../../member/model-member.ts';
 import { sendRaw } from '../../raw-http.ts';
@@ -45,7 +45,7 @@ async function scheduler(): Promise<Served> {
     sampleView({
       plans: [{ name: 'deploy', status: 'WAITING', strategy: 'serial', errors: [], phases: [PHASE] }],
     }),
-    { token: 'token', submit },
+    { gate: gateOf('token'), submit },
   );
   const { routes } = (await (await api.request('/')).json()) as { routes: Route[] };
   expect(routes.length).toBeGreaterThan(40);

@@ -3,6 +3,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import type { Leadership, LeadershipTerm } from '../../../src/base/ports.ts';
 import { type ClosableHttpTransport, createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
 import { type ApiFront, createApiFront } from '../../../src/runtime/scheduler/api-front.ts';
+import { openApiSecurity } from '../../../src/runtime/scheduler/api-security.ts';
 import { type ApiServer, startApiServer } from '../../../src/runtime/scheduler/api-server.ts';
 import { CONFIG } from '../../framework/fixtures.ts';
 import { silentLogger } from '../../silent-logger.ts';
@@ -26,6 +27,7 @@ interface Process {
   readonly url: string;
 }
 
+const NO_FILES = { apiTokenFile: null, apiRolesFile: null, apiCertificateFile: null, apiKeyFile: null };
 const election = createMemoryElection();
 
 async function start(): Promise<Process> {
@@ -37,7 +39,11 @@ async function start(): Promise<Process> {
     relay: transport.relay,
     clock,
     log: silentLogger,
-    token: 'secret',
+    security: await openApiSecurity(
+      { ...NO_FILES, apiToken: 'secret', tls: 'off' },
+      { identity: () => null, clock, log: silentLogger },
+    ),
+    store: { append: () => Promise.resolve(), read: () => Promise.resolve([]) },
     build: 'test',
   });
   const server = await startApiServer(front.app, { listen: '127.0.0.1', port: 0 });

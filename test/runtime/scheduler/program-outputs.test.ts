@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { createProgramOutputs } from '../../../src/runtime/scheduler/program-outputs.ts';
-import { apiOf, FAR, NEAR } from '../../framework/api/api-fixture.ts';
+import { apiOf, FAR, gateOf, NEAR } from '../../framework/api/api-fixture.ts';
 import { sampleView } from '../../framework/sample-view.ts';
 
 const RUN = { option: '--fence-command', hostname: 'agent-1' };
@@ -17,7 +17,7 @@ test('an output is kept until the next run for the same host', () => {
 test('only a caller with the token sees an output, or one on the scheduler’s host if there is no token', async () => {
   const programOutputs = () => [{ ...RUN, output: 'wrong password hunter2' }];
   const sees = async (token: string | null, from: typeof FAR, headers: Record<string, string> = {}) => {
-    const response = await apiOf(sampleView(), { token, programOutputs }).request(
+    const response = await apiOf(sampleView(), { gate: gateOf(token), programOutputs }).request(
       '/v1/view',
       { headers },
       from,

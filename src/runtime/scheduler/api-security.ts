@@ -1,0 +1,90 @@
+import { setInterval } from 'node:timers/promises';
+import type { Clock, Logger } from '../../base/ports.ts';
+import type { AccessPolicy } from '../../framework/api/api-guard.ts';
+import type { Relay } from '../../framework/api/api-standby.ts';
+import type { ViewWarning } from '../../protocol/api/view.ts';
+import { type ClosableHttpTransport, createHttpTransport } from '../http/http-transport.ts';
+import { type ApiCertificates, type ClusterIdentity, openApiCertificates } from './api-certificates.ts';
+import { openApiTokens } from './api-tokens.ts';
+
+/** The tokens and certificates of the API. They can all change while the scheduler runs. */
+export interface ApiSecurity extends Pick<ApiCertificates, 'tlsOptions' | 'trust'> {
+  readonly policy: () => Promise<AccessPolicy>;
+  /** A cluster keeps its TLS if the option is forgotten, so the cluster record counts too. */
+  followRecord(hasTls: () => boolean): void;
+  readonly secureRelay: () => Relay | 'unverifiable' | null;
+  warnings(): readonly ViewWarning[];
+  /** Begins to follow the files. Call it once the API's port is bound. */
+  start(port: number): Promise<void>;
+  close(): Promise<void>;
+}
+
+export type ApiSecurityOptions = Parameters<typeof openApiTokens>[0] &
+  Parameters<typeof openApiCertificates>[0] & { readonly tls: 'off' | 'required' };
+
+const REFRESH_MS = 1_000;
+
+/** Rejects with a `StartError` if a file cannot be used. */
+export async function openApiSecurity(
+  options: ApiSecurityOptions,
+  parts: { readonly identity: () => ClusterIdentity | null; readonly clock: Clock; readonly log: Logger },
+): Promise<ApiSecurity> {
+  const { identity, clock, log } = parts;
+  const tokens = await openApiTokens(options, clock);
+  const certificates = await openApiCertificates(options, identity, clock);
+  const stop = new AbortController();
+  let following = Promise.resolve();
+  let recordHasTls = (): boolean => false;
+  let logged: readonly string[] = [];
+  let peer: { readonly trust: string; readonly transport: ClosableHttpTransport } | null = null;
+
+  const tlsState = (): AccessPolicy['tls'] => {
+    if (options.tls === 'required') return 'required';
+    return recordHasTls() || certificates.isClosed() ? 'closed' : 'off';
+  };
+  const warnings = (): readonly ViewWarning[] => [
+    ...tokens.problems().map((message) => ({ code: 'api-tokens', message })),
+    ...certificates.problems().map((message) => ({ code: 'api-certificate', message })),
+  ];
+  const refresh = async (port: number): Promise<void> => {
+    await Promise.all([
+      tokens.current(),
+      certificates.refresh(),
+      tlsState() !== 'off' && tokens.generate(port),
+    ]);
+    const messages = warnings().map(({ message }) => message);
+    for (const warning of messages) if (!logged.includes(warning)) log.warn('api', { warning });
+    logged = messages;
+  };
+  const follow = async (port: number): Promise<void> => {
+    for await (const _ of setInterval(REFRESH_MS, null, { signal: stop.signal })) await refresh(port);
+  };
+
+  return {
+    tlsOptions: certificates.tlsOptions,
+    trust: certificates.trust,
+    warnings,
+    policy: async () => ({ tls: tlsState(), ...(await tokens.current()) }),
+    followRecord(hasTls) {
+      recordHasTls = hasTls;
+    },
+    secureRelay() {
+      const options = certificates.peerTrust();
+      if (options === null) return tlsState() === 'off' ? null : 'unverifiable';
+      // Requests may still use the previous transport. Its connections close by themselves once they are idle.
+      const trust = JSON.stringify(options);
+      if (peer?.trust !== trust) peer = { trust, transport: createHttpTransport(options) };
+      return peer.transport.relay;
+    },
+    async start(port) {
+      await refresh(port);
+      // Only the abort ends the loop, because `refresh` never rejects.
+      following = follow(port).catch(() => undefined);
+    },
+    async close() {
+      stop.abort();
+      await following;
+      await Promise.all([tokens.close(), peer?.transport.close()]);
+    },
+  };
+}

@@ -1,0 +1,76 @@
+import { randomBytes } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import { describeError } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { AccessPolicy } from '../../framework/api/api-guard.ts';
+import { parseRolesFile, singleToken } from '../../protocol/api/api-tokens.ts';
+import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { generatedTokenFile, readGeneratedToken, writeGeneratedToken } from '../http/generated-token.ts';
+import { readSecret, readSecretText } from '../machine/secret-file.ts';
+import { sharedRead } from '../machine/shared-read.ts';
+
+export interface ApiTokens {
+  /** Reads the roles file anew. Nothing is remembered, so a token is valid only while it is in the file. Never rejects. */
+  current(): Promise<Omit<AccessPolicy, 'tls'>>;
+  /** If no token is configured, makes one and keeps its file in place. Never rejects. */
+  generate(port: number): Promise<void>;
+  /** What was wrong at the last attempt. */
+  problems(): readonly string[];
+  /** Removes the generated token. */
+  close(): Promise<void>;
+}
+
+const PROBLEMS_MAX = 5;
+
+/** Rejects with a `StartError` if a file cannot be read. */
+export async function openApiTokens(
+  {
+    apiToken,
+    apiTokenFile,
+    apiRolesFile,
+  }: Pick<SchedulerOptions, 'apiToken' | 'apiTokenFile' | 'apiRolesFile'>,
+  clock: Clock,
+): Promise<ApiTokens> {
+  const secret =
+    apiTokenFile === null ? apiToken : await readSecret('--api-token-file', apiTokenFile, 'header');
+  const single = secret === null ? [] : [singleToken(secret)];
+  const configured = apiRolesFile !== null ? 'roles' : secret === null ? 'none' : 'single';
+  const readText = async (): Promise<string> =>
+    apiRolesFile === null ? '' : await readSecretText('--api-roles-file', apiRolesFile);
+  await readText();
+  const read = sharedRead(clock, readText);
+  const own = singleToken(randomBytes(32).toString('base64url'));
+  let generated: AccessPolicy['generated'] = null;
+  let problems: readonly string[] = [];
+
+  return {
+    async current() {
+      if (configured !== 'roles') return { tokens: single, configured, generated };
+      try {
+        const file = parseRolesFile(await read());
+        problems = file.problems.slice(0, PROBLEMS_MAX).map((problem) => `${apiRolesFile}: ${problem}`);
+        // The file comes first, so that a token that is also the single token gets the narrower rights.
+        return { tokens: [...file.tokens, ...single], configured, generated };
+      } catch (error) {
+        problems = [`no token of --api-roles-file is accepted: ${describeError(error)}`];
+        return { tokens: single, configured, generated };
+      }
+    },
+    async generate(port) {
+      if (configured !== 'none' || (await readGeneratedToken(port)) === own.secret) return;
+      try {
+        await writeGeneratedToken(port, own.secret);
+        generated = { token: own, file: generatedTokenFile(port) };
+        problems = [];
+      } catch (error) {
+        problems = [
+          `the API needs --api-token-file, because no token can be generated: ${describeError(error)}`,
+        ];
+      }
+    },
+    problems: () => problems,
+    async close() {
+      if (generated !== null) await rm(generated.file, { force: true });
+    },
+  };
+}
