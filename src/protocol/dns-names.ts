@@ -27,7 +27,17 @@ export function discoveryDomainOf(frameworkName: string): string {
 
 /** Returns the host and port of the client VIP, which exists only on DC/OS. */
 export function vipOf(frameworkName: string): string {
-  return `${VIP.name}.${domainOf(frameworkName)}.${VIP_DOMAIN}:${VIP.port}`;
+  return `${vipHostOf(frameworkName)}:${VIP.port}`;
+}
+
+export function vipHostOf(frameworkName: string): string {
+  return `${VIP.name}.${domainOf(frameworkName)}.${VIP_DOMAIN}`;
+}
+
+/** The names of the scheduler if it is the Marathon app that is named like the framework. */
+export function schedulerNamesOf(frameworkName: string): readonly string[] {
+  const app = frameworkName.split('/').map(labelOf).filter(Boolean).reverse().join('-');
+  return [discoveryDomainOf(frameworkName), `${app}.marathon.${MESOS_DOMAIN}`];
 }
 
 /** Converts a framework name to a domain. Dots separate DNS labels, and slashes are dropped. */
