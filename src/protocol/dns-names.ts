@@ -1,7 +1,14 @@
 /** Builds a framework's DNS names. Mesos-DNS and DC/OS use the same naming rules but different domains. */
 
-/** The tasks' names in Mesos-DNS. They match etcd's SRV lookups for `_etcd-server._tcp` and `_etcd-client._tcp`. */
-export const DISCOVERY = { server: 'etcd-server', client: 'etcd-client' } as const;
+/**
+ * The tasks' names in Mesos-DNS. They match etcd's SRV lookups, such as `_etcd-server._tcp`. etcd's clients take
+ * `_etcd-client._tcp` for plain HTTP, and `_etcd-client-ssl._tcp` for TLS.
+ */
+export const DISCOVERY = {
+  server: 'etcd-server',
+  client: 'etcd-client',
+  tlsClient: 'etcd-client-ssl',
+} as const;
 
 /**
  * The SRV protocol names for a member's client and supervisor ports, as in `_etcd-server._supervisor`. These ports

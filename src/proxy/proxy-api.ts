@@ -24,6 +24,14 @@ export const PROXY_SERIES: readonly MetricSeries<ProxyStatus>[] = [
         .filter(({ state }) => state !== 'unused')
         .map(({ name, state }) => [{ source: name }, Number(state === 'ok')]),
   ),
+  labelled(
+    'gauge',
+    'proxy_certificate_expiry_timestamp_seconds',
+    'When the proxy’s certificate expires. Omitted if it has none.',
+    ['user'],
+    ({ tls }) =>
+      tls?.certificate == null ? [] : [[{ user: tls.certificate.name }, tls.certificate.notAfterMs / 1000]],
+  ),
   member('proxy_member_usable', '1 if the member may get new connections.', ({ usable }) => Number(usable)),
   member('proxy_member_connections', 'Open connections to the member.', ({ connections }) => connections),
   one(

@@ -7,6 +7,8 @@ export class ProxyError extends CodedError<
   /** A source has described another framework. */
   | 'wrong-framework'
   | 'bad-response'
+  /** The members require TLS, and the proxy has no valid certificate. */
+  | 'no-certificate'
   /** `etcd-mesos proxy status` cannot reach the proxy. */
   | 'unreachable'
 > {}

@@ -1,8 +1,7 @@
-import type { Socket } from 'node:net';
 import { withDeadline } from '../base/deadline.ts';
 import type { Clock, HttpTransport, Logger } from '../base/ports.ts';
 import { type ProxyMember, type ProxyStatus, SOURCE_NAMES } from '../protocol/api/proxy-status.ts';
-import type { Members } from '../protocol/members-port.ts';
+import type { CertificateKeeper } from './certificate/certificate-keeper.ts';
 import { pollDns, pollMaster } from './discovery/fallback-sources.ts';
 import { pollScheduler } from './discovery/from-scheduler.ts';
 import { watchZooKeeper } from './discovery/from-zookeeper.ts';
@@ -10,20 +9,20 @@ import { SourceBoard } from './discovery/source-board.ts';
 import type { Sources } from './discovery/sources.ts';
 import { Gateway, type GatewayOptions } from './gateway/gateway.ts';
 import { createMemberChecks } from './members/member-checks.ts';
-import { askMember } from './members/member-report.ts';
+import { type AskPorts, askMember } from './members/member-report.ts';
 import { MemberTable, type MemberTableOptions, type SavedMembers } from './members/member-table.ts';
 import { isUsable, type KnownMember, latestReport, type Routing, stateOf } from './members/routing.ts';
 
 /**
  * Gives etcd clients one address that follows the cluster.
  *
- *     discovery/  finds out where the members are
- *     members/    asks each member how it is, and decides which ones may be used
- *     gateway/    forwards the connections
+ *     discovery/    finds out where the members are
+ *     members/      asks each member how it is, and decides which ones may be used
+ *     gateway/      forwards the connections
+ *     certificate/  holds the certificate for a cluster that requires TLS
  */
 export interface EtcdProxy {
-  /** @param client a paused socket */
-  accept(client: Socket): void;
+  readonly accept: Gateway['accept'];
   /** Follows the cluster until `signal` aborts, then drains all connections. Call it once. */
   run(signal: AbortSignal): Promise<void>;
   status(): Omit<ProxyStatus, 'listen'>;
@@ -31,11 +30,13 @@ export interface EtcdProxy {
 
 export interface ProxyOptions
   extends Pick<MemberTableOptions, 'saved' | 'localHosts' | 'zone'>,
+    Pick<AskPorts, 'members' | 'openEtcd'>,
     Pick<GatewayOptions, 'writeNow' | 'connectionsMax' | 'allowedOrigins'> {
   readonly clock: Clock;
   readonly log: Logger;
   readonly transport: HttpTransport;
-  readonly members: Pick<Members, 'status'>;
+  /** If `null`, the proxy has no token, and forwards all bytes as they are. */
+  readonly keeper: CertificateKeeper | null;
   /** Called when the addresses may have changed. */
   readonly save: (known: SavedMembers) => void;
 }
@@ -45,7 +46,7 @@ const FIRST_ANSWER_MS_MAX = 3_000;
 const TICK_MS = 250;
 
 export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy {
-  const { clock, log, transport } = options;
+  const { clock, log, transport, keeper } = options;
   const ended = new AbortController();
   const board = new SourceBoard(log);
   let saved = options.saved;
@@ -55,6 +56,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
       checkNewMembers();
       gateway.review();
       if (table.known === saved) return;
+      if (table.known.view?.counter !== saved?.view?.counter) keeper?.hurry();
       saved = table.known;
       options.save(saved);
     },
@@ -70,6 +72,12 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
     await withDeadline(clock, FIRST_ANSWER_MS_MAX, ended.signal, () => tried).catch(() => undefined);
     table.noteSourcesTried();
   };
+  const schedulersToAsk = () => ({
+    schedulers: [board.placeOf('scheduler'), ...sources.schedulers, table.known.view?.scheduler].filter(
+      (url) => url != null,
+    ),
+    framework: sources.frameworkName,
+  });
   const forward = async (signal: AbortSignal): Promise<void> => {
     while (!signal.aborted) {
       gateway.review();
@@ -83,17 +91,28 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
   };
 
   return {
-    accept: (client) => gateway.accept(client),
+    accept: (client, lendsCertificate) => gateway.accept(client, lendsCertificate),
     run: async (signal) => {
       const discovery = { ...sources, clock, transport, table, board };
       checkNewMembers();
       await Promise.all([
         ...[watchZooKeeper, pollScheduler, pollDns, pollMaster].map((loop) => loop(discovery, ended.signal)),
         awaitSources(),
+        keeper?.run(schedulersToAsk, ended.signal),
         forward(signal).finally(() => ended.abort()),
       ]);
     },
-    status: () => ({ ...describeTable(table), sources: board.list(), connections: gateway.counts() }),
+    status: () => {
+      const { warnings, ...described } = describeTable(table);
+      const certificate = keeper?.status();
+      return {
+        ...described,
+        ...(certificate && { tls: certificate.tls }),
+        sources: board.list(),
+        connections: gateway.counts(),
+        warnings: [...warnings, ...(certificate?.warnings ?? tokenWarnings(table))],
+      };
+    },
   };
 }
 
@@ -133,6 +152,11 @@ function describeMember(member: KnownMember, routing: Routing): ProxyMember {
     near: isNear,
     connections,
   };
+}
+
+function tokenWarnings({ known }: MemberTable): string[] {
+  const isClosed = known.view?.members.some(({ client }) => client.startsWith('https:')) === true;
+  return isClosed ? ['the members require TLS; restart the proxy with --proxy-token-file'] : [];
 }
 
 function warningsOf({ ignored, known }: MemberTable): string[] {

@@ -9,10 +9,10 @@ const BODY_BYTES_MAX = 256 * 1024;
 /** Sends a request and parses the response. Rejects with a {@link ProxyError} or an `HttpTransportError`. */
 export async function readJson<T>(
   transport: HttpTransport,
-  request: Omit<HttpRequest, 'headers'>,
+  request: Omit<HttpRequest, 'headers'> & Partial<HttpRequest>,
   schema: z.ZodType<T>,
 ): Promise<T> {
-  const { status, body } = await transport.request({ ...request, headers: {} });
+  const { status, body } = await transport.request({ headers: {}, ...request });
   const { text } = await readBody(body, BODY_BYTES_MAX);
   const json = jsonOf(text);
   const parsed = schema.safeParse(json);

@@ -51,7 +51,10 @@ test.for([
   ['--listen-client-urls=2379', 'a URL with a port from 0 to 65535'],
   ['--listen-client-urls=http://127.0.0.1', 'a URL with a port'],
   ['--listen-client-urls=http://127.0.0.1:70000', 'from 0 to 65535'],
-  ['--listen-client-urls=unix://etcd.sock:0', 'a URL with a port'],
+  ['--listen-client-urls=unix://', 'a socket file'],
+  ['--listen-client-urls=unix:///run/', 'a socket file'],
+  [`--listen-client-urls=unix:///${'é'.repeat(53)}`, 'at most 105 bytes'],
+  ['--listen-metrics-urls=unix:///run/status.sock', 'a URL with a port'],
   ['--listen-metrics-urls=https://127.0.0.1:2381', 'one http:// URL'],
   ['--scheduler=zk://a/etcd', 'list of addresses'],
   [`--scheduler=${'a,'.repeat(16)}a`, 'more than 16 entries'],
@@ -74,6 +77,32 @@ test('proxy status finds a proxy by the same options', () => {
     'http://127.0.0.1:2481',
     'http://10.0.0.1:9000',
   ]);
+});
+
+test('a Unix socket has an absolute or a relative path, and no effect on the status port', () => {
+  const line = '--listen-client-urls=unix:///run/etcd.sock,unix://etcd.sock,unix:other.sock';
+  expect(optionsOf(line).listen).toEqual([
+    { path: '/run/etcd.sock' },
+    { path: 'etcd.sock' },
+    { path: 'other.sock' },
+  ]);
+  expect([line, `${line},127.0.0.1:2479`].map((one) => statusUrlOf(flagsOf(one)))).toEqual([
+    'http://127.0.0.1:2381',
+    'http://127.0.0.1:2481',
+  ]);
+});
+
+test.for([
+  ['', null],
+  ['--listen-client-urls=unix://etcd.sock,[::1]:2379,https://0.0.0.0:2379', null],
+  ['--listen-client-urls=unix://etcd.sock,0.0.0.0:2379', 'http://0.0.0.0:2379 would open the cluster'],
+  ['--listen-client-urls=http://[::]:2379', 'would open the cluster'],
+  ['--listen-client-urls=http://host.example:2379', 'would open the cluster'],
+  ['--discovery-srv=etcd.mesos', 'needs --master or --scheduler'],
+] as const)('a token with "%s"', ([line, conflict]) => {
+  expect(conflictIn(flagsOf(`--proxy-token-file=t ${line}`))).toEqual(
+    conflict && expect.stringContaining(conflict),
+  );
 });
 
 test('a secret needs its principal', () => {

@@ -57,6 +57,8 @@ function world(savedView: EndpointView | null = null, changes: Partial<Sources> 
       zone: null,
       connectionsMax: 1,
       writeNow: () => 0,
+      keeper: null,
+      openEtcd: () => expect.unreachable(),
     },
     sources,
   );

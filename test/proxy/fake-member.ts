@@ -99,7 +99,10 @@ function jsonServer(answer: () => object | null): Server {
   });
 }
 
-async function serve(context: TestContext, server: Server): Promise<{ url: string; sockets: Set<Socket> }> {
+export async function serve(
+  context: TestContext,
+  server: Server,
+): Promise<{ url: string; sockets: Set<Socket> }> {
   const sockets = new Set<Socket>();
   server.on('connection', (socket) => {
     sockets.add(socket);

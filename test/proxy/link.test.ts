@@ -33,13 +33,12 @@ test.for([
           writeNow: write,
           origins: new OriginCheck([]),
           onRefused: ignore,
+          onEarlyError: ignore,
           onEnd: (_, isUnused) => isUnused && accept(client),
         });
       },
     });
-    const session = connect(`http://127.0.0.1:${listeners.bound[0]?.port}`).on('goaway', () =>
-      goAway.resolve(),
-    );
+    const session = connect(listeners.urls[0] ?? '').on('goaway', () => goAway.resolve());
     context.onTestFinished(() => {
       session.destroy();
       listeners.close();

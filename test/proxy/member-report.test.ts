@@ -1,6 +1,4 @@
-import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import type { HttpRequest } from '../../src/base/ports.ts';
 import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import { bareAddress } from '../../src/proxy/members/address.ts';
 import { askMember } from '../../src/proxy/members/member-report.ts';
@@ -9,6 +7,12 @@ import { supervisorStatus } from './fake-member.ts';
 import { viewMember } from './samples.ts';
 
 const clock = createVirtualClock();
+const UNUSED = {
+  clock,
+  keeper: null,
+  members: { status: () => expect.unreachable() },
+  openEtcd: () => expect.unreachable(),
+};
 const HEALTHY = supervisorStatus('a');
 const corrupt = (memberId: string) => supervisorStatus('a', 1, { alarms: [{ memberId, alarm: 'CORRUPT' }] });
 
@@ -36,32 +40,22 @@ test.for<readonly [string, MemberStatus, object]>([
     { epoch: 2, clusterId: null },
   ],
 ])('a supervisor’s status with %s', async ([, status, expected]) => {
-  const ports = {
-    clock,
-    members: { status: async () => status },
-    transport: { request: () => expect.unreachable() },
-  };
+  const ports = { ...UNUSED, members: { status: async () => status } };
   expect(await askMember(ports, viewMember('a'), new AbortController().signal)).toMatchObject(expected);
 });
 
 test.for([
-  ['passes', { status: 200, json: { header: {} } }, 'quorum', 0],
-  [
-    'is refused for lack of a user',
-    { status: 400, json: { error: 'etcdserver: user name is empty' } },
-    'quorum',
-    0,
-  ],
-  ['hangs', null, 'leader', null],
-] as const)('an etcd without a known supervisor whose read %s', async ([, read, health, passAgeMs]) => {
-  const request = async ({ url }: HttpRequest) => {
-    const status = { status: 200, json: { header: { cluster_id: '1' }, leader: '7' } };
-    const response = url.endsWith('/status') ? status : (read ?? (await new Promise<never>(() => undefined)));
-    return { ...response, headers: {}, body: Readable.from([Buffer.from(JSON.stringify(response.json))]) };
-  };
-  const ports = { clock, members: { status: () => expect.unreachable() }, transport: { request } };
-  const report = await clock.during(
-    askMember(ports, bareAddress('http://a:2379', null), new AbortController().signal),
-  );
-  expect(report).toMatchObject({ health, reads: { passAgeMs } });
-});
+  ['passes', async () => ({ needsUser: false }), 'quorum', 0],
+  ['is refused for lack of a user', async () => ({ needsUser: true }), 'quorum', 0],
+  ['hangs', () => new Promise<never>(() => undefined), 'leader', null],
+] as const)(
+  'an etcd without a known supervisor whose read %s',
+  async ([, confirmQuorum, health, passAgeMs]) => {
+    const status = async () => ({ clusterId: '1', revision: '1', leaderId: '7', isLearner: false });
+    const ports = { ...UNUSED, openEtcd: async () => ({ status, confirmQuorum, close: () => undefined }) };
+    const report = await clock.during(
+      askMember(ports, bareAddress('http://a:2379', null), new AbortController().signal),
+    );
+    expect(report).toMatchObject({ health, reads: { passAgeMs } });
+  },
+);

@@ -1,11 +1,12 @@
 import { isIP } from 'node:net';
 import { InvalidArgumentError, Option } from 'commander';
-import { baseOf, hostPort, parseHttpAddress } from '../../base/http-address.ts';
+import { baseOf, hostPort, isLoopback, parseHttpAddress } from '../../base/http-address.ts';
 import { defaultStatusPort } from '../../protocol/api/proxy-status.ts';
 import { type Endpoint, urlOf } from '../../protocol/launch.ts';
 import { credentialKind, hostKind, mastersKind, textKind } from '../../protocol/options/option-kinds.ts';
 import { OPTIONS } from '../../protocol/options/options.ts';
 import type { LogLevel } from '../../runtime/log/logger.ts';
+import type { ListenAddress } from '../../runtime/proxy/client-listeners.ts';
 import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
 import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
 import { API_PORT } from '../common/scheduler-flags.ts';
@@ -18,7 +19,8 @@ export interface ProxyFlags {
   readonly scheduler?: readonly string[];
   readonly discoverySrv?: string;
   readonly dnsServers?: readonly string[];
-  readonly listenClientUrls?: readonly Endpoint[];
+  readonly listenClientUrls?: readonly ListenAddress[];
+  readonly proxyTokenFile?: string;
   readonly listenMetricsUrls?: Endpoint;
   readonly dataDir?: string;
   readonly zone?: string;
@@ -35,6 +37,8 @@ const DEFAULT_NAME = 'etcd';
 const DEFAULT_MASTER = 'http://127.0.0.1:5050';
 const DEFAULT_LISTEN: Endpoint = { host: '127.0.0.1', port: 2379 };
 const LIST_MAX = 16;
+/** Linux allows 107 bytes. Two are kept for a leading `./`. */
+const SOCKET_PATH_BYTES_MAX = 105;
 
 /** Flags that no longer have any effect. They come from the 2015 `etcd-mesos-proxy` and its logging library. */
 const RETIRED = [
@@ -79,8 +83,13 @@ export function proxyOptions(environment: Environment): readonly Option[] {
     ),
     option(
       '--listen-client-urls <urls>',
-      'Where etcd clients connect (default: http://127.0.0.1:2379)',
-      listOf(parseListenUrl),
+      'Where etcd clients connect, such as unix:///run/etcd.sock (default: http://127.0.0.1:2379)',
+      listOf((text) => (/^unix:/i.test(text) ? parseSocketUrl(text) : parseListenUrl(text))),
+    ),
+    option(
+      '--proxy-token-file <path>',
+      'File with an API token of the role proxy. The proxy then holds the certificate for a cluster with TLS',
+      parsePath,
     ),
     option(
       '--listen-metrics-urls <url>',
@@ -89,7 +98,7 @@ export function proxyOptions(environment: Environment): readonly Option[] {
     ),
     option(
       '--data-dir <path>',
-      'Directory that stores the last known member list (default: ~/.local/state/etcd-mesos)',
+      'Directory that stores the last known member list and the certificate (default: ~/.local/state/etcd-mesos)',
       parsePath,
     ),
     option(
@@ -129,7 +138,22 @@ export function proxyOptions(environment: Environment): readonly Option[] {
 }
 
 /** Returns why the flags cannot be combined, or `null`. */
-export function conflictIn({ principal, secretFile, serviceAccountFile }: ProxyFlags): string | null {
+export function conflictIn(flags: ProxyFlags): string | null {
+  return tokenConflictIn(flags) ?? secretConflictIn(flags);
+}
+
+function tokenConflictIn(flags: ProxyFlags): string | null {
+  if (flags.proxyTokenFile === undefined) return null;
+  if (flags.discoverySrv !== undefined && flags.master === undefined && flags.scheduler === undefined)
+    return '--proxy-token-file needs --master or --scheduler, because DNS does not name the scheduler';
+  const exposed = flags.listenClientUrls
+    ?.filter((address) => 'host' in address)
+    .find(({ scheme, host }) => scheme !== 'https' && !isLoopback(host));
+  if (exposed === undefined) return null;
+  return `with --proxy-token-file, ${urlOf(exposed)} would open the cluster to the network; use unix://, a loopback address, or https:// for clients that have their own certificates`;
+}
+
+function secretConflictIn({ principal, secretFile, serviceAccountFile }: ProxyFlags): string | null {
   if (secretFile === undefined) return null;
   if (serviceAccountFile !== undefined) return '--secret-file cannot be used with --service-account-file';
   return principal === undefined ? '--secret-file needs --principal' : null;
@@ -145,6 +169,7 @@ export function roleOptionsOf(flags: ProxyFlags, environment: Environment): Prox
     discoverySrv: flags.discoverySrv ?? null,
     dnsServers: flags.dnsServers ?? [],
     listen: flags.listenClientUrls ?? [DEFAULT_LISTEN],
+    tokenFile: flags.proxyTokenFile ?? null,
     statusAddress: flags.listenMetricsUrls ?? null,
     dataDir: flags.dataDir ?? null,
     zone: flags.zone ?? null,
@@ -159,11 +184,8 @@ export function roleOptionsOf(flags: ProxyFlags, environment: Environment): Prox
   };
 }
 
-export function statusUrlOf({
-  listenMetricsUrls,
-  listenClientUrls: [first = DEFAULT_LISTEN] = [],
-}: ProxyFlags): string {
-  return urlOf(listenMetricsUrls ?? { host: '127.0.0.1', port: defaultStatusPort(first.port) });
+export function statusUrlOf({ listenMetricsUrls, listenClientUrls = [] }: ProxyFlags): string {
+  return urlOf(listenMetricsUrls ?? { host: '127.0.0.1', port: defaultStatusPort(listenClientUrls) });
 }
 
 /** Rewrites Go-style flags such as `-master` to `--master`. */
@@ -229,6 +251,15 @@ function parseListenUrl(text: string): Endpoint {
   if (address !== null) return { scheme: scheme.toLowerCase() === 'https' ? 'https' : 'http', ...address };
   throw new InvalidArgumentError(
     'It must be a URL with a port from 0 to 65535 and no path, such as http://127.0.0.1:2379.',
+  );
+}
+
+/** Reads the path as etcd's clients do: `unix:///run/etcd.sock` is absolute, and `unix://etcd.sock` is relative. */
+function parseSocketUrl(text: string): ListenAddress {
+  const path = text.replace(/^unix:(\/\/)?/i, '');
+  if (/[^/]$/.test(path) && Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX) return { path };
+  throw new InvalidArgumentError(
+    `It must name a socket file in at most ${SOCKET_PATH_BYTES_MAX} bytes, such as unix:///run/etcd.sock, or unix://etcd.sock in the working directory.`,
   );
 }
 

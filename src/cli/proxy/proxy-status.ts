@@ -57,6 +57,7 @@ function renderProxyStatus(untrusted: ProxyStatus, paint: Paint): string {
     `${state}: ${members.length === 0 ? 'no member is known yet' : usable}, ${countOf(connections.open, 'connection')}${waiting}`,
     ...paragraph(`listening on ${listen.join(', ')}`),
     ...(origin === '' ? [] : paragraph(origin)),
+    ...(status.tls === undefined ? [] : paragraph(describeTls(status.tls))),
     ...(rows.length === 0
       ? []
       : ['', ...alignColumns([['MEMBER', 'ADDRESS', 'STATE', 'CONNECTIONS'], ...rows])]),
@@ -68,6 +69,13 @@ function renderProxyStatus(untrusted: ProxyStatus, paint: Paint): string {
       paint,
     ),
   ]);
+}
+
+function describeTls({ allowsPlain, certificate }: NonNullable<ProxyStatus['tls']>): string {
+  const held =
+    certificate &&
+    `certificate for ${certificate.name} until ${new Date(certificate.notAfterMs).toISOString()}`;
+  return `${held ?? 'no certificate'}, ${allowsPlain ? 'plain connections allowed' : 'TLS only'}`;
 }
 
 function describeOrigin({ view, following }: ProxyStatus): string {

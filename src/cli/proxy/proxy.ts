@@ -9,7 +9,10 @@ ETCD_MESOS_FRAMEWORK_NAME for --framework-name. Details: docs/proxy.md
 
 Example:
   etcd-mesos proxy --framework-name etcd --master zk://10.0.0.1:2181/mesos
-  kube-apiserver --etcd-servers=http://127.0.0.1:2379 …`;
+  kube-apiserver --etcd-servers=http://127.0.0.1:2379 …
+
+For a cluster with --tls=required, add:
+  --proxy-token-file proxy.token --listen-client-urls unix:///run/etcd.sock`;
 
 export const normalize = withTwoDashes;
 

@@ -17,7 +17,7 @@ export function register(command: Command): void {
       const { endpoints } = await client.view();
       if (flags.json === true) process.stdout.write(`${prettyJson(endpoints)}\n`);
       else
-        for (const [name, urls] of Object.entries(endpoints))
+        for (const [name, urls = []] of Object.entries(endpoints))
           for (const url of urls) printLine(`${name.padEnd(6)}  ${url}`);
     });
 }

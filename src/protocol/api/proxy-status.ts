@@ -6,8 +6,13 @@ import * as z from 'zod';
 export const SOURCE_NAMES = ['zookeeper', 'scheduler', 'dns', 'master'] as const;
 export type SourceName = (typeof SOURCE_NAMES)[number];
 
-/** The status port defaults to the client port plus 2. For 2379 this gives 2381, etcd's usual metrics port. */
-export const defaultStatusPort = (clientPort: number): number => (clientPort === 0 ? 0 : clientPort + 2);
+/** The status port defaults to the first client port plus 2, or else to 2381, etcd's usual metrics port. */
+export function defaultStatusPort(
+  listen: readonly ({ readonly port: number } | { readonly path: string })[],
+): number {
+  const clientPort = listen.find((address) => 'port' in address)?.port ?? 2379;
+  return clientPort === 0 ? 0 : clientPort + 2;
+}
 
 const count = z.number().int().min(0);
 
@@ -53,6 +58,15 @@ export const proxyStatusSchema = z.object({
       from: z.string(),
     })
     .nullable(),
+  /** Absent if the proxy has no token, and so forwards all bytes as they are. */
+  tls: z
+    .object({
+      /** Whether the scheduler has said that some member still serves plain connections. */
+      allowsPlain: z.boolean(),
+      /** `name` is the etcd user, and `authority` is the ID of the CA. */
+      certificate: z.object({ name: z.string(), authority: z.string(), notAfterMs: z.number() }).nullable(),
+    })
+    .optional(),
   members: z.array(proxyMemberSchema),
   sources: z.array(sourceStatusSchema),
   connections: z.object({

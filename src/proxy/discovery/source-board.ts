@@ -20,6 +20,11 @@ export class SourceBoard {
     return this.#statuses.get(name)?.state === 'ok';
   }
 
+  /** Returns the address that the source was read from, or `null` if it does not work. */
+  placeOf(name: 'zookeeper' | 'scheduler'): string | null {
+    return this.isOk(name) ? (this.#statuses.get(name)?.message ?? null) : null;
+  }
+
   /** Resolves once each of these sources has been tried, or has been found unnecessary. */
   async tried(...names: readonly SourceName[]): Promise<void> {
     while (!names.every((name) => this.#statuses.has(name))) await this.#changed.promise;

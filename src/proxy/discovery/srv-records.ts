@@ -1,7 +1,7 @@
 import { VIEW_MEMBERS_MAX } from '../../protocol/api/endpoint-view.ts';
 import { DISCOVERY, PORT_PROTOCOL } from '../../protocol/dns-names.ts';
 import { urlOf } from '../../protocol/launch.ts';
-import { bareAddress, type MemberAddress } from '../members/address.ts';
+import { bareAddress, type MemberAddress, withTls } from '../members/address.ts';
 import { ProxyError } from '../proxy-error.ts';
 
 export interface Dns {
@@ -13,8 +13,8 @@ export interface Dns {
 
 /**
  * Finds the members in Mesos-DNS. A member's task publishes its client and supervisor ports under one host name. The
- * standard `_etcd-client._tcp` records are read too, because they list members that an earlier release launched or that
- * an operator added to DNS by hand.
+ * standard `_etcd-client._tcp` and `_etcd-client-ssl._tcp` records are read too, because they list members that an
+ * earlier release launched or that an operator added to DNS by hand.
  */
 export async function findInDns(dns: Dns, domain: string): Promise<readonly MemberAddress[]> {
   const lookUp = async (service: string) => {
@@ -27,16 +27,19 @@ export async function findInDns(dns: Dns, domain: string): Promise<readonly Memb
         .map(async ({ name, port }) => ({ name, url: urlOf({ host: await dns.address(name), port }) })),
     );
   };
-  const [clients, supervisors, standard] = await Promise.all([
+  const [clients, supervisors, standard, secure] = await Promise.all([
     lookUp(`_${DISCOVERY.server}._${PORT_PROTOCOL.client}`),
     lookUp(`_${DISCOVERY.server}._${PORT_PROTOCOL.supervisor}`),
     lookUp(`_${DISCOVERY.client}._tcp`),
+    lookUp(`_${DISCOVERY.tlsClient}._tcp`),
   ]);
   const found = new Map(standard.map(({ url }) => [url, bareAddress(url, null)]));
   for (const { name, url } of clients) {
     const supervisor = supervisors.find((record) => record.name === name);
     if (supervisor !== undefined) found.set(url, bareAddress(url, supervisor.url));
   }
+  for (const { url } of secure.filter((record) => URL.canParse(record.url)))
+    found.set(url, bareAddress(withTls(url), found.get(url)?.supervisor ?? null));
   const addresses = [...found.values()].filter(({ client }) => URL.canParse(client));
   if (addresses.length === 0)
     throw new ProxyError('not-found', `DNS has no SRV record _${DISCOVERY.client}._tcp.${domain}`);

@@ -1,9 +1,19 @@
 import type { Socket } from 'node:net';
+import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import type { Access, CertificateKeeper } from '../certificate/certificate-keeper.ts';
 import { socketAddressOf } from '../members/address.ts';
-import { type Eviction, evictionOf, type KnownMember, pickMember, type Routing } from '../members/routing.ts';
+import {
+  type Eviction,
+  evictionOf,
+  type KnownMember,
+  pickMember,
+  type Routing,
+  servesTls,
+} from '../members/routing.ts';
 import { ignore, Link, type LinkPorts } from './link.ts';
+import { GREETING_BYTES, type Protocol, protocolOf, type Target } from './member-socket.ts';
 import { OriginCheck } from './origin-check.ts';
 
 export interface GatewayOptions {
@@ -12,6 +22,8 @@ export interface GatewayOptions {
   readonly routing: () => Routing;
   readonly writeNow: LinkPorts['writeNow'];
   readonly connectionsMax: number;
+  /** If `null`, the proxy has no token, and forwards all bytes as they are. */
+  readonly keeper: Pick<CertificateKeeper, 'accessTo' | 'noteRefusal'> | null;
   /** The web pages that may use etcd. Default: none. */
   readonly allowedOrigins?: readonly string[];
 }
@@ -29,10 +41,21 @@ const GRACE_MS: Readonly<Record<Eviction | 'proxy-stopping', number>> = {
   'proxy-stopping': 2_000,
 };
 
+/** A client that has no member yet. */
+interface Client {
+  readonly socket: Socket;
+  /** `null` until the client has sent its first bytes. `as-is` if the proxy adds no TLS to them. */
+  protocol: Exclude<Protocol, 'tls'> | 'as-is' | null;
+  /** When the client is turned away. */
+  readonly untilMs: number;
+}
+
 /** The links to one member in one epoch. */
 interface Route {
   readonly member: KnownMember;
   readonly clusterId: string | null;
+  /** Whether the links are plain only because TLS was not available or not required. */
+  readonly isPlain: boolean;
   readonly links: Set<Link>;
 }
 
@@ -40,8 +63,7 @@ interface Route {
 export class Gateway {
   readonly #options: GatewayOptions;
   readonly #routes = new Set<Route>();
-  /** Maps each waiting client to the time at which it is turned away. */
-  readonly #waiting = new Map<Socket, number>();
+  readonly #waiting = new Set<Client>();
   readonly #ended = {
     'old-epoch': 0,
     'member-failing': 0,
@@ -64,31 +86,39 @@ export class Gateway {
     return { open, waiting, accepted: this.#accepted, failed: this.#failed, ended: { ...this.#ended } };
   }
 
-  /** @param client a paused socket */
-  accept(client: Socket): void {
-    client.on('error', ignore);
+  /**
+   * @param socket a paused socket
+   * @param lendsCertificate whether a client that does not speak TLS itself may use the proxy's certificate
+   */
+  accept(socket: Socket, lendsCertificate = false): void {
+    socket.on('error', ignore);
     const { open, waiting } = this.counts();
     if (open + waiting >= this.#options.connectionsMax) {
-      this.#turnAway(client, 'limit');
+      this.#turnAway(socket, 'limit');
       return;
     }
     this.#accepted += 1;
-    this.#dispatch(client, this.#options.clock.monotonicMs() + WAIT_MS_MAX, new Set());
+    const untilMs = this.#options.clock.monotonicMs() + WAIT_MS_MAX;
+    if (lendsCertificate && this.#options.keeper !== null)
+      this.#awaitGreeting({ socket, protocol: null, untilMs });
+    else this.#dispatch({ socket, protocol: 'as-is', untilMs }, new Set());
   }
 
   /** Call whenever the routing may have changed, and several times a second. */
   review(): void {
     const routing = this.#options.routing();
     for (const route of this.#routes) {
-      const eviction = evictionOf(route.member, route.clusterId, routing);
+      const mustEncrypt = route.isPlain && this.#accessTo(route.member).kind !== 'plain';
+      const eviction =
+        evictionOf(route.member, route.clusterId, routing) ?? (mustEncrypt ? 'member-leaving' : null);
       if (eviction !== null) this.#evict(route, eviction, routing.nowMs);
       for (const link of route.links) link.tick(routing.nowMs);
     }
     const canForward = pickMember(routing, new Set()) !== null;
-    for (const [client, untilMs] of [...this.#waiting]) {
-      if (!canForward && routing.nowMs < untilMs) continue;
+    for (const client of [...this.#waiting]) {
+      if ((!canForward || client.protocol === null) && routing.nowMs < client.untilMs) continue;
       this.#waiting.delete(client);
-      this.#dispatch(client, untilMs, new Set());
+      this.#dispatch(client, new Set());
     }
   }
 
@@ -96,25 +126,50 @@ export class Gateway {
   stop(): void {
     this.#isStopping = true;
     const nowMs = this.#options.clock.monotonicMs();
-    for (const client of this.#waiting.keys()) client.destroy();
+    for (const { socket } of this.#waiting) socket.destroy();
     this.#waiting.clear();
     for (const { links } of this.#routes)
       for (const link of links) link.drain(nowMs, nowMs + GRACE_MS['proxy-stopping']);
   }
 
-  #dispatch(client: Socket, untilMs: number, tried: ReadonlySet<KnownMember>): void {
+  /** Looks at the client's first bytes, and leaves them unread. */
+  #awaitGreeting(client: Client): void {
+    const { socket } = client;
+    const look = (): void => {
+      const greeting = socket.read(GREETING_BYTES) as Buffer | null;
+      if (greeting === null) return;
+      socket.off('readable', look).off('end', leave).pause().unshift(greeting);
+      const protocol = protocolOf(greeting);
+      client.protocol = protocol === 'tls' ? 'as-is' : protocol;
+      if (this.#waiting.delete(client)) this.#dispatch(client, new Set());
+    };
+    const leave = (): void => void socket.destroy();
+    this.#waiting.add(client);
+    socket.on('readable', look).on('end', leave);
+    socket.on('close', () => this.#waiting.delete(client));
+  }
+
+  #dispatch(client: Client, tried: ReadonlySet<KnownMember>): void {
+    const { socket, protocol, untilMs } = client;
     const routing = this.#options.routing();
     const member = pickMember(routing, tried);
-    if (client.destroyed || this.#isStopping) client.destroy();
-    else if (routing.nowMs >= untilMs) this.#turnAway(client, 'no-member');
-    else if (member === null) this.#waiting.set(client, untilMs);
+    const access = member && this.#accessTo(member);
+    if (socket.destroyed || this.#isStopping) socket.destroy();
+    else if (routing.nowMs >= untilMs || protocol === null) this.#turnAway(socket, 'no-member');
+    else if (member === null || access?.kind === 'none') this.#waiting.add(client);
     else {
-      const retry = (): void => this.#dispatch(client, untilMs, new Set([...tried, member]));
-      this.#connect(client, this.#routeTo(member, routing.followed?.clusterId ?? null), retry);
+      const isAsIs = protocol === 'as-is';
+      const tls = !isAsIs && access?.kind === 'tls' ? { context: access.context, protocol } : undefined;
+      const route = this.#routeTo(member, routing.followed?.clusterId ?? null, !isAsIs && tls === undefined);
+      this.#connect(socket, route, tls, () => this.#dispatch(client, new Set([...tried, member])));
     }
   }
 
-  #connect(client: Socket, route: Route, retry: () => void): void {
+  #accessTo(member: KnownMember): Access {
+    return this.#options.keeper?.accessTo(servesTls(member)) ?? { kind: 'plain' };
+  }
+
+  #connect(client: Socket, route: Route, tls: Target['tls'], retry: () => void): void {
     const { member } = route;
     const onEnd: LinkPorts['onEnd'] = (link, isUnused) => {
       member.connections -= 1;
@@ -128,15 +183,23 @@ export class Gateway {
     const onRefused = (): void => {
       this.#ended.origin += 1;
     };
-    const { writeNow, allowedOrigins = [] } = this.#options;
-    const ports = { writeNow, onEnd, origins: new OriginCheck(allowedOrigins), onRefused };
+    const { writeNow, keeper, allowedOrigins = [] } = this.#options;
+    const onEarlyError = (error: NodeJS.ErrnoException): void => {
+      // The network's errors name a system call, or are a reset. The others come from TLS.
+      if (tls === undefined || error.syscall !== undefined || error.code === 'ECONNRESET') return;
+      member.failedAtMs = this.#options.clock.monotonicMs();
+      keeper?.noteRefusal(`the TLS handshake with ${member.address.client} failed: ${describeError(error)}`);
+    };
+    const ports = { writeNow, onEnd, origins: new OriginCheck(allowedOrigins), onRefused, onEarlyError };
     member.connections += 1;
-    route.links.add(new Link(client, socketAddressOf(member.address.client), ports));
+    route.links.add(new Link(client, { ...socketAddressOf(member.address.client), tls }, ports));
   }
 
-  #routeTo(member: KnownMember, clusterId: string | null): Route {
-    const known = [...this.#routes].find((route) => route.member === member && route.clusterId === clusterId);
-    const route = known ?? { member, clusterId, links: new Set<Link>() };
+  #routeTo(member: KnownMember, clusterId: string | null, isPlain: boolean): Route {
+    const known = [...this.#routes].find(
+      (route) => route.member === member && route.clusterId === clusterId && route.isPlain === isPlain,
+    );
+    const route = known ?? { member, clusterId, isPlain, links: new Set<Link>() };
     this.#routes.add(route);
     return route;
   }

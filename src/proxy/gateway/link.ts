@@ -1,17 +1,9 @@
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { FrameTracker, GO_AWAY } from './http2-frames.ts';
+import { connectToMember, type Target } from './member-socket.ts';
 import { type OriginCheck, REFUSAL } from './origin-check.ts';
+import { SchemeRewriter } from './scheme-rewriter.ts';
 
-/** The options for both sockets of a link. TCP keep-alive notices a peer whose host has died. */
-export const SOCKET_OPTIONS = {
-  noDelay: true,
-  allowHalfOpen: true,
-  keepAlive: true,
-  keepAliveInitialDelay: 30_000,
-} as const;
-
-/** Long enough for TCP to repeat one lost SYN. */
-const CONNECT_MS_MAX = 1_500;
 /** If a GOAWAY cannot be sent, a draining connection counts as idle after this much silence. */
 const IDLE_MS = 500;
 /** How long a refused client may be silent before its connection is closed. */
@@ -23,6 +15,8 @@ export interface LinkPorts {
   readonly origins: OriginCheck;
   /** Called at most once, when `origins` has refused a request. */
   readonly onRefused: () => void;
+  /** Called if the member's socket fails before the member has sent anything. */
+  readonly onEarlyError: (error: Error) => void;
   /** Writes as many bytes as the socket accepts immediately, and returns their count. Keeps no reference to `bytes`. */
   readonly writeNow: (socket: Socket, bytes: Uint8Array) => number;
   /**
@@ -38,20 +32,25 @@ export class Link {
   readonly #member: Socket;
   readonly #ports: LinkPorts;
   readonly #frames = new FrameTracker();
+  readonly #isEncrypted: boolean;
+  readonly #scheme: SchemeRewriter | null;
   #isConnected = false;
   #wantsGoAway = false;
   #drain: { endsAtMs: number; activeAtMs: number; bytes: number } | null = null;
 
   /** @param client a paused socket that has an error listener */
-  constructor(client: Socket, address: { readonly host: string; readonly port: number }, ports: LinkPorts) {
+  constructor(client: Socket, target: Target, ports: LinkPorts) {
     this.#client = client;
     this.#ports = ports;
+    this.#isEncrypted = target.tls !== undefined;
+    this.#scheme = target.tls?.protocol === 'h2' ? new SchemeRewriter() : null;
     const callback = (size: number): boolean => this.#fromMember(readBuffer.subarray(0, size));
     const onread = { buffer: readBuffer, callback };
-    const member = connect({ ...address, ...SOCKET_OPTIONS, timeout: CONNECT_MS_MAX, onread });
+    const member = connectToMember(target, onread, () => (client.destroyed ? this.close() : this.#start()));
     this.#member = member;
-    member.on('error', ignore).on('timeout', () => member.destroy());
-    member.once('connect', () => (client.destroyed ? this.close() : this.#start()));
+    member.on('error', (error) => {
+      if (this.#frames.protocol === 'unknown') ports.onEarlyError(error);
+    });
     member.on('close', (hasFailed) => {
       if (!this.#isConnected) return ports.onEnd(this, true);
       if (hasFailed) client.destroy();
@@ -91,11 +90,11 @@ export class Link {
   #start(): void {
     const [client, member] = [this.#client, this.#member];
     this.#isConnected = true;
-    member.setTimeout(0);
     member.on('end', () => client.destroySoon()).on('drain', () => client.resume());
     client.on('end', () => member.end()).on('drain', () => member.resume());
     client.on('data', (bytes: Buffer) => {
       if (member.destroyed) return;
+      this.#scheme?.rewrite(bytes);
       if (!this.#ports.origins.permits(bytes)) this.#refuse();
       else if (!this.#send(member, bytes)) client.pause();
     });
@@ -131,7 +130,9 @@ export class Link {
   /** Copies only the bytes that the socket cannot take at once. Returns `false` if the socket's queue is full. */
   #send(socket: Socket, bytes: Uint8Array): boolean {
     if (bytes.length === 0 || !socket.writable) return true;
-    const sent = socket.writableLength === 0 ? this.#ports.writeNow(socket, bytes) : 0;
+    // Writing to the descriptor of a TLS socket would bypass the encryption.
+    const isDirect = socket.writableLength === 0 && !(this.#isEncrypted && socket === this.#member);
+    const sent = isDirect ? this.#ports.writeNow(socket, bytes) : 0;
     return sent === bytes.length || socket.write(Buffer.from(bytes.subarray(sent)));
   }
 

@@ -1,13 +1,12 @@
-import * as z from 'zod';
 import { withDeadline } from '../../base/deadline.ts';
-import { describeError } from '../../base/errors.ts';
-import type { Clock, HttpTransport } from '../../base/ports.ts';
-import { uint64Text } from '../../protocol/identifiers.ts';
-import type { MemberStatus } from '../../protocol/member-status.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { MemberStatus, Probe } from '../../protocol/member-status.ts';
 import type { Members } from '../../protocol/members-port.ts';
 import { type ReadReport, readReportOf } from '../../protocol/serving.ts';
-import { readJson } from '../read-json.ts';
-import type { MemberAddress } from './address.ts';
+import { servesTls } from '../../protocol/tls/member-tls.ts';
+import type { CertificateKeeper } from '../certificate/certificate-keeper.ts';
+import { ProxyError } from '../proxy-error.ts';
+import { type MemberAddress, withTls } from './address.ts';
 
 /** What a member says about itself. `cluster`, `slot`, `seat` and `epoch` are `null` if etcd was asked directly. */
 export interface MemberReport {
@@ -25,6 +24,8 @@ export interface MemberReport {
   /** How long ago the supervisor observed `health`. */
   readonly ageMs: number;
   readonly reads: ReadReport;
+  /** Set if a supervisor says so. A member that serves both schemes is published as `http`. */
+  readonly servesTls?: boolean;
 }
 
 /** `quorum` means that a linearizable read has succeeded. `leader` only means that the member knows a leader. */
@@ -32,10 +33,19 @@ export type Health = 'quorum' | 'leader' | 'no-leader' | 'learner' | 'defragment
 
 export const knowsLeader = ({ health }: MemberReport): boolean => health === 'quorum' || health === 'leader';
 
-interface AskPorts {
+/** The part of an etcd client that a check needs. */
+interface Etcd {
+  status(signal: AbortSignal): Promise<Pick<Probe, 'clusterId' | 'revision' | 'leaderId' | 'isLearner'>>;
+  /** Also resolves if etcd has confirmed the quorum, and then refuses the caller's user. */
+  confirmQuorum(signal: AbortSignal): Promise<unknown>;
+  close(): void;
+}
+
+export interface AskPorts {
   readonly clock: Clock;
   readonly members: Pick<Members, 'status'>;
-  readonly transport: HttpTransport;
+  readonly openEtcd: (url: string) => Promise<Etcd>;
+  readonly keeper: Pick<CertificateKeeper, 'accessTo'> | null;
 }
 
 /** Asks the member's supervisor. Asks etcd itself only if DNS has not named a supervisor. */
@@ -44,56 +54,40 @@ export async function askMember(
   { supervisor, client }: MemberAddress,
   signal: AbortSignal,
 ): Promise<MemberReport> {
-  if (supervisor !== null) return reportOf(await ports.members.status(supervisor, null, signal));
-  const request = { method: 'POST', url: `${client}/v3/maintenance/status`, body: '{}', signal } as const;
-  const { header, leader, isLearner } = await readJson(ports.transport, request, etcdStatusSchema);
-  const hasPassed = leader !== '0' && !isLearner && (await passesRead(ports, client, signal));
-  const asVoter = leader === '0' ? 'no-leader' : hasPassed ? 'quorum' : 'leader';
+  const access = ports.keeper?.accessTo(client.startsWith('https:'));
+  if (access?.kind === 'none') throw new ProxyError('no-certificate', access.why);
+  const url = access?.kind === 'tls' ? withTls(supervisor ?? client) : (supervisor ?? client);
+  if (supervisor !== null) return reportOf(await ports.members.status(url, null, signal));
+  const etcd = await ports.openEtcd(url);
+  return await askEtcd(etcd, client, ports.clock, signal).finally(() => etcd.close());
+}
+
+/** The read must end well before the whole check times out. */
+const READ_MS_MAX = 1_500;
+
+async function askEtcd(etcd: Etcd, url: string, clock: Clock, signal: AbortSignal): Promise<MemberReport> {
+  const { clusterId, revision, leaderId, isLearner } = await etcd.status(signal);
+  const hasPassed =
+    leaderId !== null &&
+    !isLearner &&
+    (await withDeadline(clock, READ_MS_MAX, signal, (within) => etcd.confirmQuorum(within)).then(
+      () => true,
+      () => false,
+    ));
+  const asVoter = leaderId === null ? 'no-leader' : hasPassed ? 'quorum' : 'leader';
   return {
-    ...{ cluster: null, slot: null, seat: null, epoch: null },
-    clusterId: BigInt(header.cluster_id).toString(16),
-    revision: BigInt(header.revision),
+    ...{ cluster: null, slot: null, seat: null, epoch: null, clusterId },
+    revision: BigInt(revision),
     health: isLearner ? 'learner' : asVoter,
     ageMs: 0,
     reads: {
-      process: isLearner ? null : client,
+      process: isLearner ? null : url,
       isBusy: false,
       passAgeMs: hasPassed ? 0 : null,
       appliedIndex: null,
     },
   };
 }
-
-/** The read must end well before the whole check times out. */
-const READ_MS_MAX = 1_500;
-
-/** Counts an unused key, as a supervisor does. etcd checks the user only after a quorum has confirmed the read. */
-async function passesRead(
-  { clock, transport }: AskPorts,
-  client: string,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const request = {
-    method: 'POST',
-    url: `${client}/v3/kv/range`,
-    body: '{"key":"AA==","count_only":true}',
-  } as const;
-  try {
-    await withDeadline(clock, READ_MS_MAX, signal, (within) =>
-      readJson(transport, { ...request, signal: within }, z.object({})),
-    );
-    return true;
-  } catch (error) {
-    return describeError(error).includes('user name is empty');
-  }
-}
-
-/** etcd's JSON gateway omits fields that have their default value. */
-const etcdStatusSchema = z.object({
-  header: z.object({ cluster_id: uint64Text, revision: uint64Text.default('0') }),
-  leader: uint64Text.default('0'),
-  isLearner: z.boolean().default(false),
-});
 
 function reportOf(status: MemberStatus): MemberReport {
   const { cluster, slot, seat, identity, fence, probe } = status;
@@ -105,6 +99,7 @@ function reportOf(status: MemberStatus): MemberReport {
     health: healthOf(status),
     ageMs: probe?.ageMs ?? 0,
     reads: readReportOf(status),
+    servesTls: servesTls({ tls: status.tls?.running ?? undefined }),
   };
 }
 

@@ -45,6 +45,9 @@ export type MemberState =
 export const latestReport = ({ check }: KnownMember): MemberReport | null =>
   check !== null && 'report' in check ? check.report : null;
 
+export const servesTls = (member: KnownMember): boolean =>
+  member.address.client.startsWith('https:') || latestReport(member)?.servesTls === true;
+
 export function stateOf(member: KnownMember, { followed, nowMs }: Routing): MemberState {
   const report = latestReport(member);
   if (report === null) return member.check === null ? 'unchecked' : 'unreachable';

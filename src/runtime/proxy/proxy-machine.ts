@@ -1,21 +1,56 @@
 import { networkInterfaces } from 'node:os';
+import type { Logger } from '../../base/ports.ts';
+import { CertificateKeeper, type CertificatePorts } from '../../proxy/certificate/certificate-keeper.ts';
 import type { ProxyOptions } from '../../proxy/proxy.ts';
+import { readTrust } from '../http/api-trust.ts';
+import { createConnector } from '../http/connector.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
-import { createMembersHttp } from '../http/members-http.ts';
 import { createSystemClock } from '../machine/clock.ts';
+import { requestCertificate } from './request-certificate.ts';
 import { writeNow } from './write-now.ts';
 
-type Machine = Pick<ProxyOptions, 'clock' | 'transport' | 'members' | 'localHosts' | 'writeNow'>;
+type Machine = Pick<
+  ProxyOptions,
+  'clock' | 'transport' | 'members' | 'openEtcd' | 'keeper' | 'localHosts' | 'writeNow'
+>;
+
+/** What a proxy needs to hold a certificate. Without `saved` and `save`, the certificate is kept only in memory. */
+export interface ProxyCredentials
+  extends Pick<CertificatePorts, 'readToken'>,
+    Partial<Pick<CertificatePorts, 'saved' | 'save'>> {
+  readonly log: Logger;
+}
 
 /** Connects a proxy to this machine's clock and network. */
-export function openProxyMachine(): Machine & { close(): Promise<void> } {
-  const transport = createHttpTransport();
+export function openProxyMachine(
+  credentials: ProxyCredentials | null = null,
+): Machine & { close(): Promise<void> } {
+  const clock = createSystemClock();
+  // With a token, the proxy believes only answers that are signed with it, and members that have a certificate.
+  const transport = createHttpTransport({ isInsecure: credentials !== null });
+  const keeper =
+    credentials &&
+    new CertificateKeeper({
+      ...{ saved: null, save: () => undefined, ...credentials },
+      clock,
+      readTrust: (...request) => readTrust(transport, ...request),
+      certify: requestCertificate,
+    });
+  const connector = createConnector({ identity: () => keeper?.identity() ?? null });
   return {
-    clock: createSystemClock(),
+    clock,
     transport,
-    members: createMembersHttp(transport),
+    members: connector.members,
+    openEtcd: async (url) => {
+      // Most proxies never need the gRPC client, which takes time and memory to load.
+      const { createEtcdClient } = await import('../../etcd/client.ts');
+      return createEtcdClient(connector.etcd(url), clock);
+    },
+    keeper,
     localHosts: Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address)),
     writeNow,
-    close: () => transport.close(),
+    close: async () => {
+      await Promise.all([transport.close(), connector.close()]);
+    },
   };
 }

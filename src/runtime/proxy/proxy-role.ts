@@ -7,18 +7,24 @@ import type { Logger } from '../../base/ports.ts';
 import { defaultStatusPort, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import { flattenFrameworkName } from '../../protocol/identifiers.ts';
 import { type Endpoint, urlOf } from '../../protocol/launch.ts';
+import { heldSchema } from '../../proxy/certificate/certificate-keeper.ts';
+import { savedMembersSchema } from '../../proxy/members/member-table.ts';
 import { createProxy } from '../../proxy/proxy.ts';
 import { createProxyApi } from '../../proxy/proxy-api.ts';
 import { createLogger, type LogLevel } from '../log/logger.ts';
+import { createSystemClock } from '../machine/clock.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
+import { readSecret } from '../machine/secret-file.ts';
 import { type ApiServer, startApiServer } from '../scheduler/api-server.ts';
-import { listenForClients } from './client-listeners.ts';
+import { type ListenAddress, listenForClients } from './client-listeners.ts';
 import { openProxyMachine } from './proxy-machine.ts';
 import { openSources, type SourceOptions } from './proxy-sources.ts';
-import { openSavedView } from './saved-view.ts';
+import { openSavedFile } from './saved-file.ts';
 
 export interface ProxyRoleOptions extends SourceOptions {
-  readonly listen: readonly Endpoint[];
+  readonly listen: readonly ListenAddress[];
+  /** If `null`, the proxy holds no certificate. */
+  readonly tokenFile: string | null;
   /** If `null`, the status is served on loopback, at the {@link defaultStatusPort}. */
   readonly statusAddress: Endpoint | null;
   /** If `null`, the user's state directory is used. */
@@ -29,6 +35,16 @@ export interface ProxyRoleOptions extends SourceOptions {
   readonly logLevel: LogLevel;
 }
 
+const SAVED_VIEW = {
+  name: 'view',
+  parse: savedMembersSchema.parse,
+  otherwise: 'find the members again',
+} as const;
+const SAVED_CERTIFICATE = {
+  name: 'certificate',
+  parse: heldSchema.parse,
+  otherwise: 'reach a scheduler',
+} as const;
 const STATUS_FLAGS = { host: '--listen-metrics-urls', port: '--listen-metrics-urls' };
 /** Few enough to fit into the open files that the proxy keeps for itself. */
 const STATUS_CONNECTIONS_MAX = 32;
@@ -38,14 +54,22 @@ export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): 
   const log = createLogger({ level: options.logLevel });
   const savedView = savedViewPathOf(options);
   log.info('proxy starts', { version: VERSION, build: BUILD_ID, pid: process.pid, savedView });
-  const machine = openProxyMachine();
+  const certificate = await openCertificate(
+    options.tokenFile,
+    savedView.replace(/view$/, 'certificate'),
+    log,
+  );
+  const machine = openProxyMachine(certificate && { ...certificate, saved: certificate.initial, log });
   const sources = await openSources(options, machine.clock, log);
-  const saved = await openSavedView(savedView, machine.clock, log);
+  const saved = await openSavedFile(savedView, SAVED_VIEW, { ...machine, log });
+  const save: typeof saved.save = (known) => {
+    if (known.view !== null || known.dns.length + known.master.length > 0) saved.save(known);
+  };
   const { zone, allowedOrigins } = options;
   const openFilesMax = readOpenFilesLimit();
   const connectionsMax = fitConnections(options.connectionsMax, openFilesMax, log);
   const proxy = createProxy(
-    { ...machine, log, zone, connectionsMax, allowedOrigins, saved: saved.initial, save: saved.save },
+    { ...machine, log, zone, connectionsMax, allowedOrigins, saved: saved.initial, save },
     sources,
   );
   const listeners = await listenForClients(options.listen, {
@@ -53,7 +77,11 @@ export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): 
     log,
     accept: proxy.accept,
   });
-  const listen = listeners.bound.map(urlOf);
+  const listen = [...listeners.urls];
+  const shared = certificate === null ? undefined : listen.find((url) => url.startsWith('http:'));
+  const exposure =
+    shared && `every user of this host can use the proxy’s certificate at ${shared}; use a unix:// address`;
+  if (exposure) log.warn(exposure);
   const status = (): ProxyStatus => {
     const { ready, warnings, ...rest } = proxy.status();
     const isShortOfFiles = connectionsMax < options.connectionsMax && rest.connections.ended['limit'] !== 0;
@@ -62,9 +90,13 @@ export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): 
       ready: ready && !signal.aborted,
       listen,
       ...rest,
-      warnings: [...warnings, saved.problem(), isShortOfFiles ? shortage : null].filter(
-        (one) => one !== null,
-      ),
+      warnings: [
+        ...warnings,
+        saved.problem(),
+        certificate?.problem(),
+        rest.tls?.allowsPlain === false ? exposure : null,
+        isShortOfFiles ? shortage : null,
+      ].filter((one) => one != null),
     };
   };
   const api = await serveStatus(options, status, log);
@@ -72,8 +104,19 @@ export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): 
   signal.addEventListener('abort', listeners.close);
   if (signal.aborted) listeners.close();
   await proxy.run(signal);
-  await Promise.all([api.close(), saved.close(), sources.close(), machine.close()]);
+  await Promise.all([api.close(), saved.close(), certificate?.close(), sources.close(), machine.close()]);
   log.info('proxy stopped');
+}
+
+/** Rejects with a `StartError` if the token file is unusable. Later, the file is read again for each request. */
+async function openCertificate(tokenFile: string | null, file: string, log: Logger) {
+  if (tokenFile === null) return null;
+  const readToken = (): Promise<string> => readSecret('--proxy-token-file', tokenFile, 'header');
+  await readToken();
+  return {
+    readToken,
+    ...(await openSavedFile(file, SAVED_CERTIFICATE, { clock: createSystemClock(), log })),
+  };
 }
 
 async function serveStatus(
@@ -93,7 +136,7 @@ async function serveStatus(
   if (statusAddress !== null) return await start(statusAddress);
   const host = '127.0.0.1';
   // If the default status port is taken, use any free port, so that the proxy can still serve clients.
-  return await start({ host, port: defaultStatusPort(listen[0]?.port ?? 0) }).catch((error: unknown) => {
+  return await start({ host, port: defaultStatusPort(listen) }).catch((error: unknown) => {
     log.warn('using a free port for the status', { reason: describeError(error) });
     return start({ host, port: 0 });
   });

@@ -1,0 +1,217 @@
+import { createSecureContext, type SecureContext } from 'node:tls';
+import * as z from 'zod';
+import { withDeadline } from '../../base/deadline.ts';
+import { describeError } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { type Trust, trustSchema } from '../../protocol/api/api-trust.ts';
+import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import { ProxyError } from '../proxy-error.ts';
+
+const ownCertificateSchema = z.object({
+  key: z.string(),
+  certificate: z.string(),
+  /** The etcd user. */
+  name: z.string(),
+  authority: z.string(),
+  notAfterMs: z.number(),
+  renewAtMs: z.number(),
+});
+type OwnCertificate = z.infer<typeof ownCertificateSchema>;
+
+/** What a proxy keeps across restarts. It contains the private key. */
+export const heldSchema = z.object({ trust: trustSchema, own: ownCertificateSchema.nullable() });
+export type Held = z.infer<typeof heldSchema>;
+
+export interface CertificatePorts {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly readToken: () => Promise<string>;
+  /** Never sends the token. Rejects unless the server proves that it knows the token. */
+  readonly readTrust: (scheduler: string, token: string, signal: AbortSignal) => Promise<Trust>;
+  /** Makes a new key and has it signed. Sends the token only to a server that has a certificate from `ca`. */
+  readonly certify: (
+    scheduler: string,
+    access: { readonly token: string; readonly ca: string },
+    signal: AbortSignal,
+  ) => Promise<OwnCertificate>;
+  readonly saved: Held | null;
+  readonly save: (held: Held) => void;
+}
+
+export interface Identity {
+  readonly key: string;
+  readonly cert: string;
+  readonly ca: string;
+}
+
+/** How the proxy may connect to a member. */
+export type Access =
+  | { readonly kind: 'plain' }
+  | { readonly kind: 'tls'; readonly context: SecureContext }
+  | { readonly kind: 'none'; readonly why: string };
+
+/** Where to ask, and whose answer to accept. If `framework` is `null`, the proxy stays with the first one. */
+type Wanted = () => { readonly schedulers: readonly string[]; readonly framework: string | null };
+
+const TICK_MS = 250;
+const ASK_EVERY_MS = 5_000;
+/** The interval while something is wrong or due. */
+const RETRY_MS = 1_000;
+const REQUEST_MS_MAX = 5_000;
+/** How long a failed handshake is reported. It leads to at most one new certificate in that time. */
+const REFUSAL_MS = 30_000;
+
+/**
+ * Holds the proxy's certificate, renews it, and decides whether a connection may be plain. It believes
+ * only a scheduler that has proven that it knows the proxy's token.
+ */
+export class CertificateKeeper {
+  readonly #ports: CertificatePorts;
+  #held: Held | null = null;
+  #secure: { readonly identity: Identity; readonly context: SecureContext } | null = null;
+  /** Until a scheduler has been asked, a saved permission for plain connections may be out of date. */
+  #hasAsked = false;
+  /** The token that this process got its certificate with. Another token may stand for another etcd user. */
+  #certifiedWith: string | null = null;
+  #problem: string | null = null;
+  #refusal: { readonly message: string; readonly atMs: number } | null = null;
+  #isHurried = false;
+
+  constructor(ports: CertificatePorts) {
+    this.#ports = ports;
+    if (ports.saved !== null) this.#hold(ports.saved);
+  }
+
+  /** Returns a new object after each change. */
+  identity(): Identity | null {
+    return this.#secure?.identity ?? null;
+  }
+
+  /** @param servesTls whether the member is said to serve TLS. Anyone can say so, or say the opposite. */
+  accessTo(servesTls: boolean): Access {
+    const own = this.#held?.own ?? null;
+    const isValid = own !== null && this.#ports.clock.wallMs() < own.notAfterMs;
+    const allowsPlain = this.#hasAsked && this.#held?.trust.allowsPlain === true;
+    if (isValid && this.#secure !== null && (servesTls || this.#held?.trust.allowsPlain === false))
+      return { kind: 'tls', context: this.#secure.context };
+    if (allowsPlain) return { kind: 'plain' };
+    const why = own === null || isValid ? 'has no certificate yet' : 'has an expired certificate';
+    return { kind: 'none', why: `the proxy ${why}` };
+  }
+
+  /** Asks the scheduler soon, because the cluster may have changed. */
+  hurry(): void {
+    this.#isHurried = true;
+  }
+
+  /** Call if a member's certificate is not trusted, or if a member refuses the proxy's. */
+  noteRefusal(message: string): void {
+    this.hurry();
+    if (this.#recentRefusal() !== null) return;
+    this.#ports.log.warn('a TLS handshake failed', { message });
+    this.#refusal = { message, atMs: this.#ports.clock.monotonicMs() };
+    this.#certifiedWith = null;
+  }
+
+  status(): { readonly tls: NonNullable<ProxyStatus['tls']>; readonly warnings: readonly string[] } {
+    const own = this.#held?.own ?? null;
+    const { allowsPlain = false } = this.#held?.trust ?? {};
+    const problem = this.#problem && `cannot get or renew the certificate: ${this.#problem}`;
+    return {
+      tls: {
+        allowsPlain,
+        certificate: own && { name: own.name, authority: own.authority, notAfterMs: own.notAfterMs },
+      },
+      warnings: [problem, this.#recentRefusal()].filter((warning) => warning !== null),
+    };
+  }
+
+  /** Keeps the certificate current until `signal` aborts. */
+  async run(wanted: Wanted, signal: AbortSignal): Promise<void> {
+    let askedAtMs = Number.NEGATIVE_INFINITY;
+    while (!signal.aborted) {
+      const isUrgent = this.#isHurried || this.#problem !== null || this.#isDue();
+      const { schedulers, framework } = wanted();
+      if (
+        schedulers.length > 0 &&
+        this.#ports.clock.monotonicMs() - askedAtMs >= (isUrgent ? RETRY_MS : ASK_EVERY_MS)
+      ) {
+        this.#isHurried = false;
+        await this.#askEach(schedulers, framework, signal);
+        askedAtMs = this.#ports.clock.monotonicMs();
+      }
+      this.#hasAsked = true;
+      await this.#ports.clock.sleep(TICK_MS, signal);
+    }
+  }
+
+  async #askEach(
+    schedulers: readonly string[],
+    framework: string | null,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const problems: string[] = [];
+    for (const url of new Set(schedulers)) {
+      try {
+        await this.#ask(url, framework ?? this.#held?.trust.framework ?? null, signal);
+        this.#problem = null;
+        return;
+      } catch (error) {
+        problems.push(describeError(error));
+      }
+    }
+    if (signal.aborted) return;
+    const problem = [...new Set(problems)].join('; ');
+    if (this.#problem === null) this.#ports.log.warn('cannot get or renew the certificate', { problem });
+    this.#problem = problem;
+  }
+
+  async #ask(url: string, framework: string | null, signal: AbortSignal): Promise<void> {
+    const timed = <T>(work: (within: AbortSignal) => Promise<T>): Promise<T> =>
+      withDeadline(this.#ports.clock, REQUEST_MS_MAX, signal, work);
+    const token = await this.#ports.readToken();
+    const trust = await timed((within) => this.#ports.readTrust(url, token, within));
+    if (framework !== null && trust.framework !== framework) {
+      const message = `${url} belongs to the framework ${trust.framework}, not to ${framework}`;
+      throw new ProxyError('wrong-framework', message);
+    }
+    const { ca, allowsPlain } = trust;
+    const before = ca === null && allowsPlain ? null : this.#held;
+    // A scheduler that has lost the CA's key names no CA. The members still use the one that the proxy has.
+    this.#keep({ trust: { ...trust, ca: ca ?? before?.trust.ca ?? null }, own: before?.own ?? null });
+    if (ca === null && !allowsPlain)
+      throw new ProxyError('not-found', `${url} has no usable CA; see etcd-mesos tls status`);
+    if (ca === null || (token === this.#certifiedWith && !this.#isDue())) return;
+    const own = await timed((within) => this.#ports.certify(url, { token, ca }, within));
+    this.#keep({ trust, own });
+    this.#certifiedWith = token;
+    const until = new Date(own.notAfterMs).toISOString();
+    this.#ports.log.info('new certificate', { user: own.name, authority: own.authority, until });
+  }
+
+  #isDue(): boolean {
+    if (this.#held?.trust.ca == null) return false;
+    const { trust, own } = this.#held;
+    return own === null || own.authority !== trust.signer || this.#ports.clock.wallMs() >= own.renewAtMs;
+  }
+
+  #keep(held: Held): void {
+    if (JSON.stringify(held) === JSON.stringify(this.#held)) return;
+    this.#hold(held);
+    this.#ports.save(held);
+  }
+
+  #hold(held: Held): void {
+    const { trust, own } = held;
+    const identity = own && trust.ca !== null ? { key: own.key, cert: own.certificate, ca: trust.ca } : null;
+    this.#secure = identity && { identity, context: createSecureContext(identity) };
+    this.#held = held;
+  }
+
+  #recentRefusal(): string | null {
+    const refusal = this.#refusal;
+    return refusal !== null && this.#ports.clock.monotonicMs() - refusal.atMs < REFUSAL_MS
+      ? refusal.message
+      : null;
+  }
+}

@@ -1,0 +1,125 @@
+import { expect, type TestContext, test } from 'vitest';
+import type { Trust } from '../../src/protocol/api/api-trust.ts';
+import { CertificateKeeper, type Held } from '../../src/proxy/certificate/certificate-keeper.ts';
+import { silentLogger } from '../silent-logger.ts';
+import { createVirtualClock } from '../sim/virtual-clock.ts';
+import { createFakeAuthority } from './fake-authority.ts';
+
+const [first, second] = [await createFakeAuthority(), await createFakeAuthority()];
+const { key, cert: certificate } = await first.issue('client', 'kube');
+const LIFETIME_MS = 300_000;
+const OPEN: Trust = { framework: 'etcd', ca: null, signer: null, allowsPlain: true };
+const CLOSED: Trust = { framework: 'etcd', ca: first.ca, signer: first.id, allowsPlain: false };
+
+/** @param trust what the scheduler says, or `null` while it is away */
+function start(context: TestContext, trust: Trust | null, saved: Held | null = null) {
+  const clock = createVirtualClock();
+  const world = { trust, saved, token: 'one', isRevoked: false, issued: 0 };
+  const keeper = new CertificateKeeper({
+    ...{ clock, log: silentLogger, saved },
+    save: (held) => Object.assign(world, { saved: held }),
+    readToken: async () => world.token,
+    readTrust: async (url) => (url === 'real' ? world.trust : null) ?? Promise.reject(new Error('no proof')),
+    certify: async () => {
+      if (world.isRevoked) throw new Error('the name is revoked');
+      world.issued += 1;
+      const dates = { notAfterMs: clock.wallMs() + LIFETIME_MS, renewAtMs: clock.wallMs() + LIFETIME_MS / 3 };
+      return { key, certificate, name: 'kube', authority: world.trust?.signer ?? '', ...dates };
+    },
+  });
+  const ended = new AbortController();
+  context.onTestFinished(() => ended.abort());
+  void keeper.run(() => ({ schedulers: ['spoofed', 'real'], framework: 'etcd' }), ended.signal);
+  return {
+    world,
+    keeper,
+    pass: (durationMs = 6_000) => clock.during(clock.sleep(durationMs)),
+    /** The access to a member that is said to be plain, and to one that is said to serve TLS. */
+    access: () => [keeper.accessTo(false).kind, keeper.accessTo(true).kind],
+  };
+}
+
+test('only the scheduler’s word allows plain connections, through a switch to TLS and back', async (context) => {
+  const { world, keeper, pass, access } = start(context, null);
+  await pass();
+  expect([access(), keeper.status().warnings]).toEqual([
+    ['none', 'none'],
+    [expect.stringContaining('no proof')],
+  ]);
+  for (const [trust, expected] of [
+    [OPEN, ['plain', 'plain']],
+    [{ ...CLOSED, allowsPlain: true }, ['plain', 'tls']],
+    [CLOSED, ['tls', 'tls']],
+    [{ ...OPEN, framework: 'another' }, ['tls', 'tls']],
+    [OPEN, ['plain', 'plain']],
+  ] as const) {
+    world.trust = trust;
+    await pass();
+    expect(access()).toEqual(expected);
+  }
+  expect([world.issued, world.saved?.own, keeper.status().warnings]).toEqual([1, null, []]);
+});
+
+test('the certificate is renewed when it is due, for a new CA, and for a new token', async (context) => {
+  const { world, keeper, pass } = start(context, CLOSED);
+  await pass(LIFETIME_MS / 3 + 6_000);
+  expect(world.issued).toBe(2);
+  world.trust = { ...CLOSED, ca: first.ca + second.ca };
+  await pass();
+  expect([world.issued, keeper.identity()?.ca]).toEqual([2, first.ca + second.ca]);
+  world.trust = { ...world.trust, signer: second.id };
+  await pass();
+  expect([world.issued, world.saved?.own?.authority]).toEqual([3, second.id]);
+  world.token = 'two';
+  await pass();
+  expect(world.issued).toBe(4);
+});
+
+test.for([
+  ['is away', null],
+  ['has lost the CA’s key', { ...CLOSED, ca: null, signer: null }],
+] as const)(
+  'while the scheduler %s, the saved certificate serves until it expires',
+  async ([, trust], context) => {
+    const before = start(context, CLOSED);
+    await before.pass();
+    const { world, pass, access } = start(context, trust, before.world.saved);
+    await pass();
+    expect(access()).toEqual(['tls', 'tls']);
+    await pass(LIFETIME_MS);
+    expect(access()).toEqual(['none', 'none']);
+    world.trust = CLOSED;
+    await pass(2_000);
+    expect(access()).toEqual(['tls', 'tls']);
+  },
+);
+
+test('a saved permission for plain connections counts only after the scheduler was asked', async (context) => {
+  const { pass, access } = start(context, null, { trust: OPEN, own: null });
+  expect(access()).toEqual(['none', 'none']);
+  await pass(500);
+  expect(access()).toEqual(['plain', 'plain']);
+});
+
+test('a closed cluster is never used in plain, even if no certificate is granted', async (context) => {
+  const { world, keeper, pass, access } = start(context, OPEN);
+  await pass();
+  Object.assign(world, { trust: CLOSED, isRevoked: true });
+  await pass();
+  expect([access(), keeper.status().warnings]).toEqual([
+    ['none', 'none'],
+    [expect.stringContaining('revoked')],
+  ]);
+});
+
+test('many failed handshakes lead to one new certificate, and to a warning that ends', async (context) => {
+  const { world, keeper, pass } = start(context, CLOSED);
+  await pass();
+  for (let count = 0; count < 10; count += 1) {
+    keeper.noteRefusal('bad certificate');
+    await pass(2_000);
+  }
+  expect([world.issued, keeper.status().warnings]).toEqual([2, ['bad certificate']]);
+  await pass(11_000);
+  expect(keeper.status().warnings).toEqual([]);
+});
