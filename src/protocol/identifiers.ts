@@ -22,8 +22,13 @@ export function taskIdOf(slot: string, freshId: string): string {
 }
 
 /** Builds the ID of a name task, which publishes a member's client port in DNS. */
-export function nameTaskIdOf(slot: string, freshId: string): string {
-  return `${slot}-client__${freshId}`;
+export function nameTaskIdOf(slot: string, freshId: string, isTls = false): string {
+  return `${slot}-client__${isTls ? 'tls-' : ''}${freshId}`;
+}
+
+/** Whether a name task publishes a port that requires TLS. The ID says so, because it outlives the cluster record. */
+export function isTlsNameTaskId(task: string): boolean {
+  return task.includes('-client__tls-');
 }
 
 export function isNameTaskId(task: string): boolean {

@@ -1,5 +1,6 @@
 import type { HealthCheck, Resource, TaskInfo } from '../../mesos/wire.ts';
 import { DISCOVERY, VIP_LABEL } from '../../protocol/dns-names.ts';
+import { isTlsNameTaskId } from '../../protocol/identifiers.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { FrameworkConfig } from '../config.ts';
 import { type Ownership, taskLabels } from '../mesos/labels.ts';
@@ -27,8 +28,9 @@ export const NAME_WATCH = { intervalS: 5, failuresMax: 6 } as const;
  */
 export function nameTaskInfoOf({ framework, owner, seat, task, resources }: NameTaskInput): TaskInfo {
   const { client } = seat.ports;
+  const name = isTlsNameTaskId(task) ? DISCOVERY.tlsClient : DISCOVERY.client;
   return {
-    name: DISCOVERY.client,
+    name,
     task_id: { value: task },
     agent_id: { value: seat.agentId },
     resources,
@@ -38,7 +40,7 @@ export function nameTaskInfoOf({ framework, owner, seat, task, resources }: Name
     labels: taskLabels(owner, seat),
     discovery: {
       visibility: 'EXTERNAL',
-      name: DISCOVERY.client,
+      name,
       ports: {
         ports: [
           {

@@ -1,6 +1,7 @@
-import { nameTaskIdOf } from '../../protocol/identifiers.ts';
+import { isTlsNameTaskId, nameTaskIdOf } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { isUninstalling } from '../../protocol/record/cluster-record.ts';
+import { servesPlain } from '../../protocol/tls/member-tls.ts';
 import { consequencesOf } from '../losses.ts';
 import { block, type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf, wakeWithin } from '../pass.ts';
 import { hidesStatus } from './etcd-authentication.ts';
@@ -18,6 +19,8 @@ export function updateNameTasks(pass: Pass, membership: Membership | null): void
     forgetEnded(pass, seat);
     const stopReason = reasonToStop(pass, membership, seat);
     if (stopReason !== null) stopNameTask(pass, seat, stopReason);
+    else if (hasWrongScheme(pass, seat))
+      stopNameTask(pass, seat, 'the member’s client URL has another scheme now');
     else if (shouldHaveName(pass, membership, seat)) requestNameTask(pass, seat);
   }
 }
@@ -91,6 +94,10 @@ function reasonToStop(pass: Pass, membership: Membership | null, seat: DraftSeat
   return null;
 }
 
+function hasWrongScheme(pass: Pass, seat: DraftSeat): boolean {
+  return !isNameTaskOver(pass, seat) && isTlsNameTaskId(seat.nameTask?.task ?? '') === servesPlain(seat);
+}
+
 /** Whether the member is a healthy voter that is currently serving clients. */
 function shouldHaveName(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const status = freshStatus(pass, seat);
@@ -116,7 +123,7 @@ function requestNameTask(pass: Pass, seat: DraftSeat): void {
   }
   const message = `the member is not in DNS yet; waiting for ${seat.hostname} to offer resources for the DNS name task`;
   block(pass, 'waits-for-name', seat.slot, message);
-  const task = nameTaskIdOf(seat.slot, pass.seen.freshId);
+  const task = nameTaskIdOf(seat.slot, pass.seen.freshId, !servesPlain(seat));
   pass.wants.push({ kind: 'name', seat: seat.id, task, reason: 'the member is serving clients' });
 }
 
