@@ -14,14 +14,20 @@ name=${ETCD_MESOS_FRAMEWORK_NAME:-disabled}
 events_name=${KUBE_EVENTS_FRAMEWORK_NAME:-}
 secrets=${KUBE_SECRETS_DIR:-secrets}
 api_port=${PORT_API:-6443}
-etcd_port=${PORT_ETCD:-2379}
+etcd_url=http://127.0.0.1:${PORT_ETCD:-2379}
 status_port=${PORT_PROXY:-2381}
-events_port=${PORT_EVENTS:-2479}
+events_url=http://127.0.0.1:${PORT_EVENTS:-2479}
 events_status_port=${PORT_EVENTSPROXY:-2481}
 service_range=${KUBE_SERVICE_CLUSTER_IP_RANGE:-10.96.0.0/12}
 read -ra apiserver_args <<<"${KUBE_APISERVER_ARGS:-}"
 read -ra controller_args <<<"${KUBE_CONTROLLER_MANAGER_ARGS:-}"
 read -ra scheduler_args <<<"${KUBE_SCHEDULER_ARGS:-}"
+# A proxy with a token lends its certificate to every client, so only this user may reach it. The paths are relative,
+# because a sandbox's path is too long for a socket.
+if [ -n "${ETCD_MESOS_PROXY_TOKEN_FILE:-}" ]; then
+  etcd_url=unix://etcd.sock
+  events_url=unix://events.sock
+fi
 # Mesos fetches the Kubernetes programs into the sandbox.
 PATH=$PWD:$PATH
 
@@ -62,10 +68,10 @@ keep_running() {
   done
 }
 
-# start_proxy NAME CLIENT_PORT STATUS_PORT. Waits until the proxy is ready, because kube-apiserver would give up.
+# start_proxy NAME CLIENT_URL STATUS_PORT. Waits until the proxy is ready, because kube-apiserver would give up.
 start_proxy() {
   keep_running etcd-mesos proxy --framework-name="$1" --data-dir=proxy \
-    --listen-client-urls="http://127.0.0.1:$2" --listen-metrics-urls="http://127.0.0.1:$3" &
+    --listen-client-urls="$2" --listen-metrics-urls="http://127.0.0.1:$3" &
   proxies+=($!)
   until etcd-mesos proxy status --proxy="127.0.0.1:$3" >/dev/null 2>&1; do
     kill -0 $! 2>/dev/null || fail "the proxy for $1 cannot start"
@@ -84,19 +90,19 @@ proxies=()
 trap stop_all EXIT
 trap 'exit 0' TERM INT
 
-start_proxy "$name" "$etcd_port" "$status_port"
+start_proxy "$name" "$etcd_url" "$status_port"
 optional_args=()
 if [ -n "$events_name" ]; then
   # The other sources name the main cluster.
   [ -n "${ETCD_MESOS_MASTER:-}" ] || [ -z "${ETCD_MESOS_SCHEDULER:-}${ETCD_MESOS_DISCOVERY_SRV:-}" ] ||
     fail 'KUBE_EVENTS_FRAMEWORK_NAME needs ETCD_MESOS_MASTER, because the master finds that framework by its name'
   unset ETCD_MESOS_SCHEDULER ETCD_MESOS_DISCOVERY_SRV
-  start_proxy "$events_name" "$events_port" "$events_status_port"
-  optional_args+=("--etcd-servers-overrides=/events#http://127.0.0.1:$events_port")
+  start_proxy "$events_name" "$events_url" "$events_status_port"
+  optional_args+=("--etcd-servers-overrides=/events#$events_url")
 fi
 [ "${LIBPROCESS_IP:-0.0.0.0}" = 0.0.0.0 ] || optional_args+=("--advertise-address=$LIBPROCESS_IP")
 
-kube-apiserver --etcd-servers="http://127.0.0.1:$etcd_port" --etcd-prefix="${KUBE_ETCD_PREFIX:-/registry}" \
+kube-apiserver --etcd-servers="$etcd_url" --etcd-prefix="${KUBE_ETCD_PREFIX:-/registry}" \
   --secure-port="$api_port" --service-cluster-ip-range="$service_range" --shutdown-send-retry-after \
   --tls-cert-file="$secrets/apiserver.pem" --tls-private-key-file="$secrets/apiserver.pem" \
   --kubelet-client-certificate="$secrets/apiserver.pem" --kubelet-client-key="$secrets/apiserver.pem" \

@@ -42,6 +42,7 @@ issue apiserver.pem /O=system:masters/CN=kube-apiserver "extendedKeyUsage=server
 issue controller-manager.pem /CN=system:kube-controller-manager extendedKeyUsage=clientAuth
 issue scheduler.pem /CN=system:kube-scheduler extendedKeyUsage=clientAuth
 issue admin.pem /O=system:masters/CN=admin extendedKeyUsage=clientAuth
+openssl rand -hex 32 >etcd.token
 cat >admin.yaml <<END
 apiVersion: v1
 kind: Config
@@ -51,3 +52,4 @@ clusters: [{ name: kubernetes, cluster: { server: "https://$1:6443", certificate
 users: [{ name: admin, user: { client-certificate: admin.pem, client-key: admin.pem } }]
 END
 printf 'Wrote the secrets to %s. For kubectl, use --kubeconfig %s/admin.yaml\n' "$directory" "$directory"
+printf 'If etcd requires TLS, give the token in %s/etcd.token the role proxy. See docs/kubernetes.md.\n' "$directory"
