@@ -24,6 +24,8 @@ export interface ActiveSchedulerOptions {
   readonly state: Pick<SchedulerState, 'store' | 'orderKey' | 'rememberOrderKey' | 'findOldNodes'>;
   /** The ZooKeeper node that lists the cluster's endpoints. If `null`, only the API lists them. */
   readonly endpointsNode: EndpointsNode | null;
+  /** Called with each newer cluster record, also while this process is a standby. */
+  readonly onRecord?: (record: ClusterRecord) => void;
   readonly wrapPorts: (ports: SchedulerPorts) => SchedulerPorts;
 }
 
@@ -63,6 +65,7 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
     standBy: async (signal) => {
       const onRecord = async (record: ClusterRecord): Promise<void> => {
         noteRecord(record);
+        options.onRecord?.(record);
         await state.rememberOrderKey();
       };
       await watchRecord({ store, clock, log, onRecord }, signal);
@@ -76,7 +79,11 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
       const scheduler = createScheduler({
         config,
         ports: term.ports,
-        onChange: () => publisher?.update(publishedEndpointsOf(scheduler.snapshot())),
+        onChange: () => {
+          const snapshot = scheduler.snapshot();
+          publisher?.update(publishedEndpointsOf(snapshot));
+          if (snapshot.record !== null) options.onRecord?.(snapshot.record);
+        },
         onActivity: ({ slot, text, reason }) => log.info('story', { slot, text, reason }),
       });
       current = scheduler;

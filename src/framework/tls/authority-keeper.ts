@@ -1,0 +1,114 @@
+import { describeError, hintOf } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
+import type { TlsRecord } from '../../protocol/record/tls-record.ts';
+import { type Authorities, type Authority, AuthorityError } from '../../protocol/tls/authority.ts';
+import type { Observation } from '../../reconcile/observation.ts';
+
+/** Keeps the CAs' keys in line with the cluster record. It creates a CA only if the record asks for one. */
+export interface AuthorityKeeper {
+  /**
+   * The CAs of the record whose keys are at hand, and a new one that the record has yet to name. Keys that another
+   * cluster or a crash has left behind never appear. `undefined` until the keys of the record's CAs have been looked for.
+   */
+  observe(record: ClusterRecord): readonly Authority[] | undefined;
+  /** Call this with the stored record. Returns the time until it must be called again. */
+  passed(record: ClusterRecord, seen: Pick<Observation, 'members'>): number;
+  /** Why the signer's key is not at hand, or why no CA could be created. */
+  problem(): string | null;
+}
+
+export interface AuthorityKeeperOptions {
+  readonly authorities: Authorities | undefined;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly onChange: () => void;
+}
+
+/** How often lost copies of the keys are restored. */
+const CHECK_MS = 60_000;
+const RETRY_MS = 2_000;
+
+export function createAuthorityKeeper(options: AuthorityKeeperOptions): AuthorityKeeper {
+  const { authorities, clock, log } = options;
+  const lookedFor = new Set<string>();
+  let created: string | null = null;
+  let problem: string | null = null;
+  let isBusy = false;
+  /** `null` while the cluster has not used TLS in this term. */
+  let settledFor: string | null = null;
+  let dueMs = Number.POSITIVE_INFINITY;
+
+  const settle = async (
+    keys: Authorities,
+    tls: TlsRecord | undefined,
+    isComplete: boolean,
+  ): Promise<void> => {
+    const named = idsOf(tls);
+    if (tls?.wantsAuthority !== true || named.some((id) => id === created)) created = null;
+    let lost: unknown = null;
+    for (const id of named) {
+      await keys.load(id).catch((error: unknown) => {
+        if (!(error instanceof AuthorityError) || error.code !== 'ca-key-missing') throw error;
+        if (id === tls?.signer?.id) lost = error;
+      });
+      lookedFor.add(id);
+    }
+    if (tls?.wantsAuthority === true && created === null) {
+      created = (await keys.create(tls.signer?.id ?? null)).id;
+      log.info('certificate authority created', { id: created });
+    }
+    if (lost !== null) throw lost;
+    if (isComplete && created === null) await keys.keepOnly(named);
+  };
+  const finish = (error: unknown): void => {
+    const next =
+      error === null ? null : `${describeError(error)}. ${hintOf(error, 'The scheduler keeps trying.')}`;
+    if (next !== null && next !== problem) log.error('cannot sign certificates', { problem: next });
+    problem = next;
+    isBusy = false;
+    dueMs = clock.monotonicMs() + (next === null ? CHECK_MS : RETRY_MS);
+    options.onChange();
+  };
+
+  return {
+    observe({ tls }) {
+      const named = idsOf(tls);
+      const held = authorities?.held().filter(({ id }) => named.includes(id) || id === created);
+      const isKnown = (id: string): boolean =>
+        lookedFor.has(id) || held?.some((one) => one.id === id) === true;
+      return named.every(isKnown) ? held : undefined;
+    },
+    passed(record, seen) {
+      if (authorities === undefined || isBusy || isUninstalling(record)) return Number.POSITIVE_INFINITY;
+      if (record.tls === undefined && settledFor === null) return Number.POSITIVE_INFINITY;
+      const isComplete = namesAll(record, seen);
+      const basis = basisOf(record.tls, isComplete);
+      if (basis === settledFor && clock.monotonicMs() < dueMs) return dueMs - clock.monotonicMs();
+      settledFor = basis;
+      isBusy = true;
+      settle(authorities, record.tls, isComplete).then(() => finish(null), finish);
+      return Number.POSITIVE_INFINITY;
+    },
+    problem: () => problem,
+  };
+}
+
+function idsOf(tls: TlsRecord | undefined): readonly string[] {
+  return tls?.authorities.map(({ id }) => id) ?? [];
+}
+
+function basisOf(tls: TlsRecord | undefined, isComplete: boolean): string {
+  return JSON.stringify([idsOf(tls), tls?.signer?.id, tls?.wantsAuthority, isComplete]);
+}
+
+/** Whether the record is known to name every CA that a member trusts. A rebuilt or an old record may not. */
+function namesAll({ tls, seats, epoch }: ClusterRecord, { members }: Pick<Observation, 'members'>): boolean {
+  const named = idsOf(tls);
+  const isNamed = ({ id }: Seat): boolean => {
+    const status = members.get(id)?.status;
+    return status != null && (status.tls?.stored?.setup.trusted ?? []).every((one) => named.includes(one));
+  };
+  return epoch.phase === 'formed' && seats.every(isNamed);
+}

@@ -1,0 +1,93 @@
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { TlsRecord } from '../../protocol/record/tls-record.ts';
+import { EXPIRED_KEPT_MS, ISSUED_MAX, type Issued, isBarred } from '../../protocol/tls/issued.ts';
+import { type AppliedCommand, already, type CommandAnswer, done, refused } from '../command-answers.ts';
+
+/** Changes the list of client certificates. A certificate is listed before it is signed, so each can be revoked. */
+export type CertificateCommand = { readonly kind: 'certificate' } & (
+  | { readonly verb: 'issue'; readonly entry: Issued }
+  /** `name` may also be a serial number. */
+  | { readonly verb: 'revoke'; readonly name: string; readonly proxies: boolean; readonly by: string }
+  | { readonly verb: 'readmit'; readonly name: string; readonly by: string }
+);
+
+export const NO_TLS: CommandAnswer = refused(
+  'this cluster does not use TLS',
+  'Start the scheduler with --tls=required.',
+);
+
+interface Outcome {
+  readonly answer: CommandAnswer;
+  readonly issued?: Issued[];
+}
+
+export function applyCertificateCommand(
+  record: ClusterRecord,
+  command: CertificateCommand,
+  nowMs: number,
+): AppliedCommand {
+  const { tls } = record;
+  if (tls === undefined) return { record, answer: NO_TLS };
+  const { answer, issued } =
+    command.verb === 'issue'
+      ? issue(tls, command.entry, nowMs)
+      : command.verb === 'revoke'
+        ? revoke(tls.issued, command, nowMs)
+        : readmit(tls.issued, command.name);
+  return { answer, record: issued === undefined ? record : { ...record, tls: { ...tls, issued } } };
+}
+
+function issue({ issued, authorities }: TlsRecord, entry: Issued, nowMs: number): Outcome {
+  const { name } = entry;
+  const shared =
+    entry.kind === 'proxy' ? issued.find((one) => one.kind === 'proxy' && one.name === name) : undefined;
+  if (shared !== undefined && isBarred(shared)) {
+    const hint = `Replace their token, and then run etcd-mesos tls readmit ${name}.`;
+    return { answer: refused(`the proxies of ${name} were revoked`, hint) };
+  }
+  const matters = (one: Issued): boolean =>
+    one.notAfterMs + EXPIRED_KEPT_MS > nowMs && authorities.some(({ id }) => id === one.authority);
+  const kept = issued.filter((one) => one !== shared && (isBarred(one) || matters(one)));
+  if (kept.length >= ISSUED_MAX) {
+    const hint = 'A certificate is forgotten a week after its end, or after etcd-mesos tls rotate-ca.';
+    return { answer: refused(`the cluster already keeps track of ${ISSUED_MAX} certificates`, hint) };
+  }
+  const listed =
+    shared === undefined
+      ? entry
+      : { ...entry, serial: shared.serial, notAfterMs: Math.max(entry.notAfterMs, shared.notAfterMs) };
+  return { answer: done(`a certificate for ${name} is issued`), issued: [...kept, listed] };
+}
+
+function revoke(
+  issued: readonly Issued[],
+  { name, proxies }: CertificateCommand & { verb: 'revoke' },
+  nowMs: number,
+): Outcome {
+  const named = issued.filter((one) => one.name === name || one.serial === name.toLowerCase());
+  if (named.length === 0) {
+    return { answer: refused(`no certificate of ${name} is known`, 'etcd-mesos tls status lists them.') };
+  }
+  // An operator's own certificate may have the name of the proxies' token. Ending it must not stop their clients.
+  const clients = named.filter(({ kind }) => kind === 'client');
+  const meant = proxies || clients.length === 0 ? named : clients;
+  const isSpared = named.some((one) => !meant.includes(one) && !isBarred(one));
+  const note = isSpared ? `; the proxies of ${name} keep theirs unless you add --proxies` : '';
+  const ending = meant.filter(({ revokedAtMs }) => revokedAtMs === null);
+  if (ending.length === 0)
+    return { answer: already(`the certificates of ${name} were already revoked${note}`) };
+  return {
+    answer: done(`the certificates of ${name} are revoked${note}`),
+    issued: issued.map((one) => (ending.includes(one) ? { ...one, revokedAtMs: nowMs } : one)),
+  };
+}
+
+/** The old serial number stays revoked, as an entry of no proxy. */
+function readmit(issued: readonly Issued[], name: string): Outcome {
+  const barred = issued.find((one) => one.name === name && isBarred(one));
+  if (barred === undefined) return { answer: already(`no proxies of ${name} are revoked`) };
+  return {
+    answer: done(`proxies with the token of ${name} get certificates again; the old ones stay revoked`),
+    issued: issued.map((one) => (one === barred ? { ...one, kind: 'former-proxy' } : one)),
+  };
+}
