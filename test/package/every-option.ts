@@ -57,6 +57,7 @@ const COMMON = {
     unreachable_timeout_seconds: 600,
     volume_timeout_seconds: 500,
     reseed_timeout_seconds: 100,
+    allow_drills: true,
     auto_reseed: 'false',
     auto_reseed_max_loss_seconds: 0,
     auto_reseed_interval_seconds: 3600,

@@ -1,0 +1,88 @@
+import { rm } from 'node:fs/promises';
+import path from 'node:path';
+import { formatAge } from '../../base/duration.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import type { EtcdOptions } from '../../protocol/launch.ts';
+import { neededDiskMb } from '../../protocol/options/disk-and-memory.ts';
+import { type LocalTrial, startLocalTrial } from '../trial/local-up.ts';
+import type { CopyDirectory } from './copy-directory.ts';
+import { CopyError } from './copy-error.ts';
+import { openEtcdAccess } from './etcd-access.ts';
+import type { EtcdAccess } from './etcd3-client.ts';
+
+/** A healthy cluster on a local Mesos, with one spare agent. Closing it removes its files. */
+export interface CopyCluster extends LocalTrial {
+  readonly archiveDirectory: string;
+  readonly access: EtcdAccess;
+}
+
+export interface CopyPlan {
+  readonly home: Pick<CopyDirectory, 'path' | 'environment'>;
+  readonly size: number;
+  readonly tuning: EtcdOptions;
+  readonly etcd: string;
+  /** The file with the operator's data, or `null` for an empty cluster. */
+  readonly snapshot: string | null;
+  readonly schedulerArgs: readonly string[];
+}
+
+const MIB = 1024 ** 2;
+const START_MS = 120_000;
+/** A slow disk copies the data to every member at this rate. */
+const BYTES_PER_MS = 2_000;
+
+export async function startCopyCluster(plan: CopyPlan, signal: AbortSignal): Promise<CopyCluster> {
+  const { home, size, tuning, snapshot } = plan;
+  const archiveDirectory = path.join(home.path, 'archive');
+  const quotaMb = Math.ceil(tuning.quotaBytes / MIB);
+  const trial = await startLocalTrial(
+    {
+      directory: home.path,
+      keep: false,
+      size,
+      agents: size + 1,
+      port: 0,
+      environment: home.environment,
+      member: { mem: 256 + quotaMb, disk: neededDiskMb(null, tuning.quotaBytes) },
+      schedulerArgs: [
+        '--framework-name=drill',
+        `--archive=${archiveDirectory}`,
+        `--etcd-binary=${plan.etcd}`,
+        '--allow-untested-etcd',
+        `--heartbeat-interval=${tuning.heartbeatIntervalMs}ms`,
+        `--election-timeout=${tuning.electionTimeoutMs}ms`,
+        `--snapshot-count=${tuning.snapshotCount}`,
+        `--quota-backend-bytes=${quotaMb}MiB`,
+        ...(snapshot === null ? [] : [`--initial-snapshot=${snapshot}`]),
+        ...plan.schedulerArgs,
+      ],
+    },
+    signal,
+  );
+  const closeTrial = async (): Promise<void> => {
+    await trial.close();
+    await rm(home.path, { recursive: true, force: true, maxRetries: 5 });
+  };
+  try {
+    await awaitHealthy(trial, Math.ceil(START_MS + tuning.quotaBytes / BYTES_PER_MS), signal);
+    const { access, close } = await openEtcdAccess(trial.api);
+    return { ...trial, archiveDirectory, access, close: async () => await close().finally(closeTrial) };
+  } catch (error) {
+    await closeTrial();
+    throw error;
+  }
+}
+
+async function awaitHealthy(trial: LocalTrial, limitMs: number, signal: AbortSignal): Promise<void> {
+  let problem: string | null = `the scheduler did not respond within ${formatAge(limitMs)}`;
+  const isDecided = ({ health, size, blocked, recovery }: PublishedView): boolean => {
+    const failure = recovery.running?.jobs.find((job) => job.problem !== null)?.problem ?? null;
+    const isHealthy = health.state === 'healthy' && health.healthyVoters === size;
+    const waiting = `it was not healthy after ${formatAge(limitMs)}: ${blocked[0]?.message ?? health.state}`;
+    problem = isHealthy ? null : (failure ?? waiting);
+    return isHealthy || failure !== null;
+  };
+  await trial.follow(isDecided, AbortSignal.any([signal, AbortSignal.timeout(limitMs)]));
+  signal.throwIfAborted();
+  if (problem !== null) throw new CopyError('not-started', `the copy did not start: ${problem}`);
+}

@@ -1,0 +1,135 @@
+import { createReadStream, createWriteStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import path from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { isDamage } from '../../backup/errors.ts';
+import type { Archive } from '../../backup/log/archive.ts';
+import { restoreAsRecovery } from '../../backup/restore/recovery-restore.ts';
+import { RestoreError } from '../../backup/restore/restore-error.ts';
+import { planRestore } from '../../backup/restore/restore-plan.ts';
+import { checkSnapshotFile, readSnapshotFile } from '../../backup/restore/snapshot-check.ts';
+import { describeError, hintOf } from '../../base/errors.ts';
+import { printable } from '../../base/printable-text.ts';
+import { type ArchiveLocation, isInS3, openArchiveToRead } from '../archive/archive-place.ts';
+import { createWorkDirectory, withRestoreErrors } from '../machine/local-work-directory.ts';
+import { CopyError } from './copy-error.ts';
+import type { Original } from './copy-original.ts';
+
+/*
+ * Only the command reads the operator's archive or snapshot. The copy gets a file, so none of its processes learns
+ * where the archive is, or holds its key or credentials.
+ */
+
+/** The operator's data, which has been found but not copied yet. */
+export interface CopySource {
+  /** For example `the archive s3://bucket/etcd`. */
+  readonly text: string;
+  /** The expected size of the database. */
+  readonly sizeBytes: number;
+  /** The etcd version that wrote the data, or `null` if unknown. */
+  readonly etcdVersion: string | null;
+  /** Writes the data to a new snapshot file in the directory, and returns the file's path. */
+  copyTo(directory: string, note: (line: string) => void): Promise<string>;
+}
+
+/** Fields that the operator leaves out are taken from the scheduler, if it is the scheduler's archive. */
+export type SourceRequest = Partial<ArchiveLocation> & { readonly snapshot?: string | undefined };
+
+/** Returns `null` if there is neither a snapshot nor an archive. Rejects with a {@link CopyError}. */
+export async function findSource(
+  request: SourceRequest,
+  original: Original,
+  signal: AbortSignal,
+): Promise<CopySource | null> {
+  const location = request.snapshot ?? request.archive ?? original.archive?.archive;
+  if (location === undefined) return null;
+  const place = printable(location);
+  const isOwn = request.snapshot === undefined && location === original.archive?.archive;
+  const unreadable = (cause: unknown): never => {
+    signal.throwIfAborted();
+    const what = isOwn ? 'the cluster’s archive' : 'the data for the copy';
+    const ways = 'Name the data with --archive or --snapshot, or run the drill with --empty.';
+    throw new CopyError('source-unreadable', `cannot read ${what} at ${place}: ${describeError(cause)}`, {
+      cause,
+      hint: `${hintOf(cause, '')} ${ways}`.trim(),
+    });
+  };
+  const isArchive = request.snapshot === undefined;
+  if (!isArchive || (!isInS3(location) && (await stat(location).catch(unreadable)).isFile())) {
+    return await fromFile(location, signal).catch(unreadable);
+  }
+  const known = isOwn ? withoutUndefined(original.archive ?? {}) : {};
+  const given = { ...known, ...withoutUndefined(request), archive: location };
+  const archive = await openArchiveToRead(given, signal).catch(unreadable);
+  const expectedId = original.view?.archive?.id ?? archive.id;
+  if (request.archive === undefined && archive.id !== expectedId) {
+    unreadable(new Error(`on this machine, it holds archive ${archive.id} instead of ${expectedId}`));
+  }
+  return await withDamageErrors(archive, async () => await fromArchive(archive, original, signal));
+}
+
+function withoutUndefined(fields: object): Partial<ArchiveLocation> {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+}
+
+async function fromFile(file: string, signal: AbortSignal): Promise<CopySource> {
+  if (!(await stat(file)).isFile()) throw new Error('it is not a file');
+  const read = () => createReadStream(file, { highWaterMark: 1024 ** 2, signal });
+  const checked = await checkSnapshotFile(read(), Number.POSITIVE_INFINITY);
+  return {
+    text: `the snapshot ${printable(file)}`,
+    sizeBytes: checked.sizeBytes,
+    etcdVersion: null,
+    copyTo: async (directory) => {
+      const target = path.join(directory, 'snapshot.db');
+      const output = createWriteStream(target, { flags: 'wx', mode: 0o600 });
+      await withRestoreErrors(
+        directory,
+        async () => await pipeline(readSnapshotFile(read(), checked), output),
+      );
+      return target;
+    },
+  };
+}
+
+async function fromArchive(archive: Archive, { view }: Original, signal: AbortSignal): Promise<CopySource> {
+  const plan = await planRestore(archive, { kind: 'head' }, { nowMs: Date.now(), signal });
+  // An archive that has lost its newest objects looks intact. Only its scheduler knows how far it went.
+  const isCurrent =
+    view?.archive?.id === archive.id && view.epoch?.number === plan.ancestry.epoch.document.epoch;
+  const archived = isCurrent ? BigInt(view.archive?.archivedRevision ?? 0) : 0n;
+  if (plan.revision < archived) {
+    const lost = `revisions ${plan.revision + 1n} to ${archived}`;
+    throw new RestoreError('unreachable', `${lost} were archived, but are missing from this archive`);
+  }
+  const newest = plan.fulls[0]?.document;
+  const inUse = isCurrent ? view.members.map(({ dbSizeInUseBytes }) => dbSizeInUseBytes ?? 0) : [];
+  return {
+    text: `the archive ${printable(archive.store.place)}`,
+    sizeBytes: Math.max(newest?.sizeBytes ?? 0, ...inUse),
+    etcdVersion: newest?.etcdVersion ?? null,
+    copyTo: (directory, note) =>
+      withDamageErrors(archive, async () => {
+        const work = createWorkDirectory(directory);
+        const { file, report } = await restoreAsRecovery({ archive, plan, work, signal });
+        await file.close();
+        for (const { full, why } of report.passedOver) note(`the full backup ${full} cannot be used: ${why}`);
+        return file.path;
+      }),
+  };
+}
+
+async function withDamageErrors<T>(archive: Archive, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (cause) {
+    const isLoss =
+      cause instanceof RestoreError && (cause.code === 'unreachable' || cause.code === 'disproved');
+    if (!isLoss && !isDamage(cause)) throw cause;
+    const message = `the archive ${archive.store.place} does not restore to its end: ${describeError(cause)}`;
+    throw new CopyError('archive-damaged', message, {
+      cause,
+      hint: 'Run etcd-mesos backup verify to see the damage, and etcd-mesos backup now to take a new full backup.',
+    });
+  }
+}
