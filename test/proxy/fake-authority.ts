@@ -19,7 +19,10 @@ export interface FakeAuthority {
 
 export async function createFakeAuthority(): Promise<FakeAuthority> {
   const forget = async (): Promise<void> => undefined;
-  const authorities = createAuthorities({ read: async () => '', write: forget, keepOnly: forget }, clock);
+  const authorities = createAuthorities(
+    { read: async () => '', write: forget, keepOnly: forget, isExposed: false },
+    clock,
+  );
   const { id, certificate } = await authorities.create(null);
   const sign: FakeAuthority['sign'] = (request) =>
     authorities.sign({
