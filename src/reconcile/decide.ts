@@ -14,8 +14,9 @@ import { recordEvidence } from './members/evidence.ts';
 import { healthOf, type Membership, memberStatesOf, membershipOf } from './members/membership.ts';
 import { updateNameTasks } from './members/name-tasks.ts';
 import { correctOlderCopy } from './members/older-record.ts';
+import { staleness } from './members/staleness.ts';
 import { isAwaited } from './members/timeouts.ts';
-import { removeUnknown, unknownMembers } from './members/unknown-tasks.ts';
+import { removeUnknown } from './members/unknown-tasks.ts';
 import type { Observation, Spec } from './observation.ts';
 import {
   block,
@@ -55,7 +56,7 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   if (isUninstalling(pass.record)) return decideUninstall(pass);
   const forming = pass.record.epoch.phase !== 'formed';
   // Do not bootstrap if a running member is missing from the cluster record. The record may be stale.
-  const isRecordStale = forming && unknownMembers(pass).length > 0;
+  const isRecordStale = forming && staleness(pass).running.length > 0;
   if (forming && !isRecordStale) formOrAdopt(pass);
   if (pass.record.epoch.phase !== 'adopting') noteOldData(pass, membershipOf(pass));
   if (!forming) {
