@@ -27,6 +27,7 @@ import { NOTHING_MISSING, type ReleaseState, settleReleases } from './placement/
 import { withNewAgents } from './placement/seats-with-new-agent.ts';
 import type { RecordKeeper } from './record-keeper.ts';
 import type { RecoveryWork } from './recovery/recovery-work.ts';
+import type { AuthorityKeeper } from './tls/authority-keeper.ts';
 
 /** The scheduler's inputs at the start of a pass. */
 export interface Observed {
@@ -60,6 +61,7 @@ export interface ObserverParts {
   readonly archiving: Pick<Archiving, 'claimed' | 'observe'>;
   readonly recoveryWork: Pick<RecoveryWork, 'observe'>;
   readonly firstStartCheck: Pick<FirstStartCheck, 'isConfirmed'>;
+  readonly authorityKeeper?: Pick<AuthorityKeeper, 'observe'>;
 }
 
 export function createObserver(parts: ObserverParts): Observer {
@@ -110,6 +112,7 @@ export function createObserver(parts: ObserverParts): Observer {
         expiredRevision: history.expiredRevision(members),
         ...quorumHistory(record, members, atMs),
         recovery: parts.recoveryWork.observe(),
+        authorities: parts.authorityKeeper?.observe(record),
       });
       return { before, record, view, offers, foreign: strays.foreign, seen, releases: state, atMs };
     },
@@ -180,6 +183,7 @@ export function observe(input: {
   readonly revisions: Observation['revisions'];
   readonly upToDateAgesMs: Observation['upToDateAgesMs'];
   readonly recovery: Observation['recovery'];
+  readonly authorities?: Observation['authorities'];
 }): Observation {
   const { record, view, offers, wallMs } = input;
   return {
@@ -202,6 +206,7 @@ export function observe(input: {
     revisions: input.revisions,
     upToDateAgesMs: input.upToDateAgesMs,
     recovery: input.recovery,
+    authorities: input.authorities,
   };
 }
 

@@ -1,5 +1,6 @@
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
 import { type AppliedCommand, already, type CommandContext, refused, WAIT_HINT } from './command-answers.ts';
+import { applyCertificateCommand, type CertificateCommand } from './commands/certificate-commands.ts';
 import { applyDiscardCommand, type DiscardCommand } from './commands/discard-command.ts';
 import { applyPlanCommand, type PlanCommand } from './commands/plan-commands.ts';
 import { applyPodCommand, type MoveLeaderCommand, type PodCommand } from './commands/pod-commands.ts';
@@ -26,6 +27,7 @@ export type OperatorCommand =
   | RecoveryCommand
   | DiscardCommand
   | TlsCommand
+  | CertificateCommand
   | PlanCommand;
 
 /** Computes the result of a command. The caller must store the returned record before sending the response. */
@@ -45,6 +47,7 @@ export function applyCommand(
       : refuseWhileUninstalling(record);
   }
   if (command.kind === 'tls') return applyTlsCommand(record, command, context);
+  if (command.kind === 'certificate') return applyCertificateCommand(record, command, wallMs);
   if (command.kind === 'discard-disk') return applyDiscardCommand(record, command, context);
   if (command.kind === 'recover' || command.kind === 'restore')
     return applyRecoveryCommand(record, command, context);
