@@ -12,6 +12,7 @@ import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import { withForgotten, withSeatsFromOffers } from './adoption/seats-found-in-offers.ts';
 import type { Archiving } from './archiving/archiving.ts';
 import type { SchedulerConfig } from './config.ts';
+import type { DrillKeeper } from './drills/drill-keeper.ts';
 import { createQuorumHistory } from './members/quorum-history.ts';
 import { createRevisionHistory } from './members/revision-history.ts';
 import type { StatusWatch } from './members/status-watch.ts';
@@ -60,6 +61,7 @@ export interface ObserverParts {
   readonly watch: Pick<StatusWatch, 'views'>;
   readonly archiving: Pick<Archiving, 'claimed' | 'observe'>;
   readonly recoveryWork: Pick<RecoveryWork, 'observe'>;
+  readonly drills?: Pick<DrillKeeper, 'observe'>;
   readonly firstStartCheck: Pick<FirstStartCheck, 'isConfirmed'>;
   readonly authorityKeeper?: Pick<AuthorityKeeper, 'observe'>;
 }
@@ -113,6 +115,7 @@ export function createObserver(parts: ObserverParts): Observer {
         ...quorumHistory(record, members, atMs),
         recovery: parts.recoveryWork.observe(),
         authorities: parts.authorityKeeper?.observe(record),
+        drill: parts.drills?.observe(record),
       });
       return { before, record, view, offers, foreign: strays.foreign, seen, releases: state, atMs };
     },
@@ -184,6 +187,7 @@ export function observe(input: {
   readonly upToDateAgesMs: Observation['upToDateAgesMs'];
   readonly recovery: Observation['recovery'];
   readonly authorities?: Observation['authorities'];
+  readonly drill?: Observation['drill'];
 }): Observation {
   const { record, view, offers, wallMs } = input;
   return {
@@ -207,6 +211,7 @@ export function observe(input: {
     upToDateAgesMs: input.upToDateAgesMs,
     recovery: input.recovery,
     authorities: input.authorities,
+    drill: input.drill,
   };
 }
 

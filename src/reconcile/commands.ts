@@ -14,6 +14,7 @@ import {
   requestUninstall,
   type UninstallRequest,
 } from './commands/uninstall-commands.ts';
+import { applyDrillCommand, type DrillCommand } from './drills/drill-command.ts';
 
 /** An operator command. Its effect is stored in the cluster record so that it survives a scheduler restart. */
 export type OperatorCommand =
@@ -26,6 +27,7 @@ export type OperatorCommand =
   | ScaleCommand
   | RecoveryCommand
   | DiscardCommand
+  | DrillCommand
   | TlsCommand
   | CertificateCommand
   | PlanCommand;
@@ -60,6 +62,8 @@ export function applyCommand(
       return applyPodCommand(record, command, context);
     case 'scale':
       return applyScaleCommand(record, command, context);
+    case 'drill':
+      return applyDrillCommand(record, command, context);
     case 'plan':
       return applyPlanCommand(record, command, context);
     case 'defragment':

@@ -9,6 +9,7 @@ import { keepMembersRunning } from './cluster/running-members.ts';
 import { applySize } from './cluster/scaling.ts';
 import { continueUninstall, explainRequest, REASON } from './cluster/uninstall.ts';
 import type { Action, Decision, Want } from './decision.ts';
+import { continueDrill } from './drills/live-drill.ts';
 import { authenticationObstacle } from './members/etcd-authentication.ts';
 import { recordEvidence } from './members/evidence.ts';
 import { healthOf, type Membership, memberStatesOf, membershipOf } from './members/membership.ts';
@@ -64,6 +65,7 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
     recover(pass, membershipOf(pass));
   }
   const membership = membershipOf(pass);
+  continueDrill(pass, membership);
   if (!forming && pass.record.recovery !== null) return decideDuringRecovery(pass, membership);
   const objection = authenticationObstacle(pass);
   // Suspend membership changes while etcd requires authentication, because etcd would reject the requests.
