@@ -24,6 +24,8 @@ export interface SchedulerSnapshot {
   readonly comparison: ComparedData | null;
   /** The time since etcd's history was last compacted, or 0 if auto-compaction is enabled. */
   readonly uncompactedMs: number;
+  /** Why no certificate can be signed, and whether others can read the CA's key. */
+  readonly authority?: { readonly problem: string | null; readonly isExposed: boolean };
   /** The reasons why pending work cannot proceed. */
   readonly blocked: readonly Blocked[];
   readonly mesos: MesosState;

@@ -5,6 +5,7 @@ import { archiveViewSchema } from './archive-view.ts';
 import { drillsViewSchema } from './drill-routes.ts';
 import { endpointViewSchema } from './endpoint-view.ts';
 import { NO_RECOVERY, recoveryViewSchema } from './recoveries.ts';
+import { tlsViewSchema } from './tls-view.ts';
 
 /*
  * `GET /v1/view` returns the cluster's complete status as one JSON document. The HTTP API and the CLI build their
@@ -283,6 +284,8 @@ export const publishedViewSchema = z.object({
   drills: drillsViewSchema.optional(),
   blocked: z.array(blockedViewSchema),
   warnings: z.array(viewWarningSchema),
+  /** An older scheduler does not report this. */
+  tls: tlsViewSchema.optional(),
   /** Present only if a program has failed and the caller may read secrets. */
   programOutputs: z.array(programOutputSchema).readonly().optional(),
   plans: z.array(publishedPlanSchema),
