@@ -233,7 +233,12 @@ export const publishedViewSchema = z.object({
   }),
   members: z.array(memberViewSchema),
   /** The client and peer URLs. Both lists are empty until the cluster has formed. */
-  endpoints: z.object({ client: z.array(z.string()), peer: z.array(z.string()) }),
+  endpoints: z.object({
+    client: z.array(z.string()),
+    /** The `https` client URLs, while a switch keeps both schemes open. */
+    secure: z.array(z.string()).optional(),
+    peer: z.array(z.string()),
+  }),
   /** The members' addresses for proxies, or `null` until the cluster has formed. */
   endpointView: endpointViewSchema.nullable().default(null),
   /** The membership change in progress. */
