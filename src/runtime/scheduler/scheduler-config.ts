@@ -54,6 +54,7 @@ export function schedulerConfigOf(
       resources: { cpus: options.cpus, memMb: options.memMb, diskMb: options.diskMb },
       updateStrategy: options.updateStrategy,
       updateStepTimeoutMs: options.updateStepTimeoutMs,
+      tls: { isRequired: options.tls === 'required', lifetimeMs: options.tlsLifetimeMs },
       recovery: {
         isAutomatic: options.autoReseed !== 'false',
         maxLossMs: options.autoReseedMaxLossMs,
