@@ -13,6 +13,7 @@ import {
 } from '../../protocol/api/metric-series.ts';
 import { CLUSTER_HEALTH_STATES, type PublishedMember, type PublishedView } from '../../protocol/api/view.ts';
 import { outlookSchema } from '../../protocol/recovery/outlook.ts';
+import { DRILL_SERIES } from '../drills/drill-metrics.ts';
 
 /** The scheduler's metrics. Every scrape computes them from the latest published cluster status. */
 export type Metrics = MetricRegistry<PublishedView>;
@@ -194,7 +195,7 @@ export const SERIES: readonly Series[] = [
   labelled(
     'gauge',
     'disruption_open',
-    '1 while a planned restart, update, pause, defragmentation or leadership transfer is in progress.',
+    '1 while a planned restart, update, pause, defragmentation, leadership transfer or drill is in progress.',
     ['kind'],
     (view) => (view.disruption === null ? [] : [[{ kind: view.disruption.kind }, 1]]),
   ),
@@ -307,6 +308,7 @@ export const SERIES: readonly Series[] = [
     'Number of recent gaps in the revision log. Only gaps found since the archiver started are counted.',
     (one) => gapsAfterFirstBackup(one).length,
   ),
+  ...DRILL_SERIES,
 ];
 
 export const createMetrics = (): Metrics => createRegistry(SERIES);

@@ -138,6 +138,7 @@ function disruptionStepOf({ begun, kind, task }: Disruption, seat: Seat | undefi
   if (kind === 'defragment') return 'defragmenting the database';
   if (kind === 'move-leader') return 'transferring leadership';
   if (kind === 'pause') return 'stopping etcd';
+  if (kind === 'drill') return 'waiting for the member to serve again';
   if (seat?.task !== task) return 'the member is starting and catching up';
   return seat.taskEnd === null ? 'stopping the task' : 'relaunching the task';
 }

@@ -6,6 +6,7 @@ import { flattenFrameworkName } from '../../protocol/identifiers.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { frameworkNodes } from '../../zookeeper/nodes.ts';
 import type { MemberArtifact } from '../artifact/member-artifact.ts';
+import { drillSettingsOf } from '../drills/drill-settings.ts';
 
 /** Builds the scheduler configuration from the options and the values determined at startup. */
 export function schedulerConfigOf(
@@ -52,6 +53,7 @@ export function schedulerConfigOf(
       kept: member.kept,
       etcd: { heartbeatIntervalMs, electionTimeoutMs, quotaBytes, snapshotCount },
       resources: { cpus: options.cpus, memMb: options.memMb, diskMb: options.diskMb },
+      allowsDrills: options.allowDrills === 'true',
       updateStrategy: options.updateStrategy,
       updateStepTimeoutMs: options.updateStepTimeoutMs,
       tls: { isRequired: options.tls === 'required', lifetimeMs: options.tlsLifetimeMs },
@@ -68,6 +70,7 @@ export function schedulerConfigOf(
     artifact: member.artifact,
     privateUris: member.privateUris,
     bootstrap: options.bootstrap,
+    drillSettings: drillSettingsOf(options),
     uninstall: options.uninstall === 'true' ? { destroyData: options.destroyData === 'true' } : null,
   };
 }
