@@ -9,6 +9,7 @@ import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import type { Archiving } from './archiving/archiving.ts';
 import type { CommandQueue, TakenCommands } from './command-queue.ts';
 import { createDecisionGuard } from './decision-guard.ts';
+import type { DrillKeeper } from './drills/drill-keeper.ts';
 import type { DataComparison } from './members/data-comparison.ts';
 import type { OrderSender } from './members/order-sender.ts';
 import type { StatusWatch, WatchTarget } from './members/status-watch.ts';
@@ -32,6 +33,7 @@ export interface PassParts extends ObserverParts, OfferMatcherOptions {
   readonly archiving: Archiving;
   readonly recoveryWork: RecoveryWork;
   readonly reports: ReportKeeper;
+  readonly drills: DrillKeeper;
   readonly firstStartCheck: FirstStartCheck;
   readonly monitor: Monitor;
   readonly audit: (entry: object) => Promise<void>;
@@ -143,6 +145,7 @@ function act(parts: PassParts, decision: Decision, match: Match, { seen, view }:
   archiving.passed({ record, seen, decision });
   parts.recoveryWork.passed({ record, seen, decision });
   parts.reports.passed(record);
+  parts.drills.passed(record);
 }
 
 /** Returns the supervisors to poll. A supervisor is polled for as long as its task might be running. */

@@ -26,6 +26,7 @@ import type { ArchiveAccess } from './archiving/archive-access.ts';
 import { createArchiving, NO_ARCHIVING } from './archiving/archiving.ts';
 import { createCommandQueue } from './command-queue.ts';
 import { frameworkInfoOf, type SchedulerConfig } from './config.ts';
+import { createDrillKeeper, type Drills } from './drills/drill-keeper.ts';
 import { createWake, type LoopParts, runPasses } from './loop.ts';
 import { createDataComparison } from './members/data-comparison.ts';
 import { createOrderSender, describeOrder, type OrderResult } from './members/order-sender.ts';
@@ -74,6 +75,7 @@ export interface Scheduler {
   /** Lists the recovery reports, oldest first. Never rejects. */
   reports(): Promise<readonly RecoveryReport[]>;
   readonly serveSource: Gateway;
+  readonly drills: Drills;
   snapshot(): SchedulerSnapshot;
 }
 
@@ -174,6 +176,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     archiving,
     recoveryWork: createRecoveryWork({ ...ports, archiving, tickets, monitor, audit, onChange }),
     reports: createReportKeeper({ ...ports, archiving }),
+    drills: createDrillKeeper({ ...ports, onChange }),
     firstStartCheck,
   };
   const pass = createPass(parts);
@@ -190,6 +193,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     fullNow: async (reason) => await archiving.fullNow(reason),
     resolveRestore: async (request) => await resolveRestore(parts, request),
     reports: parts.reports.list,
+    drills: parts.drills,
     serveSource: createGateway({ ...ports, archiving, tickets, record: () => monitor.snapshot().record }),
     snapshot: () => ({
       ...monitor.snapshot(),

@@ -271,7 +271,7 @@ export function describeOrder(body: OrderBody): string {
       return body.args.what === 'old-epochs'
         ? 'delete the data of earlier epochs'
         : 'delete the files of a recovery';
-    default:
-      return 'kill a process for a drill';
+    case 'crash':
+      return `kill the ${body.args.target} process`;
   }
 }
