@@ -301,6 +301,20 @@ test('the volume of a replaced member is kept without a quorum, and is offered i
   expect(world.report?.result?.sourceSeat).toBe('seat-1');
 });
 
+test('a volume that a rolled-back record is releasing is kept if a later epoch exists', () => {
+  const world = new RecoveryWorld();
+  world.killsAreLost = true;
+  world.tell({ kind: 'pod', verb: 'replace', slot: 'etcd-0', by: 'an operator', force: false });
+  world.until(() => world.record.leaving.length === 1);
+  const copy = world.record;
+  world.loseAgents('etcd-1', 'etcd-2');
+  world.untilEpoch(2);
+  world.record = copy;
+  world.step();
+  const kept = world.record.oldDisks.map(({ seat, state }) => `${seat.id} ${state}`);
+  expect([world.record.epoch.source.kind, kept]).toEqual(['adopted', ['seat-1 unread']]);
+});
+
 test('an old disk gives up its room when a slot waits, and keeps its data', () => {
   const world = recoveredWorld(true);
   expect(world.story).not.toContain('vacate seat-2');
