@@ -1,6 +1,6 @@
 import type { MemberStatus } from '../protocol/member-status.ts';
 import { type OrderBody, type OrderKind, protocolOf } from '../protocol/orders.ts';
-import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
+import { type ClusterRecord, seatsOf as seatsOfRecord } from '../protocol/record/cluster-record.ts';
 import { OLD_DISKS_MAX } from '../protocol/record/recovery.ts';
 import type { Seat } from '../protocol/record/seat.ts';
 import type { Action, Blocked, Decision, Delivery, Want } from './decision.ts';
@@ -124,8 +124,8 @@ export function seatsOf(pass: Pass, slot: string): DraftSeat[] {
 }
 
 /** Includes the old disks and the seats that are queued for release. */
-export function everySeatOf({ record }: Pass): DraftSeat[] {
-  return [...record.seats, ...[...record.leaving, ...record.oldDisks].map(({ seat }) => seat)];
+export function everySeatOf({ record }: Pass): readonly DraftSeat[] {
+  return seatsOfRecord(record);
 }
 
 export function nameOf({ slot, hostname }: Pick<Seat, 'slot' | 'hostname'>): string {

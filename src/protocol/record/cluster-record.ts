@@ -254,12 +254,12 @@ export function noRecoveryFields(): RecoveryFields {
 }
 
 /** Returns all seats in the cluster record, including abandoned seats that have not been released yet. */
-export function seatsOf({
-  seats,
-  leaving,
-  oldDisks,
-}: Pick<ClusterRecord, 'seats' | 'leaving' | 'oldDisks'>): readonly Seat[] {
-  return [...seats, ...[...leaving, ...oldDisks].map(({ seat }) => seat)];
+export function seatsOf<S extends Seat>(record: {
+  readonly seats: readonly S[];
+  readonly leaving: readonly { readonly seat: S }[];
+  readonly oldDisks: readonly { readonly seat: S }[];
+}): readonly S[] {
+  return [...record.seats, ...[...record.leaving, ...record.oldDisks].map(({ seat }) => seat)];
 }
 
 /** Whether an uninstall has been confirmed. If so, the scheduler stops all members and starts no other work. */
