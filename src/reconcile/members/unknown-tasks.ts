@@ -49,10 +49,6 @@ export function removeUnknown(pass: Pass, membership: Membership | null): void {
   }
 }
 
-export function unknownMembers(pass: Pass): readonly UnknownTask[] {
-  return unknownTasks(pass).filter(({ task }) => !isNameTaskId(task));
-}
-
 /** Returns this framework's running or unreachable tasks that are missing from the cluster record. */
 export function unknownTasks(pass: Pass, kind: 'alive' | 'unreachable' = 'alive'): readonly UnknownTask[] {
   const known = new Set(
