@@ -21,6 +21,8 @@ import { keptOffers, wantedKeys } from './placement/wanted-offers.ts';
 import type { Kept, RecordKeeper } from './record-keeper.ts';
 import type { RecoveryWork } from './recovery/recovery-work.ts';
 import type { ReportKeeper } from './recovery/report-keeper.ts';
+import type { AuthorityKeeper } from './tls/authority-keeper.ts';
+import type { Deliveries } from './tls/deliveries.ts';
 import type { Monitor } from './view/monitor.ts';
 
 export interface PassParts extends ObserverParts, OfferMatcherOptions {
@@ -35,6 +37,8 @@ export interface PassParts extends ObserverParts, OfferMatcherOptions {
   readonly reports: ReportKeeper;
   readonly drills: DrillKeeper;
   readonly firstStartCheck: FirstStartCheck;
+  readonly authorityKeeper: AuthorityKeeper;
+  readonly deliveries: Deliveries;
   readonly monitor: Monitor;
   readonly audit: (entry: object) => Promise<void>;
 }
@@ -92,6 +96,7 @@ export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<n
     const waitMs = Math.min(
       decision.wakeMs,
       checkMs,
+      parts.authorityKeeper.passed(record, seen),
       settleOffers(observed, match),
       mesos.answerInverseOffers(record, seen),
       mesos.reconcileTasks(record),
@@ -141,6 +146,7 @@ function act(parts: PassParts, decision: Decision, match: Match, { seen, view }:
       monitor.report({ slot: slotOfTask(action.task), text, reason: action.reason });
     }
   }
+  parts.deliveries.passed(record, decision);
   comparison.passed({ record, seen, decision });
   archiving.passed({ record, seen, decision });
   parts.recoveryWork.passed({ record, seen, decision });

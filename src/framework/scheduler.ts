@@ -18,6 +18,7 @@ import type { Members } from '../protocol/members-port.ts';
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
 import type { RecoveryReport } from '../protocol/record/recovery.ts';
 import type { OrderKey } from '../protocol/signature.ts';
+import type { Authorities } from '../protocol/tls/authority.ts';
 import type { CommandAnswer } from '../reconcile/command-answers.ts';
 import type { OperatorCommand } from '../reconcile/commands.ts';
 import { createFirstStartCheck } from './adoption/first-start-check.ts';
@@ -40,9 +41,12 @@ import { createGateway, type Gateway } from './recovery/gateway.ts';
 import type { RecoveryPorts } from './recovery/recovery-ports.ts';
 import { createRecoveryWork } from './recovery/recovery-work.ts';
 import { createReportKeeper } from './recovery/report-keeper.ts';
-import { createTickets } from './recovery/tickets.ts';
+import { createTickets, type Tickets } from './recovery/tickets.ts';
 import { createPass, type PassParts } from './run-pass.ts';
 import { takeOver } from './take-over.ts';
+import { createAuthorityKeeper } from './tls/authority-keeper.ts';
+import { type ClientCertificates, createClientCertificates } from './tls/client-certificates.ts';
+import { createDeliveries } from './tls/deliveries.ts';
 import { createMonitor, type Monitor } from './view/monitor.ts';
 import type { SchedulerSnapshot } from './view/snapshot.ts';
 
@@ -76,6 +80,7 @@ export interface Scheduler {
   reports(): Promise<readonly RecoveryReport[]>;
   readonly serveSource: Gateway;
   readonly drills: Drills;
+  readonly certificates: ClientCertificates;
   snapshot(): SchedulerSnapshot;
 }
 
@@ -102,6 +107,8 @@ export interface SchedulerPorts extends OldClusterPorts {
   readonly store: StateStore;
   readonly members: Members;
   readonly orderKey: OrderKey;
+  /** Without them, the cluster cannot use TLS. */
+  readonly authorities?: Authorities | undefined;
   /** The cluster's archive, or `null` if no archive is configured. */
   readonly archive: ArchiveAccess | null;
   readonly recovery: RecoveryPorts;
@@ -109,7 +116,7 @@ export interface SchedulerPorts extends OldClusterPorts {
 
 export function createScheduler(options: SchedulerOptions): Scheduler {
   const { config, ports } = options;
-  const { clock, ids, log, members, orderKey, archive: access } = ports;
+  const { clock, ids, log, members, orderKey, authorities, archive: access } = ports;
   const wake = createWake(clock);
   const onChange = wake.mark;
   const common = { config, clock, ids, log, onChange };
@@ -178,14 +185,21 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     reports: createReportKeeper({ ...ports, archiving }),
     drills: createDrillKeeper({ ...ports, onChange }),
     firstStartCheck,
+    authorityKeeper: createAuthorityKeeper({ ...common, authorities }),
+    deliveries: createDeliveries({ ...common, authorities, orders }),
   };
-  const pass = createPass(parts);
   const onPassed = options.onChange ?? (() => undefined);
+  return schedulerOf({ ...parts, ports, wake, pass: createPass(parts), onPassed }, tickets);
+}
+
+function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
+  const { config, ports, keeper, commands, orders, monitor, archiving, comparison } = parts;
+  const { authorities } = ports;
   let end: SchedulerEnd | null = null;
 
   return {
     run: async (signal) => {
-      end = await run({ ...parts, ports, wake, pass, onPassed }, signal);
+      end = await run(parts, signal);
       return end;
     },
     submit: commands.submit,
@@ -195,11 +209,13 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     reports: parts.reports.list,
     drills: parts.drills,
     serveSource: createGateway({ ...ports, archiving, tickets, record: () => monitor.snapshot().record }),
+    certificates: createClientCertificates({ ...parts, authorities, tls: () => keeper.current.tls }),
     snapshot: () => ({
       ...monitor.snapshot(),
       archive: archiving.view(),
       comparison: comparison.newest(),
       uncompactedMs: config.spec.autoCompactionRetentionMs > 0 ? 0 : comparison.uncompactedMs(),
+      authority: { problem: parts.authorityKeeper.problem(), isExposed: authorities?.isExposed === true },
       uninstalled: end === 'uninstalled',
     }),
   };

@@ -4,6 +4,7 @@ import { describeError } from '../base/errors.ts';
 import { type HttpRequest, HttpTransportError, type StateStore, StateStoreError } from '../base/ports.ts';
 import { SCHEDULER_PATH } from '../mesos/scheduler-stream.ts';
 import { MembersError } from '../protocol/members-port.ts';
+import { type Authorities, AuthorityError } from '../protocol/tls/authority.ts';
 import type { ArchiveAccess } from './archiving/archive-access.ts';
 import type { SchedulerPorts } from './scheduler.ts';
 
@@ -36,7 +37,7 @@ export interface TermPorts {
  */
 export function portsWithin(ports: SchedulerPorts, time: ActingTime): TermPorts {
   const { over } = time;
-  const { transport, members, store, archive } = ports;
+  const { transport, members, store, archive, authorities } = ports;
   const { fence } = ports.recovery;
   const inFlight = new Set<Promise<unknown>>();
   const beginIf =
@@ -86,6 +87,7 @@ export function portsWithin(ports: SchedulerPorts, time: ActingTime): TermPorts 
         append: async (kind, entry) => await begin(notStored, async () => await store.append(kind, entry)),
         clear: async () => await begin(notStored, async () => await store.clear()),
       },
+      authorities: authorities === undefined ? undefined : authoritiesWithin(authorities, begin),
       archive:
         archive === null
           ? null
@@ -158,6 +160,16 @@ function storeWithin(store: ArchiveStore, begin: Begin): ArchiveStore {
   };
 }
 
+function authoritiesWithin(authorities: Authorities, begin: Begin): Authorities {
+  return {
+    ...authorities,
+    load: async (id) => await begin(notKept, async () => await authorities.load(id)),
+    create: async (previous) => await begin(notKept, async () => await authorities.create(previous)),
+    keepOnly: async (ids) => await begin(notKept, async () => await authorities.keepOnly(ids)),
+  };
+}
+
+const notKept = (message: string): Error => new AuthorityError('ca-store-unavailable', message);
 const notSent = (message: string): Error => new HttpTransportError('aborted', message);
 const notAsked = (message: string): Error => new MembersError('aborted', message);
 const notStored = (message: string): Error => new StateStoreError('unavailable', message);

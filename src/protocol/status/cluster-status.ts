@@ -4,6 +4,7 @@ import type { PublishedMember, PublishedPlan, PublishedView } from '../api/view.
 import { outageLines } from './outage-status.ts';
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
 import { lastRecoveryLines, runningRecoveryLines } from './recovery-status.ts';
+import { tlsLines } from './tls-status.ts';
 
 /* The text that `etcd-mesos status` and the status page share. The two differ only in layout. */
 
@@ -61,6 +62,7 @@ export function summaryLines(view: PublishedView): readonly StatusLine[] {
       subscription,
       `; Mesos kills the members if no scheduler is connected for ${timeout}`,
     ),
+    ...tlsLines(view.tls),
     ...lastRecoveryLines(view),
   ];
 }

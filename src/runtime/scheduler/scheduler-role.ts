@@ -14,7 +14,6 @@ import { archiveAccessOf, removeArchivingFiles } from '../archive/scheduler-arch
 import type { EtcdProgram } from '../artifact/etcd-program.ts';
 import { findEtcdFor, prepareMemberArtifact } from '../artifact/member-artifact.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
-import { createMembersHttp } from '../http/members-http.ts';
 import { rotateLogs } from '../log/log-rotation.ts';
 import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
@@ -34,6 +33,7 @@ import { type MasterAccess, openMasterAccess } from './master-access.ts';
 import { probePort } from './port-probe.ts';
 import { createProgramOutputs, type ProgramOutputs } from './program-outputs.ts';
 import { schedulerConfigOf } from './scheduler-config.ts';
+import { createSchedulerTls, type SchedulerTls } from './scheduler-tls.ts';
 
 export interface SchedulerInputs {
   /** The arguments after `etcd-mesos scheduler`. */
@@ -99,7 +99,8 @@ async function runWith(
   }
   const access = await openMasterAccess(options, sandbox);
   const clock = createSystemClock();
-  const archive = await archiveAccessOf(options, clock);
+  const tls = createSchedulerTls(options, clock, log);
+  const archive = await archiveAccessOf(options, clock, tls.connector);
   const outputs = createProgramOutputs();
   const { fenceCommand, powerCheckCommand } = options;
   const hostCommands = {
@@ -124,6 +125,7 @@ async function runWith(
         outputs,
         connectionsMax,
         state,
+        tls,
         clock,
       },
       etcd,
@@ -131,7 +133,7 @@ async function runWith(
     );
   } finally {
     ended.abort();
-    await state.close();
+    await Promise.all([state.close(), tls.close()]);
   }
 }
 
@@ -159,6 +161,7 @@ interface Parts {
   readonly outputs: ProgramOutputs;
   readonly connectionsMax: number;
   readonly state: SchedulerState;
+  readonly tls: SchedulerTls;
   readonly clock: Clock;
 }
 
@@ -168,8 +171,8 @@ async function serve(
   etcd: Parameters<typeof prepareMemberArtifact>[1],
   signal: AbortSignal,
 ): Promise<void> {
-  const { options, log, state, clock } = parts;
-  const security = await openApiSecurity(options, { identity: () => null, clock, log });
+  const { options, log, state, tls, clock } = parts;
+  const security = await openApiSecurity(options, { identity: tls.apiIdentity, clock, log });
   const memberTransport = createHttpTransport();
   // Use a separate transport for the masters, because --master-ca-file must not apply to other connections.
   const masterTransport = createHttpTransport({ ca: parts.access.ca });
@@ -184,6 +187,7 @@ async function serve(
     build: `${VERSION} (${BUILD_ID})`,
   });
   const { listen, host } = await serverAddressOf(options);
+  const authorities = await tls.start(state.authorityKeys, host);
   const server = await startApiServer(
     front.app,
     { listen, port: options.port, tlsOptions: security.tlsOptions },
@@ -206,10 +210,11 @@ async function serve(
     if (signal.aborted) return;
     const active = createActiveScheduler({
       config,
-      state,
+      state: { ...state, orderKey: async () => tls.useOrderKey(await state.orderKey()) },
+      onRecord: tls.follow,
       endpointsNode: state.endpointsNode,
       wrapPorts: parts.wrapPorts,
-      ports: portsOf(parts, baseUrl, { memberTransport, masterTransport }),
+      ports: { ...portsOf(parts, baseUrl, { memberTransport, masterTransport }), authorities },
     });
     front.setSource({ config, artifacts: member.served, scheduler: active.current });
     await state.connected(signal);
@@ -243,7 +248,7 @@ async function keepServing(log: Logger, signal: AbortSignal): Promise<void> {
 }
 
 function portsOf(
-  { options, log, access, archive, hostCommands, state, clock }: Parts,
+  { options, log, access, archive, hostCommands, state, tls, clock }: Parts,
   schedulerUrl: string,
   transports: { readonly memberTransport: HttpTransport; readonly masterTransport: HttpTransport },
 ): ActiveSchedulerOptions['ports'] {
@@ -257,7 +262,7 @@ function portsOf(
     random: createSystemRandom(),
     ids: createSystemIds(),
     log,
-    members: createMembersHttp(memberTransport),
+    members: tls.connector.members,
     archive,
     recovery: {
       schedulerUrl,

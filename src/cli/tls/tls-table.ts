@@ -1,0 +1,58 @@
+import type { TlsView } from '../../protocol/api/tls-view.ts';
+import { tlsLines } from '../../protocol/status/tls-status.ts';
+import { plain } from '../common/colours.ts';
+import { alignColumns } from '../common/output.ts';
+import { paintPhrase } from '../status/paint-phrase.ts';
+
+/** The lines of `etcd-mesos tls status`. */
+export function tlsTable(tls: TlsView, nowMs: number): readonly string[] {
+  const hasRevoked = tls.issued.some(({ revokedAtMs }) => revokedAtMs !== null);
+  return [
+    ...tlsLines(tls).map(({ phrase }) => paintPhrase(phrase, plain)),
+    ...table(
+      ['CA', 'ROLE', 'ENDS', 'KEY'],
+      tls.authorities.map(({ id, signs, notAfterMs, hasKey }) => [
+        id,
+        signs ? 'signs' : 'trusted',
+        timeOf(notAfterMs),
+        hasKey === null ? '-' : hasKey ? 'present' : 'lost',
+      ]),
+    ),
+    ...table(
+      ['MEMBER', 'STAGE', 'CA', 'RENEWAL', 'ENDS', 'REVOCATIONS'],
+      tls.members.map(({ slot, stage, certificate, hasRevocations }) => [
+        slot,
+        stage ?? '-',
+        certificate?.authority ?? '-',
+        timeOf(certificate?.renewAtMs),
+        timeOf(certificate?.notAfterMs),
+        hasRevocations ? (hasRevoked ? 'stored' : '-') : 'pending',
+      ]),
+    ),
+    ...table(
+      ['NAME', 'KIND', 'STATE', 'CA', 'ENDS', 'SERIAL'],
+      tls.issued.map((entry) => [
+        entry.name,
+        entry.kind,
+        stateOf(entry, tls, nowMs),
+        entry.authority,
+        timeOf(entry.notAfterMs),
+        entry.serial,
+      ]),
+    ),
+  ];
+}
+
+function stateOf(entry: TlsView['issued'][number], { authorities }: TlsView, nowMs: number): string {
+  if (entry.revokedAtMs !== null) return 'revoked';
+  if (!authorities.some(({ id }) => id === entry.authority)) return 'old CA';
+  return entry.notAfterMs > nowMs ? 'valid' : 'expired';
+}
+
+function table(headings: readonly string[], rows: readonly (readonly string[])[]): readonly string[] {
+  return rows.length === 0 ? [] : ['', ...alignColumns([headings, ...rows])];
+}
+
+function timeOf(wallMs: number | undefined): string {
+  return wallMs === undefined ? '-' : new Date(wallMs).toISOString().replace(/\.\d+Z$/, 'Z');
+}

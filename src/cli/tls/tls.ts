@@ -1,0 +1,107 @@
+import type { Command } from 'commander';
+import { caAnswerSchema, TLS_PATHS } from '../../protocol/api/tls.ts';
+import { tlsViewSchema } from '../../protocol/api/tls-view.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import { TLS_WARNING_CODES } from '../../protocol/status/tls-status.ts';
+import { parseNonEmpty } from '../common/option-values.ts';
+import { printLine } from '../common/output.ts';
+import { addQueryOptions, connect, type QueryFlags, tokenFileOption } from '../common/scheduler-flags.ts';
+import { addOperationOptions, type OperationFlags, operate, type Result } from '../operations/operation.ts';
+import { registerIssue } from './tls-issue.ts';
+import { tlsTable } from './tls-table.ts';
+
+const INTERRUPTS = 'Go on even if a restart interrupts the quorum, as in a cluster of one member';
+
+const PLANS = [
+  [
+    'rotate-ca',
+    'Replace the CA; this also works if its key is lost',
+    `${INTERRUPTS}, and do not wait for clients of the old CA`,
+  ],
+  ['enable', 'Switch to TLS; --tls=required starts this by itself', INTERRUPTS],
+  ['disable', 'Switch back to plain connections; needs --tls=off', INTERRUPTS],
+  ['close', 'End a switch: stop serving clients the old scheme', INTERRUPTS],
+] as const;
+
+export function register(command: Command): void {
+  addQueryOptions(command.command('status'))
+    .description('Show the CAs and all certificates')
+    .action(printStatus);
+  addQueryOptions(command.command('ca'))
+    .description('Print ca.pem, the certificates of the trusted CAs')
+    .addOption(tokenFileOption())
+    .action(async (flags: QueryFlags) => {
+      const client = await connect(flags);
+      if (flags.json === true) process.stdout.write(await client.text(TLS_PATHS.ca));
+      else
+        for (const line of (await client.read(TLS_PATHS.ca, caAnswerSchema)).ca.trimEnd().split('\n'))
+          printLine(line);
+    });
+  registerIssue(command.command('issue'));
+  addOperationOptions(command.command('revoke'), { waits: true })
+    .description('Revoke the certificates of a name')
+    .argument('<name>', 'A name, or the serial number of one certificate', parseNonEmpty)
+    .option('--proxies', 'Include the proxies whose token has the same name as a client')
+    .action(async (name: string, flags: OperationFlags & { readonly proxies?: true }) => {
+      await send(flags, TLS_PATHS.revoke, { name, proxies: flags.proxies }, revocationIn);
+    });
+  addQueryOptions(command.command('readmit'))
+    .description('Let revoked proxies get certificates again')
+    .argument('<name>', 'The name of their token', parseNonEmpty)
+    .addOption(tokenFileOption())
+    .action(async (name: string, flags: QueryFlags) => await send(flags, TLS_PATHS.readmit, { name }, null));
+  for (const [verb, description, force] of PLANS) {
+    addOperationOptions(command.command(verb), { waits: false })
+      .description(description)
+      .option('--force', force)
+      .action(async (flags: OperationFlags & { readonly force?: true }) => {
+        const query = flags.force === true ? '?force=true' : '';
+        await send(flags, `${TLS_PATHS.status}/${verb}${query}`, {}, changeIn);
+      });
+  }
+}
+
+async function printStatus(flags: QueryFlags): Promise<void> {
+  const client = await connect(flags);
+  if (flags.json === true) {
+    process.stdout.write(await client.text(TLS_PATHS.status));
+    return;
+  }
+  const tls = await client.read(TLS_PATHS.status, tlsViewSchema);
+  const { atMs, warnings } = await client.view();
+  const own = warnings.filter(({ code }) => TLS_WARNING_CODES.includes(code));
+  const lines = own.map(({ code, message }) => `  ${code}: ${message}`);
+  for (const line of [...tlsTable(tls, atMs), ...(own.length === 0 ? [] : ['', 'warnings:', ...lines])])
+    printLine(line);
+}
+
+async function send(
+  flags: OperationFlags,
+  path: string,
+  body: object,
+  resultIn: ((view: PublishedView) => Result) | null,
+): Promise<void> {
+  await operate(flags, {
+    path,
+    body,
+    parse: (text) => JSON.parse(text) as { message: string },
+    follow: () => (resultIn === null ? null : { slots: null, resultIn }),
+  });
+}
+
+/** Does not wait for a member that is away. It gets the list as soon as its supervisor answers. */
+function revocationIn({ tls, members }: PublishedView): Result {
+  const pending = (tls?.members ?? []).filter((one) => !one.hasRevocations).map(({ slot }) => slot);
+  if (members.some(({ slot, healthy }) => healthy && pending.includes(slot))) return null;
+  const who =
+    pending.length === 0
+      ? 'all members refuse new connections with them'
+      : `${pending.join(', ')} will learn of this on return; the other members refuse new connections with them`;
+  return { isDone: true, text: `${who}. Open connections stay until etcd-mesos pod restart ends them.` };
+}
+
+function changeIn({ tls }: PublishedView): Result {
+  if (tls?.isChanging === true) return null;
+  const old = tls?.notices.find(({ code }) => code === 'old-scheme-open');
+  return { isDone: true, text: old === undefined ? 'the change is complete' : `done; ${old.message}` };
+}

@@ -1,0 +1,158 @@
+import * as z from 'zod';
+import { DURATION_MS_MAX } from '../../base/duration.ts';
+import { isP256PublicKey, TLS_PATHS } from '../../protocol/api/tls.ts';
+import { AuthorityError, ROOT_USER } from '../../protocol/tls/authority.ts';
+import { CLIENT_LIFETIME_MS, clientNameProblem } from '../../protocol/tls/issued.ts';
+import type { CommandAnswer } from '../../reconcile/command-answers.ts';
+import { SchedulerError } from '../scheduler-error.ts';
+import type { ClientCertificates, ClientRequest } from '../tls/client-certificates.ts';
+import { type CommandSource, forceOf, operatorOf, submitAndRespond } from './api-commands.ts';
+import {
+  type ApiContext,
+  type ApiRoute,
+  change,
+  destructive,
+  json,
+  NOT_READY,
+  problem,
+  status,
+  withView,
+} from './api-routes.ts';
+
+export interface TlsSource extends CommandSource {
+  /** `null` while the scheduler is starting. */
+  readonly certificates?: () => ClientCertificates | null;
+}
+
+const publicKey = z
+  .string()
+  .refine(isP256PublicKey, 'must be a P-256 public key, as base64-encoded SPKI DER');
+const name = z.string().min(1).max(64);
+const issueBody = z.strictObject({
+  name,
+  publicKey,
+  lifetimeMs: z.number().int().min(1000).max(DURATION_MS_MAX).default(CLIENT_LIFETIME_MS),
+  allowRoot: z.boolean().default(false),
+});
+
+export function tlsRoutes(source: TlsSource): readonly ApiRoute[] {
+  return [
+    status(
+      TLS_PATHS.status,
+      'the state of TLS: the CAs, the members’ certificates and the issued certificates',
+      withView(source.view, (context, { tls }) => json(context, tls)),
+    ),
+    status(TLS_PATHS.ca, 'the certificates of the trusted CAs', async (context) => {
+      return await respond(context, source, (certificates) => certificates.trusted());
+    }),
+    ...issuingRoutes(source),
+    change(
+      TLS_PATHS.revoke,
+      'revoke certificates by name or serial number, with a body such as {"name": "alice", "proxies": false}',
+      withBody(z.strictObject({ name, proxies: z.boolean().default(false) }), async (context, body) => {
+        const by = operatorOf(context);
+        return await submitAndRespond(context, source, { kind: 'certificate', verb: 'revoke', ...body, by });
+      }),
+    ),
+    destructive(
+      TLS_PATHS.readmit,
+      'let revoked proxies get certificates again, with a body such as {"name": "kubernetes"}',
+      withBody(z.strictObject({ name }), async (context, body) => {
+        const by = operatorOf(context);
+        return await submitAndRespond(context, source, { kind: 'certificate', verb: 'readmit', ...body, by });
+      }),
+    ),
+    ...PLANS.map(([verb, route, about]) =>
+      route(
+        `${TLS_PATHS.status}/${verb}`,
+        about,
+        async (context) => {
+          const force = forceOf(context);
+          if (force instanceof Response) return force;
+          return await submitAndRespond(context, source, {
+            kind: 'tls',
+            verb,
+            force,
+            by: operatorOf(context),
+          });
+        },
+        ['force'],
+      ),
+    ),
+  ];
+}
+
+const PLANS = [
+  ['enable', change, 'switch to TLS; needs --tls=required'],
+  ['disable', destructive, 'switch back to plain connections; needs --tls=off'],
+  ['close', change, 'stop serving clients the scheme from before the switch'],
+  ['rotate-ca', change, 'replace the CA'],
+] as const;
+
+function issuingRoutes(source: TlsSource): readonly ApiRoute[] {
+  const issue = async (context: ApiContext, request: Omit<ClientRequest, 'by'>): Promise<Response> => {
+    const wrong = clientNameProblem(request.name);
+    if (wrong !== null) return problem(context, 400, wrong, 'Choose another name.');
+    const by = operatorOf(context);
+    return await respond(context, source, (certificates) => certificates.issue({ ...request, by }));
+  };
+  const forClient = withBody(issueBody, async (context, { allowRoot, ...body }) => {
+    if (body.name !== ROOT_USER || allowRoot) return await issue(context, { ...body, kind: 'client' });
+    const hint = 'If you mean that, add --allow-root, or "allowRoot": true in the body.';
+    return problem(context, 400, 'a certificate for root has every right in etcd', hint);
+  });
+  const forProxy = withBody(z.object({ publicKey }), async (context, body) => {
+    const name = context.get('token')?.name ?? '';
+    return await issue(context, { ...body, name, kind: 'proxy', lifetimeMs: null });
+  });
+  return [
+    {
+      ...change(
+        TLS_PATHS.issue,
+        'sign a client certificate, with a body of name, publicKey, and optionally lifetimeMs and allowRoot',
+        forClient,
+      ),
+      access: 'certificate',
+    },
+    {
+      ...change(
+        TLS_PATHS.proxy,
+        'sign a proxy’s certificate in the token’s name, with a body of publicKey',
+        forProxy,
+      ),
+      access: 'proxy',
+    },
+  ];
+}
+
+function withBody<T>(
+  schema: z.ZodType<T>,
+  handler: (context: ApiContext, body: T) => Promise<Response>,
+): ApiRoute['handler'] {
+  return async (context) => {
+    const parsed = schema.safeParse(await context.req.json().catch(() => null));
+    if (parsed.success) return await handler(context, parsed.data);
+    const faults = parsed.error.issues.map(({ path, message }) => [...path, message].join(': '));
+    return problem(context, 400, `the body is wrong: ${faults.join('; ')}`, 'Nothing was changed.');
+  };
+}
+
+async function respond<T extends object>(
+  context: ApiContext,
+  source: TlsSource,
+  work: (certificates: ClientCertificates) => Promise<T | CommandAnswer> | T | CommandAnswer,
+): Promise<Response> {
+  const certificates = source.certificates?.() ?? null;
+  if (certificates === null || source.view()?.cluster == null) {
+    return problem(context, 503, NOT_READY, 'Try again in a moment.');
+  }
+  try {
+    const answer = await work(certificates);
+    if (!('outcome' in answer)) return json(context, answer);
+    return problem(context, 409, answer.message, answer.hint ?? 'Nothing was changed.');
+  } catch (error) {
+    if (!(error instanceof SchedulerError || error instanceof AuthorityError)) throw error;
+    const code = error.code === 'ca-key-missing' ? 409 : 503;
+    return problem(context, code, error.message, error.hint ?? 'Try again in a moment.');
+  }
+}

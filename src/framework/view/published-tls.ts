@@ -1,0 +1,72 @@
+import type { TlsView } from '../../protocol/api/tls-view.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
+import { grantValidity, renewalAtMs } from '../../protocol/tls/authority.ts';
+import { revokedSerials } from '../../protocol/tls/issued.ts';
+import { type Grant, type Staged, servesPlain, servesTls } from '../../protocol/tls/member-tls.ts';
+import type { SchedulerSnapshot } from './snapshot.ts';
+
+type Source = Pick<SchedulerSnapshot, 'record' | 'observation' | 'authority'>;
+
+export function tlsViewOf({ record, observation, authority }: Source): TlsView {
+  const tls = record?.tls;
+  const seats = record?.seats.filter(({ lost }) => lost === null) ?? [];
+  const statusOf = (seat: Seat) => observation?.members.get(seat.id)?.status?.tls;
+  // A member that has yet to be restarted still serves what it was started with.
+  const stages = seats.flatMap((seat): Staged[] => {
+    const running = statusOf(seat)?.running;
+    return running == null ? [seat] : [{ tls: running }];
+  });
+  const revoked = [...revokedSerials(tls?.issued ?? []), ...(tls?.inheritedRevocations ?? [])];
+  const state = {
+    wanted: tls?.wanted ?? 'off',
+    isChanging: tls?.change != null,
+    servesPlain: tls === undefined || stages.some(servesPlain),
+    servesTls: stages.some(servesTls),
+  };
+  const isFormed = record?.epoch.phase === 'formed';
+  return {
+    ...state,
+    notices: isFormed
+      ? [...openNotices(state), ...(authority?.isExposed === true && tls !== undefined ? [EXPOSED] : [])]
+      : [],
+    authorities: (tls?.authorities ?? []).map(({ id, notAfterMs }) => ({
+      id,
+      signs: id === tls?.signer?.id,
+      hasKey: observation?.authorities?.some((held) => held.id === id) ?? null,
+      notAfterMs,
+    })),
+    members: (tls === undefined ? [] : seats).map((seat) => {
+      const { stored = null, running = null } = statusOf(seat) ?? {};
+      return {
+        slot: seat.slot,
+        stage: running?.stage ?? null,
+        certificate: stored?.grant == null ? null : certificateOf(stored.grant),
+        hasRevocations: revoked.every((serial) => stored?.revoked.includes(serial)),
+      };
+    }),
+    issued: (tls?.issued ?? []).map(({ by, notBeforeMs, ...shown }) => shown),
+  };
+}
+
+function certificateOf(grant: Grant): TlsView['members'][number]['certificate'] {
+  const { authority, notAfterMs } = grant;
+  return { authority, renewAtMs: renewalAtMs(grantValidity(grant)), notAfterMs };
+}
+
+const EXPOSED = {
+  code: 'ca-key-exposed',
+  message: 'anyone who can reach ZooKeeper can read the CA’s key; set --zk-auth-file',
+};
+
+function openNotices(
+  state: Pick<TlsView, 'wanted' | 'isChanging' | 'servesPlain' | 'servesTls'>,
+): TlsView['notices'] {
+  if (!state.servesTls) {
+    const advice = state.wanted === 'off' ? '; set --tls=required' : '';
+    return [{ code: 'cluster-open', message: `clients and peers need no certificate${advice}` }];
+  }
+  if (!state.servesPlain) return [];
+  const old = state.wanted === 'off' ? 'TLS is still served too' : 'plain clients are still served';
+  const advice = state.isChanging ? '' : '; when all clients have moved, run etcd-mesos tls close';
+  return [{ code: 'old-scheme-open', message: `${old}${advice}` }];
+}

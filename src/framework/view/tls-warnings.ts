@@ -1,0 +1,64 @@
+import { formatAge } from '../../base/duration.ts';
+import type { ViewWarning } from '../../protocol/api/view.ts';
+import type { TlsRecord } from '../../protocol/record/tls-record.ts';
+import { grantValidity, lifetimeAtMs } from '../../protocol/tls/authority.ts';
+import { EXPIRED_KEPT_MS, newestIssued } from '../../protocol/tls/issued.ts';
+import type { SchedulerSnapshot } from './snapshot.ts';
+
+const DAY_MS = 86_400_000;
+/** The scheduler replaces the CA long before this. So something has stopped it, and operators need time for that. */
+const AUTHORITY_NOTICE_MS = 180 * DAY_MS;
+const CLIENT_NOTICE_MS = 30 * DAY_MS;
+/** The share of its lifetime after which a certificate should long have been renewed. */
+const OVERDUE_SHARE = 2 / 3;
+
+type Source = Pick<SchedulerSnapshot, 'record' | 'observation' | 'atMs' | 'authority'>;
+
+export function tlsWarningsOf(snapshot: Source): readonly ViewWarning[] {
+  const { record, atMs, authority } = snapshot;
+  if (record?.tls === undefined) return [];
+  return [
+    ...(authority?.problem == null ? [] : [{ code: 'ca-cannot-sign', message: authority.problem }]),
+    ...authorityWarnings(record.tls, atMs),
+    ...renewalWarnings(snapshot),
+    ...clientWarnings(record.tls, atMs),
+  ];
+}
+
+function authorityWarnings({ authorities, signer }: TlsRecord, nowMs: number): readonly ViewWarning[] {
+  return authorities
+    .filter(({ id, notAfterMs }) => id === signer?.id && notAfterMs - nowMs < AUTHORITY_NOTICE_MS)
+    .map(({ notAfterMs }) => ({
+      code: 'ca-ending',
+      message: `the CA ${endOf(notAfterMs, nowMs)}, and has not been replaced; run etcd-mesos tls rotate-ca`,
+    }));
+}
+
+function renewalWarnings({ record, observation, atMs }: Source): readonly ViewWarning[] {
+  return (record?.seats ?? []).flatMap((seat): ViewWarning[] => {
+    const grant = observation?.members.get(seat.id)?.status?.tls?.stored?.grant;
+    if (grant == null || seat.lost !== null) return [];
+    if (atMs < lifetimeAtMs(grantValidity(grant), OVERDUE_SHARE)) return [];
+    const message = `the certificate of ${seat.slot} has not been renewed, and ${endOf(grant.notAfterMs, atMs)}`;
+    return [{ code: 'renewal-overdue', message }];
+  });
+}
+
+/** Proxies are left out. They renew their own, and the scheduler cannot tell a late proxy from a removed one. */
+function clientWarnings({ issued }: TlsRecord, nowMs: number): readonly ViewWarning[] {
+  return newestIssued(issued)
+    .filter((entry) => entry.kind === 'client' && nowMs < entry.notAfterMs + EXPIRED_KEPT_MS)
+    .filter(
+      (entry) => nowMs >= Math.max(entry.notAfterMs - CLIENT_NOTICE_MS, lifetimeAtMs(entry, OVERDUE_SHARE)),
+    )
+    .map(({ name, notAfterMs }) => ({
+      code: 'certificate-ending',
+      message: `the certificate of ${name} ${endOf(notAfterMs, nowMs)}; run etcd-mesos tls issue ${name}, or revoke it`,
+    }));
+}
+
+function endOf(notAfterMs: number, nowMs: number): string {
+  return notAfterMs > nowMs
+    ? `ends in ${formatAge(notAfterMs - nowMs)}`
+    : `ended ${formatAge(nowMs - notAfterMs)} ago`;
+}
