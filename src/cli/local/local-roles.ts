@@ -26,6 +26,14 @@ export function registerRoles(command: Command): void {
       const { runLocalReaper } = await import('../../runtime/trial/local-task-roles.ts');
       await runLocalReaper(options);
     });
+  command
+    .command('sweeper')
+    .description('Remove a drill’s copy after the drill’s command was killed (used internally)')
+    .requiredOption('--directory <directory>', 'Directory of the copy')
+    .action(async (options: { directory: string }) => {
+      const { runSweeper } = await import('../../runtime/drills/copy-directory.ts');
+      await runSweeper(options);
+    });
 }
 
 interface MasterFlags {

@@ -18,26 +18,26 @@ type Policy = NonNullable<NonNullable<IOptions['faultHandling']>['global']>;
 /** etcd3's retries could apply a write twice, and its circuit breaker would lengthen every pause by five seconds. */
 const ONE_ATTEMPT = { execute: async (attempt: () => unknown) => await attempt() } as Policy;
 
-export function connectorFor({ url: proxy, tls, user }: EtcdAccess): Connect {
+export function connectorFor(access: EtcdAccess): Connect {
+  return ({ url = access.url, lease = null } = {}) => clientOf(etcd3For({ ...access, url }), lease);
+}
+
+export function etcd3For({ url, tls, user }: EtcdAccess): Etcd3 {
   const callOptions = (): CallOptions => ({ deadline: Date.now() + LOGIN_MS_MAX });
-  return ({ url = proxy, lease = null } = {}) =>
-    clientOf(
-      new Etcd3({
-        hosts: url,
-        ...(tls && { credentials: { rootCertificate: tls.ca, certChain: tls.cert, privateKey: tls.key } }),
-        ...(user && { auth: { username: user.name, password: user.password, callOptions } }),
-        faultHandling: { global: ONE_ATTEMPT, host: () => ONE_ATTEMPT },
-        grpcOptions: {
-          'grpc.enable_http_proxy': 0,
-          'grpc.enable_channelz': 0,
-          // Clients that share connections would also share their reconnection delays.
-          'grpc.use_local_subchannel_pool': 1,
-          'grpc.max_receive_message_length': RESPONSE_BYTES_MAX,
-          'grpc-node.flow_control_window': RESPONSE_BYTES_MAX / 8,
-        },
-      }),
-      lease,
-    );
+  return new Etcd3({
+    hosts: url,
+    ...(tls && { credentials: { rootCertificate: tls.ca, certChain: tls.cert, privateKey: tls.key } }),
+    ...(user && { auth: { username: user.name, password: user.password, callOptions } }),
+    faultHandling: { global: ONE_ATTEMPT, host: () => ONE_ATTEMPT },
+    grpcOptions: {
+      'grpc.enable_http_proxy': 0,
+      'grpc.enable_channelz': 0,
+      // Clients that share connections would also share their reconnection delays.
+      'grpc.use_local_subchannel_pool': 1,
+      'grpc.max_receive_message_length': RESPONSE_BYTES_MAX,
+      'grpc-node.flow_control_window': RESPONSE_BYTES_MAX / 8,
+    },
+  });
 }
 
 function clientOf(etcd: Etcd3, lease: string | null): DrillClient {
@@ -106,7 +106,7 @@ async function* watch(
 }
 
 /** @param options.needsLeader makes a member without a leader end the call, as Kubernetes does for its watches */
-function endingWith(signal: AbortSignal, { needsLeader = false } = {}): CallOptions {
+export function endingWith(signal: AbortSignal, { needsLeader = false } = {}): CallOptions {
   return {
     interceptors: [
       (options, next) => {
