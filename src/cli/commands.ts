@@ -92,6 +92,11 @@ export const COMMANDS: readonly CommandEntry[] = [
     load: () => import('./operations/alarm.ts'),
   },
   {
+    name: 'tls',
+    summary: 'Issue and revoke certificates, replace the CA, or finish a switch to TLS',
+    load: () => import('./tls/tls.ts'),
+  },
+  {
     name: 'backup',
     summary: 'Take, list, verify or delete backups',
     load: () => import('./backup/backup.ts'),

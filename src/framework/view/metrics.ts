@@ -14,6 +14,7 @@ import {
 import { CLUSTER_HEALTH_STATES, type PublishedMember, type PublishedView } from '../../protocol/api/view.ts';
 import { outlookSchema } from '../../protocol/recovery/outlook.ts';
 import { DRILL_SERIES } from '../drills/drill-metrics.ts';
+import { TLS_SERIES } from './tls-metrics.ts';
 
 /** The scheduler's metrics. Every scrape computes them from the latest published cluster status. */
 export type Metrics = MetricRegistry<PublishedView>;
@@ -309,6 +310,7 @@ export const SERIES: readonly Series[] = [
     (one) => gapsAfterFirstBackup(one).length,
   ),
   ...DRILL_SERIES,
+  ...TLS_SERIES,
 ];
 
 export const createMetrics = (): Metrics => createRegistry(SERIES);

@@ -10,6 +10,7 @@ import { plansOf } from './plans.ts';
 import { endpointsOf } from './published-endpoints.ts';
 import { membersOf } from './published-members.ts';
 import { recoveryOf } from './published-recovery.ts';
+import { tlsViewOf } from './published-tls.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 import { warningsOf } from './warnings.ts';
 import type { NodeEndpoints } from './zookeeper-publisher.ts';
@@ -51,6 +52,7 @@ export function publishedViewOf(
     archive: snapshot.archive,
     comparison: snapshot.comparison,
     recovery: recoveryOf(snapshot, config.spec),
+    tls: tlsViewOf(snapshot),
     blocked: [...snapshot.blocked],
     warnings: warningsOf(snapshot, members, { scheduler: by.scheduler.url, master: masterUrlOf(mesos) }),
     plans: plansOf(snapshot, config.spec),

@@ -10,6 +10,7 @@ import { formatWarningsOf } from './format-warnings.ts';
 import { type ControlUrls, loopbackWarningsOf, openFilesWarningsOf } from './host-warnings.ts';
 import { recoveryWarningsOf } from './published-recovery.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
+import { tlsWarningsOf } from './tls-warnings.ts';
 
 /** Returns warnings about conditions that could lead to a failure. */
 export function warningsOf(
@@ -28,6 +29,7 @@ export function warningsOf(
     ...defectiveMembersOf(members),
     ...formatWarningsOf(members, snapshot.archive),
     ...differenceWarnings(snapshot),
+    ...tlsWarningsOf(snapshot),
     ...archiveWarningsOf(snapshot.archive, snapshot.atMs),
   ];
 }
