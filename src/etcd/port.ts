@@ -222,6 +222,10 @@ export class EtcdError extends CodedError<
   | 'future-revision'
   /** The response exceeds the client's size limit. Request less data at a time. */
   | 'answer-too-large'
+  /** The request exceeds etcd's `--max-request-bytes` or `--max-txn-ops`. It was not applied. */
+  | 'request-too-large'
+  /** The lease has ended. The request was not applied. */
+  | 'lease-not-found'
   /** The response does not conform to etcd's API. */
   | 'protocol'
   /** Any other etcd error. See the message for details. */

@@ -43,7 +43,8 @@ const writeMethod: UnaryMethod<readonly ReplayOperation[], bigint> = {
   decode: (bytes) => uint64Of(headerOf(decodeFields(bytes)), 3),
 };
 
-function encodeOperation(operation: ReplayOperation): Buffer {
+/** Encodes a `RequestOp`. */
+export function encodeOperation(operation: ReplayOperation): Buffer {
   if (operation.type === 'delete') return encodeFields([[3, encodeFields([[1, operation.key]])]]);
   const { key, value, lease } = operation;
   const put = encodeFields([

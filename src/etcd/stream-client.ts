@@ -89,7 +89,7 @@ function watchRequest(startRevision: bigint): Buffer {
   return encodeFields([[1, create]]);
 }
 
-const leaseTtlMethod: UnaryMethod<bigint, { readonly grantedSeconds: bigint | null }> = {
+export const leaseTtlMethod: UnaryMethod<bigint, { readonly grantedSeconds: bigint | null }> = {
   path: '/etcdserverpb.Lease/LeaseTimeToLive',
   encode: (leaseId) => encodeFields([[1, leaseId]]),
   decode: (bytes) => {
