@@ -12,6 +12,7 @@ import { mountRoutes } from './api-access.ts';
 import { artifactRoute, type ServedArtifact } from './api-artifact.ts';
 import { auditRoute } from './api-audit.ts';
 import { type BackupSource, backupRoutes } from './api-backup.ts';
+import { type DrillSource, drillRoutes } from './api-drills.ts';
 import { endpointRoutes } from './api-endpoints.ts';
 import { type Gate, mayReadSecrets } from './api-guard.ts';
 import { healthRoutes, type Liveness, livenessRoute } from './api-health.ts';
@@ -24,7 +25,7 @@ import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
 import { type TrustSource, trustRoute } from './api-trust.ts';
 
-export interface ApiOptions extends SpaceSource, BackupSource, RecoverySource {
+export interface ApiOptions extends SpaceSource, BackupSource, DrillSource, RecoverySource {
   /** Reports why recent offers were accepted or rejected. */
   readonly offers: () => OfferReport;
   readonly metrics: Metrics;
@@ -53,6 +54,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
     ...spaceRoutes(options),
     ...backupRoutes(options),
     ...recoveryRoutes(options),
+    ...drillRoutes(options),
     livenessRoute(options.liveness),
     trustRoute(options),
     auditRoute(options.auditLog),

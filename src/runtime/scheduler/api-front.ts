@@ -117,7 +117,8 @@ function activeApiOf(
         build: options.build,
         scheduler: front.scheduler(),
       });
-      return { ...view, warnings: [...view.warnings, ...security.warnings()] };
+      const drills = source.scheduler()?.drills.view();
+      return { ...view, drills, warnings: [...view.warnings, ...security.warnings()] };
     },
     offers: () => source?.scheduler()?.snapshot().offers ?? { summaries: [], explanations: [] },
     submit: async (command) => {
@@ -145,6 +146,11 @@ function activeApiOf(
       const scheduler = source?.scheduler();
       if (scheduler != null) return await scheduler.resolveRestore(query);
       throw new ArchiveError('missing', 'the scheduler is starting');
+    },
+    drills: () => {
+      const scheduler = source?.scheduler();
+      if (scheduler?.snapshot().decision == null) return null;
+      return { ...scheduler.drills, settings: source?.config.drillSettings };
     },
     metrics: front.metrics,
     liveness: front.liveness,
