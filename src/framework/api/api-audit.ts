@@ -17,6 +17,7 @@ export interface AuditEntry {
   readonly forwardedFor: string | undefined;
   /** The name that the client gives. Not verified. */
   readonly operator: string | undefined;
+  readonly details?: object | undefined;
 }
 
 /** `routine`: reads, and refusals of a valid token. `stranger`: refusals of a caller without a valid token. */
@@ -39,6 +40,7 @@ export function auditEntryOf(context: ApiContext, status: number, query: readonl
     // Keep the end, where the standby has added the address that it saw.
     forwardedFor: printable(context.req.header('x-forwarded-for'))?.slice(-CLAIM_CHARS_MAX),
     operator: claimIn(context, OPERATOR_HEADER),
+    details: context.get('details'),
   };
 }
 

@@ -13,7 +13,11 @@ export interface ApiBindings {
 export type ApiEnvironment = {
   Bindings: ApiBindings;
   /** `token` is the valid token that came with the request. It is not set on `status` routes. */
-  Variables: { token: ApiToken | undefined };
+  Variables: {
+    token: ApiToken | undefined;
+    /** What a route adds to its entry in the audit log. It must have no secrets. */
+    details: object | undefined;
+  };
 };
 export type ApiContext = Context<ApiEnvironment>;
 
