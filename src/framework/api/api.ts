@@ -23,9 +23,10 @@ import { rootRoute } from './api-root.ts';
 import { type ApiEnvironment, type ApiRoute, json, problem, status, withView } from './api-routes.ts';
 import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
+import { type TlsSource, tlsRoutes } from './api-tls.ts';
 import { type TrustSource, trustRoute } from './api-trust.ts';
 
-export interface ApiOptions extends SpaceSource, BackupSource, DrillSource, RecoverySource {
+export interface ApiOptions extends SpaceSource, BackupSource, DrillSource, RecoverySource, TlsSource {
   /** Reports why recent offers were accepted or rejected. */
   readonly offers: () => OfferReport;
   readonly metrics: Metrics;
@@ -55,6 +56,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
     ...backupRoutes(options),
     ...recoveryRoutes(options),
     ...drillRoutes(options),
+    ...tlsRoutes(options),
     livenessRoute(options.liveness),
     trustRoute(options),
     auditRoute(options.auditLog),

@@ -141,6 +141,7 @@ function activeApiOf(
         throw new ArchiveError('missing', 'the scheduler is starting');
       },
     }),
+    certificates: () => source?.scheduler()?.certificates ?? null,
     reports: async () => (await source?.scheduler()?.reports()) ?? [],
     resolveRestore: async (query) => {
       const scheduler = source?.scheduler();
