@@ -53,6 +53,7 @@ export function publishedViewOf(
     comparison: snapshot.comparison,
     recovery: recoveryOf(snapshot, config.spec),
     tls: tlsViewOf(snapshot),
+    authentication: record?.authentication ?? false,
     blocked: [...snapshot.blocked],
     warnings: warningsOf(snapshot, members, { scheduler: by.scheduler.url, master: masterUrlOf(mesos) }),
     plans: plansOf(snapshot, config.spec),

@@ -285,6 +285,8 @@ export const publishedViewSchema = z.object({
   /** The result of the last consistency check between members, or `null` if no check has run yet. */
   comparison: comparedDataSchema.nullable().default(null),
   recovery: recoveryViewSchema.default(NO_RECOVERY),
+  /** Whether etcd's authentication is enabled. Absent if the scheduler is too old to say. */
+  authentication: z.boolean().optional(),
   /** Absent if the scheduler is too old for drills. */
   drills: drillsViewSchema.optional(),
   blocked: z.array(blockedViewSchema),
