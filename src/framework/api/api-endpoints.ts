@@ -41,7 +41,8 @@ export function endpointRoutes(view: () => PublishedView | null): readonly ApiRo
           address: urls.map(hostAndPort),
           dns: urls.map((url) => dnsName(url, current.members)),
           url: urls,
-          ...discoveryOf(name, current.framework.name),
+          ...(name === 'client' && current.endpoints.secure ? { secureUrl: current.endpoints.secure } : {}),
+          ...discoveryOf(name, current),
           ...(name === 'client' && current.endpointView !== null ? { view: current.endpointView } : {}),
         });
       }),
@@ -50,10 +51,16 @@ export function endpointRoutes(view: () => PublishedView | null): readonly ApiRo
 }
 
 /** Returns the endpoint's DNS names. The client VIP exists only on DC/OS. */
-function discoveryOf(name: string, frameworkName: string): { readonly srv: string; readonly vip?: string } {
-  const domain = discoveryDomainOf(frameworkName);
+function discoveryOf(
+  name: string,
+  { framework, endpoints }: PublishedView,
+): { readonly srv: string; readonly vip?: string } {
+  const domain = discoveryDomainOf(framework.name);
   if (name === 'peer') return { srv: `_${DISCOVERY.server}._tcp.${domain}` };
-  return { srv: `_${DISCOVERY.client}._tcp.${domain}`, vip: vipOf(frameworkName) };
+  const service = endpoints.client.every((url) => url.startsWith('https:'))
+    ? DISCOVERY.tlsClient
+    : DISCOVERY.client;
+  return { srv: `_${service}._tcp.${domain}`, vip: vipOf(framework.name) };
 }
 
 function notFormed(context: ApiContext, view: PublishedView): Response {

@@ -1,7 +1,8 @@
 import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
-import { clientUrlOf, peerUrlOf } from '../../protocol/launch.ts';
+import { clientUrlOf, peerUrlOf, securestClientUrlOf } from '../../protocol/launch.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { servesPlain, servesTls } from '../../protocol/tls/member-tls.ts';
 
 /**
  * Returns the URLs of the voters in etcd's member list. Unreachable voters are included to keep the endpoints stable.
@@ -24,5 +25,10 @@ export function endpointsOf(
   const joined = withId.filter(({ seat }) => seat !== record.intent?.add?.seat);
   const known = [voters, joined].find((list) => list.length > 0) ?? withId;
   const seats = known.flatMap((member) => record.seats.filter((seat) => seat.id === member.seat));
-  return { client: seats.map(clientUrlOf), peer: seats.map(peerUrlOf) };
+  const servesBoth = seats.every(servesTls) && seats.some(servesPlain);
+  return {
+    client: seats.map(clientUrlOf),
+    ...(servesBoth ? { secure: seats.map(securestClientUrlOf) } : {}),
+    peer: seats.map(peerUrlOf),
+  };
 }
