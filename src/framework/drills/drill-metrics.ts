@@ -1,3 +1,4 @@
+import { DRILL_PLACES } from '../../protocol/api/drill-report.ts';
 import type { DrillsView } from '../../protocol/api/drill-routes.ts';
 import { labelled, type MetricSeries, one } from '../../protocol/api/metric-series.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -21,11 +22,15 @@ export const DRILL_SERIES: readonly Series[] = [
     'gauge',
     'last_drill_timestamp_seconds',
     'Unix time at which the last drill started that passed or failed, or 0 if there is none.',
-    [],
-    ({ drills }) =>
-      drills?.latest == null
-        ? []
-        : [[{}, Math.max(0, ...drills.latest.map((last) => last.startedAtMs)) / 1000]],
+    ['place'],
+    ({ drills }) => {
+      const latest = drills?.latest ?? null;
+      if (latest === null) return [];
+      return DRILL_PLACES.map((place) => {
+        const times = latest.filter((last) => last.place === place).map((last) => last.startedAtMs);
+        return [{ place }, Math.max(0, ...times) / 1000];
+      });
+    },
   ),
 ];
 

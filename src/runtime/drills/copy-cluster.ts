@@ -1,10 +1,13 @@
-import { rm } from 'node:fs/promises';
+import { randomBytes } from 'node:crypto';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { formatAge } from '../../base/duration.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { EtcdOptions } from '../../protocol/launch.ts';
 import { neededDiskMb } from '../../protocol/options/disk-and-memory.ts';
+import { createSchedulerClient } from '../http/scheduler-client.ts';
 import { type LocalTrial, startLocalTrial } from '../trial/local-up.ts';
+import { startLocalCluster } from '../trial/start-local-cluster.ts';
 import type { CopyDirectory } from './copy-directory.ts';
 import { CopyError } from './copy-error.ts';
 import { openEtcdAccess } from './etcd-access.ts';
@@ -23,9 +26,12 @@ export interface CopyPlan {
   readonly etcd: string;
   /** The file with the operator's data, or `null` for an empty cluster. */
   readonly snapshot: string | null;
+  /** Whether the members and the scheduler turn away other users of this machine. The master always does. */
+  readonly isClosed: boolean;
   readonly schedulerArgs: readonly string[];
 }
 
+const NAME = 'drill';
 const MIB = 1024 ** 2;
 const START_MS = 120_000;
 /** A slow disk copies the data to every member at this rate. */
@@ -35,6 +41,10 @@ export async function startCopyCluster(plan: CopyPlan, signal: AbortSignal): Pro
   const { home, size, tuning, snapshot } = plan;
   const archiveDirectory = path.join(home.path, 'archive');
   const quotaMb = Math.ceil(tuning.quotaBytes / MIB);
+  const secret = randomBytes(24).toString('hex');
+  const secretFile = path.join(home.path, 'secret');
+  await mkdir(home.path);
+  await writeFile(secretFile, secret, { mode: 0o600 });
   const trial = await startLocalTrial(
     {
       directory: home.path,
@@ -45,7 +55,11 @@ export async function startCopyCluster(plan: CopyPlan, signal: AbortSignal): Pro
       environment: home.environment,
       member: { mem: 256 + quotaMb, disk: neededDiskMb(null, tuning.quotaBytes) },
       schedulerArgs: [
-        '--framework-name=drill',
+        `--framework-name=${NAME}`,
+        `--principal=${NAME}`,
+        `--secret-file=${secretFile}`,
+        `--api-token-file=${secretFile}`,
+        `--tls=${plan.isClosed ? 'required' : 'off'}`,
         `--archive=${archiveDirectory}`,
         `--etcd-binary=${plan.etcd}`,
         '--allow-untested-etcd',
@@ -58,6 +72,7 @@ export async function startCopyCluster(plan: CopyPlan, signal: AbortSignal): Pro
       ],
     },
     signal,
+    (mesos) => startLocalCluster({ ...mesos, access: { credentials: { [NAME]: secret } } }),
   );
   const closeTrial = async (): Promise<void> => {
     await trial.close();
@@ -65,8 +80,9 @@ export async function startCopyCluster(plan: CopyPlan, signal: AbortSignal): Pro
   };
   try {
     await awaitHealthy(trial, Math.ceil(START_MS + tuning.quotaBytes / BYTES_PER_MS), signal);
-    const { access, close } = await openEtcdAccess(trial.api);
-    return { ...trial, archiveDirectory, access, close: async () => await close().finally(closeTrial) };
+    const api = createSchedulerClient(trial.apiUrl, { token: secret });
+    const { access, close } = await openEtcdAccess(api);
+    return { ...trial, api, archiveDirectory, access, close: async () => await close().finally(closeTrial) };
   } catch (error) {
     await closeTrial();
     throw error;

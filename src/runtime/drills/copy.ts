@@ -80,6 +80,8 @@ export async function prepareCopy(
     // The log after the last full backup may have made the database much larger.
     if (shape.sizeBytes > (source?.sizeBytes ?? 0) + HEADROOM_BYTES) await assertRoom(within, shape);
     const tuning = { ...original.etcd, quotaBytes: shape.quotaBytes };
+    // The data may hold secrets, whether or not its cluster is closed, and loopback is open to every local user.
+    const isClosed = data !== null || original.view?.tls?.wanted === 'required';
     let starts = 0;
     return {
       about: { ...shape, source: data?.text ?? 'an empty cluster', etcdVersion: etcd.version, tuning },
@@ -87,7 +89,15 @@ export async function prepareCopy(
       start: async ({ schedulerArgs }, starting) => {
         starts += 1;
         const home = { ...directory, path: path.join(directory.path, String(starts)) };
-        const plan = { home, size, tuning, schedulerArgs, etcd: etcd.path, snapshot: data?.file ?? null };
+        const plan = {
+          home,
+          size,
+          tuning,
+          isClosed,
+          schedulerArgs,
+          etcd: etcd.path,
+          snapshot: data?.file ?? null,
+        };
         return await startCopyCluster(plan, AbortSignal.any([starting, ended.signal]));
       },
       close,
@@ -111,7 +121,7 @@ async function inspect(file: string, source: CopySource, etcdVersion: string) {
     const backend = await openBackend(lacksHash(sizeBytes) ? opened : databaseIn(opened));
     await checkVersion(backend, etcdVersion);
     const text = `${source.text} at revision ${backend.revision} (${formatBytes(sizeBytes)})`;
-    return { file, sizeBytes, text, isAuthEnabled: backend.isAuthEnabled };
+    return { file, sizeBytes, text };
   } catch (cause) {
     throw new CopyError('source-unreadable', `${source.text} cannot be used: ${describeError(cause)}`, {
       cause,

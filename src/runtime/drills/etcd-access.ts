@@ -1,4 +1,6 @@
 import { claimPortRange } from '../../local/cluster/port-range.ts';
+import { ROOT_USER } from '../../protocol/tls/authority.ts';
+import { operatorCredentials } from '../http/operator-credentials.ts';
 import type { SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemRandom } from '../machine/random.ts';
 import { startClientGateway } from '../trial/client-gateway.ts';
@@ -9,11 +11,24 @@ export interface OpenAccess {
   readonly close: () => Promise<void>;
 }
 
-/** Starts a proxy on loopback that follows the scheduler's cluster. */
-export async function openEtcdAccess(api: SchedulerClient): Promise<OpenAccess> {
-  const { scheduler } = await api.view();
+/**
+ * Starts a proxy on loopback that follows the scheduler's cluster. The proxy has no credentials and passes TLS through,
+ * so its port gives other users of this machine nothing that the members' ports do not.
+ */
+export async function openEtcdAccess(api: SchedulerClient, passwordFile?: string): Promise<OpenAccess> {
+  const view = await api.view();
+  const { identity, password } = await operatorCredentials(api, view, passwordFile);
   const { begin: port, release } = await claimPortRange(1, createSystemRandom());
   const gateway = await startClientGateway({ host: '127.0.0.1', port }).finally(release);
-  gateway.follow(scheduler.url);
-  return { access: { url: gateway.url, tls: null, user: null }, close: gateway.close };
+  gateway.follow(view.scheduler.url);
+  const access: EtcdAccess = {
+    url: `${identity === null ? 'http' : 'https'}://127.0.0.1:${port}`,
+    tls: identity && {
+      ca: Buffer.from(identity.ca),
+      cert: Buffer.from(identity.cert),
+      key: Buffer.from(identity.key),
+    },
+    user: password === null ? null : { name: ROOT_USER, password },
+  };
+  return { access, close: gateway.close };
 }
