@@ -1,9 +1,13 @@
 import { checkServerIdentity } from 'node:tls';
 import { type ChannelOptions, Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
 import { jsonOf, readBody } from '../base/body.ts';
+import { withDeadline } from '../base/deadline.ts';
+import { describeError } from '../base/errors.ts';
 import { withoutBrackets } from '../base/http-address.ts';
 import type { Clock, HttpTransport } from '../base/ports.ts';
+import { authenticate, readAuthState } from './auth-calls.ts';
 import { etcdErrorOf, provesQuorum } from './error-texts.ts';
+import type { RootPassword } from './login.ts';
 import {
   alarmMethod,
   compactMethod,
@@ -25,6 +29,7 @@ import {
   type UnaryMethod,
 } from './messages.ts';
 import {
+  type AuthState,
   type ClientIdentity,
   type EtcdClient,
   type EtcdEndpoint,
@@ -37,6 +42,9 @@ import {
 const ETCD_CALL_MS_MAX = 15_000;
 /** The deadline for calls that process the entire database. Callers set a tighter limit with their signal. */
 const LONG_CALL_MS_MAX = 3_600_000;
+const LOGIN_MS_MAX = 5_000;
+/** How long a status request waits for a login. A login needs a quorum, and the refusal shows that etcd is alive. */
+const STATUS_LOGIN_MS_MAX = 1_000;
 /** The maximum size of a gRPC message. Member lists and statuses are far smaller, even with seven members. */
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -80,6 +88,7 @@ export function createEtcdClient(
     status: (signal) => call(statusMethod, null, signal),
     clusterVersion: async (signal) =>
       transport === null ? null : await fetchClusterVersion(transport, endpoint.url, signal),
+    authState: async (signal) => await requestAuthState({ call, transport, url: endpoint.url }, signal),
     confirmQuorum: async (signal) => {
       try {
         await call(confirmMethod, null, signal);
@@ -135,6 +144,28 @@ function hashOf({ hash, compactRevision }: KvHash): KvHash {
   return { hash, compactRevision };
 }
 
+/** Implements `authState`. */
+export async function requestAuthState(
+  {
+    call,
+    transport,
+    url,
+  }: { readonly call: Call; readonly transport: HttpTransport | null; readonly url: string },
+  signal: AbortSignal,
+): Promise<AuthState | null> {
+  if (transport === null) return null;
+  try {
+    return await readAuthState(
+      { call, transport, url },
+      await fetchClusterVersion(transport, url, signal),
+      signal,
+    );
+  } catch (cause) {
+    if (cause instanceof EtcdError) throw cause;
+    throw new EtcdError(signal.aborted ? 'aborted' : 'unavailable', describeError(cause), { cause });
+  }
+}
+
 /** The maximum size of a `/version` response. A normal response is about 50 bytes. */
 const VERSION_BYTES_MAX = 4096;
 
@@ -185,18 +216,39 @@ export function openChannel(endpoint: EtcdEndpoint, clock: Clock, options: Chann
     }
     return current.client;
   };
+  const login = endpoint.url.startsWith('http:') ? endpoint.login : undefined;
+  const token = (): string | null => login?.token(endpoint.url) ?? null;
   return {
     client,
+    hasPassword: (): boolean => login?.hasPassword() === true,
+    /** The metadata for a stream. */
+    metadata: (): Metadata => metadataWith(token()),
     /** Aborts when the channel is closed. */
     closed: closed.signal,
-    call: <Request, Response>(
+    call: async <Request, Response>(
       method: UnaryMethod<Request, Response>,
       request: Request,
       signal: AbortSignal,
       callMsMax = ETCD_CALL_MS_MAX,
     ): Promise<Response> => {
       const deadlineMs = clock.wallMs() + callMsMax;
-      return unary(client(), method, request, { signals: [signal, closed.signal], deadlineMs });
+      const limits = { signals: [signal, closed.signal], deadlineMs };
+      const used = token();
+      try {
+        return await unary(client(), method, request, { ...limits, token: used });
+      } catch (error) {
+        if (login === undefined || !(error instanceof EtcdError && error.code === 'needs-user')) throw error;
+        const renewal = login.renew(
+          endpoint.url,
+          used,
+          async (secret) => await logIn(endpoint.url, secret, clock),
+        );
+        const waitMs = method.path === statusMethod.path ? STATUS_LOGIN_MS_MAX : callMsMax;
+        await withDeadline(clock, waitMs, signal, async () => await renewal).catch(() => undefined);
+        if (token() === used) throw error;
+        // etcd checks the user before it executes a request, so the repetition is safe.
+        return await unary(client(), method, request, { ...limits, token: token() });
+      }
     },
     close: () => {
       closed.abort();
@@ -205,11 +257,40 @@ export function openChannel(endpoint: EtcdEndpoint, clock: Clock, options: Chann
   };
 }
 
+async function logIn(
+  url: string,
+  { password, voterUrl }: RootPassword,
+  clock: Clock,
+): Promise<string | null> {
+  const { call, closed, close } = openChannel({ url }, clock);
+  try {
+    return await withDeadline(clock, LOGIN_MS_MAX, closed, (signal) =>
+      authenticate(call, { name: 'root', password }, signal),
+    );
+  } catch (error) {
+    if (voterUrl === null || !(error instanceof EtcdError && error.code === 'refused-on-learner'))
+      throw error;
+    return await logIn(voterUrl, { password, voterUrl: null }, clock);
+  } finally {
+    close();
+  }
+}
+
+function metadataWith(token: string | null): Metadata {
+  const metadata = new Metadata();
+  if (token !== null) metadata.set('token', token);
+  return metadata;
+}
+
 function unary<Request, Response>(
   client: Client,
   method: UnaryMethod<Request, Response>,
   request: Request,
-  limits: { readonly signals: readonly AbortSignal[]; readonly deadlineMs: number },
+  limits: {
+    readonly signals: readonly AbortSignal[];
+    readonly deadlineMs: number;
+    readonly token: string | null;
+  },
 ): Promise<Response> {
   const name = method.path.slice(method.path.lastIndexOf('/') + 1);
   const { signals } = limits;
@@ -223,7 +304,7 @@ function unary<Request, Response>(
       method.encode,
       (bytes: Buffer) => method.decode(bytes),
       request,
-      new Metadata(),
+      metadataWith(limits.token),
       { deadline: limits.deadlineMs },
       (error: ServiceError | null, response?: Response) => {
         for (const signal of signals) signal.removeEventListener('abort', cancel);

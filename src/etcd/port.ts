@@ -1,4 +1,5 @@
 import { CodedError } from '../base/errors.ts';
+import type { Login } from './login.ts';
 
 /** A client's private key, its certificate chain, and the CAs that it trusts, all in PEM format. */
 export interface ClientIdentity {
@@ -12,6 +13,8 @@ export interface EtcdEndpoint {
   readonly url: string;
   /** Used for `https`. When it returns a new object, further calls use a new connection. */
   readonly identity?: () => ClientIdentity | null;
+  /** Used for `http`, once etcd asks for a user. */
+  readonly login?: Login | undefined;
 }
 
 /**
@@ -27,6 +30,8 @@ export interface EtcdClient {
   confirmQuorum(signal: AbortSignal): Promise<QuorumResult>;
   /** Returns this member's local copy of the member list. To ensure it is current, call {@link confirmQuorum} first. */
   members(signal: AbortSignal): Promise<readonly EtcdMember[]>;
+  /** See {@link StreamClient.authState}. */
+  authState?(signal: AbortSignal): Promise<AuthState | null>;
   /** Lists the active alarms. Requires a quorum. */
   alarms(signal: AbortSignal): Promise<readonly { readonly memberId: string; readonly alarm: string }[]>;
   memberAddLearner(peerUrl: string, signal: AbortSignal): Promise<{ readonly memberId: string }>;
@@ -70,6 +75,12 @@ export interface QuorumResult {
    * versions then reject other anonymous calls as well.
    */
   readonly needsUser: boolean;
+}
+
+export interface AuthState {
+  readonly isEnabled: boolean;
+  /** Increases when users or roles change and when authentication is disabled, but not when it is enabled. */
+  readonly revision: bigint;
 }
 
 export type AlarmName = 'NOSPACE' | 'CORRUPT';
@@ -124,10 +135,10 @@ export interface StreamClient {
   /** See {@link EtcdClient.hashKv}. */
   hashKv(revision: string, signal: AbortSignal): Promise<KvHash>;
   /**
-   * Returns the auth revision, which increases whenever users or roles change. Watches do not report such changes.
-   * Requires a quorum. Returns `null` on etcd 3.4, which does not support Auth.AuthStatus.
+   * Returns the state of etcd's authentication, which watches do not report. Requires a quorum. Returns `null` if the
+   * client has no HTTP transport, or if the member does not know the cluster version yet.
    */
-  authRevision(signal: AbortSignal): Promise<bigint | null>;
+  authState(signal: AbortSignal): Promise<AuthState | null>;
   /** See {@link EtcdClient.close}. */
   close(): void;
 }
@@ -214,8 +225,10 @@ export class EtcdError extends CodedError<
   | 'no-space'
   /** Reads and writes are rejected because a member's data is inconsistent and the CORRUPT alarm is active. */
   | 'corrupt-cluster'
-  /** Authentication is enabled, so etcd rejects anonymous requests. */
+  /** etcd rejects the request, because it has no user or its token is no longer valid. */
   | 'needs-user'
+  | 'wrong-password'
+  | 'auth-disabled'
   /** The requested revision has been compacted. */
   | 'compacted'
   /** The requested revision does not exist yet. */

@@ -1,14 +1,8 @@
-import {
-  type ClientDuplexStream,
-  type ClientReadableStream,
-  Metadata,
-  type ServiceError,
-  status,
-} from '@grpc/grpc-js';
-import type { Clock } from '../base/ports.ts';
-import { openChannel, requestHashKv } from './client.ts';
+import type { ClientDuplexStream, ClientReadableStream, ServiceError } from '@grpc/grpc-js';
+import type { Clock, HttpTransport } from '../base/ports.ts';
+import { openChannel, requestAuthState, requestHashKv } from './client.ts';
 import { etcdErrorOf } from './error-texts.ts';
-import { headerOf, hexOf, statusMethod, type UnaryMethod } from './messages.ts';
+import { confirmMethod, headerOf, hexOf, statusMethod, type UnaryMethod } from './messages.ts';
 import { type EtcdEndpoint, EtcdError, type StreamClient, type WatchResponse } from './port.ts';
 import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from './protobuf.ts';
 
@@ -24,55 +18,62 @@ const WATCH_PATH = '/etcdserverpb.Watch/Watch';
 /** Using this value as both the key and the range end selects all keys. */
 const EVERY_KEY = new Uint8Array([0]);
 
-/** Creates a client for a single member. The client connects on the first call. */
-export function createStreamClient(endpoint: EtcdEndpoint, clock: Clock): StreamClient {
-  const { client, call, closed, close } = openChannel(endpoint, clock, {
+/** Creates a client for a single member. The client connects on the first call. Only `authState` needs `transport`. */
+export function createStreamClient(
+  endpoint: EtcdEndpoint,
+  clock: Clock,
+  transport: HttpTransport | null = null,
+): StreamClient {
+  const { client, call, closed, close, hasPassword, metadata } = openChannel(endpoint, clock, {
     'grpc-node.flow_control_window': FLOW_CONTROL_BYTES,
     // No size limit, because a single revision can be as large as --max-request-bytes allows.
     'grpc.max_receive_message_length': -1,
   });
+  /** A stream cannot be repeated, so a read comes first, which replaces a missing or dead token. */
+  async function* loggedIn<T>(
+    signal: AbortSignal,
+    stream: AsyncIterable<T>,
+  ): AsyncGenerator<T, void, undefined> {
+    if (hasPassword()) await call(confirmMethod, null, signal).catch(() => undefined);
+    yield* stream;
+  }
   return {
     status: (signal) => call(statusMethod, null, signal),
     snapshot: (signal) =>
-      readResponses('Snapshot', [signal, closed], () =>
-        client().makeServerStreamRequest(
-          SNAPSHOT_PATH,
-          () => encodeFields([]),
-          decodeBlob,
-          null,
-          new Metadata(),
-          {},
+      loggedIn(
+        signal,
+        readResponses('Snapshot', [signal, closed], () =>
+          client().makeServerStreamRequest(
+            SNAPSHOT_PATH,
+            () => encodeFields([]),
+            decodeBlob,
+            null,
+            metadata(),
+            {},
+          ),
         ),
       ),
     watchAll: (startRevision, signal) => {
       const responses = readResponses('Watch', [signal, closed], () => {
         // Without `hasleader`, the watch would silently stall when the member loses its leader.
-        const metadata = new Metadata();
-        metadata.set('hasleader', 'true');
+        const headers = metadata();
+        headers.set('hasleader', 'true');
         const stream: ClientDuplexStream<Buffer, WatchResponse> = client().makeBidiStreamRequest(
           WATCH_PATH,
           (request: Buffer) => request,
           decodeWatchAnswer,
-          metadata,
+          headers,
           {},
         );
         stream.write(watchRequest(startRevision));
         return stream;
       });
-      return untilCancelled(responses);
+      return loggedIn(signal, untilCancelled(responses));
     },
     // `leaseTtlMethod` wraps the nullable TTL in an object, because grpc-js treats `null` as a missing response.
     leaseTtl: async (leaseId, signal) => (await call(leaseTtlMethod, leaseId, signal)).grantedSeconds,
     hashKv: (revision, signal) => requestHashKv(call, revision, signal),
-    authRevision: async (signal) => {
-      try {
-        return (await call(authStatusMethod, null, signal)).authRevision;
-      } catch (error) {
-        const cause = error instanceof EtcdError ? (error.cause as ServiceError | undefined) : undefined;
-        if (cause?.code === status.UNIMPLEMENTED) return null;
-        throw error;
-      }
-    },
+    authState: async (signal) => await requestAuthState({ call, transport, url: endpoint.url }, signal),
     close,
   };
 }
@@ -98,12 +99,6 @@ export const leaseTtlMethod: UnaryMethod<bigint, { readonly grantedSeconds: bigi
     const isGone = BigInt.asIntN(64, uint64Of(fields, 3)) < 0n;
     return { grantedSeconds: isGone ? null : uint64Of(fields, 4) };
   },
-};
-
-const authStatusMethod: UnaryMethod<null, { readonly authRevision: bigint }> = {
-  path: '/etcdserverpb.Auth/AuthStatus',
-  encode: () => encodeFields([]),
-  decode: (bytes) => ({ authRevision: uint64Of(decodeFields(bytes), 3) }),
 };
 
 function decodeBlob(bytes: Buffer): Uint8Array {

@@ -15,6 +15,8 @@ export interface PollResult {
 export interface EtcdMonitorOptions {
   readonly clock: Clock;
   readonly client: EtcdClient;
+  /** Whether the client has a certificate or a password. Default: no. */
+  readonly hasUser?: () => boolean;
   /**
    * Called after a successful poll, unless the last call is still running. The polls and reads do not wait for it,
    * because it writes to the member's disk, which may be slow.
@@ -39,6 +41,8 @@ const LOCAL_MS_MAX = 2_000;
 const CONFIRM_MS_MAX = 1_000;
 /** The poll interval for the cluster version, which changes only once per upgrade. */
 const VERSION_EVERY_MS = 1_500;
+/** The poll interval for the state of authentication. Each request adds a Raft log entry, so only the leader asks. */
+const AUTH_EVERY_MS = 2_000;
 /** The minimum interval between requests for the alarm list. */
 const ALARMS_EVERY_MS = LOCAL_MS_MAX;
 /** The number of consecutive failed polls after which etcd is considered unresponsive. */
@@ -82,6 +86,8 @@ export class EtcdMonitor {
   readonly #options: EtcdMonitorOptions;
   readonly #isVersionDue: () => boolean;
   readonly #areAlarmsDue: () => boolean;
+  readonly #isAuthDue: () => boolean;
+  #isAuthEnabled: boolean | null = null;
   #seen: PollState = SILENT;
   #changedAtMs: number;
   #pause = new AbortController();
@@ -98,6 +104,7 @@ export class EtcdMonitor {
     this.#options = options;
     this.#isVersionDue = onceEvery(options.clock, VERSION_EVERY_MS);
     this.#areAlarmsDue = onceEvery(options.clock, ALARMS_EVERY_MS);
+    this.#isAuthDue = onceEvery(options.clock, AUTH_EVERY_MS);
     this.#changedAtMs = options.clock.monotonicMs();
   }
 
@@ -109,6 +116,7 @@ export class EtcdMonitor {
       void this.#confirm(signal);
       void this.#readVersion(signal);
       void this.#readAlarms(signal);
+      void this.#readAuthentication(signal);
       this.#pause = new AbortController();
       const pauseMs = this.#isSettled() ? SETTLED_MS : UNSETTLED_MS;
       if (!signal.aborted) await this.#options.clock.sleep(pauseMs, this.#pause.signal);
@@ -149,6 +157,13 @@ export class EtcdMonitor {
   needsUser(): MemberStatus['needsUser'] {
     const needsUser = this.#seen.kind === 'refused' || this.#confirmed?.needsUser === true;
     return needsUser ? { quorum: this.#confirmed !== null } : null;
+  }
+
+  /** Returns `null` if it is not known. Without a user, etcd's refusals tell. With one, etcd has to be asked. */
+  isAuthEnabled(): boolean | null {
+    if (this.needsUser() !== null) return true;
+    if (this.#options.hasUser?.() === true) return this.#isAuthEnabled;
+    return this.#confirmed === null ? null : false;
   }
 
   /** Records a poll result. Polling speeds up if the leader, the member list or etcd's availability has changed. */
@@ -246,6 +261,23 @@ export class EtcdMonitor {
       this.#clusterVersion = null;
     }
     if (!signal.aborted && this.#clusterVersion !== before) onChange();
+  }
+
+  async #readAuthentication(signal: AbortSignal): Promise<void> {
+    const { clock, client, hasUser, onChange } = this.#options;
+    const seen = this.#seen;
+    const isLeader = seen.kind === 'answered' && seen.status.leaderId === seen.status.memberId;
+    if (!isLeader) this.#isAuthEnabled = null;
+    if (!isLeader || hasUser?.() !== true || !this.#isAuthDue()) return;
+    const before = this.#isAuthEnabled;
+    const read = withDeadline(
+      clock,
+      LOCAL_MS_MAX,
+      signal,
+      async (within) => await client.authState?.(within),
+    );
+    this.#isAuthEnabled = (await read.catch(() => null))?.isEnabled ?? null;
+    if (!signal.aborted && this.#isAuthEnabled !== before) onChange();
   }
 
   /**

@@ -57,7 +57,7 @@ export type Work =
     }
   /** Make the draft the member's data, then start etcd. */
   | { readonly kind: 'adopt-draft'; readonly identity: StoredIdentity }
-  | (Order & { readonly kind: 'run-job' | 'discard' | 'tls' | 'crash' })
+  | (Order & { readonly kind: 'run-job' | 'discard' | 'tls' | 'password' | 'crash' })
   /** A restart is already scheduled, so skip the delay and start etcd now. */
   | { readonly kind: 'retry-now' }
   | { readonly kind: 'stop'; readonly graceMs: number }
@@ -79,6 +79,7 @@ export function workFor(view: MemberView, order: Order): Work {
         : { kind: 'stop', graceMs: order.args.graceMs };
     case 'run-job':
     case 'tls':
+    case 'password':
     case 'crash':
       return order;
     case 'start-draft':

@@ -10,6 +10,7 @@ import { EtcdMonitor, type PollResult, UNSETTLED_MS } from './etcd-monitor.ts';
 import { EtcdProcess, type LastExit } from './etcd-process.ts';
 import { checkPollResult, type MemberView, type Work } from './member-decisions.ts';
 import { describeHolder, type Orphans, type PortHolder } from './orphans.ts';
+import type { PasswordHolder } from './password-holder.ts';
 import type { ExitDecision } from './restart-policy.ts';
 import type { StatusDraft } from './status-board.ts';
 import type { StoredIdentity } from './volume.ts';
@@ -21,6 +22,7 @@ export interface MemberEtcdOptions extends EtcdCommandOptions {
   readonly orphans: Orphans;
   /** Creates an etcd client for the given URL. The supervisor closes the client. */
   readonly etcd: (url: string) => EtcdClient | Promise<EtcdClient>;
+  readonly password?: PasswordHolder;
   readonly log: Logger;
   /** Called for every etcd log line. */
   readonly etcdLog: (line: string) => void;
@@ -92,11 +94,11 @@ export class MemberEtcd {
 
   status(): Pick<
     StatusDraft,
-    'etcd' | 'probe' | 'needsUser' | 'program' | 'portsTaken' | 'differs' | 'openFilesMax' | 'tls'
+    'etcd' | 'probe' | 'needsUser' | 'program' | 'portsTaken' | 'differs' | 'openFilesMax' | 'tls' | 'login'
   > {
     const { state, pid, restarts, lastExit, servesPeers } = this.process;
     const version = this.#options.etcdVersion.text;
-    const { credentials } = this.#options;
+    const { credentials, password } = this.#options;
     const running = state === 'running' ? this.#setup : null;
     const wasStarted = state !== 'down' || lastExit !== null;
     return {
@@ -107,6 +109,13 @@ export class MemberEtcd {
       openFilesMax: this.#options.openFilesMax,
       portsTaken: this.#portHolders.map(({ port }) => port),
       differs: state === 'backing-off' && reportsInconsistency(lastExit?.line ?? ''),
+      ...(password && {
+        login: {
+          publicKey: password.publicKey,
+          passwordId: password.id(),
+          isRequired: this.#running?.monitor.isAuthEnabled() ?? null,
+        },
+      }),
       ...(credentials && {
         tls: { publicKey: credentials.publicKey(), stored: credentials.stored(), running },
       }),
@@ -195,14 +204,19 @@ export class MemberEtcd {
     return this.#portHolders.length === 0 ? null : this.#portHolders.map(describeHolder).join('; ');
   }
 
+  storePassword(delivery: Parameters<PasswordHolder['store']>[0]): void {
+    this.#options.password?.store(delivery);
+    this.#running?.monitor.noteChange({ keepsQuorum: true });
+  }
+
   async #monitor(ended: AbortSignal): Promise<void> {
     const { clock, launch } = this.#options;
-    const client = await this.#options.etcd(
-      securestClientUrlOf({ ...launch, host: '127.0.0.1', tls: this.#setup }),
-    );
+    const url = securestClientUrlOf({ ...launch, host: '127.0.0.1', tls: this.#setup });
+    const client = await this.#options.etcd(url);
     const monitor = new EtcdMonitor({
       clock,
       client,
+      hasUser: () => url.startsWith('https:') || this.#options.password?.id() != null,
       onPoll: async (look) => await this.#noteLook(look),
       onRefused: () => this.#noteServing(),
       onQuorum: (atMs) => {

@@ -32,7 +32,7 @@ export interface OrderWorkOptions {
 }
 
 /** Orders that are allowed even if the current epoch's files are corrupt, because a recovery replaces that epoch. */
-const RECOVERY_ORDERS: ReadonlySet<OrderKind> = new Set(['fence', 'tls', 'run-job', 'discard']);
+const RECOVERY_ORDERS: ReadonlySet<OrderKind> = new Set(['fence', 'tls', 'password', 'run-job', 'discard']);
 
 /** The time that a supervisor takes to send its receipt before it kills itself. */
 const RECEIPT_MS = 10;
@@ -123,6 +123,9 @@ export class OrderWork {
       case 'tls':
         await volume.storeCredentials(work.args);
         return done('stored the TLS state');
+      case 'password':
+        etcd.storePassword(work.args);
+        return done('stored the password');
       case 'retry-now':
         etcd.process.retryNow();
         return done('etcd is restarting');

@@ -152,7 +152,7 @@ export const memberStatusSchema = z.object({
   /** Set while etcd is defragmenting and may therefore not respond. Added in protocol version 2. */
   busy: z.enum(['defragmenting']).nullable().default(null),
   /**
-   * Set if etcd is running but requires authentication. The supervisor has no credentials, so it cannot change the
+   * Set if etcd is running but requires authentication. The supervisor cannot log in, so it cannot change the
    * cluster. Some etcd versions also reject status requests. Added in protocol version 2.
    */
   needsUser: z
@@ -174,6 +174,17 @@ export const memberStatusSchema = z.object({
   canCrash: z.literal(true).optional(),
   /** Absent if the supervisor is too old to take part in a recovery. */
   recovery: recoveryStatusSchema.optional(),
+  /** Absent if the supervisor is too old to log in to etcd. */
+  login: z
+    .object({
+      /** The key to which the scheduler encrypts the password. */
+      publicKey: z.string(),
+      /** The ID of the last `password` order. */
+      passwordId: z.string().nullable(),
+      /** Whether etcd's authentication is enabled, or `null` if this member does not know. The leader finds out. */
+      isRequired: z.boolean().nullable(),
+    })
+    .optional(),
   /** Absent if the supervisor is too old for TLS. */
   tls: tlsStatusSchema.optional(),
 });

@@ -103,6 +103,18 @@ const kinds = [
       revocationList: z.base64().min(1).nullable(),
     }),
   }),
+  /**
+   * Keep the password of etcd's user root in memory. `sealed` is encrypted to the key in the status. A learner logs in
+   * at `voterUrl`. A supervisor supports this order only if its status includes the `login` field.
+   */
+  z.strictObject({
+    kind: z.literal('password'),
+    args: z.strictObject({
+      id: z.string().min(1).max(400),
+      sealed: z.base64(),
+      voterUrl: z.url().nullable(),
+    }),
+  }),
   /** Transfer leadership to the given voter, if the local member is the leader. */
   z.strictObject({ kind: z.literal('move-leader'), args: z.strictObject({ memberId: etcdId }) }),
   /**

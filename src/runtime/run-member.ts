@@ -5,6 +5,7 @@ import * as z from 'zod';
 import { BUILD_ID, VERSION } from '../base/build.ts';
 import type { Clock } from '../base/ports.ts';
 import { listenHosts } from '../etcd/arguments.ts';
+import { createLogin, type Login } from '../etcd/login.ts';
 import type { EtcdClient } from '../etcd/port.ts';
 import { checkEtcd } from '../member/etcd-check.ts';
 import { etcdEnvironment } from '../member/etcd-command.ts';
@@ -30,6 +31,7 @@ import { createLogger } from './log/logger.ts';
 import { createSystemClock } from './machine/clock.ts';
 import { fitConnections, readOpenFilesLimit } from './machine/open-files.ts';
 import { createProcesses } from './machine/processes.ts';
+import { createPasswordHolder } from './password/member-password.ts';
 import { StartError } from './start-error.ts';
 
 /**
@@ -74,7 +76,8 @@ export async function runMember(options: {
   const connectionsMax = fitConnections(CONNECTIONS_MAX, openFilesMax, log);
   const volume = createFileVolume(volumePath, volumeOptions(launch, workDirectory));
   const credentials = createFileCredentials(() => volume.roots().data, log);
-  const loadClients = createClientLoader(clock, credentials);
+  const password = createPasswordHolder();
+  const loadClients = createClientLoader(clock, credentials, createLogin(password.secret, clock));
   let jobs: JobWork | null = null;
   const parts: SupervisorOptions = {
     launch,
@@ -83,6 +86,7 @@ export async function runMember(options: {
     processes: isOnVolume ? withEtcdVerified(processes, volumePath, (error) => stop.abort(error)) : processes,
     volume,
     credentials,
+    password,
     loadJobs: async () => {
       const { createMemberJobs } = await importJobs(isOnVolume ? stop : null);
       jobs ??= createMemberJobs(parts, volume, credentials);
@@ -136,6 +140,7 @@ async function importJobs(stop: AbortController | null): Promise<typeof import('
 function createClientLoader(
   clock: Clock,
   credentials: FileCredentials,
+  login: Login,
 ): () => Promise<{ connect(url: string): EtcdClient }> {
   const load = async () => {
     const [{ createEtcdClient }, { createConnector }] = await Promise.all([
@@ -145,7 +150,7 @@ function createClientLoader(
     // Save the compile cache now. Node.js would save it only on a normal exit, but a fast start matters most after a
     // crash.
     flushCompileCache();
-    const connector = createConnector({ identity: credentials.clientIdentity });
+    const connector = createConnector({ identity: credentials.clientIdentity, login });
     return { connect: (url: string) => createEtcdClient(connector.etcd(url), clock, connector.http) };
   };
   let loaded: ReturnType<typeof load> | null = null;

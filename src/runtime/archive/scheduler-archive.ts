@@ -39,7 +39,7 @@ const SPARE_BYTES = 32 * 1024 * 1024;
 export async function archiveAccessOf(
   options: SchedulerOptions,
   clock: Clock,
-  connector: Pick<Connector, 'etcd'> = { etcd: (url) => ({ url }) },
+  connector: Pick<Connector, 'etcd'> & Partial<Pick<Connector, 'http'>> = { etcd: (url) => ({ url }) },
 ): Promise<ArchiveAccess | null> {
   if (options.archive === null) return null;
   const place = placeOf(options.archive, options);
@@ -65,7 +65,7 @@ export async function archiveAccessOf(
         return { ...(await open(true, signal).catch(refuse)), put: refuse, remove: refuse, growing: null };
       }
     },
-    connect: (url) => createStreamClient(connector.etcd(url), clock),
+    connect: (url) => createStreamClient(connector.etcd(url), clock, connector.http),
     openSpool: async () => {
       const store = await openDirectoryArchiveStore(path.join(options.stateDir, SPOOL_DIRECTORY));
       return {

@@ -3,6 +3,7 @@ import type { Duplex } from 'node:stream';
 import { createSecureContext, type TLSSocket } from 'node:tls';
 import { keepNewest } from '../../base/newest-entries.ts';
 import type { HttpRequest, HttpTransport } from '../../base/ports.ts';
+import type { Login } from '../../etcd/login.ts';
 import type { ClientIdentity, EtcdEndpoint } from '../../etcd/port.ts';
 import { type Members, TLS_REQUIRED_STATUS } from '../../protocol/members-port.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
@@ -25,6 +26,8 @@ export interface ConnectorOptions {
   readonly identity?: () => ClientIdentity | null;
   /** Supervisors accept the order key in place of an identity. That depends on no CA and on no date. */
   readonly orderKey?: () => OrderKey | null;
+  /** For an etcd that has authentication but no TLS. */
+  readonly login?: Login | undefined;
 }
 
 /** Each identity and each pin has its own pool. The connections of a forgotten pool close once they are idle. */
@@ -64,7 +67,7 @@ export function createConnector(options: ConnectorOptions = {}): Connector {
       dataFile: (url, request, signal) => toSupervisor(request.pin).dataFile(url, request, signal),
     },
     http: { request: async (request) => await byIdentity().request(request) },
-    etcd: (url) => ({ url, identity }),
+    etcd: (url) => ({ url, identity, login: options.login }),
     close: async () => void (await Promise.all([...pools.values()].map((one) => one.close()))),
   };
 }
