@@ -2,11 +2,14 @@ import { type Archiver, type ArchiverOptions, startArchiver } from '../../src/ba
 import { type Archive, beginEpoch, createArchive, type Epoch } from '../../src/backup/log/archive.ts';
 import type { ArchiveStore } from '../../src/backup/store/store-port.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
+import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { createSystemIds } from '../../src/runtime/machine/ids.ts';
 import { never } from '../backup/sample-log.ts';
 import { testRestoreInMemory } from '../backup/test-restores.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { clock } from '../wait.ts';
+
+const http = createHttpTransport();
 
 export interface ArchiveTarget {
   readonly archive: Archive;
@@ -25,7 +28,7 @@ export function archiveEtcd(
       ...target,
       generation: 1,
       members: () => Promise.resolve([{ url }]),
-      connect: (member) => createStreamClient({ url: member }, clock),
+      connect: (member) => createStreamClient({ url: member }, clock, http),
       clock,
       ids: createSystemIds(),
       logger: silentLogger,

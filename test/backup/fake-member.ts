@@ -18,6 +18,7 @@ export interface FakeMember {
   connect(url: string): StreamClient;
   /** `null` simulates a member that does not report an auth revision. */
   authRevision: bigint | null;
+  isAuthEnabled?: boolean;
   /** The data of a full backup. */
   snapshot: () => AsyncIterable<Uint8Array>;
 }
@@ -132,7 +133,12 @@ export function createFakeMember({
         },
         leaseTtl: async (id, signal) => await ask(signal, () => (id % 8n === 0n ? null : id * 2n)),
         hashKv: async (at, signal) => await ask(signal, () => hashAt(BigInt(at))),
-        authRevision: async (signal) => await ask(signal, () => member.authRevision),
+        authState: async (signal) =>
+          await ask(signal, () =>
+            member.authRevision === null
+              ? null
+              : { isEnabled: member.isAuthEnabled === true, revision: member.authRevision },
+          ),
         close: () => closed.abort(),
       };
     },

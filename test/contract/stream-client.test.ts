@@ -15,7 +15,6 @@ describe('the fake member used by the archive tests', () =>
         member.authRevision = (member.authRevision ?? 0n) + 1n;
         await Promise.resolve();
       },
-      reportsAuth: true,
       close: async () => await Promise.resolve(),
     });
   }));

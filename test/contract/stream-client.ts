@@ -15,8 +15,6 @@ export interface StreamSubject {
   /** Creates a lease. */
   grant(): Promise<{ readonly id: bigint; readonly ttlSeconds: bigint }>;
   changeUsers(): Promise<void>;
-  /** Whether the member reports its authentication revision. */
-  readonly reportsAuth: boolean;
   close(): Promise<void>;
 }
 
@@ -91,7 +89,7 @@ export function streamClientContract(start: () => Promise<StreamSubject>): void 
     expect(await codeOf(own.status(within(5000)))).toBe('aborted');
     expect(await codeOf(own.snapshot(within(5000))[Symbol.asyncIterator]().next())).toBe('aborted');
     expect(await codeOf(client.hashKv('0', AbortSignal.abort()))).toBe('aborted');
-    expect(await codeOf(client.authRevision(AbortSignal.abort()))).toBe('aborted');
+    expect(await codeOf(client.authState(AbortSignal.abort()))).toBe('aborted');
   });
 
   test('a snapshot ends with the hash of its content, and contains the latest reported revision', async () => {
@@ -110,14 +108,10 @@ export function streamClientContract(start: () => Promise<StreamSubject>): void 
     expect(await client.leaseTtl(GONE_LEASE, within(5000))).toBeNull();
   });
 
-  test('if the member reports an auth revision, changing a user increases it and snapshots include it', async () => {
-    const before = await client.authRevision(within(5000));
+  test('changing a user increases the auth revision, and snapshots include it', async () => {
+    const before = (await client.authState(within(5000)))?.revision;
     await subject.changeUsers();
-    const after = await client.authRevision(within(5000));
-    if (!subject.reportsAuth) {
-      expect([before, after]).toEqual([null, null]);
-      return;
-    }
+    const after = (await client.authState(within(5000)))?.revision;
     expect(after).toBeGreaterThan(before ?? 0n);
     const pieces: Uint8Array[] = [];
     for await (const piece of client.snapshot(within(10_000))) pieces.push(piece);

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { listFulls } from '../../src/backup/log/full.ts';
 import { createEtcdClient, createKvClient } from '../../src/etcd/client.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
+import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { archiveEtcd, createArchiveTarget } from '../archive/archiving.ts';
 import { never } from '../backup/sample-log.ts';
 import { type StreamSubject, streamClientContract } from '../contract/stream-client.ts';
@@ -22,7 +23,7 @@ async function startSubject(binary: EtcdBinary): Promise<StreamSubject & { reado
   let users = 0;
   return {
     url,
-    connect: () => createStreamClient({ url }, clock),
+    connect: () => createStreamClient({ url }, clock, createHttpTransport()),
     write: async () => {
       writes += 1;
       await kv.put(`key/${writes % 7}`, 'v'.repeat(writes), never);
@@ -36,7 +37,6 @@ async function startSubject(binary: EtcdBinary): Promise<StreamSubject & { reado
       users += 1;
       await otherClient.auth.userAdd({ name: `user-${users}`, password: 'x' });
     },
-    reportsAuth: binary.version.minor >= 5,
     close: async () => {
       kv.close();
       plain.close();
@@ -72,10 +72,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         await until('the first full backup', 20_000, () => archiver.status().lastFull);
         expect(await fulls()).toEqual(['1']);
         await subject.changeUsers();
-        if (subject.reportsAuth)
-          await until('the second full backup', 20_000, async () => (await fulls()).length === 2);
-        else await archiver.fullNow('test');
-        // The full backup records the new auth revision even if etcd's API does not report it.
+        await until('the second full backup', 20_000, async () => (await fulls()).length === 2);
         expect(await fulls()).toEqual(['1', '2']);
         await clock.sleep(200);
         expect(await fulls()).toHaveLength(2);

@@ -135,9 +135,9 @@ export function createModelStreams(options: ModelStreamsOptions): ModelStreams {
       watchAll: (start, signal) => watch(start, own(signal)),
       snapshot: (signal) => snapshot(own(signal)),
       leaseTtl: async () => await Promise.resolve(null),
-      authRevision: async (signal) => {
+      authState: async (signal) => {
         await client.confirmQuorum(signal);
-        return AUTH_REVISION;
+        return { isEnabled: false, revision: AUTH_REVISION };
       },
       close: () => {
         closed.abort();

@@ -55,7 +55,7 @@ function killableClient(client: StreamClient, killable: KillableProcess): Stream
     status: async (signal) => await own.status(signal),
     hashKv: async (revision, signal) => await own.hashKv(revision, signal),
     leaseTtl: async (lease, signal) => await own.leaseTtl(lease, signal),
-    authRevision: async (signal) => await own.authRevision(signal),
+    authState: async (signal) => await own.authState(signal),
     snapshot: (signal) => killable.stream(client.snapshot(signal)),
     watchAll: (start, signal) => killable.stream(client.watchAll(start, signal)),
     close: () => {

@@ -123,7 +123,7 @@ export const ARCHIVER_LIMITS: ArchiverLimits = {
   segmentBytesMax: 64 * 1024 * 1024,
   segmentAgeMsMax: 10 * 60 * 1000,
   proofMs: 5 * 60 * 1000,
-  authMs: 30 * 1000,
+  authMs: 5 * 1000,
   logBytesPerFull: 1024 * 1024 * 1024,
   silenceMsMax: 10 * 1000,
 };
@@ -369,13 +369,13 @@ class RunningArchiver implements Archiver {
   }
 
   async #watchAuth(): Promise<void> {
-    const { connect, clock, logger } = this.#options;
     const archived = (): bigint | null => {
       const authRevision = this.#fulls.status().lastFull?.document.authRevision ?? null;
       return authRevision === null ? null : BigInt(authRevision);
     };
     const onChange = (authRevision: bigint): void => this.#fulls.needAfterAuthChange(authRevision);
-    const options = { connect, clock, logger, intervalMs: this.#limits.authMs, archived, onChange };
+    const onEnabled = (): void => this.#fulls.needWithAuthentication();
+    const options = { ...this.#options, intervalMs: this.#limits.authMs, archived, onChange, onEnabled };
     await watchAuth({ ...options, member: () => this.#memberUrl }, this.#shutdown.stopping);
   }
 

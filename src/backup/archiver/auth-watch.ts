@@ -1,7 +1,7 @@
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { StreamClient } from '../../etcd/port.ts';
+import type { AuthState, StreamClient } from '../../etcd/port.ts';
 
 export interface AuthWatchOptions {
   /** Returns the URL of the member being watched, or `null` if no member is being watched. */
@@ -14,22 +14,31 @@ export interface AuthWatchOptions {
   readonly archived: () => bigint | null;
   /** Called once for each detected change to users or roles, unless the latest full backup contains the change. */
   readonly onChange: (authRevision: bigint) => void;
+  /**
+   * Called when authentication is first seen enabled. That does not change the auth revision, and a full backup's
+   * description does not record it. So it is also called once if authentication was enabled before the archiver started.
+   */
+  readonly onEnabled: () => void;
 }
 
 const REQUEST_TIMEOUT_MS = 5_000;
 
 /**
  * Polls for changes to users and roles until `signal` aborts. Polling is needed because watches do not report these
- * changes. Polling does not work on etcd 3.4, so there the changes are not archived until the next full backup.
+ * changes.
  */
 export async function watchAuth(options: AuthWatchOptions, signal: AbortSignal): Promise<void> {
   const { clock } = options;
   let lastSeen: bigint | null = null;
+  let wasEnabled = false;
   for (;;) {
     await clock.sleep(options.intervalMs, signal);
     if (signal.aborted) return;
-    const seen = await authRevisionOf(options, signal);
-    if (seen === null) continue;
+    const state = await authStateOf(options, signal);
+    if (state === null) continue;
+    const { revision: seen, isEnabled } = state;
+    if (isEnabled && !wasEnabled) options.onEnabled();
+    wasEnabled = isEnabled;
     const archived = options.archived();
     const before = lastSeen === null || (archived !== null && archived > lastSeen) ? archived : lastSeen;
     lastSeen = seen;
@@ -37,13 +46,13 @@ export async function watchAuth(options: AuthWatchOptions, signal: AbortSignal):
   }
 }
 
-async function authRevisionOf(options: AuthWatchOptions, signal: AbortSignal): Promise<bigint | null> {
+async function authStateOf(options: AuthWatchOptions, signal: AbortSignal): Promise<AuthState | null> {
   const { clock, logger } = options;
   const url = options.member();
   if (url === null) return null;
   const client = options.connect(url);
   try {
-    return await withDeadline(clock, REQUEST_TIMEOUT_MS, signal, (within) => client.authRevision(within));
+    return await withDeadline(clock, REQUEST_TIMEOUT_MS, signal, (within) => client.authState(within));
   } catch (error) {
     logger.debug('failed to read the auth revision', { problem: describeError(error) });
     return null;

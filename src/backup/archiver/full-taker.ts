@@ -136,6 +136,15 @@ export class FullTaker {
     });
   }
 
+  /** Schedules a full backup from which a cluster with authentication can be restored. */
+  needWithAuthentication(): void {
+    this.#need({
+      reason: 'etcd’s authentication is enabled',
+      verify: false,
+      isMet: (_full, isLater) => isLater,
+    });
+  }
+
   /** Schedules a full backup after a downgrade, because etcd cannot start from the data of a newer minor version. */
   needReadableBy(etcdVersion: string): void {
     const reason = `etcd ${etcdVersion} cannot start from the last full backup`;

@@ -1,0 +1,78 @@
+import { readBody } from '../base/body.ts';
+import type { HttpTransport } from '../base/ports.ts';
+import type { UnaryMethod } from './messages.ts';
+import { type AuthState, EtcdError } from './port.ts';
+import { decodeFields, encodeFields, textOf, uint64Of } from './protobuf.ts';
+
+type Call = <Request, Response>(
+  method: UnaryMethod<Request, Response>,
+  request: Request,
+  signal: AbortSignal,
+) => Promise<Response>;
+
+const authenticateMethod: UnaryMethod<{ name: string; password: string }, { token: string }> = {
+  path: '/etcdserverpb.Auth/Authenticate',
+  encode: ({ name, password }) =>
+    encodeFields([
+      [1, name],
+      [2, password],
+    ]),
+  decode: (bytes) => ({ token: textOf(decodeFields(bytes), 2) }),
+};
+
+const authStatusMethod: UnaryMethod<null, AuthState> = {
+  path: '/etcdserverpb.Auth/AuthStatus',
+  encode: () => encodeFields([]),
+  decode: (bytes) => {
+    const fields = decodeFields(bytes);
+    return { isEnabled: uint64Of(fields, 2) !== 0n, revision: uint64Of(fields, 3) };
+  },
+};
+
+/** Resolves with a token, or with `null` if authentication is disabled. Rejects with `wrong-password`. */
+export async function authenticate(
+  call: Call,
+  user: { readonly name: string; readonly password: string },
+  signal: AbortSignal,
+): Promise<string | null> {
+  try {
+    return (await call(authenticateMethod, user, signal)).token;
+  } catch (error) {
+    if (error instanceof EtcdError && error.code === 'auth-disabled') return null;
+    throw error;
+  }
+}
+
+const METRICS_BYTES_MAX = 4 * 1024 * 1024;
+
+/**
+ * Implements `authState` of the clients.
+ * @param clusterVersion AuthStatus is an entry in the Raft log, on which etcd 3.4 panics. It must not be sent even to a
+ * newer member while the cluster may still contain an old one.
+ */
+export async function readAuthState(
+  { call, transport, url }: { readonly call: Call; readonly transport: HttpTransport; readonly url: string },
+  clusterVersion: string | null,
+  signal: AbortSignal,
+): Promise<AuthState | null> {
+  if (clusterVersion === null) return null;
+  if (!/^3\.[0-4]\./.test(clusterVersion)) return await call(authStatusMethod, null, signal);
+  const metrics = await transport.request({
+    method: 'GET',
+    url: new URL('/metrics', url).href,
+    headers: {},
+    signal,
+  });
+  const { text } = await readBody(metrics.body, METRICS_BYTES_MAX);
+  const revision = Number(/^etcd_debugging_auth_revision (\S+)$/m.exec(text)?.[1]);
+  if (!Number.isSafeInteger(revision)) return null;
+  // The only way to ask etcd 3.4 whether authentication is enabled is a login.
+  const isEnabled = await authenticate(call, { name: '', password: '' }, signal).then(
+    (token) => token !== null,
+    (error: unknown) => {
+      if (error instanceof EtcdError && error.code === 'wrong-password') return true;
+      throw error;
+    },
+  );
+  return { isEnabled, revision: BigInt(revision) };
+}

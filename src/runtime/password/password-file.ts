@@ -1,0 +1,71 @@
+import { randomUUID } from 'node:crypto';
+import { describeError } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { createLogin, type Login } from '../../etcd/login.ts';
+import type { EtcdPassword } from '../../framework/members/password-delivery.ts';
+import { readSecretText } from '../machine/secret-file.ts';
+import { sharedRead } from '../machine/shared-read.ts';
+import { StartError } from '../start-error.ts';
+import { seal } from './sealed-password.ts';
+
+export interface PasswordFile extends EtcdPassword {
+  /** For the scheduler's own connections to etcd. */
+  readonly login: Login;
+}
+
+const OPTION = '--etcd-password-file';
+const REFRESH_MS = 1_000;
+const CHARACTERS_MAX = 1024;
+
+/**
+ * Reads the password of etcd's user root, and keeps reading it while it is asked for. If the file becomes unusable, the
+ * last password stays in use. Rejects with a {@link StartError}.
+ */
+export async function openPasswordFile(
+  file: string | null,
+  clock: Clock,
+  log: Logger,
+): Promise<PasswordFile | undefined> {
+  if (file === null) return undefined;
+  let known = { password: await readPassword(file), id: randomUUID() };
+  let readAtMs = clock.monotonicMs();
+  let problem: string | null = null;
+  const read = sharedRead(clock, async () => await readPassword(file));
+  const refresh = async (): Promise<void> => {
+    try {
+      const password = await read();
+      problem = null;
+      if (password === known.password) return;
+      known = { password, id: randomUUID() };
+      log.info('the password of etcd’s user root has changed', { file });
+    } catch (error) {
+      if (problem !== describeError(error)) log.warn('the last password of etcd stays in use', { error });
+      problem = describeError(error);
+    }
+  };
+  const current = (): typeof known => {
+    if (clock.monotonicMs() - readAtMs >= REFRESH_MS) {
+      readAtMs = clock.monotonicMs();
+      void refresh();
+    }
+    return known;
+  };
+  return {
+    id: () => current().id,
+    sealFor: (publicKey) => seal(known.password, publicKey),
+    login: createLogin(() => ({ password: current().password, voterUrl: null }), clock),
+  };
+}
+
+/** A password may contain spaces, so only the line breaks after it are removed. */
+async function readPassword(file: string): Promise<string> {
+  const password = (await readSecretText(OPTION, file)).replace(/[\r\n]+$/, '');
+  if (password !== '' && password.length <= CHARACTERS_MAX && !/[\r\n]/.test(password)) return password;
+  throw new StartError(
+    'secret-unreadable',
+    `${file} (${OPTION}) is empty, is too long or has several lines`,
+    {
+      hint: 'The file must contain only the password of etcd’s user root.',
+    },
+  );
+}
