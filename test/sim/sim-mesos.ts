@@ -31,6 +31,8 @@ export interface SimMesos {
   transport(fromHost: string): { readonly transport: HttpTransport; readonly end: () => void };
   /** The number of requests that the master has received. */
   requests(): number;
+  /** Whether a scheduler has asked for this task to be killed. A drain or a teardown kills tasks too. */
+  wasKillSent(task: string): boolean;
   readonly agents: readonly SimAgent[];
   agentAt(host: string): SimAgent;
   /** Whether the agent is running and has two-way connectivity with a leading master. */
@@ -115,6 +117,7 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
   const links = new Map<string, Link>();
   let exchangeCount = 0;
   let requests = 0;
+  const kills = new Set<string>();
 
   const passToMaster = (input: MasterInput) => {
     for (const output of master?.handle(input, now()) ?? []) carryOut(output);
@@ -246,7 +249,11 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
   const transport = (fromHost: string) => {
     const ended = new AbortController();
     return {
-      transport: createMemoryTransport(({ gone, ...given }) => request(fromHost, given, gone, ended.signal)),
+      transport: createMemoryTransport(({ gone, ...given }) => {
+        if (given.body?.includes('"type":"KILL"') === true)
+          kills.add(JSON.parse(given.body).kill.task_id.value);
+        return request(fromHost, given, gone, ended.signal);
+      }),
       end: () => ended.abort('ended'),
     };
   };
@@ -442,6 +449,7 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
   return {
     transport,
     requests: () => requests,
+    wasKillSent: (task) => kills.has(task),
     agents,
     canReach: (host) =>
       master !== null &&
