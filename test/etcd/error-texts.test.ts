@@ -31,7 +31,7 @@ test('explains the error that etcd returns for an anonymous request', () => {
   const error = etcdErrorOf('Snapshot', 2, 'auth: user name is empty', null);
   expect(error.code).toBe('needs-user');
   expect(error.message).toBe(
-    'Snapshot: etcd authentication is enabled, but etcd-mesos has no etcd user: auth: user name is empty',
+    'Snapshot: etcd authentication is enabled, but etcd-mesos cannot log in as root: auth: user name is empty',
   );
 });
 

@@ -47,8 +47,9 @@ describe('members that require a user even for their status', () => {
     expect(world.last?.health).toEqual({ state: 'needs-user', voters: 3, healthyVoters: 3, leader: null });
     expect(codes(world)).toEqual(['needs-user']);
     expect(reasonOf(world)).toBe(
-      'etcd authentication is enabled (reported by etcd-0, etcd-1, etcd-2), but etcd-mesos has no credentials; ' +
-        'run `etcdctl auth disable`. Membership changes are suspended until authentication is disabled',
+      'etcd authentication is enabled (reported by etcd-0, etcd-1, etcd-2), but etcd-mesos cannot log in; ' +
+        'put the password of the user root in --etcd-password-file, or run `etcdctl auth disable`. ' +
+        'Repairs and backups are suspended until then',
     );
     world.asksForUser = 'no';
     world.step();

@@ -1,11 +1,12 @@
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
+import type { Membership } from './membership.ts';
 
 /*
- * Supervisors have no etcd credentials, so they cannot read a member's status once an operator enables authentication.
- * The members still serve authenticated clients. The scheduler must therefore not assume that quorum is lost, and must
- * not restart or replace these members.
+ * With a certificate or root's password, supervisors work the same with and without etcd's authentication. This file is
+ * about supervisors that have neither. Their members still serve authenticated clients, so the scheduler must not assume
+ * that quorum is lost, and must not restart or replace them.
  */
 
 /** Whether etcd is running but rejects status requests because authentication is enabled. */
@@ -19,13 +20,13 @@ export function seatsHidingStatus(pass: Pass): readonly DraftSeat[] {
     .map(({ seat }) => seat);
 }
 
-/** Returns an error message if etcd authentication is enabled, or `null` otherwise. */
+/** Returns an error message if etcd demands a user and the supervisors cannot log in, or `null` otherwise. */
 export function authenticationObstacle(pass: Pass): Objection {
   const reporters = [...new Set(seatsNeedingUser(pass).map(({ seat }) => seat.slot))].join(', ');
   if (reporters === '') return null;
   return (
-    `etcd authentication is enabled (reported by ${reporters}), but etcd-mesos has no credentials; ` +
-    'run `etcdctl auth disable`'
+    `etcd authentication is enabled (reported by ${reporters}), but etcd-mesos cannot log in; ` +
+    'put the password of the user root in --etcd-password-file, or run `etcdctl auth disable`'
   );
 }
 
@@ -34,14 +35,14 @@ interface SeatStatus {
   readonly status: MemberStatus;
 }
 
-/** Returns the seats whose members require credentials. The list is empty if authentication is known to be off. */
+/** Returns the seats whose members require credentials. The list is empty if any supervisor gets through. */
 function seatsNeedingUser(pass: Pass): readonly SeatStatus[] {
   const reporters = pass.record.seats.flatMap((seat): SeatStatus[] => {
     const status = freshStatus(pass, seat);
     return status === null ? [] : [{ seat, status }];
   });
-  // Authentication has been disabled if any member can complete a linearizable read without credentials. Members that
-  // still require credentials are just lagging behind.
+  // If any supervisor can complete a linearizable read, the others are about to log in, or their members are about to
+  // learn that authentication was disabled.
   const isOff = reporters.some(
     ({ status: { probe, needsUser } }) =>
       needsUser === null && probe !== null && probe.confirmedMembers !== null,
@@ -51,4 +52,15 @@ function seatsNeedingUser(pass: Pass): readonly SeatStatus[] {
 
 export function whyMembersUnknown(pass: Pass): string {
   return authenticationObstacle(pass) ?? 'no member can complete a linearizable read';
+}
+
+/** Records whether authentication is enabled, so that a recovery never switches it off unnoticed. */
+export function trackAuthentication(pass: Pass, membership: Membership | null): void {
+  const { record } = pass;
+  if (authenticationObstacle(pass) !== null) record.authentication = true;
+  else if (membership !== null) {
+    // A supervisor that is too old to log in gets through only if authentication is disabled.
+    const { login } = membership.contact.status;
+    record.authentication = login === undefined ? false : (login.isRequired ?? record.authentication);
+  }
 }
