@@ -33,6 +33,7 @@ const issueBody = z.strictObject({
   publicKey,
   lifetimeMs: z.number().int().min(1000).max(DURATION_MS_MAX).default(CLIENT_LIFETIME_MS),
   allowRoot: z.boolean().default(false),
+  transient: z.boolean().default(false),
 });
 
 export function tlsRoutes(source: TlsSource): readonly ApiRoute[] {
@@ -96,8 +97,9 @@ function issuingRoutes(source: TlsSource): readonly ApiRoute[] {
     const by = operatorOf(context);
     return await respond(context, source, (certificates) => certificates.issue({ ...request, by }));
   };
-  const forClient = withBody(issueBody, async (context, { allowRoot, ...body }) => {
-    if (body.name !== ROOT_USER || allowRoot) return await issue(context, { ...body, kind: 'client' });
+  const forClient = withBody(issueBody, async (context, { allowRoot, transient, ...body }) => {
+    const kind = transient ? 'transient' : 'client';
+    if (body.name !== ROOT_USER || allowRoot) return await issue(context, { ...body, kind });
     const hint = 'If you mean that, add --allow-root, or "allowRoot": true in the body.';
     return problem(context, 400, 'a certificate for root has every right in etcd', hint);
   });
@@ -109,7 +111,7 @@ function issuingRoutes(source: TlsSource): readonly ApiRoute[] {
     {
       ...change(
         TLS_PATHS.issue,
-        'sign a client certificate, with a body of name, publicKey, and optionally lifetimeMs and allowRoot',
+        'sign a client certificate, with a body of name, publicKey, and optionally lifetimeMs, allowRoot and transient (no warning at its end)',
         forClient,
       ),
       access: 'certificate',

@@ -26,7 +26,7 @@ export interface ClientCertificates {
 }
 
 export interface ClientRequest extends Pick<Issued, 'name' | 'by'> {
-  readonly kind: 'client' | 'proxy';
+  readonly kind: 'client' | 'transient' | 'proxy';
   readonly publicKey: string;
   /** `null` for the lifetime that the members' certificates have. */
   readonly lifetimeMs: number | null;

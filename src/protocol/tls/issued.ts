@@ -16,9 +16,10 @@ const issuedSchema = z.strictObject({
   /**
    * All proxies that use one token share one entry and one serial number, also across renewals. etcd revokes by serial
    * number, so one line in the revocation list ends them all, however often proxies come and go. The entry
-   * becomes `former-proxy` when revoked proxies are readmitted.
+   * becomes `former-proxy` when revoked proxies are readmitted. A `transient` certificate serves one run of a
+   * command, so its end troubles nobody.
    */
-  kind: z.enum(['client', 'proxy', 'former-proxy']),
+  kind: z.enum(['client', 'proxy', 'former-proxy', 'transient']),
   serial: z.string().regex(/^[0-9a-f]{32}$/),
   /** The CA and the dates are those of the newest certificate. */
   authority: authorityId,
@@ -45,11 +46,11 @@ export function isBarred({ kind, revokedAtMs }: Issued): boolean {
   return kind === 'proxy' && revokedAtMs !== null;
 }
 
-/** The newest certificate that is not revoked, for each name and kind. */
+/** The newest certificate that is neither revoked nor transient, for each name and kind. */
 export function newestIssued<T extends Pick<Issued, 'name' | 'revokedAtMs'> & { readonly kind: string }>(
   issued: readonly T[],
 ): readonly T[] {
-  const inForce = issued.filter(({ revokedAtMs }) => revokedAtMs === null);
+  const inForce = issued.filter(({ kind, revokedAtMs }) => revokedAtMs === null && kind !== 'transient');
   return [...new Map(inForce.map((entry) => [`${entry.kind} ${entry.name}`, entry])).values()];
 }
 

@@ -46,7 +46,8 @@ function issue({ issued, authorities }: TlsRecord, entry: Issued, nowMs: number)
     return { answer: refused(`the proxies of ${name} were revoked`, hint) };
   }
   const matters = (one: Issued): boolean =>
-    one.notAfterMs + EXPIRED_KEPT_MS > nowMs && authorities.some(({ id }) => id === one.authority);
+    one.notAfterMs + (one.kind === 'transient' && one.revokedAtMs === null ? 0 : EXPIRED_KEPT_MS) > nowMs &&
+    authorities.some(({ id }) => id === one.authority);
   const kept = issued.filter((one) => one !== shared && (isBarred(one) || matters(one)));
   if (kept.length >= ISSUED_MAX) {
     const hint = 'A certificate is forgotten a week after its end, or after etcd-mesos tls rotate-ca.';
@@ -69,8 +70,8 @@ function revoke(
     return { answer: refused(`no certificate of ${name} is known`, 'etcd-mesos tls status lists them.') };
   }
   // An operator's own certificate may have the name of the proxies' token. Ending it must not stop their clients.
-  const clients = named.filter(({ kind }) => kind === 'client');
-  const meant = proxies || clients.length === 0 ? named : clients;
+  const isShared = named.some(({ kind }) => kind === 'client' || kind === 'transient');
+  const meant = named.filter(({ kind }) => proxies || !isShared || kind !== 'proxy');
   const isSpared = named.some((one) => !meant.includes(one) && !isBarred(one));
   const note = isSpared ? `; the proxies of ${name} keep theirs unless you add --proxies` : '';
   const ending = meant.filter(({ revokedAtMs }) => revokedAtMs === null);

@@ -1,0 +1,169 @@
+import { generateKeyPairSync, randomUUID } from 'node:crypto';
+import { expect, test } from 'vitest';
+import { createClientCertificates } from '../../../src/framework/tls/client-certificates.ts';
+import { tlsWarningsOf } from '../../../src/framework/view/tls-warnings.ts';
+import { createKeyPair } from '../../../src/protocol/api/tls.ts';
+import { recordSchema } from '../../../src/protocol/record/cluster-record.ts';
+import { ISSUED_MAX, revokedSerials } from '../../../src/protocol/tls/issued.ts';
+import { applyCertificateCommand } from '../../../src/reconcile/commands/certificate-commands.ts';
+import type { OperatorCommand } from '../../../src/reconcile/commands.ts';
+import { createMemoryAuthorities, readMemoryCertificate } from '../../sim/memory-authorities.ts';
+import { createVirtualClock } from '../../sim/virtual-clock.ts';
+import { CONFIG, record } from '../fixtures.ts';
+import { sampleView } from '../sample-view.ts';
+import { tlsRecordOf } from '../tls/tls-record.ts';
+import { apiOf, gateOf, NEAR } from './api-fixture.ts';
+
+const DAY_MS = 86_400_000;
+const TOKEN = 'the-token-that-has-all-rights';
+const { publicKey } = createKeyPair();
+
+/** The routes, the signing and the commands, on a record in memory. The token's name is root. */
+async function closedApi() {
+  const clock = createVirtualClock();
+  const authorities = createMemoryAuthorities(clock);
+  const authority = await authorities.create(null);
+  let stored = record({ tls: tlsRecordOf([authority]) });
+  const submit = (command: OperatorCommand) => {
+    if (command.kind !== 'certificate') throw new Error(`unexpected ${command.kind}`);
+    const applied = applyCertificateCommand(stored, command, clock.wallMs());
+    stored = applied.record;
+    return Promise.resolve(applied.answer);
+  };
+  const ids = { uuid: randomUUID };
+  const certificates = createClientCertificates({
+    authorities,
+    tls: () => stored.tls,
+    commands: { submit },
+    config: CONFIG,
+    clock,
+    ids,
+  });
+  const api = apiOf(sampleView(), {
+    submit,
+    certificates: () => certificates,
+    gate: gateOf(TOKEN, { tls: 'required' }),
+  });
+  const post = async (verb: string, body: unknown, token: string | null = TOKEN) => {
+    const headers = token === null ? {} : { authorization: `Bearer ${token}` };
+    const response = await api.request(
+      `/v1/tls/${verb}`,
+      { method: 'POST', headers, body: JSON.stringify(body) },
+      NEAR,
+    );
+    return { status: response.status, ...((await response.json()) as Record<string, string>) } as Record<
+      string,
+      unknown
+    >;
+  };
+  const issued = () => recordSchema.parse(stored).tls?.issued ?? [];
+  const warnings = () =>
+    tlsWarningsOf({ record: stored, observation: null, atMs: clock.wallMs() }).map(({ message }) => message);
+  return { clock, authorities, post, issued, warnings };
+}
+
+const rsaKey = generateKeyPairSync('rsa', { modulusLength: 512 }).publicKey.export({
+  type: 'spki',
+  format: 'der',
+});
+
+test.for([
+  [{ name: 'root', publicKey }, 'every right'],
+  [{ name: 'Etcd-Mesos-Peer', publicKey }, 'reserved'],
+  [{ name: 'a,CN=root', publicKey }, 'letters, digits'],
+  [{ name: 'root\n', publicKey }, 'letters, digits'],
+  [{ name: 'a', publicKey: rsaKey.toString('base64') }, 'P-256'],
+  [{ name: 'a', publicKey: `${publicKey}AAAA` }, 'P-256'],
+  [{ name: 'a', publicKey, hosts: ['etcd'] }, 'hosts'],
+  [{ name: 'a', publicKey, lifetimeMs: 0 }, 'lifetimeMs'],
+  [null, 'the body is wrong'],
+] as const)('a wrong request issues nothing: %$', async ([body, error]) => {
+  const { post, issued } = await closedApi();
+  expect(await post('issue', body)).toMatchObject({ status: 400, error: expect.stringContaining(error) });
+  expect(issued()).toEqual([]);
+});
+
+test('a local caller gets no certificate without a token', async () => {
+  const { post, issued } = await closedApi();
+  expect(await post('issue', { name: 'a', publicKey }, null)).toMatchObject({ status: 401 });
+  expect(await post('proxy', { publicKey }, null)).toMatchObject({ status: 401 });
+  expect(issued()).toEqual([]);
+});
+
+test('all certificates of a token’s proxies are revoked as one, and none is renewed until they are readmitted', async () => {
+  const { post, issued } = await closedApi();
+  const first = await post('proxy', { publicKey, name: 'ignored' });
+  expect(readMemoryCertificate(String(first['certificate']))).toMatchObject({
+    commonName: 'root',
+    use: 'client',
+    hosts: [],
+  });
+  expect(await post('proxy', { publicKey: createKeyPair().publicKey })).toMatchObject({
+    serial: first['serial'],
+  });
+  expect(issued()).toHaveLength(1);
+  await post('revoke', { name: 'root' });
+  expect(await post('proxy', { publicKey })).toMatchObject({
+    status: 409,
+    hint: expect.stringContaining('readmit root'),
+  });
+  await post('readmit', { name: 'root' });
+  const fresh = await post('proxy', { publicKey });
+  expect([fresh['status'], fresh['serial'] === first['serial']]).toEqual([200, false]);
+  expect(revokedSerials(issued())).toEqual([first['serial']]);
+});
+
+test('revoking a client spares the proxies of the same name, however often it is repeated', async () => {
+  const { post, issued } = await closedApi();
+  await post('proxy', { publicKey });
+  const { serial } = await post('issue', { name: 'root', publicKey, allowRoot: true });
+  for (const outcome of ['done', 'already']) {
+    expect(await post('revoke', { name: 'root' })).toMatchObject({
+      outcome,
+      message: expect.stringContaining('--proxies'),
+    });
+  }
+  expect(revokedSerials(issued())).toEqual([serial]);
+  await post('revoke', { name: 'root', proxies: true });
+  expect(revokedSerials(issued())).toHaveLength(2);
+});
+
+test('a full list refuses new certificates, but not revocations, and forgets only those that have long ended', async () => {
+  const { clock, post, issued } = await closedApi();
+  await post('proxy', { publicKey });
+  for (let count = 1; count < ISSUED_MAX; count += 1) await post('issue', { name: 'a', publicKey });
+  expect(await post('issue', { name: 'b', publicKey })).toMatchObject({ status: 409 });
+  expect(await post('proxy', { publicKey })).toMatchObject({ status: 200 });
+  for (const name of ['a', 'root']) await post('revoke', { name });
+  clock.jumpWall(366 * DAY_MS);
+  expect(await post('issue', { name: 'b', publicKey })).toMatchObject({ status: 409 });
+  clock.jumpWall(7 * DAY_MS);
+  await post('issue', { name: 'b', publicKey });
+  expect(issued().map(({ name }) => name)).toEqual(['root', 'b']);
+});
+
+test('a warning begins 30 days before a client’s certificate ends, and a new certificate ends it', async () => {
+  const { clock, post, warnings } = await closedApi();
+  await post('proxy', { publicKey });
+  const { serial } = await post('issue', { name: 'alice', publicKey });
+  await post('issue', { name: 'alice', publicKey, lifetimeMs: 333 * DAY_MS, transient: true });
+  clock.jumpWall(334 * DAY_MS);
+  expect(warnings()).toEqual([]);
+  clock.jumpWall(2 * DAY_MS);
+  expect(warnings()).toEqual([expect.stringContaining('the certificate of alice ends in 4w')]);
+  await post('issue', { name: 'alice', publicKey });
+  await post('revoke', { name: serial });
+  expect(warnings()).toEqual([]);
+  clock.jumpWall(3200 * DAY_MS);
+  expect(warnings()).toEqual([expect.stringContaining('the CA ends in')]);
+});
+
+test('without the CA’s key nothing is listed as issued, and the answer gives the way out', async () => {
+  const { authorities, post, issued } = await closedApi();
+  authorities.loseKeys();
+  expect(await post('issue', { name: 'a', publicKey })).toMatchObject({
+    status: 409,
+    hint: expect.stringContaining('rotate-ca'),
+  });
+  expect(issued()).toEqual([]);
+});
