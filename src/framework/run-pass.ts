@@ -12,6 +12,7 @@ import { createDecisionGuard } from './decision-guard.ts';
 import type { DrillKeeper } from './drills/drill-keeper.ts';
 import type { DataComparison } from './members/data-comparison.ts';
 import type { OrderSender } from './members/order-sender.ts';
+import type { DeliverPassword } from './members/password-delivery.ts';
 import type { StatusWatch, WatchTarget } from './members/status-watch.ts';
 import type { MesosDriver } from './mesos/driver.ts';
 import { createObserver, type Observed, type ObserverParts } from './observe.ts';
@@ -39,6 +40,7 @@ export interface PassParts extends ObserverParts, OfferMatcherOptions {
   readonly firstStartCheck: FirstStartCheck;
   readonly authorityKeeper: AuthorityKeeper;
   readonly deliveries: Deliveries;
+  readonly deliverPassword: DeliverPassword;
   readonly monitor: Monitor;
   readonly audit: (entry: object) => Promise<void>;
 }
@@ -137,6 +139,7 @@ function act(parts: PassParts, decision: Decision, match: Match, { seen, view }:
     monitor.onLaunch(launched);
     mesos.accept(call);
   }
+  parts.deliverPassword(record, decision);
   for (const action of decision.actions) {
     if (action.kind === 'order') orders.send(action, record);
     else if (mesos.kill(action)) {

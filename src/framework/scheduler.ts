@@ -31,6 +31,7 @@ import { createDrillKeeper, type Drills } from './drills/drill-keeper.ts';
 import { createWake, type LoopParts, runPasses } from './loop.ts';
 import { createDataComparison } from './members/data-comparison.ts';
 import { createOrderSender, describeOrder, type OrderResult } from './members/order-sender.ts';
+import { createPasswordDelivery, type EtcdPassword } from './members/password-delivery.ts';
 import { measureSpace, type SpaceMeasurement } from './members/space-measurement.ts';
 import { createStatusWatch } from './members/status-watch.ts';
 import { MesosDriver } from './mesos/driver.ts';
@@ -109,6 +110,7 @@ export interface SchedulerPorts extends OldClusterPorts {
   readonly orderKey: OrderKey;
   /** Without them, the cluster cannot use TLS. */
   readonly authorities?: Authorities | undefined;
+  readonly password?: EtcdPassword | undefined;
   /** The cluster's archive, or `null` if no archive is configured. */
   readonly archive: ArchiveAccess | null;
   readonly recovery: RecoveryPorts;
@@ -186,6 +188,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     drills: createDrillKeeper({ ...ports, onChange }),
     firstStartCheck,
     authorityKeeper: createAuthorityKeeper({ ...common, authorities }),
+    deliverPassword: createPasswordDelivery({ ...ports, orders }),
     deliveries: createDeliveries({ ...common, authorities, orders }),
   };
   const onPassed = options.onChange ?? (() => undefined);

@@ -247,6 +247,8 @@ export function describeOrder(body: OrderBody): string {
       return `change the peer URL of member ${body.args.memberId} to ${body.args.peerUrl}`;
     case 'tls':
       return 'store the certificates and TLS settings';
+    case 'password':
+      return 'keep the password of etcd’s user root';
     case 'move-leader':
       return `hand over the leadership to member ${body.args.memberId}`;
     case 'downgrade':

@@ -20,6 +20,7 @@ import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { createSystemRandom } from '../machine/random.ts';
+import { openPasswordFile } from '../password/password-file.ts';
 import { withFormerPath } from '../state/former-path.ts';
 import { openSchedulerState, type SchedulerState } from '../state/scheduler-state.ts';
 import { type ActiveSchedulerOptions, createActiveScheduler } from './active-scheduler.ts';
@@ -99,7 +100,8 @@ async function runWith(
   }
   const access = await openMasterAccess(options, sandbox);
   const clock = createSystemClock();
-  const tls = createSchedulerTls(options, clock, log);
+  const password = await openPasswordFile(options.etcdPasswordFile, clock, log);
+  const tls = createSchedulerTls(options, clock, log, password?.login);
   const archive = await archiveAccessOf(options, clock, tls.connector);
   const outputs = createProgramOutputs();
   const { fenceCommand, powerCheckCommand } = options;
@@ -121,6 +123,7 @@ async function runWith(
         wrapPorts,
         access,
         archive,
+        password,
         hostCommands,
         outputs,
         connectionsMax,
@@ -157,6 +160,7 @@ interface Parts {
   readonly wrapPorts: NonNullable<SchedulerInputs['wrapPorts']>;
   readonly access: MasterAccess;
   readonly archive: ArchiveAccess | null;
+  readonly password: SchedulerPorts['password'];
   readonly hostCommands: Pick<RecoveryPorts, 'fence' | 'checkPower'>;
   readonly outputs: ProgramOutputs;
   readonly connectionsMax: number;
@@ -248,7 +252,7 @@ async function keepServing(log: Logger, signal: AbortSignal): Promise<void> {
 }
 
 function portsOf(
-  { options, log, access, archive, hostCommands, state, tls, clock }: Parts,
+  { options, log, access, archive, password, hostCommands, state, tls, clock }: Parts,
   schedulerUrl: string,
   transports: { readonly memberTransport: HttpTransport; readonly masterTransport: HttpTransport },
 ): ActiveSchedulerOptions['ports'] {
@@ -264,6 +268,7 @@ function portsOf(
     log,
     members: tls.connector.members,
     archive,
+    password,
     recovery: {
       schedulerUrl,
       probe: probePort,

@@ -1,4 +1,5 @@
 import type { Clock, Logger } from '../../base/ports.ts';
+import type { Login } from '../../etcd/login.ts';
 import { API_SERVER_NAME } from '../../protocol/api/api-trust.ts';
 import { schedulerNamesOf } from '../../protocol/dns-names.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
@@ -25,6 +26,7 @@ export function createSchedulerTls(
   options: Pick<SchedulerOptions, 'tls' | 'tlsLifetimeMs' | 'frameworkName'>,
   clock: Clock,
   log: Logger,
+  login?: Login,
 ): SchedulerTls {
   const stop = new AbortController();
   let identities: OwnIdentities | null = null;
@@ -32,6 +34,7 @@ export function createSchedulerTls(
   const connector = createConnector({
     identity: () => identities?.client() ?? null,
     orderKey: () => orderKey,
+    login,
   });
   return {
     connector,
