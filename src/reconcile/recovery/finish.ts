@@ -1,5 +1,6 @@
 import { objectionToDestroying } from '../destruction.ts';
 import { hasUnstartedDraft } from '../members/drafts.ts';
+import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { healthOf, type Membership, memberStatesOf } from '../members/membership.ts';
 import { block, freshStatus, order, type Pass } from '../pass.ts';
 import { hasConfirmedQuorum } from './outage.ts';
@@ -28,8 +29,9 @@ function completeReports(pass: Pass, membership: Membership | null): void {
     latest.state = 'serving';
     latest.times.push({ step: 'start', tookMs: Math.max(0, seen.wallMs - latest.decidedAtMs) });
   }
-  // A cluster with etcd authentication cannot be archived, so rely on the members' copies instead of a full backup.
-  const isArchived = seen.archive === null || record.authentication || seen.archive.verifiedFull !== null;
+  // A cluster that the scheduler cannot log in to cannot be archived, so rely on the members' copies instead of a full backup.
+  const isArchived =
+    seen.archive === null || authenticationObstacle(pass) !== null || seen.archive.verifiedFull !== null;
   if (!isArchived) pass.fullWanted ??= `epoch ${record.epoch.number} has begun`;
   const isWhole = healthOf(pass, membership, memberStatesOf(pass, membership)).healthyVoters >= record.size;
   if (isWhole && isArchived) {

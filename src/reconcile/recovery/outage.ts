@@ -1,7 +1,7 @@
 import { highestUint64 } from '../../protocol/identifiers.ts';
 import type { Outage } from '../../protocol/record/recovery.ts';
 import { shiftedOutage } from '../clock-jump.ts';
-import { authenticationObstacle } from '../members/etcd-authentication.ts';
+import { trackAuthentication } from '../members/etcd-authentication.ts';
 import type { Membership } from '../members/membership.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import { type DraftSeat, freshStatus, type Pass, viewOf, wakeWithin } from '../pass.ts';
@@ -33,8 +33,7 @@ export function hasConfirmedQuorum(pass: Pass, membership: Membership | null): b
 
 export function trackOutage(pass: Pass, membership: Membership | null): void {
   const { record } = pass;
-  if (authenticationObstacle(pass) !== null) record.authentication = true;
-  else if (membership !== null) record.authentication = false;
+  trackAuthentication(pass, membership);
   if (record.recovery === null && hasConfirmedQuorum(pass, membership)) {
     record.outage = null;
     return;
