@@ -32,6 +32,11 @@ const TEXTS: readonly (readonly [text: string, code: EtcdError['code']])[] = [
   ['database space exceeded', 'no-space'],
   ['corrupt cluster', 'corrupt-cluster'],
   [EMPTY_USER_NAME, 'needs-user'],
+  ['invalid auth token', 'needs-user'],
+  ['revision of auth store is old', 'needs-user'],
+  ['revision in header is old', 'needs-user'],
+  ['authentication failed', 'wrong-password'],
+  ['authentication is not enabled', 'auth-disabled'],
   ['required revision has been compacted', 'compacted'],
   ['required revision is a future revision', 'future-revision'],
   ['message larger than max', 'answer-too-large'],
@@ -46,7 +51,9 @@ export function etcdErrorOf(call: string, code: number, detail: string, cause: u
   const reason = detail === '' ? `gRPC status ${code}` : detail;
   // Add an explanation, because etcd's own message ("user name is empty") does not state the cause.
   const why =
-    known?.[1] === 'needs-user' ? 'etcd authentication is enabled, but etcd-mesos has no etcd user: ' : '';
+    known?.[1] === 'needs-user'
+      ? 'etcd authentication is enabled, but etcd-mesos cannot log in as root: '
+      : '';
   const message = `${call}: ${why}${reason}`;
   return new EtcdError(known?.[1] ?? byStatus(code), message, { cause });
 }
