@@ -285,7 +285,7 @@ export function createWorld(options: WorldOptions): World {
       startTask: (spec) => (isNameTaskId(spec.taskId) ? startName(host, spec) : startMember(host, spec)),
       listens: (port) => listens(host, port),
       onLaunchKilled: (task, ageMs) => {
-        if (!endedByOperator.has(task)) servingChecks.launchKilled(task, ageMs);
+        if (mesos.wasKillSent(task)) servingChecks.launchKilled(task, ageMs);
       },
       onEvent: (containerId, event) => {
         story.add(host, `container ${event.kind}`);
