@@ -71,12 +71,7 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   // Suspend membership changes while etcd requires authentication, because etcd would reject the requests.
   const changeable = objection === null ? membership : null;
   if (objection !== null)
-    block(
-      pass,
-      'needs-user',
-      null,
-      `${objection}. Membership changes are suspended until authentication is disabled`,
-    );
+    block(pass, 'needs-user', null, `${objection}. Repairs and backups are suspended until then`);
   if (!isRecordStale) applySize(pass, changeable);
   if (!forming) {
     moveFromMaintenance(pass, changeable);

@@ -134,6 +134,8 @@ function bringUpLearner(
     block(pass, 'unsafe', intent.slot, `cannot promote the learner: ${objection}`);
     return;
   }
+  // A follower forwards a promotion without the certificate's user, and the leader then rejects it.
+  if (pass.record.authentication && membership.contact.probe.memberId !== membership.leaderId) return;
   const args = { memberId: adding.id, voters: votersOf(membership) };
   const reason = `${intent.slot} has caught up with the leader`;
   order(pass, membership.contact.seat, { kind: 'member-promote', args }, reason);

@@ -1,7 +1,6 @@
 import { isSameArtifact, readPin } from '../../protocol/artifact-pin.ts';
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { Target } from '../../protocol/record/open-changes.ts';
-import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { clusterVersionOf, etcdVersionOf } from '../members/membership.ts';
 import type { Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
@@ -41,7 +40,7 @@ function objectionToMixing(pass: Pass, etcd: string | null): Objection {
   const wanted = hashes(etcd);
   const present = pass.record.seats.map((seat) => hashes(etcdVersionOf(pass, seat)));
   const isFirst = wanted !== null && present.includes(!wanted) && !present.includes(wanted);
-  if (!isFirst || authenticationObstacle(pass) === null) return null;
+  if (!isFirst || !pass.record.authentication) return null;
   const on = 'etcd authentication is enabled, ';
   return wanted
     ? `${on}and 3.4 members store an empty password if a password is changed through a 3.5 member. ` +
