@@ -11,6 +11,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   offers: async () => (await import('./offers.ts')).offers,
   proxy: async () => (await import('./proxy.ts')).proxy,
   recovery: async () => (await import('./recovery.ts')).recoveryOf(sizesMib),
+  undo: async () => (await import('./undo.ts')).undoOf(sizesMib),
 };
 
 /** A larger store would exceed the default quota. */
@@ -33,7 +34,7 @@ if (!areNamesKnown || !areSizesValid || !Number.isInteger(repeats) || repeats < 
   process.stderr.write(
     `usage: npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…]\n` +
       `NAME is one of ${Object.keys(BENCHMARKS).join(', ')}; N is at least 1.\n` +
-      `--sizes lists the store sizes for recovery, each from 0 to ${SIZE_MIB_MAX} MiB.\n`,
+      `--sizes lists the store sizes for recovery and undo, each from 0 to ${SIZE_MIB_MAX} MiB.\n`,
   );
   process.exit(2);
 }
