@@ -27,6 +27,34 @@ export function printableJson(json: string): string {
 
 const escapeOf = (unit: number): string => `\\u${unit.toString(16).padStart(4, '0')}`;
 
+const NAMED_ESCAPES = '\x07a\bb\ff\nn\rr\tt\vv""\\\\';
+/** Matches one character in text whose bytes were read as Latin-1, or else one byte. */
+const UTF8_OR_BYTE =
+  /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^ !#-[\]-~]/g;
+
+/** Puts any bytes in quotes as Go's `%q` does. The result is {@link printable}, and no two inputs give the same one. */
+export function quotedBytes(bytes: Buffer): string {
+  const hex = (value: number, digits: number): string => value.toString(16).padStart(digits, '0');
+  const escaped = bytes.toString('latin1').replace(UTF8_OR_BYTE, (found) => {
+    const raw = Buffer.from(found, 'latin1');
+    const character = raw.toString();
+    const named = NAMED_ESCAPES.indexOf(found);
+    if (named >= 0) return `\\${NAMED_ESCAPES[named + 1]}`;
+    if (raw.length === 1 || !raw.equals(Buffer.from(character)))
+      return Array.from(raw, (byte) => `\\x${hex(byte, 2)}`).join('');
+    if (!/[\p{C}\p{Z}]/u.test(character)) return character;
+    const code = character.codePointAt(0) ?? 0;
+    return code > 0xffff ? `\\U${hex(code, 8)}` : `\\u${hex(code, 4)}`;
+  });
+  return `"${escaped}"`;
+}
+
+/** Shows a key or a value. It is quoted unless it is a single printable word. */
+export function bytesText(bytes: Buffer): string {
+  const quoted = quotedBytes(bytes);
+  return /^"[^\\ ]+"$/.test(quoted) ? quoted.slice(1, -1) : quoted;
+}
+
 /** Shortens a server's response to one line. If the response is HTML, returns its first line of text. */
 export function responseExcerpt(answer: string): string {
   const isPage = /^\s*<(!doctype|html)/i.test(answer);

@@ -39,6 +39,10 @@ const TEXTS: readonly (readonly [text: string, code: EtcdError['code']])[] = [
   ['authentication is not enabled', 'auth-disabled'],
   ['required revision has been compacted', 'compacted'],
   ['required revision is a future revision', 'future-revision'],
+  ['request is too large', 'request-too-large'],
+  ['too many operations in txn', 'request-too-large'],
+  ['grpc: received message larger than max', 'request-too-large'],
+  ['requested lease not found', 'lease-not-found'],
   ['message larger than max', 'answer-too-large'],
 ];
 

@@ -51,6 +51,17 @@ export class KeyPlaces {
     this.#places[number] = place;
   }
 
+  /** Returns the indexes of the keys that have a place, in the order of the keys. */
+  sorted(): Uint32Array {
+    const placed = Uint32Array.from({ length: this.#count }, (_, number) => number).filter(
+      (number) => this.placeOf(number) !== NO_PLACE,
+    );
+    const bytes = this.#bytes;
+    return placed.sort((left, right) =>
+      bytes.compare(bytes, this.#end(right - 1), this.#end(right), this.#end(left - 1), this.#end(left)),
+    );
+  }
+
   /** Finds the hash table entry for the key. If the key is absent, finds the empty entry in which to insert it. */
   #slotOf(key: Buffer, hash: number): number {
     const last = this.#slots.length - 1;
@@ -95,6 +106,13 @@ export class KeyPlaces {
     }
     this.#slots = slots;
   }
+}
+
+/** Hashes a key with FNV-1a. A weak hash is enough, because it only has to spread keys evenly. */
+export function hashOf(key: Buffer): number {
+  let hash = 0x811c9dc5;
+  for (const byte of key) hash = Math.imul(hash ^ byte, 0x01000193);
+  return hash >>> 0;
 }
 
 /** Uses multiplicative hashing because all keys in this table may share the same low hash bits. */

@@ -1,5 +1,5 @@
 import type { BoltBucket } from '../bolt/reader.ts';
-import { KeyPlaces, NO_PLACE } from './key-places.ts';
+import { hashOf, KeyPlaces, NO_PLACE } from './key-places.ts';
 import { keyOf } from './key-value.ts';
 import { firstKeyOf, isTombstone } from './revision-key.ts';
 
@@ -95,13 +95,6 @@ async function markPart(keys: BoltBucket, part: Part, marks: Marks): Promise<num
     if (all < leaf.count) break;
   }
   return ordinal;
-}
-
-/** Hashes a key with FNV-1a. A weak hash is enough, because it only has to spread keys evenly over partitions. */
-function hashOf(key: Buffer): number {
-  let hash = 0x811c9dc5;
-  for (const byte of key) hash = Math.imul(hash ^ byte, 0x01000193);
-  return hash >>> 0;
 }
 
 /** A set of small integers. */

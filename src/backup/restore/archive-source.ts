@@ -1,6 +1,6 @@
-import type { SpliceBatch } from '../backend/splice.ts';
 import type { WritableFile } from '../bolt/file-port.ts';
 import { ArchiveError } from '../errors.ts';
+import type { Batch } from '../format/batch.ts';
 import { type Full, readFull } from '../log/full.ts';
 import { readLogs } from './ancestry.ts';
 import { RestoreError } from './restore-error.ts';
@@ -44,7 +44,7 @@ export async function* changesAfter(
   },
   revision: bigint,
   notes: LogNotes,
-): AsyncGenerator<SpliceBatch, void, undefined> {
+): AsyncGenerator<Batch, void, undefined> {
   if (plan.revision <= revision) return;
   let last = revision;
   try {

@@ -39,7 +39,7 @@ export async function findGapAfter(
 }
 
 /** If recoveries raised `revision`, returns what it became. The revisions in between never existed. */
-async function raisedFrom(
+export async function raisedFrom(
   archive: Archive,
   { branches }: Ancestry,
   revision: bigint,

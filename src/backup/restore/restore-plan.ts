@@ -172,7 +172,7 @@ async function refuseGap(
     'unreachable',
     `${timeText(atMs)} of epoch ${epoch} cannot be restored: it lies in a gap of the archive. ` +
       `The writes after revision ${gap.after} are missing, and some may have been made before that time`,
-    { hint: `${nearestText(before, after, where)} Pass one of these revisions to --to.` },
+    { hint: `${nearestText(before, after, where)} Specify one of these revisions.` },
   );
 }
 

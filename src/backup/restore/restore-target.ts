@@ -1,4 +1,4 @@
-import { formatAge } from '../../base/duration.ts';
+import { formatAge, parseDurationMs } from '../../base/duration.ts';
 import { RestoreError } from './restore-error.ts';
 
 export type RestoreTarget =
@@ -8,8 +8,21 @@ export type RestoreTarget =
   | { readonly kind: 'time'; readonly atMs: number };
 
 const TARGETS =
-  'head (or latest), a revision number, or a time with a time zone, such as 2026-03-01T09:30:00Z';
+  'head (or latest), a revision number, a time with a time zone, such as 2026-03-01T09:30:00Z, or "10m ago"';
 const REVISION_MAX = 2n ** 63n - 1n;
+
+/**
+ * Turns `10m ago` or `2 hours ago` into a time, and returns any other text unchanged. Call this once, where the text
+ * comes in, so that a preview and the work that follows it mean the same moment.
+ */
+export function withAbsoluteTime(text: string, nowMs: number): string {
+  const [, amount] = /^(\d.{0,40}[a-z]) +ago$/i.exec(text.trim()) ?? [];
+  const short = amount
+    ?.toLowerCase()
+    .replace(/ *(?=(sec|second|min|minute|hour|day|week)s?\b)(.)[a-z]*/g, '$2');
+  const agoMs = short === undefined ? null : parseDurationMs(short.replaceAll(' ', ''));
+  return agoMs === null ? text : timeText(nowMs - agoMs);
+}
 
 /** Parses a user-supplied restore target. Throws {@link RestoreError} (`bad-target`) if the text is invalid. */
 export function parseTarget(text: string): RestoreTarget {

@@ -2,7 +2,7 @@ import type { EditableFile } from '../bolt/file-port.ts';
 
 /** The scratch directory for a restore, also used by the etcd tools. The caller must delete the directory. */
 export interface WorkDirectory {
-  /** Creates an empty file. Use `full` for a copy of a full backup and `result` for the restored snapshot. */
+  /** Creates an empty file. Use `full` for a copy of a full backup and `result` for what is made from it. */
   newFile(purpose: 'full' | 'result'): Promise<WorkFile>;
   /** Calls `work` with the path of a new directory, and removes that directory with its contents afterwards. */
   withDirectory<T>(work: (path: string) => Promise<T>): Promise<T>;

@@ -1,6 +1,8 @@
 import { type Command, Option } from 'commander';
 import { ARCHIVE_OPTIONS, archiveLocationKind } from '../../protocol/options/archive-options.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
+import { withAbsoluteTime } from '../../runtime/history/moments.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
 
 export interface ArchiveFlags extends ArchiveLocation {
@@ -33,3 +35,10 @@ export function addArchiveOptions(command: Command, { isOptional = false } = {})
 }
 
 export const parseEpoch = integerParser(1, 99_999_999);
+
+export const MOMENT =
+  'A revision, a time such as 2026-03-01T09:30:00Z or "10m ago", or "head" (the newest revision)';
+export const parseMoment = (text: string): string => withAbsoluteTime(text, createSystemClock().wallMs());
+
+export const WORK_DIR =
+  'Directory for temporary files (needs up to twice the size of a full backup); default: the system temp directory';

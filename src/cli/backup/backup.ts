@@ -5,13 +5,11 @@ import type { StartCheck } from '../../runtime/restore/run-start-check.ts';
 import { paintFor } from '../common/colours.ts';
 import { parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
-import { type ArchiveFlags, addArchiveOptions, parseEpoch } from './archive-flags.ts';
+import { registerHistory } from '../history/history.ts';
+import { type ArchiveFlags, addArchiveOptions, parseEpoch, WORK_DIR } from './archive-flags.ts';
 import { registerSchedulerCommands } from './backup-now.ts';
 import { registerPrune } from './backup-prune.ts';
 import { progressOn } from './progress.ts';
-
-const WORK_DIR =
-  'Directory for temporary files (needs up to twice the size of a full backup); default: the system temp directory';
 
 /** Registers `etcd-mesos backup`. Most subcommands open the archive directly, without a scheduler or Mesos. */
 export function register(command: Command): void {
@@ -46,6 +44,7 @@ export function register(command: Command): void {
     .option('--work-dir <directory>', WORK_DIR, parsePath)
     .action(synthesize);
   registerPrune(command);
+  registerHistory(command);
 }
 
 interface SynthesizeFlags extends ArchiveFlags {

@@ -9,7 +9,7 @@ import { dcosMode } from '../common/dcos-mode.ts';
 import { parseNonEmpty, parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import { type ApprovalFlags, addApprovalOptions } from '../recovery/approval.ts';
-import { type ArchiveFlags, addArchiveOptions, parseEpoch } from './archive-flags.ts';
+import { type ArchiveFlags, addArchiveOptions, MOMENT, parseEpoch, parseMoment } from './archive-flags.ts';
 import { progressOn } from './progress.ts';
 
 interface Flags extends ArchiveFlags, ApprovalFlags {
@@ -42,11 +42,7 @@ const SHARED_OPTIONS = ['to', 'epoch', 'json'];
 /** Registers `etcd-mesos restore`. Only `--into-cluster` needs a scheduler. */
 export function register(command: Command): void {
   addArchiveOptions(command, { isOptional: true })
-    .option(
-      '--to <target>',
-      'A revision, a time such as 2026-03-01T09:30:00Z, or "head" (the newest revision)',
-      'head',
-    )
+    .option('--to <target>', MOMENT, parseMoment, 'head')
     .option(
       '--epoch <number>',
       'Epoch to restore from; default: the newest, or if --to is a time, the epoch at that time',

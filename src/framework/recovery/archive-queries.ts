@@ -6,7 +6,7 @@ import { findLogEnd } from '../../backup/log/log-end.ts';
 import { whyUnreadable } from '../../backup/recovery/readable-point.ts';
 import { findAncestry } from '../../backup/restore/ancestry.ts';
 import { planRestore, restorableRanges } from '../../backup/restore/restore-plan.ts';
-import { parseTarget } from '../../backup/restore/restore-target.ts';
+import { parseTarget, withAbsoluteTime } from '../../backup/restore/restore-target.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { RestorePreview, RestoreQuery } from '../../protocol/api/recoveries.ts';
@@ -98,8 +98,9 @@ export function surveyFor(
 
 export async function resolveRestore(
   { archiving, clock }: { readonly archiving: Pick<Archiving, 'open'>; readonly clock: Clock },
-  { to, epoch }: RestoreQuery,
+  { to: given, epoch }: RestoreQuery,
 ): Promise<RestorePreview> {
+  const to = withAbsoluteTime(given, clock.wallMs());
   const target = parseTarget(to);
   return await withDeadline(clock, RESOLVE_MS, new AbortController().signal, async (signal) => {
     const archive = await requireArchive(archiving, signal);

@@ -111,6 +111,17 @@ export class ModelArchive {
     );
   }
 
+  /** Adds the first segment of an epoch that began with a raised revision. */
+  async raisedLog(records: readonly ModelRecord[]): Promise<void> {
+    const writer = await sampleWriter(this, 1, { segmentBytesMax: 1e9 });
+    const from = BigInt(this.epoch.document.parent?.forkRevision ?? 0) + 1n;
+    this.#lastRevision = (records[0]?.revision ?? 0n) - 1n;
+    await writer.writeGap({ reason: 'begin', from: String(from), to: String(this.#lastRevision) });
+    await writer.close();
+    this.#generation += 1;
+    await this.log(records);
+  }
+
   /** Flips a bit in the second half of an object. */
   damage(key: string): void {
     const bytes = Buffer.from(this.store.objects.get(key) ?? []);

@@ -1,0 +1,192 @@
+import { earlierOf, laterOf } from '../backend/revision-key.ts';
+import { receivedAtMs } from '../format/batch.ts';
+import { type EtcdEvent, readEvent } from '../format/events.ts';
+import type { Archive } from '../log/archive.ts';
+import type { LogRun } from '../log/log-runs.ts';
+import { type Ancestry, epochAtTime, findAncestry, revisionAtTime } from '../restore/ancestry.ts';
+import { changesAfter } from '../restore/archive-source.ts';
+import { raisedFrom } from '../restore/gap-at-time.ts';
+import { RestoreError } from '../restore/restore-error.ts';
+import { createProofCollection } from '../restore/restore-proofs.ts';
+import type { RestoreTarget } from '../restore/restore-target.ts';
+import { bufferOf, type Change, type Entry } from './entry.ts';
+import { etcdPrefixIn } from './kubernetes-keys.ts';
+import { type Selection, selectionOf } from './selection.ts';
+
+interface Reading {
+  readonly archive: Archive;
+  readonly signal: AbortSignal;
+}
+
+export interface KeyChange extends Entry, Pick<EtcdEvent, 'keyValue'> {
+  readonly change: Change;
+}
+
+/** What happened to the selected keys in one revision. */
+export interface RevisionChanges {
+  readonly kind: 'changes';
+  readonly revision: bigint;
+  readonly atMs: number;
+  /** Never empty. */
+  readonly events: readonly KeyChange[];
+}
+
+export type HistoryItem =
+  | RevisionChanges
+  /** Revisions that are not in the log. They may have changed any key. */
+  | { readonly kind: 'gap'; readonly from: bigint; readonly to: bigint }
+  /** A recovery or a restore began `epoch` with the data of `parent` at `revision`. */
+  | {
+      readonly kind: 'epoch';
+      readonly epoch: number;
+      readonly atMs: number;
+      readonly parent: number;
+      readonly revision: bigint;
+      /** Whether the parent's log goes on after `revision`, with writes that the new epoch does not have. */
+      readonly leavesWrites: boolean;
+    };
+
+/** A part of one epoch's history, including what the epoch inherited. */
+export interface Period extends LogRun {
+  readonly ancestry: Ancestry;
+}
+
+/**
+ * Finds the revisions between two moments, both included. Unlike a restore, it accepts moments that the archive does
+ * not cover, and takes the widest meaning of an ambiguous time.
+ * @param options.from `null` for the start of the archive
+ * @param options.epoch defaults to the epoch that was running at `to`
+ */
+export async function periodOf(
+  options: Reading & {
+    readonly from: RestoreTarget | null;
+    readonly to: RestoreTarget;
+    readonly epoch: number | null;
+    readonly nowMs: number;
+  },
+): Promise<Period> {
+  const { archive, from, to, nowMs, signal } = options;
+  const epoch = options.epoch ?? (to.kind === 'time' ? await epochAtTime(archive, to.atMs, signal) : null);
+  const ancestry = await findAncestry(archive, epoch, signal);
+  const end = laterOf(ancestry.head, ancestry.branches.at(-1)?.end?.lastRevision ?? 0n);
+  const candidatesAt = async (atMs: number): Promise<readonly bigint[]> => {
+    const doubted: bigint[] = [];
+    const found = await revisionAtTime(archive, ancestry, atMs, {
+      ...{ nowMs, signal },
+      onDoubt: (candidates) => doubted.push(...candidates.map(({ revision }) => revision)),
+    });
+    // Revision 1 is the empty store.
+    return [found ?? 1n, ...doubted];
+  };
+  const revisionOf = (target: RestoreTarget): bigint => (target.kind === 'revision' ? target.revision : end);
+  let after = from === null ? (ancestry.runs[0]?.after ?? 1n) : revisionOf(from) - 1n;
+  if (from?.kind === 'time') after = (await candidatesAt(from.atMs - 1)).reduce(earlierOf);
+  let last = revisionOf(to);
+  if (to.kind === 'time') {
+    last = (await candidatesAt(to.atMs)).reduce(laterOf);
+    // The time may lie within a gap that follows, because the missing writes have no times.
+    const next = ancestry.runs.find((run) => run.last > last);
+    last = laterOf(last, next?.after ?? end);
+  }
+  const isReversed =
+    from?.kind === 'time' && to.kind === 'time' ? from.atMs > to.atMs : to.kind !== 'head' && after > last;
+  if (from !== null && isReversed) throw new RestoreError('bad-target', '--from is later than --to');
+  return { ancestry, after: laterOf(after, 1n), last: earlierOf(last, end) };
+}
+
+/** Yields the changes of the selected keys, and the gaps and epochs in between, oldest first. */
+export async function* historyOf(
+  { ancestry, after, last }: Period,
+  selection: Selection,
+  reading: Reading,
+): AsyncGenerator<HistoryItem, void, undefined> {
+  const forks = ancestry.branches.flatMap(({ epoch: { document } }): (HistoryItem & { kind: 'epoch' })[] => {
+    const { epoch, createdAtMs: atMs, parent } = document;
+    const revision = BigInt(parent?.forkRevision ?? 0);
+    if (parent === null || revision < after || revision > last) return [];
+    const leavesWrites = BigInt(parent.logEnd?.lastRevision ?? 0) > revision;
+    return [{ kind: 'epoch', epoch, atMs, parent: parent.epoch, revision, leavesWrites }];
+  });
+  const forksUpTo = (revision: bigint): HistoryItem[] =>
+    forks.splice(0, forks.findLastIndex((fork) => fork.revision <= revision) + 1);
+  let done = after;
+  /** Reports the revisions up to `to` as missing, except for those that a recovery skipped when it raised the revision. */
+  const skipTo = async function* (to: bigint): AsyncGenerator<HistoryItem, void, undefined> {
+    const begins = ancestry.branches.map(({ limit }) => limit).filter((limit) => limit < to);
+    for (const begin of [...begins, to]) {
+      if (done < begin) yield { kind: 'gap', from: done + 1n, to: begin };
+      yield* forksUpTo(begin);
+      done = laterOf(
+        done,
+        begin < to ? await raisedFrom(reading.archive, ancestry, begin, reading.signal) : to,
+      );
+    }
+  };
+  for (const run of ancestry.runs) {
+    if (run.last <= done || run.after >= last) continue;
+    yield* skipTo(laterOf(done, run.after));
+    const part = { after: done, last: earlierOf(run.last, last) };
+    for await (const changes of revisionsIn(part, ancestry, selection, reading)) {
+      if (forks.length > 0) yield* forksUpTo(changes.revision - 1n);
+      yield changes;
+    }
+    done = part.last;
+  }
+  yield* skipTo(last);
+}
+
+/** Reads an unbroken part of the log. Throws a {@link RestoreError} (`unreachable`) if a revision is missing. */
+export async function* revisionsIn(
+  { after, last }: LogRun,
+  ancestry: Ancestry,
+  selection: Pick<Selection, 'has'>,
+  reading: Reading,
+): AsyncGenerator<RevisionChanges, void, undefined> {
+  const notes = { segments: 0, proofs: createProofCollection() };
+  let done = after;
+  for await (const batch of changesAfter({ ...reading, plan: { ancestry, revision: last } }, after, notes)) {
+    for (const archived of batch.revisions) {
+      if (archived.revision !== done + 1n || done === last) continue;
+      done = archived.revision;
+      const events: KeyChange[] = [];
+      for (const { type, ...event } of archived.events.map(readEvent)) {
+        const key = bufferOf(event.key);
+        const put = event.version === 1n ? 'created' : 'changed';
+        if (selection.has(key))
+          events.push({
+            ...event,
+            key,
+            value: bufferOf(event.value),
+            change: type === 'put' ? put : 'deleted',
+          });
+      }
+      if (events.length > 0)
+        yield { kind: 'changes', revision: done, atMs: receivedAtMs(batch, archived), events };
+    }
+  }
+  if (done < last) {
+    throw new RestoreError('unreachable', `the archive's log does not have revision ${done + 1n}`, {
+      hint: 'Run `etcd-mesos backup list` to see which revisions it has.',
+    });
+  }
+}
+
+/** A control plane renews a lease at least every ten seconds, so even a busy one shows within this many revisions. */
+const HEARTBEAT_REVISIONS = 10_000n;
+
+/** Finds the `--etcd-prefix` of each Kubernetes that was running shortly before `revision`. */
+export async function etcdPrefixesAt(
+  ancestry: Ancestry,
+  revision: bigint,
+  reading: Reading,
+): Promise<string[]> {
+  const found = new Set<string>();
+  const period = { ancestry, after: laterOf(revision - HEARTBEAT_REVISIONS, 1n), last: revision };
+  for await (const item of historyOf(period, selectionOf({ kind: 'prefix', text: '' }), reading)) {
+    for (const { key } of item.kind === 'changes' ? item.events : []) {
+      const prefix = etcdPrefixIn(key);
+      if (prefix !== null) found.add(prefix);
+    }
+  }
+  return [...found].sort();
+}

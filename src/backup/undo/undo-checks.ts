@@ -1,0 +1,75 @@
+import { formatBytes } from '../../base/quantities.ts';
+import type { EtcdStatus } from '../../etcd/port.ts';
+import type { UndoClient } from '../../etcd/undo-port.ts';
+import { bufferOf } from '../history/entry.ts';
+import type { PastKeys } from '../history/keys-at.ts';
+import { namespaceKeyOf } from '../history/kubernetes-keys.ts';
+import { metaOf } from '../history/kubernetes-objects.ts';
+import type { Scope } from '../history/selection.ts';
+import { UndoError } from './undo-error.ts';
+import type { UndoPlan } from './undo-plan.ts';
+
+type NamespaceScope = Scope & { readonly kind: 'namespace' };
+
+/** @param mayBeAbsent whether the undo may go back to a moment before the namespace was created */
+export async function checkPastNamespace(
+  { text: name, etcdPrefix }: NamespaceScope,
+  past: PastKeys,
+  { revision, mayBeAbsent }: { readonly revision: bigint; readonly mayBeAbsent: boolean },
+): Promise<void> {
+  const entry = await past.find(namespaceKeyOf(etcdPrefix, name));
+  if (entry === null ? mayBeAbsent : metaOf(entry.value)?.isTerminating !== true) return;
+  const what =
+    entry === null
+      ? `there was no namespace ${name} below ${etcdPrefix}`
+      : `namespace ${name} was already being deleted`;
+  throw new UndoError('no-namespace', `${what} at revision ${revision}`, {
+    hint: `To find the revision just before its deletion, run etcd-mesos backup log --namespace ${name} --summary.`,
+  });
+}
+
+export async function checkPresentNamespace(
+  { text: name, etcdPrefix }: NamespaceScope,
+  client: UndoClient,
+  signal: AbortSignal,
+): Promise<void> {
+  const [entry] = await client.get([namespaceKeyOf(etcdPrefix, name)], signal);
+  if (entry === undefined || metaOf(bufferOf(entry.value))?.isTerminating !== true) return;
+  throw new UndoError(
+    'namespace-terminating',
+    `namespace ${name} is still terminating, so Kubernetes would delete its objects again`,
+    {
+      hint: `Wait until it is gone: kubectl wait --for=delete namespace/${name}. If it stays, kubectl describe namespace ${name} says what holds it.`,
+    },
+  );
+}
+
+/** A record can fill as little as half of its pages, and takes about this much more than its key and value. */
+const PAGE_FACTOR = 2;
+const RECORD_BYTES = 64;
+
+/** Refuses writes that could take a database over its quota, which would make the whole cluster refuse writes. */
+export function checkQuota(
+  plan: Pick<UndoPlan, 'count' | 'sizeBytes'>,
+  databases: readonly (Pick<EtcdStatus, 'dbSizeBytes' | 'dbSizeInUseBytes'> & {
+    readonly quotaBytes: number;
+  })[],
+): void {
+  const neededBytes = PAGE_FACTOR * (plan.sizeBytes + plan.count * RECORD_BYTES);
+  // etcd fills free pages first, but compares the size of the whole file and of each request with the quota.
+  const tight = databases.find(
+    ({ dbSizeBytes, dbSizeInUseBytes, quotaBytes }) =>
+      Math.max(dbSizeBytes, dbSizeInUseBytes + neededBytes) + Math.min(neededBytes, REQUEST_BYTES) >
+      quotaBytes,
+  );
+  if (plan.count === 0 || tight === undefined) return;
+  throw new UndoError(
+    'over-quota',
+    `the keys may need ${formatBytes(neededBytes)}, but a member's database has ${formatBytes(tight.dbSizeBytes)} ` +
+      `(${formatBytes(tight.dbSizeInUseBytes)} in use) of its quota of ${formatBytes(tight.quotaBytes)}`,
+    { hint: 'Nothing was changed. Undo a longer prefix at a time, or make room: see etcd-mesos space.' },
+  );
+}
+
+/** The size up to which writes share a transaction. */
+export const REQUEST_BYTES = 512 * 1024;

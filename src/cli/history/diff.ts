@@ -1,0 +1,71 @@
+import { bytesText } from '../../base/printable-text.ts';
+import {
+  type Change,
+  changeOf,
+  type Entry,
+  findScope,
+  type GivenScope,
+  type PastKeys,
+  pairsOf,
+} from '../../runtime/history/history.ts';
+import type { HistoryFlags } from './history.ts';
+import { pointText } from './history-text.ts';
+import { bytesField, jsonArray, printAll, reading } from './stream-output.ts';
+
+interface Difference {
+  readonly change: Change;
+  readonly key: Buffer;
+  readonly before: Entry | null;
+  readonly after: Entry | null;
+}
+
+/** Runs `etcd-mesos backup diff`. */
+export async function printDiff(
+  given: GivenScope,
+  moments: readonly [string, string],
+  flags: HistoryFlags,
+): Promise<void> {
+  await reading(flags, async (history) => {
+    const from = await history.plan(moments[0], flags.epoch);
+    const to = await history.plan(moments[1], flags.epoch);
+    const { selection } = await findScope(given, history, { ...from, needsPrefixes: false });
+    const found = differences(await history.keysAt(from, selection), await history.keysAt(to, selection));
+    const heading = `from  ${pointText(from)}\nto    ${pointText(to)}\n`;
+    await printAll(flags.json === true ? jsonArray(jsonOf(found, flags)) : linesOf(heading, found, flags));
+  });
+}
+
+async function* differences(before: PastKeys, after: PastKeys): AsyncGenerator<Difference> {
+  for await (const pair of pairsOf(before, after)) {
+    const change = changeOf(pair);
+    if (change !== null) yield { ...pair, change };
+  }
+}
+
+async function* jsonOf(found: AsyncIterable<Difference>, { values }: HistoryFlags): AsyncGenerator<object> {
+  const shownValue = (name: string, entry: Entry | null): object =>
+    values === true && entry !== null ? bytesField(name, entry.value) : {};
+  for await (const { change, key, before, after } of found)
+    yield {
+      kind: change,
+      ...bytesField('key', key),
+      ...shownValue('before', before),
+      ...shownValue('after', after),
+    };
+}
+
+async function* linesOf(
+  heading: string,
+  found: AsyncIterable<Difference>,
+  { values }: HistoryFlags,
+): AsyncGenerator<string> {
+  const counts = { created: 0, changed: 0, deleted: 0 };
+  const shownValue = (sign: string, entry: Entry | null): string =>
+    values === true && entry !== null ? `       ${sign} ${bytesText(entry.value)}\n` : '';
+  yield heading;
+  for await (const { change, key, before, after } of found) {
+    counts[change] += 1;
+    yield `${change}  ${bytesText(key)}\n${shownValue('-', before)}${shownValue('+', after)}`;
+  }
+  yield `${counts.created} created, ${counts.changed} changed, ${counts.deleted} deleted\n`;
+}

@@ -1,0 +1,50 @@
+import { quote } from '../../base/shell-quote.ts';
+import type { HistoryItem, RestorePlan } from '../../runtime/history/history.ts';
+import { timeText } from '../../runtime/history/moments.ts';
+import type { HistoryFlags } from './history.ts';
+
+export function pointText({ ancestry, revision, atMs }: RestorePlan): string {
+  return `revision ${revision} of epoch ${ancestry.epoch.document.epoch}${atMs === null ? '' : ` (${timeText(atMs)})`}`;
+}
+
+/** Returns a `backup undo` command line that opens the same archive as this command. */
+export function undoCommand(flags: HistoryFlags, options: string): string {
+  const { archive, s3Endpoint, s3Region, s3CaFile, keyFile } = flags;
+  const archiveOptions = optionsText({
+    archive: archive === process.env['ETCD_MESOS_ARCHIVE'] ? undefined : archive,
+    ...{ 's3-endpoint': s3Endpoint, 's3-region': s3Region, 's3-path-style': flags.s3PathStyle },
+    ...{ 's3-ca-file': s3CaFile, 'key-file': keyFile },
+  });
+  return `etcd-mesos backup undo ${options} ${archiveOptions}`.trimEnd();
+}
+
+/** Formats options for a shell. `true` is a switch, and `undefined` leaves the option out. */
+export function optionsText(
+  options: Readonly<Record<string, string | number | bigint | true | undefined>>,
+): string {
+  return Object.entries(options)
+    .flatMap(([name, value]) => {
+      if (value === undefined) return [];
+      if (value === true) return `--${name}`;
+      return `--${name}${String(value).startsWith('-') ? '=' : ' '}${quote(String(value))}`;
+    })
+    .join(' ');
+}
+
+/** Something that interrupts the list of changes. */
+export type Break = Exclude<HistoryItem, { readonly kind: 'changes' }>;
+
+export function breakText(item: Break): string {
+  if (item.kind === 'gap')
+    return `-- GAP: revisions ${item.from} to ${item.to} are not in the archive's log. Their changes are hidden.\n`;
+  const { epoch, parent, revision, atMs } = item;
+  const left = item.leavesWrites
+    ? `-- The later writes of epoch ${parent} were discarded. To list them, add --epoch ${parent}.\n`
+    : '';
+  return `-- Epoch ${epoch} began at ${timeText(atMs)} with revision ${revision} of epoch ${parent}.\n${left}`;
+}
+
+export const breakJson = (item: Break): object =>
+  item.kind === 'gap'
+    ? { ...item, from: String(item.from), to: String(item.to) }
+    : { ...item, revision: String(item.revision) };

@@ -1,0 +1,191 @@
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { GivenScope } from '../../runtime/history/history.ts';
+import {
+  type ArchiveFlags,
+  addArchiveOptions,
+  MOMENT,
+  parseEpoch,
+  parseMoment,
+  WORK_DIR,
+} from '../backup/archive-flags.ts';
+import { parseNonEmpty, parsePath } from '../common/option-values.ts';
+import { type ConnectionFlags, schedulerOption, tokenFileOption } from '../common/scheduler-flags.ts';
+
+export interface HistoryFlags extends ArchiveFlags {
+  readonly prefix?: string | true;
+  readonly namespace?: string;
+  readonly etcdPrefix?: string;
+  readonly epoch?: number;
+  readonly workDir?: string;
+  readonly values?: true;
+}
+export interface LogFlags extends HistoryFlags {
+  readonly from?: string;
+  readonly to: string;
+  readonly summary?: true;
+}
+const FORMATS = ['simple', 'json', 'fields', 'protobuf'] as const;
+export interface GetFlags extends HistoryFlags {
+  readonly at: string;
+  readonly writeOut: (typeof FORMATS)[number];
+  readonly printValueOnly?: true;
+  readonly hex?: true;
+}
+export interface UndoFlags extends HistoryFlags, ConnectionFlags {
+  readonly to: string;
+  readonly until?: string;
+  readonly overwrite?: true;
+  readonly prune?: true;
+  readonly includeExpired?: true;
+  readonly etcdPasswordFile?: string;
+  readonly dryRun?: true;
+  readonly yes?: true;
+}
+
+const VALUES = 'Show the values too. They may be secrets';
+
+/** Registers `backup log`, `get`, `diff` and `undo`. */
+export function registerHistory(backup: Command): void {
+  const log = addScope(backup.command('log'), 'default: all keys')
+    .description('List the changes between two moments')
+    .option(
+      '--from <moment>',
+      'A revision or a time such as "1h ago"; default: the start of the archive',
+      parseMoment,
+    )
+    .option('--to <moment>', MOMENT, parseMoment, 'head')
+    .option('--summary', 'Count the changes by time and prefix, and show the largest deletions')
+    .addOption(new Option('--values', VALUES).conflicts('summary'))
+    .action(async (key: string | undefined, flags: LogFlags) => {
+      await (await import('./log.ts')).printLog(scopeOf(log, key, flags) ?? everything(flags), flags);
+    });
+  const get = addWorkDir(addScope(backup.command('get')))
+    .description('Print keys as they were at some moment, as etcdctl get does')
+    .option('--at <moment>', MOMENT, parseMoment, 'head')
+    .option('--values', VALUES)
+    .addOption(
+      new Option('--print-value-only', 'Show only the values').conflicts('json').implies({ values: true }),
+    )
+    .option('--hex', 'Show keys and values in hexadecimal')
+    .addOption(
+      new Option('-w, --write-out <format>', 'Output format')
+        .choices(FORMATS)
+        .default('simple')
+        .conflicts('json'),
+    )
+    .action(async (key: string | undefined, flags: GetFlags) => {
+      const scope = scopeOf(get, key, flags) ?? get.error('error: specify a key, --prefix or --namespace');
+      if (flags.writeOut === 'protobuf' && process.stdout.isTTY)
+        get.error('error: --write-out protobuf is binary. Redirect the output to a file or a program');
+      await (await import('./get.ts')).printKeys(scope, flags);
+    });
+  const diff = backup
+    .command('diff')
+    .argument('<from>', MOMENT, parseMoment)
+    .argument('<to>', 'Another such moment', parseMoment);
+  addWorkDir(addScope(diff, 'default: all keys'))
+    .description('List the keys that were created, changed and deleted from one moment to another')
+    .option('--values', VALUES)
+    .action(async (from: string, to: string, key: string | undefined, flags: HistoryFlags) => {
+      await (await import('./diff.ts')).printDiff(
+        scopeOf(diff, key, flags) ?? everything(flags),
+        [from, to],
+        flags,
+      );
+    });
+  registerUndo(addWorkDir(addScope(backup.command('undo'))));
+}
+
+function registerUndo(undo: Command): void {
+  undo
+    .description('Put deleted keys back into the running cluster, after a preview')
+    .requiredOption(
+      '--to <moment>',
+      'The revision or time, such as "10m ago", whose keys come back',
+      parseMoment,
+    )
+    .option('--overwrite', 'Also revert keys that have changed since')
+    .option('--prune', 'Also delete keys that were created since')
+    .option('--include-expired', 'Also put back keys whose lease has ended. They get no lease')
+    .option('--until <moment>', 'Take back only the changes up to this moment', parseMoment)
+    .addOption(new Option('--dry-run', 'Show the preview, and change nothing').conflicts('yes'))
+    .option('--yes', 'Do not ask for confirmation')
+    .addOption(schedulerOption())
+    .addOption(tokenFileOption())
+    .option(
+      '--etcd-password-file <file>',
+      'File with root’s password, if etcd has authentication but no TLS',
+      parsePath,
+    )
+    .addHelpText(
+      'after',
+      '\nExit code: 0 on success, 1 if the undo is refused, declined or unfinished, 2 for invalid input.',
+    )
+    .action(async (key: string | undefined, flags: UndoFlags) => {
+      const scope = scopeOf(undo, key, flags) ?? undo.error('error: specify a key, --prefix or --namespace');
+      if (scope.text === '')
+        undo.error(
+          'error: the prefix is empty. To take the whole cluster back, use etcd-mesos restore --into-cluster',
+        );
+      await (await import('./undo.ts')).undoKeys(scope, flags);
+    });
+}
+
+function addScope(command: Command, otherwise?: string): Command {
+  return addArchiveOptions(command)
+    .argument(
+      '[key]',
+      ['One key, or with --prefix the start of the keys', otherwise ?? []].flat().join('; '),
+      parseKey,
+    )
+    .option('--prefix [prefix]', 'Select the keys that start with this, or with <key>', parseKey)
+    .addOption(
+      new Option('--namespace <name>', 'Select a Kubernetes namespace and its objects')
+        .argParser(parseNamespace)
+        .conflicts('prefix'),
+    )
+    .option(
+      '--etcd-prefix <prefix>',
+      'The --etcd-prefix of kube-apiserver; default: found in the archive',
+      parseEtcdPrefix,
+    )
+    .option(
+      '--epoch <number>',
+      'Epoch to read; default: the newest, or for a time, the epoch at that time',
+      parseEpoch,
+    );
+}
+
+const addWorkDir = (command: Command): Command =>
+  command.option('--work-dir <directory>', WORK_DIR, parsePath);
+
+const everything = ({ etcdPrefix }: HistoryFlags): GivenScope => ({ kind: 'prefix', text: '', etcdPrefix });
+
+/** Returns `null` if the command line selects nothing. */
+function scopeOf(command: Command, key: string | undefined, flags: HistoryFlags): GivenScope | null {
+  const { prefix, namespace, etcdPrefix } = flags;
+  if (key !== undefined && (namespace !== undefined || typeof prefix === 'string'))
+    command.error('error: specify only one of a key, a prefix and a namespace');
+  if (namespace !== undefined) return { kind: 'namespace', text: namespace, etcdPrefix };
+  if (typeof prefix === 'string') return { kind: 'prefix', text: prefix, etcdPrefix };
+  if (key === undefined) return prefix === undefined ? null : command.error('error: --prefix needs a prefix');
+  if (key === '' && prefix === undefined) command.error('error: the key is empty');
+  return { kind: prefix === true ? 'prefix' : 'key', text: key, etcdPrefix };
+}
+
+/** Node.js replaces the bytes of an argument that are not UTF-8, so such a key would silently match nothing. */
+function parseKey(text: string): string {
+  if (!text.includes('\ufffd')) return text;
+  throw new InvalidArgumentError('It must be UTF-8. Select other keys by a prefix that is.');
+}
+
+function parseNamespace(text: string): string {
+  if (/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(text)) return text;
+  throw new InvalidArgumentError(
+    'It must be the name of a namespace: lower-case letters, digits and dashes.',
+  );
+}
+
+/** kube-apiserver cleans its prefix in the same way. */
+const parseEtcdPrefix = (text: string): string =>
+  `/${parseNonEmpty(text)}/`.replace(/\/+/g, '/').slice(0, -1);

@@ -1,0 +1,147 @@
+import { isUtf8 } from 'node:buffer';
+import { formatDuration } from '../../base/duration.ts';
+import { bytesText, printable } from '../../base/printable-text.ts';
+import { countOf } from '../../base/quantities.ts';
+import {
+  createSummary,
+  type Deletion,
+  type FoundScope,
+  type Group,
+  type History,
+  type HistoryItem,
+  type Interval,
+  type Period,
+  prefixOf,
+  timeOfRevision,
+} from '../../runtime/history/history.ts';
+import { timeText } from '../../runtime/history/moments.ts';
+import { withOwnCommands } from '../common/dcos-mode.ts';
+import type { LogFlags } from './history.ts';
+import { type Break, breakJson, breakText, optionsText, undoCommand } from './history-text.ts';
+import { bytesField, jsonArray } from './stream-output.ts';
+
+interface Context extends Pick<History, 'archive' | 'signal'>, Pick<FoundScope, 'etcdPrefixes'> {
+  readonly period: Period;
+  readonly flags: LogFlags;
+}
+
+type Row =
+  | Break
+  | (Interval & { readonly kind: 'interval' })
+  | (Deletion & { readonly kind: 'deletion'; readonly command: string | null });
+
+const MINUTE_MS = 60_000;
+const INTERVALS_MS = [1, 5, 15, 60, 360].map((minutes) => minutes * MINUTE_MS);
+const DAY_MS = 1440 * MINUTE_MS;
+/** The shortest interval is used that gives no more intervals than this. */
+const INTERVALS_MAX = 30;
+/** An interval's other groups share one line. */
+const LINES_MAX = 4;
+
+/** Yields the output of `backup log --summary`. */
+export async function* summaryOf(
+  items: AsyncIterable<HistoryItem>,
+  context: Context,
+): AsyncGenerator<string> {
+  const { archive, period, flags, signal } = context;
+  const { ancestry } = period;
+  const first = ancestry.runs.find(({ last }) => last > period.after)?.after ?? period.after;
+  const fromMs = await timeOfRevision(
+    archive,
+    ancestry,
+    (first > period.after ? first : period.after) + 1n,
+    signal,
+  );
+  const toMs = await timeOfRevision(archive, ancestry, period.last, signal);
+  const spanMs = fromMs === null || toMs === null ? DAY_MS : toMs - fromMs;
+  const intervalMs = INTERVALS_MS.find((each) => spanMs <= each * INTERVALS_MAX) ?? DAY_MS;
+  const rows = rowsOf(items, intervalMs, context);
+  yield* flags.json === true ? jsonArray(jsonOf(rows, intervalMs)) : linesOf(rows, intervalMs);
+}
+
+async function* rowsOf(
+  items: AsyncIterable<HistoryItem>,
+  intervalMs: number,
+  context: Context,
+): AsyncGenerator<Row> {
+  const summary = createSummary(intervalMs, context.etcdPrefixes);
+  for await (const item of items) {
+    const ended = item.kind === 'changes' ? summary.add(item) : summary.cut();
+    if (ended !== null) yield { kind: 'interval', ...ended };
+    if (item.kind !== 'changes') yield item;
+  }
+  const last = summary.cut();
+  if (last !== null) yield { kind: 'interval', ...last };
+  for (const deletion of summary.deletions())
+    yield { kind: 'deletion', ...deletion, command: commandFor(deletion, context) };
+}
+
+/** Returns `null` if no prefix that can be typed selects the keys. */
+function commandFor(
+  { group, before, last }: Deletion,
+  { flags, period, etcdPrefixes }: Context,
+): string | null {
+  // A revision alone means the newest epoch, but a time in `--to` may have selected another.
+  const epoch = flags.epoch ?? (flags.to === 'head' ? undefined : period.ancestry.epoch.document.epoch);
+  if (group.kind === 'namespace') {
+    const etcdPrefix = etcdPrefixes.length > 1 ? group.etcdPrefix : flags.etcdPrefix;
+    return undoCommand(
+      flags,
+      optionsText({ namespace: group.name, 'etcd-prefix': etcdPrefix, to: before, epoch }),
+    );
+  }
+  const bytes = prefixOf(group);
+  const prefix = bytes.toString();
+  if (prefix === '' || !isUtf8(bytes) || printable(prefix) !== prefix) return null;
+  return undoCommand(flags, optionsText({ prefix, to: before, until: last, epoch }));
+}
+
+async function* jsonOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGenerator<object> {
+  const groupJson = (group: Group): object =>
+    group.kind === 'prefix'
+      ? bytesField('prefix', prefixOf(group))
+      : { namespace: group.name, etcdPrefix: group.etcdPrefix };
+  for await (const row of rows) {
+    if (row.kind === 'interval') {
+      const { kind, fromMs } = row;
+      for (const { group, ...counts } of row.tallies)
+        yield { kind, fromMs, toMs: fromMs + intervalMs, ...groupJson(group), ...counts };
+    } else if (row.kind === 'deletion') {
+      const { kind, fromMs, toMs, keys, command } = row;
+      const revisions = { revisionBefore: String(row.before), lastRevision: String(row.last) };
+      yield { kind, fromMs, toMs, ...groupJson(row.group), deleted: keys, ...revisions, command };
+    } else yield breakJson(row);
+  }
+}
+
+async function* linesOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGenerator<string> {
+  const line = (time: string, counts: readonly (string | number)[], keys: string): string =>
+    `${time.padEnd(17)}${counts.map((count) => String(count).padStart(9)).join('')}  ${keys}\n`;
+  yield line(`${formatDuration(intervalMs)} from`, ['created', 'changed', 'deleted'], 'keys');
+  let heading = '\nThe largest deletions:\n';
+  for await (const row of rows) {
+    if (row.kind === 'interval') {
+      const shown = row.tallies.length > LINES_MAX + 1 ? LINES_MAX : row.tallies.length;
+      const time = `${timeText(row.fromMs).slice(0, 16)}Z`;
+      for (const [at, { group, created, changed, deleted }] of row.tallies.slice(0, shown).entries())
+        yield line(at === 0 ? time : '', [created, changed, deleted], groupText(group));
+      const rest = row.tallies.slice(shown);
+      const sums = (['created', 'changed', 'deleted'] as const).map((change) =>
+        rest.reduce((sum, each) => sum + each[change], 0),
+      );
+      if (rest.length > 0) yield line('', sums, `in ${rest.length} other places`);
+    } else if (row.kind === 'deletion') {
+      yield `${heading}\n  ${countOf(row.keys, 'key')}: ${groupText(row.group)}\n`;
+      yield `  at ${timeText(row.fromMs)}, just after revision ${row.before}\n`;
+      if (row.command !== null) yield `  ${printable(withOwnCommands(row.command))}\n`;
+      heading = '';
+    } else yield breakText(row);
+  }
+  if (heading !== '') yield '\nThe archive shows no deletion of these keys in this period.\n';
+}
+
+function groupText(group: Group): string {
+  if (group.kind === 'namespace') return `namespace ${printable(group.name)}`;
+  const prefix = prefixOf(group);
+  return prefix.length === 0 ? 'with no common prefix' : bytesText(prefix);
+}

@@ -1,0 +1,74 @@
+import { bytesText } from '../../base/printable-text.ts';
+import { openArchiveToRead } from '../../runtime/archive/archive-place.ts';
+import {
+  findScope,
+  type GivenScope,
+  type HistoryItem,
+  historyOf,
+  periodOf,
+} from '../../runtime/history/history.ts';
+import { parseTarget, timeText } from '../../runtime/history/moments.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
+import type { LogFlags } from './history.ts';
+import { breakJson, breakText } from './history-text.ts';
+import { summaryOf } from './log-summary.ts';
+import { bytesField, jsonArray, printAll } from './stream-output.ts';
+
+/** Runs `etcd-mesos backup log`. It needs no temporary files, so a signal may simply end it. */
+export async function printLog(given: GivenScope, flags: LogFlags): Promise<void> {
+  const { signal } = new AbortController();
+  const [from, to] = [flags.from === undefined ? null : parseTarget(flags.from), parseTarget(flags.to)];
+  const reading = { archive: await openArchiveToRead(flags, signal), signal };
+  const period = await periodOf({
+    ...reading,
+    from,
+    to,
+    epoch: flags.epoch ?? null,
+    nowMs: createSystemClock().wallMs(),
+  });
+  const needsPrefixes = flags.summary === true;
+  const found = await findScope(given, reading, {
+    ancestry: period.ancestry,
+    revision: period.last,
+    needsPrefixes,
+  });
+  const items = historyOf(period, found.selection, reading);
+  if (flags.summary === true) await printAll(summaryOf(items, { ...reading, ...found, period, flags }));
+  else await printAll(flags.json === true ? jsonArray(jsonOf(items, flags)) : linesOf(items, flags));
+}
+
+async function* jsonOf(items: AsyncIterable<HistoryItem>, { values }: LogFlags): AsyncGenerator<object> {
+  for await (const item of items) {
+    if (item.kind !== 'changes') {
+      yield breakJson(item);
+      continue;
+    }
+    for (const { change, key, value } of item.events) {
+      const shown = values === true && change !== 'deleted' ? bytesField('value', value) : {};
+      yield {
+        kind: change,
+        revision: String(item.revision),
+        atMs: item.atMs,
+        ...bytesField('key', key),
+        ...shown,
+      };
+    }
+  }
+}
+
+async function* linesOf(items: AsyncIterable<HistoryItem>, { values }: LogFlags): AsyncGenerator<string> {
+  let isEmpty = true;
+  for await (const item of items) {
+    if (item.kind !== 'changes') {
+      yield breakText(item);
+      continue;
+    }
+    isEmpty = false;
+    const lead = `${timeText(item.atMs)}  ${String(item.revision).padStart(10)}`;
+    for (const { change, key, value } of item.events) {
+      const shown = values === true && change !== 'deleted' ? `  ${bytesText(value)}` : '';
+      yield `${lead}  ${change}  ${bytesText(key)}${shown}\n`;
+    }
+  }
+  if (isEmpty) yield 'The archive has no changes of these keys in this period.\n';
+}

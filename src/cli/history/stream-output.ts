@@ -1,0 +1,60 @@
+import { isUtf8 } from 'node:buffer';
+import { printableJson } from '../../base/printable-text.ts';
+import { type History, type PastKeys, withHistory } from '../../runtime/history/history.ts';
+import { progressOn } from '../backup/progress.ts';
+import { paragraph, textOf } from '../common/text-layout.ts';
+import type { HistoryFlags } from './history.ts';
+
+const CHUNK_BYTES = 64 * 1024;
+
+/** Prints output of any length in bounded memory. Stops early if nobody reads it any more. */
+export async function printAll(parts: AsyncIterable<string | Uint8Array>): Promise<void> {
+  let [chunk, sizeBytes]: [Uint8Array[], number] = [[], 0];
+  const flush = async (): Promise<boolean> => {
+    const bytes = Buffer.concat(chunk);
+    [chunk, sizeBytes] = [[], 0];
+    return await new Promise((resolve) => process.stdout.write(bytes, (error) => resolve(error == null)));
+  };
+  try {
+    for await (const part of parts) {
+      chunk.push(typeof part === 'string' ? Buffer.from(part) : part);
+      sizeBytes += part.length;
+      if (sizeBytes >= CHUNK_BYTES && !(await flush())) return;
+    }
+  } finally {
+    if (chunk.length > 0) await flush();
+  }
+}
+
+/** Yields a JSON array with one element on each line. */
+export async function* jsonArray(elements: AsyncIterable<object>): AsyncGenerator<string, void, undefined> {
+  let lead = '[';
+  for await (const element of elements) {
+    yield `${lead}\n${printableJson(JSON.stringify(element))}`;
+    lead = ',';
+  }
+  yield lead === '[' ? '[]\n' : '\n]\n';
+}
+
+/** A JSON field for bytes: `name` if they are UTF-8, and otherwise `nameBase64`. */
+export function bytesField(name: string, bytes: Buffer): Record<string, string> {
+  return isUtf8(bytes) ? { [name]: bytes.toString() } : { [`${name}Base64`]: bytes.toString('base64') };
+}
+
+/** Tells the person something without changing the output that a program reads. */
+export function remark(text: string): void {
+  process.stderr.write(textOf(paragraph(text)));
+}
+
+/** Opens the archive. On a terminal, shows progress while a full backup is read. */
+export async function reading<T>(flags: HistoryFlags, use: (history: History) => Promise<T>): Promise<T> {
+  const progress = progressOn(process.stderr, { isWanted: process.stderr.isTTY === true });
+  return await withHistory(flags, progress.step, async (history) => {
+    const keysAt = async (...args: Parameters<History['keysAt']>): Promise<PastKeys> => {
+      const keys = await history.keysAt(...args).finally(progress.end);
+      for (const { full, why } of keys.skipped) remark(`The full backup ${full} was not used: ${why}`);
+      return keys;
+    };
+    return await use({ ...history, keysAt });
+  });
+}

@@ -1,0 +1,112 @@
+import { bytesText } from '../../base/printable-text.ts';
+import { countOf } from '../../base/quantities.ts';
+import { statusLine } from '../../protocol/status/phrase.ts';
+import type { KeyCount, Outcome, PreparedUndo, Treatment } from '../../runtime/history/undo.ts';
+import { plain } from '../common/colours.ts';
+import { labelledLines, paragraph } from '../common/text-layout.ts';
+import { pointText } from './history-text.ts';
+
+const PLANNED: Readonly<Record<Treatment, string>> = {
+  bringBack: 'missing now, and will be put back',
+  revert: 'changed since, and will be REVERTED',
+  prune: 'created since, and will be DELETED',
+  recreated: 'created again since, and left as they are (see --overwrite)',
+  changed: 'changed since, and left as they are (see --overwrite)',
+  newer: 'created since, and left as they are (see --prune)',
+  changedLater: 'changed after --until, and left as they are',
+  leaseEnded: 'left out, because their lease has ended (see --include-expired)',
+  terminating: 'left out, because Kubernetes was already deleting them',
+  same: 'as they were',
+};
+
+const DONE: Readonly<Record<Outcome, string>> = {
+  bringBack: 'put back',
+  revert: 'reverted',
+  prune: 'deleted',
+  changedSince: 'left as they are, because somebody else wrote them after the preview',
+  leaseEnded: 'left out, because their lease ended after the preview',
+  tooLarge: 'NOT written, because they exceed etcd’s --max-request-bytes',
+};
+
+const NAMESPACE_LIMITS =
+  'This does not bring back cluster-wide objects (PersistentVolumes, CustomResourceDefinitions, ClusterRoles and ' +
+  'their bindings), the contents of volumes, or anything that a finalizer removed, such as a load balancer.';
+
+export function previewLines(
+  { scope, point, plan }: PreparedUndo,
+  cluster: { readonly framework: string; readonly isOwnArchive: boolean },
+): readonly string[] {
+  const shown = bytesText(Buffer.from(scope.text));
+  const keys =
+    scope.kind === 'namespace'
+      ? `namespace ${shown}, below ${scope.etcdPrefix || '/'}`
+      : `${scope.kind} ${shown}`;
+  const remarked = (
+    kind: Parameters<typeof plan.remarks.get>[0],
+    text: (count: number) => string,
+  ): readonly string[] => {
+    const found = plan.remarks.get(kind);
+    return found === undefined ? [] : ['', ...paragraph(text(found.count)), ...keyLines(found)];
+  };
+  return [
+    ...labelledLines(
+      [
+        statusLine('cluster', cluster.framework),
+        statusLine('keys', keys),
+        statusLine('back to', pointText(point)),
+      ],
+      plain,
+    ),
+    ...(cluster.isOwnArchive ? [] : ['', 'WARNING: this is not the archive that the cluster writes to.']),
+    '',
+    ...(plan.treatments.size === 0
+      ? ['No such keys existed then, and none exist now.']
+      : countLines(PLANNED, plan.treatments, ['same'])),
+    ...remarked(
+      'withoutLease',
+      (count) => `${countOf(count, 'key')} will have no lease, and will never expire:`,
+    ),
+    ...remarked(
+      'encrypted',
+      (count) =>
+        `${countOf(count, 'object')} cannot be read, probably because Kubernetes encrypts them. They are copied as they ` +
+        'are, in the order of their creation, because their owners are unknown. The garbage collector may delete one ' +
+        'again if its owner was created after it:',
+    ),
+    ...remarked(
+      'volumeClaim',
+      (count) => `Check the volumes of ${countOf(count, 'claim')}. Their contents do not come back:`,
+    ),
+    ...(scope.kind === 'namespace' ? ['', ...paragraph(NAMESPACE_LIMITS)] : []),
+    '',
+  ];
+}
+
+export const resultLines = (outcomes: ReadonlyMap<Outcome, KeyCount>): readonly string[] =>
+  outcomes.size === 0
+    ? ['No write was confirmed.']
+    : countLines(DONE, outcomes, ['bringBack', 'revert', 'prune']);
+
+/** @param unlisted the kinds whose keys are only counted */
+function countLines<K extends string>(
+  texts: Readonly<Record<K, string>>,
+  counts: ReadonlyMap<K, KeyCount>,
+  unlisted: readonly K[],
+): readonly string[] {
+  return (Object.keys(texts) as K[]).flatMap((kind) => {
+    const found = counts.get(kind);
+    if (found === undefined) return [];
+    return [
+      `${countOf(found.count, 'key')}: ${texts[kind]}`,
+      ...(unlisted.includes(kind) ? [] : keyLines(found)),
+    ];
+  });
+}
+
+function keyLines({ count, keys }: KeyCount): readonly string[] {
+  const rest = count > keys.length ? [`and ${count - keys.length} more`] : [];
+  return [...keys.map(bytesText), ...rest].map((line) => `    ${line}`);
+}
+
+export const countsJson = (counts: ReadonlyMap<string, KeyCount>): Record<string, number> =>
+  Object.fromEntries([...counts].map(([kind, { count }]) => [kind, count]));

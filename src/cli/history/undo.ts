@@ -1,0 +1,188 @@
+import { describeError } from '../../base/errors.ts';
+import { quote } from '../../base/shell-quote.ts';
+import { COMMAND_CHARACTERS_MAX, UNDO_PATH, type UndoNotice } from '../../protocol/api/undo.ts';
+import type { GivenScope } from '../../runtime/history/history.ts';
+import { parseTarget } from '../../runtime/history/moments.ts';
+import {
+  type PreparedUndo,
+  reachCluster,
+  UndoError,
+  type UndoRequest,
+  type UndoResult,
+  WRITES,
+  withPreparedUndo,
+  writeUndo,
+} from '../../runtime/history/undo.ts';
+import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { progressOn } from '../backup/progress.ts';
+import { confirm } from '../common/confirm.ts';
+import { prettyJson, printLine } from '../common/output.ts';
+import { connect, defaultSchedulerUrl } from '../common/scheduler-flags.ts';
+import { textOf } from '../common/text-layout.ts';
+import type { UndoFlags } from './history.ts';
+import { optionsText, undoCommand } from './history-text.ts';
+import { reading, remark } from './stream-output.ts';
+import { countsJson, previewLines, resultLines } from './undo-text.ts';
+
+type Client = Awaited<ReturnType<typeof reachCluster>>;
+
+/** Runs `etcd-mesos backup undo`. */
+export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<void> {
+  const { to, until, epoch, overwrite = false, prune = false, includeExpired: expired = false } = flags;
+  for (const moment of [to, until ?? to]) parseTarget(moment);
+  const request: UndoRequest = { scope, to, until, epoch, overwrite, prune, expired };
+  const scheduler = await connect(flags);
+  await notify(scheduler, { stage: 'preview', command: commandOf(scope, flags, { to, epoch }) });
+  const view = await scheduler.view();
+  const client = await reachCluster(scheduler, view, flags.etcdPasswordFile);
+  try {
+    await reading(flags, async (history) => {
+      await withPreparedUndo(history, client, request, async (prepared) => {
+        const isOwnArchive = view.archive?.id === history.archive.id;
+        const stream = flags.json === true ? process.stderr : process.stdout;
+        stream.write(textOf(previewLines(prepared, { framework: view.framework.name, isOwnArchive })));
+        await prepared.check(await scheduler.view());
+        if (flags.dryRun === true || prepared.plan.count === 0) return report(prepared, null, flags);
+        if (await confirm(`Write ${prepared.plan.count} of these keys now?`, flags, history.signal))
+          await write(prepared, { scheduler, client, flags, scope, signal: history.signal });
+      });
+    });
+  } finally {
+    client.close();
+  }
+}
+
+interface Writing {
+  readonly scheduler: SchedulerClient;
+  readonly client: Client;
+  readonly scope: GivenScope;
+  readonly flags: UndoFlags;
+  readonly signal: AbortSignal;
+}
+
+async function write(
+  prepared: PreparedUndo,
+  { scheduler, client, scope, flags, signal }: Writing,
+): Promise<void> {
+  const { plan, point } = prepared;
+  await prepared.check(await scheduler.view());
+  const before = await client.revision(signal);
+  const command = commandOf(scope, flags, { to: point.revision, epoch: point.ancestry.epoch.document.epoch });
+  const notice = { command, revisionBefore: String(before) };
+  await notify(scheduler, { ...notice, stage: 'writing', keys: plan.count });
+  remark(`The cluster is at revision ${before}.`);
+  const result: UndoResult = { outcomes: new Map(), lastRevision: null };
+  const progress = progressOn(process.stderr, { isWanted: process.stderr.isTTY === true });
+  const onProgress = (done: number): void =>
+    progress.step({ step: 'writing', done, total: plan.count, unit: 'keys' });
+  const failure = await writeUndo(plan, result, {
+    client,
+    clock: createSystemClock(),
+    onProgress,
+    signal,
+  }).then(
+    () => null,
+    (cause: unknown) => ({ cause }),
+  );
+  progress.end();
+  const keys = WRITES.reduce((sum, kind) => sum + (result.outcomes.get(kind)?.count ?? 0), 0);
+  await notify(scheduler, { ...notice, stage: failure === null ? 'finished' : 'stopped', keys }).catch(
+    (error: unknown) =>
+      remark(`The audit log has the start of this undo, but not its end: ${describeError(error)}`),
+  );
+  // A write that failed may have been applied all the same, at an unknown revision.
+  const last = failure === null ? result.lastRevision : undefined;
+  report(
+    prepared,
+    { ...result, before, inverse: last === null ? null : inverseOf(prepared, flags, { before, last }) },
+    flags,
+  );
+  if (result.outcomes.has('tooLarge')) process.exitCode = 1;
+  if (failure === null) return;
+  throw new UndoError(
+    'unfinished',
+    `stopped after ${keys} of ${plan.count} keys: ${describeError(failure.cause)}`,
+    {
+      ...failure,
+      hint: `To write the rest, run etcd-mesos backup undo again, with ${command}.`,
+    },
+  );
+}
+
+function report(
+  { plan, point }: PreparedUndo,
+  done: (UndoResult & { readonly before: bigint; readonly inverse: string | null }) | null,
+  { json }: UndoFlags,
+): void {
+  if (json === true) {
+    const result = done && {
+      revisionBefore: String(done.before),
+      keys: countsJson(done.outcomes),
+      undoCommand: done.inverse,
+    };
+    const to = {
+      epoch: point.ancestry.epoch.document.epoch,
+      revision: String(point.revision),
+      atMs: point.atMs,
+    };
+    process.stdout.write(`${prettyJson({ to, preview: countsJson(plan.treatments), result })}\n`);
+  } else if (done === null)
+    printLine(plan.count === 0 ? 'There is nothing to write.' : 'Nothing was changed.');
+  else {
+    process.stdout.write(textOf(resultLines(done.outcomes)));
+    if (done.inverse === null) return;
+    printLine('To undo this:');
+    printLine(`  ${done.inverse}`);
+  }
+}
+
+/** The options that repeat this undo. */
+function commandOf(
+  { kind, text }: GivenScope,
+  flags: UndoFlags,
+  point: { to: string | bigint; epoch: number | undefined },
+): string {
+  const { until, overwrite, prune, includeExpired, etcdPrefix } = flags;
+  return scoped(
+    { kind, text },
+    { 'etcd-prefix': etcdPrefix, ...point, until, overwrite, prune, 'include-expired': includeExpired },
+  );
+}
+
+/** The command that takes back the writes of this undo, and leaves later writes of others alone. */
+function inverseOf(
+  { scope, plan }: PreparedUndo,
+  flags: UndoFlags,
+  { before, last }: { readonly before: bigint; readonly last: bigint | undefined },
+): string {
+  const isNamespace = scope.kind === 'namespace';
+  // What controllers have created since must not outlive a Namespace that is deleted again.
+  const until = isNamespace && plan.bringsBackNamespace ? undefined : last;
+  const options = scoped(scope, {
+    ...{
+      'etcd-prefix': isNamespace ? scope.etcdPrefix : flags.etcdPrefix,
+      to: before,
+      until,
+      overwrite: true,
+      prune: true,
+    },
+    scheduler: flags.scheduler === defaultSchedulerUrl(process.env) ? undefined : flags.scheduler,
+    'token-file': flags.tokenFile,
+    'etcd-password-file': flags.etcdPasswordFile,
+  });
+  return undoCommand(flags, options);
+}
+
+function scoped(
+  { kind, text }: Pick<GivenScope, 'kind' | 'text'>,
+  options: Parameters<typeof optionsText>[0],
+): string {
+  return kind === 'key'
+    ? `${quote(text)} ${optionsText(options)}`
+    : optionsText({ [kind]: text, ...options });
+}
+
+async function notify(scheduler: SchedulerClient, notice: UndoNotice): Promise<void> {
+  await scheduler.post(UNDO_PATH, { ...notice, command: notice.command.slice(0, COMMAND_CHARACTERS_MAX) });
+}

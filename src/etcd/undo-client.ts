@@ -1,0 +1,125 @@
+import type { Clock } from '../base/ports.ts';
+import { openChannel } from './client.ts';
+import { decodeKeyValue, headerOf, type KeyValueFields, type UnaryMethod } from './messages.ts';
+import { type EtcdEndpoint, EtcdError } from './port.ts';
+import { bytesOf, decodeFields, encodeFields, type ProtoFields, uint64Of } from './protobuf.ts';
+import { encodeOperation } from './replay-client.ts';
+import { leaseTtlMethod } from './stream-client.ts';
+import type { ConditionalWrite, UndoClient, WriteOutcomes } from './undo-port.ts';
+
+/** How long a request is repeated. That outlasts an election and the restart of a member. */
+const RETRY_MS_MAX = 30_000;
+const RETRY_PAUSE_MS = 250;
+const PASSING: readonly EtcdError['code'][] = ['unavailable', 'timeout', 'no-leader', 'refused-on-learner'];
+
+/** Uses one member until it fails, and then the next. Every request is safe to repeat, because writes are conditional. */
+export function createUndoClient(endpoints: readonly EtcdEndpoint[], clock: Clock): UndoClient {
+  // A value can be as large as the cluster's `--max-request-bytes`.
+  const unlimited = { 'grpc.max_send_message_length': -1, 'grpc.max_receive_message_length': -1 };
+  const channels = endpoints.map((endpoint) => openChannel(endpoint, clock, unlimited));
+  let failures = 0;
+  const call = async <Request, Response>(
+    method: UnaryMethod<Request, Response>,
+    request: Request,
+    signal: AbortSignal,
+  ): Promise<Response> => {
+    for (const untilMs = clock.monotonicMs() + RETRY_MS_MAX; ; failures += 1) {
+      const channel = channels[failures % channels.length];
+      if (channel === undefined) throw new EtcdError('unavailable', 'the cluster has no members');
+      try {
+        return await channel.call(method, request, signal);
+      } catch (error) {
+        if (!(error instanceof EtcdError && PASSING.includes(error.code)) || clock.monotonicMs() > untilMs)
+          throw error;
+        await clock.sleep(RETRY_PAUSE_MS, signal);
+      }
+    }
+  };
+  return {
+    revision: async (signal) => await call(revisionMethod, null, signal),
+    keys: async (from, to, countMax, signal) => await call(keysMethod, { from, to, countMax }, signal),
+    get: async (keys, signal) => await call(getMethod, keys, signal),
+    writeIf: async (writes, signal) => await call(writeMethod(writes.length > 1), writes, signal),
+    hasLease: async (id, signal) => (await call(leaseTtlMethod, id, signal)).grantedSeconds !== null,
+    close: () => {
+      for (const channel of channels) channel.close();
+    },
+  };
+}
+
+const TXN = '/etcdserverpb.KV/Txn';
+/** `Compare.target` and the default `Compare.result`, which is EQUAL. */
+const MOD_REVISION = 2n;
+/** `mod_revision` is in a `oneof`, where 0 is not a default and has to be sent. */
+const MOD_REVISION_ZERO = Buffer.from([6 << 3, 0]);
+
+const revisionMethod: UnaryMethod<null, bigint> = {
+  path: TXN,
+  encode: () => encodeFields([[2, getOperation(Buffer.from([0]))]]),
+  decode: (bytes) => uint64Of(headerOf(decodeFields(bytes)), 3),
+};
+
+const keysMethod: UnaryMethod<
+  { readonly from: Uint8Array; readonly to: Uint8Array; readonly countMax: number },
+  readonly KeyValueFields[]
+> = {
+  path: '/etcdserverpb.KV/Range',
+  encode: ({ from, to, countMax }) =>
+    encodeFields([
+      [1, from],
+      [2, to],
+      [3, BigInt(countMax)],
+      [8, true],
+    ]),
+  decode: (bytes) => bytesOf(decodeFields(bytes), 2).map(decodeKeyValue),
+};
+
+const getMethod: UnaryMethod<readonly Uint8Array[], readonly KeyValueFields[]> = {
+  path: TXN,
+  encode: (keys) => encodeFields(keys.map((key) => [2, getOperation(key)] as const)),
+  decode: (bytes) => foundIn(decodeFields(bytes)),
+};
+
+/** A single write is not nested, so that it fits wherever etcd's limits allow a conditional write at all. */
+const writeMethod = (isNested: boolean): UnaryMethod<readonly ConditionalWrite[], WriteOutcomes> => ({
+  path: TXN,
+  encode: (writes) =>
+    Buffer.concat(
+      writes
+        .map(transactionOf)
+        .map((each) => (isNested ? encodeFields([[2, encodeFields([[4, each]])]]) : each)),
+    ),
+  decode: (bytes) => {
+    const fields = decodeFields(bytes);
+    const answers = isNested ? responsesIn(fields, 4) : [fields];
+    const outcomes = answers.map((answer) =>
+      uint64Of(answer, 2) === 1n ? 'written' : (foundIn(answer)[0] ?? null),
+    );
+    return { revision: uint64Of(headerOf(fields), 3), outcomes };
+  },
+});
+
+function transactionOf({ key, ifModRevision, put }: ConditionalWrite): Buffer {
+  const compare = Buffer.concat([
+    encodeFields([
+      [2, MOD_REVISION],
+      [3, key],
+    ]),
+    ifModRevision === 0n ? MOD_REVISION_ZERO : encodeFields([[6, ifModRevision]]),
+  ]);
+  const write = encodeOperation(put === null ? { type: 'delete', key } : { type: 'put', key, ...put });
+  return encodeFields([
+    [1, compare],
+    [2, write],
+    [3, getOperation(key)],
+  ]);
+}
+
+const getOperation = (key: Uint8Array): Buffer => encodeFields([[1, encodeFields([[1, key]])]]);
+
+/** Returns the responses of one kind in a TxnResponse: 1 for ranges, and 4 for transactions. */
+const responsesIn = (transaction: ProtoFields, kind: 1 | 4): ProtoFields[] =>
+  bytesOf(transaction, 3).flatMap((response) => bytesOf(decodeFields(response), kind).map(decodeFields));
+
+const foundIn = (transaction: ProtoFields): KeyValueFields[] =>
+  responsesIn(transaction, 1).flatMap((range) => bytesOf(range, 2).map(decodeKeyValue));

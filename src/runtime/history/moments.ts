@@ -1,0 +1,1 @@
+export { parseTarget, timeText, withAbsoluteTime } from '../../backup/restore/restore-target.ts';

@@ -1,0 +1,77 @@
+import { Etcd3 } from 'etcd3';
+import { expect, test } from 'vitest';
+import * as z from 'zod';
+import { runCli } from '../cli/run-cli.ts';
+import { PHASE_MS_MAX } from '../production/trial.ts';
+import { startRecoveryTrial } from '../recovery/trial.ts';
+import { until } from '../wait.ts';
+
+const KEYS = 20_000;
+const QUOTA_BYTES = 64 * 2 ** 20;
+const resultSchema = z.object({
+  result: z.object({ keys: z.record(z.string(), z.number()), undoCommand: z.string() }),
+});
+
+test('an undo survives kill -9, is audited, can be undone, and respects the quota', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  trial.start('--archive', trial.archive, '--quota-backend-bytes', String(QUOTA_BYTES));
+  await trial.settled('three members');
+  await trial.awaitArchived(1n);
+  const etcd3 = new Etcd3({ hosts: (await trial.scheduler().view()).endpoints.client });
+  context.onTestFinished(() => etcd3.close());
+  const fill = async (prefix: string, count: number, value: Buffer): Promise<string> => {
+    for (let from = 0, step = value.length > 1000 ? 1 : 100; from < count; from += step) {
+      const keys = Array.from({ length: step }, (_, at) => Buffer.from(`${prefix}${from + at}`));
+      await etcd3.kv.txn({ success: keys.map((key) => ({ request_put: { key, value } })) });
+    }
+    const { revision } = (await etcd3.delete().prefix(prefix)).header;
+    await trial.awaitArchived(BigInt(revision));
+    return String(BigInt(revision) - 1n);
+  };
+  const count = async (prefix: string) => await etcd3.getAll().prefix(prefix).count();
+  const archive = ['--archive', trial.archive];
+  const undo = [
+    'backup',
+    'undo',
+    '--prefix',
+    "/it's/",
+    '--to',
+    await fill("/it's/", KEYS, Buffer.from('old')),
+    ...archive,
+  ];
+
+  for (const args of [['--prefix', ''], ['--prefix'], []])
+    expect(
+      (await trial.cli('backup', 'undo', ...args, '--to', '2', '--yes', '--prune', ...archive)).code,
+    ).toBe(2);
+  expect(await trial.cli(...undo)).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining(`${KEYS} keys: missing now`) as string,
+  });
+  expect(await count("/it's/")).toBe(0);
+
+  const scheduler = ['--scheduler', trial.scheduler().apiUrl() ?? ''];
+  const when = until('the first keys', PHASE_MS_MAX, async () => (await count("/it's/")) > 0);
+  expect((await runCli([...undo, '--yes', ...scheduler], {}, { signal: 'SIGKILL', when })).signal).toBe(
+    'SIGKILL',
+  );
+  await etcd3.put("/it's/newer").value('kept');
+  const { result } = resultSchema.parse(JSON.parse(await trial.command(...undo, '--yes', '--json')));
+  expect(await count("/it's/")).toBe(KEYS + 1);
+  const audit = await (await fetch(`${scheduler[1]}/v1/audit`)).json();
+  expect(audit).toContainEqual(
+    expect.objectContaining({
+      details: expect.objectContaining({ stage: 'finished', keys: result.keys['bringBack'] }) as object,
+    }),
+  );
+
+  await trial.awaitArchived(BigInt((await etcd3.put("/it's/latest").value('kept')).header.revision));
+  const inverse = result.undoCommand.replace(`'/it'\\''s/'`, "/it's/").split(' ').slice(1);
+  expect((await runCli([...inverse, '--yes'])).code).toBe(0);
+  expect(await count("/it's/")).toBe(KEYS + 2 - (result.keys['bringBack'] ?? 0));
+
+  const to = await fill('/large/', 25, Buffer.alloc(2 ** 20, 1));
+  const refused = await trial.cli('backup', 'undo', '--prefix', '/large/', '--to', to, '--yes', ...archive);
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('of its quota') as string });
+  expect(await count('/large/')).toBe(0);
+});
