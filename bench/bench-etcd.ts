@@ -7,7 +7,7 @@ import { type EtcdBinary, etcdBinaries, restoreProgram } from '../test/real-etcd
 export type BenchEtcd = Pick<LoneEtcd, 'url' | 'stop'>;
 
 /** The default options of a cluster's members, with a quota that is large enough for the benchmarks. */
-const TUNING = {
+export const TUNING = {
   heartbeatIntervalMs: 100,
   electionTimeoutMs: 1000,
   quotaBytes: 8 * 2 ** 30,

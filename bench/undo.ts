@@ -1,0 +1,154 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createReadStream } from 'node:fs';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { putFull } from '../src/backup/log/full.ts';
+import { LogWriter } from '../src/backup/log/log-writer.ts';
+import { openDirectoryArchiveStore } from '../src/runtime/archive/directory-archive-store.ts';
+import { createArchiveTarget } from '../test/archive/archiving.ts';
+import { startLoneEtcd } from '../test/archive/lone-etcd.ts';
+import { never } from '../test/backup/sample-log.ts';
+import { PROGRAM } from '../test/built-program.ts';
+import { clock } from '../test/wait.ts';
+import { batchesAfter, KEYS_PER_MIB, writeFull } from './backend-data.ts';
+import { benchBinary, TUNING } from './bench-etcd.ts';
+import { type Benchmark, type BenchResult, summarise } from './harness.ts';
+
+const WRITES = 100_000;
+const HOUR_MS = 3_600_000;
+/** Selects 100 keys. */
+const PREFIX = 'bench/00000001';
+const MEMORY_MB_MAX = 200;
+
+interface Run {
+  readonly seconds: number;
+  readonly peakMb: number;
+}
+
+/** Measures `backup log`, `get` and `diff`. The baseline restores the archive, starts an etcd on it and reads the keys. */
+export const undoOf =
+  (sizesMib: readonly number[]): Benchmark =>
+  async (repeats, note) => {
+    const results: BenchResult[] = [];
+    for (const sizeMib of sizesMib.filter((size) => size > 0)) {
+      const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
+      try {
+        note(`archiving ${sizeMib} MiB and ${WRITES} writes`);
+        results.push(...(await measure(directory, sizeMib, repeats, note)));
+      } finally {
+        await rm(directory, { recursive: true, force: true });
+      }
+    }
+    return results;
+  };
+
+async function measure(
+  directory: string,
+  sizeMib: number,
+  repeats: number,
+  note: (line: string) => void,
+): Promise<BenchResult[]> {
+  const first = await writeArchive(directory, sizeMib * KEYS_PER_MIB);
+  const commands = {
+    log: ['log', '--from', '1h ago'],
+    'log --summary': ['log', '--from', '1h ago', '--summary'],
+    get: ['get', PREFIX, '--prefix', '--values'],
+    'diff of all keys': ['diff', String(first), 'head'],
+  };
+  const runs = new Map<string, Run[]>();
+  const baselines: number[] = [];
+  for (let repeat = 1; repeat <= repeats; repeat += 1) {
+    note(`repeat ${repeat} of ${repeats}`);
+    for (const [name, args] of Object.entries(commands))
+      runs.set(name, [...(runs.get(name) ?? []), await run(directory, ['backup', ...args])]);
+    baselines.push(await secondsByRestore(directory));
+  }
+  return [...runs].flatMap(([name, all]) => {
+    const aim = name.startsWith('log')
+      ? ({ aim: 1, judged: 'value' } as const)
+      : { aim: name === 'get' ? 0.33 : 2 };
+    const [times, peaks] = [all.map(({ seconds }) => seconds), all.map(({ peakMb }) => peakMb)];
+    return [
+      summarise({ name: `${name}, ${sizeMib} MiB`, unit: 's', ...aim }, times, baselines),
+      summarise(
+        { name: `${name}, ${sizeMib} MiB, peak`, unit: 'MB', aim: MEMORY_MB_MAX, judged: 'value' },
+        peaks,
+        [0],
+      ),
+    ];
+  });
+}
+
+/** Archives a full backup, and writes that are spread over the last half hour. Returns the full backup's revision. */
+async function writeArchive(directory: string, keys: number): Promise<bigint> {
+  const full = join(directory, 'full.db');
+  await writeFull(full, keys);
+  const target = await createArchiveTarget(
+    await openDirectoryArchiveStore(join(directory, 'archive')),
+    'abc',
+  );
+  const about = {
+    memberId: 'f',
+    etcdVersion: benchBinary().version.text,
+    revisionAtLeast: '1',
+    reason: 'benchmark',
+    madeFrom: null,
+  };
+  let atMs = clock.wallMs() - HOUR_MS / 2;
+  const then = { ...clock, wallMs: () => atMs };
+  await putFull({ ...target, generation: 1, clock: then }, { data: createReadStream(full), about }, never);
+  await rm(full);
+  const limits = { segmentBytesMax: 64 * 2 ** 20, segmentAgeMsMax: HOUR_MS };
+  const writer = await LogWriter.open(
+    { ...target, generation: 1, writer: 'bench', clock: then, ...limits },
+    never,
+  );
+  const revision = BigInt(keys + 1);
+  await writer.writeGap({ reason: 'begin', from: '1', to: String(revision) });
+  for (const batch of batchesAfter(revision, WRITES)) {
+    atMs += Math.floor((HOUR_MS / 2 / WRITES) * batch.revisions.length);
+    await writer.write({ ...batch, atMs });
+  }
+  await writer.close();
+  return revision;
+}
+
+async function secondsByRestore(directory: string): Promise<number> {
+  const startedMs = performance.now();
+  const data = join(directory, 'data');
+  await run(directory, ['restore', '--data-dir', data]);
+  const etcd = await startLoneEtcd(benchBinary(), data, { tuning: TUNING });
+  try {
+    const keys = await etcd.etcd3.getAll().prefix(PREFIX).keys();
+    if (keys.length !== 100) throw new Error(`the restored etcd has ${keys.length} keys with the prefix`);
+    return (performance.now() - startedMs) / 1000;
+  } finally {
+    await etcd.stop();
+    await rm(data, { recursive: true });
+  }
+}
+
+/** Runs the command, which writes its own peak memory to a file when it exits. */
+async function run(directory: string, args: readonly string[]): Promise<Run> {
+  const peakFile = join(directory, 'peak');
+  const report = `import fs from 'node:fs'; process.on('exit', () => fs.writeFileSync(${JSON.stringify(peakFile)}, fs.readFileSync('/proc/self/status')))`;
+  const startedMs = performance.now();
+  const child = spawn(
+    process.execPath,
+    [
+      `--import=data:text/javascript,${encodeURIComponent(report)}`,
+      PROGRAM,
+      ...args,
+      '--archive',
+      join(directory, 'archive'),
+    ],
+    { stdio: ['ignore', 'pipe', args[0] === 'restore' ? 'ignore' : 'inherit'] },
+  );
+  child.stdout.resume();
+  const [code] = (await once(child, 'close')) as [number | null];
+  if (code !== 0) throw new Error(`etcd-mesos ${args.join(' ')} exited with ${code}`);
+  const seconds = (performance.now() - startedMs) / 1000;
+  return { seconds, peakMb: Number(/^VmHWM:\s+(\d+)/m.exec(await readFile(peakFile, 'utf8'))?.[1]) / 1024 };
+}
