@@ -1,0 +1,81 @@
+import { execSync } from 'node:child_process';
+import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { beforeEach, expect, test } from 'vitest';
+import { etcdProcesses } from '../e2e/etcd-on-mesos.ts';
+import { stateOf } from '../e2e/scheduler-process.ts';
+import { skipWithout } from '../needs.ts';
+import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
+import { keysOf } from '../recovery/clients.ts';
+import { until } from '../wait.ts';
+import { startClosedCluster, type TlsTrial } from './closed-cluster.ts';
+import { expectAccepted, expectRefused } from './etcdctl.ts';
+
+/* The CA's key is lost. The tests do what the messages say. */
+
+beforeEach((context) => skipWithout(context, 'etcdctl', 'curl'));
+
+const keyFilesOf = (trial: TlsTrial): readonly string[] => globSync(join(stateOf(trial.directory), 'ca-*'));
+
+async function warningOf(trial: TlsTrial): Promise<string | undefined> {
+  return (await trial.scheduler().view()).warnings.find(({ code }) => code === 'ca-cannot-sign')?.message;
+}
+
+test('a damaged key is not replaced, and a copy of it helps without a restart', async (context) => {
+  const trial = await startClosedCluster(context);
+  const [file = ''] = keyFilesOf(trial);
+  const copy = readFileSync(file, 'utf8');
+  await trial.scheduler().kill();
+  writeFileSync(file, copy.slice(0, 100));
+  trial.start('--tls=required');
+  const warning = await until('a warning', PHASE_MS_MAX, async () => await warningOf(trial));
+  expect(warning).toContain(`${file} is damaged`);
+  expect(warning).toContain(`Put a copy of ${basename(file)} into --state-dir`);
+  expect((await trial.cli('tls', 'issue', 'alice', '--out', trial.directory)).stderr).toContain('is lost');
+  expect(keyFilesOf(trial)).toEqual([file]);
+
+  writeFileSync(file, copy);
+  await until('the warning to end', PHASE_MS_MAX, async () => (await warningOf(trial)) === undefined);
+  await expectAccepted(await trial.issue('alice'), trial.record().seats);
+});
+
+test.for(['alone', 'with the record', 'with the record and the order key'])(
+  'the key is lost %s',
+  async (how, context) => {
+    const trial = await startClosedCluster(context);
+    await (await trial.startClients()).stop();
+    const before = await trial.settled('three members');
+    const [member] = await trial.members();
+    const [old, revoked] = [await trial.issue('old'), await trial.issue('revoked')];
+    await expectAccepted(old, [member]);
+    await trial.command('tls', 'revoke', 'revoked');
+    const keys = await keysOf(member);
+    await trial.scheduler().kill();
+
+    for (const file of keyFilesOf(trial)) rmSync(file);
+    if (how !== 'alone') rmSync(join(stateOf(trial.directory), 'record'));
+    if (how.endsWith('order key')) {
+      trial.deleteState();
+      const { stderr } = await trial.start('--tls=required').ended;
+      execSync(/`(curl .*)`/.exec(stderr)?.[1] ?? 'false');
+      await until(
+        'every etcd to exit',
+        PHASE_MS_MAX,
+        () => etcdProcesses(before.record.cluster).length === 0,
+      );
+    }
+    trial.start('--tls=required');
+    const warning = await until('a warning', PHASE_MS_MAX, async () => await warningOf(trial));
+    expect(warning).toContain('run etcd-mesos tls rotate-ca');
+    const { seats } = (await trial.inStage('closed')).record;
+    expect(keyFilesOf(trial)).toEqual([]);
+    await expectRefused(revoked, old, seats);
+
+    await trial.command('tls', 'rotate-ca', '--force', '--wait');
+    const fresh = await trial.issue('fresh');
+    await expectRefused({ flags: [...old.flags, '--cacert', fresh.paths.ca] }, fresh, seats);
+    expect(await warningOf(trial)).toBeUndefined();
+    expectSameMembers(before, await trial.inStage('closed'));
+    expect(await keysOf(member)).toEqual(keys);
+  },
+);
