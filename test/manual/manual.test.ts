@@ -98,7 +98,7 @@ async function start(commands: string, proof: string, user: User): Promise<() =>
 const PROOFS: Readonly<Record<string, string>> = {
   './scripts/up': 'dist/etcd-mesos status',
   'etcd-mesos scheduler': 'etcd-mesos status',
-  'etcd-mesos proxy': 'etcdctl --endpoints=http://127.0.0.1:2379 put through proxy',
+  'etcd-mesos proxy': 'etcdctl --endpoints=unix:///run/etcd.sock put through proxy',
 };
 
 /** A reader may begin with any of these, so each gets a fresh clone. */
@@ -126,10 +126,12 @@ describe.for(TOOLCHAINS)('with Node.js $node and npm $npm', (toolchain) => {
       ({ mark, commands }) => mark !== 'not tested' && commands.startsWith('./scripts/') === isTrial,
     );
     expect(blocks.length).toBeGreaterThan(1);
-    for (const block of blocks) {
-      const commands = block.commands
+    const local = (commands: string): string =>
+      commands
         .replaceAll('http://10.0.0.1:5050', mesos.masterUrl)
-        .replaceAll(/\/(mnt|var\/lib)\//g, `${directory}/`)
+        .replaceAll(/\/(mnt|run|var\/lib)\//g, `${directory}/`);
+    for (const block of blocks) {
+      const commands = local(block.commands)
         // The whole check is what runs in CI. Three stages show that it finds its tools.
         .replace('./scripts/check', './scripts/check build types replay');
       if (block.mark === 'run') {
@@ -137,7 +139,11 @@ describe.for(TOOLCHAINS)('with Node.js $node and npm $npm', (toolchain) => {
         continue;
       }
       const [, proof] = Object.entries(PROOFS).find(([command]) => commands.startsWith(command)) ?? [];
-      const stop = await start(commands, proof ?? expect.unreachable(`no proof for ${commands}`), user);
+      const stop = await start(
+        commands,
+        local(proof ?? expect.unreachable(`no proof for ${commands}`)),
+        user,
+      );
       if (isTrial) await stop();
     }
   });
