@@ -29,7 +29,7 @@ export async function operatorCredentials(
   // While a switch restarts the members, only the plain scheme is sure to reach all of them.
   if (tls?.servesTls === true && !(tls.servesPlain && tls.isChanging)) {
     const { key, publicKey } = createKeyPair();
-    const request = { name: ROOT_USER, publicKey, lifetimeMs: LIFETIME_MS, allowRoot: true };
+    const request = { name: ROOT_USER, publicKey, lifetimeMs: LIFETIME_MS, allowRoot: true, transient: true };
     const { ca, certificate } = certificateAnswerSchema.parse(
       jsonOf(await api.post(TLS_PATHS.issue, request)),
     );
