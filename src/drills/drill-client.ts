@@ -58,9 +58,9 @@ export interface DrillClient extends KvClient {
 export type Connect = (options?: { readonly url?: string; readonly lease?: string | null }) => DrillClient;
 
 /** Runs `work` with a client, and closes the client afterwards. */
-export async function withClient<T>(
-  client: DrillClient,
-  work: (client: DrillClient) => Promise<T>,
+export async function withClient<Client extends Pick<DrillClient, 'close'>, T>(
+  client: Client,
+  work: (client: Client) => Promise<T>,
 ): Promise<T> {
   try {
     return await work(client);

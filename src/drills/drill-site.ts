@@ -1,5 +1,6 @@
 import type { DrillReport } from '../protocol/api/drill-report.ts';
 import type { PublishedMember, PublishedView } from '../protocol/api/view.ts';
+import type { RecoveryReport } from '../protocol/record/recovery.ts';
 
 /** Breaks a member, and resolves once that has happened. */
 export type Fault = (member: PublishedMember, signal: AbortSignal) => Promise<void>;
@@ -36,3 +37,50 @@ export interface DrillSite<Offered extends Faults = Faults> {
    */
   begin(name: string, pauseMs: () => number, signal: AbortSignal): Promise<DrillPermit>;
 }
+
+type HostFault = (members: readonly PublishedMember[], signal: AbortSignal) => Promise<void>;
+
+export interface MemberProcess {
+  readonly pid: number;
+  isAlive(): boolean;
+}
+export type MemberProcesses = Readonly<Record<'etcd' | 'supervisor', MemberProcess>>;
+
+/** What else can be done to a cluster on this machine. */
+export interface CopyFaults extends Faults {
+  findProcesses(member: PublishedMember): MemberProcesses;
+  /** Suspends the etcd process. */
+  readonly freezeEtcd: Fault;
+  /** Overwrites parts of the member's database and log with noise, and kills its etcd. */
+  readonly corruptData: Fault;
+  /** Suspends everything on the hosts at once, so that none of them can report the end of another. */
+  readonly freezeHosts: HostFault;
+  /** Kills every process on the hosts. Their disks are kept. */
+  readonly powerOff: HostFault;
+  readonly powerOn: HostFault;
+  /** Wipes the disks of hosts that are off, and tells Mesos that their agents are gone. */
+  readonly destroy: HostFault;
+  /** Starts destroyed hosts again, as new agents. */
+  readonly reinstall: HostFault;
+  /** Suspends only the agent. Its member keeps serving. */
+  readonly pauseAgent: Fault;
+  readonly resumeAgent: Fault;
+  /** Kills the scheduler and starts another, as Marathon would. */
+  killScheduler(): Promise<void>;
+  /** Does what an operator does with `etcd-mesos restore --into-cluster`. */
+  restore(revision: bigint, epoch: number): Promise<void>;
+  /** Does what an operator does with `etcd-mesos recover`. */
+  approveRecovery(): Promise<void>;
+}
+
+/** A cluster that exists only for drills. */
+export interface CopySite extends DrillSite<CopyFaults> {
+  /** What the copy was made from. */
+  readonly source: string;
+  recoveries(): Promise<readonly RecoveryReport[]>;
+  /** The copy's own timeouts and those of production, in milliseconds. */
+  readonly timeouts: Readonly<Record<'copy' | 'production', Timeouts>>;
+}
+
+/** Keyed by the name of the option. */
+export type Timeouts = Readonly<Record<string, number>>;

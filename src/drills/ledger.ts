@@ -29,7 +29,8 @@ export interface LedgerOptions {
   readonly prefix: string;
   /** Milliseconds between two writes. Default 5. */
   readonly intervalMs?: number;
-  readonly onAck?: ((key: string, revision: string) => void) | undefined;
+  /** `sentMs` is the monotonic time at which the write was sent. */
+  readonly onAck?: ((key: string, revision: string, sentMs: number) => void) | undefined;
 }
 
 /** The write timeout. After a timeout the write's outcome is unknown, and the next write uses another member. */
@@ -53,11 +54,12 @@ export function createLedger(options: LedgerOptions): Ledger {
     if (url === undefined) return false;
     const client = clients.get(url) ?? options.open(url);
     clients.set(url, client);
+    const sentMs = clock.monotonicMs();
     try {
       const { revision } = await withDeadline(clock, WRITE_MS_MAX, signal, (limit) =>
         client.put(key, value, limit),
       );
-      options.onAck?.(key, revision);
+      options.onAck?.(key, revision, sentMs);
       return true;
     } catch {
       // The outcome of this write is unknown. Send the next write to a different member.

@@ -26,3 +26,8 @@ export function integerParser(min: number, max: number): (text: string) => numbe
     throw new InvalidArgumentError(`It must be an integer from ${min} to ${max}.`);
   };
 }
+
+export function parseClusterSize(text: string): number {
+  if (['1', '3', '5', '7'].includes(text)) return Number(text);
+  throw new InvalidArgumentError('It must be 1, 3, 5 or 7.');
+}

@@ -1,4 +1,4 @@
-import type { LocalCheckReport } from '../../runtime/trial/local-check.ts';
+import type { LocalCheckReport } from '../../drills/check-steps.ts';
 import { alignColumns } from '../common/output.ts';
 
 const KEYS_SHOWN_MAX = 20;

@@ -4,7 +4,7 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import type { ClientGateway, GatewayAddress } from '../../runtime/trial/client-gateway.ts';
 import type { LocalTrial } from '../../runtime/trial/local-up.ts';
 import { paintFor } from '../common/colours.ts';
-import { integerParser, parsePath } from '../common/option-values.ts';
+import { integerParser, parseClusterSize, parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import { commandLineFor } from '../common/own-command.ts';
 import { INTERRUPTED } from '../operations/operation.ts';
@@ -25,7 +25,7 @@ export function registerUp(command: Command): void {
     .command('up')
     .description('Start Mesos and an etcd cluster on this machine, and show live status until Ctrl-C')
     .usage('[options] [-- <scheduler options>]')
-    .option('--size <count>', 'Number of members: 1, 3, 5 or 7', parseSize, 3)
+    .option('--size <count>', 'Number of members: 1, 3, 5 or 7', parseClusterSize, 3)
     .option(
       '--agents <count>',
       'Number of Mesos agents; default: the number of members plus one',
@@ -183,9 +183,4 @@ function parseGateway(text: string): GatewayAddress {
   throw new InvalidArgumentError(
     'It must be an IPv4 address and a port from 1 to 65535, such as 127.0.0.1:2379.',
   );
-}
-
-function parseSize(text: string): number {
-  if (['1', '3', '5', '7'].includes(text)) return Number(text);
-  throw new InvalidArgumentError('It must be 1, 3, 5 or 7.');
 }

@@ -75,6 +75,8 @@ export const drillReportSchema = z.object({
   outcome: z.enum(['passed', 'failed', 'aborted']),
   size: count,
   etcdVersion: text.nullable(),
+  /** What a copy was made from. `null` on the running cluster. */
+  source: text.nullable(),
   /** What was broken, or `null` if the drill ended before that. */
   fault: text.nullable(),
   times: drillTimesSchema,
@@ -96,6 +98,7 @@ export type DrillReport = z.infer<typeof drillReportSchema>;
 
 /** The measurements of a drill that ended before it had measured anything. */
 export const NOT_MEASURED = {
+  source: null,
   fault: null,
   times: { detectMs: null, actMs: null, firstWriteMs: null, fullStrengthMs: null },
   longestPauseMs: null,
@@ -106,3 +109,13 @@ export const NOT_MEASURED = {
   timeouts: [],
   notes: [],
 } satisfies Partial<DrillReport>;
+
+/** Returns the result to compare a report with: the last one of the same drill in the same place. */
+export function previousOf(
+  { name, place }: DrillReport,
+  earlier: readonly DrillReport[],
+): DrillReport | null {
+  return (
+    earlier.findLast((one) => one.name === name && one.place === place && one.outcome !== 'aborted') ?? null
+  );
+}
