@@ -117,6 +117,11 @@ export const COMMANDS: readonly CommandEntry[] = [
     load: () => import('./recovery/recovery.ts'),
   },
   {
+    name: 'drill',
+    summary: 'Break a copy or the running cluster on purpose, and report how it heals',
+    load: () => import('./drill/drill.ts'),
+  },
+  {
     name: 'uninstall',
     summary: 'Uninstall the cluster and destroy its data, or cancel an uninstall',
     load: () => import('./operations/uninstall.ts'),
