@@ -25,6 +25,7 @@ import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
 import { type TlsSource, tlsRoutes } from './api-tls.ts';
 import { type TrustSource, trustRoute } from './api-trust.ts';
+import { undoRoute } from './api-undo.ts';
 
 export interface ApiOptions extends SpaceSource, BackupSource, DrillSource, RecoverySource, TlsSource {
   /** Reports why recent offers were accepted or rejected. */
@@ -55,6 +56,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
     ...spaceRoutes(options),
     ...backupRoutes(options),
     ...recoveryRoutes(options),
+    undoRoute,
     ...drillRoutes(options),
     ...tlsRoutes(options),
     livenessRoute(options.liveness),
