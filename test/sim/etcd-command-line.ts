@@ -5,7 +5,11 @@ export interface EtcdCommandLine {
   /** The peer URL that the member advertises. */
   readonly peerUrl: string;
   readonly peerPort: number;
+  readonly peerScheme: string;
   readonly clientPort: number;
+  /** The schemes on which the client port listens, sorted. */
+  readonly clientSchemes: readonly string[];
+  readonly caFile: string | null;
   readonly clientUrls: readonly string[];
   readonly initialCluster: readonly { readonly name: string; readonly peerUrl: string }[];
   readonly isNew: boolean;
@@ -52,6 +56,9 @@ export function parseEtcdCommandLine(args: readonly string[]): EtcdCommandLine {
     peerUrl: value('initial-advertise-peer-urls'),
     peerPort: portOf(value('listen-peer-urls').split(',')[0] as string),
     clientPort: portOf(value('listen-client-urls').split(',')[0] as string),
+    peerScheme: schemeOf(value('listen-peer-urls')),
+    clientSchemes: [...new Set(value('listen-client-urls').split(',').map(schemeOf))].sort(),
+    caFile: flags.get('peer-trusted-ca-file') ?? null,
     clientUrls: value('advertise-client-urls').split(','),
     initialCluster: value('initial-cluster', '')
       .split(',')
@@ -71,6 +78,10 @@ const CHECKS = [
   ['experimental-initial-corrupt-check', 'true'],
   ['feature-gates', 'InitialCorruptCheck=true'],
 ] as const;
+
+export function schemeOf(url: string): string {
+  return url.slice(0, url.indexOf(':'));
+}
 
 export function portOf(url: string): number {
   return Number(new URL(url).port);

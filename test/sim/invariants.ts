@@ -340,7 +340,9 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     const beyond = (record?.seats ?? []).filter(({ slot }) => indexOf(slot) >= (record?.size ?? 0));
     const members = clusters.get(clusterId)?.members;
     const staying = voters.filter((id) =>
-      beyond.every(({ host, ports }) => members?.get(id)?.peerUrl !== `http://${host}:${ports.peer}`),
+      beyond.every(
+        ({ host, ports }) => members?.get(id)?.peerUrl.endsWith(`//${host}:${ports.peer}`) !== true,
+      ),
     );
     return Math.max(0, ...sizes.map(({ size }) => size)) + voters.length - staying.length;
   };

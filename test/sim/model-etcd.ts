@@ -10,7 +10,7 @@ import {
   type KeySizes,
 } from '../../src/etcd/port.ts';
 import type { EtcdMember } from '../../src/protocol/member-status.ts';
-import { type EtcdCommandLine, parseEtcdCommandLine, portOf } from './etcd-command-line.ts';
+import { type EtcdCommandLine, parseEtcdCommandLine, portOf, schemeOf } from './etcd-command-line.ts';
 import { hashOf } from './model-backend.ts';
 import { type CreateFounder, createFounding, memberIdOf } from './model-founding.ts';
 import {
@@ -29,6 +29,7 @@ import {
 import { alarmsOf, exceedsQuota, hasAlarm, inUseOf } from './model-store.ts';
 import { createModelVersions, versionOfProgram } from './model-versions.ts';
 import type { RandomStream } from './prng.ts';
+import type { SimTls, TlsParty } from './sim-tls.ts';
 
 /**
  * Simulates all etcd instances of a run: processes that take etcd's real command line, data directories that outlive
@@ -89,6 +90,8 @@ export interface EtcdProcess {
   readonly pid: number;
   readonly spec: ProcessSpec;
   readonly commandLine: EtcdCommandLine;
+  /** `null` if the process was started without TLS files. */
+  readonly tls: TlsParty | null;
   readonly version: string;
   readonly mode: 'bootstrap' | 'join' | 'resume';
   readonly data: DataDirectory;
@@ -114,6 +117,7 @@ export interface ModelEtcdOptions {
   readonly reachable: (fromHost: string, toHost: string) => boolean;
   readonly latencyMs: (fromHost: string, toHost: string) => number;
   readonly observer: EtcdObserver;
+  readonly tls?: SimTls | undefined;
   /** Called when a member tells a client that its write has succeeded. */
   readonly onAcknowledged?: (node: RaftNode, key: string) => void;
   /** The extra write latency of this host's disk. Default: 0. */
@@ -182,6 +186,8 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     latencyMs: options.latencyMs,
     observer,
   });
+
+  options.tls?.onChange.add(raft.review);
 
   const processes = (host: string): Processes => ({
     async start(spec) {
@@ -264,6 +270,11 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         fail(conflict);
         return;
       }
+      const tls = commandLine.caFile === null ? null : (options.tls?.load(host, commandLine.caFile) ?? null);
+      if (tls === null && [commandLine.peerScheme, ...commandLine.clientSchemes].includes('https')) {
+        fail('cannot listen on TLS: KeyFile and CertFile are not presented');
+        return;
+      }
       const opened = open(host, version, commandLine);
       if ('rejection' in opened) {
         await clock.sleep(random.between(5, 500));
@@ -275,6 +286,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         pid,
         spec,
         commandLine,
+        tls,
         version,
         mode: opened.mode,
         data: opened.data,
@@ -388,10 +400,14 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
 
   const run = (process: EtcdProcess, spec: ProcessSpec, end: (exit: ProcessExit) => void) => {
     const joining = process.mode === 'join';
+    const { peerScheme, peerPort } = process.commandLine;
     process.node = raft.start({
       data: process.data,
       host: process.host,
-      peerUrl: `http://${process.host}:${process.commandLine.peerPort}`,
+      peerUrl: `${peerScheme}://${process.host}:${peerPort}`,
+      admits: ({ data }) =>
+        peerScheme === 'http' ||
+        [...running].some((caller) => caller.data === data && options.tls?.accept(caller.tls, process.tls)),
       startedAtMs: clock.monotonicMs(),
       firstApplyMs: joining ? random.between(20, 3_000) : random.between(1, 100),
       onApplied: () => {
@@ -462,7 +478,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     const target = new URL(url);
     const loopback = target.hostname === '127.0.0.1' || target.hostname === 'localhost';
     const host = loopback ? fromHost : target.hostname;
-    const port = portOf(url);
+    const [scheme, port] = [schemeOf(url), portOf(url)];
     const closed = new AbortController();
 
     const rejectWithoutUser = ({ data }: RaftNode, when: RequiresUser): void => {
@@ -470,9 +486,14 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
       throw new EtcdError('needs-user', 'etcdserver: user name is empty');
     };
 
+    /** Clients on other hosts are taken to have a valid certificate. */
+    const admits = ({ commandLine, tls }: EtcdProcess): boolean =>
+      commandLine.clientSchemes.includes(scheme) &&
+      (scheme === 'http' || !loopback || options.tls?.accept(tls?.supervisor() ?? null, tls) === true);
+
     const serverOf = (): EtcdProcess => {
       for (const process of running) {
-        const listens = process.commandLine.clientPort === port;
+        const listens = process.commandLine.clientPort === port && admits(process);
         if (process.host === host && listens && process.serving && options.reachable(fromHost, host)) {
           return process;
         }
@@ -560,7 +581,8 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         checkedChange(signal, (node) => remove(rejectLearner(node), memberId)),
       memberPromote: (memberId, signal) =>
         checkedChange(signal, (node) => promote(rejectLearner(node), memberId)),
-      memberUpdate: () => Promise.reject(new EtcdError('other', 'the model cannot update a member')),
+      memberUpdate: (memberId, peerUrl, signal) =>
+        checkedChange(signal, (node) => proposed(rejectLearner(node), { kind: 'update', memberId, peerUrl })),
       moveLeader: (memberId, signal) =>
         checkedRead(signal, async (node) => {
           if (node.role !== 'leader') throw new EtcdError('not-leader', 'etcdserver: not leader');

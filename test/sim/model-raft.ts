@@ -24,6 +24,7 @@ export type Payload =
   | ConfigurationChange;
 export type ConfigurationChange =
   | { readonly kind: 'add'; readonly memberId: string; readonly peerUrl: string; readonly isLearner: boolean }
+  | { readonly kind: 'update'; readonly memberId: string; readonly peerUrl: string }
   | { readonly kind: 'promote'; readonly memberId: string }
   | { readonly kind: 'remove'; readonly memberId: string };
 
@@ -63,6 +64,9 @@ export interface RaftNode {
   readonly host: string;
   /** The URL on which the member listens for peers. */
   readonly peerUrl: string;
+  /** Whether the peer port lets this node in. */
+  readonly admits: (caller: RaftNode) => boolean;
+  readonly callers: WeakSet<RaftNode>;
   readonly startedAtMs: number;
   /** Duration of the first apply after the start. A joining member has to load a snapshot. */
   readonly firstApplyMs: number;
@@ -136,7 +140,7 @@ export interface RaftGroup {
 }
 export type StartedNode = Pick<
   RaftNode,
-  'data' | 'host' | 'peerUrl' | 'startedAtMs' | 'firstApplyMs' | 'onRemoved' | 'onApplied'
+  'data' | 'host' | 'peerUrl' | 'admits' | 'startedAtMs' | 'firstApplyMs' | 'onRemoved' | 'onApplied'
 >;
 
 const BATCH_ENTRIES = 256;
@@ -156,6 +160,7 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
   const start = (started: StartedNode): RaftNode => {
     const node: RaftNode = {
       ...started,
+      callers: new WeakSet(),
       role: 'follower',
       leader: null,
       stopped: false,
@@ -641,6 +646,14 @@ export function applyPayload(data: DataDirectory, payload: Payload): Rejection |
       member.isLearner = false;
       return null;
     }
+    case 'update': {
+      const member = data.members.get(payload.memberId);
+      if (member === undefined) return 'member-not-found';
+      member.peerUrl = payload.peerUrl;
+      // As before etcd 3.5.31.
+      member.isLearner = false;
+      return null;
+    }
     case 'remove':
       if (!data.members.delete(payload.memberId)) return 'member-not-found';
       data.removed.add(payload.memberId);
@@ -676,11 +689,17 @@ function commonLength(left: DataDirectory, right: DataDirectory): number {
 }
 
 function isChange(payload: Payload): payload is ConfigurationChange {
-  return payload.kind === 'add' || payload.kind === 'promote' || payload.kind === 'remove';
+  return ['add', 'update', 'promote', 'remove'].includes(payload.kind);
 }
 
+/** Whether the node can open a connection to the other one. */
 function knows(node: RaftNode, other: RaftNode): boolean {
-  return node.data.members.get(other.data.memberId)?.peerUrl === other.peerUrl;
+  const url = node.data.members.get(other.data.memberId)?.peerUrl;
+  // A connection outlasts a change of the listed URL.
+  const isKept = url !== undefined && other.callers.has(node);
+  if (!(url === other.peerUrl || isKept) || !other.admits(node)) return false;
+  other.callers.add(node);
+  return true;
 }
 
 function nodeKey(node: RaftNode): string {

@@ -50,12 +50,14 @@ export const DISASTER_NAMES = [
 export type DisasterName = (typeof DISASTER_NAMES)[number];
 
 /**
- * `faults` injects random faults, and `disasters` a random disaster with random complications. Every other name stands
- * for one fixed course of events, in which the seed only varies the cluster and the timing.
+ * `faults` injects random faults, and `disasters` a random disaster with random complications. `tls` switches, renews and
+ * replaces certificates under random faults. Every other name stands for one fixed
+ * course of events, in which the seed only varies the cluster and the timing.
  */
 export const SCENARIO_NAMES = [
   'faults',
   'disasters',
+  'tls',
   'stray-reservation',
   'recovery-forgotten',
   ...DISASTER_NAMES,

@@ -15,6 +15,7 @@ import { DISASTER_NAMES, type DisasterName, type ScenarioName } from './scenario
 import { formCluster, isHealthy, settle } from './settling.ts';
 import type { SimStorage } from './sim-config.ts';
 import { leaveStrayReservation } from './stray-reservation.ts';
+import { tlsScriptOf } from './tls-run.ts';
 import { createWorld, type World, type WorldOptions } from './world.ts';
 
 /** The result of one seeded run. A cluster forms, faults are injected and undone, and the cluster must recover. */
@@ -153,6 +154,16 @@ function scriptOf({ scenario = 'faults', seed, storage }: ScenarioOptions, chanc
     if (!(name in OLD_DATA_DISASTERS) || storage !== 'persistent') return world;
     return { ...world, spec: { ...world.spec, resources: random.pick(MEMBER_SIZES) } };
   };
+  if (scenario === 'tls') {
+    const { world, play } = tlsScriptOf(seed, chance);
+    const isArchived = storage !== 'sandbox' && chance.stream('archived').chance(ARCHIVED_FRACTION);
+    const strike = (run: Run) => (storage === 'sandbox' ? Promise.resolve() : endWithDisaster(run));
+    const disturb = (run: Run) => inject(run, { lost: 0 });
+    return {
+      world: { ...world, isArchived },
+      play: (run) => play({ ...run, disturb: () => disturb(run), strike: () => strike(run) }),
+    };
+  }
   if (scenario === 'stray-reservation')
     return { world: { size: 3, hosts: 4, latencyMs: 1 }, play: leaveStrayReservation };
   if (scenario === 'recovery-forgotten')

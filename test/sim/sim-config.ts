@@ -52,7 +52,7 @@ export function describeAgent(host: string, index: number, storage: SimStorage):
 
 /** Options with which a scheduler may be restarted. */
 export type SimOptions = Partial<
-  Pick<Spec, 'artifact' | 'etcd' | 'resources' | 'updateStrategy' | 'volumeTimeoutMs' | 'recovery'>
+  Pick<Spec, 'artifact' | 'etcd' | 'resources' | 'updateStrategy' | 'volumeTimeoutMs' | 'recovery' | 'tls'>
 >;
 
 export const KEEP_REVISIONS = 5;

@@ -17,6 +17,7 @@ import type { TaskProcess } from './sim-containers.ts';
 import type { SimDisk } from './sim-disk.ts';
 import { workDirectoryOf } from './sim-mesos.ts';
 import { createSimOrphans } from './sim-orphans.ts';
+import type { SimTls } from './sim-tls.ts';
 
 /** A member's supervisor process on a simulated host. */
 export interface SimMember extends TaskProcess {
@@ -50,6 +51,7 @@ export interface SimMemberOptions {
   readonly random: RandomStream;
   readonly etcd: ModelEtcd;
   readonly disk: SimDisk;
+  readonly tls?: SimTls | undefined;
   readonly log: Logger;
   /** The connections over which recovery jobs download their input. Only needed to run such jobs. */
   readonly downloads?: ReturnType<SimRecovery['memberPorts']>;
@@ -150,6 +152,13 @@ export function startSimMember(options: SimMemberOptions): SimMember {
       loadJobs,
       processes: killable.port(options.wrapProcesses?.(processes) ?? processes),
       volume: killable.port(options.disk.open(host, volumePath)),
+      ...(options.tls && {
+        credentials: killable.port(options.tls.credentials(host, volumePath), [
+          'publicKey',
+          'stored',
+          'files',
+        ]),
+      }),
       orphans: killable.port(orphans),
       etcd: (url) => killable.port(etcd.connect(host, url)),
       log: options.log,

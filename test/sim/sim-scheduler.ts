@@ -62,6 +62,7 @@ export interface SimSchedulerOptions {
   /** The process's own connection to the master. */
   readonly link: { readonly transport: HttpTransport; readonly end: () => void };
   readonly members: Members;
+  readonly authorities?: SchedulerPorts['authorities'];
   readonly recovery: SchedulerPorts['recovery'];
   /** Creates the archive access using the process's clock. `null` if the run has no archive. */
   readonly archive: ((clock: Clock) => ArchiveAccess) | null;
@@ -100,7 +101,8 @@ export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
   const log = loggerOf(story, name);
   const archive = options.archive === null ? null : archiveOf(options.archive(clock), killable, crash);
   const recovery = killable.port(options.recovery);
-  const world = { transport, masters, clock, random, ids, log, members, archive, recovery };
+  const authorities = options.authorities && killable.port(options.authorities, ['held']);
+  const world = { transport, masters, clock, random, ids, log, members, archive, recovery, authorities };
   let state: OpenState | null = null;
   let acting: SimScheduler['acting'] = () => null;
 

@@ -48,7 +48,7 @@ export interface SimSchedulersOptions
     host: string,
   ) => Pick<
     SimSchedulerOptions,
-    'config' | 'random' | 'ids' | 'orderKey' | 'link' | 'members' | 'archive' | 'recovery'
+    'config' | 'random' | 'ids' | 'orderKey' | 'link' | 'members' | 'authorities' | 'archive' | 'recovery'
   >;
   /** Called when a scheduler exits or fails unexpectedly. */
   readonly onFailure: (text: string) => void;

@@ -9,7 +9,9 @@ import type { RecoveryFaults } from './recovery/sim-recovery.ts';
 import type { SimArchive } from './sim-archive.ts';
 import type { SimOptions } from './sim-config.ts';
 import type { DownPlan } from './sim-schedulers.ts';
+import type { SimTls } from './sim-tls.ts';
 import type { Story } from './story.ts';
+import type { TlsChecks } from './tls-checks.ts';
 import type { VirtualClock } from './virtual-clock.ts';
 
 /** An entire Mesos cluster with schedulers, supervisors and etcd, simulated in one process in virtual time. */
@@ -158,6 +160,9 @@ export interface World {
   canLose(host: string): boolean;
 
   readonly etcd: ModelEtcd;
+  /** Absent unless the world has TLS. */
+  readonly tls: SimTls | undefined;
+  readonly tlsChecks: TlsChecks;
   readonly epochs: EpochChecks;
   readonly recoveryFaults: RecoveryFaults;
   /** What the active scheduler tells operators about a lost quorum. */

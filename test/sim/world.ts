@@ -8,6 +8,7 @@ import type { ContainerSpec } from '../../src/local/containers/container-runtime
 import type { Resource } from '../../src/mesos/wire.ts';
 import { readPin } from '../../src/protocol/artifact-pin.ts';
 import { isNameTaskId } from '../../src/protocol/identifiers.ts';
+import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { Members } from '../../src/protocol/members-port.ts';
 import { orderSchema, type SignedOrder } from '../../src/protocol/orders.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
@@ -46,8 +47,10 @@ import { createSimMesos, MASTER_HOST, workDirectoryOf } from './sim-mesos.ts';
 import { type SimName, startSimName } from './sim-name.ts';
 import { createSimSchedulers, type SimSchedulers } from './sim-schedulers.ts';
 import { createStateInFile, createStateInZooKeeper, ZOOKEEPER_HOST } from './sim-state.ts';
+import { createSimTls } from './sim-tls.ts';
 import { createSpaceCheck } from './space-check.ts';
 import { createStory, type Story } from './story.ts';
+import { TlsChecks } from './tls-checks.ts';
 import { createVirtualClock } from './virtual-clock.ts';
 import type { World } from './world-controls.ts';
 
@@ -69,6 +72,8 @@ export interface WorldOptions {
   readonly hasDefaultPings?: boolean;
   /** Whether the cluster has an archive. Default: `false`. */
   readonly isArchived?: boolean;
+  /** Whether the supervisors and schedulers can use TLS. Default: `false`. */
+  readonly hasTls?: boolean;
   /** The scheduler options that differ from the simulation's defaults. */
   readonly spec?: SimOptions;
   /** The content of the file that `--initial-snapshot` names. */
@@ -204,12 +209,20 @@ export function createWorld(options: WorldOptions): World {
     },
     onViolation: (text) => failures.push(text),
   });
+  const tls = options.hasTls === true ? createSimTls(clock) : undefined;
+  const tlsChecks = new TlsChecks();
+  const checkTls = () => {
+    const problem = tlsChecks.problemOf([...etcd.running]);
+    if (problem !== null) failures.push(`TLS violated: ${problem}`);
+  };
+  tls?.onChange.add(checkTls);
   const observer = withStory(invariants.observer, story);
   const etcd: ModelEtcd = createModelEtcd({
     clock,
     random: chance.stream('etcd'),
     reachable: network.reachable,
     latencyMs: network.latencyMs,
+    tls,
     diskMs: (host) => slowDisks.get(host) ?? 0,
     onAcknowledged: (node, key) => epochs.acknowledged(node, key),
     observer: {
@@ -218,6 +231,7 @@ export function createWorld(options: WorldOptions): World {
         observer.started(process);
         archiveChecks.started(process);
         epochs.started(process);
+        checkTls();
       },
       committed: (leader, entry) => {
         observer.committed(leader, entry);
@@ -317,6 +331,7 @@ export function createWorld(options: WorldOptions): World {
       random: chance.stream(`member ${host}`),
       etcd,
       disk,
+      tls,
       members,
       downloads: recovery.memberPorts(host),
       ...(options.faultyParts?.processes === undefined
@@ -386,6 +401,7 @@ export function createWorld(options: WorldOptions): World {
         random: chance.stream('scheduler'),
         ids: chance.ids('scheduler'),
         orderKey: ORDER_KEY,
+        authorities: tls?.authorities,
         link: mesos.transport(host),
         members: options.faultyParts?.members?.(port) ?? port,
         archive: archive === null ? null : (own) => archive.access({ host, clock: own }),
@@ -640,9 +656,7 @@ export function createWorld(options: WorldOptions): World {
         etcd,
         host: CLIENT_HOST,
         endpoints: () =>
-          (state.record()?.epoch.phase === 'formed' ? (state.record()?.seats ?? []) : []).map(
-            ({ host, ports }) => `http://${host}:${ports.client}`,
-          ),
+          (state.record()?.epoch.phase === 'formed' ? (state.record()?.seats ?? []) : []).map(clientUrlOf),
         everyMs: 700,
       });
     },
@@ -653,7 +667,7 @@ export function createWorld(options: WorldOptions): World {
       );
       if (serving.length === 0) return null;
       const { host, commandLine } = bulk.pick(serving);
-      return etcd.connect(CLIENT_HOST, `http://${host}:${commandLine.clientPort}`);
+      return etcd.connect(CLIENT_HOST, `${commandLine.clientSchemes[0]}://${host}:${commandLine.clientPort}`);
     },
     damage: (host) => {
       const process = etcdOn(host).find(({ node }) => node !== null);
@@ -829,6 +843,8 @@ export function createWorld(options: WorldOptions): World {
     isGone: (host) => gone.has(host),
     canLose: invariants.canLose,
     etcd,
+    tls,
+    tlsChecks,
     epochs,
     recoveryFaults: recovery.faults,
     outlook: () => schedulers.snapshot()?.decision?.outlook ?? null,
