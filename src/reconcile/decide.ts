@@ -40,8 +40,8 @@ import { rulesOf } from './recovery-kinds.ts';
 import { compactExpired } from './space/compaction.ts';
 import { maintainSpace } from './space/space.ts';
 import { deliverStates, excuseExpired, withoutEarlyStarts } from './tls/certificates.ts';
-import { rollTls, tendTls } from './tls/rounds.ts';
 import { rollOut } from './updates/rollout.ts';
+import { rollTls, tendTls } from './updates/tls-rounds.ts';
 
 /**
  * Decides the next actions from the configuration, the cluster record and the observed state. This is a pure function,

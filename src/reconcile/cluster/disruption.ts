@@ -17,8 +17,8 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { type Objection, objectionToStoppingVoter } from '../quorum.ts';
-import { applySetup } from '../tls/restart.ts';
 import { isSettled } from '../tls/setups.ts';
+import { applySetup } from './tls-restart.ts';
 
 /*
  * A disruption is a planned stop, restart or defragmentation of a member. Only one member is disrupted at a time, and

@@ -12,9 +12,9 @@ import {
 } from '../command-answers.ts';
 import type { Draft, Pass } from '../pass.ts';
 import { canSign, isRotating } from '../tls/authorities.ts';
-import { newChange } from '../tls/rounds.ts';
 import { boundSeats, hasSetup } from '../tls/setups.ts';
 import { followTlsOption, want } from '../tls/wanted-state.ts';
+import { newChange } from '../updates/tls-rounds.ts';
 
 export const TLS_VERBS = ['enable', 'disable', 'close', 'rotate-ca'] as const;
 

@@ -13,8 +13,8 @@ import {
 } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
-import { canSign, isRotating, tendAuthorities, whoNeedsOld } from './authorities.ts';
-import { grantCertificates, isDelivered } from './certificates.ts';
+import { canSign, isRotating, tendAuthorities, whoNeedsOld } from '../tls/authorities.ts';
+import { grantCertificates, isDelivered } from '../tls/certificates.ts';
 import {
   boundSeats,
   goalOf,
@@ -24,8 +24,8 @@ import {
   roundSetupOf,
   setupAt,
   setupOf,
-} from './setups.ts';
-import { assignSetups, followTlsOption, learnFromVolumes } from './wanted-state.ts';
+} from '../tls/setups.ts';
+import { assignSetups, followTlsOption, learnFromVolumes } from '../tls/wanted-state.ts';
 
 /* The `tls` plan restarts the members one at a time, leader last, until all have the wanted setup. */
 

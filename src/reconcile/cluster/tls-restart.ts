@@ -1,8 +1,8 @@
 import { peerUrlOf } from '../../protocol/launch.ts';
 import type { Membership } from '../members/membership.ts';
 import { type DraftSeat, freshStatus, order, type Pass } from '../pass.ts';
-import { isDelivered } from './certificates.ts';
-import { hasSetup, wronglyListed } from './setups.ts';
+import { isDelivered } from '../tls/certificates.ts';
+import { hasSetup, wronglyListed } from '../tls/setups.ts';
 
 /**
  * Takes the next step towards an etcd that runs with the seat's setup. The member keeps serving between the steps.
