@@ -1,5 +1,5 @@
 import { readPin } from '../../src/protocol/artifact-pin.ts';
-import { PROTOCOL_VERSION, peerUrlOf } from '../../src/protocol/launch.ts';
+import { includesAddress, PROTOCOL_VERSION, peerUrlOf } from '../../src/protocol/launch.ts';
 import {
   type EtcdMember,
   type MemberStatus,
@@ -542,7 +542,7 @@ export class SmallWorld {
     if (mode === 'bootstrap' && this.listed.length === 0) {
       this.listed = initial.map((one) => this.listing(one.name, one.peerUrl, false));
     }
-    const mine = this.listed.find((one) => one.peerUrls.includes(url));
+    const mine = this.listed.find((one) => includesAddress(one.peerUrls, url));
     member.memberId = mine?.id ?? member.memberId;
     this.listed = this.listed.map((one) => (one === mine ? { ...one, name: member.seat.slot } : one));
     if (member.identity !== null) {

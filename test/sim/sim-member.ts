@@ -128,6 +128,9 @@ export function startSimMember(options: SimMemberOptions): SimMember {
   };
 
   const ownClock = killable.port(clock, ['wallMs', 'monotonicMs']);
+  const credentials = options.tls && {
+    credentials: killable.port(options.tls.credentials(host, volumePath), ['publicKey', 'stored', 'files']),
+  };
   const loadJobs = async () => {
     assert(options.downloads !== undefined, 'a supervisor needs connections to run recovery jobs');
     const { members, http } = options.downloads;
@@ -138,6 +141,7 @@ export function startSimMember(options: SimMemberOptions): SimMember {
       http: killable.port(pausableTransport(http, killable)),
       clock: ownClock,
       launch,
+      ...credentials,
       etcdVersion: versionOfProgram(launch.etcdBinary),
     });
   };
@@ -152,13 +156,7 @@ export function startSimMember(options: SimMemberOptions): SimMember {
       loadJobs,
       processes: killable.port(options.wrapProcesses?.(processes) ?? processes),
       volume: killable.port(options.disk.open(host, volumePath)),
-      ...(options.tls && {
-        credentials: killable.port(options.tls.credentials(host, volumePath), [
-          'publicKey',
-          'stored',
-          'files',
-        ]),
-      }),
+      ...credentials,
       orphans: killable.port(orphans),
       etcd: (url) => killable.port(etcd.connect(host, url)),
       log: options.log,

@@ -1,4 +1,5 @@
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { servesPlain, servesTls } from '../../protocol/tls/member-tls.ts';
 import {
@@ -84,8 +85,8 @@ function close(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
   const [old, next] = isOn ? ['http', 'https'] : ['https', 'http'];
   if (!tls.keepsOldScheme) return already(`${old} is closed${tls.change === null ? '' : ', or about to be'}`);
   const serves = isOn ? servesTls : servesPlain;
-  const late = boundSeats(pass).filter((seat) => !serves(seat) || !hasSetup(pass, seat));
-  if (late.length > 0 && tls.change !== null) {
+  const isRestarting = (seat: Seat): boolean => tls.change !== null && !hasSetup(pass, seat);
+  if (boundSeats(pass).some((seat) => !serves(seat) || isRestarting(seat))) {
     return refused(
       `not all members serve ${next} yet, so clients cannot have moved`,
       'Wait until etcd-mesos plan show tls asks for this command.',

@@ -56,7 +56,8 @@ export function boundSeats<S extends Seat>(facts: Facts & { record: { seats: rea
 /** The stage of the members that are furthest from the goal. A new member starts there, and can talk to everyone. */
 export function baseStageOf(facts: Pick<Facts, 'record'>, tls: TlsRecord): TlsStage {
   const goal = goalOf(tls);
-  const bound = facts.record.seats.filter((seat) => isBound(facts, seat));
+  const { seats, recovery } = facts.record;
+  const bound = seats.filter((seat) => isBound(facts, seat) || (recovery !== null && seat.tls !== undefined));
   const known = bound.filter((seat) => seat.tls !== undefined);
   if (known.length === 0) return bound.length === 0 ? goal : 'open';
   const present = known.filter(({ lost }) => lost === null);

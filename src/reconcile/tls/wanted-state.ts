@@ -1,7 +1,7 @@
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { type MemberTls, servesPlain, servesTls, type TlsStage } from '../../protocol/tls/member-tls.ts';
 import { type Draft, type DraftSeat, everySeatOf, freshStatus, type Pass } from '../pass.ts';
-import { awaitsStart, baseStageOf, boundSeats, isBound, rankOf, setupAt, storedOn } from './setups.ts';
+import { awaitsStart, baseStageOf, isBound, rankOf, setupAt, storedOn } from './setups.ts';
 
 /* Decides whether the cluster uses TLS, and gives every seat a setup that needs no restart. */
 
@@ -24,18 +24,21 @@ function newTlsRecord(keepsOldScheme: boolean): Draft<TlsRecord> {
 export function followTlsOption(pass: Pass): void {
   const { record, spec } = pass;
   if (spec.tls?.isRequired !== true || record.tls?.wanted === 'required') return;
-  const { phase } = record.epoch;
-  const isUnborn = phase === 'preparing' && record.recovery?.step !== 'write-drafts';
-  if (isUnborn || (phase === 'formed' && record.recovery === null)) want(pass, 'required');
+  const { epoch, recovery } = record;
+  // A recovery that has no old members creates the cluster. Its peer URLs are fixed once it writes the drafts.
+  const mayBegin =
+    recovery === null
+      ? epoch.phase === 'preparing' || epoch.phase === 'formed'
+      : recovery.members.length === 0 && recovery.step !== 'write-drafts' && epoch.phase !== 'adopting';
+  if (mayBegin) want(pass, 'required');
 }
 
 /** Starts a switch. The old scheme is kept only if clients can rely on it, so not in a cluster that is yet to start. */
-export function want(pass: Pass, wanted: TlsRecord['wanted']): Draft<TlsRecord> {
-  const members = boundSeats<DraftSeat>(pass);
-  const isFormed = pass.record.epoch.phase === 'formed';
-  const keepsOldScheme = isFormed && members.every(wanted === 'required' ? servesPlain : servesTls);
+export function want(pass: Pass, wanted: TlsRecord['wanted']): void {
+  const members = pass.record.seats.filter((seat) => isBound(pass, seat));
+  const keepsOldScheme = members.length > 0 && members.every(wanted === 'required' ? servesPlain : servesTls);
   pass.record.tls ??= newTlsRecord(keepsOldScheme);
-  return Object.assign(pass.record.tls, { wanted, keepsOldScheme });
+  Object.assign(pass.record.tls, { wanted, keepsOldScheme });
 }
 
 /**

@@ -1,6 +1,8 @@
+import type { Disruption } from '../../protocol/record/open-changes.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { peerSchemeOf, stageOf, type TlsSetup } from '../../protocol/tls/member-tls.ts';
 import { conflictingOperation, openDisruption, riskToQuorum } from '../cluster/disruption.ts';
+import { cannotStart } from '../members/failing-launches.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
 import {
   block,
@@ -9,6 +11,7 @@ import {
   everySeatOf,
   freshStatus,
   type Pass,
+  seatById,
   wakeWithin,
 } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
@@ -53,7 +56,11 @@ const STEADY_MS = 2_000;
 export function rollTls(pass: Pass, membership: Membership | null): void {
   const { record } = pass;
   const { tls } = record;
-  if (tls === undefined || record.disruption?.kind === 'reconfigure') return;
+  if (tls === undefined) return;
+  if (record.disruption?.kind === 'reconfigure') {
+    turnAround(pass, tls, record.disruption);
+    return;
+  }
   const goal = setupAt(tls, goalOf(tls));
   const members = boundSeats<DraftSeat>(pass);
   const isDone = (seat: DraftSeat): boolean =>
@@ -75,6 +82,16 @@ export function rollTls(pass: Pass, membership: Membership | null): void {
     if (who !== null)
       block(pass, 'tls-waits', null, `the old certificate authority is still trusted: ${who}`);
   }
+}
+
+/** Gives a member that keeps failing its earlier stage back, if the operator has reversed the switch meanwhile. */
+function turnAround(pass: Pass, tls: TlsRecord, { seat: id, change }: Draft<Disruption>): void {
+  const seat = seatById(pass, id);
+  if (seat === undefined || change === undefined || !cannotStart(pass, seat)) return;
+  const distanceOf = ({ stage }: TlsSetup): number => Math.abs(rankOf(stage) - rankOf(goalOf(tls)));
+  if (distanceOf(change.from) >= distanceOf(change.to)) return;
+  [change.from, change.to] = [change.to, setupAt(tls, change.from.stage)];
+  if (seat.tls !== undefined) Object.assign(seat.tls, change.to);
 }
 
 function finish(pass: Pass, membership: Membership | null, tls: Draft<TlsRecord>): void {

@@ -1,7 +1,7 @@
 import { describeArtifact, isSameArtifact, readPin, writePin } from '../../protocol/artifact-pin.ts';
 import { NEWEST_MINOR, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
-
+import { type Staged, servesTls } from '../../protocol/tls/member-tls.ts';
 import { etcdVersionOf } from '../members/membership.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass } from '../pass.ts';
 import { mixedPin } from './artifacts.ts';
@@ -40,8 +40,9 @@ export function replaceOlderSupervisor(pass: Pass, seat: DraftSeat, status: Memb
 /** The latest etcd minor version whose data a supervisor can read if it does not say. */
 const NEWEST_MINOR_UNSTATED = 6;
 
-/** Whether the supervisor has no recovery jobs, or cannot read its etcd's data although this release can. */
-export function isTooOldForRecovery({ recovery, program }: MemberStatus): boolean {
+/** Whether the supervisor lacks recovery jobs or the seat's TLS, or cannot read data that this release can. */
+export function isTooOldForRecovery({ recovery, program, tls }: MemberStatus, seat: Staged = {}): boolean {
+  if (tls === undefined && servesTls(seat)) return true;
   const minor = Math.min(readEtcdVersion(program)?.minor ?? 0, NEWEST_MINOR);
   return recovery === undefined || (recovery.newestMinor ?? NEWEST_MINOR_UNSTATED) < minor;
 }
@@ -87,7 +88,7 @@ export function withCurrentSupervisor(
 function hasOutdatedArtifact(pass: Pass, seat: DraftSeat): boolean {
   const status = freshStatus(pass, seat);
   const { id, source, supervisor = id, replacesTask } = readPin(seat.pinned.artifact);
-  if (status?.task !== seat.task || !isTooOldForRecovery(status)) return false;
+  if (status?.task !== seat.task || !isTooOldForRecovery(status, seat)) return false;
   return source !== null && replacesTask !== seat.task && supervisor === readPin(pass.spec.artifact).id;
 }
 

@@ -1,0 +1,280 @@
+import { describe, expect, it } from 'vitest';
+import { plansOf } from '../../src/framework/view/plans.ts';
+import { parseRecord, serializeRecord } from '../../src/protocol/record/stored-record.ts';
+import type { Issued } from '../../src/protocol/tls/issued.ts';
+import { stageOf } from '../../src/protocol/tls/member-tls.ts';
+import { newRecovery } from '../../src/reconcile/recovery/new-recovery.ts';
+import { AUTHORITY_LIFETIME_MS, LIFETIME_MS, TlsWorld } from './tls-world.ts';
+
+function worldThatIs(stage: 'open' | 'closed', size = 3): TlsWorld {
+  const world = new TlsWorld(size);
+  world.setOption(stage === 'closed');
+  world.reach(stage);
+  world.story.length = 0;
+  return world;
+}
+
+const stops = (world: TlsWorld): string[] => world.story.filter((line) => line.startsWith('stop'));
+const grantsOf = (world: TlsWorld) => [...world.stored.values()].map(({ grant }) => grant);
+const schemaOf = ({ record }: TlsWorld): unknown =>
+  (JSON.parse(Buffer.from(serializeRecord(record)).toString()) as { schemaVersion: unknown }).schemaVersion;
+
+function phasesOf(world: TlsWorld): string[] {
+  const snapshot = { record: world.record, observation: null, decision: world.last, uninstalled: false };
+  const plan = plansOf(snapshot, world.spec).find(({ name }) => name === 'tls');
+  return (plan?.phases ?? []).map(({ name, status }) => `${name} ${status}`);
+}
+
+function issue(world: TlsWorld, changes: Partial<Issued>): void {
+  const dates = { notBeforeMs: 0, notAfterMs: world.nowMs + LIFETIME_MS, revokedAtMs: null };
+  const entry = {
+    name: 'bob',
+    kind: 'client',
+    serial: '4a'.repeat(16),
+    authority: 'ca-1',
+    by: 'alice',
+  } as const;
+  Object.assign(world.record.tls ?? {}, { issued: [{ ...entry, ...dates, ...changes }] });
+}
+
+describe('a new cluster with --tls=required', () => {
+  it('starts no etcd before its certificates are on the volume', () => {
+    const world = new TlsWorld();
+    world.setOption(true);
+    world.delivers = false;
+    world.wait(20);
+    expect(world.waits()).toContain('has not got its certificates yet');
+    world.delivers = true;
+    world.reach('closed');
+    expect(world.starts).toEqual(['closed', 'closed', 'closed']);
+    expect(parseRecord(serializeRecord(world.record))).toEqual(world.record);
+  });
+
+  it('starts no supervisor that is too old for TLS', () => {
+    const world = new TlsWorld();
+    world.setOption(true);
+    world.knowsTls = false;
+    world.wait(20);
+    expect(world.starts).toEqual([]);
+    expect(world.waits()).toContain('too old for TLS');
+  });
+
+  it('is closed from the start if it is restored from an archive', () => {
+    const world = new TlsWorld();
+    world.setOption(true);
+    const { cluster, epoch } = world.record;
+    const recovery = newRecovery({
+      cluster,
+      epoch: 2,
+      kind: 'quorum-loss',
+      by: 'alice',
+      freshId: 'a',
+      wallMs: 0,
+    });
+    world.record = { ...world.record, epoch: { ...epoch, phase: 'formed', clusterId: 'c1' }, recovery };
+    world.wait(3);
+    expect(world.record.seats.map(stageOf)).toEqual(['closed', 'closed', 'closed']);
+  });
+});
+
+describe('a closed cluster', () => {
+  it('renews certificates after a third of their lifetime, without a restart', () => {
+    const world = worldThatIs('closed');
+    const first = grantsOf(world);
+    world.step(LIFETIME_MS / 4);
+    expect(grantsOf(world)).toEqual(first);
+    world.step(LIFETIME_MS / 10);
+    expect(grantsOf(world)).toMatchObject(Array(3).fill({ notAfterMs: world.nowMs + LIFETIME_MS }));
+    expect(world.story).toEqual([]);
+  });
+
+  it('renews certificates that are not valid yet, because the clock was set back', () => {
+    const world = worldThatIs('closed');
+    world.nowMs -= 900_000;
+    world.step();
+    expect(grantsOf(world)).toMatchObject(Array(3).fill({ issuedAtMs: world.nowMs }));
+  });
+
+  it('accepts another key only from a new task', () => {
+    const world = worldThatIs('closed');
+    const { id } = world.seat('etcd-1');
+    world.keys.set(id, 'another key');
+    world.step(LIFETIME_MS / 2);
+    expect(world.stored.get(id)?.grant?.publicKey).toBe(`key-of-${id}`);
+    world.stored.delete(id);
+    world.end('etcd-1', 'ended');
+    world.reach('closed');
+    expect(world.stored.get(id)?.grant?.publicKey).toBe('another key');
+    expect(world.starts).not.toContain('open');
+  });
+
+  it('gives a replacement its certificates before it joins', () => {
+    const world = worldThatIs('closed');
+    world.loseAgent('etcd-1');
+    world.reach('closed');
+    expect(world.starts).toEqual(Array(4).fill('closed'));
+    expect(world.listed.map(({ peerUrls }) => peerUrls[0]?.slice(0, 6))).toEqual(Array(3).fill('https:'));
+  });
+
+  it('reports an expiry, and not a lost quorum', () => {
+    const world = worldThatIs('closed');
+    world.delivers = false;
+    for (const slot of ['etcd-0', 'etcd-1']) world.member(slot).phase = 'backing-off';
+    world.step(LIFETIME_MS);
+    world.wait(200);
+    expect(world.last?.health.state).toBe('unknown');
+    expect(world.waits()).toContain('certificate-expired');
+    expect(world.record).toMatchObject({ recovery: null, seats: Array(3).fill({ lost: null }) });
+  });
+
+  it('stays closed if the option is forgotten', () => {
+    const world = worldThatIs('closed');
+    world.setOption(false);
+    world.wait(60);
+    expect(world.record.seats.map(stageOf)).toEqual(['closed', 'closed', 'closed']);
+    expect(world.story).toEqual([]);
+  });
+
+  it('takes its state from the volumes if the record is an old copy', () => {
+    const world = worldThatIs('open');
+    world.setOption(true);
+    world.reach('peers');
+    const old = structuredClone(world.record);
+    world.command('close');
+    issue(world, { revokedAtMs: 1 });
+    world.reach('closed');
+    world.record = old;
+    world.story.length = 0;
+    world.reach('closed');
+    expect(world.story).toEqual([]);
+    expect([...world.stored.values()]).toMatchObject(Array(3).fill({ revoked: ['4a'.repeat(16)] }));
+  });
+});
+
+describe('the switch', () => {
+  it('restarts one member at a time in rounds, and keeps the old scheme until it is closed', () => {
+    const world = worldThatIs('open');
+    expect(schemaOf(world)).toBe(5);
+    world.setOption(true);
+    expect(world.command('close').outcome).toBe('refused');
+    world.reach('peers');
+    world.wait(60);
+    expect(phasesOf(world)).toEqual([
+      'serve-https COMPLETE',
+      'switch-peers COMPLETE',
+      'clients WAITING',
+      'close-http PENDING',
+    ]);
+    world.command('close');
+    world.reach('closed');
+    expect(world.command('disable').outcome).toBe('refused');
+    world.setOption(false);
+    world.command('disable');
+    world.reach('clients');
+    world.command('close');
+    world.reach('open');
+    const rounds = ['open', 'clients', 'peers', 'closed', 'peers', 'clients', 'open'];
+    expect(world.starts).toEqual(rounds.flatMap((stage) => [stage, stage, stage]));
+    expect(world.story.filter((line) => line.startsWith('member-update'))).toHaveLength(6);
+    expect(schemaOf(world)).toBe(5);
+    expect(phasesOf(world)).toEqual([]);
+  });
+
+  it('waits for supervisors that are too old, and says so', () => {
+    const world = worldThatIs('open');
+    world.knowsTls = false;
+    world.setOption(true);
+    world.wait(20);
+    expect(world.waits()).toContain('too old for TLS; run etcd-mesos update start');
+    world.loseAgent('etcd-1');
+    world.step();
+    world.until(() => world.isWhole());
+    expect(stops(world)).toEqual([]);
+  });
+
+  it('restarts nobody while a member is away', () => {
+    const world = worldThatIs('open');
+    world.setOption(true);
+    world.until(() => stops(world).length === 1 && world.record.disruption === null, 60, 1_000);
+    world.member('etcd-0').up = false;
+    world.wait(30);
+    expect(stops(world)).toHaveLength(1);
+  });
+
+  it('can be paused and resumed', () => {
+    const world = worldThatIs('open');
+    const plan = { kind: 'plan', plan: 'tls', step: null, force: false, by: 'alice' } as const;
+    world.setOption(true);
+    world.until(() => stops(world).length === 1, 60, 1_000);
+    world.tell({ ...plan, verb: 'interrupt' });
+    world.wait(60);
+    expect(stops(world)).toHaveLength(1);
+    expect(world.isWhole()).toBe(true);
+    world.tell({ ...plan, verb: 'continue' });
+    world.reach('peers');
+  });
+
+  it('restarts a single member only by force', () => {
+    const world = worldThatIs('open', 1);
+    world.setOption(true);
+    world.wait(20);
+    expect(stops(world)).toEqual([]);
+    expect(world.waits()).toContain('run etcd-mesos tls enable --force');
+    world.command('enable', true);
+    world.reach('peers');
+  });
+
+  it('takes the setup back from a member that cannot start with it', () => {
+    const world = worldThatIs('open');
+    world.cannotStart = (seat) => stageOf(seat) !== 'open';
+    world.setOption(true);
+    world.wait(30);
+    expect(stops(world)).toHaveLength(1);
+    world.setOption(false);
+    world.command('disable');
+    world.wait(3);
+    expect([...world.stored.values()].map(({ setup }) => setup.stage)).toEqual(['open']);
+  });
+});
+
+describe('the certificate authority', () => {
+  const trustedBy = (world: TlsWorld): string[] =>
+    [...world.running.values()].map(({ trusted }) => trusted.join());
+
+  it('is replaced with both trusted, until no client needs the old one', () => {
+    const world = worldThatIs('closed');
+    issue(world, {});
+    world.command('rotate-ca');
+    world.until(() => grantsOf(world).some((grant) => grant?.authority === 'ca-2'), 100, 1_000);
+    expect(stops(world)).toHaveLength(3);
+    world.wait(60);
+    expect(trustedBy(world)).toEqual(Array(3).fill('ca-1,ca-2'));
+    expect(world.waits()).toContain('waiting for bob');
+    expect(phasesOf(world).slice(0, 3)).toEqual([
+      'trust-both COMPLETE',
+      'renew IN_PROGRESS',
+      'drop-old PENDING',
+    ]);
+    issue(world, { authority: 'ca-2' });
+    world.reach('closed');
+    expect(trustedBy(world)).toEqual(Array(3).fill('ca-2'));
+    expect(world.record.tls?.authorities).toMatchObject([{ id: 'ca-2' }]);
+  });
+
+  it('is replaced without its key, but not unasked', () => {
+    const world = worldThatIs('closed');
+    world.held = [];
+    world.wait(60);
+    expect(world.held).toEqual([]);
+    world.command('rotate-ca');
+    world.reach('closed');
+    expect(trustedBy(world)).toEqual(Array(3).fill('ca-2'));
+  });
+
+  it('is replaced unasked before it ends', () => {
+    const world = worldThatIs('closed');
+    world.step(0.81 * AUTHORITY_LIFETIME_MS);
+    world.reach('closed');
+    expect(trustedBy(world)).toEqual(Array(3).fill('ca-2'));
+  });
+});
