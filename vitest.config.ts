@@ -46,7 +46,9 @@ const CRASH = 'test/e2e/crash.test.ts';
 const MUTANTS = 'test/sim/mutants.test.ts';
 
 /** The test files that simulate dozens of clusters per scenario. They are too slow to run on every change. */
-const LIVES = ['crashes', 'interrupted-move', 'scaling', 'users'].map((name) => `test/sim/${name}.test.ts`);
+const LIVES = ['crashes', 'interrupted-move', 'scaling', 'tls', 'users'].map(
+  (name) => `test/sim/${name}.test.ts`,
+);
 
 /** The quota tests. They need Apache Mesos, because the local Mesos does not support quotas. */
 const QUOTA = 'test/production/quota.test.ts';

@@ -140,6 +140,7 @@ function disruptionStepOf({ begun, kind, task }: Disruption, seat: Seat | undefi
   if (!begun) return 'about to start';
   if (kind === 'defragment') return 'defragmenting the database';
   if (kind === 'move-leader') return 'transferring leadership';
+  if (kind === 'reconfigure') return 'restarting etcd with its new TLS setup';
   if (kind === 'pause') return 'stopping etcd';
   if (kind === 'drill') return 'waiting for the member to serve again';
   if (seat?.task !== task) return 'the member is starting and catching up';
