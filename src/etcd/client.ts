@@ -319,10 +319,11 @@ function unary<Request, Response>(
 }
 
 function connect(url: string, identity: ClientIdentity | null, options: ChannelOptions): Client {
+  if (url.startsWith('unix:')) return new Client(url, credentials.createInsecure(), options);
   const { protocol, hostname, port } = new URL(url);
   const target = `${hostname}:${port === '' ? '2379' : port}`;
   if (protocol !== 'https:') return new Client(target, credentials.createInsecure(), options);
-  const pem = (part: keyof ClientIdentity) => (identity === null ? null : Buffer.from(identity[part]));
+  const pem = (part: keyof ClientIdentity) => (identity?.[part] ? Buffer.from(identity[part]) : null);
   const secure = credentials.createSsl(pem('ca'), pem('key'), pem('cert'), {
     checkServerIdentity: (_name, certificate) => checkServerIdentity(withoutBrackets(hostname), certificate),
   });

@@ -9,7 +9,7 @@ export interface ClientIdentity {
 }
 
 export interface EtcdEndpoint {
-  /** The member's client URL: `http://` or `https://`, followed by host and port. */
+  /** The member's client URL: `http://` or `https://`, followed by host and port, or `unix:` and a path. */
   readonly url: string;
   /** Used for `https`. When it returns a new object, further calls use a new connection. */
   readonly identity?: () => ClientIdentity | null;

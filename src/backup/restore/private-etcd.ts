@@ -14,12 +14,6 @@ import type { WorkDirectory, WorkFile } from './work-directory.ts';
 export interface EtcdHost {
   readonly clock: Clock;
   readonly processes: Processes;
-  /** Reserves two free ports on 127.0.0.1. */
-  readonly claimPorts: () => Promise<{
-    readonly peer: number;
-    readonly client: number;
-    readonly release: () => void;
-  }>;
 }
 
 export interface EtcdPrograms {
@@ -27,7 +21,7 @@ export interface EtcdPrograms {
   readonly restore: RestoreProgram;
 }
 
-/** A temporary single-member etcd that listens only on loopback. */
+/** A temporary single-member etcd that listens only at Unix sockets in a private directory. */
 export interface PrivateEtcd {
   readonly url: string;
   readonly client: EtcdClient;
@@ -43,6 +37,9 @@ const LINES_KEPT = 5;
 const QUOTA_BYTES = 2 ** 43;
 const MEMBER = { name: 'private', peerUrl: 'http://127.0.0.1:2380' } as const;
 const TOKEN = 'private';
+/** etcd creates its sockets in its working directory. Their names must look like a host and a port. */
+const SOCKETS = { client: 'client:0', peer: 'peer:0' } as const;
+const SOCKET_PATH_BYTES_MAX = 103;
 
 /**
  * Starts a temporary etcd from a snapshot and passes it to the `use` callback. The snapshot is deleted once the data
@@ -71,13 +68,7 @@ export async function withPrivateEtcd<T>(
     } finally {
       await snapshot.remove();
     }
-    const ports = await host.claimPorts();
-    try {
-      const start = { directory, ports, moreArguments, signal };
-      return await withRunningEtcd(etcd, host, start, use);
-    } finally {
-      ports.release();
-    }
+    return await withRunningEtcd(etcd, host, { directory, moreArguments, signal }, use);
   });
 }
 
@@ -86,18 +77,16 @@ async function withRunningEtcd<T>(
   { clock, processes }: EtcdHost,
   start: {
     readonly directory: string;
-    readonly ports: { readonly peer: number; readonly client: number };
     readonly moreArguments: readonly string[];
     readonly signal: AbortSignal;
   },
   use: (etcd: PrivateEtcd) => Promise<T>,
 ): Promise<T> {
-  const { directory, ports, moreArguments, signal } = start;
-  const url = `http://127.0.0.1:${ports.client}`;
+  const { directory, moreArguments, signal } = start;
   const lastLines: string[] = [];
   const running = await processes.start({
     command: program.path,
-    args: [...argumentsFor(program.version, directory, ports, url), ...moreArguments],
+    args: [...argumentsFor(program.version, directory), ...moreArguments],
     cwd: directory,
     env: {},
     onLine: (line) => {
@@ -105,6 +94,9 @@ async function withRunningEtcd<T>(
       if (lastLines.length > LINES_KEPT) lastLines.shift();
     },
   });
+  const socket = path.resolve(directory, SOCKETS.client);
+  const fits = Buffer.byteLength(socket) <= SOCKET_PATH_BYTES_MAX;
+  const url = `unix:${fits ? socket : `/proc/${running.pid}/cwd/${SOCKETS.client}`}`;
   const client = createEtcdClient({ url }, clock);
   try {
     try {
@@ -124,20 +116,16 @@ async function withRunningEtcd<T>(
   }
 }
 
-function argumentsFor(
-  versionText: string,
-  dataDirectory: string,
-  ports: { readonly peer: number; readonly client: number },
-  clientUrl: string,
-): readonly string[] {
+function argumentsFor(versionText: string, dataDirectory: string): readonly string[] {
   const version = readEtcdVersion(versionText);
   assert(version !== null, `${versionText} must be a valid etcd version`);
+  const clientUrl = `unix://${SOCKETS.client}`;
   return etcdArguments({
     version,
     name: MEMBER.name,
     dataDirectory,
     logDirectory: null,
-    listenPeerUrls: [`http://127.0.0.1:${ports.peer}`],
+    listenPeerUrls: [`unix://${SOCKETS.peer}`],
     listenClientUrls: [clientUrl],
     peerUrl: MEMBER.peerUrl,
     clientUrl,

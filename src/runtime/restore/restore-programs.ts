@@ -3,13 +3,11 @@ import { promisify } from 'node:util';
 import { RESTORE_ENVIRONMENT, type RestoreProgram } from '../../backup/restore/data-directory.ts';
 import type { EtcdHost, EtcdPrograms } from '../../backup/restore/private-etcd.ts';
 import { describeError } from '../../base/errors.ts';
-import { claimPortRange } from '../../local/cluster/port-range.ts';
 import { EtcdBinaryError } from '../../protocol/etcd-versions.ts';
 import { findEtcdProgram } from '../artifact/etcd-program.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { findExecutable } from '../machine/executables.ts';
 import { createProcesses } from '../machine/processes.ts';
-import { createSystemRandom } from '../machine/random.ts';
 
 const VERSION_TIMEOUT_MS = 20_000;
 /** The last etcd minor version whose etcdctl can restore snapshots. Later versions require etcdutl. */
@@ -71,14 +69,7 @@ export async function findRestoreProgram(given: NamedPrograms['etcdutl']): Promi
   return { path: found, kind: name === 'etcdctl' ? 'etcdctl' : 'etcdutl', version, minor };
 }
 
-/** Provides the clock, processes and ports that a restore needs to run etcd on this machine. */
+/** Provides the clock and processes that a restore needs to run etcd on this machine. */
 export function createEtcdHost(): EtcdHost {
-  return {
-    clock: createSystemClock(),
-    processes: createProcesses(),
-    claimPorts: async () => {
-      const { begin, release } = await claimPortRange(2, createSystemRandom());
-      return { peer: begin, client: begin + 1, release };
-    },
-  };
+  return { clock: createSystemClock(), processes: createProcesses() };
 }
