@@ -62,25 +62,23 @@ export function createFileCredentials(root: () => string, log: Logger): FileCred
     identities = { client: next === null ? null : identityOf(next, 'client') };
     isLoaded = true;
   };
-  const exclusively = async (work: () => Promise<void>): Promise<void> =>
-    await inTurn(async () => await io(directory(), work));
   return {
     publicKey: () => publicKeyText(createPublicKey(key())),
     stored: () => held?.state ?? null,
     files: () => filesIn(directory()),
     load: async () =>
-      await exclusively(async () => {
-        if (!isLoaded) hold(await readHeld(join(directory(), HELD_FILE), log));
+      await inTurn(async () => {
+        if (!isLoaded) hold(await io(directory(), () => readHeld(join(directory(), HELD_FILE), log)));
       }),
     restoreFiles: async () =>
-      await exclusively(async () => {
+      await inTurn(async () => {
         const files = held === null ? [] : await writeFiles(directory(), held);
         if (files.length > 0) log.warn('tls files restored', { files });
       }).catch((error: unknown) => log.warn('tls files not restored', { error })),
     store: async (delivery) =>
-      await exclusively(async () => {
+      await inTurn(async () => {
         const next = withDelivery(held, delivery, key());
-        if (next !== null) await writeFiles(directory(), next);
+        if (next !== null) await io(directory(), () => writeFiles(directory(), next));
         hold(next);
       }),
     clientIdentity: () => identities.client,

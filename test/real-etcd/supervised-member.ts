@@ -8,8 +8,7 @@ import { LAUNCH_VARIABLE, type Launch, peerUrlOf, supervisorUrlOf } from '../../
 import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import type { Order, OrderBody, Receipt } from '../../src/protocol/orders.ts';
 import { createOrderKey, signOrder } from '../../src/protocol/signature.ts';
-import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
-import { createMembersHttp } from '../../src/runtime/http/members-http.ts';
+import { createConnector } from '../../src/runtime/http/connector.ts';
 import { PROGRAM } from '../built-program.ts';
 import { freePorts, until } from '../wait.ts';
 
@@ -30,7 +29,7 @@ export interface SupervisedMember {
     condition: (status: MemberStatus) => boolean,
     limitMs?: number,
   ): Promise<MemberStatus>;
-  order(body: OrderBody, envelope?: Partial<Envelope>): Promise<Receipt>;
+  order(body: OrderBody, envelope?: Partial<Envelope>, pin?: string): Promise<Receipt>;
   /** Prepares and starts a cluster with one member, and waits until it is healthy. */
   bootstrap(): Promise<MemberStatus>;
   signal(name: 'SIGTERM' | 'SIGKILL'): void;
@@ -108,8 +107,7 @@ export async function createSupervisedMember(
   let counter = 0;
   const children: { child: ChildProcess; ended: Promise<Ended> }[] = [];
   const etcdPids = new Set<number>();
-  const http = createHttpTransport();
-  const members = createMembersHttp(http);
+  const { members, close } = createConnector({ orderKey: () => key });
 
   const spawnNext = (changes: { launch?: Partial<Launch>; env?: Record<string, string> } = {}) => {
     tasks += 1;
@@ -143,7 +141,7 @@ export async function createSupervisedMember(
       throw new Error(`status is ${JSON.stringify(now)}`);
     });
 
-  const order: SupervisedMember['order'] = async (body, envelope = {}) => {
+  const order: SupervisedMember['order'] = async (body, envelope = {}, pin = undefined) => {
     counter += 1;
     const signed = signOrder(
       {
@@ -159,7 +157,7 @@ export async function createSupervisedMember(
       },
       key,
     );
-    return await members.order(supervisorUrlOf(launch), signed, AbortSignal.timeout(20_000));
+    return await members.order(supervisorUrlOf(launch), signed, AbortSignal.timeout(20_000), pin);
   };
 
   const latest = () => {
@@ -188,13 +186,14 @@ export async function createSupervisedMember(
     statusWhere,
     order,
     async bootstrap() {
+      const tls = (await status()).tls?.stored?.setup;
       await order({ kind: 'prepare', args: { token: TOKEN } });
       await order({
         kind: 'start',
         args: {
           mode: 'bootstrap',
           token: TOKEN,
-          initialCluster: [{ name: launch.slot, peerUrl: peerUrlOf(launch) }],
+          initialCluster: [{ name: launch.slot, peerUrl: peerUrlOf({ ...launch, tls }) }],
           clusterId: null,
           memberId: null,
           floor: null,
@@ -214,7 +213,7 @@ export async function createSupervisedMember(
       for (const { child } of children) child.kill('SIGKILL');
       await Promise.all(children.map(({ ended }) => ended));
       await until('etcd has exited', 10_000, async () => [...etcdPids].every((pid) => !isAlive(pid)));
-      await http.close();
+      await close();
       for (const directory of [sandbox, agent]) await rm(directory, { recursive: true, force: true });
     },
   };
