@@ -30,7 +30,7 @@ function identityAt(url: string): ClientIdentity | null {
       const args = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
       const flag = (name: string) => args.find((arg) => arg.startsWith(name))?.slice(name.length);
       if (flag('--listen-client-urls=')?.split(',').includes(url) !== true) continue;
-      const file = join(dirname(flag('--cert-file=') ?? ''), 'credentials.json');
+      const file = join(`/proc/${pid}/root`, dirname(flag('--cert-file=') ?? ''), 'credentials.json');
       const { held } = JSON.parse(readFileSync(file, 'utf8')) as { held: string };
       const { key, certificates, ca } = JSON.parse(held) as ClientIdentity & {
         certificates: { client: string };

@@ -24,6 +24,19 @@ export function reportsDiskFull(line: string): boolean {
   return line.includes('no space left on device');
 }
 
+/**
+ * Whether the line is about a failed TLS handshake. Such a line quotes text that any stranger can choose, so it must
+ * not be interpreted.
+ */
+export function reportsRejectedConnection(line: string): boolean {
+  return line.includes('"msg":"rejected connection');
+}
+
+/** Whether etcd complains about a connection that ended before its first byte, as Mesos's TCP health check does. */
+export function reportsPortCheck(line: string): boolean {
+  return reportsRejectedConnection(line) && parseObject(line)?.['error'] === 'EOF';
+}
+
 /** Tracks the log line that best explains why a process exited: the first fatal line, or else the last line. */
 export interface ExitReasonTracker {
   add(line: string): void;

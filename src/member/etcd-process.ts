@@ -1,7 +1,13 @@
 import { assert } from '../base/assert.ts';
 import { describeError } from '../base/errors.ts';
 import { type Clock, ProcessError, type Processes, type RunningProcess } from '../base/ports.ts';
-import { createExitReasonTracker, reportsRemoval, reportsServingPeers } from '../etcd/log-line.ts';
+import {
+  createExitReasonTracker,
+  reportsPortCheck,
+  reportsRejectedConnection,
+  reportsRemoval,
+  reportsServingPeers,
+} from '../etcd/log-line.ts';
 import { decideRestart, type ExitDecision } from './restart-policy.ts';
 
 export interface EtcdCommand {
@@ -23,7 +29,7 @@ export interface LastExit {
 export interface EtcdProcessOptions {
   readonly clock: Clock;
   readonly processes: Processes;
-  /** Called for every etcd log line. */
+  /** Called for every etcd log line, except those that health checks cause. */
   readonly onLine: (line: string) => void;
   /** Called when etcd has started. The `ended` signal aborts when the process exits. */
   readonly onStarted: (pid: number, ended: AbortSignal) => void;
@@ -202,8 +208,11 @@ export class EtcdProcess {
       const process = await this.#options.processes.start({
         ...session.plan(session.hasServed),
         onLine: (line) => {
-          words.add(line);
-          this.#noteLine(run, line);
+          if (!reportsRejectedConnection(line)) {
+            words.add(line);
+            this.#noteLine(run, line);
+          }
+          if (!reportsPortCheck(line)) this.#options.onLine(line);
         },
       });
       this.#set({ kind: 'running', run, process });
@@ -229,7 +238,6 @@ export class EtcdProcess {
       run.starting.abort();
       this.#options.onChange();
     }
-    this.#options.onLine(line);
   }
 
   async #pauseFor(session: Session, durationMs: number): Promise<void> {

@@ -42,6 +42,23 @@ describe('orders', () => {
     expect(await supervisor.give(add, { id: 'other', counter: 99 })).toMatchObject({ problem: 'replayed' });
   });
 
+  test('a peer URL is updated only for a voter, and only if it differs', async () => {
+    const supervisor = await world.start();
+    await supervisor.bootstrap();
+    const voters = ['f1'];
+    const update = async (memberId: string, to: string) =>
+      await supervisor.give({ kind: 'member-update', args: { memberId, peerUrl: to, voters } });
+    await supervisor.give({ kind: 'member-add', args: { peerUrl: 'http://10.0.0.2:2380', voters } });
+    const secure = 'https://10.0.0.2:2380';
+    expect(await supervisor.give({ kind: 'member-add', args: { peerUrl: secure, voters } })).toMatchObject({
+      memberId: 'a1',
+    });
+    expect(await update('a1', secure)).toMatchObject({ outcome: 'failed', problem: 'membership-changed' });
+    expect(await update('f1', peerUrl)).toMatchObject({ outcome: 'done' });
+    expect(await update('f1', 'https://10.0.0.1:2380')).toMatchObject({ outcome: 'done' });
+    expect(world.etcd.calls).toEqual(['add http://10.0.0.2:2380', 'update f1 https://10.0.0.1:2380']);
+  });
+
   test('repeating a membership change or leadership transfer succeeds', async () => {
     const supervisor = await world.start();
     await supervisor.bootstrap();
