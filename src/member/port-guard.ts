@@ -2,7 +2,7 @@ import { constants, type KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { TLSSocket, type TlsOptions } from 'node:tls';
 import type { Clock } from '../base/ports.ts';
-import { TLS_REQUIRED_STATUS } from '../protocol/members-port.ts';
+import { BAD_CERTIFICATE_STATUS, TLS_REQUIRED_STATUS } from '../protocol/members-port.ts';
 import type { FileCredentials } from './file-credentials.ts';
 
 /** Decides who may use the supervisor's port. */
@@ -34,11 +34,13 @@ export function createPortGuard(
       if (!(socket instanceof TLSSocket))
         return { status: TLS_REQUIRED_STATUS, error: 'this member requires TLS and a client certificate' };
       const certificate = socket.getPeerX509Certificate();
-      if (certificate === undefined) return forbidden('is missing');
+      if (certificate === undefined) return badCertificate('is missing');
       if (certificate.publicKey.equals(schedulerKey)) return null;
-      if (!socket.authorized) return forbidden(`is not accepted (${socket.authorizationError})`);
-      if (certificate.validToDate.getTime() < clock.wallMs()) return forbidden('has expired');
-      return state.revoked.includes(certificate.serialNumber.toLowerCase()) ? forbidden('is revoked') : null;
+      if (!socket.authorized) return badCertificate(`is not accepted (${socket.authorizationError})`);
+      if (certificate.validToDate.getTime() < clock.wallMs()) return badCertificate('has expired');
+      return state.revoked.includes(certificate.serialNumber.toLowerCase())
+        ? badCertificate('is revoked')
+        : null;
     },
   };
 }
@@ -51,4 +53,7 @@ const HANDSHAKE: TlsOptions = {
   secureOptions: constants.SSL_OP_NO_TICKET,
 };
 
-const forbidden = (problem: string) => ({ status: 403, error: `the client certificate ${problem}` });
+const badCertificate = (problem: string) => ({
+  status: BAD_CERTIFICATE_STATUS,
+  error: `the client certificate ${problem}`,
+});

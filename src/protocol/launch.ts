@@ -37,12 +37,6 @@ export const etcdOptions = z.strictObject({
 });
 export type EtcdOptions = z.infer<typeof etcdOptions>;
 
-/**
- * The stored form of a member's URL scheme. The field is omitted for `http`, because earlier releases reject unknown
- * fields. The first release that stores `https` must bump the schema version of the cluster record.
- */
-export const storedScheme = z.literal('https').optional();
-
 export interface Endpoint {
   /** Defaults to `http`. */
   readonly scheme?: 'http' | 'https' | undefined;
@@ -81,7 +75,6 @@ export const launchSchema = z.strictObject({
   storage: z.literal('sandbox').optional(),
   /** The agent's IP address or host name, which peers and clients connect to. */
   host: z.string().min(1),
-  scheme: storedScheme,
   ports: z.strictObject({ peer: port, client: port, supervisor: port }),
   /** The path to the etcd binary, or a name to look up in PATH. */
   etcdBinary: z.string().min(1),

@@ -7,6 +7,8 @@ import type { Seat } from './record/seat.ts';
 export const STATUS_WAIT_MS_MAX = 30_000;
 /** The HTTP status with which the supervisor of a closed member answers a plain request. */
 export const TLS_REQUIRED_STATUS = 426;
+/** Its status for a request over TLS without an acceptable certificate. */
+export const BAD_CERTIFICATE_STATUS = 401;
 
 /**
  * The scheduler's client for supervisors. On failure, all methods reject with a {@link MembersError}. Callers use
@@ -48,6 +50,7 @@ export function pinOf({ task, tls }: Pick<Seat, 'task' | 'tls'>): string | undef
 
 /**
  * A request to a supervisor failed. `unreachable` means that the connection failed or was lost. `malformed` means that
- * the response matches no known protocol version, or that the supervisor rejected the request.
+ * the response matches no known protocol version, or that the supervisor rejected the request. `closed` means that it
+ * demands a certificate, or refuses the one that it got.
  */
-export class MembersError extends CodedError<'unreachable' | 'malformed' | 'aborted'> {}
+export class MembersError extends CodedError<'unreachable' | 'malformed' | 'closed' | 'aborted'> {}

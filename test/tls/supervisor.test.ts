@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { createKeyPair } from '../../src/protocol/api/tls.ts';
@@ -68,7 +70,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         expect(await canWrite(client, caller)).toBe(false);
         expect((await ask(client, caller, '/metrics')).status).not.toBe(200);
         expect((await ask(peer, caller, '/members')).status).not.toBe(200);
-        expect((await ask(supervisor, caller, '/v1/status')).status).toBe(caller === PLAIN ? 426 : 403);
+        expect((await ask(supervisor, caller, '/v1/status')).status).toBe(caller === PLAIN ? 426 : 401);
       }
       expect(await canWrite(client, valid)).toBe(true);
       expect((await ask(supervisor, valid, '/v1/status')).status).toBe(200);
@@ -79,6 +81,19 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         publicKey: await publicKey(),
       });
       expect((await member.status()).etcd?.restarts).toBe(0);
+    });
+
+    test('a TCP health check passes, and leaves no warning in the log', async () => {
+      await deliver('closed');
+      await member.bootstrap();
+      const { client } = member.launch.ports;
+      await once(connect(client, '127.0.0.1').end().resume(), 'close');
+      expect((await ask(client, { ca: '' }, '/health')).status).toBe(0);
+      member.signal('SIGTERM');
+      const rejections = (await member.ended).stderr
+        .split('\n')
+        .filter((line) => line.includes('rejected connection'));
+      expect(rejections).toEqual([expect.stringContaining('certificate')]);
     });
 
     test('a member is switched stage by stage, and any restart applies the stored stage', async () => {

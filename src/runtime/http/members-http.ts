@@ -5,7 +5,12 @@ import { type HttpRequest, type HttpTransport, HttpTransportError } from '../../
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { PROTOCOL_VERSION } from '../../protocol/launch.ts';
 import { memberStatusSchema } from '../../protocol/member-status.ts';
-import { type Members, MembersError } from '../../protocol/members-port.ts';
+import {
+  BAD_CERTIFICATE_STATUS,
+  type Members,
+  MembersError,
+  TLS_REQUIRED_STATUS,
+} from '../../protocol/members-port.ts';
 import { receiptSchema } from '../../protocol/orders.ts';
 import { TICKET_HEADER } from '../../protocol/recovery/ticket.ts';
 
@@ -73,7 +78,8 @@ async function send<T>(http: HttpTransport, request: HttpRequest, schema: z.ZodT
 }
 
 function statusError({ url }: HttpRequest, status: number, text: string): MembersError {
-  return new MembersError('malformed', `${url} responded with status ${status}: ${responseExcerpt(text)}`);
+  const code = status === TLS_REQUIRED_STATUS || status === BAD_CERTIFICATE_STATUS ? 'closed' : 'malformed';
+  return new MembersError(code, `${url} responded with status ${status}: ${responseExcerpt(text)}`);
 }
 
 function membersErrorOf(request: HttpRequest, error: unknown): MembersError {
