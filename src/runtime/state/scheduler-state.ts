@@ -5,7 +5,7 @@ import type { MasterSource } from '../../mesos/master-source.ts';
 import { flattenFrameworkName } from '../../protocol/identifiers.ts';
 import { orderKeyFileIn } from '../../protocol/options/option-defaults.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
-import type { OrderKey } from '../../protocol/signature.ts';
+import { type OrderKey, parseOrderKey } from '../../protocol/signature.ts';
 import { createElection } from '../../zookeeper/election.ts';
 import { createEndpointsNode, type EndpointsNode } from '../../zookeeper/endpoints-node.ts';
 import { frameworkNodes } from '../../zookeeper/nodes.ts';
@@ -19,6 +19,7 @@ import { openFileStateStore, readRecordIn } from './file-state-store.ts';
 import { findOldNodes } from './old-nodes.ts';
 import { openOrderKey } from './order-key-file.ts';
 import { createOrderKeyNode } from './order-key-node.ts';
+import { readSecretNode } from './secret-node.ts';
 import { readZooKeeperCredentials } from './zookeeper-credentials.ts';
 import { openZooKeeperStateStore } from './zookeeper-state-store.ts';
 
@@ -101,6 +102,8 @@ export async function openSchedulerState(options: SchedulerOptions, log: Logger)
 export interface StateReader {
   /** `null` if no cluster record is stored. */
   recordBytes(): Promise<Uint8Array | null>;
+  /** Rejects if there is no readable order key. Never creates one. */
+  orderKey(): Promise<OrderKey>;
   /** `null` if no master is configured. */
   readonly masters: MasterSource | null;
   close(): Promise<void>;
@@ -110,19 +113,24 @@ export async function openStateToRead(options: SchedulerOptions, log: Logger): P
   const { zkAuthFile, zkState, stateDir, frameworkName, masterUrls } = options;
   const credentials = zkAuthFile === null ? null : await readZooKeeperCredentials(zkAuthFile);
   const ensembles = createEnsembles(options.zkSessionTimeoutMs, credentials, log);
+  const inZooKeeper = (address: string) => {
+    const url = validZooKeeperUrl(address);
+    // Pass `false` for `isProtected`. Otherwise, opening the store would rewrite the nodes' ACLs.
+    const nodes = frameworkNodes(url.path, flattenFrameworkName(frameworkName), false);
+    return { zooKeeper: ensembles.at(url), nodes, clock: createSystemClock(), ids: createSystemIds(), log };
+  };
   return {
     masters: masterUrls.length === 0 ? null : mastersOf(options, ensembles, log),
+    orderKey: async () => {
+      const shared = zkState === null || options.orderKeyFile !== null ? null : inZooKeeper(zkState);
+      // The state directory has a copy, in case ZooKeeper is down or has lost the key.
+      const pem = shared && (await readSecretNode(shared, shared.nodes.orderKey).catch(() => null));
+      if (pem !== null) return parseOrderKey(pem);
+      return await openOrderKey(options.orderKeyFile ?? orderKeyFileIn(stateDir), { mayCreate: false });
+    },
     recordBytes: async () => {
       if (zkState === null) return (await readRecordIn(stateDir))?.bytes ?? null;
-      const url = validZooKeeperUrl(zkState);
-      const store = await openZooKeeperStateStore({
-        zooKeeper: ensembles.at(url),
-        // Pass `false` for `isProtected`. Otherwise, opening the store would rewrite the nodes' ACLs.
-        nodes: frameworkNodes(url.path, flattenFrameworkName(frameworkName), false),
-        clock: createSystemClock(),
-        ids: createSystemIds(),
-        log,
-      });
+      const store = await openZooKeeperStateStore(inZooKeeper(zkState));
       return (await store.load())?.bytes ?? null;
     },
     close: () => ensembles.close(),
