@@ -1,17 +1,20 @@
 import type { ChildProcess } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { LocalCluster } from '../src/local/cluster/local-cluster.ts';
 import { identify, isAlive } from '../src/local/containers/process-table.ts';
 import { type PublishedMember, type PublishedView, publishedViewSchema } from '../src/protocol/api/view.ts';
-import { memberStatusSchema } from '../src/protocol/member-status.ts';
+import { createConnector } from '../src/runtime/http/connector.ts';
 import { startLocalCluster } from '../src/runtime/trial/start-local-cluster.ts';
 import { agentNames } from '../test/e2e/small-agents.ts';
+import { endpointAt } from '../test/member-access.ts';
 import { createApacheMesos } from '../test/real-mesos/apache-mesos.ts';
 import { freePorts } from '../test/wait.ts';
 import { PROGRAM, startScheduler, stop } from './scheduler-process.ts';
 import { type TimedCluster, until, untilHealthy, untilListening } from './timed-cluster.ts';
+
+type UrlOf = (member: PublishedMember, port?: 'client' | 'supervisor') => string;
 
 export interface Setup {
   readonly name: string;
@@ -19,48 +22,67 @@ export interface Setup {
   readonly home: string | null;
   /** The value of `--artifact`. */
   readonly artifact: 'checkout' | 'serve';
+  readonly hasTls?: boolean;
+}
+
+export interface ScheduledCluster extends TimedCluster {
+  readonly api: string;
+  /** Set if the cluster requires TLS. */
+  readonly tokenFile: string | null;
 }
 
 /** Polling the view costs the scheduler CPU time. A member's address is in the view long before it serves. */
 export const VIEW_POLL_MS = 150;
 
 /** Starts a Mesos with four agents. The scheduler starts with an empty state directory, so nothing is cached. */
-export async function createScheduledCluster({ home, artifact }: Setup): Promise<TimedCluster> {
+export async function createScheduledCluster({ home, artifact, hasTls }: Setup): Promise<ScheduledCluster> {
   const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
   const mesos = await startMesos(home, join(directory, 'mesos'));
   const [port = 0] = await freePorts(1);
   const api = `http://127.0.0.1:${port}`;
   const agentOf = ({ hostname }: PublishedMember) =>
     mesos.agents.findIndex((agent) => agent.hostname === hostname);
+  const tokenFile = hasTls === true ? join(directory, 'token') : null;
+  if (tokenFile !== null) await writeFile(tokenFile, 'the-token-of-the-benchmark');
+  const urlOf: UrlOf = ({ host, ports }, port = 'client') =>
+    `${tokenFile === null ? 'http' : 'https'}://${host}:${ports?.[port] ?? 0}`;
   let scheduler: ChildProcess | null = null;
   return {
     directory,
+    api,
+    tokenFile,
     deploy: async () => async () => {
       scheduler = startScheduler(mesos.masterUrl, directory, port, [
         `--artifact=${artifact}`,
         '--cpus=0.5',
         '--mem=512',
+        ...(tokenFile === null ? [] : ['--tls=required', `--api-token-file=${tokenFile}`]),
       ]);
       await untilListening(api);
-      await untilMembersServe(api, 3, () => true);
+      await untilMembersServe(api, urlOf, 3, () => true);
       await until(async () => (await view(api)).endpoints.client.length === 3);
     },
     etcd: async () => {
-      const { member, etcdPid } = await follower(api);
-      return async () => await killAndAwait(etcdPid, etcdPid, member);
+      const { member, etcdPid } = await follower(api, urlOf);
+      return async () => await killAndAwait(etcdPid, etcdPid, urlOf(member));
     },
     supervisor: async () => {
-      const { member, etcdPid } = await follower(api);
+      const { member, etcdPid } = await follower(api, urlOf);
       const pid = mesos.tasks(agentOf(member)).find((task) => task.taskId === member.task)?.taskPid;
-      return async () => await killAndAwait(pid ?? Number.NaN, etcdPid, member);
+      return async () => await killAndAwait(pid ?? Number.NaN, etcdPid, urlOf(member));
     },
     agent: async () => {
-      const { member } = await follower(api);
+      const { member } = await follower(api, urlOf);
       await mesos.killHost(agentOf(member));
       mesos.wipe(agentOf(member));
       return async () => {
         await mesos.markGone(agentOf(member));
-        await untilMembersServe(api, 1, ({ slot, task }) => slot === member.slot && task !== member.task);
+        await untilMembersServe(
+          api,
+          urlOf,
+          1,
+          ({ slot, task }) => slot === member.slot && task !== member.task,
+        );
       };
     },
     close: async () => {
@@ -88,17 +110,18 @@ export async function startMesos(home: string | null, directory: string, agents 
   });
 }
 
-async function killAndAwait(pid: number, etcdPid: number, member: PublishedMember): Promise<void> {
+async function killAndAwait(pid: number, etcdPid: number, url: string): Promise<void> {
   const etcd = identify(etcdPid);
   process.kill(pid, 'SIGKILL');
   // Wait for the old etcd to exit, or it could pass the health check.
   await until(async () => etcd === null || !isAlive(etcd));
-  await untilHealthy(clientUrl(member));
+  await untilHealthy(url);
 }
 
 /** Waits until `count` of the wanted members are placed and serve as voters. A learner fails the health check. */
 async function untilMembersServe(
   api: string,
+  urlOf: UrlOf,
   count: number,
   isWanted: (member: PublishedMember) => boolean,
 ): Promise<void> {
@@ -107,22 +130,24 @@ async function untilMembersServe(
     members = (await view(api)).members.filter((member) => member.ports !== null && isWanted(member));
     return members.length === count;
   }, VIEW_POLL_MS);
-  for (const member of members) await untilListening(clientUrl(member));
-  await Promise.all(members.map(clientUrl).map(untilHealthy));
+  for (const member of members) await untilListening(urlOf(member));
+  await Promise.all(members.map((member) => untilHealthy(urlOf(member))));
 }
 
 async function follower(
   api: string,
+  urlOf: UrlOf,
 ): Promise<{ readonly member: PublishedMember; readonly etcdPid: number }> {
   const member = (await view(api)).members.find(({ role, leader }) => role === 'voter' && !leader);
   if (member === undefined) throw new Error('the view has no follower');
-  const url = `http://${member.host}:${member.ports?.supervisor ?? 0}/v1/status`;
-  const etcdPid = memberStatusSchema.parse(await fetchJson(url)).etcd?.pid ?? 0;
+  const { members, close } = createConnector(endpointAt(urlOf(member)));
+  const status = await members
+    .status(urlOf(member, 'supervisor'), null, AbortSignal.timeout(2_000))
+    .finally(close);
+  const etcdPid = status.etcd?.pid ?? 0;
   if (etcdPid === 0) throw new Error(`${member.slot} is not running etcd`);
   return { member, etcdPid };
 }
-
-const clientUrl = (member: PublishedMember): string => `http://${member.host}:${member.ports?.client ?? 0}`;
 
 export async function view(api: string): Promise<PublishedView> {
   return publishedViewSchema.parse(await fetchJson(`${api}/v1/view`));

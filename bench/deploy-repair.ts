@@ -7,7 +7,7 @@ import { timeline } from './timeline.ts';
 
 /* Compares the scheduler's deployment and repair times with running the same etcd manually. */
 
-const COMPARISONS: Readonly<Record<Scenario, Comparison>> = {
+export const COMPARISONS: Readonly<Record<Scenario, Comparison>> = {
   deploy: { name: 'scheduler start to three healthy voters', unit: 's', aim: 1.5 },
   etcd: { name: 'etcd SIGKILL to healthy', unit: 's', aim: 1.3 },
   supervisor: { name: 'supervisor SIGKILL to healthy', unit: 's', aim: 2 },
@@ -33,7 +33,7 @@ export const deployRepair: Benchmark = benchmarkOf(['deploy', ...REPAIRS]);
 export const profile: Benchmark = async (_repeats, note) => {
   for (const setup of setups(note)) {
     const cluster = await createScheduledCluster(setup);
-    await run(cluster, ['deploy', ...REPAIRS], async (scenario, seconds) => {
+    await runScenarios(cluster, ['deploy', ...REPAIRS], async (scenario, seconds) => {
       const endMs = Date.now();
       const steps = await timeline(cluster.directory, endMs - Math.round(seconds * 1000), endMs);
       note([`${setup.name}: ${COMPARISONS[scenario].name}`, ...steps, ''].join('\n'));
@@ -58,7 +58,9 @@ function benchmarkOf(scenarios: readonly Scenario[]): Benchmark {
       for (const setup of [null, ...chosen]) {
         note(`repeat ${repeat} of ${repeats}: ${setup?.name ?? 'by hand'}`);
         const cluster = await (setup === null ? createHandCluster() : createScheduledCluster(setup));
-        await run(cluster, scenarios, (scenario, seconds) => timings.push({ setup, scenario, seconds }));
+        await runScenarios(cluster, scenarios, (scenario, seconds) =>
+          timings.push({ setup, scenario, seconds }),
+        );
       }
     }
     const secondsOf = (setup: Setup | null, scenario: Scenario): number[] =>
@@ -75,7 +77,7 @@ function benchmarkOf(scenarios: readonly Scenario[]): Benchmark {
 }
 
 /** Deploys the cluster, runs the scenarios in order, and closes the cluster. */
-async function run(
+export async function runScenarios(
   cluster: TimedCluster,
   scenarios: readonly Scenario[],
   onTimed: (scenario: Scenario, seconds: number) => unknown,

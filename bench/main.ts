@@ -12,6 +12,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   proxy: async () => (await import('./proxy.ts')).proxy,
   recovery: async () => (await import('./recovery.ts')).recoveryOf(sizesMib),
   undo: async () => (await import('./undo.ts')).undoOf(sizesMib),
+  tls: async () => (await import('./tls.ts')).tls,
 };
 
 /** A larger store would exceed the default quota. */

@@ -16,9 +16,9 @@ const PUTS_IN_TURN = 1_500;
 const RUN_MS = 2_000;
 const START_MS_MAX = 60_000;
 const IDLE_CONNECTIONS = 2_000;
-const PUT = callOf(putMethod, { key: 'small', value: 'x'.repeat(100) });
-const PUT_LARGE = callOf(putMethod, { key: 'large', value: 'x'.repeat(1024 * 1024) });
-const RANGE = callOf(rangeMethod, { from: 'large', to: '', countMax: 1 });
+export const PUT = callOf(putMethod, { key: 'small', value: 'x'.repeat(100) });
+export const PUT_LARGE = callOf(putMethod, { key: 'large', value: 'x'.repeat(1024 * 1024) });
+export const RANGE = callOf(rangeMethod, { from: 'large', to: '', countMax: 1 });
 const READ = callOf(rangeMethod, { from: 'small', to: '', countMax: 1 });
 
 type Note = Parameters<Benchmark>[1];

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { createEtcdClient, createKvClient } from '../src/etcd/client.ts';
 import { createSystemClock } from '../src/runtime/machine/clock.ts';
+import { endpointAt } from '../test/member-access.ts';
 
 /** The first deployment, or the loss of a follower's etcd, supervisor or agent. */
 export type Scenario = 'deploy' | 'etcd' | 'supervisor' | 'agent';
@@ -30,7 +31,7 @@ export async function untilListening(url: string): Promise<void> {
 /** Waits until the member at `url` completes a linearizable read. */
 export async function untilHealthy(url: string): Promise<void> {
   await untilListening(url);
-  const client = createEtcdClient({ url }, clock);
+  const client = createEtcdClient(endpointAt(url), clock);
   try {
     await until(async (signal) => {
       await client.confirmQuorum(signal);
