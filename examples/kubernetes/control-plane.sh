@@ -22,12 +22,6 @@ service_range=${KUBE_SERVICE_CLUSTER_IP_RANGE:-10.96.0.0/12}
 read -ra apiserver_args <<<"${KUBE_APISERVER_ARGS:-}"
 read -ra controller_args <<<"${KUBE_CONTROLLER_MANAGER_ARGS:-}"
 read -ra scheduler_args <<<"${KUBE_SCHEDULER_ARGS:-}"
-# A proxy with a token lends its certificate to every client, so only this user may reach it. The paths are relative,
-# because a sandbox's path is too long for a socket.
-if [ -n "${ETCD_MESOS_PROXY_TOKEN_FILE:-}" ]; then
-  etcd_url=unix://etcd.sock
-  events_url=unix://events.sock
-fi
 # Mesos fetches the Kubernetes programs into the sandbox.
 PATH=$PWD:$PATH
 
@@ -70,7 +64,7 @@ keep_running() {
 
 # start_proxy NAME CLIENT_URL STATUS_PORT. Waits until the proxy is ready, because kube-apiserver would give up.
 start_proxy() {
-  keep_running etcd-mesos proxy --framework-name="$1" --data-dir=proxy \
+  keep_running etcd-mesos proxy --framework-name="$1" --data-dir="${private_dir:-proxy}" \
     --listen-client-urls="$2" --listen-metrics-urls="http://127.0.0.1:$3" &
   proxies+=($!)
   until etcd-mesos proxy status --proxy="127.0.0.1:$3" >/dev/null 2>&1; do
@@ -84,9 +78,18 @@ stop_all() {
   for job in "${components[@]}" "${proxies[@]}"; do
     kill "$job" 2>/dev/null && wait "$job" || true
   done
+  [ -z "$private_dir" ] || rm -rf -- "$private_dir"
 }
 components=()
 proxies=()
+private_dir=
+# With a token, a proxy has a key and lends it to every client. So its files and its socket are private, and stay out
+# of the sandbox, which Mesos lets people browse.
+if [ -n "${ETCD_MESOS_PROXY_TOKEN_FILE:-}" ]; then
+  private_dir=$(mktemp -d)
+  etcd_url=unix://$private_dir/etcd.sock
+  events_url=unix://$private_dir/events.sock
+fi
 trap stop_all EXIT
 trap 'exit 0' TERM INT
 

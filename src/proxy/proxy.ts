@@ -1,5 +1,6 @@
 import { withDeadline } from '../base/deadline.ts';
 import type { Clock, HttpTransport, Logger } from '../base/ports.ts';
+import { compareViews } from '../protocol/api/endpoint-view.ts';
 import { type ProxyMember, type ProxyStatus, SOURCE_NAMES } from '../protocol/api/proxy-status.ts';
 import type { CertificateKeeper } from './certificate/certificate-keeper.ts';
 import { pollDns, pollMaster } from './discovery/fallback-sources.ts';
@@ -56,7 +57,8 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
       checkNewMembers();
       gateway.review();
       if (table.known === saved) return;
-      if (table.known.view?.counter !== saved?.view?.counter) keeper?.hurry();
+      const [view, before] = [table.known.view, saved?.view];
+      if (view && (!before || compareViews(view, before) !== 0)) keeper?.hurry();
       saved = table.known;
       options.save(saved);
     },

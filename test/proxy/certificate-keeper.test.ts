@@ -89,7 +89,7 @@ test.for([
     await pass(LIFETIME_MS);
     expect(access()).toEqual(['none', 'none']);
     world.trust = CLOSED;
-    await pass(2_000);
+    await pass();
     expect(access()).toEqual(['tls', 'tls']);
   },
 );

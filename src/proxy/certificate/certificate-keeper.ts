@@ -1,5 +1,6 @@
 import { createSecureContext, type SecureContext } from 'node:tls';
 import * as z from 'zod';
+import { backoffMs } from '../../base/backoff.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -55,10 +56,10 @@ type Wanted = () => { readonly schedulers: readonly string[]; readonly framework
 
 const TICK_MS = 250;
 const ASK_EVERY_MS = 5_000;
-/** The interval while something is wrong or due. */
+/** The interval while something is due, and after a first failure. */
 const RETRY_MS = 1_000;
 const REQUEST_MS_MAX = 5_000;
-/** How long a failed handshake is reported. It leads to at most one new certificate in that time. */
+/** How long a refusal is reported. It leads to at most one new certificate in that time. */
 const REFUSAL_MS = 30_000;
 
 /**
@@ -106,9 +107,9 @@ export class CertificateKeeper {
 
   /** Call if a member's certificate is not trusted, or if a member refuses the proxy's. */
   noteRefusal(message: string): void {
-    this.hurry();
     if (this.#recentRefusal() !== null) return;
-    this.#ports.log.warn('a TLS handshake failed', { message });
+    this.hurry();
+    this.#ports.log.warn('a certificate was refused', { message });
     this.#refusal = { message, atMs: this.#ports.clock.monotonicMs() };
     this.#certifiedWith = null;
   }
@@ -129,16 +130,17 @@ export class CertificateKeeper {
   /** Keeps the certificate current until `signal` aborts. */
   async run(wanted: Wanted, signal: AbortSignal): Promise<void> {
     let askedAtMs = Number.NEGATIVE_INFINITY;
+    let failures = 0;
     while (!signal.aborted) {
-      const isUrgent = this.#isHurried || this.#problem !== null || this.#isDue();
+      const isUrgent = failures > 0 || this.#isDue();
+      const pauseMs = isUrgent ? backoffMs(Math.max(1, failures), RETRY_MS, ASK_EVERY_MS) : ASK_EVERY_MS;
+      const waitedMs = this.#ports.clock.monotonicMs() - askedAtMs;
       const { schedulers, framework } = wanted();
-      if (
-        schedulers.length > 0 &&
-        this.#ports.clock.monotonicMs() - askedAtMs >= (isUrgent ? RETRY_MS : ASK_EVERY_MS)
-      ) {
+      if (schedulers.length > 0 && waitedMs >= (this.#isHurried ? RETRY_MS : pauseMs)) {
         this.#isHurried = false;
         await this.#askEach(schedulers, framework, signal);
         askedAtMs = this.#ports.clock.monotonicMs();
+        failures = this.#problem === null ? 0 : failures + 1;
       }
       this.#hasAsked = true;
       await this.#ports.clock.sleep(TICK_MS, signal);

@@ -1,7 +1,7 @@
 import { withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { MemberStatus, Probe } from '../../protocol/member-status.ts';
-import type { Members } from '../../protocol/members-port.ts';
+import { type Members, MembersError } from '../../protocol/members-port.ts';
 import { type ReadReport, readReportOf } from '../../protocol/serving.ts';
 import { servesTls } from '../../protocol/tls/member-tls.ts';
 import type { CertificateKeeper } from '../certificate/certificate-keeper.ts';
@@ -45,7 +45,7 @@ export interface AskPorts {
   readonly clock: Clock;
   readonly members: Pick<Members, 'status'>;
   readonly openEtcd: (url: string) => Promise<Etcd>;
-  readonly keeper: Pick<CertificateKeeper, 'accessTo'> | null;
+  readonly keeper: Pick<CertificateKeeper, 'accessTo' | 'noteRefusal'> | null;
 }
 
 /** Asks the member's supervisor. Asks etcd itself only if DNS has not named a supervisor. */
@@ -57,7 +57,13 @@ export async function askMember(
   const access = ports.keeper?.accessTo(client.startsWith('https:'));
   if (access?.kind === 'none') throw new ProxyError('no-certificate', access.why);
   const url = access?.kind === 'tls' ? withTls(supervisor ?? client) : (supervisor ?? client);
-  if (supervisor !== null) return reportOf(await ports.members.status(url, null, signal));
+  const noteRefusal = (error: unknown): never => {
+    // A supervisor completes the handshake with a revoked certificate, and then responds with an error.
+    if (access?.kind === 'tls' && error instanceof MembersError && error.code === 'malformed')
+      ports.keeper?.noteRefusal(error.message);
+    throw error;
+  };
+  if (supervisor !== null) return reportOf(await ports.members.status(url, null, signal).catch(noteRefusal));
   const etcd = await ports.openEtcd(url);
   return await askEtcd(etcd, client, ports.clock, signal).finally(() => etcd.close());
 }

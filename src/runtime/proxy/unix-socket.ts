@@ -16,7 +16,7 @@ export async function listenAtPath(server: Server, path: string, flag: string): 
     const umask = process.umask(0o077);
     try {
       // Node.js would take a bare number for a port.
-      server.listen({ path: /^[\d\s]|^[+-]/.test(path) ? `./${path}` : path, exclusive: true });
+      server.listen({ path: path.startsWith('/') ? path : `./${path}`, exclusive: true });
     } finally {
       process.umask(umask);
     }
