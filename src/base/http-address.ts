@@ -28,6 +28,13 @@ export function baseOf(url: URL): string {
   return `${url.protocol}//${url.host}${url.pathname.replace(/\/+$/, '')}`;
 }
 
+/** Returns the `https` URL of the same host and port, without a trailing slash. */
+export function withTls(address: string): string {
+  const { protocol, hostname, port, pathname, search } = new URL(address);
+  const place = protocol === 'https:' && port === '' ? hostname : `${hostname}:${port || 80}`;
+  return `https://${place}${pathname.replace(/\/+$/, '')}${search}`;
+}
+
 /** Whether only its own machine can reach a host: `localhost`, 127.0.0.0/8 or `::1`, with or without brackets. */
 export function isLoopback(host: string): boolean {
   return LOOPBACK.test(URL.parse(`http://${hostPort(withoutBrackets(host), 1)}`)?.hostname ?? '');

@@ -1,12 +1,13 @@
 import { createInterface } from 'node:readline';
 import { expect, type TestContext } from 'vitest';
+import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import { PHASE_MS_MAX, runUntilStopped } from '../production/trial.ts';
+import { resultOf } from '../recovery/clients.ts';
 import { clock, until } from '../wait.ts';
 import type { KubeClient } from './kube-client.ts';
 
 const NAMESPACE = 'ledger';
 const PATH = `/api/v1/namespaces/${NAMESPACE}/configmaps`;
-const WRITERS = 3;
 const PAUSE_MS = 30;
 
 interface ConfigMap {
@@ -19,7 +20,7 @@ interface ConfigMapList {
 }
 
 /** An acknowledged create (step 0) or update (step 1). */
-export interface Ack {
+interface Ack {
   readonly name: string;
   readonly step: number;
   readonly version: bigint;
@@ -36,14 +37,18 @@ export interface ConfigMaps {
   check(): Promise<{ readonly lost: readonly Ack[]; readonly relists: number }>;
 }
 
-export async function startConfigMaps(context: TestContext, api: () => KubeClient): Promise<ConfigMaps> {
+export async function startConfigMaps(
+  context: TestContext,
+  api: () => KubeClient,
+  writers = 3,
+): Promise<ConfigMaps> {
   await api().json('POST', '/api/v1/namespaces', { metadata: { name: NAMESPACE } });
   const acks: Ack[] = [];
   const watcher: Watcher = { version: 0n, cache: new Map(), events: new Set(), skipped: [], problems: [] };
   const stop = runUntilStopped(async (signal) => {
     await Promise.all([
       watch(api, watcher, signal),
-      ...Array.from({ length: WRITERS }, (_, at) => write(api, at, acks, signal)),
+      ...Array.from({ length: writers }, (_, at) => write(api, at, acks, signal)),
     ]);
   });
   context.onTestFinished(stop);
@@ -158,4 +163,13 @@ async function watch(api: () => KubeClient, watcher: Watcher, signal: AbortSigna
     }
     await clock.sleep(200, signal);
   }
+}
+
+/** Whether a recovery’s report admits that this write may be lost. */
+export function isReported({ version, atMs }: Ack, report: RecoveryReport | undefined): boolean {
+  if (report === undefined) return false;
+  const { loss, file, servedUntilMs } = resultOf(report);
+  const isInBound =
+    loss.kind === 'possible' && atMs >= servedUntilMs - (loss.boundMs ?? Number.POSITIVE_INFINITY);
+  return isInBound && version > BigInt(file.revision);
 }

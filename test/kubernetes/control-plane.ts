@@ -45,6 +45,8 @@ export function makeSecrets(parent: string, name: string): string {
 
 export interface ControlPlane {
   readonly api: KubeClient;
+  /** The address of the main proxy’s status. */
+  readonly proxyUrl: string;
   /** The processes of the task whose command line contains `text`. */
   pids(text: string): readonly number[];
   /** Kills every process, as the loss of the host would. */
@@ -80,6 +82,7 @@ export async function startControlPlane(
     ),
     PATH: [dirname(PROGRAM), dirname(process.execPath), '/usr/bin:/bin'].join(':'),
     MESOS_SANDBOX: sandbox,
+    TMPDIR: directory,
     LIBPROCESS_IP: '127.0.0.1',
     ETCD_MESOS_DNS_SERVERS: dnsServer,
   };
@@ -109,7 +112,8 @@ export async function startControlPlane(
     await exited;
     return task.exitCode;
   };
-  return { api, pids, kill, stop };
+  const proxyUrl = `http://127.0.0.1:${ports[app.portDefinitions.findIndex(({ name }) => name === 'proxy')]}`;
+  return { api, proxyUrl, pids, kill, stop };
 }
 
 function processesOfGroup(group: number, text: string): readonly number[] {

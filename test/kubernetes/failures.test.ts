@@ -5,10 +5,9 @@ import { renderKubernetes } from '../package/kubernetes-app.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
 import { replaceAllMembers } from '../proxy/cluster/replace-all.ts';
-import { resultOf } from '../recovery/clients.ts';
 import { type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
 import { clock, until } from '../wait.ts';
-import { type Ack, startConfigMaps } from './config-maps.ts';
+import { isReported, startConfigMaps } from './config-maps.ts';
 import { type ControlPlane, makeSecrets, skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
 
 /* One control plane goes through every failure in turn. It is told only the framework's name and the master. */
@@ -125,12 +124,4 @@ function failuresOf(
         await hosts.replace(...seats);
       }),
   };
-}
-
-function isReported({ version, atMs }: Ack, report: RecoveryReport | undefined): boolean {
-  if (report === undefined) return false;
-  const { loss, file, servedUntilMs } = resultOf(report);
-  const isInBound =
-    loss.kind === 'possible' && atMs >= servedUntilMs - (loss.boundMs ?? Number.POSITIVE_INFINITY);
-  return isInBound && version > BigInt(file.revision);
 }

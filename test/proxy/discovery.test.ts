@@ -176,13 +176,18 @@ describe('SRV records', () => {
         ['.', 1],
         ['a/b', 2],
       ],
+      '_etcd-client-ssl._tcp': [
+        ['name-two', 21],
+        ['closed', 41],
+      ],
     });
     expect(
       (await findInDns(dns, 'etcd.mesos')).map(({ client, supervisor }) => [client, supervisor]),
     ).toEqual([
       ['http://10.0.0.1:11', 'http://10.0.0.1:12'],
-      ['http://10.0.0.1:21', 'http://10.0.0.1:22'],
       ['http://10.0.0.1:31', null],
+      ['https://10.0.0.1:21', 'http://10.0.0.1:22'],
+      ['https://10.0.0.1:41', null],
     ]);
   });
 

@@ -45,13 +45,14 @@ export async function startProxy(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
   launcher: readonly string[] = [],
+  entry = PROGRAM,
 ): Promise<ProxyProcess> {
   const env = {
     ETCD_MESOS_LISTEN_CLIENT_URLS: '127.0.0.1:0',
     ETCD_MESOS_DATA_DIR: temporaryDirectory(context),
     ...environment,
   };
-  const [program = '', ...words] = [...launcher, process.execPath, PROGRAM, 'proxy', ...args];
+  const [program = '', ...words] = [...launcher, process.execPath, entry, 'proxy', ...args];
   const child = spawn(program, words, {
     env,
     stdio: ['ignore', 'pipe', 'pipe'],

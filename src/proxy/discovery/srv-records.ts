@@ -1,7 +1,8 @@
+import { withTls } from '../../base/http-address.ts';
 import { VIEW_MEMBERS_MAX } from '../../protocol/api/endpoint-view.ts';
 import { DISCOVERY, PORT_PROTOCOL } from '../../protocol/dns-names.ts';
 import { urlOf } from '../../protocol/launch.ts';
-import { bareAddress, type MemberAddress, withTls } from '../members/address.ts';
+import { bareAddress, type MemberAddress } from '../members/address.ts';
 import { ProxyError } from '../proxy-error.ts';
 
 export interface Dns {

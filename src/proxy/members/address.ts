@@ -16,12 +16,6 @@ export function bareAddress(client: string, supervisorUrl: string | null): Membe
   return { client, supervisor: supervisorUrl, slot: null, seat: null, zone: null, draining: false };
 }
 
-/** Returns the `https` URL of the same host and port. */
-export function withTls(url: string): string {
-  const { hostname, pathname } = new URL(url);
-  return `https://${hostname}:${socketAddressOf(url).port}${pathname.replace(/\/$/, '')}`;
-}
-
 /** Returns the URL's host and port. An IPv6 address is returned without brackets. */
 export function socketAddressOf(url: string): { readonly host: string; readonly port: number } {
   const { hostname, port, protocol } = new URL(url);

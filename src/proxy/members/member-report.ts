@@ -1,4 +1,5 @@
 import { withDeadline } from '../../base/deadline.ts';
+import { withTls } from '../../base/http-address.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { MemberStatus, Probe } from '../../protocol/member-status.ts';
 import { type Members, MembersError } from '../../protocol/members-port.ts';
@@ -6,7 +7,7 @@ import { type ReadReport, readReportOf } from '../../protocol/serving.ts';
 import { servesTls } from '../../protocol/tls/member-tls.ts';
 import type { CertificateKeeper } from '../certificate/certificate-keeper.ts';
 import { ProxyError } from '../proxy-error.ts';
-import { type MemberAddress, withTls } from './address.ts';
+import type { MemberAddress } from './address.ts';
 
 /** What a member says about itself. `cluster`, `slot`, `seat` and `epoch` are `null` if etcd was asked directly. */
 export interface MemberReport {

@@ -1,7 +1,7 @@
+import { withTls } from '../../base/http-address.ts';
 import { certificateAnswerSchema, createKeyPair, TLS_PATHS } from '../../protocol/api/tls.ts';
 import { TOKEN_HEADER } from '../../protocol/api/token-header.ts';
 import type { CertificatePorts } from '../../proxy/certificate/certificate-keeper.ts';
-import { withTls } from '../../proxy/members/address.ts';
 import { readJson } from '../../proxy/read-json.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
 

@@ -4,16 +4,17 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { ownershipOf } from '../../../src/framework/mesos/labels.ts';
 import { memberTaskInfoOf } from '../../../src/framework/tasks/member-task.ts';
 import { NAME_WATCH, nameTaskInfoOf } from '../../../src/framework/tasks/name-task.ts';
+import { nameTaskIdOf } from '../../../src/protocol/identifiers.ts';
 import { until } from '../../wait.ts';
 import { CONFIG, seat } from '../fixtures.ts';
 
-const infoOf = (port = 31_001) => {
+const infoOf = (port = 31_001, isTls = false) => {
   const one = seat({ ports: { peer: 31_000, client: port, supervisor: 31_002 } });
   return nameTaskInfoOf({
     framework: CONFIG.framework,
     owner: ownershipOf(one, { framework: 'etcd', cluster: 'cluster-1', epoch: 1 }),
     seat: one,
-    task: 'etcd-0-client__one',
+    task: nameTaskIdOf('etcd-0', 'one', isTls),
     resources: [{ name: 'cpus', type: 'SCALAR', scalar: { value: 0.01 } }],
   });
 };
@@ -22,6 +23,10 @@ describe('a name task', () => {
   it('has not changed', async () => {
     const json = JSON.stringify(infoOf(), null, 2);
     await expect(`${json}\n`).toMatchFileSnapshot('../../data/golden/task-of-a-name.json');
+  });
+
+  it('of a closed member has the name that etcd’s clients take for TLS, and the same VIP', () => {
+    expect(infoOf(31_001, true).discovery).toEqual({ ...infoOf().discovery, name: 'etcd-client-ssl' });
   });
 
   it('announces the client port and the VIP, and the member’s task does not', () => {

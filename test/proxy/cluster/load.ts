@@ -6,6 +6,9 @@ import { runUntilStopped } from '../../production/trial.ts';
 import { clock, until } from '../../wait.ts';
 import { STEP_MS_MAX } from '../proxy-process.ts';
 
+/** While etcd hands over the leadership, it drops the writes that reach the old leader, with or without a proxy. */
+export const DROPPED_BY_ETCD = /etcdserver: request timed out|raft proposal dropped/;
+
 /**
  * Clients that write continuously, each on its own connection. They use gRPC's defaults, so a request is sent again
  * only if it never left the client.
@@ -19,7 +22,7 @@ export interface Load {
   stop(): Promise<void>;
 }
 
-export function startLoad(context: TestContext, url: string, clients = 6): Load {
+export function startLoad(context: TestContext, url: string, clients = 6, pauseMs = 0): Load {
   const failures: string[] = [];
   const revisions = Array.from({ length: clients }, (): bigint[] => []);
   const write = async (own: bigint[], key: string, signal: AbortSignal): Promise<void> => {
@@ -28,6 +31,7 @@ export function startLoad(context: TestContext, url: string, clients = 6): Load 
     while (!signal.aborted) {
       try {
         own.push(await put(client, key));
+        if (pauseMs > 0) await clock.sleep(pauseMs, signal);
       } catch (error) {
         failures.push(describeError(error));
         await clock.sleep(100, signal);

@@ -6,11 +6,9 @@ import { keysOf, statusOf, TRIAL_NAME, withClient } from '../../recovery/clients
 import { startRecoveryTrial } from '../../recovery/trial.ts';
 import { until } from '../../wait.ts';
 import { startProxy, temporaryDirectory } from '../proxy-process.ts';
-import { startLoad } from './load.ts';
+import { DROPPED_BY_ETCD, startLoad } from './load.ts';
 import { startMesosNames } from './mesos-names.ts';
 import { replaceAllMembers } from './replace-all.ts';
-
-const DROPPED_BY_ETCD = /etcdserver: request timed out|raft proposal dropped/;
 
 /** A cluster with room for replacements, and a proxy that knows only the master and the framework's name. */
 async function world(context: TestContext, ...schedulerArgs: readonly string[]) {
@@ -42,7 +40,6 @@ test.for([4, 5, 6, 7])(
     await proxy.awaitServing(urls());
     await load.stop();
     console.log(`${load.revisions.flat().length} requests, ${load.failures.length} dropped by etcd`);
-    // While etcd hands over the leadership, it drops the writes that reach the old leader, with or without a proxy.
     const handovers = trial.story().filter((line) => line.startsWith('hand over the leadership')).length;
     expect(load.failures.filter((failure) => !DROPPED_BY_ETCD.test(failure))).toEqual([]);
     expect(load.failures.length).toBeLessThanOrEqual(handovers * load.revisions.length);
