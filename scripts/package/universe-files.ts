@@ -88,7 +88,7 @@ function metadata(): object {
       'This DC/OS Service is currently in preview.',
       'By default, etcd needs three agents with about 1 CPU, 2 GiB of memory and 6.5 GiB of disk each. ' +
         'The scheduler needs another 0.5 CPUs and 1 GiB of memory.',
-      'Members use plain HTTP and host networking, so etcd.tls_enabled and service.virtual_network_enabled ' +
+      'For production, set service.tls to "required". The older etcd.tls_enabled and service.virtual_network_enabled ' +
         'must not be true. Use scheduler.mem instead of etcd.mem, and scheduler.webui_url instead of ' +
         'etcd.admin-port and etcd.dns-suffix. To list the valid options, run: dcos package describe etcd --config',
       'The dcos etcd command exists only for Linux. On macOS and Windows, install with --app.',
@@ -98,6 +98,7 @@ function metadata(): object {
     postInstallNotes: [
       'etcd is starting. Follow its progress with `dcos etcd status`, or open /service/<service.name>/ on your cluster.',
       'There are no backups until you set archive.s3_url or archive.directory.',
+      'Unless service.tls is "required", anyone who can reach a member can read and write every key.',
       'Commands that change the cluster need the token from service.api_token_secret or service.api_token.',
       'The manual is docs/dcos.md in the etcd-mesos repository.',
     ].join('\n'),

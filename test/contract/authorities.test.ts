@@ -66,7 +66,10 @@ test.for([
 ] as const)('OpenSSL reads in a %s certificate what was asked for', async ([use, usages]) => {
   const authorities = inFiles();
   const authority = await authorities.create(null);
-  const request = requestTo(authority.id, { use, hosts: ['10.0.0.1', 'fd00::1', '*.etcd.mesos'] });
+  const request = requestTo(authority.id, {
+    use,
+    hosts: ['10.0.0.1', 'fd00::1', '*.etcd.mesos', '.mesos', 'my host', 'é'],
+  });
   const certificate = new X509Certificate(await authorities.sign(request));
   const ca = new X509Certificate(authority.certificate);
   expect([certificate.checkIssued(ca), certificate.verify(ca.publicKey), certificate.ca]).toEqual([

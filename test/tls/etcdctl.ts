@@ -8,7 +8,7 @@ import type { IssuedFiles } from './closed-cluster.ts';
 type Client = Pick<IssuedFiles, 'flags'>;
 
 /** Writes a key through one member with the real etcdctl, and returns whether that worked. */
-export async function canWrite({ flags }: Client, { host, ports }: Seat): Promise<boolean> {
+async function canWrite({ flags }: Client, { host, ports }: Seat): Promise<boolean> {
   const args = [
     '--endpoints',
     `https://${host}:${ports.client}`,

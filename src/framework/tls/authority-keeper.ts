@@ -15,7 +15,7 @@ export interface AuthorityKeeper {
   observe(record: ClusterRecord): readonly Authority[] | undefined;
   /** Call this with the stored record. Returns the time until it must be called again. */
   passed(record: ClusterRecord, seen: Pick<Observation, 'members'>): number;
-  /** Why the signer's key is not at hand, or why no CA could be created. */
+  /** Why the key of the signer or of its successor is not at hand, or why no CA could be created. */
   problem(): string | null;
 }
 
@@ -51,7 +51,7 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
     for (const id of named) {
       await keys.load(id).catch((error: unknown) => {
         if (!(error instanceof AuthorityError) || error.code !== 'ca-key-missing') throw error;
-        if (id === tls?.signer?.id) lost = error;
+        if (id === tls?.signer?.id || id === named.at(-1)) lost = error;
       });
       lookedFor.add(id);
     }

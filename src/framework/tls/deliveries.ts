@@ -116,9 +116,9 @@ async function orderOf(
   return { kind: 'tls', args: { state, certificates, revocationList } };
 }
 
-/** An agent may call itself anything. But a malformed name spoils the certificate, and no member is the API. */
+/** An agent chooses its own name, and must not get one that would let it pose as the API. */
 function hostsOf({ host, hostname }: Seat): readonly string[] {
-  return [host, hostname].filter((name) => /^[\w.:-]+$/.test(name) && name.toLowerCase() !== API_SERVER_NAME);
+  return [host, hostname].filter((name) => !name.includes('*') && name.toLowerCase() !== API_SERVER_NAME);
 }
 
 /** What else a client may dial: a proxy that passes TLS through, the VIP, and the targets of the SRV records. */

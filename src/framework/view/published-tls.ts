@@ -3,11 +3,12 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import { grantValidity, renewalAtMs } from '../../protocol/tls/authority.ts';
 import { revokedSerials } from '../../protocol/tls/issued.ts';
 import { type Grant, type Staged, servesPlain, servesTls } from '../../protocol/tls/member-tls.ts';
+import type { Spec } from '../../reconcile/observation.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
 type Source = Pick<SchedulerSnapshot, 'record' | 'observation' | 'authority'>;
 
-export function tlsViewOf({ record, observation, authority }: Source): TlsView {
+export function tlsViewOf({ record, observation, authority }: Source, spec: Pick<Spec, 'tls'> = {}): TlsView {
   const tls = record?.tls;
   const seats = record?.seats.filter(({ lost }) => lost === null) ?? [];
   const statusOf = (seat: Seat) => observation?.members.get(seat.id)?.status?.tls;
@@ -23,12 +24,13 @@ export function tlsViewOf({ record, observation, authority }: Source): TlsView {
     servesPlain: tls === undefined || stages.some(servesPlain),
     servesTls: stages.some(servesTls),
   };
-  const isFormed = record?.epoch.phase === 'formed';
   return {
     ...state,
-    notices: isFormed
-      ? [...openNotices(state), ...(authority?.isExposed === true && tls !== undefined ? [EXPOSED] : [])]
-      : [],
+    notices: [
+      ...(record?.epoch.phase === 'formed' ? openNotices(state) : []),
+      ...(tls?.wanted === 'required' && spec.tls?.isRequired === false ? [FORGOTTEN] : []),
+      ...(tls !== undefined && authority?.isExposed === true ? [EXPOSED] : []),
+    ],
     authorities: (tls?.authorities ?? []).map(({ id, notAfterMs }) => ({
       id,
       signs: id === tls?.signer?.id,
@@ -41,7 +43,7 @@ export function tlsViewOf({ record, observation, authority }: Source): TlsView {
         slot: seat.slot,
         stage: running?.stage ?? null,
         certificate: stored?.grant == null ? null : certificateOf(stored.grant),
-        hasRevocations: revoked.every((serial) => stored?.revoked.includes(serial)),
+        hasRevocations: !servesTls(seat) || revoked.every((serial) => stored?.revoked.includes(serial)),
       };
     }),
     issued: (tls?.issued ?? []).map(({ by, notBeforeMs, ...shown }) => shown),
@@ -53,6 +55,10 @@ function certificateOf(grant: Grant): TlsView['members'][number]['certificate'] 
   return { authority, renewAtMs: renewalAtMs(grantValidity(grant)), notAfterMs };
 }
 
+const FORGOTTEN = {
+  code: 'tls-option-off',
+  message: 'the cluster keeps TLS although --tls is off; set --tls=required, or run etcd-mesos tls disable',
+};
 const EXPOSED = {
   code: 'ca-key-exposed',
   message: 'anyone who can reach ZooKeeper can read the CA’s key; set --zk-auth-file',

@@ -30,7 +30,7 @@ export const tlsViewSchema = z.object({
       stage: z.string().nullable(),
       /** What the supervisor last reported. `null` if it has no certificate, or has not answered. */
       certificate: z.object({ authority: z.string(), renewAtMs: wallMs, notAfterMs: wallMs }).nullable(),
-      /** Whether the supervisor has reported that it has stored every revocation. */
+      /** Whether the supervisor has reported that it has stored every revocation, or needs none. */
       hasRevocations: z.boolean(),
     }),
   ),

@@ -6,6 +6,7 @@ import type { Logger } from '../../base/ports.ts';
 import { DRAFT_SUFFIX, replaceFile } from '../../member/durable-file.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
 import { AuthorityError, missingKeyError } from '../../protocol/tls/authority.ts';
+import { TextError } from '../../text/decoded-text.ts';
 import { isCode } from '../../zookeeper/errors.ts';
 import { childPath } from '../../zookeeper/nodes.ts';
 import { removeTree } from '../../zookeeper/tree.ts';
@@ -69,10 +70,16 @@ interface Found {
 }
 
 async function lookIn(place: KeyPlace, id: string): Promise<Found> {
+  const damaged = (error: unknown): Found => ({
+    place,
+    kind: 'lost',
+    text: `is damaged: ${describeError(error)}`,
+  });
   let text: string | null;
   try {
     text = await place.read(id);
   } catch (error) {
+    if (error instanceof TextError) return damaged(error);
     return { place, kind: 'unreadable', text: `cannot be read: ${describeError(error)}` };
   }
   if (text === null) return { place, kind: 'lost', text: 'is missing' };
@@ -80,7 +87,7 @@ async function lookIn(place: KeyPlace, id: string): Promise<Found> {
     parseAuthorityKey(id, text);
     return { place, kind: 'intact', text };
   } catch (error) {
-    return { place, kind: 'lost', text: `is damaged: ${describeError(error)}` };
+    return damaged(error);
   }
 }
 

@@ -47,9 +47,9 @@ export async function signCertificate(request: CertificateRequest, signer: Signe
   const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
   const both = [serverAuth, clientAuth];
   const usages = { client: [clientAuth], api: [serverAuth], server: both, peer: both };
-  const names = [...new Set(request.hosts)].map(
-    (value): x509.JsonGeneralName => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }),
-  );
+  const names = [...new Set(request.hosts)]
+    .filter(isWellFormed)
+    .map((value): x509.JsonGeneralName => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }));
   return await signed(signer.privateKey, {
     ...request,
     subject: nameOf(request.commonName),
@@ -113,6 +113,11 @@ async function signed(issuerKey: KeyObject, content: Content): Promise<string> {
     ],
   });
   return `${certificate.toString('pem')}\n`;
+}
+
+/** An agent or a framework may have any name, but clients refuse a whole certificate for one malformed name. */
+function isWellFormed(host: string): boolean {
+  return isIP(host) === 0 ? /^(\*\.)?[\w-]+(\.[\w-]+)*$/.test(host) : !host.includes('%');
 }
 
 /** The explicit string type keeps the library from reading signs in the name as syntax. */

@@ -64,6 +64,7 @@ test('a damaged or foreign key is refused, and left as it is', async () => {
   ];
   for (const [text, cause] of [
     ['', 'is damaged'],
+    ['\0'.repeat(501), 'is damaged'],
     [ownText.replace(own.certificate, ''), 'holds no certificate'],
     [otherText, `belongs to the CA ${other.id}`],
     [otherText.replace(other.certificate, own.certificate), 'does not match'],
