@@ -52,7 +52,7 @@ export function publishedViewOf(
     archive: snapshot.archive,
     comparison: snapshot.comparison,
     recovery: recoveryOf(snapshot, config.spec),
-    tls: tlsViewOf(snapshot),
+    tls: tlsViewOf(snapshot, config.spec),
     authentication: record?.authentication ?? false,
     blocked: [...snapshot.blocked],
     warnings: warningsOf(snapshot, members, { scheduler: by.scheduler.url, master: masterUrlOf(mesos) }),
