@@ -17,6 +17,7 @@ import { API_TOKEN, startTlsTrial, type TlsTrial } from './closed-cluster.ts';
 /** The only files that may hold a secret: those of the operator, the scheduler's keys, and the members' volumes. */
 const SECRET_FILES =
   /^(given-|api-token$|issued\/.*\.key$|state\/(ca-\w+|order-key)\.pem$|.*\/volumes\/.*\/tls\/)/;
+const ZEROS = Buffer.alloc(65_536);
 const PRIVATE_KEY = /-----BEGIN PRIVATE KEY-----([^-]+)-----END PRIVATE KEY-----/g;
 
 function readFiles({ directory }: TlsTrial): ReadonlyMap<string, string> {
@@ -34,7 +35,10 @@ function readFiles({ directory }: TlsTrial): ReadonlyMap<string, string> {
 /** A file or a process may disappear at any time. */
 function read(file: string): string {
   try {
-    return readFileSync(file, 'latin1');
+    let bytes = readFileSync(file);
+    // etcd's logs are mostly preallocated.
+    while (bytes.subarray(-ZEROS.length).equals(ZEROS)) bytes = bytes.subarray(0, -ZEROS.length);
+    return bytes.toString('latin1');
   } catch {
     return '';
   }
