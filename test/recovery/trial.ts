@@ -55,10 +55,20 @@ export interface RecoveryTrial extends Trial {
 
 export async function startRecoveryTrial(
   context: TestContext,
-  { agents = 3, ...mesos }: { readonly agents?: number } & Pick<MesosOptions, 'program'> = {},
+  {
+    agents = 3,
+    environment,
+    ...mesos
+  }: Pick<MesosOptions, 'program'> & {
+    readonly agents?: number;
+    readonly environment?: Readonly<Record<string, string>>;
+  } = {},
 ): Promise<RecoveryTrial> {
   skipWithout(context, 'etcd', 'setpriv');
-  const base = await startTrial(TRIAL_NAME, agents, { ...mesos, environment: ENVIRONMENT });
+  const base = await startTrial(TRIAL_NAME, agents, {
+    ...mesos,
+    environment: { ...ENVIRONMENT, ...environment },
+  });
   let scheduler: SchedulerProcess;
   let clients: Clients | undefined;
   context.onTestFinished(async ({ task }) => {
