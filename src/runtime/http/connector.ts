@@ -1,6 +1,7 @@
 import { Agent, type RequestOptions } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { createSecureContext, type TLSSocket } from 'node:tls';
+import { withTls } from '../../base/http-address.ts';
 import { keepNewest } from '../../base/newest-entries.ts';
 import type { HttpRequest, HttpTransport } from '../../base/ports.ts';
 import type { Login } from '../../etcd/login.ts';
@@ -74,9 +75,7 @@ export function createConnector(options: ConnectorOptions = {}): Connector {
 
 /** Returns the same request for HTTPS at the same port. */
 export function overTls(request: HttpRequest): HttpRequest {
-  const url = new URL(request.url);
-  if (url.protocol === 'https:') return request;
-  return { ...request, url: `https://${url.hostname}:${url.port || 80}${url.pathname}${url.search}` };
+  return { ...request, url: withTls(request.url) };
 }
 
 /** The supervisor is recognized by its pin. Without a pin this is the first contact, which trusts the network. */
