@@ -1,4 +1,4 @@
-import { isLoopback } from '../../base/http-address.ts';
+import { isLoopback, withTls } from '../../base/http-address.ts';
 import { type HttpTransport, HttpTransportError } from '../../base/ports.ts';
 import { readTrust, TrustError } from './api-trust.ts';
 import { readGeneratedToken } from './generated-token.ts';
@@ -30,11 +30,7 @@ export function directChannel(given: ApiChannel): () => Promise<ApiChannel> {
     const { ca } = await readTrust(http, given.base, token, AbortSignal.timeout(TRUST_TIMEOUT_MS));
     if (ca === null) return null;
     if (trusted?.ca !== ca) trusted = { ca, http: createHttpTransport({ clusterCa: ca }) };
-    // The default port differs between the schemes, so it is spelled out.
-    const base = isSecure
-      ? given.base
-      : `https://${url.hostname}:${url.port || 80}${url.pathname.replace(/\/$/, '')}`;
-    return { http: trusted.http, base, token, problem: null };
+    return { http: trusted.http, base: withTls(given.base), token, problem: null };
   };
 
   return async () => {
