@@ -20,6 +20,8 @@ export interface Login {
    * the same as without a password. Never rejects.
    */
   renew(url: string, rejected: string | null, authenticate: Authenticate): Promise<void>;
+  /** Call it when a URL may lead to a new cluster. etcd does not reject a token from a longer log, but hangs. */
+  forget(): void;
 }
 
 /** The pause between logins with one password. Each login costs etcd a bcrypt hash, and a failed one a log line. */
@@ -48,6 +50,7 @@ export function createLogin(secretOf: () => RootPassword | null, clock: Clock): 
   return {
     hasPassword: () => secretOf() !== null,
     token: (url) => sessions.get(url)?.token ?? null,
+    forget: () => sessions.clear(),
     async renew(url, rejected, authenticate) {
       const last = sessions.get(url);
       if (last?.endedAtMs === null) return await last.ended;

@@ -27,6 +27,7 @@ export interface Founder {
   /** All founding members, including this one. */
   readonly members: readonly { readonly name: string; readonly peerUrl: string }[];
   readonly etcdMinor: number;
+  readonly firstIndex?: number | undefined;
 }
 
 /** Lists the members in the value of etcd's flag `--initial-cluster`, where a name is repeated for each of its URLs. */
@@ -39,10 +40,16 @@ export function membersIn(initialCluster: string): Founder['members'] {
 }
 
 /**
- * Describes a founding member's data directory. The IDs and the log position are those that `etcdutl snapshot restore`
+ * Describes a founding member's data directory. The IDs and the default log position are those that `etcdutl snapshot restore`
  * would write.
  */
-export function founderContent({ name, token, members: listed, etcdMinor }: Founder): DirectoryContent {
+export function founderContent({
+  name,
+  token,
+  members: listed,
+  etcdMinor,
+  firstIndex,
+}: Founder): DirectoryContent {
   const members = listed.map((member) => ({ ...member, id: memberIdOf(member.peerUrl, token) }));
   const voters = [...BigUint64Array.from(members, ({ id }) => id).sort()];
   const own = members.find((member) => member.name === name);
@@ -53,7 +60,7 @@ export function founderContent({ name, token, members: listed, etcdMinor }: Foun
     memberId: own.id,
     members,
     voters,
-    snapshot: { term: 1, index: members.length },
+    snapshot: { term: 1, index: firstIndex ?? members.length },
     etcdMinor,
     keepsAlarms: false,
     segmentBytes: SEGMENT_BYTES,

@@ -12,6 +12,8 @@ export interface EtcdPassword {
   id(): string;
   /** Encrypts the password to a supervisor's key. Throws if the key is invalid. */
   sealFor(publicKey: string): string;
+  /** Drops the tokens of the scheduler's own connections, which are of no use in another epoch. */
+  forgetTokens(): void;
 }
 
 /** Call it after each decision, and before the decision's orders, so that etcd starts with the password in place. */
@@ -24,6 +26,7 @@ export function createPasswordDelivery(parts: {
   readonly log: Logger;
 }): DeliverPassword {
   const { password, orders, log } = parts;
+  let epochToken: string | null = null;
   /** An order stays the same between attempts, so that the sender recognizes a repetition. */
   let bodies = new Map<string, OrderBody | null>();
   const bodyOf = (
@@ -42,6 +45,8 @@ export function createPasswordDelivery(parts: {
 
   return (record, { members }) => {
     if (password === undefined) return;
+    if (record.epoch.token !== epochToken) password.forgetTokens();
+    epochToken = record.epoch.token;
     const before = bodies;
     bodies = new Map();
     const { number: epoch, attempt } = record.epoch;

@@ -58,6 +58,8 @@ export const jobSchema = z.discriminatedUnion('kind', [
       .array(z.object({ name: slotName, peerUrl: url }))
       .min(1)
       .max(16),
+    /** The Raft index at which the log begins. Default, and with an older supervisor: the number of members. */
+    firstIndex: z.number().int().min(1).optional(),
   }),
   /** Salvage the disk of an earlier epoch into a snapshot file, and list the changes after the given revision. */
   z.object({ kind: z.literal('examine'), afterRevision: uint64Text }),
@@ -142,6 +144,8 @@ export const draftSchema = z.object({
   sha256: sha256Text,
   clusterId: etcdId,
   memberId: etcdId,
+  /** As in the job. All founders must have the same. */
+  firstIndex: z.number().int().optional(),
 });
 export type DataDraft = z.infer<typeof draftSchema>;
 

@@ -50,10 +50,12 @@ export async function openPasswordFile(
     }
     return known;
   };
+  const login = createLogin(() => ({ password: current().password, voterUrl: null }), clock);
   return {
     id: () => current().id,
     sealFor: (publicKey) => seal(known.password, publicKey),
-    login: createLogin(() => ({ password: current().password, voterUrl: null }), clock),
+    forgetTokens: login.forget,
+    login,
   };
 }
 
