@@ -1,6 +1,6 @@
 /* Enables and disables etcd authentication over etcd's HTTP gateway, which every version has. */
 
-const ROOT = { name: 'root', password: 'a-password' };
+export const ROOT = { name: 'root', password: 'a-password' };
 
 /** Creates the root user and enables authentication, like `etcdctl auth enable`. */
 export async function enableAuthentication(url: string): Promise<void> {

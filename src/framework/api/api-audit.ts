@@ -10,7 +10,7 @@ export interface AuditEntry {
   /** The HTTP status of the response. */
   readonly status: number;
   /** The name of the token, or `null` if the request had no valid token. */
-  readonly token: string | null;
+  readonly caller: string | null;
   /** Where the connection came from, which can be a standby or the Admin Router. */
   readonly address: string | null;
   /** The addresses that standbys and proxies report. Not verified. */
@@ -35,7 +35,7 @@ export function auditEntryOf(context: ApiContext, status: number, query: readonl
       REQUEST_CHARS_MAX,
     ),
     status,
-    token: context.get('token')?.name ?? null,
+    caller: context.get('token')?.name ?? null,
     address: context.env.remoteAddress,
     // Keep the end, where the standby has added the address that it saw.
     forwardedFor: printable(context.req.header('x-forwarded-for'))?.slice(-CLAIM_CHARS_MAX),

@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { Agent, type ClientRequest, request as httpRequest } from 'node:http';
 import { type AgentOptions, request as httpsRequest, Agent as SecureAgent } from 'node:https';
 import { setImmediate } from 'node:timers/promises';
-import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
+import { type ConnectionOptions, checkServerIdentity, createSecureContext } from 'node:tls';
 import { describeError } from '../../base/errors.ts';
 import type { HttpRequest, HttpResponse, HttpTransport } from '../../base/ports.ts';
 import { HttpTransportError } from '../../base/ports.ts';
@@ -33,7 +33,7 @@ export interface HttpTransportOptions {
   readonly isInsecure?: boolean;
   /** PEM certificates. If set, only a scheduler with a certificate of these CAs is accepted, at any address. */
   readonly clusterCa?: string;
-  /** A PEM certificate chain. If set, a server with the same names and issuer is also accepted, at any address. */
+  /** A PEM certificate chain. If set, it is trusted too, and a server with the same names is accepted at any address. */
   readonly twinOf?: string;
   /** Replaces the HTTPS agent, and with it all options above. */
   readonly secureAgent?: (pool: AgentOptions) => SecureAgent;
@@ -103,7 +103,13 @@ function verificationOf({
   twinOf,
 }: HttpTransportOptions): ConnectionOptions {
   if (isInsecure === true) return { rejectUnauthorized: false };
-  if (clusterCa !== undefined) return { ca: clusterCa, servername: API_SERVER_NAME };
+  if (clusterCa !== undefined) {
+    // A scheduler without a usable CA vouches for its own certificate, which is not a root.
+    return {
+      secureContext: createSecureContext({ ca: clusterCa, allowPartialTrustChain: true }),
+      servername: API_SERVER_NAME,
+    };
+  }
   if (twinOf === undefined) return { secureContext: trustedContext(ca) };
   const names = new X509Certificate(twinOf).subjectAltName;
   return {

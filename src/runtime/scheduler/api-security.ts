@@ -2,6 +2,7 @@ import { setInterval } from 'node:timers/promises';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AccessPolicy } from '../../framework/api/api-guard.ts';
 import type { Relay } from '../../framework/api/api-standby.ts';
+import { apiWarningsOf } from '../../framework/view/api-warnings.ts';
 import type { ViewWarning } from '../../protocol/api/view.ts';
 import { type ClosableHttpTransport, createHttpTransport } from '../http/http-transport.ts';
 import { type ApiCertificates, type ClusterIdentity, openApiCertificates } from './api-certificates.ts';
@@ -42,10 +43,7 @@ export async function openApiSecurity(
     if (options.tls === 'required') return 'required';
     return recordHasTls() || certificates.isClosed() ? 'closed' : 'off';
   };
-  const warnings = (): readonly ViewWarning[] => [
-    ...tokens.problems().map((message) => ({ code: 'api-tokens', message })),
-    ...certificates.problems().map((message) => ({ code: 'api-certificate', message })),
-  ];
+  const warnings = (): readonly ViewWarning[] => apiWarningsOf(tokens.problems(), certificates.problems());
   const refresh = async (port: number): Promise<void> => {
     await Promise.all([
       tokens.current(),

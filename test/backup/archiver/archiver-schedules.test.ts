@@ -166,6 +166,16 @@ test('a change of users or roles leads to a full backup, even if no archiver was
   await second.stop();
 });
 
+test('enabling authentication leads to one full backup, although the auth revision stays the same', async () => {
+  const world = await createWorld();
+  const run = world.begin();
+  await has(world, run, hasFull);
+  world.member.isAuthEnabled = true;
+  await world.clock.advance(10 * MINUTE_MS);
+  expect((await world.fulls()).slice(1)).toEqual(['etcd’s authentication is enabled']);
+  await run.stop();
+});
+
 test('the archive is verified on schedule, and missing revisions cause a gap and a full backup', async () => {
   const world = await createWorld();
   let found: { from: string; to: string } | null = null;
