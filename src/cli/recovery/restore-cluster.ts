@@ -14,7 +14,7 @@ const CONSEQUENCE =
   'restore has finished. The members’ current data is archived before it is replaced. The revision is then raised, ' +
   'so watching clients must read their keys again.';
 const AUTHENTICATION =
-  'etcd authentication is enabled, but was probably disabled at that point. In that case, the restore is cancelled ' +
+  'etcd authentication is enabled. If it was disabled at that point, the restore is cancelled ' +
   'after the members have been stopped, unless you add --allow-no-authentication.';
 
 /** Runs `etcd-mesos restore --into-cluster`. */
@@ -38,7 +38,9 @@ export async function restoreIntoCluster(
   stream.write(textOf(labelledLines(previewLines(view, replaces, preview), paintFor(stream, process.env))));
   assertHostsOff(view, flags);
   const hasAuthentication =
-    view.recovery.outlook?.authentication ?? view.blocked.some(({ code }) => code === 'needs-user');
+    view.recovery.outlook?.authentication ??
+    view.authentication ??
+    view.blocked.some(({ code }) => code === 'needs-user');
   printConsequences(flags, hasAuthentication ? [CONSEQUENCE, AUTHENTICATION] : [CONSEQUENCE]);
   if (!(await confirm('Restore now?', flags))) return;
   const { target: to, epoch } = preview.point;

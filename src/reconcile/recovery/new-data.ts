@@ -156,6 +156,7 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
     attempt,
     token,
     members,
+    ...firstIndexOf(pass, file, seats),
   } as const;
   const founders: Founder[] = [];
   let isSpoiled = seats.length < recovery.founders.length || !isRaisedEnough(pass, recovery, file);
@@ -172,7 +173,10 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
     }
   }
   const areEqual = founders.every(
-    ({ draft }) => draft.sha256 === file.sha256 && draft.clusterId === founders[0]?.draft.clusterId,
+    ({ draft }) =>
+      draft.sha256 === file.sha256 &&
+      draft.clusterId === founders[0]?.draft.clusterId &&
+      draft.firstIndex === founders[0].draft.firstIndex,
   );
   const hasStalled = problem !== null && countStall(pass, recovery);
   if (isSpoiled || !areEqual || hasStalled) {
@@ -198,6 +202,24 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
       : recovering(objection);
   startEpoch(pass, recovery, file, founders);
   return recovering('starting the new epoch');
+}
+
+/** More Raft entries than an epoch has: 10,000 a second for three years. */
+const EPOCH_INDEXES = 2 ** 40;
+
+/**
+ * An etcd token contains the Raft index of its login. A member that has not reached that index lets the request wait
+ * instead of rejecting the token, so the client never logs in again. With authentication, the new log therefore begins
+ * after the old one, unless a founder's supervisor is too old for that.
+ */
+function firstIndexOf(pass: Pass, file: DataFile, seats: readonly DraftSeat[]): { firstIndex?: number } {
+  const firstIndex = nextEpochOf(pass) * EPOCH_INDEXES;
+  const isPossible =
+    Number.isSafeInteger(firstIndex + EPOCH_INDEXES) &&
+    seats
+      .map((seat) => liveStatus(pass, seat))
+      .every((status) => status === null || status.login !== undefined);
+  return isPossible && (file.authentication || pass.record.authentication) ? { firstIndex } : {};
 }
 
 /**
