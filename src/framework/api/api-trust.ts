@@ -22,7 +22,7 @@ export function trustRoute(source: {
   return status(
     TRUST_PATH,
     'the CA of the API, signed with the caller’s token; used by the CLI and the proxy at first contact',
-    withView(view, async (context, { framework, endpoints }) => {
+    withView(view, async (context, { framework, endpoints, tls }) => {
       const challenge = context.req.header(PROOF_HEADER) ?? '';
       const policy = await gate.policy();
       const token = tokensFor(context, policy).find(({ secret }) => isChallengeOf(secret, challenge));
@@ -31,7 +31,9 @@ export function trustRoute(source: {
         const hint = 'Use a token from the scheduler’s --api-token-file or --api-roles-file.';
         return problem(context, 401, 'the API token is wrong', hint);
       }
-      const allowsPlain = policy.tls === 'off' || endpoints.client.some((url) => url.startsWith('http:'));
+      // Once every member serves TLS, a proxy needs no plain connection, even if old clients still get one.
+      const urls = (tls?.wanted === 'required' ? endpoints.secure : undefined) ?? endpoints.client;
+      const allowsPlain = policy.tls === 'off' || urls.some((url) => url.startsWith('http:'));
       const body = JSON.stringify({ framework: framework.name, ...trust(), allowsPlain } satisfies Trust);
       return context.body(body, 200, {
         'content-type': 'application/json',
