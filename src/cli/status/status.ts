@@ -17,7 +17,8 @@ The API token is needed only to see the output of a failed --fence-command or
 
 --direct takes the scheduler's options from flags, the environment and --config.
 It finds the members through --master, --state-dir or --zk-framework-persist,
-and reads --archive. It changes nothing.
+and reads --archive. It changes nothing. For members that require TLS, it uses
+the order key, or else the files in ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY.
 
 Exit code: 0 if the cluster is healthy (with --direct: if it has a quorum),
 1 if not.`;

@@ -1,12 +1,14 @@
 import { describeError } from '../../base/errors.ts';
+import type { ClientIdentity } from '../../etcd/port.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
+import { type Members, MembersError } from '../../protocol/members-port.ts';
 import { type OptionInputs, OptionsError, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { FRESH_MS } from '../../reconcile/observation.ts';
 import { type ArchiveSurvey, openArchiveToRead, surveyArchive } from '../archive/archive-place.ts';
 import { placeOf } from '../archive/scheduler-archive.ts';
-import { createHttpTransport } from '../http/http-transport.ts';
-import { createMembersHttp } from '../http/members-http.ts';
+import { createConnector } from '../http/connector.ts';
+import { readSecretText } from '../machine/secret-file.ts';
 import { readConfigFile } from '../scheduler/config-file.ts';
 import { findMembers, type MemberAddress, type SourceResult } from './find-members.ts';
 
@@ -28,6 +30,8 @@ export interface DirectMember extends MemberAddress {
   readonly problem: string | null;
 }
 
+type Environment = OptionInputs['environment'];
+
 const MEMBER_TIMEOUT_MS = 3_000;
 const ARCHIVE_TIMEOUT_MS = 30_000;
 
@@ -42,11 +46,14 @@ export async function readDirectStatus(
   supervisors: readonly string[],
 ): Promise<DirectStatus> {
   const options = withOptionalMaster({ ...inputs, file: await readConfigFile(inputs) });
-  const [{ sources, addresses }, archive] = await Promise.all([
+  const [{ sources, addresses, orderKey }, archive] = await Promise.all([
     findMembers(options, supervisors, inputs.environment['MESOS_SANDBOX']),
     readArchive(options),
   ]);
-  const members = await Promise.all(addresses.map(askMember));
+  const connector = createConnector({ orderKey: () => orderKey });
+  const members = await Promise.all(
+    addresses.map(async (address) => await askMember(address, connector.members, inputs.environment)),
+  );
   const withoutQuorum = members.some(({ status }) => status !== null) ? 'unconfirmed' : 'unknown';
   const quorum = members.some(({ hasQuorum }) => hasQuorum) ? 'confirmed' : withoutQuorum;
   return { name: options.frameworkName, quorum, sources, members, archive };
@@ -66,12 +73,21 @@ function withOptionalMaster(inputs: OptionInputs): SchedulerOptions {
   }
 }
 
-async function askMember(address: MemberAddress): Promise<DirectMember> {
+async function askMember(
+  address: MemberAddress,
+  members: Members,
+  environment: Environment,
+): Promise<DirectMember> {
   const failed = (problem: string): DirectMember => ({ ...address, hasQuorum: false, status: null, problem });
   if (address.url === null) return failed('the Mesos master does not know its address');
   const signal = AbortSignal.timeout(MEMBER_TIMEOUT_MS);
   try {
-    const status = await createMembersHttp(createHttpTransport()).status(address.url, null, signal);
+    const { url } = address;
+    const status = await members.status(url, null, signal).catch(async (error: unknown) => {
+      if (!(error instanceof MembersError && error.code === 'closed')) throw error;
+      const identity = await readIdentity(environment);
+      return await createConnector({ identity: () => identity }).members.status(url, null, signal);
+    });
     if (address.seat !== null && status.seat !== address.seat)
       return failed(`${address.url} now belongs to another member`);
     const { slot, seat, probe, needsUser, problem } = status;
@@ -81,6 +97,20 @@ async function askMember(address: MemberAddress): Promise<DirectMember> {
   } catch (error) {
     return failed(signal.aborted ? timedOut(address.url, MEMBER_TIMEOUT_MS) : describeError(error));
   }
+}
+
+/** Reads the files that etcdctl would use. */
+async function readIdentity(environment: Environment): Promise<ClientIdentity> {
+  const read = async (variable: string): Promise<string> => {
+    const file = environment[variable];
+    if (file) return await readSecretText(variable, file);
+    throw new Error('the member needs the order key, or ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY');
+  };
+  return {
+    ca: await read('ETCDCTL_CACERT'),
+    cert: await read('ETCDCTL_CERT'),
+    key: await read('ETCDCTL_KEY'),
+  };
 }
 
 async function readArchive(options: SchedulerOptions): Promise<DirectStatus['archive']> {

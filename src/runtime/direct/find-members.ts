@@ -5,6 +5,7 @@ import type { MasterSource } from '../../mesos/master-source.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
+import type { OrderKey } from '../../protocol/signature.ts';
 import { describeKind } from '../../protocol/status/recovery-status.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
 import { createLogger } from '../log/logger.ts';
@@ -39,18 +40,26 @@ export async function findMembers(
   options: SchedulerOptions,
   supervisors: readonly string[],
   sandbox: string | undefined,
-): Promise<{ readonly sources: readonly SourceResult[]; readonly addresses: readonly MemberAddress[] }> {
+): Promise<{
+  readonly sources: readonly SourceResult[];
+  readonly addresses: readonly MemberAddress[];
+  /** `null` if it cannot be read. Only closed members ask for it. */
+  readonly orderKey: OrderKey | null;
+}> {
   const state = await openStateToRead(options, createLogger({ level: 'silent' }));
+  const orderKey = state.orderKey().catch(() => null);
   const results = await Promise.all([
     settle('record', fromRecord(options, state)),
     settle('mesos', fromMesos(options, state.masters, sandbox)),
   ]);
+  await orderKey;
   await state.close();
   const given = supervisors.map((url) => ({ slot: null, seat: null, hostname: new URL(url).host, url }));
   const all = [...results.flatMap(({ addresses }) => addresses), ...given];
   const isFirst = ({ seat, url }: MemberAddress, at: number): boolean =>
     at === all.findIndex((other) => (seat === null ? other.url === url : other.seat === seat));
   return {
+    orderKey: await orderKey,
     sources: results.map(({ addresses: _, ...result }) => result),
     addresses: all.filter(isFirst).sort((a, b) => (a.slot ?? '').localeCompare(b.slot ?? '')),
   };
