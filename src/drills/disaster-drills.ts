@@ -64,7 +64,7 @@ async function destroyMajority(scene: Stage, away: Members = []): Promise<Member
 export const DISASTER_DRILLS: readonly Drill<CopyFaults>[] = [
   {
     name: 'stop-majority',
-    breaks: 'Cuts the power of a majority, which returns with its disks.',
+    breaks: 'Switches a majority of the hosts off, and on again.',
     risks: 'Writes stop until the hosts are back. No write may be lost.',
     sizeMin: 1,
     repair: 'same-member',
@@ -105,7 +105,7 @@ export const DISASTER_DRILLS: readonly Drill<CopyFaults>[] = [
   },
   {
     name: 'lagging-survivor',
-    breaks: 'Destroys a majority while a survivor is behind the archive.',
+    breaks: 'Destroys a majority while a survivor is lagging behind.',
     risks: LAST_WRITES,
     sizeMin: 3,
     repair: 'new-epoch',
@@ -149,16 +149,14 @@ export const DISASTER_DRILLS: readonly Drill<CopyFaults>[] = [
     repair: 'restore',
     note: 'The drill asks for the restore at once. In production, somebody must notice the deletion first.',
     play: async (scene) => {
-      let deletion = 0n;
+      const revision = await scene.awaitWrites(1);
+      scene.holds(revision);
       await withClient(scene.connect(), (client) =>
-        scene.strike('deleted every key', [], async () => {
-          deletion = await client.deleteAll(scene.signal);
-        }),
+        scene.strike('deleted every key', [], () => scene.until('the deletion', client.deleteAll)),
       );
-      scene.holds(deletion - 1n);
-      await awaitArchived(scene, deletion);
-      scene.say(`asked for a restore to revision ${deletion - 1n}`);
-      await scene.faults.restore(deletion - 1n, scene.before.epoch?.number ?? 1);
+      await awaitArchived(scene, await scene.awaitWrites(1));
+      scene.say(`asked for a restore to revision ${revision}`);
+      await scene.faults.restore(revision, scene.before.epoch?.number ?? 1);
     },
   },
 ];

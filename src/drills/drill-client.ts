@@ -43,8 +43,7 @@ export interface DrillClient extends KvClient {
   ): AsyncIterable<readonly KeyEvent[] | 'compacted'>;
   /** Writes a value of the given size. Returns `false` if etcd has no space for it. */
   fill(key: string, sizeBytes: number, signal: AbortSignal): Promise<boolean>;
-  /** Deletes every key, and returns the revision of the deletion. */
-  deleteAll(signal: AbortSignal): Promise<bigint>;
+  deleteAll(signal: AbortSignal): Promise<void>;
   members(signal: AbortSignal): Promise<readonly ListedMember[]>;
   /** The revision that the connected member has applied. It needs no quorum. */
   ownRevision(signal: AbortSignal): Promise<bigint>;

@@ -38,7 +38,7 @@ export interface Scene<Offered extends Faults> {
   strike(
     description: string,
     targets: readonly PublishedMember[],
-    fault?: () => Promise<void>,
+    fault?: () => Promise<unknown>,
   ): Promise<void>;
   /** Undoes the rest of the fault once the cluster is at full strength. */
   afterRepair(undo: () => Promise<void>): void;

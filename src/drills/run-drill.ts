@@ -62,7 +62,7 @@ export function patienceFor(clock: Clock, { members }: PublishedView, signal: Ab
   return { clock, signal, waitMsMax: WAIT_MS_MIN + Math.round(sizeBytes / BYTES_PER_MS_MIN) };
 }
 
-/** Runs one drill. It rejects only if the drill is refused, or if its report cannot be handed in. */
+/** Runs one drill. It rejects only if the drill is refused. */
 export async function runDrill<Offered extends Faults>(
   drill: Script<Offered>,
   world: DrillWorld<Offered>,
@@ -102,17 +102,16 @@ export async function runDrill<Offered extends Faults>(
     const startMs = clock.monotonicMs();
     pauseMs = () => clock.monotonicMs() - (load.writes.at(-1)?.ackedMs ?? startMs);
     const onView = async (view: PublishedView): Promise<void> => await copy?.onView(view);
-    await stage(drill, { ...world, patience, load, prefix: permit.prefix, before, course, onView }).catch(
-      (error: unknown) => {
-        if (signal.aborted || course.fault === null) throw error;
-        course.problems.unshift(describeError(error));
-      },
-    );
-    report = {
-      ...report,
-      longestPauseMs: Math.round(load.ledger.longestGapMs(course.fault?.atMs ?? startMs)),
-    };
-    pauseMs = () => 0;
+    try {
+      await stage(drill, { ...world, patience, load, prefix: permit.prefix, before, course, onView });
+    } catch (error) {
+      if (signal.aborted || course.fault === null) throw error;
+      course.problems.unshift(describeError(error));
+    } finally {
+      const longestPauseMs = course.fault && Math.round(load.ledger.longestGapMs(course.fault.atMs));
+      report = { ...report, longestPauseMs };
+      pauseMs = () => 0;
+    }
     const waitMsMax = course.fullStrengthMs === null ? READ_BACK_MS_MAX : patience.waitMsMax;
     report = { ...report, ...(await audit(drill, world, { load, course }, { ...patience, waitMsMax })) };
   } catch (error) {
@@ -123,7 +122,9 @@ export async function runDrill<Offered extends Faults>(
     await load.stop();
   }
   report = judged(report, course, world.objectives);
-  await permit.end(report);
+  await permit.end(report).catch((error: unknown) => {
+    world.progress.happened(`the report is not in the history: ${describeError(error)}`, null);
+  });
   return { report, ledger: load.ledger };
 }
 

@@ -68,7 +68,7 @@ export async function stage<Offered extends Faults>(
   }).catch((error: unknown) => ended.abort(error));
   try {
     await scene.awaitWrites(WRITES_BEFORE_AND_AFTER);
-    await orAborted(signal, drill.play(scene));
+    await drill.play(scene);
     const { hasHappened = repair.hasBegun } = repair;
     await scene.awaitView('full strength', (now) => isAtFullStrength(now) && hasHappened(changeTo(now)));
     course.fullStrengthMs = patience.clock.monotonicMs();

@@ -54,9 +54,9 @@ export function renderDrillReport(
     place === 'copy' && report.times.fullStrengthMs !== null ? labelled(caveats(report)) : [],
   ];
   return [
-    `${paint(name, 'bold')}: ${paint(...OUTCOMES[outcome])}`,
+    `${paint(name, 'bold')}: ${paint(...OUTCOMES[outcome])} on ${where}`,
     ...[
-      `on ${where}, ${about}, ${timeOf(startedAtMs)}, ID ${id}`,
+      `${about}, ${timeOf(startedAtMs)}, ID ${id}`,
       ...(report.source === null ? [] : [`from ${report.source}`]),
     ]
       .flatMap((text) => paragraph(text, 2))

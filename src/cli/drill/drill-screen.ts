@@ -33,12 +33,14 @@ export function createDrillScreen(
   };
   const timeOf = (sinceMs: number | null): string =>
     `${(sinceMs === null ? '' : seconds(sinceMs)).padStart(TIME_COLUMNS - 1)}  `;
+  const announced = new Set<string>();
   return {
     clear,
     note: (text) => print(paragraph(text)),
     begins: (name) => {
       const { breaks = '', risks = '' } = DRILLS.find((drill) => drill.name === name) ?? {};
-      const about = [statusLine('breaks', breaks), statusLine('risks', risks)];
+      const about = announced.has(name) ? [] : [statusLine('breaks', breaks), statusLine('risks', risks)];
+      announced.add(name);
       print(['', `${paint(name, 'bold')}, ${WHERE[place]}`, ...labelledLines(about, paint, '  ')]);
     },
     happened: (text, sinceMs) =>

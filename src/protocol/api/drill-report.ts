@@ -80,8 +80,9 @@ export const drillReportSchema = z.object({
   /** What was broken, or `null` if the drill ended before that. */
   fault: text.nullable(),
   times: drillTimesSchema,
-  /** The longest time without an acknowledged write. This and the next two are `null` if the drill ended early. */
+  /** The longest time without an acknowledged write. */
   longestPauseMs: duration.nullable(),
+  /** This and `watcher` are `null` if the drill ended before it had read everything back. */
   writes: drillWritesSchema.nullable(),
   watcher: drillWatcherSchema.nullable(),
   /** `null` if no new epoch was started. */

@@ -69,7 +69,7 @@ function clientOf(etcd: Etcd3, lease: string | null): DrillClient {
     },
     deleteAll: async (signal) => {
       const everything = { key: Buffer.from(NO_END), range_end: Buffer.from(NO_END) };
-      return BigInt((await etcd.kv.deleteRange(everything, endingWith(signal))).header.revision);
+      await etcd.kv.deleteRange(everything, endingWith(signal));
     },
     members: async (signal) =>
       (await etcd.cluster.memberList({}, endingWith(signal))).members.map(({ ID, isLearner }) => ({
