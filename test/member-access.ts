@@ -1,11 +1,23 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { createLogin } from '../src/etcd/login.ts';
 import type { ClientIdentity, EtcdEndpoint } from '../src/etcd/port.ts';
 import { readProcessTable } from '../src/local/containers/process-table.ts';
 import { clock } from './wait.ts';
 
 /** How long a member's identity is used before it is read again. */
 const CACHE_MS = 500;
+
+let rootPassword: string | null = null;
+const login = createLogin(
+  () => (rootPassword === null ? null : { password: rootPassword, voterUrl: null }),
+  clock,
+);
+
+/** Lets all endpoints log in to a cluster that has authentication but no TLS. */
+export function useRootPassword(password: string | null): void {
+  rootPassword = password;
+}
 
 /**
  * Returns an endpoint with root's rights for a member on this machine, open or closed. Like an administrator on the
@@ -21,7 +33,7 @@ export function endpointAt(url: string): EtcdEndpoint {
     if (JSON.stringify(found) !== JSON.stringify(known)) known = found;
     return known;
   };
-  return { url, identity };
+  return { url, identity, login };
 }
 
 function identityAt(url: string): ClientIdentity | null {

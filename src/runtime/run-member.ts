@@ -151,7 +151,11 @@ function createClientLoader(
     // crash.
     flushCompileCache();
     const connector = createConnector({ identity: credentials.clientIdentity, login });
-    return { connect: (url: string) => createEtcdClient(connector.etcd(url), clock, connector.http) };
+    const connect = (url: string): EtcdClient => {
+      login.forget();
+      return createEtcdClient(connector.etcd(url), clock, connector.http);
+    };
+    return { connect };
   };
   let loaded: ReturnType<typeof load> | null = null;
   return () => (loaded ??= load());

@@ -10,7 +10,14 @@ import type { Proof } from '../format/documents.ts';
 import type { Full } from '../log/full.ts';
 import { changesAfter, copyFull, type LogNotes, noUsableFull } from './archive-source.ts';
 import { type EtcdHost, type EtcdPrograms, type PrivateEtcd, withPrivateEtcd } from './private-etcd.ts';
-import { copyWithLeases, type LeaseTimes, leaseTimes, replay, writeReplayBase } from './replay.ts';
+import {
+  copyWithLeases,
+  hasAuthentication,
+  type LeaseTimes,
+  leaseTimes,
+  replay,
+  writeReplayBase,
+} from './replay.ts';
 import { RestoreError } from './restore-error.ts';
 import type { RestoredSnapshot, RestoreOptions } from './restore-options.ts';
 import {
@@ -38,19 +45,19 @@ export interface ReplayOptions extends RestoreOptions {
 /**
  * Builds a snapshot by starting etcd from a full backup and replaying each later revision as a transaction. This method
  * is slow, but does not depend on etcd's database format. The result is checked against the hashes that the members
- * reported. Replay fails if the backup has authentication enabled, because etcd then rejects the writes.
+ * reported.
  */
 export async function restoreByReplay(options: ReplayOptions): Promise<RestoredSnapshot> {
   const { plan, programs } = options;
   const skipped = [...plan.skipped];
   for (const full of plan.fulls) {
     try {
-      const { base, times } = await makeBase(options, full);
+      const { base, ...original } = await makeBase(options, full);
       const { file, report } = await withPrivateEtcd(
         programs,
         base,
         { ...options, moreArguments: LARGE_TRANSACTIONS },
-        async (etcd) => await replayInto(etcd, options, full, times),
+        async (etcd) => await replayInto(etcd, options, full, original),
       );
       return { file, report: { ...report, passedOver: skipped } };
     } catch (error) {
@@ -61,19 +68,25 @@ export async function restoreByReplay(options: ReplayOptions): Promise<RestoredS
   throw noUsableFull(plan, skipped);
 }
 
-/** Converts a full backup into the initial snapshot for the temporary etcd. Also returns the backup's lease TTLs. */
+/** What the temporary etcd runs without, and what the result gets back. */
+interface Original {
+  readonly times: LeaseTimes;
+  readonly isAuthEnabled: boolean;
+}
+
+/** Converts a full backup into the initial snapshot for the temporary etcd. */
 async function makeBase(
   options: RestoreOptions,
   full: Full,
-): Promise<{ readonly base: WorkFile; readonly times: LeaseTimes }> {
+): Promise<Original & { readonly base: WorkFile }> {
   const { work } = options;
   const source = await work.newFile('full');
   try {
     await copyFull(options, full, source);
     const database = await openBolt(databaseIn(source));
-    const times = await leaseTimes(database);
+    const original = { times: await leaseTimes(database), isAuthEnabled: await hasAuthentication(database) };
     const base = await writeNewFile(work, async (file) => await writeReplayBase(file, database));
-    return { base, times };
+    return { base, ...original };
   } finally {
     await source.remove();
   }
@@ -84,7 +97,7 @@ async function replayInto(
   etcd: PrivateEtcd,
   options: ReplayOptions,
   full: Full,
-  times: LeaseTimes,
+  original: Original,
 ): Promise<RestoredSnapshot> {
   const { archive, plan, acceptsMismatch, signal } = options;
   const fullRevision = BigInt((await etcd.client.status(signal)).revision);
@@ -101,7 +114,7 @@ async function replayInto(
   const { revision, events, unknownLeases } = await replay(client, changes, {
     after: fullRevision,
     to: plan.revision,
-    times,
+    times: original.times,
     signal,
   }).finally(() => client.close());
   await collectProofs(notes.proofs, archive, plan.ancestry, { from: revision, to: revision, signal });
@@ -114,7 +127,7 @@ async function replayInto(
       { hint: 'To use the result anyway, pass --accept-mismatch.' },
     );
   }
-  const file = await takeSnapshot(etcd, options, times);
+  const file = await takeSnapshot(etcd, options, original);
   const made = {
     fullRevision,
     skipped: [],
@@ -153,11 +166,11 @@ async function compareHashes(
   return { agreeing, newestAgreeing, disagreeing, notComparable, leftOut: 0 };
 }
 
-/** Takes a snapshot of the temporary etcd and resets the lease TTLs in the snapshot to their original values. */
+/** Takes a snapshot of the temporary etcd and puts the original lease TTLs and authentication back. */
 async function takeSnapshot(
   { url }: PrivateEtcd,
   { work, host, signal }: ReplayOptions,
-  times: LeaseTimes,
+  { times, isAuthEnabled }: Original,
 ): Promise<WorkFile> {
   const client = createStreamClient({ url }, host.clock);
   const taken = await work.newFile('full');
@@ -169,7 +182,10 @@ async function takeSnapshot(
     }
     const database = await openBolt(await checkedDatabase(taken));
     const ttlOf = (id: bigint): bigint => times.get(id) ?? UNKNOWN_LEASE_TTL_SECONDS;
-    return await writeNewFile(work, async (file) => await copyWithLeases(file, database, ttlOf));
+    return await writeNewFile(
+      work,
+      async (file) => await copyWithLeases(file, database, ttlOf, isAuthEnabled),
+    );
   } finally {
     client.close();
     await taken.remove();

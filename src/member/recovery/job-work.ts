@@ -164,7 +164,7 @@ async function download(job: Extract<Job, { kind: 'fetch' }>, run: Run, ports: F
 
 async function writeDraft(job: DraftJob, run: Run): Promise<void> {
   const { disk, volume, launch } = run;
-  const { epoch, attempt, token, sha256 } = job;
+  const { epoch, attempt, token, sha256, firstIndex } = job;
   const { draft } = volume.known.recovery;
   // The draft may already exist, because a supervisor forgets its completed jobs when it restarts.
   if (draft?.epoch === epoch && draft.attempt === attempt && draft.token === token && draft.sha256 === sha256)
@@ -174,7 +174,14 @@ async function writeDraft(job: DraftJob, run: Run): Promise<void> {
     throw new JobError('unusable', `the new member list does not include ${launch.slot} at ${peerUrl}`);
   }
   await verifyDataFile(disk, sha256, run);
-  await volume.markDraft({ epoch, attempt, token, sha256, ...(await disk.writeDraft(job)) });
+  await volume.markDraft({
+    epoch,
+    attempt,
+    token,
+    sha256,
+    ...(firstIndex && { firstIndex }),
+    ...(await disk.writeDraft(job)),
+  });
 }
 
 function accessOf({ access }: JobContext): NonNullable<JobContext['access']> {

@@ -57,7 +57,7 @@ export function createFileRecoveryDisk(options: FileRecoveryDiskOptions): Recove
     },
     openFile: async () =>
       (await exists(pathOf('dataFile'))) ? await editLocalFile(pathOf('dataFile')) : null,
-    async writeDraft({ token, members }) {
+    async writeDraft({ token, members, firstIndex }) {
       const target = { dataDirectory: pathOf('draftData'), logDirectory: null };
       return await writeDataDirectory({
         database: pathOf('dataFile'),
@@ -66,6 +66,7 @@ export function createFileRecoveryDisk(options: FileRecoveryDiskOptions): Recove
         token,
         members,
         etcdMinor,
+        firstIndex,
       });
     },
   };
