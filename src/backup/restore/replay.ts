@@ -1,6 +1,6 @@
 import { decodeFields, encodeFields, uint64Of } from '../../etcd/protobuf.ts';
 import type { ReplayClient, ReplayOperation } from '../../etcd/replay-client.ts';
-import { BUCKETS } from '../backend/backend.ts';
+import { BUCKETS, pairsOf } from '../backend/backend.ts';
 import { BackendError } from '../backend/backend-error.ts';
 import { sealSnapshot } from '../backend/snapshot-file.ts';
 import { ENDED_LEASE_TTL_SECONDS, type SpliceBatch, UNKNOWN_LEASE_TTL_SECONDS } from '../backend/splice.ts';
@@ -15,35 +15,42 @@ import { readEvent } from '../format/events.ts';
  */
 const REPLAY_TTL_SECONDS = 1_000_000_000n;
 
+const AUTH_SWITCH = 'authEnabled';
+
 /** Maps lease IDs to TTLs in seconds. */
 export type LeaseTimes = Map<bigint, bigint>;
 
 /**
- * Copies a database into a snapshot and replaces the lease TTLs. Works with any etcd storage version.
+ * Copies a database into a snapshot, and replaces the lease TTLs and the switch for authentication. Works with any etcd
+ * storage version.
  * @param ttlOf returns a lease's new TTL in seconds
  */
 export async function copyWithLeases(
   to: ReadableFile & WritableFile,
   database: BoltDatabase,
   ttlOf: (id: bigint) => bigint,
+  isAuthEnabled: boolean,
 ): Promise<void> {
+  const withTtl = (key: Buffer): Buffer => {
+    const id = key.readBigUInt64BE();
+    return encodeFields([
+      [1, id],
+      [2, ttlOf(id)],
+    ]);
+  };
+  const withSwitch = (key: Buffer, value: Buffer): Buffer =>
+    String(key) === AUTH_SWITCH ? Buffer.of(Number(isAuthEnabled)) : value;
   const writer = new BoltWriter(to, database.pageSizeBytes);
   for await (const buckets of database.root.leaves()) {
     for (let each = 0; each < buckets.count; each += 1) {
       const name = buckets.key(each);
       const bucket = await database.root.bucket(name);
       writer.begin(name, bucket?.sequence);
+      const replace = name.equals(BUCKETS.lease) ? withTtl : name.equals(BUCKETS.auth) ? withSwitch : null;
       for await (const leaf of bucket?.leaves() ?? []) {
-        if (!name.equals(BUCKETS.lease)) writer.appendLeaf(leaf);
-        for (let index = 0; name.equals(BUCKETS.lease) && index < leaf.count; index += 1) {
-          const key = leaf.key(index);
-          const id = key.readBigUInt64BE();
-          const lease = encodeFields([
-            [1, id],
-            [2, ttlOf(id)],
-          ]);
-          writer.append(key, lease);
-        }
+        if (replace === null) writer.appendLeaf(leaf);
+        for (let index = 0; replace !== null && index < leaf.count; index += 1)
+          writer.append(leaf.key(index), replace(leaf.key(index), leaf.value(index)));
         await writer.drain();
       }
     }
@@ -64,12 +71,18 @@ export async function leaseTimes(database: BoltDatabase): Promise<LeaseTimes> {
   return times;
 }
 
-/** Copies a full backup and extends its lease TTLs, so that no lease expires while the log is replayed into etcd. */
+/** Works with any etcd storage version. */
+export async function hasAuthentication(database: BoltDatabase): Promise<boolean> {
+  const pairs = await pairsOf((await database.root.bucket(BUCKETS.auth)) ?? undefined, 'auth');
+  return pairs.get(AUTH_SWITCH)?.[0] === 1;
+}
+
+/** Copies a database for a temporary etcd. In the copy, no lease expires, and etcd asks for no user. */
 export async function writeReplayBase(
   to: ReadableFile & WritableFile,
   database: BoltDatabase,
 ): Promise<void> {
-  await copyWithLeases(to, database, () => REPLAY_TTL_SECONDS);
+  await copyWithLeases(to, database, () => REPLAY_TTL_SECONDS, false);
 }
 
 /**

@@ -7,6 +7,7 @@ import { databaseIn } from '../backend/snapshot-file.ts';
 import type { Archive } from '../log/archive.ts';
 import { type EtcdHost, type EtcdPrograms, withPrivateEtcd } from '../restore/private-etcd.ts';
 import { restoreAsRecovery } from '../restore/recovery-restore.ts';
+import { writeReplayBase } from '../restore/replay.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
 import { onlyReadableBy, planRestore } from '../restore/restore-plan.ts';
 
@@ -38,7 +39,10 @@ export async function startNewest(
     hash: (await hashKv(backend)).hash,
     keys: (await listKeys(backend)).length,
   };
-  return await withPrivateEtcd(programs, file, options, async ({ client }) => {
+  const snapshot = backend.isAuthEnabled ? await options.work.newFile('result') : file;
+  if (snapshot !== file)
+    await writeReplayBase(snapshot, backend.database).finally(async () => await file.remove());
+  return await withPrivateEtcd(programs, snapshot, options, async ({ client }) => {
     const { revision } = report;
     const { hash, compactRevision } = await client.hashKv(revision, signal);
     const keys = await countKeys(client, signal);
