@@ -180,6 +180,15 @@ describe('the switch', () => {
     expect(phasesOf(world)).toEqual([]);
   });
 
+  it('keeps https while the supervisors could not log in without it', () => {
+    const world = worldThatIs('closed');
+    world.setOption(false);
+    world.command('disable');
+    world.reach('clients');
+    world.record = { ...world.record, authentication: true };
+    expect(world.command('close')).toMatchObject({ outcome: 'refused', hint: expect.stringContaining('--etcd-password-file') });
+  });
+
   it('waits for supervisors that are too old, and says so', () => {
     const world = worldThatIs('open');
     world.knowsTls = false;

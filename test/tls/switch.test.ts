@@ -73,7 +73,8 @@ async function crashUntil(trial: TlsTrial, stage: TlsStage, ...args: readonly st
   let kills = 0;
   for (let last = trial.record(); !isReached(last); kills += 1) {
     const step = stepOf(last);
-    last = await until(`the step after ${step}`, 2 * PHASE_MS_MAX, () => {
+    last = await until(`the step after ${step}`, 2 * PHASE_MS_MAX, async () => {
+      await trial.scheduler().view();
       const record = trial.record();
       return (stepOf(record) !== step || isReached(record)) && record;
     });

@@ -11,7 +11,7 @@ import {
   done,
   refused,
 } from '../command-answers.ts';
-import type { Draft, Pass } from '../pass.ts';
+import { type Draft, freshStatus, type Pass } from '../pass.ts';
 import { canSign, isRotating } from '../tls/authorities.ts';
 import { boundSeats, hasSetup } from '../tls/setups.ts';
 import { followTlsOption, want } from '../tls/wanted-state.ts';
@@ -90,6 +90,13 @@ function close(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
     return refused(
       `not all members serve ${next} yet, so clients cannot have moved`,
       'Wait until etcd-mesos plan show tls asks for this command.',
+    );
+  }
+  const lacksPassword = (seat: Seat): boolean => freshStatus(pass, seat)?.login?.passwordId == null;
+  if (!isOn && pass.record.authentication && boundSeats(pass).some(lacksPassword)) {
+    return refused(
+      'etcd authentication is enabled, and without TLS the members need a password to repair and back up the cluster',
+      'Restart the scheduler with --etcd-password-file, or run `etcdctl auth disable`.',
     );
   }
   tls.keepsOldScheme = false;

@@ -2,6 +2,7 @@ import type { Disruption } from '../../protocol/record/open-changes.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { peerSchemeOf, stageOf, type TlsSetup } from '../../protocol/tls/member-tls.ts';
 import { conflictingOperation, openDisruption, riskToQuorum } from '../cluster/disruption.ts';
+import { whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
 import {
@@ -77,6 +78,7 @@ export function rollTls(pass: Pass, membership: Membership | null): void {
   if (isPaused(record, 'tls')) return;
   const next = nextRestart(pass, membership, tls, tls.change);
   if (next !== undefined) restart(pass, membership, tls.change, next);
+  else if (membership === null) block(pass, 'tls-waits', null, `the plan waits: ${whyMembersUnknown(pass)}`);
   else if (isRotating(tls) && tls.signer?.id === tls.authorities.at(-1)?.id && !tls.dropsOld) {
     const who = whoNeedsOld(pass, tls);
     if (who !== null)

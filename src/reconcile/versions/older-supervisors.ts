@@ -41,7 +41,7 @@ export function replaceOlderSupervisor(pass: Pass, seat: DraftSeat, status: Memb
 const NEWEST_MINOR_UNSTATED = 6;
 
 /** Whether the supervisor lacks recovery jobs or the seat's TLS, or cannot read data that this release can. */
-export function isTooOldForRecovery({ recovery, program, tls }: MemberStatus, seat: Staged = {}): boolean {
+export function isTooOldForRecovery({ recovery, program, tls }: MemberStatus, seat: Staged): boolean {
   if (tls === undefined && servesTls(seat)) return true;
   const minor = Math.min(readEtcdVersion(program)?.minor ?? 0, NEWEST_MINOR);
   return recovery === undefined || (recovery.newestMinor ?? NEWEST_MINOR_UNSTATED) < minor;
