@@ -95,7 +95,7 @@ describe('a closed cluster', () => {
     expect(grantsOf(world)).toMatchObject(Array(3).fill({ issuedAtMs: world.nowMs }));
   });
 
-  it('accepts another key only from a new task', () => {
+  it('accepts another key only from a new task that keeps running', () => {
     const world = worldThatIs('closed');
     const { id } = world.seat('etcd-1');
     world.keys.set(id, 'another key');
@@ -103,6 +103,8 @@ describe('a closed cluster', () => {
     expect(world.stored.get(id)?.grant?.publicKey).toBe(`key-of-${id}`);
     world.stored.delete(id);
     world.end('etcd-1', 'ended');
+    world.wait(9);
+    expect(world.stored.get(id)).toBeUndefined();
     world.reach('closed');
     expect(world.stored.get(id)?.grant?.publicKey).toBe('another key');
     expect(world.starts).not.toContain('open');
@@ -186,7 +188,10 @@ describe('the switch', () => {
     world.command('disable');
     world.reach('clients');
     world.record = { ...world.record, authentication: true };
-    expect(world.command('close')).toMatchObject({ outcome: 'refused', hint: expect.stringContaining('--etcd-password-file') });
+    expect(world.command('close')).toMatchObject({
+      outcome: 'refused',
+      hint: expect.stringContaining('--etcd-password-file'),
+    });
   });
 
   it('waits for supervisors that are too old, and says so', () => {

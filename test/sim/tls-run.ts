@@ -152,6 +152,8 @@ async function forgetOptionAndRecord(run: TlsRun): Promise<void> {
     say('the record is lost');
     await world.wipeRecord();
     await settle(run);
+    world.killEtcd(random.pick(world.seatHosts()));
+    await settle(run, { idleMs: 0 });
   }
   await run.disturb();
   await settle(run);
@@ -207,7 +209,8 @@ function signersOf(world: World): string[] {
 
 function hasNewAuthority(world: World, old: readonly string[]): boolean {
   const trusted = new Set([...world.etcd.running].flatMap(({ tls }) => tls?.trusted ?? []));
-  return serves(world, 'https', ['https']) && old.every((id) => !trusted.has(id));
+  const isAtRest = world.record()?.tls?.change === null;
+  return isAtRest && serves(world, 'https', ['https']) && old.every((id) => !trusted.has(id));
 }
 
 function identityOf(world: World): string {

@@ -8,6 +8,8 @@ export const seatTlsSchema = z.strictObject({
   ...tlsSetupSchema.shape,
   /** The member's public key, and the task that showed it first. Only a new task may bring another key. */
   key: z.strictObject({ publicKey: grantSchema.shape.publicKey, task: z.string().min(1) }).nullable(),
+  /** How long a running task has shown another key than the certified one. */
+  otherKeyMs: z.number().min(0).optional(),
   /** The certificates that the member has, or is about to get. */
   grant: grantSchema.nullable(),
 });

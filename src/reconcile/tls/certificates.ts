@@ -1,7 +1,7 @@
 import type { OrderBody } from '../../protocol/orders.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
-import type { TlsRecord } from '../../protocol/record/tls-record.ts';
+import type { SeatTls, TlsRecord } from '../../protocol/record/tls-record.ts';
 import { revokedSerials } from '../../protocol/tls/issued.ts';
 import { type Grant, type MemberTls, servesTls } from '../../protocol/tls/member-tls.ts';
 import type { Action } from '../decision.ts';
@@ -10,6 +10,7 @@ import {
   block,
   type Draft,
   type DraftSeat,
+  evidenceOf,
   type Facts,
   freshStatus,
   nameOf,
@@ -37,17 +38,37 @@ export function grantCertificates(pass: Pass, { signer }: TlsRecord): void {
   const { wallMs } = pass.seen;
   const lifetimeMs = pass.spec.tls?.lifetimeMs ?? YEAR_MS;
   for (const seat of supervisedSeats(pass)) {
-    const { tls, task } = seat;
-    const shown = freshStatus(pass, seat)?.tls?.publicKey;
-    if (tls === undefined || shown === undefined) continue;
-    if (tls.key?.task !== task) tls.key = { publicKey: shown, task };
-    const { publicKey } = tls.key;
+    const { tls } = seat;
+    const publicKey = tls === undefined ? null : pinKey(pass, seat, tls);
+    if (tls === undefined || publicKey === null) continue;
     if (!servesTls(seat) || tls.grant?.publicKey !== publicKey) tls.grant = null;
     if (signer === null || !canSign(pass, signer.id) || !tls.trusted.includes(signer.id)) continue;
     if (tls.grant?.authority !== signer.id || dueInMs(tls.grant, wallMs, lifetimeMs) <= 0)
       tls.grant = { authority: signer.id, publicKey, issuedAtMs: wallMs, notAfterMs: wallMs + lifetimeMs };
     wakeWithin(pass, Math.ceil(dueInMs(tls.grant, wallMs, lifetimeMs)));
   }
+}
+
+/** A supervisor exits well within this time if another program has taken its port. */
+const OTHER_KEY_MS = 10_000;
+
+/** Returns the key of the seat's task, or `null` until it is known. A relaunched task normally has the old key. */
+function pinKey(pass: Pass, seat: DraftSeat, tls: Draft<SeatTls>): string | null {
+  const { task } = seat;
+  const shown = freshStatus(pass, seat)?.tls?.publicKey;
+  const waitedMs = tls.otherKeyMs ?? 0;
+  delete tls.otherKeyMs;
+  if (shown === undefined) return null;
+  if (tls.key?.task === task) return tls.key.publicKey;
+  if (shown !== (tls.grant?.publicKey ?? shown) && waitedMs < OTHER_KEY_MS) {
+    const evidence = evidenceOf(pass, task);
+    if (evidence?.kind === 'alive' && evidence.state === 'TASK_RUNNING')
+      tls.otherKeyMs = waitedMs + pass.seen.elapsedMs;
+    wakeWithin(pass, 1000);
+    return null;
+  }
+  tls.key = { publicKey: shown, task };
+  return shown;
 }
 
 function dueInMs({ issuedAtMs, notAfterMs }: Grant, nowMs: number, lifetimeMs: number): number {
@@ -96,6 +117,7 @@ export function deliverStates(pass: Pass): void {
     const state = stateOf(record, seat);
     const stored = storedOn(pass, seat);
     if (state === null || isStored(stored, state)) continue;
+    if (state.grant !== null && seat.tls?.key?.task !== seat.task) continue;
     // During an adoption, a volume may still turn out to belong to a closed cluster.
     if (record.tls === undefined && record.epoch.phase === 'adopting') continue;
     pass.deliveries.push(structuredClone({ seat, state, reason: reasonFor(stored, state) }));
