@@ -102,5 +102,9 @@ export interface Modules {
     disarmAlarms(pass: Pass, membership: Membership, relief: unknown, fills: readonly unknown[]): void;
     windowOf(pass: Pass, membership: Membership): bigint;
   };
+  'src/reconcile/tls/authorities.ts': { doAllTrust(): boolean };
+  'src/reconcile/tls/certificates.ts': typeof import('../../src/reconcile/tls/certificates.ts');
+  'src/reconcile/tls/setups.ts': typeof import('../../src/reconcile/tls/setups.ts');
+  'src/reconcile/tls/wanted-state.ts': typeof import('../../src/reconcile/tls/wanted-state.ts');
   'src/reconcile/versions/upgrade-backup.ts': typeof import('../../src/reconcile/versions/upgrade-backup.ts');
 }
