@@ -2,6 +2,7 @@ import type { DraftSeat, Pass } from '../../src/reconcile/pass.ts';
 import type { Mutant } from './mutant.ts';
 import { ARCHIVE_MUTANTS } from './mutants-of-archives.ts';
 import { SCHEDULER_MUTANTS } from './mutants-of-schedulers.ts';
+import { TLS_MUTANTS } from './mutants-of-tls.ts';
 import { RECOVERY_MUTANTS } from './recovery/mutants.ts';
 
 /*
@@ -363,6 +364,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SCHEDULER_MUTANTS,
   ...ARCHIVE_MUTANTS,
   ...RECOVERY_MUTANTS,
+  ...TLS_MUTANTS,
 ];
 
 const NO_DETAILS = { source: '', reason: '', message: '' };
