@@ -8,7 +8,7 @@ import type { SchedulerSnapshot } from './snapshot.ts';
 
 type Source = Pick<SchedulerSnapshot, 'record' | 'observation' | 'authority'>;
 
-export function tlsViewOf({ record, observation, authority }: Source, spec: Pick<Spec, 'tls'> = {}): TlsView {
+export function tlsViewOf({ record, observation, authority }: Source, spec: Pick<Spec, 'tls'>): TlsView {
   const tls = record?.tls;
   const seats = record?.seats.filter(({ lost }) => lost === null) ?? [];
   const statusOf = (seat: Seat) => observation?.members.get(seat.id)?.status?.tls;
