@@ -16,7 +16,7 @@ import { API_TOKEN, startTlsTrial, type TlsTrial } from './closed-cluster.ts';
 
 /** The only files that may hold a secret: those of the operator, the scheduler's keys, and the members' volumes. */
 const SECRET_FILES =
-  /^(given-|api-token$|issued\/.*\.key$|state\/(ca-\w+|order-key)\.pem$|.*\/volumes\/.*\/tls\/)/;
+  /^(given-|api-token$|issued\/.*\.key$|state\/(ca-\w+|order-key)\.pem$|.*\/(volumes\/.*|etcd-volume)\/tls\/)/;
 const ZEROS = Buffer.alloc(65_536);
 const PRIVATE_KEY = /-----BEGIN PRIVATE KEY-----([^-]+)-----END PRIVATE KEY-----/g;
 
