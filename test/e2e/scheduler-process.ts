@@ -38,7 +38,8 @@ export function startScheduler(options: {
 }): SchedulerProcess {
   const { directory } = options;
   mkdirSync(directory, { recursive: true });
-  const addressArgs = ['--listen', '127.0.0.1', '--port', '0', '--hostname', '127.0.0.1'];
+  const port = options.args.includes('--port') ? [] : ['--port', '0'];
+  const addressArgs = ['--listen', '127.0.0.1', ...port, '--hostname', '127.0.0.1'];
   const clusterArgs = ['--master', options.masterUrl, '--state-dir', stateOf(directory)];
   const child = spawn(
     process.execPath,

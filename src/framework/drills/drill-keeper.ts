@@ -97,7 +97,8 @@ export function createDrillKeeper({ store, clock, log, onChange }: DrillKeeperPa
       const drill = current?.id === given.id ? current : undefined;
       const own = drill && (ownReportOf(drill, given.size) ?? undefined);
       // The sender's clock must not keep the history looking recent.
-      const report = { ...printableAll(given), startedAtMs: Math.min(given.startedAtMs, clock.wallMs()) };
+      const startedAtMs = drill?.openedAtMs ?? Math.min(given.startedAtMs, clock.wallMs());
+      const report = { ...printableAll(given), startedAtMs };
       await history.put(given.id, (earlier) => {
         assertConsistent(report, drill === undefined ? earlier : { name: drill.name, place: 'live' });
         return merged(report, earlier ?? own);
@@ -107,11 +108,12 @@ export function createDrillKeeper({ store, clock, log, onChange }: DrillKeeperPa
   };
 }
 
-const runningOf = ({ id, name, by, openedAtMs }: LiveDrill): DrillsView['running'] => ({
+const runningOf = ({ id, name, by, openedAtMs, victim }: LiveDrill): DrillsView['running'] => ({
   id,
   name,
   by,
   openedAtMs,
+  isHit: victim?.isHit === true,
 });
 
 /** The scheduler's own report of a drill that it has ended, in case the command never sends one. */

@@ -43,6 +43,7 @@ export function recordChanges(before: ClusterRecord, after: ClusterRecord): read
       ),
     ),
     ...intentChanges(before, after),
+    ...drillChanges(before, after),
     ...disruptionChanges(before, after),
     ...leavingChanges(before, after),
     ...concentrationChanges(before, after),
@@ -146,6 +147,15 @@ function intentChanges(before: ClusterRecord, after: ClusterRecord): readonly Ac
     parts.push({ slot, text: `membership change started: ${what}`, reason });
   }
   return parts;
+}
+
+function drillChanges({ drill: before }: ClusterRecord, { drill }: ClusterRecord): readonly Activity[] {
+  if (drill === undefined) return [];
+  const { name, by, ended } = drill;
+  if (before === undefined)
+    return [{ slot: null, text: `the drill ${name} begins`, reason: `requested by ${by}` }];
+  if (ended === null || before.ended !== null) return [];
+  return [{ slot: null, text: `the drill ${name} has ended`, reason: ended.reason }];
 }
 
 function disruptionChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {

@@ -40,8 +40,8 @@ export type DrillSettings = z.infer<typeof drillSettingsSchema>;
 
 /** The part of the cluster's status that is about drills. */
 export const drillsViewSchema = z.object({
-  /** The drill on the cluster itself, until it has been wound up. */
-  running: z.object({ id, name, by: z.string(), openedAtMs: wallMs }).nullable(),
+  /** The drill on the cluster itself, until it has been wound up. `isHit` is set once its fault has taken effect. */
+  running: z.object({ id, name, by: z.string(), openedAtMs: wallMs, isHit: z.boolean() }).nullable(),
   /** The newest result of each drill in each place, except aborted ones. `null` until the history has been read. */
   latest: z.array(z.object({ name, place, outcome, startedAtMs: wallMs })).nullable(),
 });

@@ -65,7 +65,10 @@ export async function findSource(
   if (request.archive === undefined && archive.id !== expectedId) {
     unreadable(new Error(`on this machine, it holds archive ${archive.id} instead of ${expectedId}`));
   }
-  return await withDamageErrors(archive, async () => await fromArchive(archive, original, signal));
+  return await withDamageErrors(
+    archive,
+    async () => await fromArchive(archive, { ...original, isOwn }, signal),
+  );
 }
 
 function withoutUndefined(fields: object): Partial<ArchiveLocation> {
@@ -92,16 +95,19 @@ async function fromFile(file: string, signal: AbortSignal): Promise<CopySource> 
   };
 }
 
-async function fromArchive(archive: Archive, { view }: Original, signal: AbortSignal): Promise<CopySource> {
+async function fromArchive(
+  archive: Archive,
+  { view, isOwn }: Original & { readonly isOwn: boolean },
+  signal: AbortSignal,
+): Promise<CopySource> {
   const plan = await planRestore(archive, { kind: 'head' }, { nowMs: Date.now(), signal });
-  // An archive that has lost its newest objects looks intact. Only its scheduler knows how far it went.
   const isCurrent =
     view?.archive?.id === archive.id && view.epoch?.number === plan.ancestry.epoch.document.epoch;
   const archived = isCurrent ? BigInt(view.archive?.archivedRevision ?? 0) : 0n;
-  if (plan.revision < archived) {
-    const lost = `revisions ${plan.revision + 1n} to ${archived}`;
-    throw new RestoreError('unreachable', `${lost} were archived, but are missing from this archive`);
-  }
+  // An archive that has lost its newest objects looks intact. Only its scheduler knows how far it went.
+  const missing = plan.revision < archived ? `revisions ${plan.revision + 1n} to ${archived}` : null;
+  if (missing !== null && isOwn)
+    throw new RestoreError('unreachable', `${missing} were archived, but are gone`);
   const newest = plan.fulls[0]?.document;
   const inUse = isCurrent ? view.members.map(({ dbSizeInUseBytes }) => dbSizeInUseBytes ?? 0) : [];
   return {
@@ -110,6 +116,7 @@ async function fromArchive(archive: Archive, { view }: Original, signal: AbortSi
     etcdVersion: newest?.etcdVersion ?? null,
     copyTo: (directory, note) =>
       withDamageErrors(archive, async () => {
+        if (missing !== null) note(`this copy of the cluster’s archive lacks ${missing}`);
         const work = createWorkDirectory(directory);
         const { file, report } = await restoreAsRecovery({ archive, plan, work, signal });
         await file.close();

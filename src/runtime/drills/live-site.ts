@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { jsonOf } from '../../base/body.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { formatAge } from '../../base/duration.ts';
@@ -16,6 +15,7 @@ import { type OpenAccess, openEtcdAccess } from './etcd-access.ts';
 import type { EtcdAccess } from './etcd3-client.ts';
 import { viewWithDrills } from './history-client.ts';
 import { createDrillLease, type DrillLease } from './live-lease.ts';
+import { newDrillId } from './trial-world.ts';
 
 /** The running cluster. The command only asks: the scheduler decides whether to break anything, and does it. */
 export interface LiveSite extends DrillSite, OpenAccess {}
@@ -36,27 +36,44 @@ const NEVER = new AbortController().signal;
 /**
  * Rejects with a `SchedulerClientError` or a `StartError`.
  * @param passwordFile the value of `--etcd-password-file`
+ * @param note tells the operator that a report could not be stored
  */
-export async function openLiveSite(api: SchedulerClient, passwordFile?: string): Promise<LiveSite> {
+export async function openLiveSite(
+  api: SchedulerClient,
+  passwordFile?: string,
+  note?: (text: string) => void,
+): Promise<LiveSite> {
   await viewWithDrills(api);
   const { etcd } = await readOriginal(api);
   // The lease outlives every pause that the scheduler tolerates.
   const ttlMs = pauseLimitMs(etcd.electionTimeoutMs) + SILENCE_MS_MAX;
   const { access, close } = await openEtcdAccess(api, passwordFile);
   let id = '';
-  const fault: Fault = async ({ slot }, signal) => await ask(api, 'break', { id, slot }, signal);
+  let ended = new AbortController();
+  const fault: Fault = async ({ slot }, signal) =>
+    await ask(api, 'break', { id, slot }, signal).catch((error: unknown) => {
+      // A refused fault says nothing about how the cluster recovers.
+      ended.abort(new LiveDrillError('aborted', describeError(error)));
+      throw error;
+    });
+  const kill: Fault = async (member, signal) => {
+    await fault(member, signal);
+    const isHit = async (): Promise<boolean> => (await api.view()).drills?.running?.isHit === true;
+    await until({ clock, signal, waitMsMax: SCHEDULER_AWAY_MS_MAX }, 'the kill', isHit);
+  };
   return {
     access,
     close,
-    faults: { killEtcd: fault, killSupervisor: fault, replaceMember: fault },
+    faults: { killEtcd: kill, killSupervisor: kill, replaceMember: fault },
     view: async () => await api.view(),
     begin: async (name, pauseMs, signal) => {
       const patience = { clock, signal, waitMsMax: 2 * STEP_MS_MAX };
       const isWoundUp = async (): Promise<boolean> => (await api.view()).drills?.running?.id !== id;
       await until(patience, 'the scheduler to finish the previous drill', isWoundUp);
-      id = randomUUID().slice(0, 8);
+      id = newDrillId();
+      ended = new AbortController();
       await ask(api, 'open', { id, name }, signal);
-      return await keepPermit({ api, access, id, name, ttlMs, pauseMs }, signal);
+      return await keepPermit({ api, access, id, name, ttlMs, pauseMs, ended, note }, signal);
     },
   };
 }
@@ -81,13 +98,16 @@ interface OpenDrill {
   readonly name: string;
   readonly ttlMs: number;
   readonly pauseMs: () => number;
+  /** Aborts with a {@link LiveDrillError}. */
+  readonly ended: AbortController;
+  readonly note: ((text: string) => void) | undefined;
 }
 
 async function keepPermit(drill: OpenDrill, signal: AbortSignal): Promise<DrillPermit> {
-  const { api, id, name } = drill;
+  const { api, id, name, ended } = drill;
   const lease = createDrillLease(drill.access, drill.ttlMs);
-  const [ended, over] = [new AbortController(), new AbortController()];
-  const loops = [sendHeartbeats(drill, ended, over.signal)];
+  const over = new AbortController();
+  const loops = [sendHeartbeats(drill, over.signal)];
   const end = async (report: DrillReport): Promise<void> => {
     const last = { clock, signal: NEVER, waitMsMax: STEP_MS_MAX };
     try {
@@ -98,6 +118,8 @@ async function keepPermit(drill: OpenDrill, signal: AbortSignal): Promise<DrillP
         'the scheduler to store the report',
         async () => await api.post('/v1/drills', report),
       );
+    } catch (error) {
+      drill.note?.(`the report is not in the history: ${describeError(error)}`);
     } finally {
       over.abort();
       await Promise.all(loops);
@@ -126,7 +148,7 @@ async function keepPermit(drill: OpenDrill, signal: AbortSignal): Promise<DrillP
 const briefly = async <T>(signal: AbortSignal, request: (signal: AbortSignal) => Promise<T>): Promise<T> =>
   await withDeadline(clock, REQUEST_MS_MAX, signal, request);
 
-async function sendHeartbeats({ api, id, pauseMs }: OpenDrill, ended: AbortController, over: AbortSignal) {
+async function sendHeartbeats({ api, id, pauseMs, ended }: OpenDrill, over: AbortSignal) {
   for (let heardMs = clock.monotonicMs(); !over.aborted; await clock.sleep(BEAT_MS, over)) {
     try {
       const text = await briefly(over, () =>
