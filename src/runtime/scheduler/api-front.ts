@@ -5,7 +5,7 @@ import type { Clock, Leadership, LeadershipTerm, Logger, StateStore } from '../.
 import { type ApiOptions, createApi } from '../../framework/api/api.ts';
 import type { ServedArtifact } from '../../framework/api/api-artifact.ts';
 import { createAudit } from '../../framework/api/api-audit.ts';
-import type { Gate } from '../../framework/api/api-guard.ts';
+import type { AccessPolicy, Gate } from '../../framework/api/api-guard.ts';
 import type { Liveness } from '../../framework/api/api-health.ts';
 import { withUnavailablePage } from '../../framework/api/api-root.ts';
 import type { ApiEnvironment } from '../../framework/api/api-routes.ts';
@@ -16,6 +16,8 @@ import { SchedulerError } from '../../framework/scheduler-error.ts';
 import { createMetrics } from '../../framework/view/metrics.ts';
 import { publishedViewOf } from '../../framework/view/published-view.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import { parseRecord } from '../../protocol/record/stored-record.ts';
+import { sharedRead } from '../machine/shared-read.ts';
 import type { ActiveScheduler } from './active-scheduler.ts';
 import type { ApiSecurity } from './api-security.ts';
 import { withGateway } from './gateway-route.ts';
@@ -50,8 +52,7 @@ export interface ApiFrontOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly security: ApiSecurity;
-  /** Holds the audit log. */
-  readonly store: Pick<StateStore, 'append' | 'read'>;
+  readonly store: Pick<StateStore, 'load' | 'append' | 'read'>;
   readonly build: string;
 }
 
@@ -169,5 +170,16 @@ function gateOf(source: ApiSource | null, { security, store, clock, log }: ApiFr
     // An entry after the uninstall would create the scheduler's state again.
     if (source?.scheduler()?.snapshot().uninstalled === false) await store.append('audit', entry);
   };
-  return { policy: security.policy, audit: createAudit({ clock, log, append }) };
+  const load = sharedRead(clock, async () => await store.load());
+  const isStoredClosed = async (): Promise<boolean> => {
+    const stored = await load();
+    return stored !== null && parseRecord(stored.bytes).tls !== undefined;
+  };
+  // A command can be queued before the first pass. If --tls was forgotten, only the stored record then shows the TLS.
+  const policy = async (): Promise<AccessPolicy> => {
+    const known = await security.policy();
+    if (known.tls !== 'off' || source?.scheduler()?.snapshot().record !== null) return known;
+    return (await isStoredClosed().catch(() => false)) ? { ...known, tls: 'closed' } : known;
+  };
+  return { policy, audit: createAudit({ clock, log, append }) };
 }

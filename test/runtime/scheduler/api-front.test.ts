@@ -43,7 +43,11 @@ async function start(): Promise<Process> {
       { ...NO_FILES, apiToken: 'secret', tls: 'off' },
       { identity: () => null, clock, log: silentLogger },
     ),
-    store: { append: () => Promise.resolve(), read: () => Promise.resolve([]) },
+    store: {
+      load: () => Promise.resolve(null),
+      append: () => Promise.resolve(),
+      read: () => Promise.resolve([]),
+    },
     build: 'test',
   });
   const server = await startApiServer(front.app, { listen: '127.0.0.1', port: 0 });
