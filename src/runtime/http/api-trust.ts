@@ -12,6 +12,7 @@ import {
   trustSchema,
 } from '../../protocol/api/api-trust.ts';
 
+/** A client cannot learn from the scheduler which CA to trust. */
 export class TrustError extends CodedError<
   /** The server does not have the route, so it is an older scheduler or none. */
   | 'not-offered'

@@ -107,7 +107,7 @@ export function createSchedulerClient(
   const send = async (request: ApiRequest): Promise<string> => {
     const { status, body, problem } = await sendWithRetries(channel, route, request, retries);
     if (status === 200 || status === 202 || status === 208) return body;
-    if (problem !== null && (status === 401 || status === 403))
+    if (problem !== null && status === 401)
       throw new SchedulerClientError('refused', problem.message, {
         hint: hintOf(problem, 'Check the token.'),
       });

@@ -33,7 +33,9 @@ const PARAMETERS: Readonly<Record<string, string>> = {
 };
 
 async function serve(app: ReturnType<Parameters<typeof startApiServer>[0]>): Promise<number> {
-  const server = await startApiServer(() => app, { listen: '127.0.0.1', port: 0 });
+  // Some routes refuse plain HTTP from a standby before they look at the request.
+  const fetch: typeof app.fetch = (request, env) => app.fetch(request, { ...env, isEncrypted: true });
+  const server = await startApiServer(() => ({ fetch }), { listen: '127.0.0.1', port: 0 });
   onTestFinished(server.close);
   return server.port;
 }

@@ -188,6 +188,10 @@ describe('HTTPS with the cluster’s CA', () => {
     expect(withToken).toEqual([]);
   });
 
+  test('a scheduler that has no token says so, instead of calling the client’s token wrong', async () => {
+    await expect(move((await start({})).farUrl)).rejects.toThrow('no API token is configured');
+  });
+
   test('a server that does not know the token cannot name a CA', async () => {
     const answer = JSON.stringify({ framework: 'etcd', ca: identity.ca, signer: null, allowsPlain: true });
     const other = await listening((_request, response) => response.end(answer));
