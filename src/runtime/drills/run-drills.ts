@@ -41,7 +41,7 @@ export async function runLiveDrills(
   passwordFile: string | undefined,
   run: DrillRun<Faults>,
 ): Promise<void> {
-  const site = await openLiveSite(api, passwordFile);
+  const site = await openLiveSite(api, passwordFile, run.listener.note);
   try {
     const { objectives, listener: progress } = run;
     const world = {
