@@ -227,7 +227,9 @@ export class EtcdError extends CodedError<
   | 'corrupt-cluster'
   /** etcd rejects the request, because it has no user or its token is no longer valid. */
   | 'needs-user'
+  /** etcd rejects a login, because the user or the password is wrong. */
   | 'wrong-password'
+  /** etcd rejects a login, because authentication is disabled. */
   | 'auth-disabled'
   /** The requested revision has been compacted. */
   | 'compacted'
