@@ -123,7 +123,7 @@ function decisionOf(
   rest: Pick<Decision, 'actions' | 'givenUp'> & { readonly membership: Membership | null },
 ): Decision {
   const { givenUp, membership } = rest;
-  deliverStates(pass);
+  deliverStates(pass, membership !== null);
   const actions = withoutEarlyStarts(pass, rest.actions);
   const members = memberStatesOf(pass, membership);
   listKeptData(pass);

@@ -153,7 +153,52 @@ describe('a closed cluster', () => {
   });
 });
 
+describe('an old copy of the record', () => {
+  it('opens no member that it has as abandoned', () => {
+    const world = worldThatIs('open');
+    const old = structuredClone(world.record);
+    Object.assign(old.seats[1] ?? {}, {
+      lost: { cause: 'maintenance', message: 'an announced maintenance' },
+    });
+    world.setOption(true);
+    world.reach('peers');
+    world.setOption(false);
+    for (const slot of ['etcd-0', 'etcd-2']) world.member(slot).up = false;
+    world.record = old;
+    world.wait(5);
+    expect([...world.stored.values()].map(({ setup }) => setup.stage)).toEqual(['peers', 'peers', 'peers']);
+  });
+
+  it('does not close a cluster that was opened since', () => {
+    const world = worldThatIs('closed');
+    const old = structuredClone(world.record);
+    world.setOption(false);
+    world.command('disable');
+    world.reach('clients');
+    world.command('close');
+    world.reach('open');
+    world.record = old;
+    world.story.length = 0;
+    world.wait(30);
+    expect(stops(world)).toEqual([]);
+    expect(world.record.tls).toBeUndefined();
+  });
+});
+
 describe('the switch', () => {
+  it('can be repeated, and then makes a new authority', () => {
+    const world = worldThatIs('closed');
+    world.setOption(false);
+    world.command('disable');
+    world.reach('clients');
+    world.command('close');
+    world.reach('open');
+    world.held = [];
+    world.setOption(true);
+    world.reach('peers');
+    expect(world.record.tls).toMatchObject({ keepsOldScheme: true, authorities: [{ id: 'ca-2' }] });
+  });
+
   it('restarts one member at a time in rounds, and keeps the old scheme until it is closed', () => {
     const world = worldThatIs('open');
     expect(schemaOf(world)).toBe(5);
@@ -272,6 +317,19 @@ describe('the certificate authority', () => {
     issue(world, { authority: 'ca-2' });
     world.reach('closed');
     expect(trustedBy(world)).toEqual(Array(3).fill('ca-2'));
+    expect(world.record.tls?.authorities).toMatchObject([{ id: 'ca-2' }]);
+  });
+
+  it('does not sign while a member that is being moved still runs without trusting it', () => {
+    const world = worldThatIs('closed');
+    world.offersFit = false;
+    world.maintenance.set(world.seat('etcd-1').agentId, world.nowMs);
+    world.command('rotate-ca');
+    world.wait(60);
+    expect(world.record.tls?.signer?.id).toBe('ca-1');
+    expect(world.waits()).toContain('waiting for etcd-1 to be replaced');
+    world.offersFit = true;
+    world.reach('closed');
     expect(world.record.tls?.authorities).toMatchObject([{ id: 'ca-2' }]);
   });
 

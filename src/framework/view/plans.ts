@@ -31,7 +31,7 @@ export function plansOf(
     planOf('recovery', 'parallel', recoveryPhases(record, snapshot)),
     updatePlan(record, observation, spec),
     planOf('decommission', 'serial', decommissionPhases(record, observation)),
-    ...(record.tls === undefined ? [] : [tlsPlan(record, record.tls, snapshot.decision?.blocked ?? [])]),
+    ...(record.tls === undefined ? [] : [tlsPlan(record, record.tls, snapshot)]),
   ].map((plan) => withPauseStatus(plan, record));
 }
 

@@ -1,60 +1,68 @@
 import type { PlanStatus, PublishedPlan } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
-import { stageOf, type TlsStage } from '../../protocol/tls/member-tls.ts';
-import type { Blocked } from '../../reconcile/decision.ts';
+import type { TlsSetup, TlsStage } from '../../protocol/tls/member-tls.ts';
+import type { Observation } from '../../reconcile/observation.ts';
 import { slotsOf } from '../../reconcile/pass.ts';
 import { isRotating } from '../../reconcile/tls/authorities.ts';
-import { rankOf } from '../../reconcile/tls/setups.ts';
+import { rankOf, setupOf } from '../../reconcile/tls/setups.ts';
 import { stepName } from '../../reconcile/updates/update-target.ts';
-import { type Phase, phaseOf, planOf, step } from './plan-parts.ts';
+import { type Phase, phaseOf, planOf, type Step, step } from './plan-parts.ts';
+import type { SchedulerSnapshot } from './snapshot.ts';
 
 /** Builds the `tls` plan, with one phase for each round of restarts and each wait in between. */
-export function tlsPlan(record: ClusterRecord, tls: TlsRecord, blocked: readonly Blocked[]): PublishedPlan {
-  const waits = blocked.filter(({ code }) => code === 'tls-waits');
-  const round = (name: string, what: string, isDone: (seat: Seat) => boolean): Phase =>
+export function tlsPlan(
+  record: ClusterRecord,
+  tls: TlsRecord,
+  { observation, decision }: Pick<SchedulerSnapshot, 'observation' | 'decision'>,
+): PublishedPlan {
+  const round: Round = (name, what, isDone) =>
     phaseOf(
       name,
       'serial',
-      slotsOf(record.size).map((slot) => step(stepName(slot), statusOf(record, slot, isDone), what)),
+      slotsOf(record.size).map((slot) =>
+        step(stepName(slot), statusOf(record, observation, slot, isDone), what),
+      ),
     );
   const phases = [...(isRotating(tls) ? rotationPhases(tls, round) : []), ...switchPhases(tls, round)];
-  const current = phases.find(({ status }) => status !== 'COMPLETE');
-  const [wait] = waits;
-  const explained = (phase: Phase): Phase => {
-    if (phase !== current) {
-      const isLater = current !== undefined && phases.indexOf(phase) > phases.indexOf(current);
-      const pending = phase.steps.map((one) =>
-        one.status === 'COMPLETE' ? one : { ...one, status: PENDING },
-      );
-      return isLater ? phaseOf(phase.name, 'serial', pending) : phase;
-    }
-    const told = phase.steps.map((one) =>
-      one.status === 'COMPLETE' || wait === undefined ? one : { ...one, message: wait.message },
-    );
-    return phaseOf(phase.name, 'serial', told);
+  const current = phases.findIndex(({ status }) => status !== 'COMPLETE');
+  const wait = decision?.blocked.find(({ code }) => code === 'tls-waits');
+  // Only the current phase can be under way, and it shows what the plan waits for.
+  const shown = (one: Step, at: number): Step => {
+    if (one.status === 'COMPLETE') return one;
+    return at === current ? { ...one, message: wait?.message ?? one.message } : { ...one, status: 'PENDING' };
   };
-  return planOf('tls', 'serial', phases.map(explained));
+  return planOf(
+    'tls',
+    'serial',
+    phases.map(({ name, steps }, at) =>
+      phaseOf(
+        name,
+        'serial',
+        steps.map((one) => shown(one, at)),
+      ),
+    ),
+  );
 }
 
-const PENDING: PlanStatus = 'PENDING';
-
-type Round = (name: string, what: string, isDone: (seat: Seat) => boolean) => Phase;
+type IsDone = (setup: TlsSetup) => boolean;
+type Round = (name: string, what: string, isDone: IsDone) => Phase;
 
 function statusOf(
   { seats, disruption }: ClusterRecord,
+  seen: Observation | null,
   slot: string,
-  isDone: (seat: Seat) => boolean,
+  isDone: IsDone,
 ): PlanStatus {
   const seat = seats.find((one) => one.slot === slot && one.lost === null);
   if (seat === undefined) return 'PENDING';
-  const { tls } = seat;
-  if (disruption?.seat !== seat.id || disruption.change === undefined || tls === undefined)
-    return isDone(seat) ? 'COMPLETE' : 'PENDING';
+  if (disruption?.seat !== seat.id || disruption.change === undefined) {
+    const running = seen?.members.get(seat.id)?.status?.tls?.running ?? setupOf(seat);
+    return isDone(setupOf(seat)) && isDone(running) ? 'COMPLETE' : 'PENDING';
+  }
   const { from, to } = disruption.change;
-  if (!isDone({ ...seat, tls: { ...tls, ...to } })) return 'PENDING';
-  if (isDone({ ...seat, tls: { ...tls, ...from } })) return 'COMPLETE';
+  if (!isDone(to)) return 'PENDING';
+  if (isDone(from)) return 'COMPLETE';
   return disruption.begun ? 'STARTED' : 'STARTING';
 }
 
@@ -64,8 +72,8 @@ function switchPhases({ wanted, keepsOldScheme }: TlsRecord, round: Round): Phas
   const stages: readonly [TlsStage, TlsStage, TlsStage] = isOn
     ? ['clients', 'peers', 'closed']
     : ['peers', 'clients', 'open'];
-  const reached = (stage: TlsStage) => (seat: Seat) =>
-    (rankOf(stageOf(seat)) - rankOf(stage)) * (isOn ? 1 : -1) >= 0;
+  const reached = (stage: TlsStage) => (setup: TlsSetup) =>
+    (rankOf(setup.stage) - rankOf(stage)) * (isOn ? 1 : -1) >= 0;
   const move = keepsOldScheme
     ? step('move-clients', 'WAITING', `move all clients to ${next}, then run etcd-mesos tls close`)
     : step('move-clients', 'COMPLETE', `clients use ${next}`);
@@ -79,8 +87,8 @@ function switchPhases({ wanted, keepsOldScheme }: TlsRecord, round: Round): Phas
 
 function rotationPhases({ authorities, wantsAuthority, dropsOld }: TlsRecord, round: Round): Phase[] {
   const id = wantsAuthority ? '' : (authorities.at(-1)?.id ?? '');
-  const trusts = (isRight: (trusted: readonly string[]) => boolean) => (seat: Seat) =>
-    stageOf(seat) === 'open' || isRight(seat.tls?.trusted ?? []);
+  const trusts = (isRight: (trusted: readonly string[]) => boolean) => (setup: TlsSetup) =>
+    setup.stage === 'open' || isRight(setup.trusted);
   const isRenewed = dropsOld && !wantsAuthority;
   return [
     round(

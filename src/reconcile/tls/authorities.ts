@@ -1,4 +1,5 @@
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { holdersOf } from '../../protocol/tls/issued.ts';
 import { servesTls, type TrustedAuthority } from '../../protocol/tls/member-tls.ts';
@@ -70,9 +71,30 @@ function continueRotation(pass: Pass, tls: Draft<TlsRecord>, newest: TrustedAuth
   }
 }
 
-/** The members that a step waits for. A forced change does not wait for those that do not respond. */
-function awaitedSeats(facts: Facts, { change }: TlsRecord): ClusterRecord['seats'] {
-  return boundSeats(facts).filter((seat) => change?.forced !== true || freshStatus(facts, seat) !== null);
+/** A member that is being replaced is not restarted, but the quorum may rest on it as long as it runs. */
+function leavingMember(facts: Facts): Seat | undefined {
+  return facts.record.seats.find(
+    (seat) => seat.lost !== null && freshStatus(facts, seat)?.phase === 'running',
+  );
+}
+
+/** The members that a step waits for. A forced change waits only for those that respond and will stay. */
+function awaitedSeats(facts: Facts, { change }: TlsRecord): readonly Seat[] {
+  const staying = boundSeats<Seat>(facts);
+  if (change?.forced === true) return staying.filter((seat) => freshStatus(facts, seat) !== null);
+  return staying.concat(leavingMember(facts) ?? []);
+}
+
+/** Says what a rotation waits for, given that no restart is due. */
+export function whatRotationAwaits(facts: Facts, tls: TlsRecord): string | null {
+  if (tls.authorities.length < 2) return null;
+  const newest = tls.authorities.at(-1)?.id;
+  if (!canSign(facts, newest)) return 'the key of the new authority is missing; run etcd-mesos tls rotate-ca';
+  if (tls.signer?.id === newest && !tls.dropsOld) return whoNeedsOld(facts, tls);
+  const leaving = leavingMember(facts);
+  return leaving === undefined
+    ? null
+    : `waiting for ${leaving.slot} to be replaced. To cut it off, run etcd-mesos tls rotate-ca --force`;
 }
 
 function doAllTrust(facts: Facts, tls: TlsRecord, isRight: (trusted: readonly string[]) => boolean): boolean {
@@ -86,7 +108,7 @@ function doAllTrust(facts: Facts, tls: TlsRecord, isRight: (trusted: readonly st
 const PROXIES_MS = 15_000;
 
 /** Says who would be locked out if only the signer were trusted, or returns `null`. */
-export function whoNeedsOld(facts: Facts, tls: TlsRecord): string | null {
+function whoNeedsOld(facts: Facts, tls: TlsRecord): string | null {
   const { signer, authorities, issued, change } = tls;
   const { wallMs } = facts.seen;
   const member = awaitedSeats(facts, tls).find(

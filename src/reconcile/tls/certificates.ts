@@ -109,8 +109,16 @@ export function isDelivered(facts: Facts, seat: Seat): boolean {
   return state !== null && isStored(storedOn(facts, seat), state);
 }
 
-export function deliverStates(pass: Pass): void {
+export function deliverStates(pass: Pass, hasQuorum: boolean): void {
   const { record } = pass;
+  // Until the current members are known, a record without TLS may be that of a cluster that was closed later.
+  if (
+    record.tls === undefined &&
+    !hasQuorum &&
+    record.recovery === null &&
+    record.epoch.phase !== 'preparing'
+  )
+    return;
   const seats = supervisedSeats(pass).filter((seat) => freshStatus(pass, seat)?.tls !== undefined);
   if (record.tls !== undefined) countChanges(pass, record.tls, seats);
   for (const seat of seats) {
@@ -118,8 +126,6 @@ export function deliverStates(pass: Pass): void {
     const stored = storedOn(pass, seat);
     if (state === null || isStored(stored, state)) continue;
     if (state.grant !== null && seat.tls?.key?.task !== seat.task) continue;
-    // During an adoption, a volume may still turn out to belong to a closed cluster.
-    if (record.tls === undefined && record.epoch.phase === 'adopting') continue;
     pass.deliveries.push(structuredClone({ seat, state, reason: reasonFor(stored, state) }));
     wakeWithin(pass, BUSY_WAKE_MS);
   }

@@ -50,12 +50,13 @@ export function learnFromVolumes(pass: Pass): void {
   const isOn = ({ setup }: MemberTls): number => (setup.stage === 'open' ? 0 : 1);
   const [newest] = record.seats
     .flatMap((seat) => storedByMember(pass, seat) ?? [])
-    .filter((stored) => (record.tls === undefined ? isOn(stored) : stored.revision > record.tls.revision))
+    .filter(({ revision }) => revision > (record.tls?.revision ?? 0))
     .toSorted((one, other) => other.revision - one.revision || isOn(other) - isOn(one));
-  if (newest === undefined) return;
+  if (newest === undefined || (record.tls === undefined && newest.grant === null)) return;
   const { revision, setup, authorities, grant, revoked } = newest;
   for (const seat of record.seats) delete seat.tls;
-  record.tls = { ...(record.tls ?? newTlsRecord(true)), revision };
+  // If the last delivery was of the stage `open`, an operator has switched TLS off since.
+  record.tls = { ...(record.tls ?? newTlsRecord(true)), revision, wanted: 'off', keepsOldScheme: false };
   if (grant === null) return;
   Object.assign(record.tls, {
     wanted: 'required',

@@ -17,7 +17,7 @@ import {
 } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
-import { canSign, isRotating, tendAuthorities, whoNeedsOld } from '../tls/authorities.ts';
+import { canSign, isRotating, tendAuthorities, whatRotationAwaits } from '../tls/authorities.ts';
 import { grantCertificates, isDelivered } from '../tls/certificates.ts';
 import {
   boundSeats,
@@ -78,11 +78,9 @@ export function rollTls(pass: Pass, membership: Membership | null): void {
   if (isPaused(record, 'tls')) return;
   const next = nextRestart(pass, membership, tls, tls.change);
   if (next !== undefined) restart(pass, membership, tls.change, next);
-  else if (membership === null) block(pass, 'tls-waits', null, `the plan waits: ${whyMembersUnknown(pass)}`);
-  else if (isRotating(tls) && tls.signer?.id === tls.authorities.at(-1)?.id && !tls.dropsOld) {
-    const who = whoNeedsOld(pass, tls);
-    if (who !== null)
-      block(pass, 'tls-waits', null, `the old certificate authority is still trusted: ${who}`);
+  else {
+    const wait = membership === null ? whyMembersUnknown(pass) : whatRotationAwaits(pass, tls);
+    if (wait !== null) block(pass, 'tls-waits', null, `the tls plan cannot go on yet: ${wait}`);
   }
 }
 
@@ -149,19 +147,16 @@ function restart(pass: Pass, membership: Membership | null, change: Change, { se
   if (change.steadyMs < STEADY_MS) return;
   change.steadyMs = 0;
   const reason = describeStep(seat, setup);
-  openDisruption(pass, seat, {
-    kind: 'reconfigure',
-    by,
-    forced,
-    reason,
-    change: { from: setupOf(seat), to: setup },
-  });
+  // After an interrupted restart, the seat already has the setup that etcd lacks.
+  const from = freshStatus(pass, seat)?.tls?.running ?? setupOf(seat);
+  openDisruption(pass, seat, { kind: 'reconfigure', by, forced, reason, change: { from, to: setup } });
 }
 
 /** Checks the conditions that `--force` cannot override. */
 function objectionToSetup(pass: Pass, seat: DraftSeat, setup: TlsSetup): Objection {
   const { seats, rollout, tls } = pass.record;
   if (freshStatus(pass, seat) === null) return `the supervisor of ${seat.slot} is not responding`;
+  if (seat.paused !== null) return `${seat.slot} is paused`;
   if (rollout?.step != null) return `${rollout.step.slot} is being updated`;
   if (setup.stage === stageOf(seat)) return null;
   const away = seats.find((one) => one.lost !== null || freshStatus(pass, one) === null);
