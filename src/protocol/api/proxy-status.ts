@@ -61,7 +61,7 @@ export const proxyStatusSchema = z.object({
   /** Absent if the proxy has no token, and so forwards all bytes as they are. */
   tls: z
     .object({
-      /** Whether the scheduler has said that some member still serves plain connections. */
+      /** Whether the scheduler has said that plain connections are needed, because TLS is off or being switched. */
       allowsPlain: z.boolean(),
       /** `name` is the etcd user, and `authority` is the ID of the CA. */
       certificate: z.object({ name: z.string(), authority: z.string(), notAfterMs: z.number() }).nullable(),
