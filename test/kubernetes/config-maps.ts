@@ -166,7 +166,10 @@ async function watch(api: () => KubeClient, watcher: Watcher, signal: AbortSigna
 }
 
 /** Whether a recovery’s report admits that this write may be lost. */
-export function isReported({ version, atMs }: Ack, report: RecoveryReport | undefined): boolean {
+export function isReported(
+  { version, atMs }: Pick<Ack, 'version' | 'atMs'>,
+  report: RecoveryReport | undefined,
+): boolean {
   if (report === undefined) return false;
   const { loss, file, servedUntilMs } = resultOf(report);
   const isInBound =

@@ -60,7 +60,7 @@ export async function askMember(
   const url = access?.kind === 'tls' ? withTls(supervisor ?? client) : (supervisor ?? client);
   const noteRefusal = (error: unknown): never => {
     // A supervisor completes the handshake with a revoked certificate, and then responds with an error.
-    if (access?.kind === 'tls' && error instanceof MembersError && error.code === 'malformed')
+    if (access?.kind === 'tls' && error instanceof MembersError && error.code === 'closed')
       ports.keeper?.noteRefusal(error.message);
     throw error;
   };
