@@ -66,7 +66,7 @@ export async function startCopyCluster(plan: CopyPlan, signal: AbortSignal): Pro
         `--heartbeat-interval=${tuning.heartbeatIntervalMs}ms`,
         `--election-timeout=${tuning.electionTimeoutMs}ms`,
         `--snapshot-count=${tuning.snapshotCount}`,
-        `--quota-backend-bytes=${quotaMb}MiB`,
+        `--quota-backend-bytes=${tuning.quotaBytes}`,
         ...(snapshot === null ? [] : [`--initial-snapshot=${snapshot}`]),
         ...plan.schedulerArgs,
       ],
