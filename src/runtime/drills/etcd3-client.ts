@@ -32,6 +32,8 @@ export function etcd3For({ url, tls, user }: EtcdAccess): Etcd3 {
     grpcOptions: {
       'grpc.enable_http_proxy': 0,
       'grpc.enable_channelz': 0,
+      // Every member's certificate has this name. Node.js warns if the name in a handshake is an IP address.
+      ...(tls && { 'grpc.ssl_target_name_override': 'localhost' }),
       // Clients that share connections would also share their reconnection delays.
       'grpc.use_local_subchannel_pool': 1,
       'grpc.max_receive_message_length': RESPONSE_BYTES_MAX,

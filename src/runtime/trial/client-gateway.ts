@@ -1,4 +1,6 @@
+import type { ClientIdentity } from '../../etcd/port.ts';
 import { createProxy, type EtcdProxy } from '../../proxy/proxy.ts';
+import { createConnector } from '../http/connector.ts';
 import { createLogger } from '../log/logger.ts';
 import { listenForClients } from '../proxy/client-listeners.ts';
 import { openProxyMachine } from '../proxy/proxy-machine.ts';
@@ -23,8 +25,9 @@ export interface ClientGateway {
   /**
    * Starts forwarding clients to the given scheduler's cluster. Before this call, the gateway closes every incoming
    * connection. Call this only once.
+   * @param identity is only for checking closed members. Clients need a certificate of their own.
    */
-  follow(schedulerUrl: string): void;
+  follow(schedulerUrl: string, identity?: ClientIdentity | null): void;
   /** Stops listening and closes all connections. */
   close(): Promise<void>;
 }
@@ -42,8 +45,9 @@ export async function startClientGateway({ host, port }: GatewayAddress): Promis
   });
   return {
     url: `http://${host === '0.0.0.0' ? '127.0.0.1' : host}:${port}`,
-    follow: (schedulerUrl) => {
-      const machine = openProxyMachine();
+    follow: (schedulerUrl, identity = null) => {
+      const connector = createConnector({ identity: () => identity });
+      const machine = { ...openProxyMachine(), members: connector.members };
       proxy = createProxy(
         { ...machine, log, zone: null, connectionsMax: CONNECTIONS_MAX, saved: null, save: () => undefined },
         {
@@ -54,7 +58,7 @@ export async function startClientGateway({ host, port }: GatewayAddress): Promis
           openZooKeeper: (servers) => connectZooKeeper(servers, ZK_SESSION_TIMEOUT_MS, null, log),
         },
       );
-      running = proxy.run(closed.signal).finally(machine.close);
+      running = proxy.run(closed.signal).finally(machine.close).finally(connector.close);
     },
     close: async () => {
       listeners.close();
