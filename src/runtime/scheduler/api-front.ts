@@ -151,7 +151,8 @@ function activeApiOf(
     },
     drills: () => {
       const scheduler = source?.scheduler();
-      if (scheduler?.snapshot().decision == null) return null;
+      // A report after the uninstall would create the scheduler's state again.
+      if (scheduler?.snapshot().decision == null || scheduler.snapshot().uninstalled) return null;
       return { ...scheduler.drills, settings: source?.config.drillSettings };
     },
     metrics: front.metrics,
