@@ -43,6 +43,7 @@ export function trackOutage(pass: Pass, membership: Membership | null): void {
   record.outage = record.outage === null ? newOutage(pass) : continued(pass, record.outage);
   const { outage } = record;
   outage.leaderlessMs = areAllLeaderless(pass, fates) ? outage.leaderlessMs + pass.seen.elapsedMs : 0;
+  allowForOtherClock(pass, outage);
   for (const { seat } of fates) noteMember(pass, outage, seat);
   noteStops(pass, outage, fates);
   if (record.recovery === null) noteContact(pass, outage, fates);
@@ -72,6 +73,25 @@ function continued({ seen }: Pass, outage: Outage): Outage {
   const waitedMs = outage.waitedMs + (seen.mesos.subscribed ? seen.elapsedMs : 0);
   const behindMs = outage.openedAtMs + waitedMs - seen.wallMs;
   return { ...(behindMs < JITTER_MS ? outage : shiftedOutage(outage, -behindMs)), waitedMs };
+}
+
+/**
+ * Members report the age of their last read. If that gives another time than the stored one, a scheduler with another
+ * clock may have stored the outage. The bound then widens by the difference: its starts move back, or its ends forward.
+ */
+function allowForOtherClock({ seen }: Pass, outage: Outage): void {
+  const readsMs = [...seen.upToDateAgesMs].map(([id, ageMs]) => ({ id, atMs: seen.wallMs - ageMs }));
+  const differencesMs = readsMs
+    .map(({ id, atMs }) => atMs - (outage.upToDateAtMs[id] ?? atMs))
+    .filter((differenceMs) => Math.abs(differenceMs) >= JITTER_MS);
+  if (differencesMs.length === 0) return;
+  const { upToDateAtMs, revisions } = shiftedOutage(outage, Math.min(0, ...differencesMs));
+  Object.assign(outage, { upToDateAtMs, revisions });
+  // A stop from before the latest read is void, and must stay recognizable as that.
+  for (const stop of Object.values(outage.stopped ?? {})) {
+    if (readsMs.every(({ atMs }) => atMs <= stop.atMs))
+      stop.atMs = Math.max(stop.atMs, Math.min(seen.wallMs, stop.atMs + Math.max(...differencesMs)));
+  }
 }
 
 /** Whether too few members respond to form a quorum. An election or a scheduler restart is not an outage. */

@@ -92,6 +92,28 @@ describe('hosts that fall silent', () => {
     expect(world.last?.outlook?.choices).toMatchObject([{ loss: possible(MINUTE_MS) }]);
   });
 
+  test.for([
+    ['ahead', 20_000, true],
+    ['behind by less than its predecessor was down', -20_000, false],
+  ] as const)('get no shorter bound from a new scheduler whose clock is %s', ([, skewMs, isOffBefore]) => {
+    const world = new RecoveryWorld({ isAutomatic: false });
+    const lastReadAtMs = world.nowMs + skewMs;
+    world.cutOff(...MAJORITY);
+    world.run(30_000);
+    if (isOffBefore) answer(world, 'off');
+    world.run(2_000);
+    world.restartScheduler(25_000 + skewMs);
+    const observe = world.observe.bind(world);
+    world.observe = (elapsedMs) => ({
+      ...observe(elapsedMs),
+      upToDateAgesMs: new Map([['seat-1', world.nowMs - lastReadAtMs]]),
+    });
+    answer(world, 'off');
+    world.run(2_000);
+    const loss = possible(isOffBefore ? 30_000 : 57_000);
+    expect(world.last?.outlook?.choices).toMatchObject([{ loss }]);
+  });
+
   test('cannot be confirmed as off while their etcd responds', () => {
     const world = new RecoveryWorld();
     world.cutOff(...MAJORITY);

@@ -25,6 +25,7 @@ test.for([
   [6057, 'a record from before a recovery started the old cluster alongside the new one'],
   [1000528, 'a rolled-back record let an operator discard the volume of the only member'],
   [1000873, 'a scheduler that had missed the new epoch’s quorum recovered again without approval'],
+  [1002216, 'a scheduler whose clock was ahead took over, and shortened the loss bound'],
 ] as const)('seed %i: %s', async ([seed]) => {
   await hashOfPassingRun('disasters', seed);
 });
