@@ -159,11 +159,12 @@ describe.for(etcdBinaries())('with etcd $version.text', (binary) => {
     const to = String(await world.archived());
     await etcd3.delete().prefix('/p/h');
     for (const name of ['a', 'b', 'c']) await etcd3.delete().key(`/p/${name}`);
+    await etcd3.put('/p/d').value('changed');
     const until = String(await world.archived());
     await etcd3.delete().key('/p/d');
     await etcd3.put('/p/c').value('later');
     expect(await world.undo('/p/', { to, until, overwrite: true, prune: true })).toEqual({
-      preview: { bringBack: 3, changedLater: 1 },
+      preview: { bringBack: 3, changedLater: 2 },
       result: { bringBack: 2, tooLarge: 1 },
     });
     expect((await world.keys('/p/')).map(({ key, value }) => `${String(key)} ${value.length}`)).toEqual([

@@ -49,7 +49,11 @@ export interface UndoChoices {
   /** Whether keys whose lease has ended come back, without a lease. */
   readonly expired: boolean;
   /** Limits the undo to the keys that changed up to a revision, and have not changed since. */
-  readonly until: { readonly revision: bigint; has(key: Buffer): boolean } | null;
+  readonly until: {
+    readonly revision: bigint;
+    /** Whether the key existed at that revision, or `null` if it did not change until then. */
+    existed(key: Buffer): boolean | null;
+  } | null;
 }
 
 export interface UndoPlan {
@@ -88,14 +92,15 @@ export async function planUndo(options: UndoPlanOptions): Promise<UndoPlan> {
   const writes = new RecordSpool(options.file);
   const objects: ObjectToWrite[] = [];
   const others: number[] = [];
+  let bringsBackNamespace = false;
   const isAlive = leaseCheck(client, signal);
   for await (const { key, before, after } of pairsOf(past, presentKeys(client, selection, signal))) {
-    if (choices.until?.has(key) === false) continue;
+    if (choices.until?.existed(key) === null) continue;
     const object = before === null ? null : objectKeyOf(key, etcdPrefixes);
     const meta = before === null || object === null ? null : metaOf(before.value);
     const hasEnded = before !== null && before.lease !== after?.lease && !(await isAlive(before.lease));
     const wanted = hasEnded ? { ...before, lease: 0n } : before;
-    let treatment = treatmentOf({ before: wanted, after }, choices);
+    let treatment = treatmentOf({ key, before: wanted, after }, choices);
     if (treatment === 'bringBack' || treatment === 'revert') {
       if (meta?.isTerminating === true) treatment = 'terminating';
       else if (hasEnded && !choices.expired) treatment = 'leaseEnded';
@@ -109,24 +114,22 @@ export async function planUndo(options: UndoPlanOptions): Promise<UndoPlan> {
       continue;
     }
     objects.push({ write, meta, isNamespace: object.isNamespace, createRevision: before.createRevision });
+    bringsBackNamespace ||= object.isNamespace && after === null;
     if (meta === null) countKey(remarks, 'encrypted', key);
     if (object.resource === 'persistentvolumeclaims') countKey(remarks, 'volumeClaim', key);
   }
   const [first = [], ...later] = stagesOf(objects);
   return {
     ...{ treatments, remarks, count: writes.count, sizeBytes: writes.sizeBytes },
-    bringsBackNamespace: objects.some(({ isNamespace }) => isNamespace) && treatments.has('bringBack'),
+    bringsBackNamespace,
     stages: [others.concat(first), ...later],
     write: async (number) => decodeWrite(await writes.read(number)),
   };
 }
 
-function treatmentOf(
-  { before, after }: Omit<Pair, 'key'>,
-  { overwrite, prune, until }: UndoChoices,
-): Treatment {
+function treatmentOf({ key, before, after }: Pair, { overwrite, prune, until }: UndoChoices): Treatment {
   if (changeOf({ before, after }) === null) return 'same';
-  if (after === null) return 'bringBack';
+  if (after === null) return until?.existed(key) === true ? 'changedLater' : 'bringBack';
   if (until !== null && after.modRevision > until.revision) return 'changedLater';
   if (before === null) return prune ? 'prune' : 'newer';
   if (overwrite) return 'revert';

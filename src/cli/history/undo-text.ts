@@ -28,6 +28,9 @@ const DONE: Readonly<Record<Outcome, string>> = {
   tooLarge: 'NOT written, because they exceed etcd’s --max-request-bytes',
 };
 
+const FOREIGN_ARCHIVE =
+  'WARNING: the cluster does not write to this archive. The keys may be another cluster’s, and this archive cannot ' +
+  'take the undo back.';
 const NAMESPACE_LIMITS =
   'This does not bring back cluster-wide objects (PersistentVolumes, CustomResourceDefinitions, ClusterRoles and ' +
   'their bindings), the contents of volumes, or anything that a finalizer removed, such as a load balancer.';
@@ -57,7 +60,7 @@ export function previewLines(
       ],
       plain,
     ),
-    ...(cluster.isOwnArchive ? [] : ['', 'WARNING: this is not the archive that the cluster writes to.']),
+    ...(cluster.isOwnArchive ? [] : ['', ...paragraph(FOREIGN_ARCHIVE)]),
     '',
     ...(plan.treatments.size === 0
       ? ['No such keys existed then, and none exist now.']

@@ -27,6 +27,8 @@ import { countsJson, previewLines, resultLines } from './undo-text.ts';
 
 type Client = Awaited<ReturnType<typeof reachCluster>>;
 
+const LAST_REVISION_MS = 5_000;
+
 /** Runs `etcd-mesos backup undo`. */
 export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<void> {
   const { to, until, epoch, overwrite = false, prune = false, includeExpired: expired = false } = flags;
@@ -45,7 +47,7 @@ export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<voi
         await prepared.check(await scheduler.view());
         if (flags.dryRun === true || prepared.plan.count === 0) return report(prepared, null, flags);
         if (await confirm(`Write ${prepared.plan.count} of these keys now?`, flags, history.signal))
-          await write(prepared, { scheduler, client, flags, scope, signal: history.signal });
+          await write(prepared, { scheduler, client, flags, scope, isOwnArchive, signal: history.signal });
       });
     });
   } finally {
@@ -58,12 +60,14 @@ interface Writing {
   readonly client: Client;
   readonly scope: GivenScope;
   readonly flags: UndoFlags;
+  /** Whether the archive will have the cluster's present keys, which are needed to take the undo back. */
+  readonly isOwnArchive: boolean;
   readonly signal: AbortSignal;
 }
 
 async function write(
   prepared: PreparedUndo,
-  { scheduler, client, scope, flags, signal }: Writing,
+  { scheduler, client, scope, flags, isOwnArchive, signal }: Writing,
 ): Promise<void> {
   const { plan, point } = prepared;
   await prepared.check(await scheduler.view());
@@ -91,13 +95,14 @@ async function write(
     (error: unknown) =>
       remark(`The audit log has the start of this undo, but not its end: ${describeError(error)}`),
   );
-  // A write that failed may have been applied all the same, at an unknown revision.
-  const last = failure === null ? result.lastRevision : undefined;
-  report(
-    prepared,
-    { ...result, before, inverse: last === null ? null : inverseOf(prepared, flags, { before, last }) },
-    flags,
-  );
+  // A write that failed may have been applied all the same.
+  const last =
+    failure === null
+      ? result.lastRevision
+      : await client.revision(AbortSignal.timeout(LAST_REVISION_MS)).catch(() => result.lastRevision);
+  const inverse =
+    isOwnArchive && last !== null && last > before ? inverseOf(prepared, flags, { before, last }) : null;
+  report(prepared, { ...result, before, inverse }, flags);
   if (result.outcomes.has('tooLarge')) process.exitCode = 1;
   if (failure === null) return;
   throw new UndoError(
@@ -111,10 +116,11 @@ async function write(
 }
 
 function report(
-  { plan, point }: PreparedUndo,
+  prepared: PreparedUndo,
   done: (UndoResult & { readonly before: bigint; readonly inverse: string | null }) | null,
   { json }: UndoFlags,
 ): void {
+  const { plan, point } = prepared;
   if (json === true) {
     const result = done && {
       revisionBefore: String(done.before),
@@ -132,7 +138,9 @@ function report(
   else {
     process.stdout.write(textOf(resultLines(done.outcomes)));
     if (done.inverse === null) return;
-    printLine('To undo this:');
+    printLine(
+      isWholeNamespace(prepared) ? 'To undo this, and every later change in the namespace:' : 'To undo this:',
+    );
     printLine(`  ${done.inverse}`);
   }
 }
@@ -152,18 +160,17 @@ function commandOf(
 
 /** The command that takes back the writes of this undo, and leaves later writes of others alone. */
 function inverseOf(
-  { scope, plan }: PreparedUndo,
+  prepared: PreparedUndo,
   flags: UndoFlags,
-  { before, last }: { readonly before: bigint; readonly last: bigint | undefined },
+  { before, last }: { readonly before: bigint; readonly last: bigint },
 ): string {
-  const isNamespace = scope.kind === 'namespace';
-  // What controllers have created since must not outlive a Namespace that is deleted again.
-  const until = isNamespace && plan.bringsBackNamespace ? undefined : last;
+  const { scope } = prepared;
   const options = scoped(scope, {
     ...{
-      'etcd-prefix': isNamespace ? scope.etcdPrefix : flags.etcdPrefix,
+      'etcd-prefix': scope.kind === 'namespace' ? scope.etcdPrefix : flags.etcdPrefix,
       to: before,
-      until,
+      // What controllers have created since must not outlive a Namespace that is deleted again.
+      until: isWholeNamespace(prepared) ? undefined : last,
       overwrite: true,
       prune: true,
     },
@@ -173,6 +180,9 @@ function inverseOf(
   });
   return undoCommand(flags, options);
 }
+
+const isWholeNamespace = ({ scope, plan }: PreparedUndo): boolean =>
+  scope.kind === 'namespace' && plan.bringsBackNamespace;
 
 function scoped(
   { kind, text }: Pick<GivenScope, 'kind' | 'text'>,

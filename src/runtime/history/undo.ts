@@ -84,9 +84,15 @@ async function changedUntil(
       `--until is revision ${revision}, which is not after revision ${after} of --to`,
     );
   const keys = new KeyPlaces();
+  const [DELETED, PRESENT] = [0, 1];
   for await (const { events } of revisionsIn({ after, last: revision }, ancestry, selection, history))
-    for (const { key } of events) keys.add(key, hashOf(key));
-  return { revision, has: (key) => keys.find(key, hashOf(key)) >= 0 };
+    for (const { key, change } of events)
+      keys.setPlace(keys.add(key, hashOf(key)), change === 'deleted' ? DELETED : PRESENT);
+  const existed = (key: Buffer): boolean | null => {
+    const number = keys.find(key, hashOf(key));
+    return number < 0 ? null : keys.placeOf(number) === PRESENT;
+  };
+  return { revision, existed };
 }
 
 function databasesOf({ members }: PublishedView): Parameters<typeof checkQuota>[1] {
