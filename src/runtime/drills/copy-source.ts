@@ -6,13 +6,13 @@ import { isDamage } from '../../backup/errors.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { restoreAsRecovery } from '../../backup/restore/recovery-restore.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
-import { planRestore } from '../../backup/restore/restore-plan.ts';
 import { checkSnapshotFile, readSnapshotFile } from '../../backup/restore/snapshot-check.ts';
 import { describeError, hintOf } from '../../base/errors.ts';
 import { printable } from '../../base/printable-text.ts';
 import { type ArchiveLocation, isInS3, openArchiveToRead } from '../archive/archive-place.ts';
 import { createWorkDirectory, withRestoreErrors } from '../machine/local-work-directory.ts';
 import { CopyError } from './copy-error.ts';
+import { planWholeRestore } from './copy-holes.ts';
 import type { Original } from './copy-original.ts';
 
 /*
@@ -100,7 +100,7 @@ async function fromArchive(
   { view, isOwn }: Original & { readonly isOwn: boolean },
   signal: AbortSignal,
 ): Promise<CopySource> {
-  const plan = await planRestore(archive, { kind: 'head' }, { nowMs: Date.now(), signal });
+  const plan = await planWholeRestore(archive, signal);
   const isCurrent =
     view?.archive?.id === archive.id && view.epoch?.number === plan.ancestry.epoch.document.epoch;
   const archived = isCurrent ? BigInt(view.archive?.archivedRevision ?? 0) : 0n;

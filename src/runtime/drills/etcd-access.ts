@@ -12,7 +12,7 @@ export interface OpenAccess {
 }
 
 /**
- * Starts a proxy on loopback that follows the scheduler's cluster. The proxy has no credentials and passes TLS through,
+ * Starts a proxy on loopback that follows the scheduler's cluster. The proxy passes TLS through and lends no certificate,
  * so its port gives other users of this machine nothing that the members' ports do not.
  */
 export async function openEtcdAccess(api: SchedulerClient, passwordFile?: string): Promise<OpenAccess> {
@@ -20,7 +20,7 @@ export async function openEtcdAccess(api: SchedulerClient, passwordFile?: string
   const { identity, password } = await operatorCredentials(api, view, passwordFile);
   const { begin: port, release } = await claimPortRange(1, createSystemRandom());
   const gateway = await startClientGateway({ host: '127.0.0.1', port }).finally(release);
-  gateway.follow(view.scheduler.url);
+  gateway.follow(view.scheduler.url, identity);
   const access: EtcdAccess = {
     url: `${identity === null ? 'http' : 'https'}://127.0.0.1:${port}`,
     tls: identity && {
