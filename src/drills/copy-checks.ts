@@ -1,5 +1,6 @@
 import { formatAge, formatDuration } from '../base/duration.ts';
 import { countOf } from '../base/quantities.ts';
+import type { PublishedView } from '../protocol/api/view.ts';
 import type { Evidence } from './accounting.ts';
 import { type DataDigest, digestData } from './data-digest.ts';
 import { type Connect, withClient } from './drill-client.ts';
@@ -8,12 +9,16 @@ import type { CopySite } from './drill-site.ts';
 import { type Patience, until } from './patience.ts';
 import type { CopyChecks } from './run-drill.ts';
 
+/** The scheduler may find a way out when it has read another source. */
+const STUCK_MS_MAX = 10_000;
+
 /** Checks the operator's data and the recovery's report, and plays the operator if the scheduler asks for one. */
 export function createCopyChecks(site: CopySite, connect: Connect): CopyChecks {
   /** The data after one drill is the data before the next. */
   let data: DataDigest | null = null;
   let knownReports: readonly string[] = [];
   let approval: string | null = null;
+  let stuckSinceMs: number | null = null;
   const digest = (patience: Patience): Promise<DataDigest> =>
     withClient(connect(), (client) => digestData(client, patience));
   const reports = (patience: Patience) => until(patience, 'the recoveries’ reports', () => site.recoveries());
@@ -24,16 +29,17 @@ export function createCopyChecks(site: CopySite, connect: Connect): CopyChecks {
       knownReports = (await reports(patience)).map(({ id }) => id);
       approval = null;
     },
-    onView: async ({ recovery: { outlook }, space }) => {
-      if (outlook?.state === 'stuck')
-        throw new DrillError('unrepairable', 'the scheduler cannot recover the cluster');
-      if (space?.relief?.stage === 'fruitless')
-        throw new DrillError('unrepairable', 'the scheduler cannot free enough space');
-      if (outlook?.state !== 'asking' || approval !== null) return;
+    onView: async (view) => {
+      const { outlook } = view.recovery;
+      const deadEnd = deadEndIn(view);
+      stuckSinceMs = deadEnd === null ? null : (stuckSinceMs ?? view.atMs);
+      if (stuckSinceMs !== null && view.atMs - stuckSinceMs > STUCK_MS_MAX)
+        throw new DrillError('unrepairable', `the scheduler has given up: ${deadEnd}`);
+      if (outlook?.state !== 'asking') return;
       // If the scheduler refuses, it has stopped asking or the next status will ask again.
       approval = await site.faults.approveRecovery().then(
         () => `The scheduler asked, and the drill approved at once: ${outlook.message}`.slice(0, 500),
-        () => null,
+        () => approval,
       );
     },
     conclude: async ({ timeouts = [], note }, patience) => {
@@ -59,14 +65,18 @@ export function createCopyChecks(site: CopySite, connect: Connect): CopyChecks {
           note ?? null,
           approval ?? approvalInProduction(recovery, production['auto-reseed-max-loss']),
         ].filter((text) => text !== null),
-        problems: intact
-          ? []
-          : [
-              `the data has changed: it had ${countOf(before?.keys ?? 0, 'key')} with ${before?.bytes} bytes, and now has ${countOf(after.keys, 'key')} with ${after.bytes} bytes`,
-            ],
+        problems: intact ? [] : [`the data has changed: ${amountOf(before)} before, ${amountOf(after)} now`],
       };
     },
   };
+}
+
+const amountOf = (data: DataDigest | null): string =>
+  `${countOf(data?.keys ?? 0, 'key')} with ${countOf(data?.bytes ?? 0, 'byte')}`;
+
+function deadEndIn({ recovery: { outlook }, space }: PublishedView): string | null {
+  if (outlook?.state === 'stuck') return outlook.message;
+  return space?.relief?.stage === 'fruitless' ? 'it cannot free enough space in the database' : null;
 }
 
 function approvalInProduction(

@@ -23,7 +23,7 @@ export interface DrillPermit {
   readonly lease: string | null;
   /** Aborts, with an `Error` that gives the reason, if somebody else ends the drill. */
   readonly signal: AbortSignal;
-  /** Called exactly once, however the drill ends. */
+  /** Called exactly once, however the drill ends. It never rejects. */
   end(report: DrillReport): Promise<void>;
 }
 

@@ -1,4 +1,3 @@
-import { orAborted } from '../base/deadline.ts';
 import { formatDuration } from '../base/duration.ts';
 import { describeError, hasCode } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
@@ -11,7 +10,8 @@ import { type Connect, withClient } from './drill-client.ts';
 import { createLoad, type DrillLoad } from './drill-load.ts';
 import type { DrillSite, Faults } from './drill-site.ts';
 import type { Ledger } from './ledger.ts';
-import { type Patience, until } from './patience.ts';
+import { type Patience, STATUS_POLL_MS, until } from './patience.ts';
+import { isAtFullStrength } from './repairs.ts';
 import { type Course, type DrillProgress, stage } from './staging.ts';
 
 /** The limits whose violation fails a drill. */
@@ -93,7 +93,11 @@ export async function runDrill<Offered extends Faults>(
     problems: [],
   };
   try {
-    const before = await orAborted(signal, site.view());
+    const starting = { clock, signal, waitMsMax: WAIT_MS_MIN, pollMs: STATUS_POLL_MS };
+    const before = await until(starting, 'a healthy cluster', async () => {
+      const view = await site.view();
+      return isAtFullStrength(view) && view.members.some(({ leader }) => leader) && view;
+    });
     const etcdVersion = before.members.find(({ leader }) => leader)?.etcdVersion ?? null;
     report = { ...report, size: before.size, etcdVersion };
     const patience = patienceFor(clock, before, signal);
@@ -122,9 +126,7 @@ export async function runDrill<Offered extends Faults>(
     await load.stop();
   }
   report = judged(report, course, world.objectives);
-  await permit.end(report).catch((error: unknown) => {
-    world.progress.happened(`the report is not in the history: ${describeError(error)}`, null);
-  });
+  await permit.end(report);
   return { report, ledger: load.ledger };
 }
 
