@@ -57,7 +57,11 @@ test('an issued certificate works as printed, until it is revoked', async (conte
 test('the CA is replaced without locking out a client', async (context) => {
   const trial = await startTlsTrial(context);
   trial.start('--tls=required', '--archive', trial.archive);
-  const clients = await trial.startClients();
+  await trial.inStage('closed');
+  let revision = 0n;
+  const writer = await trial.startWriter((_, written) => {
+    revision = BigInt(written);
+  });
   const before = await trial.issue('alice');
   const oldKeys = keyFilesOf(trial);
   await trial.command('tls', 'rotate-ca');
@@ -78,6 +82,8 @@ test('the CA is replaced without locking out a client', async (context) => {
   await expectRefused({ flags: [...before.flags, ...trust] }, after, seats);
   await until('the old key to be deleted', PHASE_MS_MAX, () => keyFilesOf(trial).length === 1);
   expect(keyFilesOf(trial)).not.toEqual(oldKeys);
-  await trial.awaitArchived(await clients.awaitWrites(10));
-  expect(await clients.lostWrites()).toEqual([]);
+  await writer.awaitWrite();
+  await writer.stop();
+  await trial.awaitArchived(revision);
+  await trial.expectAllWrites(await trial.inStage('closed'), writer.ledger);
 });

@@ -47,11 +47,11 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
   ): Promise<void> => {
     const named = idsOf(tls);
     if (tls?.wantsAuthority !== true || named.some((id) => id === created)) created = null;
-    let lost: unknown = null;
+    const lost: AuthorityError[] = [];
     for (const id of named) {
       await keys.load(id).catch((error: unknown) => {
         if (!(error instanceof AuthorityError) || error.code !== 'ca-key-missing') throw error;
-        if (id === tls?.signer?.id || id === named.at(-1)) lost = error;
+        if (id === tls?.signer?.id || id === named.at(-1)) lost.push(error);
       });
       lookedFor.add(id);
     }
@@ -59,7 +59,7 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
       created = (await keys.create(tls.signer?.id ?? null)).id;
       log.info('certificate authority created', { id: created });
     }
-    if (lost !== null) throw lost;
+    if (lost[0] !== undefined) throw lost[0];
     if (isComplete && created === null) await keys.keepOnly(named);
   };
   const finish = (error: unknown): void => {
