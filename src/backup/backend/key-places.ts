@@ -51,15 +51,14 @@ export class KeyPlaces {
     this.#places[number] = place;
   }
 
-  /** Returns the indexes of the keys that have a place, in the order of the keys. */
-  sorted(): Uint32Array {
-    const placed = Uint32Array.from({ length: this.#count }, (_, number) => number).filter(
-      (number) => this.placeOf(number) !== NO_PLACE,
-    );
+  /** Returns the places of the keys that have one, in the order of the keys. */
+  sortedPlaces(): Uint32Array {
+    const numbers = new Uint32Array(this.#count).map((_, number) => number);
     const bytes = this.#bytes;
-    return placed.sort((left, right) =>
+    numbers.sort((left, right) =>
       bytes.compare(bytes, this.#end(right - 1), this.#end(right), this.#end(left - 1), this.#end(left)),
     );
+    return numbers.map((number) => this.placeOf(number)).filter((place) => place !== NO_PLACE);
   }
 
   /** Finds the hash table entry for the key. If the key is absent, finds the empty entry in which to insert it. */

@@ -18,7 +18,7 @@ interface Reading {
   readonly signal: AbortSignal;
 }
 
-export interface KeyChange extends Entry, Pick<EtcdEvent, 'keyValue'> {
+export interface KeyChange extends Pick<Entry, 'key' | 'value'>, Pick<EtcdEvent, 'keyValue'> {
   readonly change: Change;
 }
 
@@ -149,16 +149,11 @@ export async function* revisionsIn(
       if (archived.revision !== done + 1n || done === last) continue;
       done = archived.revision;
       const events: KeyChange[] = [];
-      for (const { type, ...event } of archived.events.map(readEvent)) {
-        const key = bufferOf(event.key);
-        const put = event.version === 1n ? 'created' : 'changed';
+      for (const { type, key: bytes, value, version, keyValue } of archived.events.map(readEvent)) {
+        const key = bufferOf(bytes);
+        const put = version === 1n ? 'created' : 'changed';
         if (selection.has(key))
-          events.push({
-            ...event,
-            key,
-            value: bufferOf(event.value),
-            change: type === 'put' ? put : 'deleted',
-          });
+          events.push({ change: type === 'put' ? put : 'deleted', key, value: bufferOf(value), keyValue });
       }
       if (events.length > 0)
         yield { kind: 'changes', revision: done, atMs: receivedAtMs(batch, archived), events };

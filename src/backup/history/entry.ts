@@ -11,11 +11,9 @@ export interface Entry extends KeyValueFields {
 export const bufferOf = (bytes: Uint8Array): Buffer =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-export const asEntry = (fields: KeyValueFields): Entry => ({
-  ...fields,
-  key: bufferOf(fields.key),
-  value: bufferOf(fields.value),
-});
+export function asEntry({ key, value, createRevision, modRevision, version, lease }: KeyValueFields): Entry {
+  return { key: bufferOf(key), value: bufferOf(value), createRevision, modRevision, version, lease };
+}
 
 /** Decodes an `mvccpb.KeyValue`. */
 export const entryOf = (record: Uint8Array): Entry => asEntry(fieldsOf(record));

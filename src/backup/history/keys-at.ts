@@ -22,7 +22,6 @@ export interface PastKeys extends AsyncIterable<Entry> {
   readonly count: number;
   /** The full backups that could not be used. An older one took their place. */
   readonly skipped: readonly SkippedFull[];
-  find(key: Buffer): Promise<Entry | null>;
   /** Closes the temporary file. */
   close(): Promise<void>;
 }
@@ -35,49 +34,48 @@ type Note = (key: Buffer, record: Uint8Array | null) => Promise<void>;
  * keys are kept in memory. Rejects with a `RestoreError` (`unreachable`) if the archive is too damaged.
  */
 export async function keysAt(selection: Selection, options: KeysAtOptions): Promise<PastKeys> {
-  const { plan, work } = options;
+  const { plan, work, signal } = options;
   const skipped = [...plan.skipped];
   for (const full of plan.fulls) {
     const file = await work.newFile('result');
     const records = new RecordSpool(file);
-    const places = new KeyPlaces();
-    const note: Note = async (key, record) =>
-      places.setPlace(places.add(key, hashOf(key)), record === null ? NO_PLACE : await records.add(record));
     try {
-      const after = await readFullKeys(full, selection, note, options);
-      for await (const { events } of revisionsIn(
-        { after, last: plan.revision },
-        plan.ancestry,
-        selection,
-        options,
-      ))
-        for (const { key, change, keyValue } of events)
-          await note(key, change === 'deleted' ? null : keyValue);
+      const order = await collect(full, selection, records, options);
+      return {
+        count: order.length,
+        skipped,
+        async *[Symbol.asyncIterator]() {
+          for (const place of order) {
+            signal.throwIfAborted();
+            yield entryOf(await records.read(place));
+          }
+        },
+        close: async () => await file.remove(),
+      };
     } catch (error) {
       await file.remove();
       if (!isUnusableFull(error)) throw error;
       skipped.push({ full: full.name, why: describeError(error) });
-      continue;
     }
-    const order = places.sorted();
-    const read = async (place: number): Promise<Entry> => entryOf(await records.read(place));
-    return {
-      count: order.length,
-      skipped,
-      async *[Symbol.asyncIterator]() {
-        for (const number of order) {
-          options.signal.throwIfAborted();
-          yield await read(places.placeOf(number));
-        }
-      },
-      find: async (key) => {
-        const place = places.placeOf(places.find(key, hashOf(key)));
-        return place === NO_PLACE ? null : await read(place);
-      },
-      close: async () => await file.remove(),
-    };
   }
   throw noUsableFull(plan, skipped);
+}
+
+/** Adds every version of the selected keys to `records`. Returns the numbers of the latest ones, in key order. */
+async function collect(
+  full: Full,
+  selection: Selection,
+  records: RecordSpool,
+  options: KeysAtOptions,
+): Promise<Uint32Array> {
+  const { ancestry, revision: last } = options.plan;
+  const places = new KeyPlaces();
+  const note: Note = async (key, record) =>
+    places.setPlace(places.add(key, hashOf(key)), record === null ? NO_PLACE : await records.add(record));
+  const after = await readFullKeys(full, selection, note, options);
+  for await (const { events } of revisionsIn({ after, last }, ancestry, selection, options))
+    for (const { key, change, keyValue } of events) await note(key, change === 'deleted' ? null : keyValue);
+  return places.sortedPlaces();
 }
 
 /** Returns the revision of the full backup. */

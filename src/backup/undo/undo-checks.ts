@@ -1,8 +1,7 @@
 import { formatBytes } from '../../base/quantities.ts';
 import type { EtcdStatus } from '../../etcd/port.ts';
 import type { UndoClient } from '../../etcd/undo-port.ts';
-import { bufferOf } from '../history/entry.ts';
-import type { PastKeys } from '../history/keys-at.ts';
+import { bufferOf, type Entry } from '../history/entry.ts';
 import { namespaceKeyOf } from '../history/kubernetes-keys.ts';
 import { metaOf } from '../history/kubernetes-objects.ts';
 import type { Scope } from '../history/selection.ts';
@@ -14,10 +13,12 @@ type NamespaceScope = Scope & { readonly kind: 'namespace' };
 /** @param mayBeAbsent whether the undo may go back to a moment before the namespace was created */
 export async function checkPastNamespace(
   { text: name, etcdPrefix }: NamespaceScope,
-  past: PastKeys,
+  past: AsyncIterable<Entry>,
   { revision, mayBeAbsent }: { readonly revision: bigint; readonly mayBeAbsent: boolean },
 ): Promise<void> {
-  const entry = await past.find(namespaceKeyOf(etcdPrefix, name));
+  const key = namespaceKeyOf(etcdPrefix, name);
+  let entry: Entry | null = null;
+  for await (const each of past) if (each.key.equals(key)) entry = each;
   if (entry === null ? mayBeAbsent : metaOf(entry.value)?.isTerminating !== true) return;
   const what =
     entry === null

@@ -84,7 +84,7 @@ function commandFor(
   // A revision alone means the newest epoch, but a time in `--to` may have selected another.
   const epoch = flags.epoch ?? (flags.to === 'head' ? undefined : period.ancestry.epoch.document.epoch);
   if (group.kind === 'namespace') {
-    const etcdPrefix = etcdPrefixes.length > 1 ? group.etcdPrefix : flags.etcdPrefix;
+    const etcdPrefix = etcdPrefixes.length > 1 ? group.etcdPrefix || '/' : flags.etcdPrefix;
     return undoCommand(
       flags,
       optionsText({ namespace: group.name, 'etcd-prefix': etcdPrefix, to: before, epoch }),

@@ -167,7 +167,7 @@ function inverseOf(
   const { scope } = prepared;
   const options = scoped(scope, {
     ...{
-      'etcd-prefix': scope.kind === 'namespace' ? scope.etcdPrefix : flags.etcdPrefix,
+      'etcd-prefix': scope.kind === 'namespace' ? scope.etcdPrefix || '/' : flags.etcdPrefix,
       to: before,
       // What controllers have created since must not outlive a Namespace that is deleted again.
       until: isWholeNamespace(prepared) ? undefined : last,

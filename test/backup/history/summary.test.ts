@@ -9,16 +9,9 @@ function deletionsIn(steps: readonly Step[]): string[] {
   const summary = createSummary(60_000, ['/registry']);
   for (const [at, [second, change, keys, value = {}]] of steps.entries()) {
     const revision = BigInt(at + 2);
-    const fields = {
-      change,
-      createRevision: 0n,
-      modRevision: revision,
-      version: 0n,
-      lease: 0n,
-      keyValue: Buffer.of(),
-    };
     const events = keys.map((key) => ({
-      ...fields,
+      change,
+      keyValue: Buffer.of(),
       key: Buffer.from(key),
       value: Buffer.from(JSON.stringify(value)),
     }));
