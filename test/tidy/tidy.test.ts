@@ -51,6 +51,7 @@ describe('the project', () => {
       'scripts',
       'sim',
       'tidy',
+      'tls',
     ];
     for (const folder of foldersOf('test')) expect([...known, ...whole]).toContain(folder);
   });

@@ -1,3 +1,4 @@
+import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { COMMAND_CHARACTERS_MAX, UNDO_PATH, type UndoNotice } from '../../protocol/api/undo.ts';
@@ -76,13 +77,14 @@ async function write(
   const notice = { command, revisionBefore: String(before) };
   await notify(scheduler, { ...notice, stage: 'writing', keys: plan.count });
   remark(`The cluster is at revision ${before}.`);
+  const clock = createSystemClock();
   const result: UndoResult = { outcomes: new Map(), lastRevision: null };
   const progress = progressOn(process.stderr, { isWanted: process.stderr.isTTY === true });
   const onProgress = (done: number): void =>
     progress.step({ step: 'writing', done, total: plan.count, unit: 'keys' });
   const failure = await writeUndo(plan, result, {
     client,
-    clock: createSystemClock(),
+    clock,
     onProgress,
     signal,
   }).then(
@@ -99,7 +101,9 @@ async function write(
   const last =
     failure === null
       ? result.lastRevision
-      : await client.revision(AbortSignal.timeout(LAST_REVISION_MS)).catch(() => result.lastRevision);
+      : await withDeadline(clock, LAST_REVISION_MS, new AbortController().signal, (limited) =>
+          client.revision(limited),
+        ).catch(() => result.lastRevision);
   const inverse =
     isOwnArchive && last !== null && last > before ? inverseOf(prepared, flags, { before, last }) : null;
   report(prepared, { ...result, before, inverse }, flags);
