@@ -63,6 +63,7 @@ export interface Authorities {
   revocationList(authority: string, serials: readonly string[]): Promise<string>;
 }
 
+/** The key of a CA is not at hand. */
 export class AuthorityError extends CodedError<
   /** No intact copy of a CA's key exists. */
   | 'ca-key-missing'

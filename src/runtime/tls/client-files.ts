@@ -11,6 +11,7 @@ export interface ClientFiles {
   readonly key: string;
 }
 
+/** `etcd-mesos tls issue` cannot write its files. */
 export class ClientFilesError extends CodedError<'file-exists' | 'not-writable'> {}
 
 export function clientPathsOf(directory: string, name: string): ClientFiles {
