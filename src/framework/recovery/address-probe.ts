@@ -3,8 +3,9 @@ import type { Clock } from '../../base/ports.ts';
 import { peerUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
 import type { Members } from '../../protocol/members-port.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { peerSchemeOf } from '../../protocol/tls/member-tls.ts';
 import type { AddressState } from '../../reconcile/recovery/requests.ts';
-import type { RecoveryPorts } from './recovery-ports.ts';
+import type { PortAnswer, RecoveryPorts } from './recovery-ports.ts';
 
 export interface ProbePorts {
   readonly clock: Clock;
@@ -21,18 +22,25 @@ export async function probeAddresses(
   clusterId: string | null,
   signal: AbortSignal,
 ): Promise<AddressState> {
-  // The peer port reports the cluster ID even if etcd has no quorum or requires authentication.
-  const peer = await ports.recovery.probe(`${peerUrlOf(seat)}/members`, signal);
+  const peer = await probePeerPort(ports, seat, signal);
+  if (peer.kind === 'responds' && peer.publicKey !== undefined) {
+    const granted = seat.tls?.grant?.publicKey;
+    if (granted === undefined) return 'unknown';
+    if (granted === peer.publicKey) return 'answers';
+  }
   if (peer.kind === 'responds' && clusterId !== null && peer.clusterId === clusterId) return 'answers';
-  if (
-    peer.kind === 'responds' &&
-    peer.publicKey !== undefined &&
-    peer.publicKey === seat.tls?.grant?.publicKey
-  )
-    return 'answers';
   if (peer.kind === 'silent') return 'frozen';
   // Report `closed` only if the supervisor is gone too, because a running supervisor could start etcd again.
   return peer.kind !== 'unknown' && (await isSupervisorGone(ports, seat, signal)) ? 'closed' : 'unknown';
+}
+
+/** The peer port reports the cluster ID even if etcd has no quorum or requires authentication. */
+async function probePeerPort({ recovery }: ProbePorts, seat: Seat, signal: AbortSignal): Promise<PortAnswer> {
+  const answer = await recovery.probe(`${peerUrlOf(seat)}/members`, signal);
+  if (answer.kind !== 'foreign' || seat.tls === undefined) return answer;
+  // During a switch, etcd may still run with the other scheme.
+  const stage = peerSchemeOf(seat) === 'https' ? 'open' : 'closed';
+  return await recovery.probe(`${peerUrlOf({ ...seat, tls: { stage } })}/members`, signal);
 }
 
 async function isSupervisorGone(

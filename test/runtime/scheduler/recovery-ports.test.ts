@@ -17,6 +17,7 @@ test('a probe tells the states of a port apart', async () => {
   expect(await probe('members')).toEqual({ kind: 'responds', clusterId: 'abc' });
   const kinds = { ssh: 'foreign', 404: 'foreign', 503: 'unknown', reset: 'unknown', silent: 'silent' };
   for (const [path, kind] of Object.entries(kinds)) expect(await probe(path), path).toEqual({ kind });
+  expect(await probePort(`https://${host}/members`, never)).toEqual({ kind: 'foreign' });
   close();
   expect(await probe('members')).toEqual({ kind: 'refused' });
 });
