@@ -1,4 +1,4 @@
-import { checkServerIdentity } from 'node:tls';
+import { X509Certificate } from 'node:crypto';
 import { type ChannelOptions, Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
 import { jsonOf, readBody } from '../base/body.ts';
 import { withDeadline } from '../base/deadline.ts';
@@ -325,8 +325,14 @@ function connect(url: string, identity: ClientIdentity | null, options: ChannelO
   if (protocol !== 'https:') return new Client(target, credentials.createInsecure(), options);
   const pem = (part: keyof ClientIdentity) => (identity?.[part] ? Buffer.from(identity[part]) : null);
   const secure = credentials.createSsl(pem('ca'), pem('key'), pem('cert'), {
-    checkServerIdentity: (_name, certificate) => checkServerIdentity(withoutBrackets(hostname), certificate),
+    checkServerIdentity: (_name, { raw }) => checkName(new X509Certificate(raw), withoutBrackets(hostname)),
   });
   // grpc-js would send an IP address as the server name, which TLS forbids. etcd ignores the name.
   return new Client(target, secure, { ...options, 'grpc.ssl_target_name_override': 'etcd' });
+}
+
+function checkName(certificate: X509Certificate, host: string): Error | undefined {
+  const isAddress = /^[\d.]+$|:/.test(host);
+  const match = isAddress ? certificate.checkIP(host) : certificate.checkHost(host, { subject: 'never' });
+  return match === undefined ? new Error(`the server’s certificate is not for ${host}`) : undefined;
 }

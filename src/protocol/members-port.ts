@@ -48,9 +48,13 @@ export function pinOf({ task, tls }: Pick<Seat, 'task' | 'tls'>): string | undef
   return tls?.key?.task === task ? tls.key.publicKey : undefined;
 }
 
-/**
- * A request to a supervisor failed. `unreachable` means that the connection failed or was lost. `malformed` means that
- * the response matches no known protocol version, or that the supervisor rejected the request. `closed` means that it
- * demands a certificate, or refuses the one that it got.
- */
-export class MembersError extends CodedError<'unreachable' | 'malformed' | 'closed' | 'aborted'> {}
+/** A request to a supervisor failed. */
+export class MembersError extends CodedError<
+  /** The connection failed or was lost. */
+  | 'unreachable'
+  /** The response matches no known protocol version, or the supervisor rejected the request. */
+  | 'malformed'
+  /** The supervisor demands a certificate, or refuses the one that it got. */
+  | 'closed'
+  | 'aborted'
+> {}

@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -21,9 +21,12 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
   ([, binary]) => {
     let directory = '';
     let archive = '';
+    /** Too long for the path of a Unix socket. */
+    const workPlace = (): string => join(directory, 'long'.repeat(30));
     beforeEach(async () => {
       directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-verify-'));
       archive = join(directory, 'archive');
+      await mkdir(workPlace());
     });
     afterEach(async () => await rm(directory, { recursive: true }));
 
@@ -55,7 +58,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
           ...['backup', 'verify', '--archive', archive, '--start', '--etcd', binary.path],
           ...['--etcdutl', restoreProgram(binary) ?? '', ...args],
         ],
-        {},
+        { TMPDIR: workPlace() },
         null,
         TIMEOUT_MS,
       );
@@ -72,7 +75,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       const failing = join(directory, 'failing');
       await writeFile(
         failing,
-        `#!/bin/sh\n[ "$1" = --version ] && exec '${binary.path}' --version\nexit 1\n`,
+        `#!/bin/sh\n[ "$1" = --version ] && exec '${binary.path}' --version\necho "$@" > "$0.args"\nexit 1\n`,
         {
           mode: 0o755,
         },
@@ -85,6 +88,8 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         ),
         expect.stringContaining('failed to start on the restored data'),
       ]);
+      const listeners = (await readFile(`${failing}.args`, 'utf8')).match(/--listen\S+/g);
+      expect(listeners).toEqual(['--listen-peer-urls=unix://peer:0', '--listen-client-urls=unix://client:0']);
       const json = await verify('--etcd', failing, '--json');
       expect(JSON.parse(json.stdout)).toMatchObject({
         epochs: [{ epoch: 1 }],

@@ -1,8 +1,9 @@
 import { once } from 'node:events';
 import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { connect } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { createEtcdClient } from '../../src/etcd/client.ts';
 import { createKeyPair } from '../../src/protocol/api/tls.ts';
 import { peerUrlOf, supervisorUrlOf } from '../../src/protocol/launch.ts';
 import type { MemberStatus } from '../../src/protocol/member-status.ts';
@@ -11,11 +12,12 @@ import { createConnector } from '../../src/runtime/http/connector.ts';
 import { probePort } from '../../src/runtime/scheduler/port-probe.ts';
 import { etcdBinaries } from '../real-etcd/binaries.ts';
 import { createSupervisedMember, resume, type SupervisedMember } from '../real-etcd/supervised-member.ts';
-import { until } from '../wait.ts';
+import { clock, until } from '../wait.ts';
 import { ask, canWrite } from './requests.ts';
 import { createTestAuthority, EXPIRED_MS, type TestAuthority } from './test-authority.ts';
 
 const PLAIN = {};
+const TLS_HANDSHAKE = Buffer.of(0x16, 0x03);
 const within = (): AbortSignal => AbortSignal.timeout(10_000);
 
 describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as const))(
@@ -73,6 +75,13 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         expect((await ask(supervisor, caller, '/v1/status')).status).toBe(caller === PLAIN ? 426 : 401);
       }
       expect(await canWrite(client, valid)).toBe(true);
+      const byOtherName = createEtcdClient(
+        { url: `https://localhost:${client}`, identity: () => valid },
+        clock,
+      );
+      await expect(byOtherName.status(within()).finally(byOtherName.close)).rejects.toMatchObject({
+        code: 'unavailable',
+      });
       expect((await ask(supervisor, valid, '/v1/status')).status).toBe(200);
       expect((await ask(peer, valid, '/members')).status).toBe(0);
       const own = await readFile(fileOf('peer.pem'), 'utf8');
@@ -183,6 +192,21 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       const { ca } = await (await createTestAuthority()).client('other');
       await expect(statusWith({ ...valid, ca })).rejects.toThrow('not trusted');
       await expect(statusWith(null)).rejects.toThrow('requires TLS');
+    });
+
+    test('a closed member asks the scheduler for the archive over TLS, although its URL is http', async (context) => {
+      await deliver('closed');
+      const first = Promise.withResolvers<Buffer>();
+      const server = createServer((socket) =>
+        socket.once('data', first.resolve).on('error', () => undefined),
+      );
+      await once(server.listen(0, '127.0.0.1'), 'listening');
+      context.onTestFinished(() => void server.close());
+      const schedulerUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+      const job = { kind: 'build', source: { kind: 'initial-snapshot' }, raiseAbove: null } as const;
+      const access = { schedulerUrl, ticket: 'the-ticket', sentAtMs: 0 };
+      await member.order({ kind: 'run-job', args: { id: 'job', job } }, { access });
+      expect((await first.promise).subarray(0, 2)).toEqual(TLS_HANDSHAKE);
     });
 
     test('nothing is sent to a supervisor that lacks the pinned key', async () => {
