@@ -174,5 +174,5 @@ export function isReported(
   const { loss, file, servedUntilMs } = resultOf(report);
   const isInBound =
     loss.kind === 'possible' && atMs >= servedUntilMs - (loss.boundMs ?? Number.POSITIVE_INFINITY);
-  return isInBound && version > BigInt(file.revision);
+  return (isInBound || loss.kind === 'requested') && version > BigInt(file.revision);
 }

@@ -35,9 +35,10 @@ async function startMember(context: TestContext, name: string, signer: FakeAutho
   const mutual = { ca: ours.ca, requestCert: true };
   const own = { ...mutual, ...(await ours.issue('server', 'member', HOST)) };
   const forClients = { ...mutual, ...(await signer.issue('server', 'member', HOST)), allowHTTP1: true };
-  const etcd = createSecureServer(forClients, async (incoming, response) => {
+  const etcd = createSecureServer(forClients, (incoming, response) => {
     const user = (incoming.socket as TLSSocket).getPeerCertificate().subject.CN;
-    response.end(`${incoming.scheme ?? 'HTTP/1'} ${user} ${await text(incoming).catch(() => '')}`);
+    const respond = (body: string) => response.end(`${incoming.scheme ?? 'HTTP/1'} ${user} ${body}`);
+    text(incoming).then(respond, () => undefined);
   });
   const supervisor = createHttpsServer(own, (_, response) =>
     response.end(JSON.stringify(supervisorStatus(name))),
@@ -55,10 +56,10 @@ async function startScheduler(context: TestContext, view: EndpointView) {
     const dates = { notAfterMs: clock.wallMs() + 3_000_000, renewAtMs: clock.wallMs() + 1_000_000 };
     return { name: 'kube', certificate, ca: ours.ca, authority: ours.id, serial: '1', ...dates };
   };
-  const server = createHttpServer(async (incoming, response) => {
+  const server = createHttpServer((incoming, response) => {
     const { url, headers, socket } = incoming;
     if (socket instanceof TLSSocket && headers[TOKEN_HEADER] === TOKEN)
-      return response.end(JSON.stringify(await certify(incoming)));
+      return void certify(incoming).then((answer) => response.end(JSON.stringify(answer)));
     if (JSON.stringify(headers).includes(TOKEN)) scheduler.tokensSeen += 1;
     if (url !== TRUST_PATH) return response.end(JSON.stringify({ view: scheduler.view }));
     const { knowsToken } = scheduler;

@@ -19,10 +19,9 @@ test.for([1, 7, 65_536])(
     const rewriter = new SchemeRewriter();
     nearClient.on('data', (bytes: Buffer) => nearServer.write(rewritten(bytes, size, rewriter)));
     nearServer.pipe(nearClient);
-    createServer(async (request, response) => {
-      response.end(
-        JSON.stringify([request.scheme, request.url, request.headers['long'], await text(request)]),
-      );
+    createServer((request, response) => {
+      const { scheme, url, headers } = request;
+      void text(request).then((body) => response.end(JSON.stringify([scheme, url, headers['long'], body])));
     }).emit('connection', server);
     const session = connect('http://etcd', { createConnection: () => client });
     // In UTF-8, this character ends with the byte that stands for the scheme.
