@@ -2,6 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { ClientIdentity, EtcdEndpoint } from '../src/etcd/port.ts';
 import type { LocalCluster } from '../src/local/cluster/local-cluster.ts';
 import { identify, isAlive } from '../src/local/containers/process-table.ts';
 import { type PublishedMember, type PublishedView, publishedViewSchema } from '../src/protocol/api/view.ts';
@@ -14,7 +15,7 @@ import { freePorts } from '../test/wait.ts';
 import { PROGRAM, startScheduler, stop } from './scheduler-process.ts';
 import { type TimedCluster, until, untilHealthy, untilListening } from './timed-cluster.ts';
 
-type UrlOf = (member: PublishedMember, port?: 'client' | 'supervisor') => string;
+type EndpointOf = (member: PublishedMember, port?: 'client' | 'supervisor') => EtcdEndpoint;
 
 export interface Setup {
   readonly name: string;
@@ -44,8 +45,16 @@ export async function createScheduledCluster({ home, artifact, hasTls }: Setup):
     mesos.agents.findIndex((agent) => agent.hostname === hostname);
   const tokenFile = hasTls === true ? join(directory, 'token') : null;
   if (tokenFile !== null) await writeFile(tokenFile, 'the-token-of-the-benchmark');
-  const urlOf: UrlOf = ({ host, ports }, port = 'client') =>
-    `${tokenFile === null ? 'http' : 'https'}://${host}:${ports?.[port] ?? 0}`;
+  // Finding a certificate takes time, so the first one serves for all members.
+  let root: ClientIdentity | null = null;
+  const endpointOf: EndpointOf = ({ host, ports }, port = 'client') => {
+    const url = `${tokenFile === null ? 'http' : 'https'}://${host}:${ports?.[port] ?? 0}`;
+    const identity = () => {
+      root ??= endpointAt(url).identity?.() ?? null;
+      return root;
+    };
+    return tokenFile === null ? { url } : { url, identity };
+  };
   let scheduler: ChildProcess | null = null;
   return {
     directory,
@@ -59,27 +68,27 @@ export async function createScheduledCluster({ home, artifact, hasTls }: Setup):
         ...(tokenFile === null ? [] : ['--tls=required', `--api-token-file=${tokenFile}`]),
       ]);
       await untilListening(api);
-      await untilMembersServe(api, urlOf, 3, () => true);
+      await untilMembersServe(api, endpointOf, 3, () => true);
       await until(async () => (await view(api)).endpoints.client.length === 3);
     },
     etcd: async () => {
-      const { member, etcdPid } = await follower(api, urlOf);
-      return async () => await killAndAwait(etcdPid, etcdPid, urlOf(member));
+      const { member, etcdPid } = await follower(api, endpointOf);
+      return async () => await killAndAwait(etcdPid, etcdPid, endpointOf(member));
     },
     supervisor: async () => {
-      const { member, etcdPid } = await follower(api, urlOf);
+      const { member, etcdPid } = await follower(api, endpointOf);
       const pid = mesos.tasks(agentOf(member)).find((task) => task.taskId === member.task)?.taskPid;
-      return async () => await killAndAwait(pid ?? Number.NaN, etcdPid, urlOf(member));
+      return async () => await killAndAwait(pid ?? Number.NaN, etcdPid, endpointOf(member));
     },
     agent: async () => {
-      const { member } = await follower(api, urlOf);
+      const { member } = await follower(api, endpointOf);
       await mesos.killHost(agentOf(member));
       mesos.wipe(agentOf(member));
       return async () => {
         await mesos.markGone(agentOf(member));
         await untilMembersServe(
           api,
-          urlOf,
+          endpointOf,
           1,
           ({ slot, task }) => slot === member.slot && task !== member.task,
         );
@@ -110,18 +119,18 @@ export async function startMesos(home: string | null, directory: string, agents 
   });
 }
 
-async function killAndAwait(pid: number, etcdPid: number, url: string): Promise<void> {
+async function killAndAwait(pid: number, etcdPid: number, endpoint: EtcdEndpoint): Promise<void> {
   const etcd = identify(etcdPid);
   process.kill(pid, 'SIGKILL');
   // Wait for the old etcd to exit, or it could pass the health check.
   await until(async () => etcd === null || !isAlive(etcd));
-  await untilHealthy(url);
+  await untilHealthy(endpoint);
 }
 
 /** Waits until `count` of the wanted members are placed and serve as voters. A learner fails the health check. */
 async function untilMembersServe(
   api: string,
-  urlOf: UrlOf,
+  endpointOf: EndpointOf,
   count: number,
   isWanted: (member: PublishedMember) => boolean,
 ): Promise<void> {
@@ -130,19 +139,19 @@ async function untilMembersServe(
     members = (await view(api)).members.filter((member) => member.ports !== null && isWanted(member));
     return members.length === count;
   }, VIEW_POLL_MS);
-  for (const member of members) await untilListening(urlOf(member));
-  await Promise.all(members.map((member) => untilHealthy(urlOf(member))));
+  for (const member of members) await untilListening(endpointOf(member).url);
+  await Promise.all(members.map((member) => untilHealthy(endpointOf(member))));
 }
 
 async function follower(
   api: string,
-  urlOf: UrlOf,
+  endpointOf: EndpointOf,
 ): Promise<{ readonly member: PublishedMember; readonly etcdPid: number }> {
   const member = (await view(api)).members.find(({ role, leader }) => role === 'voter' && !leader);
   if (member === undefined) throw new Error('the view has no follower');
-  const { members, close } = createConnector(endpointAt(urlOf(member)));
+  const { members, close } = createConnector(endpointOf(member));
   const status = await members
-    .status(urlOf(member, 'supervisor'), null, AbortSignal.timeout(2_000))
+    .status(endpointOf(member, 'supervisor').url, null, AbortSignal.timeout(2_000))
     .finally(close);
   const etcdPid = status.etcd?.pid ?? 0;
   if (etcdPid === 0) throw new Error(`${member.slot} is not running etcd`);

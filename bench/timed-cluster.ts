@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { createEtcdClient, createKvClient } from '../src/etcd/client.ts';
+import type { EtcdEndpoint } from '../src/etcd/port.ts';
 import { createSystemClock } from '../src/runtime/machine/clock.ts';
-import { endpointAt } from '../test/member-access.ts';
 
 /** The first deployment, or the loss of a follower's etcd, supervisor or agent. */
 export type Scenario = 'deploy' | 'etcd' | 'supervisor' | 'agent';
@@ -28,10 +28,11 @@ export async function untilListening(url: string): Promise<void> {
   });
 }
 
-/** Waits until the member at `url` completes a linearizable read. */
-export async function untilHealthy(url: string): Promise<void> {
-  await untilListening(url);
-  const client = createEtcdClient(endpointAt(url), clock);
+/** Waits until the member completes a linearizable read. */
+export async function untilHealthy(at: string | EtcdEndpoint): Promise<void> {
+  const endpoint = typeof at === 'string' ? { url: at } : at;
+  await untilListening(endpoint.url);
+  const client = createEtcdClient(endpoint, clock);
   try {
     await until(async (signal) => {
       await client.confirmQuorum(signal);
