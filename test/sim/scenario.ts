@@ -156,12 +156,10 @@ function scriptOf({ scenario = 'faults', seed, storage }: ScenarioOptions, chanc
   };
   if (scenario === 'tls') {
     const { world, play } = tlsScriptOf(seed, chance);
-    const isArchived = storage !== 'sandbox' && chance.stream('archived').chance(ARCHIVED_FRACTION);
-    const strike = (run: Run) => (storage === 'sandbox' ? Promise.resolve() : endWithDisaster(run));
-    const disturb = (run: Run) => inject(run, { lost: 0 });
     return {
-      world: { ...world, isArchived },
-      play: (run) => play({ ...run, disturb: () => disturb(run), strike: () => strike(run) }),
+      world: { ...world, isArchived: chance.stream('archived').chance(ARCHIVED_FRACTION) },
+      play: (run) =>
+        play({ ...run, disturb: () => inject(run, { lost: 0 }), strike: () => endWithDisaster(run) }),
     };
   }
   if (scenario === 'stray-reservation')
