@@ -116,7 +116,7 @@ async function expireEverything(run: TlsRun): Promise<void> {
   await world.run(awayMs - 500);
   for (const host of world.seatHosts()) if (random.chance(0.7)) world.killEtcd(host);
   const slow = random.shuffle(world.seatHosts()).slice(0, random.integer(0, world.size));
-  say(`no certificate can be stored on ${slow.join(', ') || 'no host'} for a while`);
+  if (slow.length > 0) say(`no certificate can be stored on ${slow.join(', ')} for a while`);
   world.tls?.refuseOn(slow);
   await world.run(random.between(0, 6 * world.unreachableTimeoutMs));
   world.tls?.refuseOn([]);
