@@ -183,7 +183,8 @@ async function insist(
   let sentAtMs = Number.NEGATIVE_INFINITY;
   const attend = (): boolean => {
     if (isDone()) return true;
-    if (world.schedulerRuns && world.clock.monotonicMs() - sentAtMs >= REPEAT_MS) {
+    const isRestarting = world.record()?.disruption?.kind === 'reconfigure';
+    if (world.schedulerRuns && !isRestarting && world.clock.monotonicMs() - sentAtMs >= REPEAT_MS) {
       sentAtMs = world.clock.monotonicMs();
       world.send({ kind: 'tls', verb, force: force || world.record()?.size === 1, by: 'operator' });
     }
