@@ -40,8 +40,8 @@ interface RunFlags extends Partial<ArchiveFlags> {
 const ALL = 'all';
 const COPY_OPTIONS = ['archive', 'snapshot', 'empty', 'size', 'etcdBinary', 'workDir'];
 const EXIT_CODES = `
-The exit code is 0 if every drill has passed, and 1 if one has failed, was refused
-or was aborted. It is 2 after a mistake in the command, and 130 after Ctrl-C.`;
+The exit code is 0 if every drill has passed, and 1 if one has failed, was
+refused or was aborted. It is 2 for a wrong command line, and 130 after Ctrl-C.`;
 
 export function registerRun(command: Command): void {
   command
