@@ -180,11 +180,13 @@ async function insist(
   isDone: () => boolean,
   force = false,
 ): Promise<void> {
+  const signer = world.record()?.tls?.signer?.id;
   let sentAtMs = Number.NEGATIVE_INFINITY;
   const attend = (): boolean => {
     if (isDone()) return true;
-    const isRestarting = world.record()?.disruption?.kind === 'reconfigure';
-    if (world.schedulerRuns && !isRestarting && world.clock.monotonicMs() - sentAtMs >= REPEAT_MS) {
+    // Repeating this command after it has been carried out would start another rotation.
+    const isOver = verb === 'rotate-ca' && world.record()?.tls?.authorities.every(({ id }) => id !== signer);
+    if (world.schedulerRuns && isOver !== true && world.clock.monotonicMs() - sentAtMs >= REPEAT_MS) {
       sentAtMs = world.clock.monotonicMs();
       world.send({ kind: 'tls', verb, force: force || world.record()?.size === 1, by: 'operator' });
     }
