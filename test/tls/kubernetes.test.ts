@@ -73,13 +73,18 @@ test.for([5, 6, 7])(
           trial.start(...args, '--etcd-binary', (next ?? etcd).path, '--snapshot-count=5000');
           if (next !== undefined)
             await until('the update', PHASE_MS_MAX, () => trial.command('update', 'start'));
+          await until('every member to run the version', 2 * PHASE_MS_MAX, async () => {
+            const { members } = await trial.scheduler().view();
+            return (
+              members.length === 3 &&
+              members.every(({ etcdVersion }) => etcdVersion === (next ?? etcd).version.text)
+            );
+          });
           await trial.settled(
             'the update to end',
             ({ rollout, seats }) =>
               rollout === null && seats.every(({ pinned }) => pinned.etcd.snapshotCount === 5000),
           );
-          const versions = (await trial.scheduler().view()).members.map(({ etcdVersion }) => etcdVersion);
-          expect(new Set(versions)).toEqual(new Set([(next ?? etcd).version.text]));
         },
     };
     for (const [name, event] of Object.entries(events)) {
@@ -164,6 +169,11 @@ function eventsOf(
     'the CA is replaced': async () => {
       const { authority } = await certificateOf(plane);
       await trial.command('tls', 'rotate-ca');
+      await until(
+        'the proxy to use the new CA',
+        PHASE_MS_MAX,
+        async () => (await certificateOf(plane)).authority !== authority,
+      );
       const { record } = await trial.settled(
         'the old CA to be dropped',
         ({ tls }) => tls?.change === null && tls.authorities.every(({ id }) => id !== authority),
