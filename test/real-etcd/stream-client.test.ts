@@ -51,7 +51,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
   ([, binary]) => {
     streamClientContract(async () => await startSubject(binary));
 
-    test('adding a user triggers a full backup if etcd reports its auth revision', async () => {
+    test('adding a user triggers a full backup', async () => {
       const subject = await startSubject(binary);
       const client = subject.connect();
       const { clusterId } = await client.status(never);

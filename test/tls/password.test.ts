@@ -14,21 +14,23 @@ import { PHASE_MS_MAX } from '../production/trial.ts';
 import { type EtcdBinary, restoreProgram } from '../real-etcd/binaries.ts';
 import { enableAuthentication, ROOT } from '../real-etcd/users.ts';
 import { resultOf } from '../recovery/clients.ts';
-import { loseMajority, outputOf, type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
+import { loseMajority, outputOf, type RecoveryTrial } from '../recovery/trial.ts';
 import { until } from '../wait.ts';
+import { startTlsTrial } from './closed-cluster.ts';
 
 /* etcd's authentication without TLS: the framework logs in as root with a password. */
 
 async function startWithPassword(context: TestContext, binary: EtcdBinary, password: string) {
-  const trial = await startRecoveryTrial(context, { agents: 4 });
+  const trial = await startTlsTrial(context, { agents: 4 });
   const passwordFile = join(mkdtempSync(join(trial.directory, 'secret-')), 'root-password');
   writeFileSync(passwordFile, `${password}\r\n`);
   useRootPassword(ROOT.password);
   context.onTestFinished(() => useRootPassword(null));
-  const start = () =>
+  const start = ({ path } = binary, ...args: readonly string[]) =>
     trial.start(
+      ...args,
       '--etcd-binary',
-      binary.path,
+      path,
       '--archive',
       trial.archive,
       '--etcd-password-file',
@@ -186,4 +188,30 @@ test('a wrong or outdated password stops nothing but repairs, until the file is 
   await trial.command('backup', 'now');
   expect(await clients.lostWrites()).toEqual([]);
   expect(trial.record()).toMatchObject({ epoch, seats: seats.map(({ task }) => ({ task })) });
+});
+
+test('a cluster with a password is upgraded, downgraded and then switched to TLS', async (context) => {
+  const [older, newer] = [releaseOf(context, 5), releaseOf(context, 6)];
+  const { trial, clients, start } = await startWithPassword(context, older, ROOT.password);
+  await enableAuthentication(clientUrlOf((await trial.members())[0]));
+  for (const binary of [newer, older]) {
+    await trial.scheduler().stop();
+    start(binary);
+    await trial.members();
+    await trial.command('update', 'start');
+    await until(`etcd ${binary.version.text} on all members`, 3 * PHASE_MS_MAX, async () => {
+      const { members } = await trial.scheduler().view();
+      return (
+        trial.record().rollout === null &&
+        members.every(({ etcdVersion }) => etcdVersion === binary.version.text)
+      );
+    });
+  }
+  await trial.scheduler().stop();
+  start(older, '--tls=required');
+  await trial.inStage('peers');
+  await trial.command('tls', 'close');
+  await trial.inStage('closed');
+  expect(await clients.lostWrites()).toEqual([]);
+  expect(trial.record()).toMatchObject({ epoch: { number: 1 }, authentication: true });
 });
