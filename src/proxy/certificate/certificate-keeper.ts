@@ -116,7 +116,7 @@ export class CertificateKeeper {
 
   status(): { readonly tls: NonNullable<ProxyStatus['tls']>; readonly warnings: readonly string[] } {
     const own = this.#held?.own ?? null;
-    const { allowsPlain = false } = this.#held?.trust ?? {};
+    const allowsPlain = this.#held?.trust.allowsPlain === true;
     const problem = this.#problem && `cannot get or renew the certificate: ${this.#problem}`;
     return {
       tls: {
@@ -178,6 +178,8 @@ export class CertificateKeeper {
       throw new ProxyError('wrong-framework', message);
     }
     const { ca, allowsPlain } = trust;
+    // The scheduler knows no members yet, as while it rebuilds a lost record. What it said before still holds.
+    if (allowsPlain === null) return;
     const before = ca === null && allowsPlain ? null : this.#held;
     // A scheduler that has lost the CA's key names no CA. The members still use the one that the proxy has.
     this.#keep({ trust: { ...trust, ca: ca ?? before?.trust.ca ?? null }, own: before?.own ?? null });
