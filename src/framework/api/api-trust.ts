@@ -33,7 +33,7 @@ export function trustRoute(source: {
       }
       // Once every member serves TLS, a proxy needs no plain connection, even if old clients still get one.
       const urls = (tls?.wanted === 'required' ? endpoints.secure : undefined) ?? endpoints.client;
-      const allowsPlain = policy.tls === 'off' || urls.some((url) => url.startsWith('http:'));
+      const allowsPlain = urls.length === 0 ? null : urls.some((url) => url.startsWith('http:'));
       const body = JSON.stringify({ framework: framework.name, ...trust(), allowsPlain } satisfies Trust);
       return context.body(body, 200, {
         'content-type': 'application/json',

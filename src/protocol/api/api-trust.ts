@@ -22,8 +22,8 @@ export const trustSchema = z.object({
   ca: z.string().nullable(),
   /** The ID of the CA that signs new certificates. */
   signer: z.string().nullable(),
-  /** Whether clients may connect to the members without TLS. */
-  allowsPlain: z.boolean(),
+  /** Whether clients may connect to the members without TLS. `null` while the scheduler knows no member. */
+  allowsPlain: z.boolean().nullable(),
 });
 export type Trust = z.infer<typeof trustSchema>;
 
