@@ -48,8 +48,10 @@ test('only the scheduler’s word allows plain connections, through a switch to 
   ]);
   for (const [trust, expected] of [
     [OPEN, ['plain', 'plain']],
+    [{ ...CLOSED, allowsPlain: null }, ['plain', 'plain']],
     [{ ...CLOSED, allowsPlain: true }, ['plain', 'tls']],
     [CLOSED, ['tls', 'tls']],
+    [{ ...OPEN, allowsPlain: null }, ['tls', 'tls']],
     [{ ...OPEN, framework: 'another' }, ['tls', 'tls']],
     [OPEN, ['plain', 'plain']],
   ] as const) {
