@@ -179,7 +179,7 @@ function judged(report: DrillReport, course: Course, objectives: Objectives): Dr
   return {
     ...report,
     outcome: problems.length === 0 ? 'passed' : report.outcome,
-    fault: fault?.description.slice(0, TEXT_LENGTH_MAX) ?? null,
+    fault: fault && `${fault.description}${Number.isFinite(fault.doneMs) ? '' : ' (not confirmed)'}`,
     times: {
       detectMs: since(course.detectedMs),
       actMs: since(course.actedMs),
