@@ -3,7 +3,13 @@ import { describeError } from '../../src/base/errors.ts';
 import { type Launch, PREVIOUS_PROTOCOL_VERSION, PROTOCOL_VERSION } from '../../src/protocol/launch.ts';
 import { type MemberStatus, memberStatusSchema } from '../../src/protocol/member-status.ts';
 import { type Members, MembersError, STATUS_WAIT_MS_MAX } from '../../src/protocol/members-port.ts';
-import type { Order, OrderBody, Receipt, SignedOrder } from '../../src/protocol/orders.ts';
+import {
+  ORDER_LENGTH_MAX,
+  type Order,
+  type OrderBody,
+  type Receipt,
+  type SignedOrder,
+} from '../../src/protocol/orders.ts';
 import { signTicket } from '../../src/protocol/recovery/ticket.ts';
 import { createOrderKey, type OrderKey, signOrder } from '../../src/protocol/signature.ts';
 import { prepare, starts, TOKEN } from '../member/model-member.ts';
@@ -185,7 +191,7 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
 
   test('rejects an order that is too long as malformed', async () => {
     const signed = order(prepare);
-    const tooLong = { ...signed, order: signed.order + ' '.repeat(64 * 1024) };
+    const tooLong = { ...signed, order: signed.order + ' '.repeat(ORDER_LENGTH_MAX) };
     for (const oversized of [tooLong, { ...signed, signature: 'a'.repeat(201) }]) {
       const sending = settle(fixture.members.order(fixture.url, oversized, never()));
       await expect(sending).rejects.toMatchObject({ code: 'malformed' });
