@@ -2,6 +2,7 @@ import { isNameTaskId, slotOfTask } from '../protocol/identifiers.ts';
 import { supervisorUrlOf } from '../protocol/launch.ts';
 import { pinOf } from '../protocol/members-port.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
+import { isProxyRenewal } from '../reconcile/commands/certificate-commands.ts';
 import { decide } from '../reconcile/decide.ts';
 import type { Decision } from '../reconcile/decision.ts';
 import type { Observation } from '../reconcile/observation.ts';
@@ -125,7 +126,8 @@ async function store(
     throw error;
   });
   taken.stored();
-  for (const command of taken.commands) void audit(command);
+  // The audit log is short, and the renewals of proxies would push everything else out of it.
+  for (const command of taken.commands) if (!isProxyRenewal(command)) void audit(command);
   return kept;
 }
 

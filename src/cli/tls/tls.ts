@@ -1,8 +1,10 @@
 import type { Command } from 'commander';
+import { isLoopback } from '../../base/http-address.ts';
 import { caAnswerSchema, TLS_PATHS } from '../../protocol/api/tls.ts';
 import { tlsViewSchema } from '../../protocol/api/tls-view.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { TLS_WARNING_CODES } from '../../protocol/status/tls-status.ts';
+import { dcosMode } from '../common/dcos-mode.ts';
 import { parseNonEmpty } from '../common/option-values.ts';
 import { printLine } from '../common/output.ts';
 import { addQueryOptions, connect, type QueryFlags, tokenFileOption } from '../common/scheduler-flags.ts';
@@ -30,13 +32,7 @@ export function register(command: Command): void {
   addQueryOptions(command.command('ca'))
     .description('Print ca.pem, the certificates of the trusted CAs')
     .addOption(tokenFileOption())
-    .action(async (flags: QueryFlags) => {
-      const client = await connect(flags);
-      if (flags.json === true) process.stdout.write(await client.text(TLS_PATHS.ca));
-      else
-        for (const line of (await client.read(TLS_PATHS.ca, caAnswerSchema)).ca.trimEnd().split('\n'))
-          printLine(line);
-    });
+    .action(printCa);
   registerIssue(command.command('issue'));
   addOperationOptions(command.command('revoke'), { waits: true })
     .description('Revoke the certificates of a name')
@@ -73,6 +69,19 @@ async function printStatus(flags: QueryFlags): Promise<void> {
   const lines = own.map(({ code, message }) => `  ${code}: ${message}`);
   for (const line of [...tlsTable(tls, atMs), ...(own.length === 0 ? [] : ['', 'warnings:', ...lines])])
     printLine(line);
+}
+
+async function printCa(flags: QueryFlags): Promise<void> {
+  const client = await connect(flags);
+  if (flags.json === true) process.stdout.write(await client.text(TLS_PATHS.ca));
+  else
+    for (const line of (await client.read(TLS_PATHS.ca, caAnswerSchema)).ca.trimEnd().split('\n'))
+      printLine(line);
+  const { protocol, hostname } = new URL(flags.scheduler);
+  if (protocol === 'https:' || isLoopback(hostname) || dcosMode() !== null) return;
+  process.stderr.write(
+    'This CA was not verified. To verify it, use --scheduler https://… and --token-file.\n',
+  );
 }
 
 async function send(

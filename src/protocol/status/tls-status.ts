@@ -12,13 +12,14 @@ export const TLS_WARNING_CODES: readonly string[] = [
 export function tlsLines(tls: TlsView | undefined): readonly StatusLine[] {
   if (tls === undefined) return [];
   const notices = tls.notices.map(({ code, message }) => [highlight(code, 'warning'), `: ${message}`]);
+  // An open cluster has a notice. One that is being formed or adopted may yet turn out to be closed.
   const isPlain = tls.wanted === 'off' && !tls.servesTls && !tls.isChanging;
-  const phrases = isPlain && notices.length > 0 ? notices : [[stateOf(tls)], ...notices];
+  const phrases = isPlain ? notices : [[stateOf(tls)], ...notices];
   return phrases.map((phrase) => statusLine('tls', ...phrase));
 }
 
-function stateOf({ wanted, isChanging, servesPlain, servesTls, authorities }: TlsView): string {
-  if (wanted === 'off') return isChanging || servesTls ? 'being switched off' : 'off';
+function stateOf({ wanted, isChanging, servesPlain, authorities }: TlsView): string {
+  if (wanted === 'off') return 'being switched off';
   if (isChanging && authorities.length > 1) return 'the CA is being replaced';
   return servesPlain ? 'being switched on' : 'required';
 }

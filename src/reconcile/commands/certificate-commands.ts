@@ -2,6 +2,7 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { EXPIRED_KEPT_MS, ISSUED_MAX, type Issued, isBarred } from '../../protocol/tls/issued.ts';
 import { type AppliedCommand, already, type CommandAnswer, done, refused } from '../command-answers.ts';
+import type { OperatorCommand } from '../commands.ts';
 
 /** Changes the list of client certificates. A certificate is listed before it is signed, so each can be revoked. */
 export type CertificateCommand = { readonly kind: 'certificate' } & (
@@ -15,6 +16,10 @@ export const NO_TLS: CommandAnswer = refused(
   'this cluster does not use TLS',
   'Start the scheduler with --tls=required.',
 );
+
+export function isProxyRenewal(command: OperatorCommand): boolean {
+  return command.kind === 'certificate' && command.verb === 'issue' && command.entry.kind === 'proxy';
+}
 
 interface Outcome {
   readonly answer: CommandAnswer;
