@@ -4,7 +4,7 @@ import { quote } from '../../base/shell-quote.ts';
 import type { MasterSource } from '../../mesos/master-source.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
-import type { Members } from '../../protocol/members-port.ts';
+import { type Members, MembersError } from '../../protocol/members-port.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { type OrderKey, signOrder } from '../../protocol/signature.ts';
@@ -42,7 +42,7 @@ export async function beginAdoption(
   const record = adoptingRecord(config, findings, ports.clock.wallMs());
   const running = findings.seats.filter((found) => found.live !== null).map((found) => found.owner.seat);
   const asked = record.seats.filter((seat) => running.includes(seat.id));
-  const statuses = await askSupervisors(ports, asked, signal);
+  const { statuses, refusing } = await askSupervisors(ports, asked, signal);
   const started = asked.flatMap((seat) => {
     const identity = statuses.get(seat.id)?.identity;
     return identity?.started === true ? [{ seat, identity }] : [];
@@ -64,7 +64,7 @@ export async function beginAdoption(
     );
   }
 
-  const rejecting = await seatWithOtherKey(ports, record, statuses, signal);
+  const rejecting = refusing ?? (await seatWithOtherKey(ports, record, statuses, signal));
   if (rejecting !== undefined) {
     const data =
       rejecting.storage === 'sandbox'
@@ -89,15 +89,19 @@ async function teardownOf(
   return `\`curl -fsSL ${quote(`${master}/api/v1`)} -H content-type:application/json -d ${quote(call)}\``;
 }
 
-/** Returns the statuses of the supervisors that respond within `TOTAL_TIMEOUT_MS`. */
+/**
+ * Returns the statuses of the supervisors that respond within `TOTAL_TIMEOUT_MS`. The supervisor of a closed member
+ * is `refusing` if it has another order key, and then shows no status.
+ */
 async function askSupervisors(
   ports: AdoptionPorts,
   seats: readonly Seat[],
   signal: AbortSignal,
-): Promise<Statuses> {
+): Promise<{ readonly statuses: Statuses; readonly refusing: Seat | undefined }> {
   const { clock } = ports;
   const untilMs = clock.monotonicMs() + TOTAL_TIMEOUT_MS;
   const statuses = new Map<string, MemberStatus>();
+  const refusing = new Set<Seat>();
   const ask = async (seat: Seat): Promise<void> => {
     while (clock.monotonicMs() < untilMs && !signal.aborted) {
       try {
@@ -108,15 +112,17 @@ async function askSupervisors(
         // Keep polling until etcd has responded to its supervisor, because only then does it show a quorum.
         statuses.set(seat.id, status);
         if (status.phase !== 'running' || status.probe !== null || status.needsUser !== null) return;
-      } catch {
-        // The supervisor may still be starting, so retry.
+      } catch (error) {
+        if (error instanceof MembersError && error.code === 'closed') refusing.add(seat);
+        // Otherwise the supervisor may still be starting, so retry.
+        if (refusing.has(seat)) return;
       }
       await clock.sleep(SUPERVISOR_RETRY_MS, signal);
     }
   };
   await Promise.all(seats.map(ask));
   signal.throwIfAborted();
-  return statuses;
+  return { statuses, refusing: seats.find((seat) => refusing.has(seat)) };
 }
 
 /** Returns a seat whose supervisor was launched with another key than this scheduler's signing key, if there is one. */
