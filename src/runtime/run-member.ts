@@ -96,7 +96,7 @@ export async function runMember(options: {
     etcd: async (url) => (await loadClients()).connect(url),
     log,
     etcdLog: (line) => void process.stderr.write(`${line}\n`),
-    killSelf: () => process.kill(process.pid, 'SIGKILL'),
+    killSelf,
     build: `${VERSION}+${BUILD_ID}`,
     etcdVersion: version,
     warnings,
@@ -118,6 +118,12 @@ export async function runMember(options: {
     stop.abort();
     await running;
   }
+}
+
+function killSelf(): never {
+  process.kill(process.pid, 'SIGKILL');
+  // The first process of a Docker container cannot signal itself.
+  process.exit(137);
 }
 
 function assertEnoughFiles(openFilesMax: number): void {
