@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { MembersError } from '../../../src/protocol/members-port.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { done } from '../fake-master.ts';
 import { CONFIG, seat } from '../fixtures.ts';
@@ -258,6 +259,14 @@ describe('a cluster whose record was lost', () => {
           Promise.resolve({ ...done(order), outcome: 'refused', problem: 'bad-signature' });
       },
       /a different order key \(etcd-0 on agent-1/,
+    ],
+    [
+      'closed members with another order key',
+      ({ found, members }) => {
+        found({});
+        members.status = () => Promise.reject(new MembersError('closed', 'status 401'));
+      },
+      /different order key \(etcd-0 on agent-1/,
     ],
     [
       'tasks under a framework ID that is no longer registered',
