@@ -94,8 +94,11 @@ function reasonToStop(pass: Pass, membership: Membership | null, seat: DraftSeat
   return null;
 }
 
+/** A seat in a rebuilt record has its stage only once its supervisor has answered. */
 function hasWrongScheme(pass: Pass, seat: DraftSeat): boolean {
-  return !isNameTaskOver(pass, seat) && isTlsNameTaskId(seat.nameTask?.task ?? '') === servesPlain(seat);
+  if (isNameTaskOver(pass, seat) || isTlsNameTaskId(seat.nameTask?.task ?? '') !== servesPlain(seat))
+    return false;
+  return pass.record.epoch.phase === 'formed' && freshStatus(pass, seat) !== null;
 }
 
 /** Whether the member is a healthy voter that is currently serving clients. */
