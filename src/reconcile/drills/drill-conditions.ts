@@ -15,6 +15,8 @@ export interface Refusal {
 }
 
 const VOTERS_MIN = 3;
+/** The share of the quota above which a drill could cause a NOSPACE alarm. */
+const FULL = 0.95;
 const ON_A_COPY = 'or run the drill on a copy, without --live';
 
 /** Returns why a drill may not begin, or `null` if it may. */
@@ -66,6 +68,11 @@ function unrest({ record, seen }: Pass, membership: Membership): Objection {
   const [alarm] = membership.witnesses.flatMap(({ probe }) => probe.alarms);
   if (alarm !== undefined) return `etcd has raised the alarm ${alarm.alarm}`;
   if (record.space !== null) return 'maintenance of the database is in progress';
+  const full = membership.witnesses.find(
+    ({ probe, seat }) => probe.dbSizeBytes > FULL * seat.pinned.etcd.quotaBytes,
+  );
+  if (full !== undefined)
+    return `the database of ${full.seat.slot} is too close to its quota for the drill’s writes`;
   const idle = record.seats.find((seat) => !isServing(membership, seat));
   if (idle !== undefined) return `${idle.slot} is not a healthy voter`;
   // Without its agent, a member that is killed could not be launched again.

@@ -1,6 +1,5 @@
 import { spawn } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
@@ -78,15 +77,3 @@ export const leftoversIn = (directory: string): readonly string[] => [
   ...readdirSync(directory),
   ...processesIn(directory),
 ];
-
-/** The name and hash of everything in a directory. */
-export function contentsOf(directory: string): readonly string[] {
-  return readdirSync(directory, { recursive: true, withFileTypes: true })
-    .map((entry) => {
-      const file = join(entry.parentPath, entry.name);
-      return entry.isFile()
-        ? `${file} ${createHash('sha256').update(readFileSync(file)).digest('hex')}`
-        : file;
-    })
-    .sort();
-}

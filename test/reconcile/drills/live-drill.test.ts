@@ -62,6 +62,7 @@ describe('a live drill is refused', () => {
       (world) => (world.record.plans.paused = [{ plan: 'recovery', by: 'bob', atMs: 0 }]),
       'plan is paused',
     ],
+    ['on an almost full database', (world) => (world.member('etcd-1').sizeBytes = 2 ** 31 - 1), 'its quota'],
     ['by released supervisors', (world) => (world.supervisorsCanCrash = false), 'too old'],
   ];
   it.each(cases)('%s', (_title, spoil, reason) => {
