@@ -1,14 +1,14 @@
 import { jsonOf } from '../../base/body.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { formatAge } from '../../base/duration.ts';
-import { CodedError, describeError } from '../../base/errors.ts';
+import { CodedError, describeError, hasCode } from '../../base/errors.ts';
 import { printable } from '../../base/printable-text.ts';
 import type { DrillPermit, DrillSite, Fault } from '../../drills/drill-site.ts';
-import { until } from '../../drills/patience.ts';
+import { STATUS_POLL_MS, until } from '../../drills/patience.ts';
 import { DRILL_PREFIX, type DrillReport, NOT_MEASURED } from '../../protocol/api/drill-report.ts';
 import { heartbeatAnswerSchema } from '../../protocol/api/drill-routes.ts';
 import { pauseLimitMs, SILENCE_MS_MAX } from '../../protocol/live-drill.ts';
-import { type SchedulerClient, SchedulerClientError } from '../http/scheduler-client.ts';
+import type { SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { readOriginal } from './copy-original.ts';
 import { type OpenAccess, openEtcdAccess } from './etcd-access.ts';
@@ -59,7 +59,11 @@ export async function openLiveSite(
   const kill: Fault = async (member, signal) => {
     await fault(member, signal);
     const isHit = async (): Promise<boolean> => (await api.view()).drills?.running?.isHit === true;
-    await until({ clock, signal, waitMsMax: SCHEDULER_AWAY_MS_MAX }, 'the kill', isHit);
+    await until(
+      { clock, signal, waitMsMax: SCHEDULER_AWAY_MS_MAX, pollMs: STATUS_POLL_MS },
+      'the kill',
+      isHit,
+    );
   };
   return {
     access,
@@ -67,7 +71,7 @@ export async function openLiveSite(
     faults: { killEtcd: kill, killSupervisor: kill, replaceMember: fault },
     view: async () => await api.view(),
     begin: async (name, pauseMs, signal) => {
-      const patience = { clock, signal, waitMsMax: 2 * STEP_MS_MAX };
+      const patience = { clock, signal, waitMsMax: 2 * STEP_MS_MAX, pollMs: STATUS_POLL_MS };
       const isWoundUp = async (): Promise<boolean> => (await api.view()).drills?.running?.id !== id;
       await until(patience, 'the scheduler to finish the previous drill', isWoundUp);
       id = newDrillId();
@@ -78,14 +82,16 @@ export async function openLiveSite(
   };
 }
 
-/** Sends a command that is safe to repeat, and repeats it while no scheduler responds. */
+/** Sends a command that is safe to repeat, and repeats it while no scheduler is at work. */
 async function ask(api: SchedulerClient, verb: 'open' | 'break', body: object, signal: AbortSignal) {
-  for (const endMs = clock.monotonicMs() + STEP_MS_MAX; ; await clock.sleep(BEAT_MS, signal)) {
+  const limitMs = verb === 'open' ? STEP_MS_MAX : SCHEDULER_AWAY_MS_MAX;
+  for (const endMs = clock.monotonicMs() + limitMs; ; await clock.sleep(BEAT_MS, signal)) {
     signal.throwIfAborted();
     try {
       return void (await api.post(`/v1/live-drill/${verb}`, body));
     } catch (error) {
-      const isAway = error instanceof SchedulerClientError && error.code === 'unreachable';
+      // During a takeover, a standby or a starting scheduler refuses every command.
+      const isAway = hasCode(error, 'unreachable') || !(await api.view().catch(() => null))?.mesos.subscribed;
       if (!isAway || clock.monotonicMs() > endMs) throw error;
     }
   }
