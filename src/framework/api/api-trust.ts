@@ -31,9 +31,7 @@ export function trustRoute(source: {
         const hint = 'Use a token from the scheduler’s --api-token-file or --api-roles-file.';
         return problem(context, 401, 'the API token is wrong', hint);
       }
-      // Once every member serves TLS, a proxy needs no plain connection, even if old clients still get one.
-      const urls = (tls?.wanted === 'required' ? endpoints.secure : undefined) ?? endpoints.client;
-      const allowsPlain = urls.length === 0 ? null : urls.some((url) => url.startsWith('http:'));
+      const allowsPlain = needsPlain(endpoints, tls?.wanted === 'required');
       const body = JSON.stringify({ framework: framework.name, ...trust(), allowsPlain } satisfies Trust);
       return context.body(body, 200, {
         'content-type': 'application/json',
@@ -42,4 +40,14 @@ export function trustRoute(source: {
       });
     }),
   );
+}
+
+/**
+ * Once every member serves TLS, a proxy needs no plain connection, even if old clients still get one. A closed member
+ * shows that too, whereas a silent member in a rebuilt record only looks plain.
+ */
+function needsPlain({ client, secure }: PublishedView['endpoints'], wantsTls: boolean): boolean | null {
+  if (client.length === 0) return null;
+  const isPlain = (url: string): boolean => url.startsWith('http:');
+  return wantsTls ? secure === undefined && client.every(isPlain) : client.some(isPlain);
 }
