@@ -110,6 +110,19 @@ describe('a closed cluster', () => {
     expect(world.starts).not.toContain('open');
   });
 
+  it('learns nothing from a program that answers in place of a relaunched supervisor', () => {
+    const world = worldThatIs('closed');
+    const { id } = world.seat('etcd-1');
+    const before = structuredClone(world.record.tls);
+    world.end('etcd-1', 'ended');
+    world.keys.set(id, 'another key');
+    const setup = { stage: 'open' as const, trusted: [] };
+    world.stored.set(id, { revision: 99, setup, authorities: [], grant: null, revoked: [] });
+    world.setOption(false);
+    world.wait(5);
+    expect(world.record.tls).toEqual(before);
+  });
+
   it('gives a replacement its certificates before it joins', () => {
     const world = worldThatIs('closed');
     world.loseAgent('etcd-1');

@@ -101,8 +101,13 @@ export function isSettled(facts: Facts, listed: MemberList | null, seat: Seat): 
   return seat.tls !== undefined && hasSetup(facts, seat) && wronglyListed(listed, seat) === undefined;
 }
 
+/** Returns what the volume holds. A supervisor whose key is neither certified nor pinned may be a stranger. */
 export function storedOn(facts: Facts, seat: Seat): MemberTls | null {
-  return freshStatus(facts, seat)?.tls?.stored ?? null;
+  const shown = freshStatus(facts, seat)?.tls;
+  if (shown === undefined) return null;
+  const { publicKey, stored } = shown;
+  const known = [seat.tls?.grant?.publicKey ?? publicKey, seat.tls?.key?.publicKey];
+  return known.includes(publicKey) ? stored : null;
 }
 
 export function hasExpired(facts: Facts, seat: Seat): boolean {
