@@ -6,7 +6,7 @@ import { keepNewest } from '../../base/newest-entries.ts';
 import type { HttpRequest, HttpTransport } from '../../base/ports.ts';
 import type { Login } from '../../etcd/login.ts';
 import type { ClientIdentity, EtcdEndpoint } from '../../etcd/port.ts';
-import { type Members, TLS_REQUIRED_STATUS } from '../../protocol/members-port.ts';
+import { type Members, MembersError, TLS_REQUIRED_STATUS } from '../../protocol/members-port.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
 import { keyPem, publicKeyText, selfSignedCertificate } from '../../protocol/tls/self-signed.ts';
 import { type ClosableHttpTransport, createHttpTransport } from './http-transport.ts';
@@ -61,9 +61,19 @@ export function createConnector(options: ConnectorOptions = {}): Connector {
       },
     });
   };
+  const status: Members['status'] = async (url, wait, signal, pin) => {
+    const found = await toSupervisor(pin).status(url, wait, signal);
+    const shown = found.tls?.publicKey;
+    const isFirstContact = pin === undefined && url.startsWith('https:') && orderKey() !== null;
+    // Public keys are public, so a server must prove the one that it shows.
+    if (isFirstContact && shown !== undefined) return await status(url, null, signal, shown);
+    if (isFirstContact || (pin !== undefined && shown !== pin))
+      throw new MembersError('malformed', `${url} does not show the key that it holds`);
+    return found;
+  };
   return {
     members: {
-      status: async (url, wait, signal, pin) => await toSupervisor(pin).status(url, wait, signal),
+      status,
       order: async (url, order, signal, pin) => await toSupervisor(pin).order(url, order, signal),
       dataFile: (url, request, signal) => toSupervisor(request.pin).dataFile(url, request, signal),
     },
