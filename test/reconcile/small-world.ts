@@ -525,6 +525,10 @@ export class SmallWorld {
         };
         return;
       }
+      case 'crash':
+      case 'member-update':
+      case 'password':
+      case 'tls':
       case 'measure-space':
       case 'run-job':
       case 'start-draft':
