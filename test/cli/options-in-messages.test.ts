@@ -6,15 +6,17 @@ import { addPackageUpdate } from '../../src/cli/dcos/package-update.ts';
 import { OPTION_KEYS, optionSpec } from '../../src/protocol/options/options.ts';
 import { parse, readProject } from '../tidy/project-files.ts';
 
-/** Flags that our messages mention but that belong to etcd, etcdctl, kube-apiserver, dcos, tar or the Mesos agent. */
+/** Flags that our messages mention but that belong to etcd, etcdctl, kube-apiserver, kubectl, dcos, tar or the Mesos agent. */
 const OTHER_OPTIONS = [
   '--app-id',
   '--bump-revision',
   '--endpoints',
   '--etcd-servers',
   '--executor_registration_timeout',
+  '--for',
   '--force-new-cluster',
   '--mark-compacted',
+  '--max-request-bytes',
   '--no-same-owner',
   '--no-same-permissions',
 ];
