@@ -16,7 +16,7 @@ export const TLS_OPTIONS = {
   }),
   tlsLifetimeMs: option({
     name: 'tls-lifetime',
-    kind: durationKind(5 * SECOND_MS, 5 * YEAR_MS),
+    kind: durationKind(5 * SECOND_MS),
     initial: YEAR_MS,
     about:
       'How long the certificates of members, schedulers and proxies are valid. They are renewed after a third ' +
