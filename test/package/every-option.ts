@@ -1,7 +1,7 @@
 import { merge } from '../../scripts/package/render.ts';
 
 /*
- * Some options exclude each other, so it takes four installations to set them all. The ports are 0 because the agents
+ * Some options exclude each other, so it takes several installations to set them all. The ports are 0 because the agents
  * of the tests share one machine.
  */
 
@@ -107,6 +107,16 @@ export const EVERY_OPTION = {
     mesos: { password_secret: 'password' },
     scheduler: { secrets_directory: '/etc/etcd-secrets' },
   }),
+  withTls: {
+    service: {
+      tls: 'required',
+      tls_lifetime_seconds: 86_400,
+      api_roles_secret: 'api-roles',
+      api_certificate_secret: 'api-certificate',
+      api_key_secret: 'api-key',
+    },
+    etcd: { root_password_secret: 'root-password' },
+  },
   withInitialSnapshot: {
     recovery: { initial_snapshot: 's3://bucket/other', initial_snapshot_key_secret: 'archive-key' },
   },
