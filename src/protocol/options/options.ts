@@ -469,8 +469,8 @@ export const OPTIONS = {
     kind: switchKind,
     initial: 'false',
     about:
-      'Allow `etcd-mesos drill run --live` to kill or replace one member of the healthy cluster. Such a drill also ' +
-      'needs the API token. See docs/drills.md.',
+      'Allow a live drill to kill or replace one member of the healthy cluster. Such a drill also needs the API ' +
+      'token. See docs/drills.md.',
     changes: 'restart',
   }),
   ...ARCHIVE_OPTIONS,
