@@ -1,5 +1,5 @@
-import { request as forward, type IncomingHttpHeaders } from 'node:http';
-import { createServer } from 'node:https';
+import { request as httpRequest, type IncomingHttpHeaders } from 'node:http';
+import { createServer, request as httpsRequest } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { pipeline } from 'node:stream';
 import { makeCertificates } from '../runtime/certificates.ts';
@@ -40,7 +40,14 @@ export async function startAdminRouter(
     const isForService = path.startsWith(`${prefix}/`);
     const target = isForService ? upstream() : (cosmos ?? 404);
     if (typeof target === 'number') return refuse(target);
-    const options = { method, headers: { ...headers, 'x-forwarded-for': '127.0.0.1' }, agent: false };
+    // The real router does not verify a service's certificate either.
+    const options = {
+      method,
+      headers: { ...headers, 'x-forwarded-for': '127.0.0.1' },
+      agent: false,
+      rejectUnauthorized: false,
+    };
+    const forward = target.startsWith('https:') ? httpsRequest : httpRequest;
     const forwarded = forward(target + path.slice(isForService ? prefix.length : 0), options, (answer) => {
       pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers), () => undefined);
     });
