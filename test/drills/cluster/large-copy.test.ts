@@ -3,31 +3,44 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { clientUrlOf } from '../../../src/protocol/launch.ts';
 import { etcd3For } from '../../../src/runtime/drills/etcd3-client.ts';
-import { clock } from '../../wait.ts';
+import { runCli } from '../../cli/run-cli.ts';
+import { outputOf } from '../../recovery/trial.ts';
+import { clock, until } from '../../wait.ts';
 import { leftoversIn, newWorkDirectory, startDrill } from './drill-process.ts';
 import { startRealCluster } from './real-cluster.ts';
 
 /** The size of the data. The default is large enough to show a command that holds the data in memory. */
 const DATA_MIB = Number(process.env['DRILL_ARCHIVE_MIB'] ?? 256);
-const VALUE_BYTES = 16 * 1024;
-const KEYS_PER_MIB = 2 ** 20 / VALUE_BYTES;
+/** With its key, a value fills four pages, so that the database is hardly larger than the data. */
+const VALUE_BYTES = 16_200;
+const KEYS_PER_MIB = Math.ceil(2 ** 20 / VALUE_BYTES);
+const BACKUP_MS_MAX = 600_000;
 const MEMORY_BYTES_MAX = 300e6;
 
 test(`a drill on a copy of ${DATA_MIB} MiB needs less than 300 MB`, {
   timeout: 3_600_000,
 }, async (context) => {
-  const resources = ['--mem', '1024', '--disk', '4096', '--quota-backend-bytes=1180MiB'];
+  const resources = [
+    '--mem',
+    '512',
+    '--disk',
+    '4060',
+    '--quota-backend-bytes=1180MiB',
+    '--archive-full-after=10GiB',
+  ];
   const cluster = await startRealCluster(context, '--archive=ARCHIVE', '--cluster-size=1', ...resources);
   await cluster.awaitArchived(1n);
   const [url = ''] = cluster.record().seats.map(clientUrlOf);
   const etcd = etcd3For({ url, tls: null, user: null });
+  const backup = ['backup', 'now', `--scheduler=${cluster.url}`];
   for (let mib = 0; mib < DATA_MIB; mib += 1) {
     const puts = Array.from({ length: KEYS_PER_MIB }, (_, at) => ({
       request_put: { key: Buffer.from(`/registry/${mib}/${at}`), value: randomBytes(VALUE_BYTES) },
     }));
-    await etcd.kv.txn({ success: puts });
+    // While the disk is busy with a backup, etcd's requests can time out.
+    await until('a write', BACKUP_MS_MAX, () => etcd.kv.txn({ success: puts }));
     // The last tenth is only in the revision log.
-    if (mib === Math.floor(0.9 * DATA_MIB)) await cluster.command('backup', 'now');
+    if (mib === Math.floor(0.9 * DATA_MIB)) outputOf(await runCli(backup, {}, null, BACKUP_MS_MAX));
   }
   etcd.close();
   await cluster.write(1);
