@@ -20,53 +20,71 @@ async function bytesOf(program: string, args: readonly string[]): Promise<string
 }
 
 describe.for(etcdBinaries())('with etcd $version.text', (binary) => {
-  test.for(SEEDS)('seed %i: get equals etcd’s answer, and undo restores only its prefix', async (seed) => {
-    const chance = createChance(seed);
-    const random = chance.stream('history');
-    const world = await startUndoWorld(binary, [`--max-txn-ops=${random.pick([16, 128])}`]);
-    const { etcd3 } = world;
-    const { ID: lease } = await etcd3.leaseClient.leaseGrant({ TTL: 3600 });
-    const writers = ['a', 'b'].map(async (name) => {
-      for (let step = 0; step < 60; step += 1) {
-        await changeAtRandom(etcd3, chance.stream(name), ['/in/', '/in', '/in0', '/i'], lease);
-        if (name === 'a' && step === 30) await world.takeFull();
-      }
-    });
-    await Promise.all(writers);
-    const head = await world.archived();
-
-    for (const revision of [random.integer(2, 30), random.integer(70, Number(head))].map(BigInt)) {
-      const args = ['backup', 'get', '/in/', '--prefix', '--values', '--json', '--at', String(revision)];
-      const { stdout } = await runCli([...args, '--archive', world.archive]);
-      const expected = (await world.keys('/in/', revision)).map(({ key, value, lease: id, ...numbers }) => ({
-        ...numbers,
-        key: key.toString('base64'),
-        value: value.length === 0 ? undefined : value.toString('base64'),
-        lease: id === '0' ? undefined : id,
-      }));
-      const { kvs = [] } = JSON.parse(stdout.replace(/:(\d+)/g, ':"$1"')) as { kvs?: unknown };
-      expect(kvs).toEqual(expected);
-
-      // Somebody else keeps writing outside the prefix.
-      const from = await world.archived();
-      const others = await world.keys('');
-      let isUndoing = true;
-      const outside = (async () => {
-        while (isUndoing) await changeAtRandom(etcd3, chance.stream('outside'), ['/out/']);
-      })();
-      await world.undo('/in/', { to: String(revision), overwrite: true, prune: true }).finally(() => {
-        isUndoing = false;
+  test.for(SEEDS)(
+    'seed %i: get and diff equal etcd’s answers, and undo restores only its prefix',
+    async (seed) => {
+      const chance = createChance(seed);
+      const random = chance.stream('history');
+      const world = await startUndoWorld(binary, [`--max-txn-ops=${random.pick([16, 128])}`]);
+      const { etcd3 } = world;
+      const { ID: lease } = await etcd3.leaseClient.leaseGrant({ TTL: 3600 });
+      const writers = ['a', 'b'].map(async (name) => {
+        for (let step = 0; step < 60; step += 1) {
+          await changeAtRandom(etcd3, chance.stream(name), ['/in/', '/in', '/in0', '/i'], lease);
+          if (name === 'a' && step === 30) await world.takeFull();
+        }
       });
-      await outside;
-      expect(content(await world.keys('/in/'))).toEqual(content(await world.keys('/in/', revision)));
-      const isUntouched = ({ key }: IKeyValue) => !/^\/(in|out)\//.test(key.toString('latin1'));
-      expect((await world.keys('')).filter(isUntouched)).toEqual(others.filter(isUntouched));
-      const again = await world.undo('/in/', { to: String(revision), overwrite: true, prune: true });
-      expect(again.result).toEqual({});
-      await world.undo('/in/', { to: String(from), overwrite: true, prune: true });
-      expect(content(await world.keys('/in/'))).toEqual(content(await world.keys('/in/', from)));
-    }
-  });
+      await Promise.all(writers);
+      const head = await world.archived();
+
+      for (const revision of [random.integer(2, 30), random.integer(70, Number(head))].map(BigInt)) {
+        const args = ['backup', 'get', '/in/', '--prefix', '--values', '--json', '--at', String(revision)];
+        const { stdout } = await runCli([...args, '--archive', world.archive]);
+        const expected = (await world.keys('/in/', revision)).map(
+          ({ key, value, lease: id, ...numbers }) => ({
+            ...numbers,
+            key: key.toString('base64'),
+            value: value.length === 0 ? undefined : value.toString('base64'),
+            lease: id === '0' ? undefined : id,
+          }),
+        );
+        const { kvs = [] } = JSON.parse(stdout.replace(/:(\d+)/g, ':"$1"')) as { kvs?: unknown };
+        expect(kvs).toEqual(expected);
+
+        const diff = ['backup', 'diff', String(revision), String(head), '--json', '--archive', world.archive];
+        const [then, later] = [await world.keys('', revision), await world.keys('', head)].map(
+          (keys) =>
+            new Map(content(keys).map((entry) => [entry.key.toString('base64'), JSON.stringify(entry)])),
+        );
+        const differing = [...new Set([...(then?.keys() ?? []), ...(later?.keys() ?? [])])].filter(
+          (key) => then?.get(key) !== later?.get(key),
+        );
+        const listed = JSON.parse((await runCli(diff)).stdout) as { key?: string; keyBase64?: string }[];
+        expect(
+          listed.map(({ key = '', keyBase64 }) => keyBase64 ?? Buffer.from(key).toString('base64')).sort(),
+        ).toEqual(differing.sort());
+
+        // Somebody else keeps writing outside the prefix.
+        const from = await world.archived();
+        const others = await world.keys('');
+        let isUndoing = true;
+        const outside = (async () => {
+          while (isUndoing) await changeAtRandom(etcd3, chance.stream('outside'), ['/out/']);
+        })();
+        await world.undo('/in/', { to: String(revision), overwrite: true, prune: true }).finally(() => {
+          isUndoing = false;
+        });
+        await outside;
+        expect(content(await world.keys('/in/'))).toEqual(content(await world.keys('/in/', revision)));
+        const isUntouched = ({ key }: IKeyValue) => !/^\/(in|out)\//.test(key.toString('latin1'));
+        expect((await world.keys('')).filter(isUntouched)).toEqual(others.filter(isUntouched));
+        const again = await world.undo('/in/', { to: String(revision), overwrite: true, prune: true });
+        expect(again.result).toEqual({});
+        await world.undo('/in/', { to: String(from), overwrite: true, prune: true });
+        expect(content(await world.keys('/in/'))).toEqual(content(await world.keys('/in/', from)));
+      }
+    },
+  );
 
   test('get prints what etcdctl prints, and no command sends raw bytes to a terminal', async (context) => {
     skipWithout(context, 'script');

@@ -1,5 +1,6 @@
 import { bytesOf, decodeFields, encodeFields, uint64Of } from '../../etcd/protobuf.ts';
 import type { ConditionalWrite, UndoClient } from '../../etcd/undo-port.ts';
+import type { ChangedKeys } from '../history/changed-keys.ts';
 import { changeOf, type Entry, type Pair, pairsOf } from '../history/entry.ts';
 import { objectKeyOf } from '../history/kubernetes-keys.ts';
 import { metaOf } from '../history/kubernetes-objects.ts';
@@ -49,11 +50,7 @@ export interface UndoChoices {
   /** Whether keys whose lease has ended come back, without a lease. */
   readonly expired: boolean;
   /** Limits the undo to the keys that changed up to a revision, and have not changed since. */
-  readonly until: {
-    readonly revision: bigint;
-    /** Whether the key existed at that revision, or `null` if it did not change until then. */
-    existed(key: Buffer): boolean | null;
-  } | null;
+  readonly until: { readonly revision: bigint; readonly existed: ChangedKeys } | null;
 }
 
 export interface UndoPlan {

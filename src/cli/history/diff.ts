@@ -5,6 +5,7 @@ import {
   type Entry,
   findScope,
   type GivenScope,
+  mayDiffer,
   type PastKeys,
   pairsOf,
 } from '../../runtime/history/history.ts';
@@ -28,7 +29,8 @@ export async function printDiff(
   await reading(flags, async (history) => {
     const from = await history.plan(moments[0], flags.epoch);
     const to = await history.plan(moments[1], flags.epoch);
-    const { selection } = await findScope(given, history, { ...from, needsPrefixes: false });
+    const scope = await findScope(given, history, { ...from, needsPrefixes: false });
+    const selection = await mayDiffer(history, from, to, scope.selection);
     const found = differences(await history.keysAt(from, selection), await history.keysAt(to, selection));
     const heading = `from  ${pointText(from)}\nto    ${pointText(to)}\n`;
     await printAll(flags.json === true ? jsonArray(jsonOf(found, flags)) : linesOf(heading, found, flags));

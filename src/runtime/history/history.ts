@@ -1,3 +1,4 @@
+import { changedKeysIn } from '../../backup/history/changed-keys.ts';
 import { etcdPrefixesAt } from '../../backup/history/changes.ts';
 import { keysAt, type PastKeys } from '../../backup/history/keys-at.ts';
 import { ETCD_PREFIX_DEFAULT } from '../../backup/history/kubernetes-keys.ts';
@@ -104,4 +105,20 @@ export async function findScope(
   }
   const scope: Scope = kind === 'namespace' ? { kind, text, etcdPrefix } : { kind, text };
   return { scope, selection: selectionOf(scope), etcdPrefixes: [etcdPrefix, ...others] };
+}
+
+/** Narrows a selection to the keys that can differ between two points, if the log leads from one to the other. */
+export async function mayDiffer(
+  history: History,
+  from: RestorePlan,
+  to: RestorePlan,
+  selection: Selection,
+): Promise<Selection> {
+  const { ancestry, revision: last } = to;
+  const after = from.revision;
+  const isSameEpoch = from.ancestry.epoch.document.epoch === ancestry.epoch.document.epoch;
+  if (!isSameEpoch || after > last || !ancestry.runs.some((run) => run.after <= after && last <= run.last))
+    return selection;
+  const changed = await changedKeysIn({ after, last }, ancestry, selection, history);
+  return { ...selection, has: (key) => changed(key) !== null };
 }

@@ -1,5 +1,4 @@
-import { hashOf, KeyPlaces } from '../../backup/backend/key-places.ts';
-import { revisionsIn } from '../../backup/history/changes.ts';
+import { changedKeysIn } from '../../backup/history/changed-keys.ts';
 import type { Selection } from '../../backup/history/selection.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import type { RestorePlan } from '../../backup/restore/restore-plan.ts';
@@ -83,16 +82,7 @@ async function changedUntil(
       'bad-target',
       `--until is revision ${revision}, which is not after revision ${after} of --to`,
     );
-  const keys = new KeyPlaces();
-  const [DELETED, PRESENT] = [0, 1];
-  for await (const { events } of revisionsIn({ after, last: revision }, ancestry, selection, history))
-    for (const { key, change } of events)
-      keys.setPlace(keys.add(key, hashOf(key)), change === 'deleted' ? DELETED : PRESENT);
-  const existed = (key: Buffer): boolean | null => {
-    const number = keys.find(key, hashOf(key));
-    return number < 0 ? null : keys.placeOf(number) === PRESENT;
-  };
-  return { revision, existed };
+  return { revision, existed: await changedKeysIn({ after, last: revision }, ancestry, selection, history) };
 }
 
 function databasesOf({ members }: PublishedView): Parameters<typeof checkQuota>[1] {
