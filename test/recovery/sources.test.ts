@@ -1,8 +1,10 @@
 import { globSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { openBackend } from '../../src/backup/backend/backend.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
+import { createMemoryFile } from '../backup/memory-file.ts';
 import { releaseOf } from '../operations/releases.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { disableAuthentication, enableAuthentication, reenableAuthentication } from '../real-etcd/users.ts';
@@ -66,7 +68,10 @@ test('with --wal-disk, the only member is recovered from its database after its 
   const key = `${TRIAL_NAME}/in-the-database`;
   await withClient(seat, (client, signal) => client.put(key, 'kept', signal));
   const database = join(trial.volumeOf(seat), 'epoch-1/data/member/snap/db');
-  await until('etcd to commit its database', PHASE_MS_MAX, () => readFileSync(database).includes(key));
+  // The key's bytes reach the file before the transaction is committed.
+  await until('etcd to commit its database', PHASE_MS_MAX, async () => {
+    return (await openBackend(createMemoryFile(readFileSync(database)))).revision > 1n;
+  });
   await trial.hosts.powerOff(seat);
   const segments = globSync(
     join(trial.volumeOf({ ...seat, volumeId: seat.wal?.volumeId ?? '' }), '**/*.wal'),
