@@ -5,6 +5,7 @@ import type { Archive } from '../log/archive.ts';
 import type { LogRun } from '../log/log-runs.ts';
 import { type Ancestry, epochAtTime, findAncestry, revisionAtTime } from '../restore/ancestry.ts';
 import { changesAfter } from '../restore/archive-source.ts';
+import { findCutOff } from '../restore/cut-off.ts';
 import { raisedFrom } from '../restore/gap-at-time.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import { createProofCollection } from '../restore/restore-proofs.ts';
@@ -68,7 +69,12 @@ export async function periodOf(
   const { archive, from, to, nowMs, signal } = options;
   const epoch = options.epoch ?? (to.kind === 'time' ? await epochAtTime(archive, to.atMs, signal) : null);
   const ancestry = await findAncestry(archive, epoch, signal);
-  const end = laterOf(ancestry.head, ancestry.branches.at(-1)?.end?.lastRevision ?? 0n);
+  const cutOff = await findCutOff(archive, ancestry, signal);
+  const logEnd =
+    cutOff === null
+      ? (ancestry.branches.at(-1)?.end?.lastRevision ?? 0n)
+      : (cutOff.last ?? ancestry.head + 1n);
+  const end = laterOf(ancestry.head, logEnd);
   const candidatesAt = async (atMs: number): Promise<readonly bigint[]> => {
     const doubted: bigint[] = [];
     const found = await revisionAtTime(archive, ancestry, atMs, {
