@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { DURATION_MS_MAX, formatDuration } from '../../base/duration.ts';
+import { withTls } from '../../base/http-address.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { caAnswerSchema, certificateAnswerSchema, createKeyPair, TLS_PATHS } from '../../protocol/api/tls.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -67,7 +68,7 @@ async function issue(name: string, flags: IssueFlags): Promise<void> {
 
 /** During a switch the published URLs may still be plain, but the same ports serve TLS. */
 function endpointsOf({ endpoints }: PublishedView): readonly string[] {
-  return endpoints.client.map((url) => url.replace(/^http:/, 'https:'));
+  return endpoints.client.map(withTls);
 }
 
 function usageOf({ ca, certificate, key }: ClientFiles, endpoints: string): readonly string[] {

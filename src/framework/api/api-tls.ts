@@ -7,6 +7,7 @@ import type { CommandAnswer } from '../../reconcile/command-answers.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import type { ClientCertificates, ClientRequest } from '../tls/client-certificates.ts';
 import { type CommandSource, forceOf, operatorOf, submitAndRespond } from './api-commands.ts';
+import { bodyOf, validated } from './api-recovery.ts';
 import {
   type ApiContext,
   type ApiRoute,
@@ -28,6 +29,7 @@ const publicKey = z
   .string()
   .refine(isP256PublicKey, 'must be a P-256 public key, as base64-encoded SPKI DER');
 const name = z.string().min(1).max(64);
+const NAMED = '{"name": "alice"}';
 const issueBody = z.strictObject({
   name,
   publicKey,
@@ -50,15 +52,24 @@ export function tlsRoutes(source: TlsSource): readonly ApiRoute[] {
     change(
       TLS_PATHS.revoke,
       'revoke certificates by name or serial number, with a body such as {"name": "alice", "proxies": false}',
-      withBody(z.strictObject({ name, proxies: z.boolean().default(false) }), async (context, body) => {
-        const by = operatorOf(context);
-        return await submitAndRespond(context, source, { kind: 'certificate', verb: 'revoke', ...body, by });
-      }),
+      withBody(
+        z.strictObject({ name, proxies: z.boolean().default(false) }),
+        NAMED,
+        async (context, body) => {
+          const by = operatorOf(context);
+          return await submitAndRespond(context, source, {
+            kind: 'certificate',
+            verb: 'revoke',
+            ...body,
+            by,
+          });
+        },
+      ),
     ),
     destructive(
       TLS_PATHS.readmit,
       'let revoked proxies get certificates again, with a body such as {"name": "kubernetes"}',
-      withBody(z.strictObject({ name }), async (context, body) => {
+      withBody(z.strictObject({ name }), NAMED, async (context, body) => {
         const by = operatorOf(context);
         return await submitAndRespond(context, source, { kind: 'certificate', verb: 'readmit', ...body, by });
       }),
@@ -97,13 +108,17 @@ function issuingRoutes(source: TlsSource): readonly ApiRoute[] {
     const by = operatorOf(context);
     return await respond(context, source, (certificates) => certificates.issue({ ...request, by }));
   };
-  const forClient = withBody(issueBody, async (context, { allowRoot, transient, ...body }) => {
-    const kind = transient ? 'transient' : 'client';
-    if (body.name !== ROOT_USER || allowRoot) return await issue(context, { ...body, kind });
-    const hint = 'If you mean that, add --allow-root, or "allowRoot": true in the body.';
-    return problem(context, 400, 'a certificate for root has every right in etcd', hint);
-  });
-  const forProxy = withBody(z.object({ publicKey }), async (context, body) => {
+  const forClient = withBody(
+    issueBody,
+    '{"name": "alice", "publicKey": "…"}',
+    async (context, { allowRoot, transient, ...body }) => {
+      const kind = transient ? 'transient' : 'client';
+      if (body.name !== ROOT_USER || allowRoot) return await issue(context, { ...body, kind });
+      const hint = 'If you mean that, add --allow-root, or "allowRoot": true in the body.';
+      return problem(context, 400, 'a certificate for root has every right in etcd', hint);
+    },
+  );
+  const forProxy = withBody(z.object({ publicKey }), '{"publicKey": "…"}', async (context, body) => {
     const name = context.get('token')?.name ?? '';
     return await issue(context, { ...body, name, kind: 'proxy', lifetimeMs: null });
   });
@@ -129,13 +144,12 @@ function issuingRoutes(source: TlsSource): readonly ApiRoute[] {
 
 function withBody<T>(
   schema: z.ZodType<T>,
+  example: string,
   handler: (context: ApiContext, body: T) => Promise<Response>,
 ): ApiRoute['handler'] {
   return async (context) => {
-    const parsed = schema.safeParse(await context.req.json().catch(() => null));
-    if (parsed.success) return await handler(context, parsed.data);
-    const faults = parsed.error.issues.map(({ path, message }) => [...path, message].join(': '));
-    return problem(context, 400, `the body is wrong: ${faults.join('; ')}`, 'Nothing was changed.');
+    const body = validated(context, schema, await bodyOf(context), example);
+    return body instanceof Response ? body : await handler(context, body);
   };
 }
 

@@ -56,7 +56,8 @@ export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): 
   log.info('proxy starts', { version: VERSION, build: BUILD_ID, pid: process.pid, savedView });
   const certificate = await openCertificate(
     options.tokenFile,
-    savedView.replace(/view$/, 'certificate'),
+    // Proxies with different tokens must not borrow each other's identity.
+    savedView.replace(/view$/, `${shortHashOf(options.tokenFile)}.certificate`),
     log,
   );
   const machine = openProxyMachine(certificate && { ...certificate, saved: certificate.initial, log });
@@ -150,10 +151,13 @@ function savedViewPathOf({
   schedulers,
   discoverySrv,
 }: ProxyRoleOptions): string {
-  const sources = JSON.stringify([frameworkName, masterUrls.toSorted(), schedulers.toSorted(), discoverySrv]);
-  const hash = createHash('sha256').update(sources).digest('hex').slice(0, 12);
+  const hash = shortHashOf([frameworkName, masterUrls.toSorted(), schedulers.toSorted(), discoverySrv]);
   const name = `${flattenFrameworkName(frameworkName ?? 'etcd').slice(0, 100)}-${hash}.view`;
   return path.resolve(dataDir ?? path.join(stateHome(), 'etcd-mesos'), name);
+}
+
+function shortHashOf(value: unknown): string {
+  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 12);
 }
 
 function stateHome(): string {

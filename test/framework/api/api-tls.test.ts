@@ -76,7 +76,7 @@ test.for([
   [{ name: 'a', publicKey: `${publicKey}AAAA` }, 'P-256'],
   [{ name: 'a', publicKey, hosts: ['etcd'] }, 'hosts'],
   [{ name: 'a', publicKey, lifetimeMs: 0 }, 'lifetimeMs'],
-  [null, 'the body is wrong'],
+  [null, 'the request is not valid'],
 ] as const)('a wrong request issues nothing: %$', async ([body, error]) => {
   const { post, issued } = await closedApi();
   expect(await post('issue', body)).toMatchObject({ status: 400, error: expect.stringContaining(error) });
