@@ -1,4 +1,5 @@
 import { withDeadline } from '../base/deadline.ts';
+import { describeError } from '../base/errors.ts';
 import type { PublishedMember, PublishedView } from '../protocol/api/view.ts';
 import type { Scene } from './drill.ts';
 import { withClient } from './drill-client.ts';
@@ -142,8 +143,13 @@ async function runStep(
   const problems = [...report.problems];
   const { fullStrengthMs } = report.times;
   let seen = 'did not recover in time';
-  if (fullStrengthMs !== null) {
-    const after = await settled();
+  const asProblem = (error: unknown): null => {
+    signal.throwIfAborted();
+    problems.push(describeError(error));
+    return null;
+  };
+  const after = fullStrengthMs === null ? null : await settled().catch(asProblem);
+  if (after !== null) {
     const now = memberAt(after, slot) ?? old;
     seen = describeChange(old, now);
     problems.push(...findNameProblems(before, after, repair === 'same-task' ? null : slot));

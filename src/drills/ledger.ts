@@ -10,8 +10,6 @@ export interface Ledger {
   /** Writes entries sequentially until `signal` aborts. Never rejects. */
   run(signal: AbortSignal): Promise<void>;
   acknowledged(): number;
-  /** Returns the monotonic time of the last acknowledged write. Initially, this is when the ledger was created. */
-  lastAckAtMs(): number;
   /**
    * Returns the longest gap between acknowledged writes. The time since the last write also counts as a gap. Ignores
    * gaps that ended before the monotonic time `sinceMs`.
@@ -90,7 +88,6 @@ export function createLedger(options: LedgerOptions): Ledger {
       for (const client of clients.values()) client.close();
     },
     acknowledged: () => acknowledged.size,
-    lastAckAtMs: () => lastAckAtMs,
     longestGapMs: (sinceMs) => {
       const ended = gaps.filter((gap) => gap.endedAtMs > sinceMs).map((gap) => gap.durationMs);
       return Math.max(0, clock.monotonicMs() - lastAckAtMs, ...ended);
