@@ -7,7 +7,9 @@ import { temporaryDirectory } from '../proxy/proxy-process.ts';
 import { KUBERNETES_FILES, renderKubernetes } from './kubernetes-app.ts';
 
 test('the example app and resource.json are up to date', async () => {
-  const app = renderKubernetes({ kubernetes: { 'secrets-directory': '/etc/kubernetes/secrets', 'etcd-tls': true } });
+  const app = renderKubernetes({
+    kubernetes: { 'secrets-directory': '/etc/kubernetes/secrets', 'etcd-tls': true },
+  });
   await expect(`${JSON.stringify(app, null, 2)}\n`).toMatchFileSnapshot(
     '../../examples/kubernetes/marathon.json',
   );
@@ -31,7 +33,9 @@ test('the option of 2015 selects the framework, and the script reads every varia
 
 test('the proxy’s token is a secret file, and is needed only with etcd-tls', () => {
   const { env, secrets, container } = renderKubernetes({ kubernetes: { 'etcd-tls': true } });
-  const volume = container.volumes.find(({ containerPath }) => containerPath === env['ETCD_MESOS_PROXY_TOKEN_FILE']);
+  const volume = container.volumes.find(
+    ({ containerPath }) => containerPath === env['ETCD_MESOS_PROXY_TOKEN_FILE'],
+  );
   expect(secrets[volume?.secret ?? '']).toEqual({ source: 'kubernetes/etcd-token' });
   expect(JSON.stringify(renderKubernetes({}))).not.toContain('token');
 });
