@@ -142,6 +142,8 @@ test.concurrent('a false scheduler gets no token, and no byte reaches a plain or
   ];
   Object.assign(scheduler, { knowsToken: false, view: viewOf(members, { counter: 2 }) });
   await proxy.awaitStatus('the missing proof', ({ warnings }) => warnings.join().includes('did not prove'));
+  // The view comes separately. Before it does, a client would reach the old member.
+  await proxy.awaitServing(members.slice(1).map(({ client }) => client));
   void post(open(), 'a secret').catch(() => undefined);
   await until('a handshake at the plain port', STEP_MS_MAX, () => received !== '');
   const status = await proxy.awaitStatus('a refusal', ({ warnings }) =>
