@@ -11,7 +11,7 @@ import {
 } from '../../protocol/api/drill-routes.ts';
 import { DrillReportError, type Drills } from '../drills/drill-keeper.ts';
 import { type CommandSource, operatorOf, submitAndRespond } from './api-commands.ts';
-import { bodyOf, validated } from './api-recovery.ts';
+import { withBody } from './api-requests.ts';
 import { type ApiContext, type ApiRoute, change, json, NOT_READY, problem, status } from './api-routes.ts';
 
 export interface KnownDrills extends Drills {
@@ -43,15 +43,14 @@ export function drillRoutes(source: DrillSource): readonly ApiRoute[] {
       }
     };
   };
-  const withBody = <T>(
+  const withDrillBody = <T>(
     schema: z.ZodType<T>,
     example: string,
     handler: (context: ApiContext, body: T, drills: KnownDrills) => Answer,
   ): ApiRoute['handler'] =>
-    withDrills(async (context, drills) => {
-      const body = validated(context, schema, await bodyOf(context), example);
-      return body instanceof Response ? body : await handler(context, body, drills);
-    });
+    withDrills((context, drills) =>
+      withBody(schema, example, (_, body) => handler(context, body, drills))(context),
+    );
   return [
     status(
       '/v1/drills',
@@ -61,7 +60,7 @@ export function drillRoutes(source: DrillSource): readonly ApiRoute[] {
     change(
       '/v1/drills',
       'store the report of a drill; this finishes a drill on the running cluster',
-      withBody(drillReportSchema, 'a report from etcd-mesos drill show --json', storeReport),
+      withDrillBody(drillReportSchema, 'a report from etcd-mesos drill show --json', storeReport),
     ),
     status('/v1/drills/:id', 'the report of one drill', withDrills(showReport)),
     status(
@@ -72,21 +71,21 @@ export function drillRoutes(source: DrillSource): readonly ApiRoute[] {
     needingToken(
       '/v1/live-drill/open',
       'begin a drill on the running cluster; breaks nothing yet',
-      withBody(openDrillSchema, '{"id": "tuesday", "name": "kill-leader"}', (context, body) =>
+      withDrillBody(openDrillSchema, '{"id": "tuesday", "name": "kill-leader"}', (context, body) =>
         submitAndRespond(context, source, { kind: 'drill', verb: 'open', ...body, by: operatorOf(context) }),
       ),
     ),
     needingToken(
       '/v1/live-drill/break',
       'break one member for the open drill',
-      withBody(faultRequestSchema, '{"id": "tuesday", "slot": "etcd-1"}', (context, body) =>
+      withDrillBody(faultRequestSchema, '{"id": "tuesday", "slot": "etcd-1"}', (context, body) =>
         submitAndRespond(context, source, { kind: 'drill', verb: 'break', ...body, by: operatorOf(context) }),
       ),
     ),
     routine(
       '/v1/live-drill/heartbeat',
       'keep the open drill going, and learn whether it has ended',
-      withBody(
+      withDrillBody(
         heartbeatSchema,
         '{"id": "tuesday", "pauseMs": 20}',
         async (context, { id, pauseMs }, drills) => {

@@ -1,5 +1,3 @@
-import type * as z from 'zod';
-import { jsonOf } from '../../base/body.ts';
 import { CodedError, hintOf } from '../../base/errors.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import {
@@ -13,6 +11,7 @@ import {
 } from '../../protocol/api/recoveries.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 import { type CommandSource, operatorOf, submitAndRespond } from './api-commands.ts';
+import { bodyOf, validated } from './api-requests.ts';
 import {
   type ApiContext,
   type ApiRoute,
@@ -141,22 +140,4 @@ async function resolveOrExplain(
     const hint = hintOf(error, 'See etcd-mesos backup status. Nothing was changed.');
     return problem(context, error.code === 'bad-target' ? 400 : 409, error.message, hint);
   }
-}
-
-export async function bodyOf(context: ApiContext): Promise<unknown> {
-  const text = await context.req.text();
-  return text.trim() === '' ? {} : (jsonOf(text) ?? text);
-}
-
-export function validated<T>(
-  context: ApiContext,
-  schema: z.ZodType<T>,
-  given: unknown,
-  example: string,
-): T | Response {
-  const parsed = schema.safeParse(given);
-  if (parsed.success) return parsed.data;
-  const reasons = parsed.error.issues.map(({ path, message }) => [...path, message].join(': ')).join('; ');
-  const message = `the request is not valid: ${excerpt(reasons)}`;
-  return problem(context, 400, message, `Nothing was changed. Example: ${example}.`);
 }

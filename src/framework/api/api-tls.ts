@@ -7,7 +7,7 @@ import type { CommandAnswer } from '../../reconcile/command-answers.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import type { ClientCertificates, ClientRequest } from '../tls/client-certificates.ts';
 import { type CommandSource, forceOf, operatorOf, submitAndRespond } from './api-commands.ts';
-import { bodyOf, validated } from './api-recovery.ts';
+import { withBody } from './api-requests.ts';
 import {
   type ApiContext,
   type ApiRoute,
@@ -140,17 +140,6 @@ function issuingRoutes(source: TlsSource): readonly ApiRoute[] {
       access: 'proxy',
     },
   ];
-}
-
-function withBody<T>(
-  schema: z.ZodType<T>,
-  example: string,
-  handler: (context: ApiContext, body: T) => Promise<Response>,
-): ApiRoute['handler'] {
-  return async (context) => {
-    const body = validated(context, schema, await bodyOf(context), example);
-    return body instanceof Response ? body : await handler(context, body);
-  };
 }
 
 async function respond<T extends object>(
