@@ -4,7 +4,6 @@ import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import type { TlsCommand } from '../../src/reconcile/commands/tls-commands.ts';
 import type { Action, Decision } from '../../src/reconcile/decision.ts';
 import type { Observation } from '../../src/reconcile/observation.ts';
-import { needsNewAuthority } from '../../src/reconcile/tls/authorities.ts';
 import { type SmallMember, SmallWorld } from './small-world.ts';
 
 export const LIFETIME_MS = 3_600_000;
@@ -57,7 +56,11 @@ export class TlsWorld extends SmallWorld {
   override step(elapsedMs?: number): Decision {
     const decision = super.step(elapsedMs);
     if (this.delivers) for (const { seat, state } of decision.deliveries) this.stored.set(seat.id, state);
-    if (needsNewAuthority(this.record, this.held)) {
+    const { tls } = this.record;
+    if (
+      tls?.wantsAuthority === true &&
+      this.held.every(({ id }) => tls.authorities.some((named) => named.id === id))
+    ) {
       this.#created += 1;
       const dates = { notBeforeMs: this.nowMs, notAfterMs: this.nowMs + AUTHORITY_LIFETIME_MS };
       this.held = [...this.held, { id: `ca-${this.#created}`, certificate: 'pem', ...dates }];

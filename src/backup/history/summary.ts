@@ -80,7 +80,7 @@ export function createSummary(intervalMs: number, etcdPrefixes: readonly string[
     open.set(id, deletion);
     return deletion;
   };
-  const noteDeleted = ({ id, group }: Placed, keys: number, changes: RevisionChanges): OpenDeletion => {
+  const noteDeleted = ({ id, group }: Placed, keys: number, changes: RevisionChanges): void => {
     const known = open.get(id);
     const goesOn =
       known !== undefined &&
@@ -92,7 +92,6 @@ export function createSummary(intervalMs: number, etcdPrefixes: readonly string[
     deletion.revisions += 1;
     deletion.last = changes.revision;
     deletion.toMs = changes.atMs;
-    return deletion;
   };
   const count = (placed: Placed, change: Change, keys: number): void => {
     const id = tallies.size < GROUPS_MAX || tallies.has(placed.id) ? placed.id : '';

@@ -1,4 +1,3 @@
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { holdersOf } from '../../protocol/tls/issued.ts';
@@ -11,14 +10,6 @@ import { boundSeats, hasSetup, storedOn } from './setups.ts';
  * Replaces the certificate authority in three steps: the members trust the new one too, the new one signs, and the
  * members stop trusting the old one. No step needs the old authority's key.
  */
-
-/** Whether the scheduler must create an authority. @param held see `Observation.authorities` */
-export function needsNewAuthority(
-  { tls }: Pick<ClusterRecord, 'tls'>,
-  held: readonly TrustedAuthority[],
-): boolean {
-  return tls?.wantsAuthority === true && unnamedOf(tls, held) === undefined;
-}
 
 function unnamedOf(tls: TlsRecord, held: readonly TrustedAuthority[]): TrustedAuthority | undefined {
   return held.findLast(({ id }) => tls.authorities.every((named) => named.id !== id));

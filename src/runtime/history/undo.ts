@@ -12,7 +12,7 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import { operatorCredentials } from '../http/operator-credentials.ts';
 import type { SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
-import { type FoundScope, findScope, type GivenScope, type History, type PastKeys } from './history.ts';
+import { type FoundScope, findScope, type GivenScope, type History } from './history.ts';
 
 export { UndoError } from '../../backup/undo/undo-error.ts';
 export { type KeyCount, type Treatment, type UndoPlan, WRITES } from '../../backup/undo/undo-plan.ts';
@@ -27,7 +27,6 @@ export interface UndoRequest extends Omit<UndoChoices, 'until'> {
 
 export interface PreparedUndo extends FoundScope {
   readonly point: RestorePlan;
-  readonly past: PastKeys;
   readonly plan: UndoPlan;
   /** Rejects with an {@link UndoError} if the plan must not be carried out now. Call this again after a long wait. */
   check(view: PublishedView): Promise<void>;
@@ -63,7 +62,7 @@ export async function withPreparedUndo<T>(
       checkQuota(plan, databasesOf(view));
       await checkPresent();
     };
-    return await use({ ...found, point, past, plan, check });
+    return await use({ ...found, point, plan, check });
   } finally {
     await file.remove();
   }
