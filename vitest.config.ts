@@ -36,6 +36,8 @@ const APART = [
   'manual',
   'tls',
   'drills/cluster',
+  'page',
+  'monitoring/cluster',
 ];
 const below = (folder: string): string => `test/${folder}/**/*.test.ts`;
 
@@ -102,6 +104,8 @@ const PROJECTS: Readonly<Record<string, Project>> = {
   },
   tls: { include: [below('tls')], timeoutMs: 900_000 },
   drills: { include: [below('drills/cluster')], timeoutMs: 900_000 },
+  page: { include: [below('page')], timeoutMs: 900_000 },
+  monitoring: { include: [below('monitoring/cluster')], timeoutMs: 900_000 },
   k8s: { include: [below('kubernetes')], timeoutMs: 900_000 },
   'k8s-real-mesos': {
     include: [below('kubernetes')],

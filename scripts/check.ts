@@ -100,6 +100,8 @@ const STAGES: readonly Stage[] = [
   { ...withProcesses('proxy-real-mesos', 30), obstacle: whyNoMesos, onlyNamed: true },
   { ...withProcesses('tls', 60), onlyNamed: true },
   { ...withProcesses('drills', 60), onlyNamed: true },
+  { ...withProcesses('page', 30, 1), onlyNamed: true },
+  { ...withProcesses('monitoring', 30, 1), onlyNamed: true },
   { ...withProcesses('k8s', 30, 1), onlyNamed: true },
   { ...withProcesses('k8s-real-mesos', 30, 1), obstacle: whyNoMesos, onlyNamed: true },
   { ...tests('wal-fuzz', 30, 1), onlyNamed: true },
