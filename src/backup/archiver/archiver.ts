@@ -290,7 +290,7 @@ class RunningArchiver implements Archiver {
     const { segmentBytesMax, segmentAgeMsMax } = this.#limits;
     const log = await LogWriter.open({ ...author, segmentBytesMax, segmentAgeMsMax }, this.#shutdown.closed);
     try {
-      await this.#fulls.load(log.base, this.#shutdown.stopping);
+      await this.#fulls.load(log, this.#shutdown.stopping);
       return log;
     } catch (error) {
       await log.close().catch(() => undefined);

@@ -4,10 +4,13 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { StreamClient } from '../../etcd/port.ts';
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { Schedule } from '../../protocol/options/schedule.ts';
+import { laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
 import type { Archive, Epoch } from '../log/archive.ts';
 import { dropFull, type Full, revisionOf, scanFulls, takeFull } from '../log/full.ts';
+import { findHoles } from '../log/log-runs.ts';
+import type { LogWriter } from '../log/log-writer.ts';
 
 export interface KnownFull extends Full {
   /** When the backup passed a test restore, or `null` if this archiver has not verified it. */
@@ -91,16 +94,15 @@ export class FullTaker {
     return { lastFull: this.#lastFull, wanted, nextAtMs: this.#nextAtMs(), problem: this.#problem };
   }
 
-  /**
-   * Loads the list of full backups. The log starts at revision `base`. If no backup reaches that revision, schedules a
-   * new backup.
-   */
-  async load(base: bigint, signal: AbortSignal): Promise<void> {
+  /** Loads the list of full backups. If the log does not lead from any of them to its end, schedules a new backup. */
+  async load({ base, position: end }: LogWriter, signal: AbortSignal): Promise<void> {
     const { archive, epoch } = this.#options;
     const { sound: fulls } = await scanFulls(archive, epoch, signal);
     const newest = fulls.at(-1);
     this.#lastFull = newest === undefined ? null : { ...newest, verifiedAtMs: null };
-    const isMet = (full: Full): boolean => revisionOf(full) >= base;
+    const span = { after: fulls.map(revisionOf).reduce(laterOf, base), last: end.lastRevision };
+    const holes = span.after < span.last ? await findHoles(archive, { epoch, end }, span, signal) : [];
+    const isMet = (full: Full): boolean => revisionOf(full) >= laterOf(base, holes.at(-1)?.last ?? 0n);
     if (fulls.some(isMet)) return;
     // After a restore, the members may still be starting. `needFirst` schedules the first backup later.
     if (newest === undefined && this.#options.onFirstFull !== undefined) return;

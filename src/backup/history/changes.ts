@@ -3,9 +3,8 @@ import { receivedAtMs } from '../format/batch.ts';
 import { type EtcdEvent, readEvent } from '../format/events.ts';
 import type { Archive } from '../log/archive.ts';
 import type { LogRun } from '../log/log-runs.ts';
-import { type Ancestry, epochAtTime, findAncestry, revisionAtTime } from '../restore/ancestry.ts';
+import { type Ancestry, epochAtTime, findAncestry, revisionAtTime, withHoles } from '../restore/ancestry.ts';
 import { changesAfter } from '../restore/archive-source.ts';
-import { findCutOff } from '../restore/cut-off.ts';
 import { raisedFrom } from '../restore/gap-at-time.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import { createProofCollection } from '../restore/restore-proofs.ts';
@@ -68,13 +67,8 @@ export async function periodOf(
 ): Promise<Period> {
   const { archive, from, to, nowMs, signal } = options;
   const epoch = options.epoch ?? (to.kind === 'time' ? await epochAtTime(archive, to.atMs, signal) : null);
-  const ancestry = await findAncestry(archive, epoch, signal);
-  const cutOff = await findCutOff(archive, ancestry, signal);
-  const logEnd =
-    cutOff === null
-      ? (ancestry.branches.at(-1)?.end?.lastRevision ?? 0n)
-      : (cutOff.last ?? ancestry.head + 1n);
-  const end = laterOf(ancestry.head, logEnd);
+  let ancestry = await findAncestry(archive, epoch, signal);
+  const end = laterOf(ancestry.head, ancestry.branches.at(-1)?.end?.lastRevision ?? 0n);
   const candidatesAt = async (atMs: number): Promise<readonly bigint[]> => {
     const doubted: bigint[] = [];
     const found = await revisionAtTime(archive, ancestry, atMs, {
@@ -87,9 +81,9 @@ export async function periodOf(
   const revisionOf = (target: RestoreTarget): bigint => (target.kind === 'revision' ? target.revision : end);
   let after = from === null ? (ancestry.runs[0]?.after ?? 1n) : revisionOf(from) - 1n;
   if (from?.kind === 'time') after = (await candidatesAt(from.atMs - 1)).reduce(earlierOf);
-  let last = revisionOf(to);
+  let last = to.kind === 'time' ? (await candidatesAt(to.atMs)).reduce(laterOf) : revisionOf(to);
+  ancestry = await withHoles(archive, ancestry, { after, last: last + 1n }, signal);
   if (to.kind === 'time') {
-    last = (await candidatesAt(to.atMs)).reduce(laterOf);
     // The time may lie within a gap that follows, because the missing writes have no times.
     const next = ancestry.runs.find((run) => run.last > last);
     last = laterOf(last, next?.after ?? end);
@@ -182,7 +176,8 @@ export async function etcdPrefixesAt(
   reading: Reading,
 ): Promise<string[]> {
   const found = new Set<string>();
-  const period = { ancestry, after: laterOf(revision - HEARTBEAT_REVISIONS, 1n), last: revision };
+  const span = { after: laterOf(revision - HEARTBEAT_REVISIONS, 1n), last: revision };
+  const period = { ...span, ancestry: await withHoles(reading.archive, ancestry, span, reading.signal) };
   for await (const item of historyOf(period, selectionOf({ kind: 'prefix', text: '' }), reading)) {
     for (const { key } of item.kind === 'changes' ? item.events : []) {
       const prefix = etcdPrefixIn(key);

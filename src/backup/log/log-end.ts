@@ -92,7 +92,7 @@ async function grownBefore(
   return before !== null && before.position.lastRevision > BigInt(previous.lastRevision) ? before : null;
 }
 
-/** Returns `null` if the segment's header is unreadable. */
+/** Returns `null` if the segment is missing or its header is unreadable. */
 async function readSegmentEnd(
   archive: Archive,
   epoch: Epoch,
@@ -113,6 +113,7 @@ async function readSegmentEnd(
       if (item.kind === 'batch' || item.kind === 'proof') isEmpty = false;
     }
   } catch (error) {
+    if (error instanceof ArchiveError && error.code === 'missing') return null;
     if (!isDamage(error)) throw error;
     damage = error.message;
   }

@@ -5,7 +5,7 @@ import { segmentKey } from '../format/object-keys.ts';
 import type { SegmentItem } from '../format/segment.ts';
 import type { Archive, Epoch } from './archive.ts';
 import type { SegmentOffset, TornTail } from './log-end.ts';
-import { findBounds, type LogBounds, readableSegmentOf } from './log-search.ts';
+import { boundsUpTo, findBounds, type LogBounds, readableSegmentOf } from './log-search.ts';
 import {
   type LogPosition,
   type OpenSegment,
@@ -26,6 +26,8 @@ export type LogItem =
 export interface ReadLogOptions {
   /** Reading starts at or before the batch that contains this revision. Defaults to the start of the log. */
   readonly from?: bigint | undefined;
+  /** Reading starts at this segment. Overrides `from`. */
+  readonly first?: number | undefined;
   /** The position to stop at. Defaults to the current end of the log. */
   readonly end?: LogPosition | undefined;
   readonly signal: AbortSignal;
@@ -42,18 +44,20 @@ export async function* readLog(
   options: ReadLogOptions,
 ): AsyncGenerator<LogItem, void, undefined> {
   const { from, end, signal } = options;
-  const bounds = await findBounds(archive, epoch, signal);
-  if (end !== undefined && (bounds?.last ?? 0) < end.sequence) {
+  if (end?.sequence === 0) return;
+  const bounds = await (end === undefined
+    ? findBounds(archive, epoch, signal)
+    : boundsUpTo(archive, epoch, end, signal));
+  if (bounds === null && end !== undefined)
     throw segmentGone(archive, segmentKey(epoch.document.epoch, end.sequence));
-  }
-  if (bounds === null || end?.sequence === 0) return;
-  const within = { ...bounds, last: end?.sequence ?? bounds.last };
+  if (bounds === null) return;
   const first =
-    from === undefined ? bounds.first : await readableSegmentOf(archive, epoch, within, from, signal);
+    options.first ??
+    (from === undefined ? bounds.first : await readableSegmentOf(archive, epoch, bounds, from, signal));
   let dropped: OpenSegment | null = null;
   /** The first missing segment. It is reported only after the intact segments before it have been read. */
   let gone: number | null = null;
-  const segments = validSegments(archive, epoch, { ...within, first, end }, signal, {
+  const segments = validSegments(archive, epoch, { ...bounds, first, end }, signal, {
     onDropped: (segment) => {
       dropped = segment;
     },

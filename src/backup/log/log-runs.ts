@@ -2,10 +2,19 @@ import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import { receivedAtMs } from '../format/batch.ts';
 import type { SegmentHeader } from '../format/documents.ts';
+import { segmentKey } from '../format/object-keys.ts';
 import type { Archive, Epoch } from './archive.ts';
 import { type Moment, revisionByTime } from './log-moments.ts';
 import { readLog } from './log-reader.ts';
-import { findBounds, type LogBounds, segmentOf } from './log-search.ts';
+import {
+  boundsUpTo,
+  type LogBounds,
+  lastExisting,
+  readableSegmentOf,
+  segmentFrom,
+  segmentOf,
+  segmentsFrom,
+} from './log-search.ts';
 import { headerOf, type LogPosition, segmentItems } from './log-segments.ts';
 import { type LogPart, momentsAround } from './log-times.ts';
 
@@ -19,7 +28,8 @@ export interface LogRun {
 
 /**
  * Lists the log's contiguous revision ranges up to `end`, oldest first. A range ends at a gap or at an unreadable
- * segment header. This function reads only a few headers per range, even in a long log.
+ * segment header. This function reads only a few headers per range, even in a long log. So it overlooks
+ * most missing segments: see {@link findHoles}.
  */
 export async function listRuns(
   archive: Archive,
@@ -27,9 +37,8 @@ export async function listRuns(
   end: LogPosition,
   signal: AbortSignal,
 ): Promise<readonly LogRun[]> {
-  const found = await findBounds(archive, epoch, signal);
-  if (found === null || end.sequence === 0) return [];
-  const bounds = { first: found.first, last: end.sequence };
+  const bounds = await boundsUpTo(archive, epoch, end, signal);
+  if (bounds === null) return [];
   const runs: LogRun[] = [];
   let [sequence, last] = [end.sequence, end.lastRevision];
   /**
@@ -40,7 +49,8 @@ export async function listRuns(
   while (sequence >= bounds.first) {
     const newest = await headerOf(archive, epoch, sequence, signal);
     if (newest === null) {
-      sequence -= 1;
+      if (sequence === bounds.first) break;
+      sequence = await lastExisting(archive, epoch, { ...bounds, last: sequence - 1 }, signal);
       last = earlierOf(await lastRevisionOf(archive, epoch, sequence, signal), ceiling);
       continue;
     }
@@ -58,6 +68,39 @@ export async function listRuns(
     last = earlierOf(before, ceiling);
   }
   return runs;
+}
+
+/** The revisions of consecutive segments that are missing. Even if there are none, the log cannot be read across. */
+export interface LogHole extends LogRun {
+  /** The key of the first missing segment. */
+  readonly key: string;
+}
+
+/** Finds the holes that a reader of `span` would meet, oldest first. Lists those segments, but does not read them. */
+export async function findHoles(
+  archive: Archive,
+  { epoch, end }: Pick<LogPart, 'epoch' | 'end'>,
+  span: LogRun,
+  signal: AbortSignal,
+): Promise<readonly LogHole[]> {
+  const bounds = await boundsUpTo(archive, epoch, end, signal);
+  if (bounds === null) return [];
+  const holes: LogHole[] = [];
+  let before = await readableSegmentOf(archive, epoch, bounds, span.after + 1n, signal);
+  const stop =
+    span.last < end.lastRevision ? await segmentOf(archive, epoch, bounds, span.last, signal) : bounds.last;
+  for await (const sequence of segmentsFrom(archive, epoch, before + 1, signal)) {
+    if (sequence > before + 1 && before < bounds.last) {
+      const header = await headerOf(archive, epoch, sequence, signal);
+      if (header === null) continue;
+      const last = BigInt(header.previous.lastRevision);
+      const after = earlierOf((await lastRevisionOf(archive, epoch, before, signal)) || span.after, last);
+      holes.push({ after, last, key: segmentKey(epoch.document.epoch, before + 1) });
+    }
+    before = sequence;
+    if (before > stop) break;
+  }
+  return holes;
 }
 
 /** Returns the revision after which the log has no gaps. @param header the last segment's header */
@@ -135,6 +178,11 @@ async function firstOfRun(
   const within = { ...bounds, last: newest.sequence };
   const begins = await segmentOf(archive, epoch, within, BigInt(base) + 1n, signal);
   let header = await headerOf(archive, epoch, begins, signal);
+  // The range may begin in a segment that is missing.
+  if (header?.base !== base) {
+    const next = await segmentFrom(archive, epoch, begins + 1, signal);
+    header = await headerOf(archive, epoch, Math.min(next ?? within.last, within.last), signal);
+  }
   // The binary search may have found a segment of another range. In that case, walk backwards from `newest`.
   if (header?.base !== base) header = newest;
   while (header.gap === null && header.previous.sequence >= bounds.first) {

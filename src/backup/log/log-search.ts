@@ -1,34 +1,85 @@
 import { logPrefix, segmentKey, sequenceOf } from '../format/object-keys.ts';
 import type { Archive, Epoch } from './archive.ts';
-import { headerOf, sizeOf } from './log-segments.ts';
+import { headerOf, type LogPosition, sizeOf } from './log-segments.ts';
 
 export interface LogBounds {
   readonly first: number;
   readonly last: number;
 }
 
-/** Returns the first and last segment numbers, or `null` if the log is empty. Assumes consecutive numbering. */
+/**
+ * Returns the first and last segment numbers, or `null` if the log is empty. Segments in between may be missing. Only a
+ * listing shows that nothing follows, but it costs more than asking for one object. So it has the last word.
+ */
 export async function findBounds(
   archive: Archive,
   epoch: Epoch,
   signal: AbortSignal,
 ): Promise<LogBounds | null> {
-  const first = await firstSequence(archive, epoch, signal);
+  const first = await segmentFrom(archive, epoch, 1, signal);
   if (first === null) return null;
   const exists = async (sequence: number): Promise<boolean> =>
     (await sizeOf(archive, segmentKey(epoch.document.epoch, sequence), signal)) !== null;
-  let step = 1;
-  while (await exists(first + step)) step *= 2;
-  const within = { first: first + Math.floor(step / 2), last: first + step - 1 };
-  return { first, last: await lastSegment(within, exists) };
+  const goesOn = async (sequence: number): Promise<boolean> =>
+    (await segmentFrom(archive, epoch, sequence, signal)) !== null;
+  const last = await lastFrom(first, exists);
+  return { first, last: (await goesOn(last + 1)) ? await lastFrom(last + 1, goesOn) : last };
 }
 
-async function firstSequence(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<number | null> {
-  for await (const { key } of archive.store.list(logPrefix(epoch.document.epoch), { signal })) {
+/** Returns the bounds of the log up to a known position, or `null` if no segment is left there. */
+export async function boundsUpTo(
+  archive: Archive,
+  epoch: Epoch,
+  end: LogPosition,
+  signal: AbortSignal,
+): Promise<LogBounds | null> {
+  const first = await segmentFrom(archive, epoch, 1, signal);
+  return first === null || first > end.sequence ? null : { first, last: end.sequence };
+}
+
+async function lastFrom(first: number, isEarly: (sequence: number) => Promise<boolean>): Promise<number> {
+  let step = 1;
+  while (await isEarly(first + step)) step *= 2;
+  return await lastSegment({ first: first + Math.floor(step / 2), last: first + step - 1 }, isEarly);
+}
+
+/** Yields the numbers of the segments that exist, starting at `first`. S3 needs one request for a thousand of them. */
+export async function* segmentsFrom(
+  archive: Archive,
+  { document: { epoch } }: Epoch,
+  first: number,
+  signal: AbortSignal,
+): AsyncGenerator<number, void, undefined> {
+  const after = segmentKey(epoch, first - 1);
+  for await (const { key } of archive.store.list(logPrefix(epoch), { after, signal })) {
     const sequence = sequenceOf(key);
-    if (sequence !== null) return sequence;
+    if (sequence !== null && key === segmentKey(epoch, sequence)) yield sequence;
   }
+}
+
+/** Returns `first` if that segment exists, otherwise the next one that does, or `null`. */
+export async function segmentFrom(
+  archive: Archive,
+  epoch: Epoch,
+  first: number,
+  signal: AbortSignal,
+): Promise<number | null> {
+  for await (const sequence of segmentsFrom(archive, epoch, first, signal)) return sequence;
   return null;
+}
+
+/** Returns the last segment within `bounds` that exists. Falls back to the first segment. */
+export async function lastExisting(
+  archive: Archive,
+  epoch: Epoch,
+  bounds: LogBounds,
+  signal: AbortSignal,
+): Promise<number> {
+  if ((await sizeOf(archive, segmentKey(epoch.document.epoch, bounds.last), signal)) !== null)
+    return bounds.last;
+  const isEarly = async (sequence: number): Promise<boolean> =>
+    ((await segmentFrom(archive, epoch, sequence, signal)) ?? Number.POSITIVE_INFINITY) <= bounds.last;
+  return await lastSegment(bounds, isEarly);
 }
 
 /** Finds the last readable segment that starts at or before `revision`. Falls back to the first segment. */
@@ -46,7 +97,10 @@ export async function readableSegmentOf(
   return last === found ? found : await readableSegmentOf(archive, epoch, { first, last }, revision, signal);
 }
 
-/** Finds the segment that contains `revision`. The search may overshoot if some segment headers are unreadable. */
+/**
+ * Finds the segment that contains `revision`, or the last one before it if that segment is missing. The search may
+ * overshoot if some segment headers are unreadable.
+ */
 export async function segmentOf(
   archive: Archive,
   epoch: Epoch,
@@ -55,7 +109,12 @@ export async function segmentOf(
   signal: AbortSignal,
 ): Promise<number> {
   return await lastSegment(bounds, async (sequence) => {
-    const header = await headerOf(archive, epoch, sequence, signal);
+    let header = await headerOf(archive, epoch, sequence, signal);
+    if (header === null) {
+      const next = await segmentFrom(archive, epoch, sequence, signal);
+      if (next === null || next > bounds.last) return false;
+      if (next > sequence) header = await headerOf(archive, epoch, next, signal);
+    }
     // If the header is unreadable, continue the search in the later segments.
     return header === null || BigInt(header.firstRevision) <= revision;
   });

@@ -3,7 +3,7 @@ import { receivedAtMs } from '../format/batch.ts';
 import type { Archive, Epoch } from './archive.ts';
 import { isFromFuture, type Moment, SKEW_MS } from './log-moments.ts';
 import { readLog } from './log-reader.ts';
-import { findBounds, type LogBounds, lastSegment, segmentOf } from './log-search.ts';
+import { boundsUpTo, type LogBounds, lastSegment, segmentFrom, segmentOf } from './log-search.ts';
 import { headerOf, type LogPosition, segmentItems } from './log-segments.ts';
 
 /** The initial part of an epoch's log, ending at revision `limit` and log position `end`. */
@@ -28,9 +28,8 @@ export async function momentsAround(
   { epoch, end, limit }: LogPart,
   { atMs, nowMs, signal }: { readonly atMs: number; readonly nowMs: number; readonly signal: AbortSignal },
 ): Promise<readonly Moment[]> {
-  const found = await findBounds(archive, epoch, signal);
-  if (found === null || end.sequence < found.first) return [];
-  const all = { first: found.first, last: end.sequence };
+  const all = await boundsUpTo(archive, epoch, end, signal);
+  if (all === null) return [];
   const last = limit < end.lastRevision ? await segmentOf(archive, epoch, all, limit, signal) : all.last;
   const bounds = { first: all.first, last };
   const seen = new Map<number, Promise<Moment | null>>();
@@ -130,12 +129,17 @@ async function* momentsIn(
 ): AsyncGenerator<Moment, void, undefined> {
   const header = await headerOf(archive, epoch, sequence, signal);
   const from = header === null ? undefined : BigInt(header.firstRevision);
-  for await (const item of readLog(archive, epoch, { from, end, signal })) {
-    if (item.kind !== 'batch') continue;
-    for (const one of item.batch.revisions) {
-      yield { revision: one.revision, atMs: receivedAtMs(item.batch, one) };
+  try {
+    for await (const item of readLog(archive, epoch, { from, end, signal })) {
+      if (item.kind !== 'batch') continue;
+      for (const one of item.batch.revisions) {
+        yield { revision: one.revision, atMs: receivedAtMs(item.batch, one) };
+      }
+      if (item.position.sequence > sequence) return;
     }
-    if (item.position.sequence > sequence) return;
+  } catch (error) {
+    // Like a gap, a hole has no times. `findHoles` tells whether the result lies next to one.
+    if (!(error instanceof ArchiveError && error.code === 'missing')) throw error;
   }
 }
 
@@ -154,6 +158,7 @@ async function firstMomentFrom(
       }
     } catch (error) {
       if (!(error instanceof ArchiveError)) throw error;
+      sequence = ((await segmentFrom(archive, epoch, sequence + 1, signal)) ?? last + 1) - 1;
     }
   }
   return null;

@@ -1,10 +1,10 @@
-import { laterOf } from '../backend/revision-key.ts';
+import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
 import { byRevision, type DamagedFull, type Full, revisionOf, scanFulls } from '../log/full.ts';
 import { findLogEnd } from '../log/log-end.ts';
 import type { Moment } from '../log/log-moments.ts';
 import { type LogItem, readLog } from '../log/log-reader.ts';
-import { type LogRun, listRuns, revisionAt, timeOf } from '../log/log-runs.ts';
+import { findHoles, type LogHole, type LogRun, listRuns, revisionAt, timeOf } from '../log/log-runs.ts';
 import type { LogPosition } from '../log/log-segments.ts';
 import { RestoreError } from './restore-error.ts';
 import { timeText } from './restore-target.ts';
@@ -19,6 +19,8 @@ export interface Ancestry {
   readonly branches: readonly Branch[];
   /** The contiguous revision ranges in the logs of the epoch and its ancestors, oldest first. */
   readonly runs: readonly LogRun[];
+  /** The missing segments that {@link withHoles} has taken out of `runs`. */
+  readonly holes: readonly LogHole[];
   /** The full backups, sorted by revision and then by start time. */
   readonly fulls: readonly Full[];
   /** The full backups whose revision is unknown because their `full.json` is unreadable. */
@@ -62,7 +64,37 @@ export async function findAncestry(
     damaged.push(...found.damaged);
   }
   fulls.sort(byRevision);
-  return { epoch, branches, runs, fulls, damaged, head: headOf(runs, fulls) };
+  // The newest header also knows of revisions whose segments are lost.
+  const logged = header !== null && position.lastRevision > BigInt(header.base) ? position.lastRevision : 0n;
+  return { epoch, branches, runs, holes: [], fulls, damaged, head: laterOf(headOf(runs, fulls), logged) };
+}
+
+/**
+ * Turns the missing segments within `span` into gaps. Whoever says what the log holds without reading it needs this.
+ * {@link findAncestry} leaves it out, because listing an entire log can take a thousand requests.
+ */
+export async function withHoles(
+  archive: Archive,
+  ancestry: Ancestry,
+  span: LogRun,
+  signal: AbortSignal,
+): Promise<Ancestry> {
+  let { runs, holes } = ancestry;
+  for (const { epoch, limit, end } of ancestry.branches) {
+    const within = { ...span, last: earlierOf(span.last, limit) };
+    if (end === null || within.last <= within.after) continue;
+    for (const hole of await findHoles(archive, { epoch, end }, within, signal)) {
+      if (hole.after >= limit) break;
+      holes = [...holes, hole];
+      runs = runs
+        .flatMap(({ after, last }) => [
+          { after, last: earlierOf(last, hole.after) },
+          { after: laterOf(after, earlierOf(hole.last, limit)), last },
+        ])
+        .filter(({ after, last }) => after < last);
+    }
+  }
+  return { ...ancestry, runs, holes };
 }
 
 /**
@@ -98,7 +130,8 @@ export function withoutAncestors(ancestry: Ancestry): Ancestry {
     .filter(({ last }) => last > fork)
     .map(({ after, last }) => ({ after: laterOf(after, fork), last }));
   const fulls = ancestry.fulls.filter(({ document }) => document.epoch === epoch.document.epoch);
-  return { ...ancestry, branches: branches.slice(-1), runs, fulls, head: headOf(runs, fulls) };
+  const head = ancestry.head > fork ? ancestry.head : headOf(runs, fulls);
+  return { ...ancestry, branches: branches.slice(-1), runs, fulls, head };
 }
 
 function headOf(runs: readonly LogRun[], fulls: readonly Full[]): bigint {

@@ -11,6 +11,7 @@ import {
   isLogged,
   revisionAtTime,
   timeOfRevision,
+  withHoles,
 } from './ancestry.ts';
 import type { RestoreProgram } from './data-directory.ts';
 import { findGapAfter } from './gap-at-time.ts';
@@ -68,8 +69,16 @@ export async function planRestore(
   }
   const epoch =
     options.epoch ?? (target.kind === 'time' ? await epochAtTime(archive, target.atMs, signal) : null);
-  const ancestry = await findAncestry(archive, epoch, signal);
-  const revision = await revisionFor(archive, ancestry, target, { nowMs, signal });
+  const found = await findAncestry(archive, epoch, signal);
+  const revision = await revisionFor(archive, found, target, { nowMs, signal });
+  const start = found.fulls.findLast(
+    (full) => revisionOf(full) <= (revision ?? 0n) && startedByTarget(full, target),
+  );
+  // Look one revision further, because a time may lie in a hole that follows.
+  const ancestry =
+    revision === null || start === undefined
+      ? found
+      : await withHoles(archive, found, { after: revisionOf(start), last: revision + 1n }, signal);
   const fulls =
     revision === null ? [] : fullsFor(ancestry, revision).filter((full) => startedByTarget(full, target));
   const [newest] = fulls;
@@ -106,7 +115,10 @@ export function onlyReadableBy(program: RestoreProgram, plan: RestorePlan): Rest
   return { ...plan, fulls, skipped: [...tooNew, ...damagedAfter(newest, plan.ancestry)] };
 }
 
-/** Lists the restorable revision ranges of an epoch and its ancestors, oldest first. */
+/**
+ * Lists the restorable revision ranges of an epoch and its ancestors, oldest first. Looks for missing segments only
+ * after the newest full backup.
+ */
 export async function restorableRanges(
   archive: Archive,
   ancestry: Ancestry,
@@ -114,7 +126,8 @@ export async function restorableRanges(
 ): Promise<readonly RestorableRange[]> {
   const ranges: { from: bigint; to: bigint; fulls: number; usersAtMs: number }[] = [];
   const left = new Set(ancestry.fulls);
-  for (const { after, last } of ancestry.runs) {
+  const unproven = { after: ancestry.fulls.map(revisionOf).at(-1) ?? ancestry.head, last: ancestry.head };
+  for (const { after, last } of (await withHoles(archive, ancestry, unproven, signal)).runs) {
     const within = [...left].filter((full) => revisionOf(full) >= after && revisionOf(full) <= last);
     for (const full of within) left.delete(full);
     const [first] = within;
@@ -171,9 +184,15 @@ async function refuseGap(
   throw new RestoreError(
     'unreachable',
     `${timeText(atMs)} of epoch ${epoch} cannot be restored: it lies in a gap of the archive. ` +
-      `The writes after revision ${gap.after} are missing, and some may have been made before that time`,
+      `The writes after revision ${gap.after} are missing, and some may have been made before that time${holeText(ancestry)}`,
     { hint: `${nearestText(before, after, where)} Specify one of these revisions.` },
   );
+}
+
+function holeText({ holes: [hole] }: Ancestry): string {
+  if (hole === undefined) return '';
+  const lost = hole.after < hole.last ? `, with revisions ${hole.after + 1n} to ${hole.last}` : '';
+  return `. ${hole.key} is missing${lost}`;
 }
 
 function nearestText(before: string, after: RestorableRange | undefined, where = ''): string {
@@ -242,12 +261,16 @@ function unreachable(
   const nearest = isInGap
     ? `${nearestText(pointText(before.to, before.toMs), ranges[ranges.indexOf(before) + 1])} `
     : '';
-  return new RestoreError('unreachable', `${asked} of epoch ${epoch} cannot be restored: ${why}`, {
-    hint:
-      possible === ''
-        ? 'This epoch has no restorable revisions. Run `etcd-mesos backup list` to see the other epochs.'
-        : `${nearest}Restorable revisions: ${possible}. Specify a revision or time within these ranges.`,
-  });
+  return new RestoreError(
+    'unreachable',
+    `${asked} of epoch ${epoch} cannot be restored: ${why}${holeText(ancestry)}`,
+    {
+      hint:
+        possible === ''
+          ? 'This epoch has no restorable revisions. Run `etcd-mesos backup list` to see the other epochs.'
+          : `${nearest}Restorable revisions: ${possible}. Specify a revision or time within these ranges.`,
+    },
+  );
 }
 
 function whyUnreachable(ancestry: Ancestry, target: RestoreTarget, revision: bigint | null): string {

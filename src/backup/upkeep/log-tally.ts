@@ -41,7 +41,7 @@ export class LogTally {
     if (first === undefined || newest === undefined) return;
     const [from, to, toMs] = [first.revision, newest.revision, receivedAtMs(batch, newest)];
     const last = this.runs.at(-1);
-    if (this.#isAfterGap || last === undefined) this.runs.push({ from, to, fromMs: batch.atMs, toMs });
+    if (this.#isAfterGap || last?.to !== from - 1n) this.runs.push({ from, to, fromMs: batch.atMs, toMs });
     else [last.to, last.toMs] = [to, toMs];
     this.#isAfterGap = false;
     this.batches += 1;

@@ -1,11 +1,12 @@
 import { describeError } from '../../base/errors.ts';
+import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
 import { ARCHIVE_KEY, epochKey, fullKey, logPrefix } from '../format/object-keys.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
 import { type Full, readFull, revisionOf, scanFulls } from '../log/full.ts';
 import { hasGrown, type SegmentOffset, type TornTail } from '../log/log-end.ts';
 import { readLog } from '../log/log-reader.ts';
-import { findBounds } from '../log/log-search.ts';
+import { segmentFrom, segmentsFrom } from '../log/log-search.ts';
 import { sizeOf } from '../log/log-segments.ts';
 import { readReports } from '../log/recovery-reports.ts';
 import { findAncestry } from '../restore/ancestry.ts';
@@ -156,28 +157,40 @@ class Verifier {
   /** Reads the epoch's log. Starts again if the log's oldest segments are pruned meanwhile. */
   async #readLog(epoch: Epoch): Promise<LogTally> {
     const { signal } = this.#options;
-    const firstSegment = async (): Promise<number | undefined> =>
-      (await findBounds(this.#archive, epoch, signal))?.first;
+    const firstSegment = async (): Promise<number | null> =>
+      await segmentFrom(this.#archive, epoch, 1, signal);
     for (let tries = 1; ; tries += 1) {
       const [log, first, problems] = [new LogTally(), await firstSegment(), this.problems.length];
       const wasPruned = async (): Promise<boolean> =>
         tries < LOG_READS_MAX && (await firstSegment()) !== first;
-      const tally = async (): Promise<true> => await this.#tally(epoch, log);
+      const tally = async (): Promise<true> => await this.#tally(epoch, log, first ?? undefined);
       const isRead = await this.#check(logPrefix(epoch.document.epoch), tally, wasPruned);
       if (isRead === true || this.problems.length > problems) return log;
     }
   }
 
-  async #tally(epoch: Epoch, log: LogTally): Promise<true> {
+  /** Reads the log from segment `first`, and goes on after a hole, which `findMissing` reports. */
+  async #tally(epoch: Epoch, log: LogTally, first: number | undefined): Promise<true> {
     const { onProgress, signal } = this.#options;
     const step = `reading the log of epoch ${epoch.document.epoch}`;
-    for await (const item of readLog(this.#archive, epoch, { signal })) {
-      log.add(item);
-      if (item.kind === 'torn-tail' && !(await this.#isBeingWritten(epoch, item.start)))
-        this.addProblems([problemOf(item.tornTail)]);
-      onProgress?.({ step, done: log.revisions, total: null, unit: 'revisions' });
+    try {
+      for await (const item of readLog(this.#archive, epoch, { first, signal })) {
+        log.add(item);
+        if (item.kind === 'torn-tail' && !(await this.#isBeingWritten(epoch, item.start)))
+          this.addProblems([problemOf(item.tornTail)]);
+        onProgress?.({ step, done: log.revisions, total: null, unit: 'revisions' });
+      }
+      return true;
+    } catch (error) {
+      if (!(error instanceof ArchiveError && error.code === 'missing') || first === undefined) throw error;
+      let expected = first;
+      for await (const sequence of segmentsFrom(this.#archive, epoch, first, signal)) {
+        if (sequence === expected) expected += 1;
+        else if (expected === first) break;
+        else return await this.#tally(epoch, log, sequence);
+      }
+      throw error;
     }
-    return true;
   }
 
   async #isBeingWritten(epoch: Epoch, tail: SegmentOffset): Promise<boolean> {

@@ -1,7 +1,6 @@
 import type { Archive } from '../../backup/log/archive.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
 import { findAncestry } from '../../backup/restore/ancestry.ts';
-import { refuseCutOff } from '../../backup/restore/cut-off.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { planRestore, type RestorePlan, restorableRanges } from '../../backup/restore/restore-plan.ts';
 
@@ -21,6 +20,5 @@ export async function planWholeRestore(archive: Archive, signal: AbortSignal): P
   const damage = (await findLogEnd(archive, plan.ancestry.epoch, signal)).tornTail?.damage ?? null;
   if (damage !== null)
     throw new RestoreError('unreachable', `the revisions after ${plan.revision} cannot be read: ${damage}`);
-  await refuseCutOff(archive, { kind: 'head' }, plan, signal);
   return plan;
 }

@@ -5,7 +5,6 @@ import { ETCD_PREFIX_DEFAULT } from '../../backup/history/kubernetes-keys.ts';
 import { type Scope, type Selection, selectionOf } from '../../backup/history/selection.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import type { Ancestry } from '../../backup/restore/ancestry.ts';
-import { refuseCutOff } from '../../backup/restore/cut-off.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import type { RestoreProgress } from '../../backup/restore/restore-options.ts';
 import { planRestore, type RestorePlan } from '../../backup/restore/restore-plan.ts';
@@ -67,16 +66,12 @@ export async function withHistory<T>(
       try {
         return await use({
           ...{ archive, signal, work },
-          plan: async (moment, epoch) => {
-            const target = parseTarget(moment);
-            const plan = await planRestore(archive, target, {
+          plan: async (moment, epoch) =>
+            await planRestore(archive, parseTarget(moment), {
               epoch,
               nowMs: createSystemClock().wallMs(),
               signal,
-            });
-            await refuseCutOff(archive, target, plan, signal);
-            return plan;
-          },
+            }),
           keysAt: async (plan, selection) => {
             const keys = await keysAt(selection, { archive, plan, work, onProgress, signal });
             opened.push(keys);

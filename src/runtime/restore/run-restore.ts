@@ -1,7 +1,6 @@
 import path from 'node:path';
 import { minorOf, openBackend } from '../../backup/backend/backend.ts';
 import { membersIn } from '../../backup/recovery/data-directory.ts';
-import { refuseCutOff } from '../../backup/restore/cut-off.ts';
 import {
   makeDataDirectory,
   type NewDataDirectory,
@@ -75,7 +74,6 @@ export async function restoreTo(
   const isNamed = output.kind === 'data-directory' && programs.etcdutl !== undefined;
   const program = isNamed ? await findRestoreProgram(programs.etcdutl) : null;
   const found = await planRestore(archive, target, { epoch, nowMs: Date.now(), signal });
-  await refuseCutOff(archive, target, found, signal);
   const plan = program === null ? found : onlyReadableBy(program, found);
   const open = await openOutput(place, request);
   try {

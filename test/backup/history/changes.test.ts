@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { historyOf, periodOf } from '../../../src/backup/history/changes.ts';
 import { keysAt } from '../../../src/backup/history/keys-at.ts';
 import { selectionOf } from '../../../src/backup/history/selection.ts';
-import { refuseCutOff } from '../../../src/backup/restore/cut-off.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../../src/backup/restore/restore-target.ts';
 import { createMemoryWorkDirectory } from '../memory-work-directory.ts';
@@ -82,24 +81,16 @@ test('writes that only a salvaged disk had are a gap', async () => {
   expect(await story(second, null, HEAD)).toBe('2 3 4 gap(5-9) epoch2(9) 1000');
 });
 
-test('a missing segment is not taken for the end of the log', async () => {
+test('a missing segment is a gap', async () => {
   const model = await ModelArchive.create();
-  await model.full(await snapshotOf(puts(2, 3)));
   await model.log(puts(4, 5));
   const lost = await model.log(puts(6, 7));
   await model.log(puts(8, 9));
+  await model.full(await snapshotOf(puts(2, 9)));
   model.store.objects.delete(lost);
-  expect(await story(model, null, HEAD)).toBe('4 5 gap(6-9)');
-  const check = async (target: RestoreTarget) => {
-    const plan = await planRestore(model.archive, target, { nowMs: 1e6, signal: never });
-    await refuseCutOff(model.archive, target, plan, never);
-    return plan.revision;
-  };
-  for (const target of [HEAD, time(8)])
-    await expect(check(target)).rejects.toThrow(
-      `revisions 6 to 9 cannot be reached, because ${lost} is missing`,
-    );
-  expect([await check(revision(5)), await check(time(4))]).toEqual([5n, 4n]);
+  expect(await story(model, null, HEAD)).toBe('4 5 gap(6-7) 8 9');
+  expect(await story(model, revision(5), time(6))).toBe('5 gap(6-7)');
+  expect(await story(model, time(7), HEAD)).toBe('gap(6-7) 8 9');
 });
 
 async function valuesAt({ archive }: ModelArchive, target: RestoreTarget) {

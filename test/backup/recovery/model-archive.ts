@@ -52,8 +52,7 @@ export class ModelArchive {
     this.epoch = epoch;
   }
 
-  static async create(): Promise<ModelArchive> {
-    const store = createMemoryArchiveStore({ grows: true });
+  static async create(store = createMemoryArchiveStore({ grows: true })): Promise<ModelArchive> {
     const { archive, epoch } = await sampleArchive(store);
     return new ModelArchive(store, archive, epoch);
   }
