@@ -1,6 +1,8 @@
-import { existsSync } from 'node:fs';
-import { glob, mkdir, readFile, writeFile } from 'node:fs/promises';
+import { existsSync, readFileSync } from 'node:fs';
+import { glob, mkdir, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import { build } from 'esbuild';
+import { BUNDLE } from './bundle.ts';
 import { type ZipEntry, zipOf } from './zip.ts';
 
 const root = path.resolve(import.meta.dirname, '..');
@@ -11,23 +13,53 @@ const PROGRAM_FILES = ['package.json', '{.,chunks}/*.{js,LEGAL.txt}'];
 
 /** Packs the current content of dist/ as the `dcos etcd` subcommand for Linux x86-64. The zip is reproducible. */
 export async function packDcosCli(zipFile: string): Promise<void> {
+  const programFiles: string[] = [];
+  for await (const file of glob(PROGRAM_FILES, { cwd: dist })) programFiles.push(file);
+  await pack(zipFile, () => [
+    entryOf('plugin.toml', 'src/cli/dcos/plugin.toml', 0o644),
+    entryOf('bin/dcos-etcd', 'src/cli/dcos/launcher.sh', 0o755),
+    ...programFiles.sort().map((file) => entryOf(`lib/${file}`, `dist/${file}`, 0o644)),
+  ]);
+}
+
+/** Packs the program `kubectl` as the `dcos kubectl` subcommand, likewise. */
+export async function packKubectlCli(zipFile: string, kubectl: string): Promise<void> {
+  const { outputFiles } = await build({
+    ...BUNDLE,
+    absWorkingDir: root,
+    entryPoints: ['src/cli/dcos/kubectl-server.ts'],
+    splitting: false,
+    legalComments: 'inline',
+    write: false,
+  });
+  await pack(zipFile, () => [
+    entryOf('plugin.toml', 'src/cli/dcos/kubectl.toml', 0o644),
+    entryOf('bin/dcos-kubectl', 'src/cli/dcos/kubectl.sh', 0o755),
+    entryOf('lib/kubectl', kubectl, 0o755),
+    {
+      name: 'lib/kubectl-server.mjs',
+      mode: 0o644,
+      content: Buffer.concat(outputFiles.map(({ contents }) => contents)),
+    },
+    ...['node', 'packages'].map((name) => entryOf(`lib/${name}.LEGAL.txt`, `dist/${name}.LEGAL.txt`, 0o644)),
+  ]);
+}
+
+/** Adds Node.js to the entries. */
+async function pack(zipFile: string, own: () => readonly ZipEntry[]): Promise<void> {
   if (!existsSync(path.join(dist, NODE))) {
     throw new Error(`dist/${NODE} is missing. Run npm run build on a Linux x86-64 machine.`);
   }
-  const programFiles: string[] = [];
-  for await (const file of glob(PROGRAM_FILES, { cwd: dist })) programFiles.push(file);
-  const entries = await Promise.all([
-    entryOf('plugin.toml', 'src/cli/dcos/plugin.toml', 0o644),
+  const entries = [
+    ...own(),
     entryOf('LICENSE', 'LICENSE', 0o644),
-    entryOf('bin/dcos-etcd', 'src/cli/dcos/launcher.sh', 0o755),
     entryOf('lib/node', `dist/${NODE}`, 0o755),
     entryOf('lib/seccomp-shim', 'dist/seccomp-shim-x86_64', 0o755),
-    ...programFiles.sort().map((file) => entryOf(`lib/${file}`, `dist/${file}`, 0o644)),
-  ]);
+  ];
   await mkdir(path.dirname(zipFile), { recursive: true });
   await writeFile(zipFile, await zipOf(entries));
 }
 
-async function entryOf(name: string, source: string, mode: number): Promise<ZipEntry> {
-  return { name, mode, content: await readFile(path.join(root, source)) };
+function entryOf(name: string, source: string, mode: number): ZipEntry {
+  return { name, mode, content: readFileSync(path.resolve(root, source)) };
 }

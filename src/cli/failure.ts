@@ -20,9 +20,11 @@ export class OutputError extends CodedError<'output-lost'> {
  * Prints a fatal error and its hint to stderr. A stack trace is printed only for unexpected errors (bugs).
  * @returns the exit code.
  */
-export async function reportFailure(error: unknown): Promise<number> {
-  const paint = paintFor(process.stderr, process.env);
-  const head = paint(dcosMode() === null ? 'etcd-mesos:' : 'dcos etcd:', 'red');
+export async function reportFailure(
+  error: unknown,
+  program: string = dcosMode() === null ? 'etcd-mesos' : 'dcos etcd',
+): Promise<number> {
+  const head = paintFor(process.stderr, process.env)(`${program}:`, 'red');
   const systemHint = systemErrorHint(error);
   if (error instanceof OptionsError) {
     await write(error.problems.map(({ message, hint }) => `${head} ${formatError(message, hint)}`).join(''));

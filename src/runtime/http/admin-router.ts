@@ -1,6 +1,8 @@
+import { readBody } from '../../base/body.ts';
+import { HttpTransportError } from '../../base/ports.ts';
 import { TOKEN_HEADER } from '../../protocol/api/token-header.ts';
 import { IMAGE_LAYOUT } from '../../protocol/image-layout.ts';
-import type { HttpTransportOptions } from './http-transport.ts';
+import { createHttpTransport, type HttpTransportOptions, reasonOf } from './http-transport.ts';
 import { SchedulerClientError, type SchedulerRoute } from './scheduler-client.ts';
 
 export interface DcosCluster {
@@ -10,6 +12,10 @@ export interface DcosCluster {
   readonly login: string | null;
   readonly tls: HttpTransportOptions;
 }
+
+/** Cosmos may have to download its repositories first. The Admin Router gives up after 60 seconds. */
+const TIMEOUT_MS = 65_000;
+const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Uses absolute paths, because Mesos does not pass the image's PATH to `dcos task exec`. */
 const IN_TASK = `dcos task exec <scheduler task> ${IMAGE_LAYOUT.node} ${IMAGE_LAYOUT.entry} <command>`;
@@ -38,6 +44,51 @@ export function adminRouterRoute({ url, login, tls }: DcosCluster, service: stri
     },
     proxyError: (status, method) => routerError(id, status, method),
   };
+}
+
+interface DcosRequest {
+  readonly method: 'GET' | 'POST';
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: string;
+}
+
+interface NoResponse {
+  readonly reason: string;
+  readonly cause: unknown;
+  readonly hint: string;
+  readonly mayHaveArrived: boolean;
+}
+
+/** Sends a request with the user's login to a component of DC/OS. If there is no response, throws `errorOf(…)`. */
+export async function askDcos(
+  cluster: DcosCluster,
+  { path, ...request }: DcosRequest,
+  errorOf: (failure: NoResponse) => Error,
+): Promise<{ readonly status: number; readonly text: string }> {
+  const { headers, hints } = adminRouterRoute(cluster, '');
+  try {
+    const { status, body } = await createHttpTransport(cluster.tls).request({
+      ...request,
+      url: cluster.url + path,
+      headers: { ...headers(null), ...request.headers },
+      signal: AbortSignal.timeout(TIMEOUT_MS),
+    });
+    return { status, text: (await readBody(body, RESPONSE_BYTES_MAX)).text };
+  } catch (cause) {
+    const failure = cause instanceof HttpTransportError ? cause : null;
+    const reason =
+      failure?.code === 'aborted'
+        ? `no response within ${TIMEOUT_MS / 1000} s`
+        : reasonOf(failure?.cause ?? cause);
+    const trustHint = failure?.code === 'untrusted' ? hints.untrusted : undefined;
+    throw errorOf({
+      reason,
+      cause,
+      hint: trustHint ?? hints.unreachable,
+      mayHaveArrived: trustHint === undefined,
+    });
+  }
 }
 
 export function notLoggedIn(): SchedulerClientError {

@@ -1,10 +1,8 @@
 import * as z from 'zod';
-import { jsonOf, readBody } from '../../base/body.ts';
+import { jsonOf } from '../../base/body.ts';
 import { CodedError } from '../../base/errors.ts';
-import { HttpTransportError } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
-import { adminRouterRoute, type DcosCluster, FIND_SERVICE, notLoggedIn } from './admin-router.ts';
-import { createHttpTransport, reasonOf } from './http-transport.ts';
+import { askDcos, type DcosCluster, FIND_SERVICE, notLoggedIn } from './admin-router.ts';
 
 /* A client for Cosmos, the DC/OS package manager, which stores the options that a service was installed with. */
 
@@ -27,10 +25,6 @@ export interface ServiceUpdate {
   /** Whether the stored options are dropped. Otherwise, `options` are merged into them. */
   readonly replace: boolean;
 }
-
-/** Cosmos may have to download its repositories first. The Admin Router gives up after 60 seconds. */
-const TIMEOUT_MS = 65_000;
-const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
 
 const descriptionSchema = z.object({
   package: z.object({ version: z.string() }),
@@ -114,34 +108,23 @@ async function post(
   action: Action,
   fields: object,
 ): Promise<{ readonly status: number; readonly text: string }> {
-  const { headers, hints } = adminRouterRoute(cluster, name);
   const mediaType = (part: string): string =>
     `application/vnd.dcos.service.${action}-${part}+json;charset=utf-8;version=v1`;
-  try {
-    const { status, body } = await createHttpTransport(cluster.tls).request({
-      method: 'POST',
-      url: `${cluster.url}/cosmos/service/${action}`,
-      headers: { ...headers(null), 'content-type': mediaType('request'), accept: mediaType('response') },
-      body: JSON.stringify({ appId: name, ...fields }),
-      signal: AbortSignal.timeout(TIMEOUT_MS),
-    });
-    return { status, text: (await readBody(body, RESPONSE_BYTES_MAX)).text };
-  } catch (cause) {
-    const failure = cause instanceof HttpTransportError ? cause : null;
-    const reason =
-      failure?.code === 'aborted'
-        ? `no response within ${TIMEOUT_MS / 1000} s`
-        : reasonOf(failure?.cause ?? cause);
-    throw new CosmosError(
-      'unreachable',
-      `cannot reach the DC/OS package manager at ${cluster.url}: ${reason}`,
-      {
+  const request = {
+    method: 'POST',
+    path: `/cosmos/service/${action}`,
+    headers: { 'content-type': mediaType('request'), accept: mediaType('response') },
+    body: JSON.stringify({ appId: name, ...fields }),
+  } as const;
+  return await askDcos(
+    cluster,
+    request,
+    ({ reason, cause, hint, mayHaveArrived }) =>
+      new CosmosError('unreachable', `cannot reach the DC/OS package manager at ${cluster.url}: ${reason}`, {
         cause,
-        hint:
-          (failure?.code === 'untrusted' ? hints.untrusted : null) ?? hints.unreachable + cautionFor(action),
-      },
-    );
-  }
+        hint: hint + (mayHaveArrived ? cautionFor(action) : ''),
+      }),
+  );
 }
 
 function cautionFor(action: Action): string {

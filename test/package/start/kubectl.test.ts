@@ -1,0 +1,149 @@
+import { execFile, execFileSync } from 'node:child_process';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { createServer as createHttpServer, type Server } from 'node:http';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { packKubectlCli } from '../../../scripts/dcos-cli.ts';
+import { type AdminRouter, startAdminRouter } from '../../cli/admin-router.ts';
+import { lacks } from '../../needs.ts';
+import { makeCertificates } from '../../runtime/certificates.ts';
+import { freePorts } from '../../wait.ts';
+
+/* The unpacked zip of `dcos kubectl`, with a kubectl that prints what it was given. test/kubernetes/ uses the real one. */
+
+const KUBECTL = `#!/bin/sh
+printf '%s\\n' "$KUBECONFIG" "$@"
+[ "$1" != apply ] || { cat; exit 7; }
+`;
+const FLAGS = ['--server=https://10.0.0.7:31005', '--tls-server-name=kubernetes'];
+const running = (host: string, port: number): object => ({ state: 'TASK_RUNNING', host, ports: [port, 1] });
+const isSkipped = process.arch !== 'x64' || lacks('openssl', 'unzip');
+
+let home: string;
+let router: AdminRouter;
+let marathon: Server;
+const apps = new Map<string, readonly object[]>([
+  [
+    'kubernetes',
+    [{ state: 'TASK_UNREACHABLE', host: '10.0.0.6', ports: [31000] }, running('10.0.0.7', 31005)],
+  ],
+  ['starting', [{ state: 'TASK_STAGING', host: '10.0.0.7', ports: [31000] }]],
+]);
+const kubeconfig = (): string => path.join(home, '.kube/etcd-mesos/admin.yaml');
+
+async function listen(server: Server): Promise<number> {
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  return (server.address() as AddressInfo).port;
+}
+
+async function dcosKubectl(args: readonly string[], variables: Readonly<Record<string, string>> = {}) {
+  const env = {
+    PATH: '/usr/bin:/bin',
+    HOME: home,
+    KUBECONFIG: '/another/cluster',
+    ...router.environment,
+    ...variables,
+  };
+  return await new Promise<{ code: number | null; lines: string[]; stderr: string }>((resolve) => {
+    const child = execFile(
+      path.join(home, 'the plugin/bin/dcos-kubectl'),
+      ['kubectl', ...args],
+      { env },
+      (_error, stdout, stderr) =>
+        resolve({ code: child.exitCode, lines: stdout.split('\n').slice(0, -1), stderr }),
+    );
+    child.stdin?.on('error', () => undefined).end('kind: Pod\n');
+  });
+}
+
+describe.skipIf(isSkipped)('dcos kubectl', () => {
+  beforeAll(async () => {
+    home = await mkdtemp(path.join(tmpdir(), 'dcos-kubectl-'));
+    await writeFile(path.join(home, 'kubectl'), KUBECTL);
+    await packKubectlCli(path.join(home, 'cli.zip'), path.join(home, 'kubectl'));
+    execFileSync('unzip', ['-q', 'cli.zip', '-d', 'the plugin'], { cwd: home });
+    await mkdir(path.dirname(kubeconfig()), { recursive: true });
+    await writeFile(kubeconfig(), '');
+    marathon = createHttpServer(({ url = '' }, response) => {
+      const tasks = apps.get(/^\/v2\/apps\/(.*)\/tasks$/.exec(url)?.[1] ?? '');
+      response.writeHead(tasks === undefined ? 404 : 200).end(JSON.stringify({ tasks }));
+    });
+    const url = `http://127.0.0.1:${await listen(marathon)}`;
+    router = await startAdminRouter('marathon', () => url);
+  });
+
+  afterAll(async () => {
+    await router.close();
+    marathon.close();
+    await rm(home, { recursive: true });
+  });
+
+  test.for([
+    [['get', 'pods'], []],
+    [[], ['-n', 'a b', 'get', '', '$(id)', '*']],
+    [
+      ['exec', 'web'],
+      ['--', 'ls', '--help'],
+    ],
+  ] as const)('passes on %j and %j, with the address between them', async ([before, after]) => {
+    expect(await dcosKubectl([...before, ...after])).toEqual({
+      code: 0,
+      lines: [kubeconfig(), ...before, ...FLAGS, ...after],
+      stderr: '',
+    });
+  });
+
+  test('passes on standard input and the exit code', async () => {
+    const { code, lines } = await dcosKubectl(['apply', '-f', '-']);
+    expect([code, lines.at(-1)]).toEqual([7, 'kind: Pod']);
+  });
+
+  test.for([[[]], [['get', '--help']], [['version', '--client']], [['config', 'view']]] as const)(
+    '%j needs no cluster',
+    async ([args]) => {
+      const { lines } = await dcosKubectl(args, {
+        DCOS_ACS_TOKEN: 'expired',
+        DCOS_KUBECTL_KUBECONFIG: '/none',
+      });
+      expect(lines).toEqual(['/none', ...args]);
+    },
+  );
+
+  test('chooses the copy that is ready, although Marathon lists others as running', async (context) => {
+    const certificates = await makeCertificates('DNS:kubernetes');
+    context.onTestFinished(certificates.remove);
+    const start = async (status: number | null): Promise<number> => {
+      const server = createServer(
+        { key: certificates.key, cert: certificates.certificate },
+        (_request, response) => {
+          if (status !== null) response.writeHead(status).end();
+        },
+      );
+      context.onTestFinished(() => server.close().closeAllConnections());
+      return await listen(server);
+    };
+    const ports = [...(await freePorts(1)), await start(null), await start(500), await start(200)];
+    apps.set(
+      'team/kube',
+      ports.map((port) => running('127.0.0.1', port)),
+    );
+    const { lines } = await dcosKubectl(['get', 'pods'], { DCOS_KUBECTL_SERVICE_NAME: '/team/kube' });
+    expect(lines).toContain(`--server=https://127.0.0.1:${ports.at(-1)}`);
+  });
+
+  test.for([
+    [{ DCOS_KUBECTL_SERVICE_NAME: 'other' }, 'Marathon has no app named other'],
+    [{ DCOS_KUBECTL_SERVICE_NAME: 'starting' }, 'Marathon has no running task of starting'],
+    [{ DCOS_KUBECTL_KUBECONFIG: '/none' }, 'there is no kubeconfig at /none'],
+    [{ DCOS_ACS_TOKEN: 'expired' }, 'dcos auth login'],
+    [{ DCOS_TLS_CA_PATH: '' }, 'core.ssl_verify'],
+  ] as const)('with %j, it does not run kubectl and says %s', async ([variables, message]) => {
+    const { code, lines, stderr } = await dcosKubectl(['get', 'pods'], variables);
+    expect([code === 0, lines]).toEqual([false, []]);
+    expect(stderr).toMatch(/^dcos kubectl: /);
+    expect(stderr).toContain(message);
+  });
+});
