@@ -1,21 +1,26 @@
+import { homedir } from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { describeError } from '../src/base/errors.ts';
 import { readSmallFile } from '../src/runtime/machine/text-file.ts';
 import { parseAddresses } from './package/addresses.ts';
 import { checkOptions } from './package/check-options.ts';
+import { checkInputs, DEFAULT_SECRETS, makeSecrets } from './package/kubernetes-inputs.ts';
+import { nextSteps } from './package/next-steps.ts';
 import { parseOptionsFile } from './package/options-file.ts';
-import { nextSteps, writePackage } from './package/output.ts';
+import { writePackage } from './package/output.ts';
 
-const USAGE = `Usage: npm run package -- --assets URL [--image NAME] [--output DIR]
+const USAGE = `Usage: npm run package -- --assets URL [--image NAME] [--output DIR] [--kubernetes DIR [--secrets DIR]]
        npm run package -- --check FILE
 
-Builds the DC/OS package. See docs/dcos.md.
+Builds the DC/OS package. See docs/dcos.md and docs/kubernetes.md.
 
-  --assets URL   the address at which you will publish the output directory
-  --image NAME   the container image; default: <host and path of the URL>/etcd-mesos:<version>
-  --output DIR   the output directory; default: .cache/package
-  --check FILE   build nothing, but check an options file for dcos package install`;
+  --assets URL      the address at which you will publish the output directory
+  --image NAME      the container image; default: <host and path of the URL>/etcd-mesos:<version>
+  --output DIR      the output directory; default: .cache/package
+  --kubernetes DIR  prepare Kubernetes too, from the programs in this directory
+  --secrets DIR     the keys of Kubernetes, which are created if it does not exist; default: ~/${DEFAULT_SECRETS}
+  --check FILE      build nothing, but check an options file for dcos package install`;
 
 try {
   process.stdout.write(await run());
@@ -28,7 +33,15 @@ async function run(): Promise<string> {
   const text = { type: 'string' } as const;
   const { values, positionals } = parseArgs({
     allowPositionals: true,
-    options: { assets: text, image: text, output: text, check: text, help: { type: 'boolean', short: 'h' } },
+    options: {
+      assets: text,
+      image: text,
+      output: text,
+      kubernetes: text,
+      secrets: text,
+      check: text,
+      help: { type: 'boolean', short: 'h' },
+    },
   });
   if (values.help === true) return `${USAGE}\n`;
   // Without the `--`, npm keeps the flags for itself and passes only their values.
@@ -44,11 +57,21 @@ async function run(): Promise<string> {
     return [...warnings.map((warning) => `warning: ${warning}`), `${values.check} is valid\n`].join('\n');
   }
   if (values.assets === undefined) throw new Error(`--assets is missing\n\n${USAGE}`);
-  if (values.output === '') throw new Error('--output is empty; it must be a directory');
+  for (const option of ['output', 'kubernetes', 'secrets'] as const) {
+    if (values[option] === '') throw new Error(`--${option} is empty; it must be a directory`);
+  }
+  if (values.secrets !== undefined && values.kubernetes === undefined)
+    throw new Error('--secrets needs --kubernetes');
   const addresses = parseAddresses(values.assets, values.image);
   const directory = userPath(values.output ?? path.join(import.meta.dirname, '../.cache/package'));
-  await writePackage(directory, addresses);
-  return nextSteps(directory, addresses);
+  const secrets = userPath(values.secrets ?? path.join(homedir(), DEFAULT_SECRETS));
+  const kubernetes =
+    values.kubernetes === undefined
+      ? null
+      : await checkInputs(userPath(values.kubernetes), secrets, directory);
+  if (kubernetes !== null) await makeSecrets(secrets);
+  await writePackage(directory, addresses, kubernetes);
+  return nextSteps(directory, addresses, kubernetes);
 }
 
 /** npm runs scripts in the project's root, and passes the user's working directory in INIT_CWD. */

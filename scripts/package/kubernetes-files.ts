@@ -1,32 +1,79 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
+import { VERSION } from '../../src/base/build.ts';
 
-/* The companion package, which runs a Kubernetes control plane. Its files are written by hand in package/kubernetes/. */
+/* The companion packages, which run a Kubernetes control plane and its nodes. Their files are written by hand. */
 
 export const KUBERNETES_REVISION = 0;
-export const CONTROL_PLANE_SCRIPT = path.resolve(
-  import.meta.dirname,
-  '../../examples/kubernetes/control-plane.sh',
-);
-const PROGRAMS = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'];
+export const KUBECTL_ZIP = `dcos-kubectl-${VERSION}-linux-x86-64.zip`;
+const SCRIPTS = path.resolve(import.meta.dirname, '../../examples/kubernetes');
+export const CONTROL_PLANE_SCRIPT = path.join(SCRIPTS, 'control-plane.sh');
+export const NODE_SCRIPT = path.join(SCRIPTS, 'node.sh');
+export const SECRETS_SCRIPT = path.join(SCRIPTS, 'make-secrets.sh');
 
-/** Returns the files of the package's folder in a Universe, by name. */
-export function kubernetesFiles({
-  url,
-  image,
-}: {
+const CONTROL_PLANE_PROGRAMS = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'];
+const NODE_PROGRAMS = ['kubelet', 'kube-proxy'];
+export const KUBERNETES_PROGRAMS = [...CONTROL_PLANE_PROGRAMS, 'kubectl', ...NODE_PROGRAMS];
+/** A node fetches those that are published, and expects the others on its agent. */
+export const RUNTIME_PROGRAMS = [
+  ...['containerd', 'containerd-shim-runc-v2', 'ctr', 'runc', 'jq'],
+  ...['ptp', 'host-local', 'loopback', 'portmap'],
+];
+export const PAUSE_IMAGE = 'pause.image';
+
+/** What `--kubernetes` adds to the output directory. */
+export interface KubernetesDownloads {
+  /** The files in the folder `kubernetes/` that are optional. */
+  readonly extras: readonly string[];
+  readonly cliSha256: string;
+}
+
+interface Places {
   readonly url: string;
   readonly image: string;
-}): Readonly<Record<string, string>> {
-  const read = (name: string): [string, string] => [
-    name,
-    readFileSync(path.resolve(import.meta.dirname, '../../package/kubernetes', name), 'utf8'),
-  ];
+  readonly kubernetes?: KubernetesDownloads | undefined;
+}
+
+type Files = Readonly<Record<string, string>>;
+
+/** Returns the files of the control plane's folder in a Universe, by name. */
+export function kubernetesFiles({ url, image, kubernetes }: Places): Files {
+  const kubectl = kubernetes === undefined ? [] : ['kubectl'];
   const uris = {
     'control-plane': `${url}/kubernetes/${path.basename(CONTROL_PLANE_SCRIPT)}`,
-    ...Object.fromEntries(PROGRAMS.map((name) => [name, `${url}/kubernetes/${name}`])),
+    ...urisOf(url, [...CONTROL_PLANE_PROGRAMS, ...kubectl]),
   };
-  const resource = { assets: { uris, container: { docker: { 'etcd-mesos': image } } } };
+  return filesOf('kubernetes', {
+    assets: { uris, container: { docker: { 'etcd-mesos': image } } },
+    cli: kubernetes && cliResource(`${url}/${KUBECTL_ZIP}`, kubernetes.cliSha256),
+  });
+}
+
+/** Returns the files of the nodes' folder in a Universe, by name. */
+export function kubernetesNodeFiles({ url, kubernetes }: Places): Files {
+  const uris = {
+    node: `${url}/kubernetes/${path.basename(NODE_SCRIPT)}`,
+    ...urisOf(url, [...NODE_PROGRAMS, ...(kubernetes?.extras ?? [])]),
+  };
+  return filesOf('kubernetes-node', { assets: { uris } });
+}
+
+/** Describes the zip of a subcommand for resource.json. */
+export function cliResource(url: string, sha256: string): object {
+  const zip = { kind: 'zip', url, contentHash: [{ algo: 'sha256', value: sha256 }] };
+  return { binaries: { linux: { 'x86-64': zip } } };
+}
+
+/** A template cannot refer to a key that has a dot. */
+function urisOf(url: string, files: readonly string[]): Files {
+  return Object.fromEntries(files.map((file) => [file.replace('.', '-'), `${url}/kubernetes/${file}`]));
+}
+
+function filesOf(name: string, resource: object): Files {
+  const read = (file: string): [string, string] => [
+    file,
+    readFileSync(path.resolve(import.meta.dirname, '../../package', name, file), 'utf8'),
+  ];
   return {
     ...Object.fromEntries(['package.json', 'config.json', 'marathon.json.mustache'].map(read)),
     'resource.json': `${JSON.stringify(resource, null, 2)}\n`,

@@ -3,10 +3,17 @@ import path from 'node:path';
 import { VERSION } from '../../src/base/build.ts';
 import { appTemplate } from './app-template.ts';
 import { configSchema } from './config-schema.ts';
-import { KUBERNETES_REVISION, kubernetesFiles } from './kubernetes-files.ts';
+import {
+  cliResource,
+  KUBERNETES_REVISION,
+  type KubernetesDownloads,
+  kubernetesFiles,
+  kubernetesNodeFiles,
+} from './kubernetes-files.ts';
 
 /** The public Universe has revisions 0 to 2 of the package. */
 export const REVISION = 3;
+export const REPOSITORY = 'repo.json';
 export const ICONS = ['icon-small', 'icon-medium', 'icon-large'] as const;
 export const CLI_ZIP = `dcos-etcd-${VERSION}-linux-x86-64.zip`;
 const INLINE_LENGTH_MAX = 170;
@@ -17,6 +24,7 @@ export interface Downloads {
   readonly url: string;
   readonly image: string;
   readonly cliSha256: string;
+  readonly kubernetes?: KubernetesDownloads | undefined;
 }
 
 /** The placeholders in package/resource.json. */
@@ -24,6 +32,7 @@ export const EXAMPLE_DOWNLOADS: Downloads = {
   url: 'https://downloads.example/etcd',
   image: `downloads.example/etcd/etcd-mesos:${VERSION}`,
   cliSha256: '0'.repeat(64),
+  kubernetes: { extras: [], cliSha256: '0'.repeat(64) },
 };
 
 /** Returns the files of the package's folder in a Universe, by name. */
@@ -36,20 +45,36 @@ export function universeFiles(downloads: Downloads): Readonly<Record<string, str
   };
 }
 
-/** Returns the document that `dcos package repo add` expects at the repository's URL. */
-export function repositoryFile(downloads: Downloads): string {
-  const packages = [
-    definitionOf(universeFiles(downloads), REVISION),
-    definitionOf(kubernetesFiles(downloads), KUBERNETES_REVISION),
-  ];
-  return formatJson({ packages });
+export interface UniversePackage {
+  readonly name: string;
+  readonly revision: number;
+  readonly files: Readonly<Record<string, string>>;
 }
 
-function definitionOf(files: Readonly<Record<string, string>>, releaseVersion: number): object {
+/** Nodes are offered only if their programs are published. */
+export function universePackages(downloads: Downloads): readonly UniversePackage[] {
+  const nodes = {
+    name: 'kubernetes-node',
+    revision: KUBERNETES_REVISION,
+    files: kubernetesNodeFiles(downloads),
+  };
+  return [
+    { name: 'etcd', revision: REVISION, files: universeFiles(downloads) },
+    { name: 'kubernetes', revision: KUBERNETES_REVISION, files: kubernetesFiles(downloads) },
+    ...(downloads.kubernetes === undefined ? [] : [nodes]),
+  ];
+}
+
+/** Returns the document that `dcos package repo add` expects at the repository's URL. */
+export function repositoryFile(downloads: Downloads): string {
+  return formatJson({ packages: universePackages(downloads).map(definitionOf) });
+}
+
+function definitionOf({ files, revision }: UniversePackage): object {
   const json = (name: string): object => JSON.parse(files[name] ?? '') as object;
   return {
     ...json('package.json'),
-    releaseVersion,
+    releaseVersion: revision,
     resource: json('resource.json'),
     config: json('config.json'),
     marathon: {
@@ -59,11 +84,10 @@ function definitionOf(files: Readonly<Record<string, string>>, releaseVersion: n
 }
 
 export function resources({ url, image, cliSha256 }: Downloads): object {
-  const cli = { kind: 'zip', url: `${url}/${CLI_ZIP}`, contentHash: [{ algo: 'sha256', value: cliSha256 }] };
   return {
     assets: { container: { docker: { 'etcd-mesos': image } } },
     images: Object.fromEntries(ICONS.map((icon) => [icon, `${url}/${icon}.png`])),
-    cli: { binaries: { linux: { 'x86-64': cli } } },
+    cli: cliResource(`${url}/${CLI_ZIP}`, cliSha256),
   };
 }
 

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { parseAddresses } from '../../scripts/package/addresses.ts';
+import { nextSteps } from '../../scripts/package/next-steps.ts';
 import { parseOptionsFile } from '../../scripts/package/options-file.ts';
-import { nextSteps } from '../../scripts/package/output.ts';
 
 test('--check reads a file with Windows line endings', () => {
   expect(parseOptionsFile(Buffer.from('{\r\n"a": "é"\r\n}\r\n'), 'a.json')).toEqual({ a: 'é' });

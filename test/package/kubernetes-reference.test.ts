@@ -1,20 +1,38 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { CONTROL_PLANE_SCRIPT } from '../../scripts/package/kubernetes-files.ts';
+import {
+  type KubernetesApp,
+  renderKubernetes,
+  renderKubernetesNode,
+} from '../../scripts/package/kubernetes-app.ts';
+import {
+  CONTROL_PLANE_SCRIPT,
+  kubernetesFiles,
+  kubernetesNodeFiles,
+  PAUSE_IMAGE,
+  RUNTIME_PROGRAMS,
+} from '../../scripts/package/kubernetes-files.ts';
+import { EXAMPLE_DOWNLOADS } from '../../scripts/package/universe-files.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
-import { KUBERNETES_FILES, renderKubernetes } from './kubernetes-app.ts';
 
-test('the example app and resource.json are up to date', async () => {
+test('the example apps and resource.json are up to date', async () => {
   const app = renderKubernetes({
     kubernetes: { 'secrets-directory': '/etc/kubernetes/secrets', 'etcd-tls': true },
   });
   await expect(`${JSON.stringify(app, null, 2)}\n`).toMatchFileSnapshot(
     '../../examples/kubernetes/marathon.json',
   );
-  await expect(KUBERNETES_FILES['resource.json']).toMatchFileSnapshot(
+  const node = renderKubernetesNode({ node: { 'secrets-directory': '/etc/kubernetes/node' } });
+  await expect(`${JSON.stringify(node, null, 2)}\n`).toMatchFileSnapshot(
+    '../../examples/kubernetes/marathon-node.json',
+  );
+  await expect(kubernetesFiles(EXAMPLE_DOWNLOADS)['resource.json']).toMatchFileSnapshot(
     '../../package/kubernetes/resource.json',
+  );
+  await expect(kubernetesNodeFiles(EXAMPLE_DOWNLOADS)['resource.json']).toMatchFileSnapshot(
+    '../../package/kubernetes-node/resource.json',
   );
 });
 
@@ -29,6 +47,36 @@ test('the option of 2015 selects the framework, and the script reads every varia
     ...portDefinitions.map(({ name }) => `PORT_${name.toUpperCase()}`),
   ];
   expect(variables.filter((name) => !script.includes(`\${${name}:-`))).toEqual([]);
+});
+
+test('a node gets no secret of the control plane, and its options stay out of the command', () => {
+  const text = '$(reboot) "a\\b" <&>';
+  const app = renderKubernetesNode({ node: { 'kubelet-args': text, 'hostname-pattern': '10\\.0\\..*' } });
+  expect(Object.values(app.secrets).map(({ source }) => source)).toEqual([
+    'kubernetes-node/ca-crt',
+    'kubernetes-node/bootstrap-pem',
+  ]);
+  expect(app).toMatchObject({
+    cmd: renderKubernetesNode({}).cmd,
+    env: { KUBE_KUBELET_ARGS: text },
+    constraints: [
+      ['hostname', 'LIKE', '10\\.0\\..*'],
+      ['hostname', 'UNIQUE'],
+    ],
+  });
+});
+
+test('the apps fetch only what is published', () => {
+  const fetched = ({ fetch }: KubernetesApp): string[] => fetch.map(({ uri }) => basename(uri)).sort();
+  const extras = [...RUNTIME_PROGRAMS, PAUSE_IMAGE];
+  const withExtras = { ...EXAMPLE_DOWNLOADS, kubernetes: { extras, cliSha256: '' } };
+  const always = ['kube-proxy', 'kubelet', 'node.sh'];
+  expect(fetched(renderKubernetesNode({}))).toEqual(always);
+  expect(fetched(renderKubernetesNode({}, withExtras))).toEqual([...always, ...extras].sort());
+  expect(fetched(renderKubernetes({}))).toContain('kubectl');
+  expect(fetched(renderKubernetes({}, { ...EXAMPLE_DOWNLOADS, kubernetes: undefined }))).not.toContain(
+    'kubectl',
+  );
 });
 
 test('the proxy’s token is a secret file, and is needed only with etcd-tls', () => {

@@ -3,15 +3,23 @@ import ajv from 'ajv-draft-04';
 import { expect, test } from 'vitest';
 import { parseAddresses } from '../../scripts/package/addresses.ts';
 import { CURRENT_PROPERTIES, OLD_PROPERTIES } from '../../scripts/package/properties.ts';
-import { EXAMPLE_DOWNLOADS, repositoryFile, universeFiles } from '../../scripts/package/universe-files.ts';
+import {
+  EXAMPLE_DOWNLOADS,
+  repositoryFile,
+  universeFiles,
+  universePackages,
+} from '../../scripts/package/universe-files.ts';
 import { VERSION } from '../../src/base/build.ts';
 import { renderApp } from './cosmos.ts';
-import { KUBERNETES_FILES } from './kubernetes-app.ts';
 import { universeSchema } from './universe-data.ts';
 
 const FILES: Readonly<Record<string, string>> = {
   ...universeFiles(EXAMPLE_DOWNLOADS),
-  ...Object.fromEntries(Object.entries(KUBERNETES_FILES).map(([name, text]) => [`kubernetes/${name}`, text])),
+  ...Object.fromEntries(
+    universePackages(EXAMPLE_DOWNLOADS).flatMap(({ name, files }) =>
+      Object.entries(files).map(([file, text]) => [`${name}/${file}`, text]),
+    ),
+  ),
   'repo.json': repositoryFile(EXAMPLE_DOWNLOADS),
 };
 const json = (name: string): object => JSON.parse(FILES[name] ?? '') as object;
@@ -23,6 +31,9 @@ test.for([
   ['kubernetes/package.json', 'package-schema.json'],
   ['kubernetes/config.json', 'config-schema.json'],
   ['kubernetes/resource.json', 'v3-resource-schema.json'],
+  ['kubernetes-node/package.json', 'package-schema.json'],
+  ['kubernetes-node/config.json', 'config-schema.json'],
+  ['kubernetes-node/resource.json', 'v3-resource-schema.json'],
   ['repo.json', 'v4-repo-schema.json'],
 ] as const)('%s is valid by the Universe’s %s', ([name, schema], context) => {
   const validator = new ajv.default({

@@ -1,0 +1,92 @@
+import { execFile } from 'node:child_process';
+import { existsSync, realpathSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { renderKubernetes, renderKubernetesNode } from './kubernetes-app.ts';
+import { KUBERNETES_PROGRAMS, PAUSE_IMAGE, RUNTIME_PROGRAMS, SECRETS_SCRIPT } from './kubernetes-files.ts';
+
+/* Checks and completes what `--kubernetes` and `--secrets` name. */
+
+export interface KubernetesInputs {
+  readonly programs: string;
+  /** The optional files that the directory `programs` has. */
+  readonly extras: readonly string[];
+  readonly secrets: string;
+}
+
+/** `dcos kubectl` looks here too. It is relative to the user's home directory. */
+export const DEFAULT_SECRETS = '.kube/etcd-mesos';
+export const WHERE_TO_GET_KUBERNETES =
+  'They are in kubernetes/server/bin of the server binaries at https://kubernetes.io/releases/download/.';
+const VIP_NAME = 'api.kubernetes.marathon.l4lb.thisdcos.directory';
+const ELF_MAGIC = '\x7fELF';
+const ELF_X86_64 = 62;
+
+/** Throws, before anything is written, if a program is unusable or the secrets would be published. */
+export async function checkInputs(
+  programs: string,
+  secrets: string,
+  output: string,
+): Promise<KubernetesInputs> {
+  const has = (name: string): boolean => existsSync(path.join(programs, name));
+  const missing = KUBERNETES_PROGRAMS.filter((name) => !has(name));
+  if (missing.length > 0)
+    throw new Error(`${programs} lacks ${missing.join(', ')}. ${WHERE_TO_GET_KUBERNETES}`);
+  for (const name of [...KUBERNETES_PROGRAMS, ...RUNTIME_PROGRAMS.filter(has)]) {
+    const file = path.join(programs, name);
+    if (!(await isForLinuxX64(file))) throw new Error(`${file} is not a program for Linux on x86-64`);
+  }
+  if (`${withoutLinks(secrets)}/`.startsWith(path.join(withoutLinks(output), '/'))) {
+    throw new Error(
+      `the secrets in ${secrets} would be published with ${output}; set --secrets to another directory`,
+    );
+  }
+  return { programs, extras: [...RUNTIME_PROGRAMS, PAUSE_IMAGE].filter(has), secrets };
+}
+
+async function isForLinuxX64(file: string): Promise<boolean> {
+  await using handle = await open(file);
+  const { buffer } = await handle.read(Buffer.alloc(20)).catch(() => ({ buffer: Buffer.alloc(20) }));
+  return buffer.toString('latin1', 0, 4) === ELF_MAGIC && buffer.readUInt16LE(18) === ELF_X86_64;
+}
+
+function withoutLinks(file: string): string {
+  return existsSync(file)
+    ? realpathSync(file)
+    : path.join(withoutLinks(path.dirname(file)), path.basename(file));
+}
+
+/** Creates the secrets, or only those of the nodes if the others exist. Never replaces a file. */
+export async function makeSecrets(directory: string): Promise<void> {
+  const run = async (...args: readonly string[]): Promise<unknown> =>
+    await promisify(execFile)(SECRETS_SCRIPT, args).catch((cause: Error & { stderr?: string }) => {
+      throw new Error(cause.stderr?.trim() || cause.message, { cause });
+    });
+  if (!existsSync(directory)) await run(directory, VIP_NAME);
+  else if (existsSync(path.join(directory, 'ca.key')) && !existsSync(path.join(directory, 'node')))
+    await run('--nodes', directory);
+  const missing = storedSecrets(directory).filter(({ file }) => !existsSync(file));
+  if (missing.length > 0) {
+    throw new Error(
+      `${directory} lacks ${missing.map(({ file }) => path.relative(directory, file)).join(', ')}. ` +
+        'Restore them, or set --secrets to a directory that does not exist to get the secrets of a new cluster.',
+    );
+  }
+}
+
+/** Lists the secrets that the two apps read from the secret store, each with the file that it must hold. */
+export function storedSecrets(
+  directory: string,
+): readonly { readonly name: string; readonly file: string }[] {
+  const apps = [
+    [renderKubernetes({ kubernetes: { 'etcd-tls': true } }), directory],
+    [renderKubernetesNode({}), path.join(directory, 'node')],
+  ] as const;
+  return apps.flatMap(([{ secrets, container }, folder]) =>
+    container.volumes.map(({ containerPath, secret = '' }) => ({
+      name: secrets[secret]?.source ?? '',
+      file: path.join(folder, path.basename(containerPath)),
+    })),
+  );
+}
