@@ -80,6 +80,7 @@ export interface Modules {
     lossByTimeout(pass: Pass, seat: DraftSeat): DraftSeat['lost'];
   };
   'src/reconcile/members/membership.ts': typeof import('../../src/reconcile/members/membership.ts');
+  'src/reconcile/members/name-tasks.ts': { stopNameTask(): void };
   'src/reconcile/members/unknown-tasks.ts': typeof import('../../src/reconcile/members/unknown-tasks.ts');
   'src/reconcile/pass.ts': typeof import('../../src/reconcile/pass.ts');
   'src/reconcile/quorum.ts': typeof import('../../src/reconcile/quorum.ts');
@@ -107,4 +108,6 @@ export interface Modules {
   'src/reconcile/tls/setups.ts': typeof import('../../src/reconcile/tls/setups.ts');
   'src/reconcile/tls/wanted-state.ts': typeof import('../../src/reconcile/tls/wanted-state.ts');
   'src/reconcile/versions/upgrade-backup.ts': typeof import('../../src/reconcile/versions/upgrade-backup.ts');
+  /** The model of the name task's shell command. */
+  'test/sim/sim-name.ts': typeof import('./sim-name.ts');
 }

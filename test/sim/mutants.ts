@@ -239,17 +239,11 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'name-outlives-member',
-    about: 'the name task of a removed member is forgotten, and never killed',
+    about: 'a name task is never killed, and does not exit when its member’s port closes',
     replace: {
-      'src/reconcile/cluster/release.ts': {
-        releaseLeavingSeats: (original) => (pass, membership) => {
-          for (const { seat } of pass.record.leaving) seat.nameTask = null;
-          original(pass, membership);
-        },
-      },
-      'src/reconcile/members/unknown-tasks.ts': {
-        unknownTasks: (original) => (pass, kind) =>
-          original(pass, kind).filter(({ task }) => !task.includes('-client__')),
+      'src/reconcile/members/name-tasks.ts': { stopNameTask: () => () => {} },
+      'test/sim/sim-name.ts': {
+        startSimName: (original) => (options) => original({ ...options, listens: () => true }),
       },
     },
   },
