@@ -10,6 +10,7 @@ const appSchema = z.looseObject({
   cmd: z.string(),
   cpus: z.number(),
   mem: z.number(),
+  taskKillGracePeriodSeconds: z.int(),
   env: z.record(z.string(), z.string()),
   fetch: z.array(z.object({ uri: z.string() })),
   portDefinitions: z.array(z.object({ name: z.string() })),
