@@ -102,7 +102,7 @@ export interface Trial {
 
 export async function startTrial(
   name: string,
-  agents: number,
+  agents: number | MesosOptions['agents'],
   options: Pick<MesosOptions, 'access' | 'program' | 'zookeeper'> & {
     /** Variables to add to the environment that the schedulers inherit from the test. */
     readonly environment?: Readonly<Record<string, string>>;
@@ -112,7 +112,7 @@ export async function startTrial(
   const directory = mkdtempSync(join(tmpdir(), `etcd-mesos-${name}-`));
   const mesos = await startMesos({
     directory: join(directory, 'mesos'),
-    agents: smallAgents(agentNames(agents)),
+    agents: typeof agents === 'number' ? smallAgents(agentNames(agents)) : agents,
     ...local,
   });
   const transport = createHttpTransport();

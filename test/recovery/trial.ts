@@ -60,7 +60,7 @@ export async function startRecoveryTrial(
     environment,
     ...mesos
   }: Pick<MesosOptions, 'program'> & {
-    readonly agents?: number;
+    readonly agents?: number | MesosOptions['agents'];
     readonly environment?: Readonly<Record<string, string>>;
   } = {},
 ): Promise<RecoveryTrial> {

@@ -95,12 +95,13 @@ export function showTasks(master: Master, principal: string | null) {
 }
 
 function showSlave(master: Master, agent: Agent) {
-  const { hostname, port, attributes } = agent.description;
+  const { hostname, port, attributes, domain } = agent.description;
   return {
     id: agent.id,
     hostname,
     port,
     attributes: Object.fromEntries(attributes.map(({ name, text }) => [name, text?.value ?? ''])),
+    ...(domain === null ? {} : { domain }),
     pid: pidOfAgent(agent.description),
     registered_time: agent.registeredWallMs / 1000,
     ...(agent.reregisteredWallMs === null ? {} : { reregistered_time: agent.reregisteredWallMs / 1000 }),
