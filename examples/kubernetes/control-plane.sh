@@ -19,6 +19,7 @@ status_port=${PORT_PROXY:-2381}
 events_url=http://127.0.0.1:${PORT_EVENTS:-2479}
 events_status_port=${PORT_EVENTSPROXY:-2481}
 service_range=${KUBE_SERVICE_CLUSTER_IP_RANGE:-10.96.0.0/12}
+pod_range=${KUBE_POD_IP_RANGE:-10.244.0.0/16}
 read -ra apiserver_args <<<"${KUBE_APISERVER_ARGS:-}"
 read -ra controller_args <<<"${KUBE_CONTROLLER_MANAGER_ARGS:-}"
 read -ra scheduler_args <<<"${KUBE_SCHEDULER_ARGS:-}"
@@ -39,7 +40,7 @@ done
 # The kubeconfig files name the secrets by relative paths, so that the directory's name needs no quoting.
 mkdir -p config
 ln -sfn "$(realpath -- "$secrets")" config/secrets
-for component in controller-manager scheduler; do
+for component in apiserver controller-manager scheduler; do
   cat >"config/$component.yaml" <<END
 apiVersion: v1
 kind: Config
@@ -73,10 +74,39 @@ start_proxy() {
   done
 }
 
+# Lets a holder of bootstrap.pem get a node's certificate, and lets a node renew it, run kube-proxy and delete itself.
+admit_nodes() {
+  trap 'kill $(jobs -p) 2>/dev/null; exit 0' TERM
+  until
+    kubectl --kubeconfig=config/apiserver.yaml --cache-dir=config/cache --request-timeout=30s auth reconcile \
+      --filename=config/nodes.yaml &>config/nodes.log &
+    wait $!
+  do
+    printf 'control-plane: nodes cannot join yet: %s\n' "$(tail -n 1 config/nodes.log)" >&2
+    sleep 2
+  done
+}
+rbac='apiVersion: rbac.authorization.k8s.io/v1'
+{
+  echo "{ $rbac, kind: ClusterRole, metadata: { name: 'etcd-mesos:node-leaver' },
+    rules: [{ apiGroups: [''], resources: [nodes], verbs: [delete] }] }"
+  while read -r group role; do
+    echo "---
+    { $rbac, kind: ClusterRoleBinding, metadata: { name: 'etcd-mesos:${role##*:}' },
+      subjects: [{ kind: Group, name: '$group' }], roleRef: { kind: ClusterRole, name: '$role' } }"
+  done
+} >config/nodes.yaml <<END
+etcd-mesos:new-nodes system:node-bootstrapper
+etcd-mesos:new-nodes system:certificates.k8s.io:certificatesigningrequests:nodeclient
+system:nodes system:certificates.k8s.io:certificatesigningrequests:selfnodeclient
+system:nodes system:node-proxier
+system:nodes etcd-mesos:node-leaver
+END
+
 # kube-apiserver needs etcd while it shuts down, so the proxies stop last.
 stop_all() {
   for job in "${components[@]}" "${proxies[@]}"; do
-    kill "$job" 2>/dev/null && wait "$job" || true
+    if kill "$job" 2>/dev/null; then wait "$job" || true; fi
   done
   [ -z "$private_dir" ] || rm -rf -- "$private_dir"
 }
@@ -110,6 +140,7 @@ kube-apiserver --etcd-servers="$etcd_url" --etcd-prefix="${KUBE_ETCD_PREFIX:-/re
   --tls-cert-file="$secrets/apiserver.pem" --tls-private-key-file="$secrets/apiserver.pem" \
   --kubelet-client-certificate="$secrets/apiserver.pem" --kubelet-client-key="$secrets/apiserver.pem" \
   --client-ca-file="$secrets/ca.crt" --authorization-mode=Node,RBAC --enable-admission-plugins=NodeRestriction \
+  --allow-privileged --kubelet-preferred-address-types=InternalIP,Hostname,InternalDNS,ExternalDNS,ExternalIP \
   --enable-bootstrap-token-auth --service-account-issuer=https://kubernetes.default.svc.cluster.local \
   --service-account-key-file="$secrets/service-account.key" \
   --service-account-signing-key-file="$secrets/service-account.key" \
@@ -121,9 +152,15 @@ keep_running kube-controller-manager --kubeconfig=config/controller-manager.yaml
   --use-service-account-credentials --service-cluster-ip-range="$service_range" --root-ca-file="$secrets/ca.crt" \
   --service-account-private-key-file="$secrets/service-account.key" \
   --cluster-signing-cert-file="$secrets/ca.crt" --cluster-signing-key-file="$secrets/ca.key" \
-  --flex-volume-plugin-dir="$PWD/volume-plugins" "${controller_args[@]}" &
+  --allocate-node-cidrs --cluster-cidr="$pod_range" --flex-volume-plugin-dir="$PWD/volume-plugins" "${controller_args[@]}" &
 controller=$!
 keep_running kube-scheduler --kubeconfig=config/scheduler.yaml --secure-port=0 "${scheduler_args[@]}" &
 components=("$controller" $! "$apiserver")
+if command -v kubectl >/dev/null; then
+  admit_nodes &
+  components=($! "${components[@]}")
+else
+  printf 'control-plane: kubectl is neither in %s nor in PATH, so new nodes cannot join\n' "$PWD" >&2
+fi
 
 wait "$apiserver"

@@ -7,23 +7,6 @@ fail() {
   exit 2
 }
 
-[ $# -ge 2 ] || fail 'usage: make-secrets.sh NEW_DIRECTORY NAME_OR_IP...
-Clients reach kube-apiserver at these names and IPv4 addresses. The kubeconfig uses the first, with port 6443.'
-directory=$1
-shift
-names=DNS:kubernetes,DNS:kubernetes.default,DNS:kubernetes.default.svc,DNS:kubernetes.default.svc.cluster.local
-names+=,IP:127.0.0.1,IP:10.96.0.1
-for name; do
-  [[ $name =~ ^[A-Za-z0-9][A-Za-z0-9.-]*$ ]] || fail "\"$name\" is neither a host name nor an IPv4 address"
-  if [[ $name =~ ^[0-9.]+$ ]]; then names+=,IP:$name; else names+=,DNS:$name; fi
-done
-command -v openssl >/dev/null || fail 'openssl is not installed'
-[ ! -e "$directory" ] || fail "$directory already exists; replacing a cluster's keys would invalidate every token"
-
-umask 077
-mkdir -p -- "$directory"
-cd -- "$directory"
-
 new_key() { openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256; }
 
 # issue FILE SUBJECT EXTENSIONS writes a key and its certificate into one file.
@@ -35,6 +18,38 @@ issue() {
   printf '%s\n' "$certificate" >>"$1"
 }
 
+# A node gets only this folder. With bootstrap.pem, it can ask for a certificate of its own.
+make_node_folder() {
+  mkdir -p node
+  cp ca.crt node/
+  issue node/bootstrap.pem /O=etcd-mesos:new-nodes/CN=new-node extendedKeyUsage=clientAuth
+}
+
+command -v openssl >/dev/null || fail 'openssl is not installed'
+umask 077
+if [ $# = 2 ] && [ "$1" = --nodes ]; then
+  [ -r "$2/ca.key" ] || fail "$2/ca.key is missing or unreadable; name the directory with the cluster's secrets"
+  cd -- "$2"
+  make_node_folder
+  printf 'Wrote the secrets for nodes to %s/node\n' "$2"
+  exit
+fi
+[[ ${1:--} != -* ]] || fail 'usage: make-secrets.sh NEW_DIRECTORY [NAME_OR_IP...]
+Clients reach kube-apiserver at these names and IPv4 addresses. The kubeconfig uses the first, with port 6443.
+make-secrets.sh --nodes DIRECTORY adds the folder node/ to the secrets of an existing cluster.'
+directory=$1
+shift
+names=DNS:kubernetes,DNS:kubernetes.default,DNS:kubernetes.default.svc,DNS:kubernetes.default.svc.cluster.local
+names+=,IP:127.0.0.1,IP:10.96.0.1
+for name; do
+  [[ $name =~ ^[A-Za-z0-9][A-Za-z0-9.-]*$ ]] || fail "\"$name\" is neither a host name nor an IPv4 address"
+  if [[ $name =~ ^[0-9.]+$ ]]; then names+=,IP:$name; else names+=,DNS:$name; fi
+done
+[ ! -e "$directory" ] || fail "$directory already exists; replacing a cluster's keys would invalidate every token"
+
+mkdir -p -- "$directory"
+cd -- "$directory"
+
 openssl genrsa -out service-account.key 2048 2>/dev/null
 new_key >ca.key
 openssl req -x509 -key ca.key -subj /CN=kubernetes-ca -days 3650 -out ca.crt
@@ -42,13 +57,14 @@ issue apiserver.pem /O=system:masters/CN=kube-apiserver "extendedKeyUsage=server
 issue controller-manager.pem /CN=system:kube-controller-manager extendedKeyUsage=clientAuth
 issue scheduler.pem /CN=system:kube-scheduler extendedKeyUsage=clientAuth
 issue admin.pem /O=system:masters/CN=admin extendedKeyUsage=clientAuth
+make_node_folder
 openssl rand -hex 32 >etcd.token
 cat >admin.yaml <<END
 apiVersion: v1
 kind: Config
 current-context: admin
 contexts: [{ name: admin, context: { cluster: kubernetes, user: admin } }]
-clusters: [{ name: kubernetes, cluster: { server: "https://$1:6443", certificate-authority: ca.crt } }]
+clusters: [{ name: kubernetes, cluster: { server: "https://${1:-127.0.0.1}:6443", certificate-authority: ca.crt } }]
 users: [{ name: admin, user: { client-certificate: admin.pem, client-key: admin.pem } }]
 END
 printf 'Wrote the secrets to %s. For kubectl, use --kubeconfig %s/admin.yaml\n' "$directory" "$directory"

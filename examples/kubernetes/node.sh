@@ -1,0 +1,359 @@
+#!/bin/bash
+# Runs a Kubernetes node as root: containerd, a kubelet and kube-proxy. See docs/kubernetes.md for the variables.
+#
+# The script starts itself again as the first process of new PID, mount and cgroup namespaces. So however it ends, the
+# kernel ends the pods and their mounts. The outer process then removes the node's files, cgroups, routes and firewall
+# rules. After a SIGKILL, the next node on this host does that.
+set -euo pipefail
+
+say() { printf 'node: %s\n' "$*" >&2; }
+fail() { say "$@" && exit 2; }
+
+name=${HOST:-$HOSTNAME}
+name=${name,,}
+address=${LIBPROCESS_IP:-0.0.0.0}
+secrets=$(realpath -m -- "${KUBE_SECRETS_DIR:-secrets}")
+home=$(realpath -m -- "${KUBE_NODE_DIR:-/var/lib/kubernetes-node}")
+state=$home/running-node
+masters=${KUBE_MESOS_MASTER:-}
+servers=${KUBE_API_SERVERS:-}
+network=${KUBE_POD_NETWORK:-routes}
+read -ra kubelet_args <<<"${KUBE_KUBELET_ARGS:-}"
+read -ra proxy_args <<<"${KUBE_PROXY_ARGS:-}"
+identity=/var/lib/kubelet/pki/kubelet-client-current.pem
+route_mark=171
+# Mesos fetches programs into the sandbox, and unpacks containerd's archive into bin/.
+PATH=$PWD:$PWD/bin:$PATH:/usr/sbin:/sbin
+
+# ask_master JQ_ARGUMENT... filters the state of the leading Mesos master.
+ask_master() {
+  for master in ${masters//,/ }; do
+    curl -fsS --noproxy '*' --max-time 10 --location --netrc-optional --netrc-file "$secrets/mesos.netrc" \
+      "${master%/}/state" | jq "$@" && return
+  done
+  return 1
+}
+
+# ask_api HOST:PORT CERTIFICATE PATH CURL_ARGUMENT... Wherever kube-apiserver runs, its certificate names `kubernetes`.
+ask_api() {
+  curl -fs --noproxy '*' --max-time 5 --connect-to "::$1" --cacert "$secrets/ca.crt" --cert "$2" "https://kubernetes$3" "${@:4}"
+}
+
+# --- Outside the namespaces ---
+
+# Prints the agent's attributes and fault domain as a JSON object of labels.
+agent_labels() {
+  # shellcheck disable=SC2016
+  ask_master -ce --arg id "$MESOS_SLAVE_ID" '.slaves[] | select(.id == $id)
+    | (.attributes | with_entries(.key |= "mesos.apache.org/" + . | .value |= tostring))
+      + (.domain.fault_domain // {} | with_entries(.key |= "topology.kubernetes.io/" + . | .value |= .name))
+    | with_entries(select(all((.key | sub("[^/]*/"; "")), .value; test("^[A-Za-z0-9]([-_.A-Za-z0-9]{0,61}[A-Za-z0-9])?$"))))'
+}
+
+# Creates the node's cgroups below those of the task, so that Mesos counts and limits the pods.
+make_cgroups() {
+  while IFS=: read -r _ controllers path; do
+    mount=/sys/fs/cgroup/${controllers#name=}
+    mount=${mount%%,*}
+    [ -e "$mount/cgroup.procs" ] || continue
+    # With cgroups v2, only a leaf may hold processes. Mesos' list of devices lacks /dev/kmsg, which the kubelet needs.
+    [ -n "$controllers" ] || path=${path%/*}
+    [ "$controllers" != devices ] || grep -q '^a ' "$mount$path/devices.list" || path=
+    group=$(mktemp -d "$mount$path/kubernetes-node.XXXXXX")
+    chmod 755 "$group"
+    printf '%s:%s:%s\n' "$controllers" "$mount" "$group" >>"$state/cgroups"
+    case $controllers in
+      '') sed 's/[a-z_]\+/+&/g' "$group/../cgroup.controllers" >"$group/../cgroup.subtree_control" ;;
+      *cpuset*) for file in cpuset.cpus cpuset.mems; do cat "$group/../$file" >"$group/$file"; done ;;
+    esac
+  done </proc/self/cgroup
+}
+
+# `kube-proxy --cleanup` is not used, because it also deletes all IPVS services, which are the VIPs of DC/OS.
+clean_up() {
+  [ -d "$state" ] || return 0
+  for tables in iptables ip6tables; do
+    "$tables-save" | awk '
+      /^\*/ { print; flush = remove = "" }
+      /^:KUBE-/ { chain = substr($1, 2) }
+      /^-A/ && $2 !~ /^KUBE-/ && / -j KUBE-|kubernetes-node/ { $1 = "-D"; print; if ($NF ~ /^CNI-DN-/) chain = $NF }
+      chain { flush = flush "-F " chain "\n"; remove = remove "-X " chain "\n"; chain = "" }
+      /^COMMIT/ { print flush remove $0 }' | "$tables-restore" --wait --noflush || say "some $tables rules remain"
+  done
+  ip route flush proto "$route_mark" 2>/dev/null || true
+  while IFS=: read -r _ _ group; do
+    [ ! -d "$group" ] || find "$group" -depth -type d -delete || say "the cgroup $group remains"
+  done <"$state/cgroups"
+  rm -rf --one-file-system -- "$state"
+}
+
+outside() {
+  [ "$EUID" = 0 ] || fail 'a node must run as root'
+  [ -n "$masters$servers" ] || fail 'set KUBE_MESOS_MASTER or KUBE_API_SERVERS, to find the control plane'
+  [[ $masters != *zk://* ]] || fail 'KUBE_MESOS_MASTER takes the masters as HOST:PORT, not a zk:// address'
+  [[ $network =~ ^(routes|plugin)$ ]] || fail "KUBE_POD_NETWORK is \"$network\", but must be routes or plugin"
+  for file in ca.crt bootstrap.pem; do
+    grep -qsI -e '-----BEGIN' "$secrets/$file" ||
+      fail "$secrets/$file is missing, unreadable or not in PEM format. make-secrets.sh writes it into node/."
+  done
+  for program in kubelet kube-proxy containerd containerd-shim-runc-v2 ctr runc curl jq ip iptables flock setpriv unshare; do
+    command -v "$program" >/dev/null || fail "$program is neither in $PWD nor in PATH"
+  done
+  plugins=()
+  for plugin in ptp host-local loopback portmap; do
+    plugins+=("$(PATH=$PWD:/opt/cni/bin:/usr/lib/cni:/usr/libexec/cni command -v "$plugin")") ||
+      fail "the CNI plugin $plugin is not in $PWD, /opt/cni/bin, /usr/lib/cni or /usr/libexec/cni"
+  done
+  labels={}
+  if [ -n "$masters" ] && [ -n "${MESOS_SLAVE_ID:-}" ]; then
+    labels=$(agent_labels) || fail "cannot read the attributes of the agent $MESOS_SLAVE_ID from $masters"
+  fi
+
+  mkdir -p -- "$home"
+  exec 9>"$home/lock"
+  flock --wait 30 9 || fail "another node is running in $home"
+  clean_up
+  ! iptables --wait -t nat -S KUBE-SERVICES &>/dev/null || fail 'this host has the firewall rules of another kube-proxy'
+  trap clean_up EXIT
+  trap ': >"$state/stop"' TERM INT HUP
+  mkdir -m 700 "$state"
+  : >"$state/cgroups"
+  printf '%s\n' "$labels" >"$state/labels.json"
+  install -D --target-directory="$state/opt/cni/bin" "${plugins[@]}"
+  make_cgroups
+  setpriv --pdeathsig KILL unshare --pid --kill-child --mount-proc --propagation slave bash "$0" enter &
+  # A signal interrupts `wait`.
+  while wait $! && code=0 || code=$? && kill -0 $! 2>/dev/null; do :; done
+  exit "$code"
+}
+
+# --- Inside the namespaces ---
+
+mount_private_view() {
+  mount --make-rshared /
+  umount /sys/fs/cgroup/unified 2>/dev/null || true
+  while IFS=: read -r controllers mount _; do
+    umount --lazy "$mount"
+    if [ -n "$controllers" ]; then
+      mount -t cgroup -o "$controllers" cgroup "$mount"
+    else
+      mount -t cgroup2 cgroup2 "$mount"
+      mkdir "$mount/programs"
+      echo $$ >"$mount/programs/cgroup.procs"
+    fi
+  done <"$state/cgroups"
+  # Network and storage plugins expect the usual paths, and the host may have a containerd of its own.
+  for path in /etc/cni/net.d /opt/cni/bin /run/{containerd,netns,nri} /var/lib/{cni,containerd,kubelet} /var/log/{containers,pods}; do
+    mkdir -p "$state$path" "$path"
+    mount --bind "$state$path" "$path"
+  done
+  # The kubelet would change these settings for the whole machine, unless it finds them as it wants them.
+  for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \
+    kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000; do
+    echo "${setting#*=}" >"$state/${setting##*/}"
+    mount --bind "$state/${setting##*/}" "/proc/sys/${setting%=*}"
+  done
+}
+
+write_configs() {
+  cat >"$state/containerd.toml" <<END
+version = 2
+disabled_plugins = ["io.containerd.internal.v1.opt"]
+[plugins."io.containerd.grpc.v1.cri"]
+restrict_oom_score_adj = true
+registry.config_path = "/etc/containerd/certs.d"
+cni.bin_dir = "/opt/cni/bin"
+${KUBE_PAUSE_IMAGE:+sandbox_image = \"$KUBE_PAUSE_IMAGE\"}
+END
+  # The kubelet sees the whole machine, so all that the task was not given is declared reserved.
+  others=$(awk -v cpus="${MARATHON_APP_RESOURCE_CPUS:-}" -v mem="${MARATHON_APP_RESOURCE_MEM:-}" '
+    function rest(all, given) { return given != "" && given + 0 < all ? all - given : 0 }
+    /^processor/ { count++ }
+    /^MemTotal:/ { printf "cpu: %.0fm, memory: %.0fKi", rest(count, cpus) * 1000, rest($2 / 1024, mem) * 1024 }
+  ' /proc/cpuinfo /proc/meminfo)
+  # Pods cannot reach the stub of systemd-resolved.
+  resolvers=/run/systemd/resolve/resolv.conf
+  grep -qs '^nameserver 127.0.0.53' /etc/resolv.conf || resolvers=/etc/resolv.conf
+  cat >"$state/kubelet.yaml" <<END
+apiVersion: kubelet.config.k8s.io/v1beta1
+kind: KubeletConfiguration
+port: ${PORT_KUBELET:-10250}
+healthzPort: ${PORT_HEALTH:-10248}
+authentication: { x509: { clientCAFile: ca.crt } }
+rotateCertificates: true
+systemReserved: { $others }
+kubeReserved: { cpu: 100m, memory: 300Mi }
+clusterDomain: cluster.local
+clusterDNS: [${KUBE_CLUSTER_DNS:-}]
+resolvConf: $resolvers
+volumePluginDir: /var/lib/kubelet/volume-plugins
+failSwapOn: false
+failCgroupV1: false
+makeIPTablesUtilChains: false
+oomScoreAdj: $(cat /proc/self/oom_score_adj)
+END
+  ln -s "$secrets/ca.crt" "$secrets/bootstrap.pem" "$state"
+}
+
+# kubeconfig FILE CERTIFICATE writes a kubeconfig for the current server, and prints its path.
+kubeconfig() {
+  cat >"$state/$1" <<END
+apiVersion: v1
+kind: Config
+current-context: node
+contexts: [{ name: node, context: { cluster: node, user: node } }]
+clusters: [{ name: node, cluster: { server: "https://$server", tls-server-name: kubernetes, certificate-authority: ca.crt } }]
+users: [{ name: node, user: { client-certificate: $2, client-key: $2 } }]
+END
+  echo "$state/$1"
+}
+
+# keep_running PROGRAM ARGUMENT... starts the program unless it is running. Pods outlive a restart of any of them.
+keep_running() {
+  ! kill -0 "${pids[$1]:-}" 2>/dev/null || return 0
+  say "starting $1"
+  "$@" 9>&- &
+  pids[$1]=$!
+}
+
+start_containerd() {
+  keep_running containerd --config="$state/containerd.toml" --log-level=warn
+  while [ ${#images[@]} -gt 0 ]; do
+    ctr --namespace=k8s.io images import "${images[0]}" >&2 || [ -e "$state/stop" ] || fail "cannot import ${images[0]}"
+    images=("${images[@]:1}")
+  done
+}
+
+start_kubernetes() {
+  keep_running kubelet --config="$state/kubelet.yaml" --hostname-override="$name" --node-ip="$address" \
+    --bootstrap-kubeconfig="$(kubeconfig bootstrap.conf bootstrap.pem)" --kubeconfig="$(kubeconfig kubelet.conf "$identity")" \
+    --node-labels="$(jq -r 'to_entries | map("\(.key)=\(.value)") | join(",")' "$state/labels.json")" \
+    --node-labels="${KUBE_NODE_LABELS:-}" "${kubelet_args[@]}"
+  # With these flags, kube-proxy changes no kernel setting and opens no port of its own.
+  [ -z "$uid" ] || keep_running kube-proxy --kubeconfig="$(kubeconfig proxy.conf "$identity")" --hostname-override="$name" \
+    --proxy-mode=iptables --iptables-localhost-nodeports=false --conntrack-max-per-core=0 \
+    --conntrack-tcp-timeout-established=0 --conntrack-tcp-timeout-close-wait=0 --healthz-bind-address= \
+    --metrics-bind-address= --oom-score-adj="$(cat /proc/self/oom_score_adj)" "${proxy_args[@]}"
+}
+
+# Prints the places where kube-apiserver may be. Marathon names a task after the reversed ID of its app.
+candidates() {
+  echo "${servers//,/ }"
+  # shellcheck disable=SC2016
+  ask_master -r --arg app "${KUBE_CONTROL_PLANE_APP:-kubernetes}" '.slaves as $agents | .frameworks[].tasks[]
+    | select(.state == "TASK_RUNNING" and .name == ($app | split("/") - [""] | reverse | join(".")))
+    | .slave_id as $id | (.discovery.ports.ports[]? | select(.name == "api").number) as $port
+    | $agents[] | select(.id == $id) | "\((.pid | sub(".*@"; "") | sub(":[0-9]+$"; "")), .hostname):\($port)"'
+}
+
+is_ready() { ask_api "$1" "$secrets/bootstrap.pem" /readyz --output /dev/null; }
+
+# Moves to another kube-apiserver if the current one is not ready. Fails if none is ready.
+follow_control_plane() {
+  [ -n "$server" ] && is_ready "$server" && return
+  places=$(candidates | xargs)
+  for place in $places; do
+    is_ready "$place" || continue
+    [ "$place" != "$server" ] || return 0
+    server=$place
+    say "the control plane is at $server"
+    kill -KILL "${pids[kubelet]:-}" "${pids[kube-proxy]:-}" 2>/dev/null || true
+    wait "${pids[kubelet]:-}" "${pids[kube-proxy]:-}" 2>/dev/null || true
+    return 0
+  done
+  say "no kube-apiserver is ready and has a certificate from our CA; tried: ${places:-nothing, none is running}"
+  return 1
+}
+
+# A Node that an earlier task has left keeps its labels when the kubelet registers.
+update_labels() {
+  jq --slurpfile wanted "$state/labels.json" '.metadata.labels | with_entries(select(.key | startswith("mesos.apache.org/"))
+    | .value = null) | { metadata: { labels: (. + $wanted[0]) } }' <<<"$node" |
+    ask_api "$server" "$identity" "/api/v1/nodes/$name" --request PATCH --data @- --output /dev/null \
+      --header 'Content-Type: application/merge-patch+json'
+}
+
+# route_pods reads lines of NODE POD_RANGE ADDRESS. Pods reach each other directly, and all else through their host's address.
+route_pods() {
+  local own='' ranges=() peer range via
+  while read -r peer range via; do
+    ranges+=("$range")
+    if [ "$peer" = "$name" ]; then
+      own=$range
+      mtu=$(cat "/sys/class/net/$(ip -o address show to "$via" | awk '{ print $2; exit }')/mtu") || mtu=1500
+    else
+      ip route replace "$range" via "$via" proto "$route_mark" || say "pods on $peer are out of reach: $via is in another network"
+    fi
+  done
+  for range in $(ip route show proto "$route_mark" | cut -d ' ' -f 1); do
+    [[ " ${ranges[*]} " == *" $range "* ]] || ip route delete "$range" proto "$route_mark"
+  done
+  [ -n "$own" ] || return 0
+  iptables-restore --wait --noflush <<END || return
+*filter
+:KUBE-MESOS -
+-A KUBE-MESOS -s $own -j ACCEPT
+-A KUBE-MESOS -d $own -j ACCEPT
+COMMIT
+*nat
+:KUBE-MESOS -
+$(printf -- '-A KUBE-MESOS -d %s -j RETURN\n' "${ranges[@]}")
+-A KUBE-MESOS -s $own -j MASQUERADE
+COMMIT
+END
+  for hook in filter:FORWARD nat:POSTROUTING; do
+    iptables --wait -t "${hook%:*}" -C "${hook#*:}" -j KUBE-MESOS 2>/dev/null ||
+      iptables --wait -t "${hook%:*}" -A "${hook#*:}" -j KUBE-MESOS || return
+  done
+  cat >"$state/etc/cni/net.d/.new" <<END && mv "$state/etc/cni/net.d/"{.new,10-kubernetes-node.conflist}
+{ "cniVersion": "0.4.0", "name": "kubernetes-node", "plugins": [
+  { "type": "ptp", "mtu": $mtu, "ipam": { "type": "host-local", "subnet": "$own", "routes": [{ "dst": "0.0.0.0/0" }] } },
+  { "type": "portmap", "capabilities": { "portMappings": true } } ] }
+END
+}
+
+host_network() { ip route show proto "$route_mark" && iptables --wait -t nat -S KUBE-MESOS 2>&1; }
+
+follow_nodes() {
+  nodes=$(ask_api "$server" "$identity" /api/v1/nodes) || return
+  node=$(jq -c --arg name "$name" '.items[] | select(.metadata.name == $name)' <<<"$nodes") || return
+  current=$(jq -r .metadata.uid <<<"$node") || return
+  [ -z "$uid" ] || [ "$uid" = "$current" ] || fail "the Node $name was deleted, so its address range may be given away"
+  [ -n "$uid" ] || { [ -n "$current" ] && update_labels && uid=$current; } || return
+  [ "$network" = routes ] || return 0
+  peers=$(jq -r '.items[] | select(.spec.podCIDR) | "\(.metadata.name) \(.spec.podCIDR) \(first(.status.addresses[]?
+    | select(.type == "InternalIP").address))"' <<<"$nodes") || return
+  [ "$routed" = "$peers$(host_network)" ] || { [ -n "$peers" ] && route_pods <<<"$peers" && routed=$peers$(host_network); }
+}
+
+inside() {
+  declare -A pids
+  server='' uid='' routed=''
+  shopt -s nullglob
+  images=(./*.image)
+  mount_private_view
+  write_configs
+  echo 1 >/proc/sys/net/ipv4/ip_forward
+  until [ -e "$state/stop" ]; do
+    # Mesos sends SIGTERM to every process of a task, so any command may fail here.
+    start_containerd || true
+    { follow_control_plane && follow_nodes; } || true
+    [ -z "$server" ] || [ -e "$state/stop" ] || start_kubernetes || true
+    for _ in 1 2 3; do [ -e "$state/stop" ] || sleep 1 || true; done
+  done
+  kill -TERM -1 || true
+  # Without its Node, Kubernetes replaces the pods within about a minute instead of six.
+  [ -z "$uid" ] || ask_api "$server" "$identity" "/api/v1/nodes/$name" --request DELETE --output /dev/null ||
+    say "cannot delete the Node $name"
+  for _ in {1..10}; do ! grep -qs kubepods /proc/[0-9]*/cgroup || sleep 1; done
+}
+
+case $$:$* in
+  1:enter)
+    while IFS=: read -r _ _ group; do echo $$ >"$group/cgroup.procs"; done <"$state/cgroups"
+    exec unshare --cgroup bash "$0" inside
+    ;;
+  1:inside) inside ;;
+  *:) outside ;;
+  *) fail 'node.sh takes no arguments. See docs/kubernetes.md for its variables.' ;;
+esac
