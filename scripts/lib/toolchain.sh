@@ -127,7 +127,7 @@ build_s3_server() {
 # Builds the Kubernetes control plane for tests, once, unless its programs are in PATH or KUBERNETES_DIR. The build takes
 # about ten minutes. If it fails, the tests with Kubernetes are skipped.
 kubernetes_pinned=v1.34.4
-kubernetes_programs='kube-apiserver kube-controller-manager kube-scheduler'
+kubernetes_programs='kube-apiserver kube-controller-manager kube-scheduler kubectl kubelet kube-proxy'
 kubernetes_minutes=30
 
 build_kubernetes() {

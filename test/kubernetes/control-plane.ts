@@ -1,27 +1,20 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  symlinkSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, openSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { TestContext } from 'vitest';
+import type { KubernetesApp } from '../../scripts/package/kubernetes-app.ts';
 import { CONTROL_PLANE_SCRIPT } from '../../scripts/package/kubernetes-files.ts';
 import { PROGRAM } from '../built-program.ts';
 import { findProgram, skipUnless, skipWithout } from '../needs.ts';
-import type { KubernetesApp } from '../package/kubernetes-app.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { freePorts, GiveUp, until } from '../wait.ts';
 import { createKubeClient, type KubeClient } from './kube-client.ts';
+import { groupOf, processesWith } from './processes.ts';
 
 /* Runs the package's app as Marathon would, but without a container. */
 
-const KUBERNETES_DIR = process.env['KUBERNETES_DIR'] || dirname(findProgram('kube-apiserver') ?? '/');
+export const KUBERNETES_DIR = process.env['KUBERNETES_DIR'] || dirname(findProgram('kube-apiserver') ?? '/');
 const PROGRAMS = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'];
 
 export function skipWithoutKubernetes(context: TestContext): void {
@@ -33,6 +26,10 @@ export function skipWithoutKubernetes(context: TestContext): void {
     `${PROGRAMS.join(', ')} in KUBERNETES_DIR or PATH; npm run test:k8s builds them`,
   );
 }
+
+/** Returns the file for the last part of a URI that an app fetches. */
+export const programOf = (name: string): string =>
+  join(name.endsWith('.sh') ? dirname(CONTROL_PLANE_SCRIPT) : KUBERNETES_DIR, name);
 
 /** Runs make-secrets.sh and returns the directory. */
 export function makeSecrets(parent: string, name: string): string {
@@ -67,10 +64,7 @@ export async function startControlPlane(
 ): Promise<ControlPlane> {
   const sandbox = mkdtempSync(join(directory, 'sandbox-'));
   for (const name of app.fetch.map(({ uri }) => basename(uri)))
-    symlinkSync(
-      PROGRAMS.includes(name) ? join(KUBERNETES_DIR, name) : CONTROL_PLANE_SCRIPT,
-      join(sandbox, name),
-    );
+    symlinkSync(programOf(name), join(sandbox, name));
   mkdirSync(join(sandbox, 'secrets'));
   for (const { containerPath } of app.container.volumes)
     symlinkSync(join(secrets, basename(containerPath)), join(sandbox, containerPath));
@@ -95,7 +89,8 @@ export async function startControlPlane(
     detached: true,
   });
   const exited = once(task, 'exit');
-  const pids = (text: string): readonly number[] => processesOfGroup(task.pid ?? 0, text);
+  const pids = (text: string): readonly number[] =>
+    processesWith(text).filter((pid) => groupOf(pid) === task.pid);
   const kill = async (): Promise<void> => {
     if (pids('').length > 0) process.kill(-(task.pid ?? Number.NaN), 'SIGKILL');
     await exited;
@@ -114,22 +109,4 @@ export async function startControlPlane(
   };
   const proxyUrl = `http://127.0.0.1:${ports[app.portDefinitions.findIndex(({ name }) => name === 'proxy')]}`;
   return { api, proxyUrl, pids, kill, stop };
-}
-
-function processesOfGroup(group: number, text: string): readonly number[] {
-  const isMatch = (pid: string): boolean => {
-    try {
-      const [state, , ownGroup] = readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/.*\) /s, '').split(' ');
-      return (
-        state !== 'Z' &&
-        Number(ownGroup) === group &&
-        readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(text)
-      );
-    } catch {
-      return false;
-    }
-  };
-  return readdirSync('/proc')
-    .filter((name) => /^\d+$/.test(name) && isMatch(name))
-    .map(Number);
 }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import { releaseOf } from '../operations/releases.ts';
-import { renderKubernetes } from '../package/kubernetes-app.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
 import { replaceAllMembers } from '../proxy/cluster/replace-all.ts';

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import { readAll } from '../../src/drills/ledger.ts';
 import { createKvClient } from '../../src/etcd/client.ts';
 import { type SchedulerProcess, startScheduler } from '../e2e/scheduler-process.ts';
 import { releaseOf } from '../operations/releases.ts';
-import { renderKubernetes } from '../package/kubernetes-app.ts';
 import { PHASE_MS_MAX, startTrial } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
 import { clock, until } from '../wait.ts';
