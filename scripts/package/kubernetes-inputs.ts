@@ -57,22 +57,12 @@ function withoutLinks(file: string): string {
     : path.join(withoutLinks(path.dirname(file)), path.basename(file));
 }
 
-/** Creates the secrets, or only those of the nodes if the others exist. Never replaces a file. */
+/** Creates the secrets of a new cluster, or adds what an existing cluster's directory lacks. Never replaces a file. */
 export async function makeSecrets(directory: string): Promise<void> {
-  const run = async (...args: readonly string[]): Promise<unknown> =>
-    await promisify(execFile)(SECRETS_SCRIPT, args).catch((cause: Error & { stderr?: string }) => {
-      throw new Error(cause.stderr?.trim() || cause.message, { cause });
-    });
-  if (!existsSync(directory)) await run(directory, VIP_NAME);
-  else if (existsSync(path.join(directory, 'ca.key')) && !existsSync(path.join(directory, 'node')))
-    await run('--nodes', directory);
-  const missing = storedSecrets(directory).filter(({ file }) => !existsSync(file));
-  if (missing.length > 0) {
-    throw new Error(
-      `${directory} lacks ${missing.map(({ file }) => path.relative(directory, file)).join(', ')}. ` +
-        'Restore them, or set --secrets to a directory that does not exist to get the secrets of a new cluster.',
-    );
-  }
+  const args = [...(existsSync(directory) ? ['--complete'] : []), directory, VIP_NAME];
+  await promisify(execFile)(SECRETS_SCRIPT, args).catch((cause: Error & { stderr?: string }) => {
+    throw new Error(cause.stderr?.trim() || cause.message, { cause });
+  });
 }
 
 /** Lists the secrets that the two apps read from the secret store, each with the file that it must hold. */

@@ -11,6 +11,7 @@ import {
   CONTROL_PLANE_SCRIPT,
   kubernetesFiles,
   kubernetesNodeFiles,
+  NODE_SCRIPT,
   PAUSE_IMAGE,
   RUNTIME_PROGRAMS,
 } from '../../scripts/package/kubernetes-files.ts';
@@ -36,17 +37,24 @@ test('the example apps and resource.json are up to date', async () => {
   );
 });
 
-test('the option of 2015 selects the framework, and the script reads every variable', () => {
-  const { env, portDefinitions } = renderKubernetes({
+test('the option of 2015 selects the framework', () => {
+  const { env } = renderKubernetes({
     kubernetes: { 'etcd-mesos-framework-name': '/team/etcd', 'apiserver-args': '--a="b\\c"' },
   });
   expect(env).toMatchObject({ ETCD_MESOS_FRAMEWORK_NAME: '/team/etcd', KUBE_APISERVER_ARGS: '--a="b\\c"' });
-  const script = readFileSync(CONTROL_PLANE_SCRIPT, 'utf8');
+});
+
+test.for([
+  [CONTROL_PLANE_SCRIPT, renderKubernetes],
+  [NODE_SCRIPT, renderKubernetesNode],
+] as const)('%s reads every variable of its app', ([file, render]) => {
+  const { env, portDefinitions } = render({});
+  const script = readFileSync(file, 'utf8');
   const variables = [
     ...Object.keys(env).filter((name) => name.startsWith('KUBE_')),
     ...portDefinitions.map(({ name }) => `PORT_${name.toUpperCase()}`),
   ];
-  expect(variables.filter((name) => !script.includes(`\${${name}:-`))).toEqual([]);
+  expect(variables.filter((name) => !script.includes(`\${${name}:`))).toEqual([]);
 });
 
 test('a node gets no secret of the control plane, and its options stay out of the command', () => {

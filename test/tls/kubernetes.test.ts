@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import { readProxyStatus } from '../../src/runtime/proxy/read-proxy-status.ts';
@@ -12,7 +13,6 @@ import {
   startControlPlane,
 } from '../kubernetes/control-plane.ts';
 import { releaseOf } from '../operations/releases.ts';
-import { renderKubernetes } from '../package/kubernetes-app.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
 import { etcdBinaries } from '../real-etcd/binaries.ts';

@@ -1,11 +1,13 @@
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { expect, test } from 'vitest';
+import { expect, type TestContext, test } from 'vitest';
+import { KUBECTL_ZIP, KUBERNETES_PROGRAMS } from '../../../scripts/package/kubernetes-files.ts';
 import { CLI_ZIP } from '../../../scripts/package/universe-files.ts';
+import { temporaryDirectory } from '../../proxy/proxy-process.ts';
 
 const run = promisify(execFile);
 const SCRIPT = path.resolve(import.meta.dirname, '../../../scripts/package.ts');
@@ -43,4 +45,62 @@ test('the build is reproducible and contains every download of resource.json', a
       { name: 'kubernetes' },
     ],
   });
+});
+
+/** Returns a home directory whose folder `programs` has stand-ins for Kubernetes and runc, and the command. */
+async function withPrograms(context: TestContext) {
+  const home = temporaryDirectory(context);
+  await mkdir(path.join(home, 'programs'));
+  for (const name of [...KUBERNETES_PROGRAMS, 'runc'])
+    await symlink('/bin/true', path.join(home, 'programs', name));
+  const env = { INIT_CWD: home, HOME: home, PATH: process.env['PATH'] };
+  const prepare = async (...args: readonly string[]) =>
+    await run(
+      process.execPath,
+      [SCRIPT, '--assets', ASSETS, '--output', 'www', '--kubernetes', 'programs', ...args],
+      { env },
+    );
+  return { home, prepare };
+}
+
+test('--kubernetes writes every download and the secrets, keeps the secrets, and publishes none', async (context) => {
+  const { home, prepare } = await withPrograms(context);
+  const read = async (name: string): Promise<Buffer> => await readFile(path.resolve(home, name));
+  const { stdout } = await prepare();
+  const repository = String(await read('www/repo.json'));
+  const downloads = (repository.match(/https:\/\/files[^"]+/g) ?? []).map((url) => url.replace(ASSETS, ''));
+  expect(downloads).toEqual(expect.arrayContaining([KUBECTL_ZIP, 'kubernetes/node.sh', 'kubernetes/runc']));
+  for (const name of downloads) expect((await read(`www/${name}`)).length).toBeGreaterThan(0);
+  expect(repository).toContain(
+    createHash('sha256')
+      .update(await read(`www/${KUBECTL_ZIP}`))
+      .digest('hex'),
+  );
+  const stored = [...stdout.matchAll(/secrets create --file (\S+) (\S+)/g)];
+  expect(stored.map(([, , name]) => name)).toEqual(
+    expect.arrayContaining(['kubernetes/ca-key', 'kubernetes-node/bootstrap-pem']),
+  );
+  for (const [, file = ''] of stored) expect((await read(file)).length).toBeGreaterThan(0);
+  await expect(run('grep', ['-rlI', 'PRIVATE KEY', 'www'], { cwd: home })).rejects.toMatchObject({ code: 1 });
+
+  const key = await read('.kube/etcd-mesos/ca.key');
+  await rm(path.join(home, '.kube/etcd-mesos/node'), { recursive: true });
+  await prepare();
+  expect([await read('.kube/etcd-mesos/ca.key'), String(await read('www/repo.json'))]).toEqual([
+    key,
+    repository,
+  ]);
+  expect(String(await read('.kube/etcd-mesos/node/bootstrap.pem'))).toContain('CERTIFICATE');
+});
+
+test('--kubernetes writes nothing if the secrets would be published, or a program is unusable', async (context) => {
+  const { home, prepare } = await withPrograms(context);
+  await symlink('.', path.join(home, 'link'));
+  await expect(prepare('--secrets', 'link/www/keys')).rejects.toThrow('would be published');
+  await expect(prepare('--secrets', 'programs')).rejects.toThrow('is missing');
+  await rm(path.join(home, 'programs/kubelet'));
+  await expect(prepare()).rejects.toThrow('lacks kubelet');
+  await writeFile(path.join(home, 'programs/kubelet'), '<Error>NoSuchKey</Error>');
+  await expect(prepare()).rejects.toThrow('kubelet is not a program for Linux');
+  expect((await readdir(home)).sort()).toEqual(['link', 'programs']);
 });

@@ -1,5 +1,0 @@
-export {
-  type KubernetesApp,
-  renderKubernetes,
-  renderKubernetesNode,
-} from '../../scripts/package/kubernetes-app.ts';
