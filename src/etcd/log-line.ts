@@ -14,6 +14,11 @@ export function reportsServingPeers(line: string): boolean {
   return line.includes('serving peer traffic') || line.includes('cmux::serve');
 }
 
+/** Whether etcd reports that it has lost, found or changed its leader. This is only a cue to ask for its status. */
+export function reportsLeaderChange(line: string): boolean {
+  return line.includes('"msg":"raft.node: ');
+}
+
 /** Whether etcd reports that it refuses to serve because its data is inconsistent with its peers. */
 export function reportsInconsistency(line: string): boolean {
   return line.includes('found data inconsistency with peers');

@@ -2,6 +2,7 @@ import { type EtcdClient, EtcdError } from '../etcd/port.ts';
 import { includesAddress } from '../protocol/launch.ts';
 import type { EtcdMember } from '../protocol/member-status.ts';
 import type { OrderBody } from '../protocol/orders.ts';
+import type { HandoverNotice } from './handover-notice.ts';
 
 export type ClusterOrder = OrderBody & {
   readonly kind: `member-${'add' | 'remove' | 'promote' | 'update'}` | 'move-leader' | 'downgrade';
@@ -17,6 +18,7 @@ export const CLUSTER_ORDER_MS_MAX = 8_000;
 export async function changeCluster(
   client: EtcdClient,
   { kind, args }: ClusterOrder,
+  notice: HandoverNotice,
   signal: AbortSignal,
 ): Promise<string | null> {
   switch (kind) {
@@ -39,7 +41,9 @@ export async function changeCluster(
       const { leaderId, memberId } = await client.status(signal);
       // Only the current leader can transfer leadership.
       if (leaderId === memberId && memberId !== args.memberId) {
-        await ignoring('not-leader', async () => await client.moveLeader(args.memberId, signal));
+        await notice.during(() =>
+          ignoring('not-leader', async () => await client.moveLeader(args.memberId, signal)),
+        );
       }
       return null;
     }

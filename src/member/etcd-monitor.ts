@@ -33,6 +33,9 @@ export interface EtcdMonitorOptions {
 /** The short poll interval, used while etcd's state is changing. */
 export const UNSETTLED_MS = 100;
 const SETTLED_MS = 500;
+/** The poll interval after etcd has logged a change of leader. Its status shows the new term a few disk writes later. */
+const ELECTION_MS = 5;
+const ELECTION_FOR_MS = 200;
 /** How long the short poll interval stays in effect after etcd's state has changed. */
 const UNSETTLED_FOR_MS = 5_000;
 /** The timeout for requests that etcd serves without contacting other members. Such requests should be fast. */
@@ -90,6 +93,8 @@ export class EtcdMonitor {
   #isAuthEnabled: boolean | null = null;
   #seen: PollState = SILENT;
   #changedAtMs: number;
+  /** The term that etcd last reported before it logged a change of leader. */
+  #election: { readonly term: string | null; readonly atMs: number } | null = null;
   #pause = new AbortController();
   #confirmed: Confirmed | null = null;
   /** The monotonic time at which a linearizable read last completed. */
@@ -113,12 +118,13 @@ export class EtcdMonitor {
     signal.addEventListener('abort', () => this.#pause.abort(), { once: true });
     while (!signal.aborted) {
       await this.#poll(signal);
-      void this.#confirm(signal);
+      const isElecting = this.#isElecting();
+      if (!isElecting) void this.#confirm(signal);
       void this.#readVersion(signal);
       void this.#readAlarms(signal);
       void this.#readAuthentication(signal);
       this.#pause = new AbortController();
-      const pauseMs = this.#isSettled() ? SETTLED_MS : UNSETTLED_MS;
+      const pauseMs = isElecting ? ELECTION_MS : this.#isSettled() ? SETTLED_MS : UNSETTLED_MS;
       if (!signal.aborted) await this.#options.clock.sleep(pauseMs, this.#pause.signal);
     }
     this.#note(SILENT);
@@ -134,6 +140,12 @@ export class EtcdMonitor {
     if (keepsQuorum) return;
     this.#confirmed = null;
     if (this.#confirmation !== null) this.#confirmation.isOutdated = true;
+  }
+
+  /** Call this when etcd logs a change of leader. Proxies hold their clients' requests until the status shows it. */
+  noteElection(): void {
+    this.#election = { term: termOf(this.#seen), atMs: this.#options.clock.monotonicMs() };
+    this.#pause.abort();
   }
 
   /** Returns `null` if etcd is not responding or requires authentication. */
@@ -171,6 +183,12 @@ export class EtcdMonitor {
     if (shapeOf(next) !== shapeOf(this.#seen)) this.#changedAtMs = this.#options.clock.monotonicMs();
     this.#seen = next;
     if (next.kind !== 'refused' && !hasLeader(next)) this.#confirmed = null;
+  }
+
+  #isElecting(): boolean {
+    const election = this.#election;
+    if (election === null || termOf(this.#seen) !== election.term) return false;
+    return this.#options.clock.monotonicMs() - election.atMs < ELECTION_FOR_MS;
   }
 
   #isSettled(): boolean {
@@ -306,6 +324,8 @@ function shapeOf(seen: PollState): string {
   const { status, members } = seen;
   return JSON.stringify([status.leaderId, status.isLearner, members]);
 }
+
+const termOf = (seen: PollState): string | null => (seen.kind === 'answered' ? seen.status.raftTerm : null);
 
 function hasLeader(seen: PollState): boolean {
   return seen.kind === 'answered' && !seen.status.isLearner && seen.status.leaderId !== null;

@@ -1,10 +1,11 @@
 import { type Clock, type Logger, ProcessError, type Processes } from '../base/ports.ts';
-import { reportsDiskFull, reportsInconsistency } from '../etcd/log-line.ts';
+import { reportsDiskFull, reportsInconsistency, reportsLeaderChange } from '../etcd/log-line.ts';
 import type { EtcdClient } from '../etcd/port.ts';
 import type { EtcdVersion } from '../protocol/etcd-versions.ts';
 import { peerUrlOf, securestClientUrlOf } from '../protocol/launch.ts';
 import type { OrderKind } from '../protocol/orders.ts';
 import type { TlsSetup } from '../protocol/tls/member-tls.ts';
+import { createAppliedIndexRepair } from './applied-index-repair.ts';
 import { commandOf, type EtcdCommandOptions, setupOf } from './etcd-command.ts';
 import { EtcdMonitor, type PollResult, UNSETTLED_MS } from './etcd-monitor.ts';
 import { EtcdProcess, type LastExit } from './etcd-process.ts';
@@ -67,7 +68,10 @@ export class MemberEtcd {
     this.process = new EtcdProcess({
       clock: options.clock,
       processes: options.processes,
-      onLine: options.etcdLog,
+      onLine: (line) => {
+        if (reportsLeaderChange(line)) this.#running?.monitor.noteElection();
+        options.etcdLog(line);
+      },
       onStarted: (pid, ended) => {
         options.log.info('etcd started', { pid, restarts: this.process.restarts });
         void this.#awaitLog(ended);
@@ -213,11 +217,15 @@ export class MemberEtcd {
     const { clock, launch } = this.#options;
     const url = securestClientUrlOf({ ...launch, host: '127.0.0.1', tls: this.#setup });
     const client = await this.#options.etcd(url);
+    const repairAppliedIndex = createAppliedIndexRepair(this.#options, ended);
     const monitor = new EtcdMonitor({
       clock,
       client,
       hasUser: () => url.startsWith('https:') || this.#options.password?.id() != null,
-      onPoll: async (look) => await this.#noteLook(look),
+      onPoll: async (look) => {
+        repairAppliedIndex(look);
+        await this.#noteLook(look);
+      },
       onRefused: () => this.#noteServing(),
       onQuorum: (atMs) => {
         this.#quorumAtMs = atMs;

@@ -10,6 +10,7 @@ import {
 import type { Order, OrderKind, OrderProblem, Receipt } from '../protocol/orders.ts';
 import { CLUSTER_ORDER_MS_MAX, changeCluster, VotersError } from './cluster-orders.ts';
 import { DeliveryError } from './credentials.ts';
+import type { HandoverNotice } from './handover-notice.ts';
 import { REFUSAL_OF, type Work, workFor } from './member-decisions.ts';
 import type { MemberEtcd } from './member-etcd.ts';
 import { compareFences, receiptOf } from './order-check.ts';
@@ -26,6 +27,7 @@ export interface OrderWorkOptions {
   readonly etcd: MemberEtcd;
   readonly jobs: JobRunner;
   readonly dataFiles: DataFileServer;
+  readonly notice: HandoverNotice;
   readonly killSelf?: (() => void) | undefined;
   /** Called when the status may have changed. */
   readonly onChange: () => void;
@@ -47,8 +49,8 @@ export class OrderWork {
     this.#options = options;
   }
 
-  status(): Pick<MemberStatus, 'busy' | 'space'> {
-    return { busy: this.#busy, space: this.#space };
+  status(): Pick<MemberStatus, 'busy' | 'space' | 'handover'> {
+    return { busy: this.#busy, space: this.#space, handover: this.#options.notice.current };
   }
 
   /** Stores the order's epoch and generation (`fence`), then executes the order. Never rejects. */
@@ -141,7 +143,7 @@ export class OrderWork {
       case 'move-leader':
       case 'downgrade':
         return await this.#askEtcd(order, CLUSTER_ORDER_MS_MAX, async (client, signal) => ({
-          memberId: await changeCluster(client, work, signal),
+          memberId: await changeCluster(client, work, this.#options.notice, signal),
         }));
       case 'defragment':
       case 'compact':

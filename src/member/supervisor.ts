@@ -4,6 +4,7 @@ import { PROTOCOL_VERSION } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import type { DataFileRequest } from '../protocol/members-port.ts';
 import type { Receipt, SignedOrder } from '../protocol/orders.ts';
+import { HandoverNotice } from './handover-notice.ts';
 import { phaseOf } from './member-decisions.ts';
 import { MemberEtcd, type MemberEtcdOptions, VOLUME_RETRY_MS } from './member-etcd.ts';
 import { createOrderQueue } from './order-queue.ts';
@@ -27,8 +28,11 @@ export interface Supervisor {
    */
   readonly ready: Promise<void>;
   status(): MemberStatus;
-  /** Resolves with the status once its sequence number differs from `after`, or when `waitMs` elapses. */
-  waitStatus(after: number, waitMs: number, signal: AbortSignal): Promise<MemberStatus>;
+  /**
+   * Resolves with the status once its sequence number differs from `after`, or when `waitMs` elapses.
+   * @param proxy the caller's ID, if it is a proxy that wants notice of a handover
+   */
+  waitStatus(after: number, waitMs: number, signal: AbortSignal, proxy?: string): Promise<MemberStatus>;
   /** Executes an order. Orders run one at a time, first in, first out. */
   order(signed: SignedOrder): Promise<Receipt>;
   /** Begins a download of the data file. Rejects with a `TicketError` or a `DataFileError`. */
@@ -61,7 +65,18 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   const isEtcdDown = (): boolean => etcd.process.state === 'down';
   const jobs = new JobRunner({ clock, log, volume, loadJobs, isEtcdDown, onChange: publish });
   const dataFiles = new DataFileServer({ clock, log, cluster, schedulerKey, jobs, loadJobs });
-  const work = new OrderWork({ clock, log, volume, etcd, jobs, dataFiles, killSelf, onChange: publish });
+  const notice: HandoverNotice = new HandoverNotice(clock, () => status().sequence);
+  const work = new OrderWork({
+    clock,
+    log,
+    volume,
+    etcd,
+    jobs,
+    dataFiles,
+    notice,
+    killSelf,
+    onChange: publish,
+  });
   const parts = { volume, etcd, work, jobs };
   const orders = createOrderQueue({
     clock,
@@ -96,7 +111,8 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   return {
     ready: ready.promise,
     status,
-    async waitStatus(after, waitMs, signal) {
+    async waitStatus(after, waitMs, signal, proxy) {
+      if (proxy !== undefined) notice.noteRequest(proxy, after);
       publish();
       await board.wait(after, waitMs, signal);
       return status();

@@ -170,6 +170,11 @@ export const memberStatusSchema = z.object({
   openFilesMax: z.number().int().optional(),
   /** The results of the latest defragmentation, compaction and HashKV call. Added in protocol version 2. */
   space: spaceSchema.default(NO_MAINTENANCE_RESULTS),
+  /**
+   * The number of the transfer of the leadership that is about to happen or is in progress, or else `null`. Absent if
+   * the supervisor is too old to let proxies long-poll.
+   */
+  handover: z.number().int().nullable().optional(),
   /** Absent if the supervisor is too old for the `crash` order. */
   canCrash: z.literal(true).optional(),
   /** Absent if the supervisor is too old to take part in a recovery. */

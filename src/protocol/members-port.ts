@@ -22,12 +22,7 @@ export interface Members {
    * Fetches a supervisor's status. If `wait` is set, the request long-polls until the status sequence number differs
    * from `after`, or until `waitMs` (0 to {@link STATUS_WAIT_MS_MAX}) has elapsed.
    */
-  status(
-    url: string,
-    wait: { after: number; waitMs: number } | null,
-    signal: AbortSignal,
-    pin?: string,
-  ): Promise<MemberStatus>;
+  status(url: string, wait: StatusWait | null, signal: AbortSignal, pin?: string): Promise<MemberStatus>;
   /** Sends one order. Even if the promise rejects, the supervisor may have executed the order. */
   order(url: string, order: SignedOrder, signal: AbortSignal, pin?: string): Promise<Receipt>;
   /**
@@ -35,6 +30,13 @@ export interface Members {
    * content.
    */
   dataFile(url: string, request: DataFileRequest, signal: AbortSignal): AsyncIterable<Uint8Array>;
+}
+
+export interface StatusWait {
+  readonly after: number;
+  readonly waitMs: number;
+  /** A proxy's random ID. The supervisor then waits for that proxy before it hands over the leadership. */
+  readonly proxy?: string;
 }
 
 export interface DataFileRequest {

@@ -58,10 +58,16 @@ export const PROXY_SERIES: readonly MetricSeries<ProxyStatus>[] = [
     'Failed attempts to connect to a member.',
     ({ connections }) => connections.failed,
   ),
+  one(
+    'counter',
+    'proxy_requests_ended_total',
+    'Requests that the proxy has ended, because they may have gone to a lost leader.',
+    ({ connections }) => connections.requestsEnded ?? 0,
+  ),
   labelled(
     'counter',
     'proxy_connections_ended_total',
-    'Connections that the proxy has ended: `old-epoch`, `member-failing`, `member-leaving`, `no-member`, `limit` or `origin`.',
+    'Connections that the proxy has ended: `old-epoch`, `leader-lost`, `member-failing`, `member-leaving`, `no-member`, `limit` or `origin`.',
     ['reason'],
     ({ connections }) => Object.entries(connections.ended).map(([reason, count]) => [{ reason }, count]),
   ),

@@ -36,6 +36,8 @@ export interface ProxyOptions
   readonly clock: Clock;
   readonly log: Logger;
   readonly transport: HttpTransport;
+  /** Random, and safe in a URL. */
+  readonly id: string;
   /** If `null`, the proxy has no token, and forwards all bytes as they are. */
   readonly keeper: CertificateKeeper | null;
   /** Called when the addresses may have changed. */
@@ -47,12 +49,13 @@ const FIRST_ANSWER_MS_MAX = 3_000;
 const TICK_MS = 250;
 
 export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy {
-  const { clock, log, transport, keeper } = options;
+  const { clock, log, transport, keeper, id } = options;
   const ended = new AbortController();
   const board = new SourceBoard(log);
   let saved = options.saved;
   const table: MemberTable = new MemberTable({
     ...options,
+    onNewLeader: (isPlanned) => void gateway.followNewLeader(isPlanned),
     onChange: () => {
       checkNewMembers();
       gateway.review();
@@ -65,7 +68,11 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
   });
   const gateway = new Gateway({ ...options, routing: () => table.routing() });
   const checkNewMembers = createMemberChecks(
-    { clock, log, table, ask: (address, signal) => askMember(options, address, signal) },
+    {
+      ...{ clock, log, table, id },
+      ask: (...request) => askMember(options, ...request),
+      awaitAnswers: () => gateway.awaitAnswers(),
+    },
     ended.signal,
   );
 

@@ -47,6 +47,7 @@ function world(savedView: EndpointView | null = null, changes: Partial<Sources> 
   };
   const proxy = createProxy(
     {
+      id: 'test',
       clock,
       log: silentLogger,
       transport,

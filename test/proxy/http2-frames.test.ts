@@ -2,50 +2,81 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { FrameTracker } from '../../src/proxy/gateway/http2-frames.ts';
 
-function frame(type: number, flags: number, size: number): Buffer {
-  const bytes = Buffer.alloc(9 + size, 0xff).fill(0, 0, 9);
+const PREFACE = Buffer.from('505249202a20485454502f322e300d0a0d0a534d0d0a0d0a', 'hex');
+const INSERTED = Buffer.from('inserted');
+
+function frame(type: number, flags: number, size: number, stream = 0): Buffer {
+  const bytes = Buffer.alloc(9 + size, 0xff);
   bytes.writeUIntBE(size, 0, 3);
   bytes.set([type, flags], 3);
+  bytes.writeUInt32BE(stream, 5);
   return bytes;
+}
+
+function track(sender: 'client' | 'server') {
+  const forwarded: Uint8Array[] = [];
+  const streams: number[] = [];
+  const tracker = new FrameTracker(sender, {
+    onFrame: ({ type, stream }) => type < 2 && streams.push(stream),
+    forward: (bytes) => forwarded.push(bytes),
+  });
+  return { tracker, streams, output: () => Buffer.concat(forwarded) };
 }
 
 const size = fc.oneof(fc.nat(20), fc.nat(70_000));
 /** Bytes that nothing may be inserted into: one frame, or a header block that spans three. */
-const unit = fc.oneof(
-  size.map((bytes) => frame(0, 0, bytes)),
-  size.map((bytes) => frame(1, 4, bytes)),
-  size.map((bytes) => Buffer.concat([frame(1, 0, bytes), frame(9, 0, 3), frame(9, 4, 0)])),
+const unit = fc
+  .tuple(size, fc.nat(), fc.nat(2))
+  .map(([bytes, id, kind]) =>
+    kind < 2
+      ? frame(kind, kind * 4, bytes, id)
+      : Buffer.concat([frame(1, 0, bytes, id), frame(9, 0, 3, id), frame(9, 4, 0, id)]),
+  );
+
+test.for(['client', 'server'] as const)(
+  'inserts at the next possible place and sees every frame, however the %s’s stream is cut',
+  (sender) => {
+    const first = Buffer.concat([...(sender === 'client' ? [PREFACE] : []), frame(4, 0, 6)]);
+    fc.assert(
+      fc.property(fc.array(unit), fc.nat(), fc.integer({ min: 1, max: 20_000 }), (units, cut, chunkSize) => {
+        const parts = [first, ...units];
+        const stream = Buffer.concat(parts);
+        const ends = parts.map((_, at) =>
+          parts.slice(0, at + 1).reduce((sum, { length }) => sum + length, 0),
+        );
+        const seen = cut % stream.length;
+        const { tracker, streams, output } = track(sender);
+        for (let at = 0; at < seen; at += chunkSize)
+          tracker.pass(stream.subarray(at, Math.min(seen, at + chunkSize)));
+        tracker.insert(() => INSERTED);
+        tracker.pass(stream.subarray(seen));
+        const place = ends.find((end) => end >= seen);
+        const expected = Buffer.concat([stream.subarray(0, place), INSERTED, stream.subarray(place)]);
+        expect(output().equals(expected)).toBe(true);
+        expect(streams).toEqual(units.map((bytes) => bytes.readUInt32BE(5)));
+      }),
+    );
+  },
 );
 
-test('finds the next place for a frame, however the stream is cut', () => {
-  fc.assert(
-    fc.property(fc.array(unit), fc.nat(), fc.integer({ min: 1, max: 20_000 }), (units, cut, chunkSize) => {
-      const parts = [frame(4, 0, 6), ...units];
-      const stream = Buffer.concat(parts);
-      const ends = parts.map((_, at) => parts.slice(0, at + 1).reduce((sum, { length }) => sum + length, 0));
-      const seen = cut % stream.length;
-      const tracker = new FrameTracker();
-      for (let at = 0; at < seen; at += chunkSize)
-        tracker.consume(stream.subarray(at, Math.min(seen, at + chunkSize)));
-      const boundary = seen + tracker.consume(stream.subarray(seen), true);
-      expect([boundary, tracker.isAtBoundary]).toEqual([ends.find((end) => end >= seen), true]);
-    }),
-  );
-});
-
 test('notices the server’s own GOAWAY', () => {
-  const tracker = new FrameTracker();
-  tracker.consume(Buffer.concat([frame(4, 0, 6), frame(0, 0, 7)]));
+  const { tracker } = track('server');
+  tracker.pass(Buffer.concat([frame(4, 0, 6), frame(0, 0, 7)]));
   expect(tracker.hasGoAway).toBe(false);
-  tracker.consume(Buffer.concat([frame(7, 0, 8), frame(0, 0, 3)]));
+  tracker.pass(Buffer.concat([frame(7, 0, 8), frame(0, 0, 3)]));
   expect(tracker.hasGoAway).toBe(true);
 });
 
+const HANDSHAKE = Buffer.from('16030304060200000000000000', 'hex');
+
 test.for([
-  ['HTTP/1.1', Buffer.from('HTTP/1.1 200 OK\r\n\r\n')],
-  ['a TLS handshake of 1,030 bytes', Buffer.from('16030304060200000000000000', 'hex')],
-] as const)('never offers a place in %s', ([, bytes]) => {
-  const tracker = new FrameTracker();
-  expect(tracker.consume(bytes, true)).toBe(bytes.length);
-  expect([tracker.protocol, tracker.isAtBoundary]).toEqual(['other', false]);
+  ['server', 'HTTP/1.1', 'other', Buffer.from('HTTP/1.1 200 OK\r\n\r\n')],
+  ['server', 'TLS handshake of 1,030 bytes', 'other', HANDSHAKE],
+  ['client', 'HTTP/1.1', 'other', Buffer.from('POST /v3/kv/put HTTP/1.1\r\nhost: etcd\r\n\r\n')],
+  ['client', 'TLS handshake', 'tls', HANDSHAKE],
+] as const)('never inserts into a %s’s %s', ([sender, , protocol, bytes]) => {
+  const { tracker, output } = track(sender);
+  tracker.insert(() => INSERTED);
+  tracker.pass(bytes);
+  expect([tracker.protocol, output()]).toEqual([protocol, bytes]);
 });

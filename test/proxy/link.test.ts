@@ -1,15 +1,39 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { connect, createServer as createHttp2Server } from 'node:http2';
+import { createServer as createHttpServer } from 'node:http';
+import { connect, createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
+import type { Server } from 'node:net';
 import { buffer } from 'node:stream/consumers';
-import { expect, test } from 'vitest';
+import { expect, type TestContext, test } from 'vitest';
 import { ignore, Link } from '../../src/proxy/gateway/link.ts';
 import { OriginCheck } from '../../src/proxy/gateway/origin-check.ts';
 import { socketAddressOf } from '../../src/proxy/members/address.ts';
 import { listenForClients } from '../../src/runtime/proxy/client-listeners.ts';
 import { writeNow } from '../../src/runtime/proxy/write-now.ts';
 import { silentLogger } from '../silent-logger.ts';
-import { startFakeMember } from './fake-member.ts';
+import { clock, until } from '../wait.ts';
+import { serve } from './fake-member.ts';
+
+const STEP_MS_MAX = 30_000;
+
+/** Puts a link before `etcd`. `link` returns that of the latest client. */
+async function linkTo(context: TestContext, etcd: Server, write = writeNow) {
+  const address = socketAddressOf((await serve(context, etcd)).url);
+  let link: Link;
+  const listeners = await listenForClients([{ host: '127.0.0.1', port: 0 }], {
+    flag: '--listen',
+    log: silentLogger,
+    accept: function accept(client) {
+      link = new Link(client.on('error', ignore), address, {
+        ...{ clock, writeNow: write, origins: new OriginCheck([]) },
+        ...{ onRequestsEnded: ignore, onRefused: ignore, onEarlyError: ignore },
+        onEnd: (_, isUnused) => isUnused && accept(client),
+      });
+    },
+  });
+  context.onTestFinished(listeners.close);
+  return { url: listeners.urls[0] ?? '', link: () => link };
+}
 
 test.for([
   ['directly', writeNow],
@@ -23,29 +47,101 @@ test.for([
       response.write(payload);
       void goAway.promise.then(() => response.end(payload));
     });
-    const address = socketAddressOf((await startFakeMember(context, 'a', etcd)).address.client);
-    let link: Link | undefined;
-    const listeners = await listenForClients([{ host: '127.0.0.1', port: 0 }], {
-      flag: '--listen',
-      log: silentLogger,
-      accept: function accept(client) {
-        link = new Link(client.on('error', ignore), address, {
-          writeNow: write,
-          origins: new OriginCheck([]),
-          onRefused: ignore,
-          onEarlyError: ignore,
-          onEnd: (_, isUnused) => isUnused && accept(client),
-        });
-      },
-    });
-    const session = connect(listeners.urls[0] ?? '').on('goaway', () => goAway.resolve());
-    context.onTestFinished(() => {
-      session.destroy();
-      listeners.close();
-    });
+    const { url, link } = await linkTo(context, etcd, write);
+    const session = connect(url).on('goaway', () => goAway.resolve());
+    context.onTestFinished(() => session.destroy());
     const stream = session.request({ ':path': '/' });
     await once(stream, 'response');
-    link?.drain(0, Number.POSITIVE_INFINITY);
+    link().drain(0, Number.POSITIVE_INFINITY);
     expect((await buffer(stream)).equals(Buffer.concat([payload, payload]))).toBe(true);
   },
 );
+
+/** A connection whose server answers only when the test does. */
+async function http2World(context: TestContext) {
+  const etcd = createHttp2Server();
+  const { url, link } = await linkTo(context, etcd);
+  const session = connect(url);
+  context.onTestFinished(() => session.destroy());
+  await once(session, 'remoteSettings');
+  /** Sends one message, and resolves when the server has it. */
+  const call = async () => {
+    const client = session.request({ ':method': 'POST', ':path': '/' });
+    client.write('request');
+    const [server] = (await once(etcd, 'stream')) as [ServerHttp2Stream];
+    await once(server, 'data');
+    const answer = async () => {
+      if (!server.headersSent) server.respond({ 'x-indexed': 'by HPACK' });
+      server.write('answer');
+      return String(await once(client, 'data'));
+    };
+    return { client, server, answer };
+  };
+  return { call, link: link() };
+}
+
+test('only the streams that have waited since before the new leader are ended, and with an unknown outcome', async (context) => {
+  const { call, link } = await http2World(context);
+  const lock = await call();
+  const sinceMs = clock.monotonicMs();
+  const [watch, keepAlive, late, dropped] = [await call(), await call(), await call(), await call()];
+  await Promise.all([watch.answer(), keepAlive.answer()]);
+  keepAlive.client.write('again');
+  await once(keepAlive.server, 'data');
+
+  link.requests.suspectUnanswered(sinceMs);
+  await late.answer();
+  const fresh = await call();
+  const ends = [once(dropped.client, 'response'), once(keepAlive.client, 'trailers')];
+  const cancelled = [dropped, keepAlive].map(({ server }) => once(server, 'close'));
+  link.endSuspects();
+  const timedOut = {
+    'grpc-status': '14',
+    'grpc-message': expect.stringContaining('etcdserver: request timed out'),
+  };
+  expect((await Promise.all(ends)).map(([fields]) => fields as unknown)).toMatchObject([
+    { ':status': 504, ...timedOut },
+    timedOut,
+  ]);
+  await Promise.all(cancelled);
+  for (const survivor of [lock, watch, late, fresh, await call()])
+    expect(await survivor.answer()).toBe('answer');
+});
+
+test('a response that crosses the end of its request leaves the connection intact', async (context) => {
+  const { call, link } = await http2World(context);
+  const crossing = await call();
+  link.requests.suspectUnanswered(0);
+  crossing.server.respond({ 'x-indexed': 'by HPACK' });
+  crossing.server.end('too late');
+  link.endSuspects();
+  expect((await once(crossing.client, 'response'))[0]).toMatchObject({ ':status': 504 });
+  const next = await call();
+  const response = once(next.client, 'response');
+  await next.answer();
+  expect((await response)[0]).toMatchObject({ 'x-indexed': 'by HPACK' });
+});
+
+test('a held link delivers answers, and forwards no request until it is released', async (context) => {
+  const { call, link } = await http2World(context);
+  const first = await call();
+  link.tick(0, true);
+  const second = call();
+  for (let count = 0; count < 10; count += 1) await first.answer();
+  expect(link.requests.hasUnanswered(0)).toBe(false);
+  link.tick(0, false);
+  await second;
+  expect(link.requests.hasUnanswered(0)).toBe(true);
+});
+
+test('an HTTP/1 connection is closed only if its request is unanswered', async (context) => {
+  const etcd = createHttpServer((request, response) => request.url === '/answered' && response.end());
+  const { url, link } = await linkTo(context, etcd);
+  await (await fetch(`${url}/answered`)).text();
+  expect(link().requests.hasUnanswered(0)).toBe(false);
+  const dropped = fetch(`${url}/dropped`);
+  await until('the request', STEP_MS_MAX, () => link().requests.hasUnanswered(0));
+  link().requests.suspectUnanswered(0);
+  link().endSuspects();
+  await expect(dropped).rejects.toThrow('fetch failed');
+});

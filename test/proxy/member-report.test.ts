@@ -41,7 +41,7 @@ test.for<readonly [string, MemberStatus, object]>([
   ],
 ])('a supervisor’s status with %s', async ([, status, expected]) => {
   const ports = { ...UNUSED, members: { status: async () => status } };
-  expect(await askMember(ports, viewMember('a'), new AbortController().signal)).toMatchObject(expected);
+  expect(await askMember(ports, viewMember('a'), null, new AbortController().signal)).toMatchObject(expected);
 });
 
 test.for([
@@ -51,10 +51,17 @@ test.for([
 ] as const)(
   'an etcd without a known supervisor whose read %s',
   async ([, confirmQuorum, health, passAgeMs]) => {
-    const status = async () => ({ clusterId: '1', revision: '1', leaderId: '7', isLearner: false });
+    const status = async () => ({
+      clusterId: '1',
+      revision: '1',
+      memberId: '1',
+      leaderId: '7',
+      raftTerm: '2',
+      isLearner: false,
+    });
     const ports = { ...UNUSED, openEtcd: async () => ({ status, confirmQuorum, close: () => undefined }) };
     const report = await clock.during(
-      askMember(ports, bareAddress('http://a:2379', null), new AbortController().signal),
+      askMember(ports, bareAddress('http://a:2379', null), null, new AbortController().signal),
     );
     expect(report).toMatchObject({ health, reads: { passAgeMs } });
   },

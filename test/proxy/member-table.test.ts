@@ -31,6 +31,7 @@ function world(options: Partial<MemberTableOptions> = {}) {
     localHosts: [],
     zone: null,
     onChange: () => undefined,
+    onNewLeader: () => undefined,
     ...options,
   });
   const member = (name: string): KnownMember => {

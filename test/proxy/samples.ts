@@ -24,6 +24,7 @@ export function reportOf(name: string, changes: Partial<MemberReport> = {}): Mem
   return {
     ...{ cluster: 'ours', slot: name, seat: `seat-${name}`, epoch: 1, clusterId: `c${changes.epoch ?? 1}` },
     ...{ revision: 1n, health: 'quorum', ageMs: 0 },
+    ...{ raft: null, sequence: null, handover: null },
     reads: {
       process: name,
       isBusy: false,

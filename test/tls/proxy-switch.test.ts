@@ -5,7 +5,7 @@ import { clientUrlOf } from '../../src/protocol/launch.ts';
 import { PREVIOUS, releasedProgram } from '../compatibility/released-program.ts';
 import { releaseOf } from '../operations/releases.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
-import { DROPPED_BY_ETCD, startLoad } from '../proxy/cluster/load.ts';
+import { startLoad } from '../proxy/cluster/load.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
 import { startProxy, temporaryDirectory } from '../proxy/proxy-process.ts';
 import { clock, until } from '../wait.ts';
@@ -105,7 +105,7 @@ test('a proxy follows a switch to TLS and back, and each address has the right s
   );
   await tokenless.awaitServing(trial.record().seats.map(clientUrlOf));
   await load.stop();
-  expect(load.failures.filter((failure) => !DROPPED_BY_ETCD.test(failure))).toEqual([]);
+  expect(load.failures).toEqual([]);
 });
 
 test('a proxy is its token’s etcd user, renews an expired certificate, and can be revoked', async (context) => {

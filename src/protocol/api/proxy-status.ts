@@ -76,6 +76,8 @@ export const proxyStatusSchema = z.object({
     accepted: count,
     /** Failed attempts to connect to a member. */
     failed: count,
+    /** The requests that the proxy has ended after a leader was lost. Absent if the proxy is too old for that. */
+    requestsEnded: count.optional(),
     /** The connections that the proxy has ended, keyed by the reason. */
     ended: z.record(z.string(), count),
   }),

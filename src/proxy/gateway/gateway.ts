@@ -4,6 +4,7 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import type { Access, CertificateKeeper } from '../certificate/certificate-keeper.ts';
 import { socketAddressOf } from '../members/address.ts';
+import { SETTLE_MS } from '../members/leader-changes.ts';
 import {
   type Eviction,
   evictionOf,
@@ -36,10 +37,16 @@ const WAIT_MS_MAX = 15_000;
  */
 const GRACE_MS: Readonly<Record<Eviction | 'proxy-stopping', number>> = {
   'old-epoch': 0,
+  'leader-lost': 0,
   'member-failing': 1_000,
   'member-leaving': 5_000,
   'proxy-stopping': 2_000,
 };
+
+/** How long a planned change of leader waits for a request in flight. By then it has reached the leader's log. */
+const ANSWER_MS_MAX = 250;
+/** etcd would have timed out a write of this age. The request waits on purpose, as for a lock, and is never ended. */
+const LONG_CALL_MS = 10_000;
 
 /** A client that has no member yet. */
 interface Client {
@@ -66,6 +73,7 @@ export class Gateway {
   readonly #waiting = new Set<Client>();
   readonly #ended = {
     'old-epoch': 0,
+    'leader-lost': 0,
     'member-failing': 0,
     'member-leaving': 0,
     'no-member': 0,
@@ -74,6 +82,7 @@ export class Gateway {
   };
   #accepted = 0;
   #failed = 0;
+  #requestsEnded = 0;
   #isStopping = false;
 
   constructor(options: GatewayOptions) {
@@ -83,7 +92,8 @@ export class Gateway {
   counts(): ProxyStatus['connections'] {
     const open = [...this.#routes].reduce((sum, { links }) => sum + links.size, 0);
     const waiting = this.#waiting.size;
-    return { open, waiting, accepted: this.#accepted, failed: this.#failed, ended: { ...this.#ended } };
+    const totals = { accepted: this.#accepted, failed: this.#failed, requestsEnded: this.#requestsEnded };
+    return { open, waiting, ...totals, ended: { ...this.#ended } };
   }
 
   /**
@@ -112,7 +122,8 @@ export class Gateway {
       const eviction =
         evictionOf(route.member, route.clusterId, routing) ?? (mustEncrypt ? 'member-leaving' : null);
       if (eviction !== null) this.#evict(route, eviction, routing.nowMs);
-      for (const link of route.links) link.tick(routing.nowMs);
+      const isHeld = routing.leadership.holds(route.member, routing.nowMs);
+      for (const link of route.links) link.tick(routing.nowMs, isHeld);
     }
     const canForward = pickMember(routing, new Set()) !== null;
     for (const client of [...this.#waiting]) {
@@ -122,14 +133,44 @@ export class Gateway {
     }
   }
 
+  /** Resolves once the recent requests in flight are answered. */
+  async awaitAnswers(): Promise<void> {
+    const { clock } = this.#options;
+    const untilMs = clock.monotonicMs() + ANSWER_MS_MAX;
+    let busy = this.#links();
+    for (let nowMs = clock.monotonicMs(); nowMs < untilMs; nowMs = clock.monotonicMs()) {
+      busy = busy.filter(({ requests }) => requests.hasUnanswered(nowMs - ANSWER_MS_MAX));
+      if (busy.length === 0) return;
+      await clock.sleep(1);
+    }
+  }
+
+  /**
+   * etcd drops what it has forwarded to a lost leader, and lets the client wait for its timeout. So this ends the
+   * requests that the new leader does not answer at once. A planned change has lost none.
+   */
+  async followNewLeader(isPlanned: boolean): Promise<void> {
+    const { clock, log } = this.#options;
+    const atMs = clock.monotonicMs();
+    if (!isPlanned) for (const { requests } of this.#links()) requests.suspectUnanswered(atMs - LONG_CALL_MS);
+    log.info('new leader', { planned: isPlanned });
+    // A timer can fire a little early.
+    await clock.sleep(SETTLE_MS + 2);
+    this.review();
+    for (const link of this.#links()) link.endSuspects();
+  }
+
   /** Drains all connections. Keep calling {@link review} until all of them are closed. */
   stop(): void {
     this.#isStopping = true;
     const nowMs = this.#options.clock.monotonicMs();
     for (const { socket } of this.#waiting) socket.destroy();
     this.#waiting.clear();
-    for (const { links } of this.#routes)
-      for (const link of links) link.drain(nowMs, nowMs + GRACE_MS['proxy-stopping']);
+    for (const link of this.#links()) link.drain(nowMs, nowMs + GRACE_MS['proxy-stopping']);
+  }
+
+  #links(): Link[] {
+    return [...this.#routes].flatMap(({ links }) => [...links]);
   }
 
   /** Looks at the client's first bytes, and leaves them unread. */
@@ -156,7 +197,8 @@ export class Gateway {
     const access = member && this.#accessTo(member);
     if (socket.destroyed || this.#isStopping) socket.destroy();
     else if (routing.nowMs >= untilMs || protocol === null) this.#turnAway(socket, 'no-member');
-    else if (member === null || access?.kind === 'none') this.#waiting.add(client);
+    else if (member === null || access?.kind === 'none' || routing.leadership.holds(member, routing.nowMs))
+      this.#waiting.add(client);
     else {
       const isAsIs = protocol === 'as-is';
       const tls = !isAsIs && access?.kind === 'tls' ? { context: access.context, protocol } : undefined;
@@ -183,14 +225,18 @@ export class Gateway {
     const onRefused = (): void => {
       this.#ended.origin += 1;
     };
-    const { writeNow, keeper, allowedOrigins = [] } = this.#options;
+    const onRequestsEnded = (count: number): void => {
+      this.#requestsEnded += count;
+    };
+    const { clock, writeNow, keeper, allowedOrigins = [] } = this.#options;
     const onEarlyError = (error: NodeJS.ErrnoException): void => {
       // The network's errors name a system call, or are a reset. The others come from TLS.
       if (tls === undefined || error.syscall !== undefined || error.code === 'ECONNRESET') return;
       member.failedAtMs = this.#options.clock.monotonicMs();
       keeper?.noteRefusal(`the TLS handshake with ${member.address.client} failed: ${describeError(error)}`);
     };
-    const ports = { writeNow, onEnd, origins: new OriginCheck(allowedOrigins), onRefused, onEarlyError };
+    const origins = new OriginCheck(allowedOrigins);
+    const ports = { clock, writeNow, onEnd, origins, onRefused, onEarlyError, onRequestsEnded };
     member.connections += 1;
     route.links.add(new Link(client, { ...socketAddressOf(member.address.client), tls }, ports));
   }

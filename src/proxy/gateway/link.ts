@@ -1,6 +1,8 @@
 import type { Socket } from 'node:net';
+import type { Clock } from '../../base/ports.ts';
 import { FrameTracker, GO_AWAY } from './http2-frames.ts';
 import { connectToMember, type Target } from './member-socket.ts';
+import { OpenRequests } from './open-requests.ts';
 import { type OriginCheck, REFUSAL } from './origin-check.ts';
 import { SchemeRewriter } from './scheme-rewriter.ts';
 
@@ -12,7 +14,9 @@ const REFUSED_IDLE_MS = 1_000;
 const readBuffer = Buffer.allocUnsafeSlow(512 * 1024);
 
 export interface LinkPorts {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly origins: OriginCheck;
+  readonly onRequestsEnded: (count: number) => void;
   /** Called at most once, when `origins` has refused a request. */
   readonly onRefused: () => void;
   /** Called if the member's socket fails before the member has sent anything. */
@@ -28,14 +32,22 @@ export interface LinkPorts {
 
 /** Connects one client to one member and copies bytes in both directions. */
 export class Link {
+  readonly requests = new OpenRequests();
   readonly #client: Socket;
   readonly #member: Socket;
   readonly #ports: LinkPorts;
-  readonly #frames = new FrameTracker();
+  readonly #clientFrames = new FrameTracker('client', {
+    onFrame: (header) => this.requests.noteClientFrame(header, this.#ports.clock.monotonicMs()),
+    forward: (bytes) => this.#send(this.#member, bytes),
+  });
+  readonly #memberFrames = new FrameTracker('server', {
+    onFrame: (header) => this.requests.noteMemberFrame(header),
+    forward: (bytes) => this.#send(this.#client, bytes),
+  });
   readonly #isEncrypted: boolean;
   readonly #scheme: SchemeRewriter | null;
   #isConnected = false;
-  #wantsGoAway = false;
+  #isHeld = false;
   #drain: { endsAtMs: number; activeAtMs: number; bytes: number } | null = null;
 
   /** @param client a paused socket that has an error listener */
@@ -49,7 +61,7 @@ export class Link {
     const member = connectToMember(target, onread, () => (client.destroyed ? this.close() : this.#start()));
     this.#member = member;
     member.on('error', (error) => {
-      if (this.#frames.protocol === 'unknown') ports.onEarlyError(error);
+      if (this.#memberFrames.protocol === 'unknown') ports.onEarlyError(error);
     });
     member.on('close', (hasFailed) => {
       if (!this.#isConnected) return ports.onEnd(this, true);
@@ -67,18 +79,40 @@ export class Link {
     else if (this.#drain !== null) this.#drain.endsAtMs = Math.min(this.#drain.endsAtMs, endsAtMs);
     else {
       this.#drain = { endsAtMs, activeAtMs: nowMs, bytes: this.#bytes() };
-      this.#wantsGoAway = true;
-      this.#sendGoAway();
+      this.#memberFrames.insert(() => (this.#memberFrames.hasGoAway ? null : GO_AWAY));
     }
   }
 
-  /** Closes a draining link at its deadline. If a GOAWAY cannot be sent, closes the link as soon as it is idle. */
-  tick(nowMs: number): void {
+  /**
+   * Closes a draining link at its deadline. If a GOAWAY cannot be sent, closes the link as soon as it is idle.
+   * @param isHeld whether the client's further bytes must wait
+   */
+  tick(nowMs: number, isHeld: boolean): void {
+    const wasHeld = this.#isHeld;
+    this.#isHeld = isHeld;
+    if (isHeld !== wasHeld && this.#isConnected) this.#regulateClient();
     const drain = this.#drain;
     if (drain === null) return;
-    if (drain.bytes !== this.#bytes()) Object.assign(drain, { activeAtMs: nowMs, bytes: this.#bytes() });
-    const isIdle = this.#frames.protocol !== 'http2' && nowMs - drain.activeAtMs >= IDLE_MS;
+    if (wasHeld || drain.bytes !== this.#bytes())
+      Object.assign(drain, { activeAtMs: nowMs, bytes: this.#bytes() });
+    const isIdle = this.#memberFrames.protocol !== 'http2' && nowMs - drain.activeAtMs >= IDLE_MS;
     if (isIdle || nowMs >= drain.endsAtMs) this.close();
+  }
+
+  /** Ends the suspect requests with an unknown outcome. With HTTP/2, the connection's other streams go on. */
+  endSuspects(): void {
+    if (!this.requests.hasSuspects) return;
+    if (this.#clientFrames.protocol !== 'http2') {
+      this.#ports.onRequestsEnded(1);
+      this.close();
+      return;
+    }
+    this.#memberFrames.insert(() => {
+      const { count, toClient, toMember } = this.requests.endSuspects();
+      this.#clientFrames.insert(() => toMember);
+      this.#ports.onRequestsEnded(count);
+      return toClient;
+    });
   }
 
   /** A client that is not yet connected to its member is handed back unused. */
@@ -90,19 +124,14 @@ export class Link {
   #start(): void {
     const [client, member] = [this.#client, this.#member];
     this.#isConnected = true;
-    member.on('end', () => client.destroySoon()).on('drain', () => client.resume());
+    member.on('end', () => client.destroySoon()).on('drain', () => this.#regulateClient());
     client.on('end', () => member.end()).on('drain', () => member.resume());
-    client.on('data', (bytes: Buffer) => {
-      if (member.destroyed) return;
-      this.#scheme?.rewrite(bytes);
-      if (!this.#ports.origins.permits(bytes)) this.#refuse();
-      else if (!this.#send(member, bytes)) client.pause();
-    });
+    client.on('data', (bytes: Buffer) => this.#fromClient(bytes));
     client.on('close', () => {
       member.destroy();
       this.#ports.onEnd(this, false);
     });
-    client.resume();
+    this.#regulateClient();
   }
 
   /** Keeps reading from the client. Closing a socket with unread data resets it, which could discard the response. */
@@ -112,28 +141,40 @@ export class Link {
     this.#ports.onRefused();
   }
 
+  #fromClient(bytes: Buffer): void {
+    if (this.#member.destroyed) return;
+    this.#scheme?.rewrite(bytes);
+    if (!this.#ports.origins.permits(bytes)) {
+      this.#refuse();
+      return;
+    }
+    this.#clientFrames.pass(bytes);
+    const { protocol } = this.#clientFrames;
+    if (protocol === 'tls' || protocol === 'other')
+      this.requests.noteClientBytes(this.#ports.clock.monotonicMs());
+    if (this.#member.writableNeedDrain) this.#client.pause();
+  }
+
   /** Returns `false` to pause reading from the member until the client has caught up. */
   #fromMember(bytes: Uint8Array): boolean {
-    const size = this.#frames.consume(bytes, this.#wantsGoAway);
-    this.#send(this.#client, bytes.subarray(0, size));
-    this.#sendGoAway();
-    this.#send(this.#client, bytes.subarray(size));
+    this.#memberFrames.pass(bytes);
+    if (this.#clientFrames.protocol === 'other') this.requests.noteResponseBytes();
     return !this.#client.writableNeedDrain;
   }
 
-  #sendGoAway(): void {
-    if (!this.#wantsGoAway || !this.#frames.isAtBoundary) return;
-    this.#wantsGoAway = false;
-    if (!this.#frames.hasGoAway) this.#send(this.#client, GO_AWAY);
+  /** Held requests stay in the socket, so holding needs no queue. */
+  #regulateClient(): void {
+    if (this.#isHeld || this.#member.writableNeedDrain) this.#client.pause();
+    else this.#client.resume();
   }
 
-  /** Copies only the bytes that the socket cannot take at once. Returns `false` if the socket's queue is full. */
-  #send(socket: Socket, bytes: Uint8Array): boolean {
-    if (bytes.length === 0 || !socket.writable) return true;
+  /** Copies only the bytes that the socket cannot take at once. */
+  #send(socket: Socket, bytes: Uint8Array): void {
+    if (bytes.length === 0 || !socket.writable) return;
     // Writing to the descriptor of a TLS socket would bypass the encryption.
     const isDirect = socket.writableLength === 0 && !(this.#isEncrypted && socket === this.#member);
     const sent = isDirect ? this.#ports.writeNow(socket, bytes) : 0;
-    return sent === bytes.length || socket.write(Buffer.from(bytes.subarray(sent)));
+    if (sent < bytes.length) socket.write(Buffer.from(bytes.subarray(sent)));
   }
 
   #bytes(): number {

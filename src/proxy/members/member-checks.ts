@@ -1,23 +1,31 @@
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { MembersError, type StatusWait } from '../../protocol/members-port.ts';
 import type { MemberAddress } from './address.ts';
 import type { MemberReport } from './member-report.ts';
 import type { MemberTable } from './member-table.ts';
-import { type KnownMember, type MemberState, stateOf } from './routing.ts';
+import { type KnownMember, LEADERLESS_MS_MAX, latestReport, type MemberState, stateOf } from './routing.ts';
 
 export interface MemberChecksOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly table: MemberTable;
-  readonly ask: (address: MemberAddress, signal: AbortSignal) => Promise<MemberReport>;
+  /** Tells this proxy from others. */
+  readonly id: string;
+  readonly ask: (
+    address: MemberAddress,
+    wait: StatusWait | null,
+    signal: AbortSignal,
+  ) => Promise<MemberReport>;
+  /** Resolves once the requests in flight are answered, or after a short time. */
+  readonly awaitAnswers: () => Promise<void>;
 }
 
-/**
- * The proxy uses no long polls, because a supervisor allows only a few and the scheduler needs them. Supervisors poll
- * etcd at this same interval.
- */
+/** The length of a long poll, or else the pause between two checks. Supervisors poll etcd at this same interval. */
 const CHECK_EVERY_MS = 500;
+/** The pause for a member that allows no long poll, and has just lost its quorum. */
+const UNSETTLED_EVERY_MS = 100;
 const CHECK_MS_MAX = 2_000;
 
 /**
@@ -35,27 +43,44 @@ export function createMemberChecks(options: MemberChecksOptions, signal: AbortSi
   };
 }
 
-async function poll(
-  member: KnownMember,
-  { clock, log, table, ask }: MemberChecksOptions,
-  signal: AbortSignal,
-): Promise<void> {
+async function poll(member: KnownMember, options: MemberChecksOptions, signal: AbortSignal): Promise<void> {
+  const { clock, log, table, id, ask, awaitAnswers } = options;
   let logged: MemberState = 'unchecked';
   while (!signal.aborted && table.routing().members.includes(member)) {
-    const askedAtMs = clock.monotonicMs();
-    const check = await withDeadline(clock, CHECK_MS_MAX, signal, (within) =>
-      ask(member.address, within),
+    const after = latestReport(member)?.sequence ?? null;
+    const wait = after === null ? null : { after, waitMs: CHECK_EVERY_MS, proxy: id };
+    const dueAtMs = clock.monotonicMs() + (wait?.waitMs ?? 0);
+    const check = await withDeadline(clock, CHECK_MS_MAX + (wait?.waitMs ?? 0), signal, (within) =>
+      ask(member.address, wait, within),
     ).then(
       (report) => ({ report }),
-      (error: unknown) => ({ problem: describeError(error) }),
+      (error: unknown) => ({
+        problem: describeError(error),
+        isDisconnected: error instanceof MembersError && error.code === 'unreachable',
+      }),
     );
     if (signal.aborted) return;
-    table.noteCheck(member, check, askedAtMs);
+    table.noteCheck(member, check, Math.min(dueAtMs, clock.monotonicMs()));
     const state = stateOf(member, table.routing());
     const { slot, client } = member.address;
     if (state !== logged)
-      log.info('member state', { slot, client, state, ...('problem' in check ? check : {}) });
+      log.info('member state', {
+        slot,
+        client,
+        state,
+        ...('problem' in check && { problem: check.problem }),
+      });
     logged = state;
-    await clock.sleep(CHECK_EVERY_MS, signal);
+    // The next request tells the supervisor that it may go ahead.
+    if (latestReport(member)?.handover != null) await awaitAnswers();
+    await clock.sleep(pauseMsOf(member, after, dueAtMs, clock.monotonicMs()), signal);
   }
+}
+
+function pauseMsOf(member: KnownMember, after: number | null, dueAtMs: number, nowMs: number): number {
+  const { sequence = null, health } = latestReport(member) ?? {};
+  // A supervisor with too many long polls responds at once, with an unchanged status.
+  if (sequence !== null) return sequence === after ? Math.max(0, dueAtMs - nowMs) : 0;
+  const isUnsettled = health !== 'quorum' && nowMs - member.servedAtMs < LEADERLESS_MS_MAX;
+  return isUnsettled ? UNSETTLED_EVERY_MS : CHECK_EVERY_MS;
 }

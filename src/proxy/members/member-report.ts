@@ -2,7 +2,7 @@ import { withDeadline } from '../../base/deadline.ts';
 import { withTls } from '../../base/http-address.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { MemberStatus, Probe } from '../../protocol/member-status.ts';
-import { type Members, MembersError } from '../../protocol/members-port.ts';
+import { type Members, MembersError, type StatusWait } from '../../protocol/members-port.ts';
 import { type ReadReport, readReportOf } from '../../protocol/serving.ts';
 import { servesTls } from '../../protocol/tls/member-tls.ts';
 import type { CertificateKeeper } from '../certificate/certificate-keeper.ts';
@@ -25,6 +25,12 @@ export interface MemberReport {
   /** How long ago the supervisor observed `health`. */
   readonly ageMs: number;
   readonly reads: ReadReport;
+  /** `null` if etcd's status is not known. */
+  readonly raft: { readonly term: bigint; readonly role: 'leader' | 'follower' | 'leaderless' } | null;
+  /** What a long poll waits to change. `null` if the member can only be polled. */
+  readonly sequence: number | null;
+  /** Set while the supervisor asks the proxies to hold their requests. */
+  readonly handover: number | null;
   /** Set if a supervisor says so. A member that serves both schemes is published as `http`. */
   readonly servesTls?: boolean;
 }
@@ -34,9 +40,11 @@ export type Health = 'quorum' | 'leader' | 'no-leader' | 'learner' | 'defragment
 
 export const knowsLeader = ({ health }: MemberReport): boolean => health === 'quorum' || health === 'leader';
 
+type EtcdStatus = Pick<Probe, 'clusterId' | 'memberId' | 'revision' | 'leaderId' | 'raftTerm' | 'isLearner'>;
+
 /** The part of an etcd client that a check needs. */
 interface Etcd {
-  status(signal: AbortSignal): Promise<Pick<Probe, 'clusterId' | 'revision' | 'leaderId' | 'isLearner'>>;
+  status(signal: AbortSignal): Promise<EtcdStatus>;
   /** Also resolves if etcd has confirmed the quorum, and then refuses the caller's user. */
   confirmQuorum(signal: AbortSignal): Promise<unknown>;
   close(): void;
@@ -53,6 +61,7 @@ export interface AskPorts {
 export async function askMember(
   ports: AskPorts,
   { supervisor, client }: MemberAddress,
+  wait: StatusWait | null,
   signal: AbortSignal,
 ): Promise<MemberReport> {
   const access = ports.keeper?.accessTo(client.startsWith('https:'));
@@ -64,7 +73,7 @@ export async function askMember(
       ports.keeper?.noteRefusal(error.message);
     throw error;
   };
-  if (supervisor !== null) return reportOf(await ports.members.status(url, null, signal).catch(noteRefusal));
+  if (supervisor !== null) return reportOf(await ports.members.status(url, wait, signal).catch(noteRefusal));
   const etcd = await ports.openEtcd(url);
   return await askEtcd(etcd, client, ports.clock, signal).finally(() => etcd.close());
 }
@@ -73,20 +82,24 @@ export async function askMember(
 const READ_MS_MAX = 1_500;
 
 async function askEtcd(etcd: Etcd, url: string, clock: Clock, signal: AbortSignal): Promise<MemberReport> {
-  const { clusterId, revision, leaderId, isLearner } = await etcd.status(signal);
+  const before = await etcd.status(signal);
+  const mayRead = before.leaderId !== null && !before.isLearner;
   const hasPassed =
-    leaderId !== null &&
-    !isLearner &&
+    mayRead &&
     (await withDeadline(clock, READ_MS_MAX, signal, (within) => etcd.confirmQuorum(within)).then(
       () => true,
       () => false,
     ));
+  // A read that waits for a lost leader fails as soon as there is a new one.
+  const status = mayRead && !hasPassed ? await etcd.status(signal) : before;
+  const { clusterId, revision, leaderId, isLearner } = status;
   const asVoter = leaderId === null ? 'no-leader' : hasPassed ? 'quorum' : 'leader';
   return {
     ...{ cluster: null, slot: null, seat: null, epoch: null, clusterId },
     revision: BigInt(revision),
     health: isLearner ? 'learner' : asVoter,
     ageMs: 0,
+    ...{ raft: raftOf(status), sequence: null, handover: null },
     reads: {
       process: isLearner ? null : url,
       isBusy: false,
@@ -106,8 +119,16 @@ function reportOf(status: MemberStatus): MemberReport {
     health: healthOf(status),
     ageMs: probe?.ageMs ?? 0,
     reads: readReportOf(status),
+    raft: probe && raftOf(probe),
+    sequence: status.handover === undefined ? null : status.sequence,
+    handover: status.handover ?? null,
     servesTls: servesTls({ tls: status.tls?.running ?? undefined }),
   };
+}
+
+function raftOf({ raftTerm, leaderId, memberId }: EtcdStatus): MemberReport['raft'] {
+  const role = leaderId === null ? 'leaderless' : leaderId === memberId ? 'leader' : 'follower';
+  return { term: BigInt(raftTerm), role };
 }
 
 function healthOf({ phase, dataProblem, busy, needsUser, probe }: MemberStatus): Health {

@@ -9,6 +9,7 @@ import {
 import { ServingJudge } from '../../protocol/serving.ts';
 import { type MemberAddress, memberAddressSchema, socketAddressOf } from './address.ts';
 import { type FollowedEpoch, withReports, withView } from './followed-epoch.ts';
+import { LeaderChanges } from './leader-changes.ts';
 import { knowsLeader } from './member-report.ts';
 import { type KnownMember, latestReport, type Routing } from './routing.ts';
 
@@ -35,6 +36,8 @@ export interface MemberTableOptions {
   /** The proxy's zone. If `null`, the proxy uses the zone of a member on this machine. */
   readonly zone: string | null;
   readonly onChange: () => void;
+  /** Called before `onChange`. */
+  readonly onNewLeader: (isPlanned: boolean) => void;
 }
 
 /**
@@ -63,6 +66,7 @@ export class MemberTable {
   #older: readonly MemberAddress[] = [];
   #members: readonly KnownMember[] = [];
   #followed: FollowedEpoch | null = null;
+  #leadership = new LeaderChanges();
   /** When a supervisor of the followed cluster last responded. */
   #heardAtMs = NEVER;
   #ignored: { readonly view: EndpointView; readonly from: string } | null = null;
@@ -95,7 +99,8 @@ export class MemberTable {
   /** `followed` is `null` until it is safe to forward, because saved addresses may belong to an old epoch. */
   routing(): Routing {
     const followed = this.#isOpen ? this.#followed : null;
-    return { members: this.#members, followed, nowMs: this.#options.clock.monotonicMs() };
+    const nowMs = this.#options.clock.monotonicMs();
+    return { members: this.#members, followed, leadership: this.#leadership, nowMs };
   }
 
   offerView(view: EndpointView, from: string): void {
@@ -120,7 +125,7 @@ export class MemberTable {
     this.#reconsider();
   }
 
-  /** @param askedAtMs when the request was sent */
+  /** @param askedAtMs when the request was sent, or when a long poll's wait ended */
   noteCheck(member: KnownMember, check: NonNullable<KnownMember['check']>, askedAtMs: number): void {
     member.check = check;
     const report = latestReport(member);
@@ -132,6 +137,10 @@ export class MemberTable {
       member.judge.note(report.reads, askedAtMs, others);
     }
     if (report?.cluster != null && report.cluster === this.#followed?.cluster) this.#heardAtMs = askedAtMs;
+    if (report === null || report.clusterId === this.#followed?.clusterId) {
+      const change = this.#leadership.note(member, this.#options.clock.monotonicMs());
+      if (change !== null) this.#options.onNewLeader(change === 'planned');
+    }
     this.#reconsider();
   }
 
@@ -171,6 +180,7 @@ export class MemberTable {
     this.#followed = next;
     if (next === null || (next.clusterId === before?.clusterId && next.epoch === before.epoch)) return;
     const { cluster, epoch, clusterId } = next;
+    this.#leadership = new LeaderChanges();
     if (cluster !== null && epoch !== null)
       this.#known = { ...this.#known, followed: { cluster, epoch, clusterId } };
     if (cluster !== before?.cluster) this.#heardAtMs = this.#options.clock.monotonicMs();

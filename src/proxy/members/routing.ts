@@ -11,8 +11,11 @@ export interface KnownMember {
   isInView: boolean;
   /** Whether the member runs on the proxy's host or in its zone. */
   isNear: boolean;
-  /** The result of the latest check, or `null` before the first. */
-  check: { readonly report: MemberReport } | { readonly problem: string } | null;
+  /** The result of the latest check, or `null` before the first. `isDisconnected`: it failed, but not by a timeout. */
+  check:
+    | { readonly report: MemberReport }
+    | { readonly problem: string; readonly isDisconnected?: boolean }
+    | null;
   /** When the member was last seen with a leader. */
   servedAtMs: number;
   readonly judge: ServingJudge;
@@ -24,7 +27,18 @@ export interface KnownMember {
 export interface Routing {
   readonly members: readonly KnownMember[];
   readonly followed: FollowedEpoch | null;
+  readonly leadership: Leadership;
   readonly nowMs: number;
+}
+
+/** What follows from the changes of leader. */
+export interface Leadership {
+  /** Whether requests for this member must wait, because they could be lost. Each reason has a time limit. */
+  holds(member: KnownMember, nowMs: number): boolean;
+  /** Whether the others have replaced this member as their leader, and it has not noticed. */
+  isDeposed(member: KnownMember): boolean;
+  /** Whether it has had time to notice, and so must be frozen or cut off. */
+  isGone(member: KnownMember, nowMs: number): boolean;
 }
 
 /** How long a member may be without a leader before its clients are moved. An election takes less than this. */
@@ -40,6 +54,7 @@ export type MemberState =
   | 'other-cluster'
   | 'old-epoch'
   | 'stalled'
+  | 'deposed'
   | Exclude<Health, 'quorum' | 'leader'>;
 
 export const latestReport = ({ check }: KnownMember): MemberReport | null =>
@@ -48,7 +63,7 @@ export const latestReport = ({ check }: KnownMember): MemberReport | null =>
 export const servesTls = (member: KnownMember): boolean =>
   member.address.client.startsWith('https:') || latestReport(member)?.servesTls === true;
 
-export function stateOf(member: KnownMember, { followed, nowMs }: Routing): MemberState {
+export function stateOf(member: KnownMember, { followed, leadership, nowMs }: Routing): MemberState {
   const report = latestReport(member);
   if (report === null) return member.check === null ? 'unchecked' : 'unreachable';
   if (followed === null) return knowsLeader(report) ? 'unchecked' : 'no-leader';
@@ -61,6 +76,7 @@ export function stateOf(member: KnownMember, { followed, nowMs }: Routing): Memb
   if (report.clusterId === null) return 'down';
   if (report.clusterId !== followed.clusterId) return 'other-cluster';
   if (nowMs - member.servedAtMs >= LEADERLESS_MS_MAX) return 'down';
+  if (leadership.isDeposed(member)) return 'deposed';
   if (member.judge.verdict.isBlamed) return 'stalled';
   return draining ? 'draining' : 'serving';
 }
@@ -86,7 +102,7 @@ export function pickMember(routing: Routing, tried: ReadonlySet<KnownMember>): K
 }
 
 /** Why the proxy ends the connections to a member. */
-export type Eviction = 'old-epoch' | 'member-leaving' | 'member-failing';
+export type Eviction = 'old-epoch' | 'leader-lost' | 'member-leaving' | 'member-failing';
 
 /**
  * Returns `null` if the connections may stay. They stay even on a failing member if no better member exists.
@@ -94,6 +110,7 @@ export type Eviction = 'old-epoch' | 'member-leaving' | 'member-failing';
  */
 export function evictionOf(member: KnownMember, clusterId: string | null, routing: Routing): Eviction | null {
   if (clusterId !== routing.followed?.clusterId) return 'old-epoch';
+  if (routing.leadership.isGone(member, routing.nowMs)) return 'leader-lost';
   if (!routing.members.includes(member)) return 'member-leaving';
   const state = stateOf(member, routing);
   if (state === 'serving') return null;

@@ -6,12 +6,13 @@ import { readTrust } from '../http/api-trust.ts';
 import { createConnector } from '../http/connector.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
 import { createSystemClock } from '../machine/clock.ts';
+import { createSystemIds } from '../machine/ids.ts';
 import { requestCertificate } from './request-certificate.ts';
 import { writeNow } from './write-now.ts';
 
 type Machine = Pick<
   ProxyOptions,
-  'clock' | 'transport' | 'members' | 'openEtcd' | 'keeper' | 'localHosts' | 'writeNow'
+  'id' | 'clock' | 'transport' | 'members' | 'openEtcd' | 'keeper' | 'localHosts' | 'writeNow'
 >;
 
 /** What a proxy needs to hold a certificate. Without `saved` and `save`, the certificate is kept only in memory. */
@@ -38,6 +39,7 @@ export function openProxyMachine(
     });
   const connector = createConnector({ identity: () => keeper?.identity() ?? null });
   return {
+    id: createSystemIds().uuid(),
     clock,
     transport,
     members: connector.members,

@@ -6,9 +6,6 @@ import { runUntilStopped } from '../../production/trial.ts';
 import { clock, until } from '../../wait.ts';
 import { STEP_MS_MAX } from '../proxy-process.ts';
 
-/** While etcd hands over the leadership, it drops the writes that reach the old leader, with or without a proxy. */
-export const DROPPED_BY_ETCD = /etcdserver: request timed out|raft proposal dropped/;
-
 /**
  * Clients that write continuously, each on its own connection. They use gRPC's defaults, so a request is sent again
  * only if it never left the client.

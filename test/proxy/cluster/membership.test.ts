@@ -6,7 +6,7 @@ import { keysOf, statusOf, TRIAL_NAME, withClient } from '../../recovery/clients
 import { startRecoveryTrial } from '../../recovery/trial.ts';
 import { until } from '../../wait.ts';
 import { startProxy, temporaryDirectory } from '../proxy-process.ts';
-import { DROPPED_BY_ETCD, startLoad } from './load.ts';
+import { startLoad } from './load.ts';
 import { startMesosNames } from './mesos-names.ts';
 import { replaceAllMembers } from './replace-all.ts';
 
@@ -30,7 +30,7 @@ async function world(context: TestContext, ...schedulerArgs: readonly string[]) 
 }
 
 test.for([4, 5, 6, 7])(
-  'etcd 3.%i: all three members are replaced under load, and no connection breaks a request',
+  'etcd 3.%i: all three members are replaced under load, and no request fails',
   async (minor, context) => {
     const { trial, proxy, urls } = await world(context, '--etcd-binary', releaseOf(context, minor).path);
     const load = startLoad(context, proxy.url);
@@ -39,10 +39,7 @@ test.for([4, 5, 6, 7])(
     await replaceAllMembers(trial, () => load.awaitWrites());
     await proxy.awaitServing(urls());
     await load.stop();
-    console.log(`${load.revisions.flat().length} requests, ${load.failures.length} dropped by etcd`);
-    const handovers = trial.story().filter((line) => line.startsWith('hand over the leadership')).length;
-    expect(load.failures.filter((failure) => !DROPPED_BY_ETCD.test(failure))).toEqual([]);
-    expect(load.failures.length).toBeLessThanOrEqual(handovers * load.revisions.length);
+    expect(load.failures).toEqual([]);
   },
 );
 

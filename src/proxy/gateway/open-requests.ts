@@ -1,0 +1,108 @@
+import { END_HEADERS, END_STREAM, type FrameHeader, frameOf, TYPE } from './http2-frames.ts';
+
+/** A stream of HTTP/2, or else a whole connection. */
+interface Stream {
+  /** When the client sent its oldest message that has no answer, or `null` if it waits for nothing. */
+  sentAtMs: number | null;
+  hasResponseHeaders: boolean;
+  /** Whether that message may have gone to a lost leader. */
+  isSuspect: boolean;
+}
+
+/** Further streams of one connection are forwarded, but not tracked. */
+const STREAMS_MAX = 10_000;
+/** No stream of HTTP/2 has this ID. */
+const WHOLE_CONNECTION = 0;
+
+/**
+ * Knows on which streams of one connection the client has spoken last. That finds calls without a response, and also
+ * lease keep-alives without one. It does not find a watch that is merely quiet.
+ */
+export class OpenRequests {
+  readonly #streams = new Map<number, Stream>();
+
+  noteClientFrame({ type, length, stream: id }: FrameHeader, nowMs: number): void {
+    const stream = this.#streams.get(id);
+    if (type === TYPE.reset) this.#streams.delete(id);
+    else if (stream !== undefined && type === TYPE.data && length > 0) stream.sentAtMs ??= nowMs;
+    else if (stream === undefined && type === TYPE.headers && this.#streams.size < STREAMS_MAX)
+      this.#streams.set(id, { sentAtMs: null, hasResponseHeaders: false, isSuspect: false });
+  }
+
+  noteMemberFrame({ type, flags, stream: id }: FrameHeader): void {
+    const isAnswer = type === TYPE.headers || type === TYPE.data;
+    const stream = this.#streams.get(id);
+    if (type === TYPE.reset || (isAnswer && flags & END_STREAM)) this.#streams.delete(id);
+    else if (isAnswer && stream !== undefined) {
+      stream.sentAtMs = null;
+      stream.hasResponseHeaders = true;
+      stream.isSuspect = false;
+    }
+  }
+
+  /** Without visible frames, all bytes count as a request. */
+  noteClientBytes(nowMs: number): void {
+    const isSuspect = this.#streams.get(WHOLE_CONNECTION)?.isSuspect ?? false;
+    this.#streams.set(WHOLE_CONNECTION, { sentAtMs: nowMs, hasResponseHeaders: false, isSuspect });
+  }
+
+  /** Only for HTTP/1, which has one request at a time. Inside TLS, a response may belong to any of several. */
+  noteResponseBytes(): void {
+    this.#streams.delete(WHOLE_CONNECTION);
+  }
+
+  hasUnanswered(sinceMs: number): boolean {
+    return this.#unanswered(sinceMs).length > 0;
+  }
+
+  suspectUnanswered(sinceMs: number): void {
+    for (const stream of this.#unanswered(sinceMs)) stream.isSuspect = true;
+  }
+
+  get hasSuspects(): boolean {
+    return [...this.#streams.values()].some(({ isSuspect }) => isSuspect);
+  }
+
+  /** Forgets the suspect streams, and returns the frames that end them. */
+  endSuspects(): { readonly count: number; readonly toClient: Buffer; readonly toMember: Buffer } {
+    const suspects = [...this.#streams].filter(([, { isSuspect }]) => isSuspect);
+    for (const [id] of suspects) this.#streams.delete(id);
+    const toClient = suspects.flatMap(([id, { hasResponseHeaders }]) => [
+      frameOf(TYPE.headers, END_HEADERS | END_STREAM, id, [
+        ...(hasResponseHeaders ? [] : HEAD),
+        ...TIMED_OUT,
+      ]),
+      frameOf(TYPE.reset, 0, id, NO_ERROR),
+    ]);
+    const toMember = suspects.map(([id]) => frameOf(TYPE.reset, 0, id, CANCEL));
+    return { count: suspects.length, toClient: Buffer.concat(toClient), toMember: Buffer.concat(toMember) };
+  }
+
+  #unanswered(sinceMs: number): Stream[] {
+    return [...this.#streams.values()].filter(({ sentAtMs }) => sentAtMs !== null && sentAtMs >= sinceMs);
+  }
+}
+
+/** Never REFUSED_STREAM: it promises that nothing was applied, and gRPC then repeats the request by itself. */
+const [NO_ERROR, CANCEL] = [
+  [0, 0, 0, 0],
+  [0, 0, 0, 8],
+];
+
+/** Literals without indexing leave the compression state alone (RFC 7541, section 6.2.2). Each text is below 127 bytes. */
+const fieldsOf = (fields: Readonly<Record<string, string>>): readonly number[] =>
+  Object.entries(fields).flatMap((field) => [
+    0,
+    ...field.flatMap((text) => [text.length, ...Buffer.from(text)]),
+  ]);
+
+/** A client of etcd's JSON API would take the usual 200 for success. To gRPC, 504 means Unavailable too. */
+const HEAD = fieldsOf({ ':status': '504', 'content-type': 'application/grpc' });
+/**
+ * What etcd itself would answer after its timeout, so clients know it as an unknown outcome. The Go client then repeats
+ * reads, resumes watches and keep-alives, and reports writes as failed. It would give up a watch after "no leader".
+ */
+const TIMED_OUT = fieldsOf({
+  'grpc-status': '14',
+  'grpc-message': 'etcdserver: request timed out, possibly due to previous leader failure',
+});

@@ -1,0 +1,91 @@
+import type { MemberReport } from './member-report.ts';
+import { type KnownMember, LEADERLESS_MS_MAX, type Leadership, latestReport } from './routing.ts';
+
+/** How long a new leader gets to answer the earlier requests, and the members get to report it. */
+export const SETTLE_MS = 100;
+/** The same for a member that sends no events, and so reports only when it is polled. */
+const POLLED_SETTLE_MS = 1_000;
+/** Allows for the supervisor's wait for the proxies, and for the election timeout after which etcd gives up. */
+const HANDOVER_MS_MAX = 2_000;
+const NEVER = Number.NEGATIVE_INFINITY;
+
+/**
+ * Follows the leadership of one etcd cluster through its members' reports. etcd reports the term of the last entry that
+ * it has applied, so a higher term proves that a new leader has committed one.
+ */
+export class LeaderChanges implements Leadership {
+  #term: bigint | null = null;
+  #termAtMs = NEVER;
+  #leader: KnownMember | null = null;
+  /** Since when the leader is known not to lead. */
+  #lostAtMs: number | null = null;
+  /** The leader of the previous term, if it was replaced without notice and has not reported the new term. */
+  #deposed: KnownMember | null = null;
+  /** The latest notice of a handover. `id` is `null` once the supervisor has withdrawn it. */
+  #handover: { readonly member: KnownMember; id: number | null; readonly atMs: number } | null = null;
+
+  /** Call after each check of a member. Says whether the check has revealed a new leader, and of which kind. */
+  note(member: KnownMember, nowMs: number): 'planned' | 'unplanned' | null {
+    const report = latestReport(member);
+    const { raft = null, handover: id = null } = report ?? {};
+    const known = this.#handover;
+    if (id !== null && (known?.member !== member || known.id !== id))
+      this.#handover = { member, id, atMs: nowMs };
+    else if (known?.member === member) known.id = id;
+    const change = raft !== null && raft.term > (this.#term ?? -1n) ? this.#begin(raft.term, nowMs) : null;
+    if (raft?.role === 'leader' && raft.term === this.#term) this.#leader ??= member;
+    if (member === this.#leader)
+      this.#lostAtMs = hasStoppedLeading(member) ? (this.#lostAtMs ?? nowMs) : null;
+    if (member === this.#deposed && (raft === null ? report?.health === 'quorum' : !this.#isBehind(report)))
+      this.#deposed = null;
+    return change;
+  }
+
+  holds(member: KnownMember, nowMs: number): boolean {
+    const report = latestReport(member);
+    if (this.#handover?.id != null && this.#isAnnounced(nowMs)) return true;
+    if (nowMs - this.#termAtMs < SETTLE_MS && this.#isBehind(report)) return true;
+    if (report?.raft?.role === 'leaderless') return nowMs - member.servedAtMs < LEADERLESS_MS_MAX;
+    const lostAtMs = this.#lostAtMs ?? NEVER;
+    // Perhaps only this proxy has lost the leader.
+    const hasReadSince = report?.health === 'quorum' && member.servedAtMs > lostAtMs;
+    return nowMs - lostAtMs < LEADERLESS_MS_MAX && !hasReadSince;
+  }
+
+  isDeposed(member: KnownMember): boolean {
+    return member === this.#deposed;
+  }
+
+  isGone(member: KnownMember, nowMs: number): boolean {
+    const limitMs = latestReport(member)?.sequence === null ? POLLED_SETTLE_MS : SETTLE_MS;
+    return this.isDeposed(member) && nowMs - this.#termAtMs >= limitMs;
+  }
+
+  #begin(term: bigint, nowMs: number): 'planned' | 'unplanned' | null {
+    const isFirst = this.#term === null;
+    const isPlanned = this.#isAnnounced(nowMs);
+    this.#deposed = isPlanned ? null : this.#leader;
+    this.#term = term;
+    this.#leader = null;
+    this.#lostAtMs = null;
+    if (isFirst) return null;
+    this.#termAtMs = nowMs;
+    return isPlanned ? 'planned' : 'unplanned';
+  }
+
+  #isAnnounced(nowMs: number): boolean {
+    const atMs = this.#handover?.atMs ?? NEVER;
+    return atMs > this.#termAtMs && nowMs - atMs < HANDOVER_MS_MAX;
+  }
+
+  #isBehind(report: MemberReport | null): boolean {
+    return report?.raft != null && report.raft.term < (this.#term ?? 0n);
+  }
+}
+
+/** etcd dies with its supervisor. A supervisor that is merely slow proves nothing. */
+function hasStoppedLeading({ check }: KnownMember): boolean {
+  if (check === null || 'problem' in check) return check?.isDisconnected === true;
+  const { health, raft } = check.report;
+  return raft === null ? health === 'down' : raft.role !== 'leader';
+}

@@ -1,0 +1,50 @@
+import { expect, test } from 'vitest';
+import { HandoverNotice, NOTICE_MS_MAX } from '../../src/member/handover-notice.ts';
+import { createVirtualClock } from '../sim/virtual-clock.ts';
+
+/** The notice is published with the sequence number 8. */
+function world(...proxies: readonly string[]) {
+  const clock = createVirtualClock();
+  const notice = new HandoverNotice(clock, () => 8);
+  for (const proxy of proxies) notice.noteRequest(proxy, 7);
+  const transfer = { hasBegun: false, ...Promise.withResolvers<void>() };
+  const start = () =>
+    notice.during(async () => {
+      transfer.hasBegun = true;
+      await transfer.promise;
+    });
+  return { clock, notice, transfer, start };
+}
+
+test('the transfer begins when every proxy has acted on the notice, and its failure withdraws the notice', async () => {
+  const { clock, notice, transfer, start } = world('a', 'b');
+  const done = start();
+  notice.noteRequest('a', 8);
+  notice.noteRequest('b', 7);
+  await clock.advance(100);
+  expect([notice.current, transfer.hasBegun]).toEqual([1, false]);
+  notice.noteRequest('b', 9);
+  await clock.settle();
+  expect([notice.current, transfer.hasBegun]).toEqual([1, true]);
+  transfer.reject(new Error('timed out'));
+  await expect(done).rejects.toThrow('timed out');
+  expect(notice.current).toBeNull();
+});
+
+test('a proxy that has just died delays the transfer for a bounded time, however often others ask', async () => {
+  const { clock, notice, transfer, start } = world('dead');
+  void start();
+  for (let waitedMs = 0; waitedMs < NOTICE_MS_MAX; waitedMs += 100) {
+    expect(transfer.hasBegun).toBe(false);
+    notice.noteRequest(`new at ${waitedMs}`, 0);
+    await clock.advance(100);
+  }
+  expect(transfer.hasBegun).toBe(true);
+});
+
+test('a proxy that has been dead for a while delays nothing', async () => {
+  const { clock, notice, transfer, start } = world('dead');
+  await clock.advance(4_000);
+  void start();
+  expect([notice.current, transfer.hasBegun]).toEqual([null, true]);
+});

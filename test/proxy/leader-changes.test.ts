@@ -1,0 +1,135 @@
+import { expect, test } from 'vitest';
+import { SETTLE_MS } from '../../src/proxy/members/leader-changes.ts';
+import type { MemberReport } from '../../src/proxy/members/member-report.ts';
+import { MemberTable } from '../../src/proxy/members/member-table.ts';
+import { evictionOf, type KnownMember, LEADERLESS_MS_MAX, stateOf } from '../../src/proxy/members/routing.ts';
+import { silentLogger } from '../silent-logger.ts';
+import { reportOf, viewOf } from './samples.ts';
+
+type Role = NonNullable<MemberReport['raft']>['role'];
+
+/** `a` leads `b` and `c` in term 2. */
+function world(sequence: number | null = 1) {
+  let nowMs = 100_000;
+  const newLeaders: string[] = [];
+  const table = new MemberTable({
+    clock: { wallMs: () => nowMs, monotonicMs: () => nowMs, sleep: () => Promise.resolve() },
+    ...{ log: silentLogger, saved: null, localHosts: [], zone: null, onChange: () => undefined },
+    onNewLeader: (isPlanned) => newLeaders.push(isPlanned ? 'planned' : 'unplanned'),
+  });
+  table.offerView(viewOf(['a', 'b', 'c']), 'scheduler');
+  const { members } = table.routing();
+  const member = (name: string) => members.find(({ address }) => address.slot === name) as KnownMember;
+  const check = (name: string, result: NonNullable<KnownMember['check']>): void => {
+    nowMs += 1;
+    table.noteCheck(member(name), result, nowMs);
+  };
+  const report = (name: string, term: number, role: Role, changes: Partial<MemberReport> = {}): void => {
+    const health = role === 'leaderless' ? 'no-leader' : 'quorum';
+    check(name, {
+      report: reportOf(name, { raft: { term: BigInt(term), role }, sequence, health, ...changes }),
+    });
+  };
+  for (const name of 'abc') report(name, 2, name === 'a' ? 'leader' : 'follower');
+  return {
+    ...{ newLeaders, check, report },
+    pass: (durationMs: number) => {
+      nowMs += durationMs;
+    },
+    held: () => [...'abc'].filter((name) => table.routing().leadership.holds(member(name), nowMs)).join(''),
+    fateOf: (name: string) => [
+      stateOf(member(name), table.routing()),
+      evictionOf(member(name), 'c1', table.routing()),
+    ],
+  };
+}
+
+const DISCONNECTED = { problem: 'reset', isDisconnected: true };
+
+test.for([
+  ['its etcd has exited', { report: reportOf('a', { health: 'down' }) }],
+  ['its supervisor has died', DISCONNECTED],
+] as const)(
+  'requests wait for each member to know the new leader, if the old one is lost because %s',
+  ([, result]) => {
+    const { check, report, held, newLeaders } = world();
+    expect([held(), newLeaders]).toEqual(['', []]);
+    check('a', result);
+    expect(held()).toBe('abc');
+    report('b', 3, 'leader');
+    expect([held(), newLeaders]).toEqual(['c', ['unplanned']]);
+    report('c', 3, 'follower');
+    expect([held(), newLeaders]).toEqual(['', ['unplanned']]);
+  },
+);
+
+test('nothing waits for a lost follower, a slow supervisor, or a leader that only the proxy has lost', () => {
+  const { check, report, held } = world();
+  check('c', DISCONNECTED);
+  check('a', { problem: 'timed out' });
+  expect(held()).toBe('');
+  check('a', DISCONNECTED);
+  report('b', 2, 'follower', { ageMs: 100 });
+  expect(held()).toContain('b');
+  report('b', 2, 'follower');
+  expect(held()).not.toContain('b');
+});
+
+test('without a quorum, requests wait only for a bounded time', () => {
+  const { check, report, held, pass } = world();
+  check('a', DISCONNECTED);
+  report('b', 2, 'leaderless');
+  pass(LEADERLESS_MS_MAX);
+  check('a', DISCONNECTED);
+  report('b', 2, 'leaderless');
+  expect(held()).toBe('');
+});
+
+test.for([
+  ['sends events', 1, SETTLE_MS],
+  ['is polled', null, 1_000],
+] as const)(
+  'a frozen leader that %s loses its connections, until it knows the new term',
+  ([, sequence, limitMs]) => {
+    const { report, fateOf, pass } = world(sequence);
+    report('b', 3, 'leader');
+    pass(limitMs - 1);
+    expect(fateOf('a')).toEqual(['deposed', null]);
+    pass(1);
+    report('a', 2, 'leader');
+    expect(fateOf('a')).toEqual(['deposed', 'leader-lost']);
+    report('a', 3, 'follower');
+    expect(fateOf('a')).toEqual(['serving', null]);
+  },
+);
+
+test('an announced handover holds all requests until the new term, and deposes nobody', () => {
+  const { report, held, fateOf, pass, newLeaders } = world();
+  report('a', 2, 'leader', { handover: 1 });
+  expect(held()).toBe('abc');
+  report('b', 3, 'leader');
+  expect([held(), newLeaders]).toEqual(['ac', ['planned']]);
+  pass(SETTLE_MS);
+  expect([held(), fateOf('a')]).toEqual(['', ['serving', null]]);
+  report('c', 4, 'leader');
+  expect(newLeaders).toEqual(['planned', 'unplanned']);
+});
+
+test('a notice ends when it is withdrawn or too old, and a new supervisor may use its number again', () => {
+  const { report, held, pass } = world();
+  report('a', 2, 'leader', { handover: 1 });
+  report('a', 2, 'leader');
+  expect(held()).toBe('');
+  pass(60_000);
+  report('a', 2, 'leader', { handover: 1 });
+  expect(held()).toBe('abc');
+  pass(2_000);
+  report('a', 2, 'leader', { handover: 1 });
+  expect(held()).toBe('');
+});
+
+test('a member of another cluster can neither hold requests nor end them', () => {
+  const { report, held, newLeaders } = world();
+  report('c', 9, 'leader', { cluster: 'theirs', clusterId: 'other', handover: 1 });
+  expect([held(), newLeaders]).toEqual(['', []]);
+});
