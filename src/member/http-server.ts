@@ -10,6 +10,7 @@ import { STATUS_WAIT_MS_MAX } from '../protocol/members-port.ts';
 import { ORDER_LENGTH_MAX, signedOrderSchema } from '../protocol/orders.ts';
 import { TRANSFER_STALL_MS } from '../protocol/recovery/download.ts';
 import { TICKET_HEADER, TicketError } from '../protocol/recovery/ticket.ts';
+import type { MemberLogs } from '../protocol/shareable-log.ts';
 import { serveBothSchemes } from './both-schemes.ts';
 import { limitConnections } from './connection-limit.ts';
 import { rejectingMalformed } from './malformed-request.ts';
@@ -20,6 +21,12 @@ import type { Supervisor } from './supervisor.ts';
 
 export interface MemberServer {
   close(): Promise<void>;
+}
+/** What the supervisor serves for monitoring and bug reports. */
+export interface MemberReports {
+  /** Fetches etcd's own metrics. */
+  metrics(): Promise<string>;
+  logs(): MemberLogs;
 }
 /** The supervisor could not listen on its port. */
 export class MemberServerError extends CodedError<'port-in-use' | 'not-listening'> {}
@@ -43,11 +50,13 @@ export async function listenForSchedulers(options: {
   readonly connectionsMax?: number;
   /** Without a guard, the port serves plain HTTP to everyone. */
   readonly guard?: PortGuard;
+  /** Default: their routes are not served. */
+  readonly reports?: MemberReports;
   readonly log: Logger;
 }): Promise<MemberServer> {
   const closing = new AbortController();
-  const handle = createHandler(options.supervisor, closing.signal);
-  const { guard } = options;
+  const handle = createHandler(options, closing.signal);
+  const { guard, reports } = options;
   const servers: Server[] = [];
   const closeIdle: (() => void)[] = [];
   const close = async (): Promise<void> => {
@@ -60,6 +69,9 @@ export async function listenForSchedulers(options: {
       const server = createServer(
         { requestTimeout: REQUEST_MS_MAX, headersTimeout: REQUEST_MS_MAX },
         rejectingMalformed((request, response) => {
+          // The metrics pass the guard, because any certificate that it accepts can also read keys.
+          if (reports !== undefined && request.method === 'GET' && request.url?.split('?')[0] === '/metrics')
+            return void sendMetrics(reports, response);
           const refusal = guard?.refusal(request.socket) ?? null;
           if (refusal !== null) return respond(response, refusal.status, { error: refusal.error });
           handle(request, response).catch((error: unknown) => {
@@ -85,7 +97,10 @@ export async function listenForSchedulers(options: {
 
 type Handler = (request: IncomingMessage, response: ServerResponse) => Promise<void>;
 
-function createHandler(supervisor: Supervisor, closing: AbortSignal): Handler {
+function createHandler(
+  { supervisor, reports }: { readonly supervisor: Supervisor; readonly reports?: MemberReports },
+  closing: AbortSignal,
+): Handler {
   let waiting = 0;
 
   const status = async (request: IncomingMessage, response: ServerResponse, query: URLSearchParams) => {
@@ -145,12 +160,22 @@ function createHandler(supervisor: Supervisor, closing: AbortSignal): Handler {
     if (route === 'GET /v1/status')
       return await status(request, response, url?.searchParams ?? new URLSearchParams());
     if (route === 'GET /v1/health') return health(response);
+    if (route === 'GET /v1/log' && reports !== undefined) return respond(response, 200, reports.logs());
     if (route === 'POST /v1/orders') return await order(request, response);
     if (route === 'GET /v1/data-file')
       return await dataFile(request, response, url?.searchParams.get('sha256') ?? '');
     const known = ['/v1/status', '/v1/health', '/v1/orders', '/v1/data-file'].includes(url?.pathname ?? '');
     respond(response, known ? 405 : 404, { error: `${route} is not served here` });
   };
+}
+
+async function sendMetrics(reports: MemberReports, response: ServerResponse): Promise<void> {
+  try {
+    const text = await reports.metrics();
+    response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(text);
+  } catch (error) {
+    respond(response, 503, { error: `etcd does not serve its metrics: ${describeError(error)}` });
+  }
 }
 
 async function sendFile(file: ServedFile, response: ServerResponse): Promise<void> {

@@ -16,6 +16,7 @@ import { type DrillSource, drillRoutes } from './api-drills.ts';
 import { endpointRoutes } from './api-endpoints.ts';
 import { type Gate, mayReadSecrets } from './api-guard.ts';
 import { healthRoutes, type Liveness, livenessRoute } from './api-health.ts';
+import { type MonitoringSource, monitoringRoutes } from './api-monitoring.ts';
 import { planRoutes } from './api-plans.ts';
 import { podRoutes } from './api-pods.ts';
 import { type RecoverySource, recoveryRoutes } from './api-recovery.ts';
@@ -27,7 +28,13 @@ import { type TlsSource, tlsRoutes } from './api-tls.ts';
 import { type TrustSource, trustRoute } from './api-trust.ts';
 import { undoRoute } from './api-undo.ts';
 
-export interface ApiOptions extends SpaceSource, BackupSource, DrillSource, RecoverySource, TlsSource {
+export interface ApiOptions
+  extends SpaceSource,
+    BackupSource,
+    DrillSource,
+    MonitoringSource,
+    RecoverySource,
+    TlsSource {
   /** Reports why recent offers were accepted or rejected. */
   readonly offers: () => OfferReport;
   readonly metrics: Metrics;
@@ -63,6 +70,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
     trustRoute(options),
     auditRoute(options.auditLog),
     ...viewRoutes(options),
+    ...monitoringRoutes(options),
     artifactRoute(options.artifacts),
   ];
   mountRoutes(app, routes, options.gate, () => options.liveness().leader);

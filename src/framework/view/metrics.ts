@@ -13,6 +13,7 @@ import {
 } from '../../protocol/api/metric-series.ts';
 import { CLUSTER_HEALTH_STATES, type PublishedMember, type PublishedView } from '../../protocol/api/view.ts';
 import { outlookSchema } from '../../protocol/recovery/outlook.ts';
+import { quorumOf } from '../../reconcile/quorum.ts';
 import { DRILL_SERIES } from '../drills/drill-metrics.ts';
 import { TLS_SERIES } from './tls-metrics.ts';
 
@@ -119,6 +120,39 @@ export const SERIES: readonly Series[] = [
     '1 for the current health state, 0 for all other states.',
     ['state'],
     (view) => CLUSTER_HEALTH_STATES.map((state) => [{ state }, Number(view.health.state === state)]),
+  ),
+  labelled(
+    'gauge',
+    'cluster_installed',
+    '1 once the scheduler has read the cluster record, and 0 once an uninstall is confirmed. Its labels name the cluster.',
+    ['framework', 'cluster_uuid'],
+    ({ cluster, framework, uninstall }) =>
+      cluster === null && uninstall === null
+        ? []
+        : [
+            [
+              { framework: framework.name, cluster_uuid: cluster ?? '' },
+              Number(uninstall?.confirmed !== true),
+            ],
+          ],
+  ),
+  labelled(
+    'gauge',
+    'cluster_spare_voters',
+    'How many more voters can fail. Negative while no quorum is known to serve. Omitted until the cluster has formed.',
+    [],
+    (view) => (shouldServe(view) ? [[{}, view.health.healthyVoters - quorumOf(view.health.voters)]] : []),
+  ),
+  labelled(
+    'gauge',
+    'slot_down',
+    '1 while the slot has no healthy voter, unless a planned restart or update has stopped it.',
+    ['slot'],
+    (view) =>
+      [...Map.groupBy(shouldServe(view) ? view.members : [], ({ slot }) => slot)].map(([slot, members]) => {
+        const isServed = members.some(({ healthy, role }) => healthy && role !== 'learner');
+        return [{ slot }, Number(!isServed && view.disruption?.slot !== slot)];
+      }),
   ),
   one('gauge', 'cluster_size', 'The target number of members.', (view) => view.size),
   one('gauge', 'cluster_voters', 'Voting members.', (view) => view.health.voters),
@@ -314,6 +348,12 @@ export const SERIES: readonly Series[] = [
 ];
 
 export const createMetrics = (): Metrics => createRegistry(SERIES);
+
+/** Whether the cluster has ever formed and is not being uninstalled. */
+function shouldServe({ epoch, uninstall }: PublishedView): boolean {
+  if (epoch === null || uninstall?.confirmed === true) return false;
+  return epoch.number > 1 || epoch.phase === 'formed' || epoch.phase === 'adopting';
+}
 
 /** Defines a gauge with one sample per seat. Seats whose value is unknown are omitted. */
 function member(name: string, help: string, value: (entry: PublishedMember) => number | null): Series {

@@ -23,8 +23,13 @@ const SECRET_KEYS = [
  * Creates a logger that writes one JSON object per line, with `time` (ISO 8601), `level`, the fields, and `event`.
  * Writes to a file are synchronous, so a crash loses no lines. Lines that cannot be written are counted.
  * @param options.stream the destination, stdout by default
+ * @param options.onLine is also given each line
  */
-export function createLogger(options: { level: LogLevel; stream?: DestinationStream }): Logger {
+export function createLogger(options: {
+  level: LogLevel;
+  stream?: DestinationStream;
+  onLine?: (line: string) => void;
+}): Logger {
   const settings = {
     level: options.level,
     base: null,
@@ -33,7 +38,12 @@ export function createLogger(options: { level: LogLevel; stream?: DestinationStr
     formatters: { level: (label: string) => ({ level: label }) },
     redact: { paths: SECRET_KEYS.flatMap((key) => [key, `*.${key}`]), censor: '[redacted]' },
   };
-  return wrap(pino(settings, options.stream ?? createLogOutput(1, lostLinesNotice)));
+  const stream = options.stream ?? createLogOutput(1, lostLinesNotice);
+  const write = (line: string): void => {
+    options.onLine?.(line);
+    stream.write(line);
+  };
+  return wrap(pino(settings, { write }));
 }
 
 function lostLinesNotice({ count, problem }: LostLines): string {

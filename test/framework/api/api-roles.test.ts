@@ -52,6 +52,7 @@ const LEAST_ROLE: Readonly<Record<string, Role>> = {
   'GET /v1/restore': 'read',
   'GET /v1/recoveries/:id': 'read',
   'GET /v1/audit': 'read',
+  'GET /v1/diagnostics': 'read',
   'POST /v1/recover': 'destroy',
   'POST /v1/restore': 'destroy',
   'POST /v1/old-disks/:seat/discard': 'destroy',

@@ -41,6 +41,8 @@ test('the metrics of removed members disappear, and counters are not added up tw
   const metrics = createMetrics();
   await metrics.render(sampleView());
   const text = await metrics.render(sampleView({ members: [sampleMember(1), emptySlot('etcd-0')] }));
-  expect(text).not.toContain('slot="etcd-0"');
+  expect(text.split('\n').filter((line) => line.includes('slot="etcd-0"'))).toEqual([
+    'etcd_mesos_slot_down{slot="etcd-0"} 1',
+  ]);
   expect(text).toContain('etcd_mesos_tasks_launched_total 3');
 });

@@ -1,0 +1,304 @@
+# Alerts for etcd-mesos. docs/monitoring.md says how to scrape the schedulers.
+#
+# Every condition is joined with etcd_mesos_cluster_installed, which names the cluster and is 0 after an uninstall.
+# Standbys report what the active scheduler does, so `max without (instance)` leaves one alert for each cluster.
+# The rules are one group because each uses the results of those before it.
+groups:
+  - name: etcd-mesos
+    interval: 15s
+    rules:
+      # The clusters that a scheduler reports on. The value grows with each failover, and is 0 after an uninstall.
+      - record: etcd_mesos:generation
+        expr: |
+          max without (instance) (
+            etcd_mesos_scheduler_generation
+            * ignoring (framework, cluster_uuid) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          )
+
+      # The clusters that should have a scheduler: those seen within a day, and after that for as long as their targets
+      # are down. Then jobs that have never reported, and a nameless cluster if nothing is scraped at all.
+      - record: etcd_mesos:expected
+        expr: |
+          last_over_time(etcd_mesos:generation[1d])
+          or (etcd_mesos:expected{framework!=""} and ignoring (framework, cluster_uuid) max without (instance) (up == 0))
+          or ignoring (framework, cluster_uuid) group without (instance) (up{job=~"etcd-mesos-scheduler.*"})
+          or on () vector(1)
+
+      # The alerts that are firing, with only the labels of their conditions.
+      - record: etcd_mesos:firing
+        expr: |
+          max without (alertstate, severity) (ALERTS{alertname=~"EtcdMesos.+", alertstate="firing"})
+
+      # A scheduler that is absent or has just started is no evidence that a problem is over. These alerts go on.
+      - record: etcd_mesos:held
+        expr: |
+          etcd_mesos:firing and on (cluster_uuid) (
+            etcd_mesos:expected > 0 unless on (cluster_uuid) (etcd_mesos:generation == etcd_mesos:generation offset 2m)
+          )
+
+      - alert: EtcdMesosSchedulerAbsent
+        expr: |
+          etcd_mesos:expected > 0 unless on (cluster_uuid) etcd_mesos:generation{cluster_uuid!=""}
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'No scheduler reports on {{ or $labels.framework $labels.job "any cluster" }}.'
+          description: Nothing is repaired or archived. Run etcd-mesos status --direct, and start a scheduler.
+          runbook_url: docs/troubleshoot.md#etcdmesosschedulerabsent
+
+      - alert: EtcdMesosSchedulerRestarting
+        expr: |
+          etcd_mesos:generation - min_over_time(etcd_mesos:generation[30m]) >= 5
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosSchedulerRestarting"}
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The scheduler of {{ $labels.framework }} has been replaced five times in 30 minutes.'
+          description: Other alerts may be late or missing. Read the last lines of its log.
+          runbook_url: docs/troubleshoot.md#etcdmesosschedulerrestarting
+
+      - alert: EtcdMesosNoQuorum
+        expr: |
+          max without (instance) (
+            (etcd_mesos_cluster_spare_voters < bool 0)
+            * ignoring (framework, cluster_uuid) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosNoQuorum"}
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.framework }} has no quorum that is known to serve.'
+          description: Clients probably cannot read or write. Run etcd-mesos status.
+          runbook_url: docs/troubleshoot.md#etcdmesosnoquorum
+
+      - alert: EtcdMesosRecoveryNeedsOperator
+        expr: |
+          max without (instance) (
+            max without (state) (etcd_mesos_recovery_outage{state=~"asking|stuck"})
+            * ignoring (framework, cluster_uuid) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosRecoveryNeedsOperator"}
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.framework }} will not recover by itself.'
+          description: Run etcd-mesos recover.
+          runbook_url: docs/troubleshoot.md#etcdmesosrecoveryneedsoperator
+
+      - alert: EtcdMesosMemberDown
+        expr: |
+          max without (instance) (
+            etcd_mesos_slot_down
+            * ignoring (framework, cluster_uuid, slot) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosMemberDown"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.slot }} of {{ $labels.framework }} is not serving.'
+          description: The cluster survives fewer failures. Run etcd-mesos status.
+          runbook_url: docs/troubleshoot.md#etcdmesosmemberdown
+
+      - alert: EtcdMesosEtcdAlarm
+        expr: |
+          max without (instance) (
+            etcd_mesos_etcd_alarms
+            * ignoring (framework, cluster_uuid, alarm) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosEtcdAlarm"}
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.framework }} has the alarm {{ $labels.alarm }}.'
+          description: etcd rejects writes. Run etcd-mesos alarm list.
+          runbook_url: docs/troubleshoot.md#etcdmesosetcdalarm
+
+      - alert: EtcdMesosMembersDiffer
+        expr: |
+          max without (instance) (
+            etcd_mesos_members_differing
+            * ignoring (framework, cluster_uuid) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) (
+            etcd_mesos:firing{alertname="EtcdMesosMembersDiffer"} and on (cluster_uuid) (
+              etcd_mesos_cluster_installed == 1
+              and ignoring (framework, cluster_uuid) etcd_mesos_members_compared_timestamp_seconds == 0
+            )
+          )
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosMembersDiffer"}
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The members of {{ $labels.framework }} have different data.'
+          description: Clients may read inconsistent data. Run etcd-mesos status --warnings.
+          runbook_url: docs/troubleshoot.md#etcdmesosmembersdiffer
+
+      - alert: EtcdMesosArchiveStalled
+        expr: |
+          max without (instance) (
+            (
+              etcd_mesos_archive_lag_seconds > 60
+              or max without (state) (etcd_mesos_archive_state{state=~"away|refused"})
+            )
+            * ignoring (framework, cluster_uuid) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosArchiveStalled"}
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'New revisions of {{ $labels.framework }} are not being archived.'
+          description: They are lost if the disks are. Run etcd-mesos backup status.
+          runbook_url: docs/troubleshoot.md#etcdmesosarchivestalled
+
+      - alert: EtcdMesosTestRestoreFailed
+        expr: |
+          max without (instance) (
+            etcd_mesos_archive_last_verification_problems
+            * ignoring (framework, cluster_uuid) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) (
+            etcd_mesos:firing{alertname="EtcdMesosTestRestoreFailed"} and on (cluster_uuid) (
+              etcd_mesos_cluster_installed == 1
+              and ignoring (framework, cluster_uuid) etcd_mesos_archive_last_verification_timestamp_seconds == 0
+              and ignoring (framework, cluster_uuid) etcd_mesos_archive_configured == 1
+            )
+          )
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosTestRestoreFailed"}
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The last test restore of {{ $labels.framework }} has failed.'
+          description: The archive may not restore the cluster. Run etcd-mesos backup verify.
+          runbook_url: docs/troubleshoot.md#etcdmesostestrestorefailed
+
+      - alert: EtcdMesosNoUsableBackup
+        expr: |
+          max without (instance) (
+            etcd_mesos_warnings{code=~"archive-full-old|archive-format-unknown"}
+            * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosNoUsableBackup"}
+        for: 30m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.framework }} has no recent full backup that it can use: {{ $labels.code }}.'
+          description: Run etcd-mesos backup status.
+          runbook_url: docs/troubleshoot.md#etcdmesosnousablebackup
+
+      - alert: EtcdMesosWritesMayBeLost
+        expr: |
+          max without (instance) (
+            etcd_mesos_warnings{code="loss-possible"}
+            * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosWritesMayBeLost"}
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A recovery of {{ $labels.framework }} may have lost writes.'
+          description: Run etcd-mesos recovery show.
+          runbook_url: docs/troubleshoot.md#etcdmesoswritesmaybelost
+
+      - alert: EtcdMesosSlowDisk
+        expr: |
+          max without (instance) (
+            etcd_mesos_warnings{code="slow-disk"}
+            * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosSlowDisk"}
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A disk of {{ $labels.framework }} is too slow for etcd.'
+          description: Run etcd-mesos status --warnings to see which.
+          runbook_url: docs/troubleshoot.md#etcdmesosslowdisk
+
+      - alert: EtcdMesosMesosUnreachable
+        expr: |
+          max without (instance) (
+            (etcd_mesos_mesos_subscribed == bool 0)
+            * ignoring (framework, cluster_uuid) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosMesosUnreachable"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The scheduler of {{ $labels.framework }} is not subscribed to Mesos.'
+          description: No member can be relaunched or replaced. Run etcd-mesos status.
+          runbook_url: docs/troubleshoot.md#etcdmesosmesosunreachable
+
+      - alert: EtcdMesosDrillFailed
+        expr: |
+          max without (instance) (
+            etcd_mesos_drill_failed
+            * ignoring (framework, cluster_uuid, drill, place) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosDrillFailed"}
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The drill {{ $labels.drill }} of {{ $labels.framework }} has failed.'
+          description: Run etcd-mesos drill history.
+          runbook_url: docs/troubleshoot.md#etcdmesosdrillfailed
+
+      - alert: EtcdMesosDrillOverdue
+        expr: |
+          max without (instance) (
+            (time() - (max without (place) (etcd_mesos_last_drill_timestamp_seconds) > 0) > bool 30 * 86400)
+            * ignoring (framework, cluster_uuid) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosDrillOverdue"}
+        for: 1h
+        labels:
+          severity: info
+        annotations:
+          summary: 'No drill of {{ $labels.framework }} has finished for 30 days.'
+          description: Run etcd-mesos drill run.
+          runbook_url: docs/troubleshoot.md#etcdmesosdrilloverdue
+
+      - alert: EtcdMesosWarning
+        expr: |
+          max without (instance) (
+            etcd_mesos_warnings{
+              code!~"archive-(away|behind|refused|verification-failed|full-old|format-unknown)",
+              code!~"members-differ|loss-possible|slow-disk"
+            }
+            * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosWarning"}
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.framework }} has the warning {{ $labels.code }}.'
+          description: Run etcd-mesos status --warnings.
+          runbook_url: docs/troubleshoot.md#etcdmesoswarning
+
+      - alert: EtcdMesosBlocked
+        expr: |
+          max without (instance) (
+            etcd_mesos_blocked
+            * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosBlocked"}
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The scheduler of {{ $labels.framework }} is waiting: {{ $labels.code }}.'
+          description: Run etcd-mesos status.
+          runbook_url: docs/troubleshoot.md#etcdmesosblocked

@@ -1,0 +1,197 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { createMetrics } from '../../src/framework/view/metrics.ts';
+import type { PublishedView } from '../../src/protocol/api/view.ts';
+import { emptySlot, sampleArchive, sampleView } from '../framework/sample-view.ts';
+import { lacks } from '../needs.ts';
+import { pathOf, RULES } from './shipped-files.ts';
+
+/* Runs the rules with their real durations in promtool, on the metrics that the scheduler renders for a status. */
+
+/** What a scheduler shows for some minutes. `down`: the scrape fails. `removed`: the target is not configured. */
+type Phase = readonly [minutes: number, state: Partial<PublishedView> | 'down' | 'removed'];
+/** The keys are target labels. */
+type Targets = Readonly<Record<string, readonly Phase[]>>;
+
+const A = 'job="any",instance="a"';
+const B = 'job="any",instance="b"';
+const BASE = sampleView({ archive: sampleArchive(), warnings: [], cluster: 'one' });
+const OTHER = { cluster: 'two', framework: { ...BASE.framework, name: 'events' } };
+const NEXT = { framework: { ...BASE.framework, generation: BASE.framework.generation + 1 } };
+const withHealthy = (healthyVoters: number) => ({ health: { ...BASE.health, healthyVoters } });
+const LOST = { ...withHealthy(2), members: BASE.members.with(2, emptySlot('etcd-2')) };
+const warning = (code: string) => ({ warnings: [{ code, message: '' }] });
+const verified = (problems: string[] | null) => ({
+  archive: sampleArchive({
+    lastVerification: problems && { atMs: 1, revision: '1', proofsCompared: 1, problems },
+  }),
+});
+
+async function seriesOf(target: string, phases: readonly Phase[]) {
+  const scrapes: Map<string, string>[] = [];
+  for (const [minutes, state] of phases) {
+    const text = typeof state === 'string' ? '' : await createMetrics().render({ ...BASE, ...state });
+    const samples = [...text.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)].map(
+      ([, name, labels = '', value = '']) => [`${name}{${target},${labels}}`, value] as const,
+    );
+    const scrape = new Map<string, string>(samples);
+    if (state !== 'removed') scrape.set(`up{${target}}`, state === 'down' ? '0' : '1');
+    scrapes.push(...Array.from({ length: minutes }, () => scrape));
+  }
+  return [...new Set(scrapes.flatMap((scrape) => [...scrape.keys()]))].map((series) => ({
+    series,
+    values: scrapes.map((scrape) => scrape.get(series) ?? 'stale').join(' '),
+  }));
+}
+
+/** @param firing for some minutes, the alerts that fire then, as `Name` or `Name/framework`, and no others */
+async function expectFiring(targets: Targets, firing: Readonly<Record<number, readonly string[]>>) {
+  const checks = Object.entries(firing).map(([minute, alerts]) => ({
+    expr: 'count by (alertname, framework) (ALERTS{alertstate="firing"})',
+    eval_time: `${minute}m`,
+    exp_samples: alerts.map((alert) => {
+      const [name, framework = 'etcd'] = alert.split('/');
+      const labels = `alertname="EtcdMesos${name}"${framework === '' ? '' : `,framework="${framework}"`}`;
+      return { labels: `{${labels}}`, value: 1 };
+    }),
+  }));
+  const series = await Promise.all(Object.entries(targets).map((target) => seriesOf(...target)));
+  const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-rules-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, 'test.yml');
+  const tests = [{ interval: '1m', input_series: series.flat(), promql_expr_test: checks }];
+  writeFileSync(file, JSON.stringify({ rule_files: [pathOf('monitoring/alerts.yml')], tests }));
+  expect(promtool('test', 'rules', file)).toMatchObject({ status: 0 });
+}
+
+function promtool(...args: readonly string[]) {
+  const { status, stdout, stderr } = spawnSync('promtool', args, { encoding: 'utf8' });
+  expect(status, stdout + stderr).toBe(0);
+  return { status, stdout };
+}
+
+const during = (from: number, to: number, ...alerts: readonly string[]) =>
+  Object.fromEntries(Array.from({ length: to - from + 1 }, (_, at) => [from + at, alerts]));
+
+describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
+  test('pass promtool, with the example configuration', () => {
+    const { stdout } = promtool('check', 'config', '--lint=all', pathOf('monitoring/prometheus.yml'));
+    expect(stdout).toContain(`${RULES.length} rules found`);
+  });
+
+  test('fire nothing for a failover, a dead standby, a slow restart or an uninstall', async () => {
+    const disruption = {
+      id: '',
+      kind: 'update',
+      slot: 'etcd-2',
+      by: '',
+      reason: '',
+      step: '',
+      openedAtMs: 0,
+      forced: false,
+    };
+    const uninstall = { confirmed: true, done: false, skipped: [] };
+    const restarting = { ...NEXT, ...LOST, disruption };
+    await expectFiring(
+      {
+        [A]: [
+          [3, {}],
+          [22, 'down'],
+        ],
+        [B]: [
+          [3, {}],
+          [2, 'down'],
+          [1, { ...NEXT, ...withHealthy(0) }],
+          [9, restarting],
+          [3, { ...NEXT, ...withHealthy(0), uninstall }],
+          [7, 'down'],
+        ],
+      },
+      during(0, 24),
+    );
+  });
+
+  test('fire once for a lost member, and go on without a scheduler until the next one has looked', async () => {
+    const phases: Phase[] = [
+      [8, LOST],
+      [10, 'down'],
+      [6, NEXT],
+    ];
+    await expectFiring(
+      { [A]: phases, [B]: phases },
+      {
+        ...during(0, 4),
+        ...during(5, 10, 'MemberDown'),
+        ...during(11, 17, 'MemberDown', 'SchedulerAbsent'),
+        ...during(18, 19, 'MemberDown'),
+        ...during(20, 23),
+      },
+    );
+  });
+
+  test('tell clusters apart, also by the same name or address', async () => {
+    await expectFiring(
+      {
+        [A]: [
+          [2, OTHER],
+          [8, 'removed'],
+        ],
+        [B]: [[10, withHealthy(1)]],
+        'job="any",instance="c"': [
+          [2, { cluster: 'three' }],
+          [8, 'down'],
+        ],
+        'job="any",instance="b",path="x"': [[10, { cluster: 'four' }]],
+        'job="etcd-mesos-scheduler-new",instance="d"': [[10, 'down']],
+      },
+      { 9: ['SchedulerAbsent/events', 'NoQuorum', 'SchedulerAbsent', 'SchedulerAbsent/'] },
+    );
+  });
+
+  test('notice that nothing is scraped', async () => {
+    await expectFiring({ [A]: [[5, 'down']] }, { 4: ['SchedulerAbsent/'] });
+  });
+
+  test('remember a failed test restore and differing data until they are checked again', async () => {
+    const compared = (...differing: string[]) => ({ comparison: { atMs: 1, revision: '1', differing } });
+    const phases: Phase[] = [
+      [7, { ...verified(['damaged']), ...compared('etcd-0') }],
+      [8, { ...NEXT, ...verified(null), comparison: null }],
+      [2, { ...NEXT, ...verified([]), ...compared() }],
+    ];
+    await expectFiring({ [A]: phases }, { ...during(5, 14, 'TestRestoreFailed', 'MembersDiffer'), 15: [] });
+  });
+
+  test('fire each of the other alerts for its cause', async () => {
+    const drill = { name: 'kill-leader', place: 'copy', outcome: 'failed', startedAtMs: 1 } as const;
+    const causes: Record<string, Partial<PublishedView>> = {
+      EtcdAlarm: {
+        members: BASE.members.map((one) => ({ ...one, alarms: [{ memberId: '1', alarm: 'NOSPACE' }] })),
+      },
+      ArchiveStalled: { ...warning('archive-behind'), archive: sampleArchive({ lagMs: 61_000 }) },
+      NoUsableBackup: warning('archive-full-old'),
+      WritesMayBeLost: warning('loss-possible'),
+      SlowDisk: warning('slow-disk'),
+      MesosUnreachable: { mesos: { ...BASE.mesos, subscribed: false } },
+      DrillFailed: { drills: { running: null, latest: [drill] } },
+      // The clock of promtool starts in 1970, so the age of a drill is never 30 days.
+      Warning: warning('a-code-of-a-later-release'),
+      Blocked: { blocked: [{ code: 'waits-for-offers', slot: null, message: '' }] },
+    };
+    const targets = Object.entries(causes).map(([name, cause]): [string, Phase[]] => [
+      `job="any",instance="${name}"`,
+      [[32, { ...cause, cluster: name, framework: { ...BASE.framework, name } }]],
+    ]);
+    const restarts = Array.from(
+      { length: 16 },
+      (_, at): Phase => [2, { framework: { ...BASE.framework, generation: at + 1 } }],
+    );
+    await expectFiring(
+      { ...Object.fromEntries(targets), [A]: restarts },
+      { 0: [], 31: [...Object.keys(causes).map((name) => `${name}/${name}`), 'SchedulerRestarting'] },
+    );
+  });
+});
