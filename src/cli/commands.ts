@@ -62,6 +62,11 @@ export const COMMANDS: readonly CommandEntry[] = [
     load: () => import('./status/debug.ts'),
   },
   {
+    name: 'diagnostics',
+    summary: 'Write one file for a bug report, without secrets, keys or values',
+    load: () => import('./status/diagnostics.ts'),
+  },
+  {
     name: 'update',
     summary: 'Roll out changed options or a different etcd version, one member at a time',
     load: () => import('./operations/update.ts'),

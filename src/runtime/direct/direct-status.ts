@@ -45,7 +45,7 @@ export async function readDirectStatus(
   inputs: Omit<OptionInputs, 'file'>,
   supervisors: readonly string[],
 ): Promise<DirectStatus> {
-  const options = withOptionalMaster({ ...inputs, file: await readConfigFile(inputs) });
+  const options = await readDirectOptions(inputs);
   const [{ sources, addresses, orderKey }, archive] = await Promise.all([
     findMembers(options, supervisors, inputs.environment['MESOS_SANDBOX']),
     readArchive(options),
@@ -60,7 +60,8 @@ export async function readDirectStatus(
 }
 
 /** Resolves the scheduler's options. `masterUrls` is empty if no master is configured. */
-function withOptionalMaster(inputs: OptionInputs): SchedulerOptions {
+export async function readDirectOptions(given: Omit<OptionInputs, 'file'>): Promise<SchedulerOptions> {
+  const inputs = { ...given, file: await readConfigFile(given) };
   try {
     return resolveOptions(inputs).options;
   } catch (error) {

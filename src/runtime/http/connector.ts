@@ -15,6 +15,8 @@ import { createMembersHttp } from './members-http.ts';
 /** Holds the credentials of one process, and opens all its connections to etcd and to supervisors. */
 export interface Connector {
   readonly members: Members;
+  /** For the supervisors' routes that {@link Members} lacks. The pin works as it does there. */
+  supervisor(pin: string | undefined): HttpTransport;
   /** For etcd's HTTP routes. With HTTPS, it presents the identity and trusts only the identity's CAs. */
   readonly http: HttpTransport;
   /** Returns what the gRPC clients need. They are created elsewhere, because their code takes long to load. */
@@ -49,18 +51,19 @@ export function createConnector(options: ConnectorOptions = {}): Connector {
     const current = identity();
     return pool(`${current?.cert}${current?.ca}`, () => current ?? {});
   };
-  const toSupervisor = (pin: string | undefined): Members => {
+  const supervisor: Connector['supervisor'] = (pin) => {
     const key = orderKey();
     const transport = key === null ? byIdentity() : pool(`${key.publicKey} ${pin}`, () => proofOf(key), pin);
-    return createMembersHttp({
+    return {
       async request(request) {
         if (pin !== undefined) return await transport.request(overTls(request));
         const response = await transport.request(request);
         const mayRetry = response.status === TLS_REQUIRED_STATUS && (key ?? identity()) !== null;
         return mayRetry ? await transport.request(overTls(request)) : response;
       },
-    });
+    };
   };
+  const toSupervisor = (pin: string | undefined): Members => createMembersHttp(supervisor(pin));
   const status: Members['status'] = async (url, wait, signal, pin) => {
     const found = await toSupervisor(pin).status(url, wait, signal);
     const shown = found.tls?.publicKey;
@@ -77,6 +80,7 @@ export function createConnector(options: ConnectorOptions = {}): Connector {
       order: async (url, order, signal, pin) => await toSupervisor(pin).order(url, order, signal),
       dataFile: (url, request, signal) => toSupervisor(request.pin).dataFile(url, request, signal),
     },
+    supervisor,
     http: { request: async (request) => await byIdentity().request(request) },
     etcd: (url) => ({ url, identity, login: options.login }),
     close: async () => void (await Promise.all([...pools.values()].map((one) => one.close()))),

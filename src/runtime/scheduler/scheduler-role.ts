@@ -13,9 +13,11 @@ import { initialSnapshotOf } from '../archive/initial-snapshot.ts';
 import { archiveAccessOf, removeArchivingFiles } from '../archive/scheduler-archive.ts';
 import type { EtcdProgram } from '../artifact/etcd-program.ts';
 import { findEtcdFor, prepareMemberArtifact } from '../artifact/member-artifact.ts';
+import { SCHEDULER_LOG_LINES } from '../diagnostics/own-diagnostics.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
 import { rotateLogs } from '../log/log-rotation.ts';
 import { createLogger } from '../log/logger.ts';
+import { createRecentLines, type RecentLines } from '../log/recent-lines.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { createSystemIds } from '../machine/ids.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
@@ -34,6 +36,7 @@ import { type MasterAccess, openMasterAccess } from './master-access.ts';
 import { probePort } from './port-probe.ts';
 import { createProgramOutputs, type ProgramOutputs } from './program-outputs.ts';
 import { schedulerConfigOf } from './scheduler-config.ts';
+import { createMonitoring } from './scheduler-monitoring.ts';
 import { createSchedulerTls, type SchedulerTls } from './scheduler-tls.ts';
 
 export interface SchedulerInputs {
@@ -57,7 +60,8 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
   });
   if (resolved === null) return;
   const { options, warnings } = resolved;
-  const log = createLogger({ level: options.logLevel });
+  const recentLog = createRecentLines(SCHEDULER_LOG_LINES);
+  const log = createLogger({ level: options.logLevel, onLine: recentLog.add });
   log.info('scheduler starts', {
     version: VERSION,
     build: BUILD_ID,
@@ -69,7 +73,11 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
   try {
     const wrapPorts = inputs.wrapPorts ?? ((ports) => ports);
     const placed = await withFormerPath(options, inputs.environment, log, stop.signal);
-    await runWith(placed, { log, wrapPorts, sandbox: inputs.environment['MESOS_SANDBOX'] }, stop.signal);
+    await runWith(
+      placed,
+      { log, recentLog, wrapPorts, sandbox: inputs.environment['MESOS_SANDBOX'] },
+      stop.signal,
+    );
   } catch (error) {
     if (!isCausedByStop(error, stop.signal)) {
       log.error('scheduler failed', { error });
@@ -88,7 +96,12 @@ function isCausedByStop(error: unknown, signal: AbortSignal): boolean {
 
 async function runWith(
   options: SchedulerOptions,
-  { log, wrapPorts, sandbox }: Pick<Parts, 'log' | 'wrapPorts'> & { readonly sandbox: string | undefined },
+  {
+    log,
+    recentLog,
+    wrapPorts,
+    sandbox,
+  }: Pick<Parts, 'log' | 'recentLog' | 'wrapPorts'> & { readonly sandbox: string | undefined },
   signal: AbortSignal,
 ): Promise<void> {
   const connectionsMax = fitConnections(API_CONNECTIONS_MAX, readOpenFilesLimit(), log);
@@ -120,6 +133,7 @@ async function runWith(
       {
         options,
         log,
+        recentLog,
         wrapPorts,
         access,
         archive,
@@ -157,6 +171,7 @@ async function assertFitForNewCluster(
 interface Parts {
   readonly options: SchedulerOptions;
   readonly log: Logger;
+  readonly recentLog: RecentLines;
   readonly wrapPorts: NonNullable<SchedulerInputs['wrapPorts']>;
   readonly access: MasterAccess;
   readonly archive: ArchiveAccess | null;
@@ -180,12 +195,14 @@ async function serve(
   const memberTransport = createHttpTransport();
   // Use a separate transport for the masters, because --master-ca-file must not apply to other connections.
   const masterTransport = createHttpTransport({ ca: parts.access.ca });
+  const monitoring = createMonitoring({ ...parts, connector: tls.connector });
   const front = createApiFront({
     isElected: state.election !== null,
     relay: memberTransport.relay,
     clock,
     log: log.child({ part: 'api' }),
     security,
+    ...{ monitoring },
     store: state.store,
     programOutputs: parts.outputs.list,
     build: `${VERSION} (${BUILD_ID})`,
@@ -221,6 +238,7 @@ async function serve(
       ports: { ...portsOf(parts, baseUrl, { memberTransport, masterTransport }), authorities },
     });
     front.setSource({ config, artifacts: member.served, scheduler: active.current });
+    monitoring.follow(() => active.current()?.snapshot().record?.seats ?? []);
     await state.connected(signal);
     const end =
       leadership === null
@@ -236,6 +254,7 @@ async function serve(
       await keepServing(log, signal);
     }
   } finally {
+    monitoring.stop();
     await closeQuietly(server, log);
     await Promise.all([memberTransport.close(), masterTransport.close(), security.close()]);
   }
