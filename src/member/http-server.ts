@@ -13,6 +13,7 @@ import { TICKET_HEADER, TicketError } from '../protocol/recovery/ticket.ts';
 import type { MemberLogs } from '../protocol/shareable-log.ts';
 import { serveBothSchemes } from './both-schemes.ts';
 import { limitConnections } from './connection-limit.ts';
+import { PROXIES_MAX } from './handover-notice.ts';
 import { rejectingMalformed } from './malformed-request.ts';
 import type { PortGuard } from './port-guard.ts';
 import { DataFileError, type ServedFile } from './recovery/data-file-server.ts';
@@ -101,7 +102,7 @@ function createHandler(
   { supervisor, reports }: { readonly supervisor: Supervisor; readonly reports?: MemberReports },
   closing: AbortSignal,
 ): Handler {
-  let waiting = 0;
+  const waiting = { proxies: 0, others: 0 };
 
   const status = async (request: IncomingMessage, response: ServerResponse, query: URLSearchParams) => {
     const wait = waitOf(query);
@@ -111,19 +112,23 @@ function createHandler(
       const error = `protocol=${query.get('protocol')} must be an integer of at least ${PREVIOUS_PROTOCOL_VERSION}`;
       return respond(response, 400, { error });
     }
-    if (wait.after === null || waiting >= WAITING_MAX) {
+    // Proxies have their own share, so that they cannot crowd out the scheduler.
+    const proxy = query.get('proxy') ?? undefined;
+    const [share, max] =
+      proxy === undefined ? (['others', WAITING_MAX] as const) : (['proxies', PROXIES_MAX] as const);
+    if (wait.after === null || waiting[share] >= max) {
       return respond(response, 200, toProtocolVersion(supervisor.status(), clientProtocol));
     }
     const gone = new AbortController();
     request.once('close', () => gone.abort());
     response.once('close', () => gone.abort());
-    waiting += 1;
+    waiting[share] += 1;
     try {
       const signal = AbortSignal.any([gone.signal, closing]);
-      const next = await supervisor.waitStatus(wait.after, wait.waitMs, signal);
+      const next = await supervisor.waitStatus(wait.after, wait.waitMs, signal, proxy);
       respond(response, 200, toProtocolVersion(next, clientProtocol));
     } finally {
-      waiting -= 1;
+      waiting[share] -= 1;
     }
   };
 
