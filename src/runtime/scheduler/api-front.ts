@@ -1,4 +1,4 @@
-import type { Hono } from 'hono';
+import { Hono } from 'hono';
 import { collectDefaultMetrics } from 'prom-client';
 import { ArchiveError } from '../../backup/errors.ts';
 import type { Clock, Leadership, LeadershipTerm, Logger, StateStore } from '../../base/ports.ts';
@@ -15,6 +15,7 @@ import type { SchedulerConfig } from '../../framework/config.ts';
 import { SchedulerError } from '../../framework/scheduler-error.ts';
 import { createMetrics } from '../../framework/view/metrics.ts';
 import { publishedViewOf } from '../../framework/view/published-view.ts';
+import { DIAGNOSTICS_PATH } from '../../protocol/api/diagnostics.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
 import { sharedRead } from '../machine/shared-read.ts';
@@ -22,6 +23,7 @@ import type { ActiveScheduler } from './active-scheduler.ts';
 import type { ApiSecurity } from './api-security.ts';
 import { withGateway } from './gateway-route.ts';
 import type { ProgramOutputs } from './program-outputs.ts';
+import type { Monitoring } from './scheduler-monitoring.ts';
 
 /** Serves API requests. While this process is a standby, requests are forwarded to the active scheduler. */
 export interface ApiFront {
@@ -52,6 +54,7 @@ export interface ApiFrontOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly security: ApiSecurity;
+  readonly monitoring: Pick<Monitoring, 'warnings' | 'diagnostics'>;
   readonly store: Pick<StateStore, 'load' | 'append' | 'read'>;
   readonly build: string;
 }
@@ -79,10 +82,16 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
       liveness,
       scheduler: () => ({ url: baseUrl ?? '', elected: isElected, terms }),
     });
-  const standby = withUnavailablePage(
+  const forwarding = withUnavailablePage(
     createStandbyApi({ ...options, liveness, ownUrl: () => baseUrl, secureRelay: security.secureRelay }),
   );
   let api = apiOf(null);
+  // While no scheduler is active, a standby's own log is what a bug report needs.
+  const standby = new Hono<ApiEnvironment>()
+    .get(DIAGNOSTICS_PATH, ({ req, env }, next) =>
+      liveness().leader === null ? api.fetch(req.raw, env) : next(),
+    )
+    .route('/', forwarding);
 
   return {
     app: () => (isActive() ? api : standby),
@@ -109,7 +118,7 @@ function activeApiOf(
   options: ApiFrontOptions,
   front: Pick<ApiOptions, 'metrics' | 'liveness'> & { readonly scheduler: () => PublishedView['scheduler'] },
 ): Hono<ApiEnvironment> {
-  const { security, store, log } = options;
+  const { security, monitoring, store, log } = options;
   return createApi({
     view: () => {
       const snapshot = source?.scheduler()?.snapshot();
@@ -119,7 +128,11 @@ function activeApiOf(
         scheduler: front.scheduler(),
       });
       const drills = source.scheduler()?.drills.view();
-      return { ...view, drills, warnings: [...view.warnings, ...security.warnings()] };
+      return {
+        ...view,
+        drills,
+        warnings: [...view.warnings, ...monitoring.warnings(), ...security.warnings()],
+      };
     },
     offers: () => source?.scheduler()?.snapshot().offers ?? { summaries: [], explanations: [] },
     submit: async (command) => {
@@ -162,6 +175,7 @@ function activeApiOf(
     trust: security.trust,
     auditLog: async () => await store.read('audit'),
     programOutputs: options.programOutputs,
+    diagnostics: monitoring.diagnostics,
     logger: log,
   });
 }
