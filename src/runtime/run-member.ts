@@ -3,7 +3,7 @@ import { networkInterfaces } from 'node:os';
 import path from 'node:path';
 import * as z from 'zod';
 import { BUILD_ID, VERSION } from '../base/build.ts';
-import type { Clock } from '../base/ports.ts';
+import type { Clock, HttpTransport } from '../base/ports.ts';
 import { listenHosts } from '../etcd/arguments.ts';
 import { createLogin, type Login } from '../etcd/login.ts';
 import type { EtcdClient } from '../etcd/port.ts';
@@ -31,6 +31,7 @@ import { createLogger } from './log/logger.ts';
 import { createSystemClock } from './machine/clock.ts';
 import { fitConnections, readOpenFilesLimit } from './machine/open-files.ts';
 import { createProcesses } from './machine/processes.ts';
+import { createMemberReports, createRecentLogs } from './member/member-reports.ts';
 import { createPasswordHolder } from './password/member-password.ts';
 import { StartError } from './start-error.ts';
 
@@ -48,7 +49,11 @@ export async function runMember(options: {
   const { workDirectory, environment } = options;
   const launch = readLaunch(environment[LAUNCH_VARIABLE]);
   const schedulerKey = parsePublicOrderKey(launch.schedulerKey);
-  const log = createLogger({ level: 'info' }).child({ slot: launch.slot, task: launch.task });
+  const recent = createRecentLogs();
+  const log = createLogger({ level: 'info', onLine: recent.supervisor.add }).child({
+    slot: launch.slot,
+    task: launch.task,
+  });
   const openFilesMax = readOpenFilesLimit();
   assertEnoughFiles(openFilesMax);
   const clock = createSystemClock();
@@ -95,7 +100,10 @@ export async function runMember(options: {
     orphans: createOrphans(launch, volumePath, clock),
     etcd: async (url) => (await loadClients()).connect(url),
     log,
-    etcdLog: (line) => void process.stderr.write(`${line}\n`),
+    etcdLog: (line) => {
+      recent.etcd.add(line);
+      process.stderr.write(`${line}\n`);
+    },
     killSelf,
     build: `${VERSION}+${BUILD_ID}`,
     etcdVersion: version,
@@ -110,7 +118,9 @@ export async function runMember(options: {
   const running = supervisor.run(signal);
   try {
     const guard = createPortGuard(credentials, schedulerKey, clock);
-    const server = await serve(supervisor, running, { launch, hosts, connectionsMax, guard, log });
+    const http = async (): Promise<HttpTransport> => (await loadClients()).http;
+    const reports = createMemberReports({ launch, clock, status: () => supervisor.status(), http, recent });
+    const server = await serve(supervisor, running, { launch, hosts, connectionsMax, guard, reports, log });
     await running;
     await server?.close();
     stop.signal.throwIfAborted();
@@ -147,7 +157,7 @@ function createClientLoader(
   clock: Clock,
   credentials: FileCredentials,
   login: Login,
-): () => Promise<{ connect(url: string): EtcdClient }> {
+): () => Promise<{ connect(url: string): EtcdClient; readonly http: HttpTransport }> {
   const load = async () => {
     const [{ createEtcdClient }, { createConnector }] = await Promise.all([
       import('../etcd/client.ts'),
@@ -161,7 +171,7 @@ function createClientLoader(
       login.forget();
       return createEtcdClient(connector.etcd(url), clock, connector.http);
     };
-    return { connect };
+    return { connect, http: connector.http };
   };
   let loaded: ReturnType<typeof load> | null = null;
   return () => (loaded ??= load());
