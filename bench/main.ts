@@ -9,6 +9,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   repair: async () => (await import('./deploy-repair.ts')).repair,
   profile: async () => (await import('./deploy-repair.ts')).profile,
   offers: async () => (await import('./offers.ts')).offers,
+  pause: async () => (await import('./pause.ts')).pause,
   proxy: async () => (await import('./proxy.ts')).proxy,
   recovery: async () => (await import('./recovery.ts')).recoveryOf(sizesMib),
   undo: async () => (await import('./undo.ts')).undoOf(sizesMib),
