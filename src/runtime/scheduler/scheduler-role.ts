@@ -202,7 +202,7 @@ async function serve(
     clock,
     log: log.child({ part: 'api' }),
     security,
-    ...{ monitoring },
+    monitoring,
     store: state.store,
     programOutputs: parts.outputs.list,
     build: `${VERSION} (${BUILD_ID})`,

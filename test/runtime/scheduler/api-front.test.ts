@@ -35,6 +35,11 @@ async function start(): Promise<Process> {
   transports.push(transport);
   const front = createApiFront({
     programOutputs: () => [],
+    monitoring: {
+      warnings: () => [],
+      diagnostics: () =>
+        Promise.resolve({ versions: { url }, options: {}, log: [], members: [], missing: [] }),
+    },
     isElected: true,
     relay: transport.relay,
     clock,
@@ -105,6 +110,17 @@ describe('schedulers that share an election', () => {
     const next = await lead(b);
     expect((await fetch(`${a.url}/v1/artifacts/a.tar.gz`, { method: 'HEAD' })).status).toBe(200);
     await next.resign();
+  });
+
+  test('report their own diagnostics only while none is active', async () => {
+    const [a, b] = [await start(), await start()];
+    const headers = { authorization: 'Bearer secret' };
+    const ask = async (): Promise<unknown> =>
+      await (await fetch(`${b.url}/v1/diagnostics`, { headers })).json();
+    expect(await ask()).toMatchObject({ versions: { url: b.url } });
+    const term = await lead(a);
+    expect(await ask()).toMatchObject({ versions: { url: a.url } });
+    await term.resign();
   });
 
   test('abort a forwarded request when its client disconnects', async () => {
