@@ -6,11 +6,11 @@ import { readSmallFile } from '../src/runtime/machine/text-file.ts';
 import { parseAddresses } from './package/addresses.ts';
 import { checkOptions } from './package/check-options.ts';
 import { checkInputs, DEFAULT_SECRETS, makeSecrets } from './package/kubernetes-inputs.ts';
-import { nextSteps } from './package/next-steps.ts';
+import { nextSteps, publish, refuseSecondSecrets } from './package/next-steps.ts';
 import { parseOptionsFile } from './package/options-file.ts';
 import { writePackage } from './package/output.ts';
 
-const USAGE = `Usage: npm run package -- --assets URL [--image NAME] [--output DIR] [--kubernetes DIR [--secrets DIR]]
+const USAGE = `Usage: npm run package -- --assets URL [--image NAME] [--output DIR] [--kubernetes DIR [--secrets DIR]] [--publish]
        npm run package -- --check FILE
 
 Builds the DC/OS package. See docs/dcos.md and docs/kubernetes.md.
@@ -20,6 +20,8 @@ Builds the DC/OS package. See docs/dcos.md and docs/kubernetes.md.
   --output DIR      the output directory; default: .cache/package
   --kubernetes DIR  prepare Kubernetes too, from the programs in this directory
   --secrets DIR     the keys of Kubernetes, which are created if it does not exist; default: ~/${DEFAULT_SECRETS}
+  --publish         also push the image, and add the repository and the secrets to the attached DC/OS cluster;
+                    the output directory must be served at --assets
   --check FILE      build nothing, but check an options file for dcos package install`;
 
 try {
@@ -39,6 +41,7 @@ async function run(): Promise<string> {
       output: text,
       kubernetes: text,
       secrets: text,
+      publish: { type: 'boolean' },
       check: text,
       help: { type: 'boolean', short: 'h' },
     },
@@ -69,9 +72,12 @@ async function run(): Promise<string> {
     values.kubernetes === undefined
       ? null
       : await checkInputs(userPath(values.kubernetes), secrets, directory);
+  if (kubernetes !== null && values.publish === true) refuseSecondSecrets(secrets, process.env);
   if (kubernetes !== null) await makeSecrets(secrets);
   await writePackage(directory, addresses, kubernetes);
-  return nextSteps(directory, addresses, kubernetes);
+  return values.publish === true
+    ? publish(addresses, kubernetes, process.env)
+    : nextSteps(directory, addresses, kubernetes);
 }
 
 /** npm runs scripts in the project's root, and passes the user's working directory in INIT_CWD. */

@@ -1,3 +1,5 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import { quote } from '../../src/base/shell-quote.ts';
@@ -6,8 +8,16 @@ import { RUNTIME_PROGRAMS } from './kubernetes-files.ts';
 import { DEFAULT_SECRETS, type KubernetesInputs, storedSecrets } from './kubernetes-inputs.ts';
 import { REPOSITORY } from './universe-files.ts';
 
+/* The steps between the build and `dcos package install`. They are printed, or run with --publish. */
+
 /** Cosmos rejects a repository that is served as application/json. */
 const REPOSITORY_TYPE = 'application/vnd.dcos.universe.repo+json;charset=utf-8;version=v4';
+
+interface Step {
+  readonly command: string;
+  /** A command that succeeds if the step is not needed. */
+  readonly unless?: string;
+}
 
 /** Tells the user how to publish and install what was built. */
 export function nextSteps(
@@ -15,64 +25,102 @@ export function nextSteps(
   { url, image }: Addresses,
   kubernetes: KubernetesInputs | null = null,
 ): string {
-  const repository = new URL(`${url}/${REPOSITORY}`);
-  const addRepository = `dcos package repo add --index=0 etcd-mesos ${repository.href}`;
+  const [push] = imageSteps(image);
+  const imageStep =
+    push === undefined
+      ? `Check that the agents can pull ${image}.`
+      : `Build and push the image, in Docker's own format, because Mesos cannot pull an OCI image or an index.
+   To use another registry, run this command again with --image.
+     ${push.command}`;
   return `Wrote the package to ${directory}
 
-1. ${imageStep(image)}
+1. ${imageStep}
 
 2. Publish the directory at ${url}/. DC/OS needs a special Content-Type for ${REPOSITORY}.
    With nginx:
-     location = ${repository.pathname} { types {} default_type "${REPOSITORY_TYPE}"; }
+     location = ${new URL(`${url}/${REPOSITORY}`).pathname} { types {} default_type "${REPOSITORY_TYPE}"; }
    With S3:
      aws s3 cp --recursive ${quote(directory)} s3://BUCKET/PREFIX/
      aws s3 cp ${quote(path.join(directory, REPOSITORY))} s3://BUCKET/PREFIX/ --content-type "${REPOSITORY_TYPE}"
 
-${kubernetes === null ? etcdSteps(addRepository) : kubernetesSteps(addRepository, kubernetes)}
-`;
+3. Prepare the cluster. If the directory is already served, --publish does steps 1 and 3 for you.
+     ${clusterSteps(url, kubernetes)
+       .map(({ command }) => command)
+       .join('\n     ')}
+
+4. ${installSteps(kubernetes)}`;
 }
 
-function imageStep(image: string): string {
+/** Runs the steps against the attached cluster, and returns what is left to do. It is safe to repeat. */
+export function publish(
+  { url, image }: Addresses,
+  kubernetes: KubernetesInputs | null,
+  env: NodeJS.ProcessEnv,
+): string {
+  for (const { command, unless } of [...imageSteps(image), ...clusterSteps(url, kubernetes)]) {
+    const isNeeded = unless === undefined || !succeeds(unless, env, 'ignore');
+    process.stderr.write(`${isNeeded ? 'running' : 'skipping'}: ${command}\n`);
+    if (isNeeded && !succeeds(command, env, 'inherit')) {
+      throw new Error(
+        'That command has failed. Correct it and repeat, or leave out --publish to see all steps.',
+      );
+    }
+  }
+  return installSteps(kubernetes);
+}
+
+/** New secrets would not match those that the cluster already has. */
+export function refuseSecondSecrets(secrets: string, env: NodeJS.ProcessEnv): void {
+  if (existsSync(secrets) || !succeeds('dcos security secrets get kubernetes/ca-crt', env, 'ignore')) return;
+  throw new Error(
+    `the cluster already has secrets for Kubernetes, but ${secrets} does not exist; set --secrets to their directory`,
+  );
+}
+
+function succeeds(command: string, env: NodeJS.ProcessEnv, stdio: 'ignore' | 'inherit'): boolean {
+  const cwd = path.resolve(import.meta.dirname, '../..');
+  return spawnSync('sh', ['-c', command], { cwd, env, stdio }).status === 0;
+}
+
+function imageSteps(image: string): readonly Step[] {
+  const command = `docker buildx build --file docker/Dockerfile --platform linux/amd64 --provenance=false --sbom=false \\
+       --output type=image,name=${image},oci-mediatypes=false,push=true .`;
   // A digest names an image that is already built, and cannot be used as a tag.
-  if (image.includes('@')) return `Check that the agents can pull ${image}.`;
-  const output = `type=image,name=${image},oci-mediatypes=false,push=true`;
-  return `Build and push the image, in Docker's own format, because Mesos cannot pull an OCI image or an index.
-   To use another registry, run this command again with --image.
-     docker buildx build --file docker/Dockerfile --platform linux/amd64 --provenance=false --sbom=false \\
-       --output ${output} .`;
+  return image.includes('@') ? [] : [{ command }];
 }
 
-function etcdSteps(addRepository: string): string {
-  return `3. Install the package.
-     ${addRepository}
-     dcos package install etcd
-   On macOS and Windows, add --app, because the dcos etcd command exists only for Linux.
-
-To prepare Kubernetes too, add --kubernetes. See docs/kubernetes.md.`;
-}
-
-function kubernetesSteps(addRepository: string, { secrets, extras }: KubernetesInputs): string {
-  const isDefault = secrets === path.join(homedir(), DEFAULT_SECRETS);
-  const setup = [
-    addRepository,
-    ...(isDefault ? [] : [`dcos config set kubectl.kubeconfig ${quote(path.join(secrets, 'admin.yaml'))}`]),
-    ...storedSecrets(secrets).map(
-      ({ name, file }) => `dcos security secrets create --file ${quote(file)} ${name}`,
-    ),
+function clusterSteps(url: string, kubernetes: KubernetesInputs | null): readonly Step[] {
+  const repository = {
+    command: `dcos package repo add --index=0 etcd-mesos ${quote(`${url}/${REPOSITORY}`)}`,
+    unless: `dcos package repo list | grep -xF ${quote(`etcd-mesos: ${url}/${REPOSITORY}`)}`,
+  };
+  if (kubernetes === null) return [repository];
+  const { secrets } = kubernetes;
+  const setting = {
+    command: `dcos config set kubectl.kubeconfig ${quote(path.join(secrets, 'admin.yaml'))}`,
+  };
+  return [
+    repository,
+    ...(secrets === path.join(homedir(), DEFAULT_SECRETS) ? [] : [setting]),
+    ...storedSecrets(secrets).map(({ name, file }) => ({
+      command: `dcos security secrets create --file ${quote(file)} ${name}`,
+      unless: `dcos --version | grep -x dcos.variant=open || dcos security secrets get ${name}`,
+    })),
   ];
-  const onAgents = RUNTIME_PROGRAMS.filter((name) => !extras.includes(name));
-  const note =
-    onAgents.length === 0
-      ? ''
-      : `\nThe nodes' agents need these programs, unless you add them to --kubernetes: ${onAgents.join(', ')}.`;
-  return `3. Give DC/OS the repository and the secrets. Without a secret store, see docs/kubernetes.md.
-     ${setup.join('\n     ')}
+}
 
-4. Install the packages.
-     dcos package install etcd
+function installSteps(kubernetes: KubernetesInputs | null): string {
+  const etcd = `Install. On macOS and Windows, add --app, because the subcommands exist only for Linux.
+     dcos package install etcd`;
+  if (kubernetes === null)
+    return `${etcd}\n\nTo prepare Kubernetes too, add --kubernetes. See docs/kubernetes.md.\n`;
+  const onAgents = RUNTIME_PROGRAMS.filter((name) => !kubernetes.extras.includes(name)).join(', ');
+  return `${etcd}
      dcos package install kubernetes
      dcos package install kubernetes-node
      dcos kubectl get nodes
 
-Keep a copy of ${secrets}. The backups of etcd do not include it.${note}`;
+Keep a copy of ${kubernetes.secrets}. The backups of etcd do not include it.
+Open source DC/OS has no secret store. There, first follow "Secrets" in docs/kubernetes.md.
+${onAgents && `The nodes' agents need these programs, unless you add them to --kubernetes: ${onAgents}.\n`}`;
 }
