@@ -128,6 +128,14 @@ test('a notice ends when it is withdrawn or too old, and a new supervisor may us
   expect(held()).toBe('');
 });
 
+test('a notice that arrives together with the new term makes no change planned', () => {
+  const { report, held, newLeaders, pass } = world();
+  report('a', 3, 'follower', { handover: 1 });
+  pass(SETTLE_MS);
+  report('a', 3, 'follower', { handover: 1 });
+  expect([held(), newLeaders]).toEqual(['', ['unplanned']]);
+});
+
 test('a member of another cluster can neither hold requests nor end them', () => {
   const { report, held, newLeaders } = world();
   report('c', 9, 'leader', { cluster: 'theirs', clusterId: 'other', handover: 1 });

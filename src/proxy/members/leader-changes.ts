@@ -28,12 +28,13 @@ export class LeaderChanges implements Leadership {
   note(member: KnownMember, nowMs: number): 'planned' | 'unplanned' | null {
     const report = latestReport(member);
     const { raft = null, handover: id = null } = report ?? {};
-    const known = this.#handover;
-    if (id !== null && (known?.member !== member || known.id !== id))
-      this.#handover = { member, id, atMs: nowMs };
-    else if (known?.member === member) known.id = id;
     const change = raft !== null && raft.term > (this.#term ?? -1n) ? this.#begin(raft.term, nowMs) : null;
-    if (raft?.role === 'leader' && raft.term === this.#term) this.#leader ??= member;
+    const isLeader = raft?.role === 'leader' && raft.term === this.#term;
+    if (isLeader) this.#leader ??= member;
+    const known = this.#handover?.member === member ? this.#handover : null;
+    if (known !== null && known.id !== id) known.id = null;
+    // A notice that arrives after the transfer has prevented nothing.
+    if (isLeader && id !== null && known?.id !== id) this.#handover = { member, id, atMs: nowMs };
     if (member === this.#leader)
       this.#lostAtMs = hasStoppedLeading(member) ? (this.#lostAtMs ?? nowMs) : null;
     if (member === this.#deposed && (raft === null ? report?.health === 'quorum' : !this.#isBehind(report)))
