@@ -41,6 +41,7 @@ describe('the project', () => {
       'e2e',
       'kubernetes',
       'manual',
+      'monitoring',
       'package',
       'production',
       'operations',
