@@ -539,6 +539,7 @@ export function createWorld(options: WorldOptions): World {
     if (record.rollout !== null || isBehind()) found.push('an update is not finished');
     found.push(...recoveryLeftovers(record, members));
     found.push(...archiverProblems(snapshot?.archive ?? null));
+    if (snapshot?.mesos.subscribed !== true) found.push('the scheduler is not subscribed');
     // After an adoption, the record may be missing a seat, so the scheduler keeps inspecting offers for a while.
     const isAdopted = record.epoch.source.kind === 'adopted';
     if (snapshot?.mesos.suppressed !== true && !isAdopted)
