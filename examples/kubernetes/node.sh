@@ -22,6 +22,11 @@ read -ra kubelet_args <<<"${KUBE_KUBELET_ARGS:-}"
 read -ra proxy_args <<<"${KUBE_PROXY_ARGS:-}"
 identity=/var/lib/kubelet/pki/kubelet-client-current.pem
 route_mark=171
+# The node's programs reach kube-apiserver at this address, wherever it runs. A restart of the kubelet would do too, but
+# it makes pods unready for a moment. A single given address, such as a load balancer's, is used as it is.
+alias=169.254.171.1
+server=$alias:443
+[[ ! $servers =~ ^[^,]+$ ]] || server=$servers
 # Mesos fetches programs into the sandbox, and unpacks containerd's archive into bin/.
 PATH=$PWD:$PWD/bin:$PATH:/usr/sbin:/sbin
 
@@ -76,34 +81,36 @@ clean_up() {
     "$tables-save" | awk '
       /^\*/ { print; flush = remove = "" }
       /^:KUBE-/ { chain = substr($1, 2) }
-      /^-A/ && $2 !~ /^KUBE-/ && / -j KUBE-|kubernetes-node/ { $1 = "-D"; print; if ($NF ~ /^CNI-DN-/) chain = $NF }
+      /^-A/ && $2 !~ /^KUBE-/ && / -j KUBE-|kubernetes-node/ { sub(/^-A/, "-D"); print; if ($NF ~ /^CNI-DN-/) chain = $NF }
       chain { flush = flush "-F " chain "\n"; remove = remove "-X " chain "\n"; chain = "" }
       /^COMMIT/ { print flush remove $0 }' | "$tables-restore" --wait --noflush || say "some $tables rules remain"
   done
   ip route flush proto "$route_mark" 2>/dev/null || true
-  while IFS=: read -r _ _ group; do
+  [ ! -e "$state/cgroups" ] || while IFS=: read -r _ _ group; do
     [ ! -d "$group" ] || find "$group" -depth -type d -delete || say "the cgroup $group remains"
   done <"$state/cgroups"
   rm -rf --one-file-system -- "$state"
 }
 
 outside() {
-  [ "$EUID" = 0 ] || fail 'a node must run as root'
   [ -n "$masters$servers" ] || fail 'set KUBE_MESOS_MASTER or KUBE_API_SERVERS, to find the control plane'
   [[ $masters != *zk://* ]] || fail 'KUBE_MESOS_MASTER takes the masters as HOST:PORT, not a zk:// address'
+  [[ $servers, =~ ^(,|([A-Za-z0-9.-]+:[0-9]+,)+)$ ]] || fail 'KUBE_API_SERVERS takes HOST:PORT, or several with commas between'
   [[ $network =~ ^(routes|plugin)$ ]] || fail "KUBE_POD_NETWORK is \"$network\", but must be routes or plugin"
   for file in ca.crt bootstrap.pem; do
     grep -qsI -e '-----BEGIN' "$secrets/$file" ||
       fail "$secrets/$file is missing, unreadable or not in PEM format. make-secrets.sh writes it into node/."
   done
+  [ "$EUID" = 0 ] || fail 'a node must run as root'
   for program in kubelet kube-proxy containerd containerd-shim-runc-v2 ctr runc curl jq ip iptables flock setpriv unshare; do
     command -v "$program" >/dev/null || fail "$program is neither in $PWD nor in PATH"
   done
-  plugins=()
+  folders=$PWD:/opt/cni/bin:/usr/lib/cni:/usr/libexec/cni
   for plugin in ptp host-local loopback portmap; do
-    plugins+=("$(PATH=$PWD:/opt/cni/bin:/usr/lib/cni:/usr/libexec/cni command -v "$plugin")") ||
-      fail "the CNI plugin $plugin is not in $PWD, /opt/cni/bin, /usr/lib/cni or /usr/libexec/cni"
+    PATH=$folders command -v "$plugin" >/dev/null || fail "the CNI plugin $plugin is in none of $folders"
   done
+  # Other network plugins call the last four.
+  mapfile -t plugins < <(PATH=$folders command -v ptp host-local loopback portmap bridge bandwidth firewall tuning)
   labels={}
   if [ -n "$masters" ] && [ -n "${MESOS_SLAVE_ID:-}" ]; then
     labels=$(agent_labels) || fail "cannot read the attributes of the agent $MESOS_SLAVE_ID from $masters"
@@ -113,11 +120,11 @@ outside() {
   exec 9>"$home/lock"
   flock --wait 30 9 || fail "another node is running in $home"
   clean_up
-  ! iptables --wait -t nat -S KUBE-SERVICES &>/dev/null || fail 'this host has the firewall rules of another kube-proxy'
+  ! iptables --wait -t nat -S KUBE-SERVICES &>/dev/null ||
+    fail 'this host has the firewall rules of another Kubernetes node, or of a killed one with another KUBE_NODE_DIR'
+  mkdir -m 700 "$state"
   trap clean_up EXIT
   trap ': >"$state/stop"' TERM INT HUP
-  mkdir -m 700 "$state"
-  : >"$state/cgroups"
   printf '%s\n' "$labels" >"$state/labels.json"
   install -D --target-directory="$state/opt/cni/bin" "${plugins[@]}"
   make_cgroups
@@ -195,7 +202,7 @@ END
   ln -s "$secrets/ca.crt" "$secrets/bootstrap.pem" "$state"
 }
 
-# kubeconfig FILE CERTIFICATE writes a kubeconfig for the current server, and prints its path.
+# kubeconfig FILE CERTIFICATE
 kubeconfig() {
   cat >"$state/$1" <<END
 apiVersion: v1
@@ -205,40 +212,47 @@ contexts: [{ name: node, context: { cluster: node, user: node } }]
 clusters: [{ name: node, cluster: { server: "https://$server", tls-server-name: kubernetes, certificate-authority: ca.crt } }]
 users: [{ name: node, user: { client-certificate: $2, client-key: $2 } }]
 END
-  echo "$state/$1"
 }
 
-# keep_running PROGRAM ARGUMENT... starts the program unless it is running. Pods outlive a restart of any of them.
+# keep_running PROGRAM starts it unless it is running. Pods outlive a restart of each of the programs.
 keep_running() {
-  ! kill -0 "${pids[$1]:-}" 2>/dev/null || return 0
+  if [ -e "$state/stop" ] || kill -0 "${pids[$1]:-}" 2>/dev/null; then return; fi
   say "starting $1"
-  "$@" 9>&- &
+  "run_$1" 9>&- &
   pids[$1]=$!
 }
 
-start_containerd() {
-  keep_running containerd --config="$state/containerd.toml" --log-level=warn
-  while [ ${#images[@]} -gt 0 ]; do
-    ctr --namespace=k8s.io images import "${images[0]}" >&2 || [ -e "$state/stop" ] || fail "cannot import ${images[0]}"
-    images=("${images[@]:1}")
-  done
-}
+run_containerd() { exec containerd --config="$state/containerd.toml" --log-level=warn; }
 
-start_kubernetes() {
-  keep_running kubelet --config="$state/kubelet.yaml" --hostname-override="$name" --node-ip="$address" \
-    --bootstrap-kubeconfig="$(kubeconfig bootstrap.conf bootstrap.pem)" --kubeconfig="$(kubeconfig kubelet.conf "$identity")" \
+run_kubelet() {
+  # While it waits for its first certificate, the kubelet replaces kubelet.conf with one that lacks the server's name.
+  kubeconfig kubelet.conf "$identity"
+  kubeconfig bootstrap.conf bootstrap.pem
+  exec kubelet --config="$state/kubelet.yaml" --hostname-override="$name" --node-ip="$address" \
+    --kubeconfig="$state/kubelet.conf" --bootstrap-kubeconfig="$state/bootstrap.conf" \
     --node-labels="$(jq -r 'to_entries | map("\(.key)=\(.value)") | join(",")' "$state/labels.json")" \
     --node-labels="${KUBE_NODE_LABELS:-}" "${kubelet_args[@]}"
-  # With these flags, kube-proxy changes no kernel setting and opens no port of its own.
-  [ -z "$uid" ] || keep_running kube-proxy --kubeconfig="$(kubeconfig proxy.conf "$identity")" --hostname-override="$name" \
-    --proxy-mode=iptables --iptables-localhost-nodeports=false --conntrack-max-per-core=0 \
-    --conntrack-tcp-timeout-established=0 --conntrack-tcp-timeout-close-wait=0 --healthz-bind-address= \
-    --metrics-bind-address= --oom-score-adj="$(cat /proc/self/oom_score_adj)" "${proxy_args[@]}"
+}
+
+# With these flags, kube-proxy changes no kernel setting and opens no port of its own.
+run_kube-proxy() {
+  kubeconfig proxy.conf "$identity"
+  exec kube-proxy --kubeconfig="$state/proxy.conf" --hostname-override="$name" --proxy-mode=iptables \
+    --iptables-localhost-nodeports=false --conntrack-max-per-core=0 --conntrack-tcp-timeout-established=0 \
+    --conntrack-tcp-timeout-close-wait=0 --healthz-bind-address= --metrics-bind-address= \
+    --oom-score-adj="$(cat /proc/self/oom_score_adj)" "${proxy_args[@]}"
+}
+
+# set_rules TABLE HOOK RULE... replaces the node's firewall rules at this hook.
+set_rules() {
+  local chain=KUBE-MESOS-$2
+  printf '%s\n' "*$1" ":$chain -" "${@:3}" COMMIT | sed "s/^-/-A $chain -/" | iptables-restore --wait --noflush &&
+    { iptables --wait -t "$1" -C "$2" -j "$chain" 2>/dev/null || iptables --wait -t "$1" -A "$2" -j "$chain"; }
 }
 
 # Prints the places where kube-apiserver may be. Marathon names a task after the reversed ID of its app.
 candidates() {
-  echo "${servers//,/ }"
+  [ -z "$servers" ] || { echo "${servers//,/ }" && return; }
   # shellcheck disable=SC2016
   ask_master -r --arg app "${KUBE_CONTROL_PLANE_APP:-kubernetes}" '.slaves as $agents | .frameworks[].tasks[]
     | select(.state == "TASK_RUNNING" and .name == ($app | split("/") - [""] | reverse | join(".")))
@@ -246,20 +260,25 @@ candidates() {
     | $agents[] | select(.id == $id) | "\((.pid | sub(".*@"; "") | sub(":[0-9]+$"; "")), .hostname):\($port)"'
 }
 
-is_ready() { ask_api "$1" "$secrets/bootstrap.pem" /readyz --output /dev/null; }
+# Prints both ends of the connection if kube-apiserver is ready at HOST:PORT.
+probe() {
+  ask_api "$1" "$secrets/bootstrap.pem" /readyz --output /dev/null --write-out '%{local_ip} %{remote_ip} %{remote_port}' "${@:2}"
+}
 
-# Moves to another kube-apiserver if the current one is not ready. Fails if none is ready.
+# Points the alias at a kube-apiserver that is ready, and resets the connections to others. Fails if none is ready.
 follow_control_plane() {
-  [ -n "$server" ] && is_ready "$server" && return
+  probe "$server" >/dev/null && return
   places=$(candidates | xargs)
   for place in $places; do
-    is_ready "$place" || continue
+    ends=$(probe "$place" --ipv4) || continue
     [ "$place" != "$server" ] || return 0
-    server=$place
-    say "the control plane is at $server"
-    kill -KILL "${pids[kubelet]:-}" "${pids[kube-proxy]:-}" 2>/dev/null || true
-    wait "${pids[kubelet]:-}" "${pids[kube-proxy]:-}" 2>/dev/null || true
-    return 0
+    read -r from ip port <<<"$ends"
+    say "the control plane is at $place"
+    ip route replace "$alias" dev lo src "$from" proto "$route_mark" &&
+      set_rules nat OUTPUT "-p tcp -d $alias -j DNAT --to-destination $ip:$port" &&
+      set_rules filter OUTPUT "-p tcp -d $ip --dport $port -j RETURN" \
+        "-p tcp -m conntrack --ctorigdst $alias --ctdir ORIGINAL -j REJECT --reject-with tcp-reset"
+    return
   done
   say "no kube-apiserver is ready and has a certificate from our CA; tried: ${places:-nothing, none is running}"
   return 1
@@ -275,9 +294,9 @@ update_labels() {
 
 # route_pods reads lines of NODE POD_RANGE ADDRESS. Pods reach each other directly, and all else through their host's address.
 route_pods() {
-  local own='' ranges=() peer range via
+  local own='' direct=() peer range via
   while read -r peer range via; do
-    ranges+=("$range")
+    direct+=("-d $range -j RETURN")
     if [ "$peer" = "$name" ]; then
       own=$range
       mtu=$(cat "/sys/class/net/$(ip -o address show to "$via" | awk '{ print $2; exit }')/mtu") || mtu=1500
@@ -285,34 +304,21 @@ route_pods() {
       ip route replace "$range" via "$via" proto "$route_mark" || say "pods on $peer are out of reach: $via is in another network"
     fi
   done
-  for range in $(ip route show proto "$route_mark" | cut -d ' ' -f 1); do
-    [[ " ${ranges[*]} " == *" $range "* ]] || ip route delete "$range" proto "$route_mark"
+  for range in $(ip route show proto "$route_mark" scope global | cut -d ' ' -f 1); do
+    [[ ${direct[*]} == *" $range "* ]] || ip route delete "$range" proto "$route_mark"
   done
   [ -n "$own" ] || return 0
-  iptables-restore --wait --noflush <<END || return
-*filter
-:KUBE-MESOS -
--A KUBE-MESOS -s $own -j ACCEPT
--A KUBE-MESOS -d $own -j ACCEPT
-COMMIT
-*nat
-:KUBE-MESOS -
-$(printf -- '-A KUBE-MESOS -d %s -j RETURN\n' "${ranges[@]}")
--A KUBE-MESOS -s $own -j MASQUERADE
-COMMIT
-END
-  for hook in filter:FORWARD nat:POSTROUTING; do
-    iptables --wait -t "${hook%:*}" -C "${hook#*:}" -j KUBE-MESOS 2>/dev/null ||
-      iptables --wait -t "${hook%:*}" -A "${hook#*:}" -j KUBE-MESOS || return
-  done
-  cat >"$state/etc/cni/net.d/.new" <<END && mv "$state/etc/cni/net.d/"{.new,10-kubernetes-node.conflist}
+  # Docker makes a host drop what it should forward.
+  set_rules filter FORWARD "-s $own -j ACCEPT" "-d $own -j ACCEPT" || return
+  set_rules nat POSTROUTING "${direct[@]}" "-s $own -j MASQUERADE" || return
+  [ -e /etc/cni/net.d/10-kubernetes-node.conflist ] || cat >/etc/cni/net.d/10-kubernetes-node.conflist <<END
 { "cniVersion": "0.4.0", "name": "kubernetes-node", "plugins": [
   { "type": "ptp", "mtu": $mtu, "ipam": { "type": "host-local", "subnet": "$own", "routes": [{ "dst": "0.0.0.0/0" }] } },
   { "type": "portmap", "capabilities": { "portMappings": true } } ] }
 END
 }
 
-host_network() { ip route show proto "$route_mark" && iptables --wait -t nat -S KUBE-MESOS 2>&1; }
+host_network() { ip route show proto "$route_mark" && iptables --wait -t nat -S KUBE-MESOS-POSTROUTING 2>&1; }
 
 follow_nodes() {
   nodes=$(ask_api "$server" "$identity" /api/v1/nodes) || return
@@ -328,17 +334,18 @@ follow_nodes() {
 
 inside() {
   declare -A pids
-  server='' uid='' routed=''
-  shopt -s nullglob
-  images=(./*.image)
+  found='' uid='' routed=''
   mount_private_view
   write_configs
   echo 1 >/proc/sys/net/ipv4/ip_forward
+  keep_running containerd
+  for image in ./*.image; do
+    [ ! -e "$image" ] || ctr --namespace=k8s.io --connect-timeout=2m images import "$image" || fail "cannot import $image"
+  done
   until [ -e "$state/stop" ]; do
     # Mesos sends SIGTERM to every process of a task, so any command may fail here.
-    start_containerd || true
-    { follow_control_plane && follow_nodes; } || true
-    [ -z "$server" ] || [ -e "$state/stop" ] || start_kubernetes || true
+    { follow_control_plane && found=yes && follow_nodes; } || true
+    for program in containerd ${found:+kubelet} ${uid:+kube-proxy}; do keep_running "$program"; done
     for _ in 1 2 3; do [ -e "$state/stop" ] || sleep 1 || true; done
   done
   kill -TERM -1 || true
