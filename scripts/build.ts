@@ -3,14 +3,14 @@ import { createHash } from 'node:crypto';
 import { chmod, constants, copyFile, glob, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { machine } from 'node:os';
 import path from 'node:path';
-import { build } from 'esbuild';
+import { type BuildOptions, build, type Plugin } from 'esbuild';
 import { VERSION } from '../src/base/build.ts';
 import { SECCOMP_SHIMS } from '../src/runtime/artifact/seccomp-shim.ts';
 import { BUNDLE } from './bundle.ts';
 import { bundledLicenses } from './bundle-licenses.ts';
 
 /*
- * Bundles src/ into dist/: `etcd-mesos.js` with a chunk for each command, source maps, Node.js, the seccomp shims
+ * Bundles src/ into dist/: `etcd-mesos.js` with chunks for the commands, source maps, Node.js, the seccomp shims
  * and the launcher `etcd-mesos`. dist/ needs no node_modules, so that it also runs in a sandbox and in an image.
  *
  *     node scripts/build.ts [--force]      does nothing if dist/ was built from these sources, unless --force is given
@@ -26,8 +26,33 @@ const LAUNCHER = 'src/cli/launcher.sh';
 /** The files that determine the content of dist/. */
 const SOURCES = ['src/**/*.ts', LAUNCHER, 'package-lock.json', 'scripts/build.ts', 'scripts/bundle*.ts'];
 
-/** These commands must start quickly, so the build precompiles their code. */
-const PRECOMPILED = ['run-member', 'scheduler'];
+const ENTRY = 'src/cli/etcd-mesos.ts';
+/** The entry imports one of two programs, which are bundled separately. */
+const separatePrograms: Plugin = {
+  name: 'separate-programs',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^\.\/(main|supervisor)\.ts$/ }, ({ path: file, importer }) =>
+      importer === path.join(root, ENTRY)
+        ? { path: `./chunks/${path.basename(file, '.ts')}.js`, external: true }
+        : null,
+    );
+  },
+};
+/** Code that is shared with the commands gets split into many small chunks, and each of them slows down the start. */
+const BUNDLES: readonly BuildOptions[] = [
+  {
+    entryPoints: { 'etcd-mesos': ENTRY, 'health-check': 'src/cli/health-check.ts' },
+    splitting: false,
+    plugins: [...BUNDLE.plugins, separatePrograms],
+  },
+  { entryPoints: { 'chunks/main': 'src/cli/main.ts' }, chunkNames: 'chunks/[name]-[hash]' },
+  {
+    entryPoints: { 'chunks/supervisor': 'src/cli/supervisor.ts' },
+    chunkNames: 'chunks/supervisor-[name]-[hash]',
+    minifyWhitespace: true,
+    lineLimit: 200,
+  },
+];
 
 const id = await buildId();
 const isCurrent = (await readBuildId()) === id && !process.argv.includes('--force');
@@ -39,22 +64,25 @@ if (!isCurrent) {
     // esbuild has already printed the error.
     process.exit(1);
   }
-  for (const command of PRECOMPILED) precompile(command);
+  precompileScheduler();
 }
 
 async function bundle(): Promise<void> {
-  const { metafile } = await build({
-    ...BUNDLE,
-    absWorkingDir: root,
-    entryPoints: { 'etcd-mesos': 'src/cli/etcd-mesos.ts', 'health-check': 'src/cli/health-check.ts' },
-    outdir: freshDirectory,
-    chunkNames: 'chunks/[name]-[hash]',
-    metafile: true,
-    sourcemap: true,
-    sourcesContent: false,
-    define: { __ETCD_MESOS_BUILD__: JSON.stringify(id) },
-  });
-  const licenses = await bundledLicenses(root, Object.keys(metafile.inputs));
+  const inputs: string[] = [];
+  for (const options of BUNDLES) {
+    const { metafile } = await build({
+      ...BUNDLE,
+      ...options,
+      absWorkingDir: root,
+      outdir: freshDirectory,
+      metafile: true,
+      sourcemap: true,
+      sourcesContent: false,
+      define: { __ETCD_MESOS_BUILD__: JSON.stringify(id) },
+    });
+    inputs.push(...Object.keys(metafile.inputs));
+  }
+  const licenses = await bundledLicenses(root, inputs);
   await writeFile(path.join(freshDirectory, 'packages.LEGAL.txt'), licenses);
   const launcher = path.join(freshDirectory, 'etcd-mesos');
   await copyFile(path.join(root, LAUNCHER), launcher);
@@ -104,11 +132,11 @@ async function readBuildId(): Promise<string | null> {
 }
 
 /**
- * Fills Node's compile cache by running a command without options or environment variables. The command loads all its
- * code and exits with a usage error. Node writes the cache on exit.
+ * Fills Node's compile cache by running the scheduler without options or environment variables. It loads all its code
+ * and exits with a usage error. Node writes the cache on exit. The first supervisor writes a better cache by itself.
  */
-function precompile(command: string): void {
-  spawnSync(process.execPath, [path.join(outputDirectory, 'etcd-mesos.js'), command], {
+function precompileScheduler(): void {
+  spawnSync(process.execPath, [path.join(outputDirectory, 'etcd-mesos.js'), 'scheduler'], {
     env: {},
     stdio: 'ignore',
     timeout: 30_000,

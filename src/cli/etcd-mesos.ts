@@ -22,4 +22,5 @@ enterSandbox();
 if (BUILD_ID !== 'source' && (major > 24 || (major === 24 && minor >= 12))) {
   module.enableCompileCache({ directory: join(import.meta.dirname, '.compile-cache'), portable: true });
 }
-await import('./main.ts');
+if (process.argv.length === 3 && process.argv[2] === 'run-member') await import('./supervisor.ts');
+else await import('./main.ts');

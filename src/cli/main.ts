@@ -3,6 +3,7 @@ import { BUILD_ID, VERSION } from '../base/build.ts';
 import { printable } from '../base/printable-text.ts';
 import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 import { COMMANDS, DCOS_COMMANDS } from './commands.ts';
+import { fail, surviveLostOutput } from './fatal-errors.ts';
 import { normalizeBooleanFlags } from './switches.ts';
 
 /** `dcos/launcher.sh` passes this as the first argument. */
@@ -51,30 +52,4 @@ async function main(args: readonly string[]): Promise<void> {
     if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;
     else await fail(error);
   }
-}
-
-/**
- * Lets a command finish even if stdout is unwritable. The command then exits with an error unless `isService` is set.
- */
-function surviveLostOutput(isService: boolean): void {
-  process.stderr.on('error', () => undefined);
-  process.stdout.on('error', (cause: NodeJS.ErrnoException) => {
-    // It is not an error if a reader such as `head` closes the pipe early.
-    if (isService || cause.code === 'EPIPE') return;
-    process.removeAllListeners('beforeExit').once('beforeExit', () => void failForLostOutput(cause));
-  });
-}
-
-async function failForLostOutput(cause: unknown): Promise<never> {
-  const { OutputError } = await import('./failure.ts');
-  return await fail(new OutputError(cause));
-}
-
-/** Reports the error and exits, even if timers or connections are still open. */
-async function fail(error: unknown): Promise<never> {
-  // The import fails if the program was deleted while it ran, for example together with a member's volume.
-  const failure = await import('./failure.ts').catch(() => null);
-  if (failure !== null) process.exit(await failure.reportFailure(error));
-  process.stderr.write(`etcd-mesos: ${printable(String(error))}\n`);
-  process.exit(1);
 }
