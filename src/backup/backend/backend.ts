@@ -62,6 +62,10 @@ export interface EtcdBackend {
   members(): Promise<readonly StoredMember[]>;
   alarms(): Promise<readonly StoredAlarm[]>;
 }
+/** What it takes to read all records in order. */
+export interface ScannedBackend extends Pick<EtcdBackend, 'revision' | 'compactRevision'> {
+  readonly keys: Pick<BoltBucket, 'scan'>;
+}
 export interface StoredLease {
   readonly id: bigint;
   /** The granted TTL. A restore resets the lease to this full TTL. */

@@ -1,6 +1,6 @@
-import { BUCKETS, type EtcdBackend } from './backend.ts';
+import { BUCKETS, type ScannedBackend } from './backend.ts';
 import { BackendError } from './backend-error.ts';
-import { crc32c } from './crc32c.ts';
+import { crc32c, crc32cOfRange } from './crc32c.ts';
 import { checkRevisionKey, firstKeyOf } from './revision-key.ts';
 import { type Survivors, survivorsOf } from './survivors.ts';
 
@@ -20,7 +20,7 @@ export interface HashKv {
  * compaction revision is both the default and the minimum.
  */
 export async function hashKv(
-  backend: EtcdBackend,
+  backend: ScannedBackend,
   at: { readonly revision?: bigint; readonly compactRevision?: bigint } = {},
 ): Promise<HashKv> {
   const { revision = backend.revision, compactRevision = backend.compactRevision } = at;
@@ -42,16 +42,16 @@ export async function hashKv(
   let hash = crc32c(BUCKETS.key);
   let ordinal = 0;
   const [compactEnd, end] = [firstKeyOf(asked + 1n), firstKeyOf(revision + 1n)];
-  for await (const leaf of backend.keys.leaves()) {
+  for await (const leaf of backend.keys.scan()) {
     const [compacted, all] = [leaf.indexFrom(compactEnd), leaf.indexFrom(end)];
     for (let index = 0; index < all; index += 1) {
-      const key = leaf.key(index);
-      checkRevisionKey(key);
+      const start = leaf.keyStart(index);
+      checkRevisionKey(leaf.bytes, start, leaf.valueStart(index));
       if (index < compacted) {
         ordinal += 1;
         if (skips(ordinal - 1)) continue;
       }
-      hash = crc32c(leaf.value(index), crc32c(key, hash));
+      hash = crc32cOfRange(leaf.bytes, start, leaf.valueEnd(index), hash);
     }
     if (all < leaf.count) break;
   }
@@ -65,7 +65,7 @@ export async function hashKv(
  * versions keep it.
  */
 async function skippedRecords(
-  { keys }: EtcdBackend,
+  { keys }: ScannedBackend,
   revision: bigint,
   compactRevision: bigint,
 ): Promise<(ordinal: number) => boolean> {

@@ -110,7 +110,7 @@ export class KeyPlaces {
 /** Hashes a key with FNV-1a. A weak hash is enough, because it only has to spread keys evenly. */
 export function hashOf(key: Buffer): number {
   let hash = 0x811c9dc5;
-  for (const byte of key) hash = Math.imul(hash ^ byte, 0x01000193);
+  for (let index = 0; index < key.length; index += 1) hash = Math.imul(hash ^ (key[index] ?? 0), 0x01000193);
   return hash >>> 0;
 }
 

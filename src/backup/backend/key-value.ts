@@ -11,14 +11,22 @@ const LENGTH_BYTES_MAX = 5;
  * empty key. Throws {@link BackendError} (`malformed`) if the record is invalid.
  */
 export function keyOf(record: Buffer): Buffer {
-  if (record.length === 0) return record;
+  const end = checkKeyField(record, 0, record.length);
+  let start = 1;
+  while ((record[start] ?? 0) >= 0x80) start += 1;
+  return record.subarray(start + 1, end);
+}
+
+/** Checks a range of `bytes` as {@link keyOf} does. Returns where the key ends. */
+export function checkKeyField(bytes: Buffer, start: number, end: number): number {
+  if (start === end) return end;
   let length = 0;
   for (let index = 0, factor = 1; index < LENGTH_BYTES_MAX; index += 1, factor *= 128) {
-    const byte = record[1 + index] ?? 0;
+    const byte = bytes[start + 1 + index] ?? 0;
     length += (byte & 0x7f) * factor;
     if (byte >= 0x80) continue;
-    const [start, end] = [2 + index, 2 + index + length];
-    if (record[0] === KEY_TAG && end <= record.length) return record.subarray(start, end);
+    const keyEnd = start + 2 + index + length;
+    if (bytes[start] === KEY_TAG && keyEnd <= end) return keyEnd;
     break;
   }
   throw new BackendError('malformed', 'a record in the "key" bucket does not start with a key field');

@@ -31,15 +31,17 @@ export function revisionKey(revision: bigint, subRevision: number, isDelete: boo
 /** Returns the smallest possible key of `revision`. The keys of all earlier revisions sort before this key. */
 export const firstKeyOf = (revision: bigint): Buffer => revisionKey(revision, 0, false);
 
-/** Throws {@link BackendError} (`malformed`) if `key` is not a valid revision key. */
-export function checkRevisionKey(key: Buffer): void {
+/** Throws {@link BackendError} (`malformed`) if the given range of `bytes` is not a valid revision key. */
+export function checkRevisionKey(bytes: Buffer, start = 0, end = bytes.length): void {
+  const length = end - start;
   const isValid =
-    (key.length === KEY_BYTES || (key.length === TOMBSTONE_KEY_BYTES && key[KEY_BYTES] === TOMBSTONE_MARK)) &&
-    key[SEPARATOR_AT] === SEPARATOR &&
-    ((key[0] ?? 0) & NEGATIVE) === 0 &&
-    ((key[SEPARATOR_AT + 1] ?? 0) & NEGATIVE) === 0;
-  if (!isValid)
-    throw new BackendError('malformed', `${nameText(key)} in the "key" bucket is not a valid revision`);
+    (length === KEY_BYTES || (length === TOMBSTONE_KEY_BYTES && bytes[end - 1] === TOMBSTONE_MARK)) &&
+    bytes[start + SEPARATOR_AT] === SEPARATOR &&
+    ((bytes[start] ?? 0) & NEGATIVE) === 0 &&
+    ((bytes[start + SEPARATOR_AT + 1] ?? 0) & NEGATIVE) === 0;
+  if (isValid) return;
+  const key = nameText(bytes.subarray(start, end));
+  throw new BackendError('malformed', `${key} in the "key" bucket is not a valid revision`);
 }
 
 /** Reads the revision from a key that {@link checkRevisionKey} has already validated. */

@@ -1,12 +1,12 @@
 import { createHash, type Hash } from 'node:crypto';
 import type { ReadableFile, WritableFile } from '../bolt/file-port.ts';
+import { readAhead } from '../bolt/read-ahead.ts';
 import { BackendError } from './backend-error.ts';
 
 /** The size of the SHA-256 hash that follows the database in a snapshot file. */
 export const HASH_BYTES = 32;
 /** The size of a database is a multiple of 512 bytes. If 32 bytes are left over, the file ends with a hash. */
 const SECTOR_BYTES = 512;
-const READ_BYTES = 1024 * 1024;
 
 /**
  * Verifies a snapshot's trailing hash and returns the database without the hash. Throws a {@link BackendError} with
@@ -57,12 +57,12 @@ export async function sealSnapshot(database: ReadableFile & WritableFile): Promi
 
 async function hashOf(file: ReadableFile): Promise<Hash> {
   const hash = createHash('sha256');
-  const piece = Buffer.allocUnsafe(READ_BYTES);
-  for (let offset = 0; offset < file.sizeBytes; ) {
-    const count = await file.readAt(piece.subarray(0, Math.min(READ_BYTES, file.sizeBytes - offset)), offset);
-    if (count === 0) throw new BackendError('hash-mismatch', `the file ends unexpectedly at byte ${offset}`);
-    hash.update(piece.subarray(0, count));
-    offset += count;
+  let offset = 0;
+  for await (const chunk of readAhead(file)) {
+    hash.update(chunk);
+    offset += chunk.length;
   }
+  if (offset < file.sizeBytes)
+    throw new BackendError('hash-mismatch', `the file ends unexpectedly at byte ${offset}`);
   return hash;
 }

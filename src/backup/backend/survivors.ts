@@ -28,7 +28,7 @@ export interface Survivors {
  * limited amount of memory for the keys.
  */
 export async function survivorsOf(
-  keys: BoltBucket,
+  keys: Pick<BoltBucket, 'scan'>,
   {
     compactRevision,
     revision,
@@ -67,11 +67,11 @@ interface Part {
 }
 
 /** Marks the surviving records for one subset of the keys. Returns `null` if those keys exceed the memory limit. */
-async function markPart(keys: BoltBucket, part: Part, marks: Marks): Promise<number | null> {
+async function markPart(keys: Pick<BoltBucket, 'scan'>, part: Part, marks: Marks): Promise<number | null> {
   const newest = new KeyPlaces();
   const [compactEnd, end] = [firstKeyOf(part.compactRevision + 1n), firstKeyOf(part.revision + 1n)];
   let ordinal = 0;
-  for await (const leaf of keys.leaves()) {
+  for await (const leaf of keys.scan()) {
     const [compacted, all] = [leaf.indexFrom(compactEnd), leaf.indexFrom(end)];
     for (let index = 0; index < all; index += 1) {
       const place = ordinal;

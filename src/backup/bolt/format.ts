@@ -83,13 +83,19 @@ export interface PageHeader {
   readonly overflow: number;
 }
 
-export function readPageHeader(page: Buffer): PageHeader {
+export function readPageHeader(bytes: Buffer, start = 0): PageHeader {
   return {
-    id: pageIdAt(page, 0),
-    flags: page.readUInt16LE(8),
-    count: page.readUInt16LE(10),
-    overflow: page.readUInt32LE(12),
+    id: pageIdAt(bytes, start),
+    flags: bytes.readUInt16LE(start + 8),
+    count: bytes.readUInt16LE(start + 10),
+    overflow: bytes.readUInt32LE(start + 12),
   };
+}
+
+/** Names a page for an error message. */
+export function nameOf({ id, flags }: PageHeader): string {
+  if (id === 0) return 'an inline page';
+  return `${flags === PAGE_FLAG.branch ? 'branch' : 'leaf'} page ${id}`;
 }
 
 export function writePageHeader(page: Buffer, header: PageHeader): void {

@@ -42,6 +42,10 @@ export class PageCache {
     return this.#meta.highWater;
   }
 
+  get pageSizeBytes(): number {
+    return this.#meta.pageSizeBytes;
+  }
+
   /**
    * Returns a branch or leaf page. Cached pages are returned synchronously, because a promise per page would make scans
    * much slower. Fails with a {@link BoltError} if the page does not exist.
@@ -76,9 +80,13 @@ export class PageCache {
   }
 
   #inBlock(id: number, block: Buffer): TreePage | Promise<TreePage> {
+    return this.pageAt(id, block, (id * this.pageSizeBytes) % BLOCK_BYTES);
+  }
+
+  /** Returns the page that begins at `start` in `block`. If the block ends before the page does, it is read again. */
+  pageAt(id: number, block: Buffer, start: number): TreePage | Promise<TreePage> {
     const { pageSizeBytes, highWater } = this.#meta;
-    const start = (id * pageSizeBytes) % BLOCK_BYTES;
-    const header = readPageHeader(block.subarray(start, start + pageSizeBytes));
+    const header = readPageHeader(block, start);
     if (header.id !== id) throw corrupt(`page ${id} has the wrong ID (${header.id}) in its header`);
     if (header.flags !== PAGE_FLAG.branch && header.flags !== PAGE_FLAG.leaf) {
       throw corrupt(`page ${id} is neither a branch nor a leaf (flags ${header.flags})`);
@@ -107,10 +115,14 @@ export class PageCache {
     return Math.floor((id * this.#meta.pageSizeBytes) / BLOCK_BYTES);
   }
 
-  async #read(offset: number, sizeBytes: number): Promise<Buffer> {
-    const bytes = Buffer.allocUnsafeSlow(sizeBytes);
+  #read(offset: number, sizeBytes: number): Promise<Buffer> {
+    return this.fill(Buffer.allocUnsafeSlow(sizeBytes), offset);
+  }
+
+  /** Reads from the file, bypassing the cache. */
+  async fill(bytes: Buffer, offset: number): Promise<Buffer> {
     const count = await this.#file.readAt(bytes, offset);
-    if (count === sizeBytes) return bytes;
+    if (count === bytes.length) return bytes;
     throw new BoltError('truncated', `the database ends unexpectedly at byte ${offset + count}`);
   }
 }

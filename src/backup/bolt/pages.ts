@@ -3,9 +3,11 @@ import {
   corrupt,
   ELEMENT_BYTES,
   KEY_BYTES_MAX,
+  nameOf,
   PAGE_HEADER_BYTES,
   pageIdAt,
 } from './format.ts';
+import type { TreePage } from './page-cache.ts';
 
 /** Where an element header stores the key's position, the key's length and the value's length. */
 interface ElementLayout {
@@ -22,26 +24,28 @@ const BRANCH: ElementLayout = { position: 0, keyBytes: 4, valueBytes: null };
  * Keys and values share memory with the page buffer. Copy a key or value before storing it long-term.
  */
 export class Leaf {
-  readonly #page: Buffer;
+  /** The page. Scans work on ranges of it, because a `Buffer` for each key and value would take most of their time. */
+  readonly bytes: Buffer;
   /** The index at which this leaf starts within the page. It is 0 unless {@link after} skipped some elements. */
   readonly #first: number;
   readonly count: number;
 
-  private constructor(page: Buffer, first: number, count: number) {
-    this.#page = page;
+  private constructor(bytes: Buffer, first: number, count: number) {
+    this.bytes = bytes;
     this.#first = first;
     this.count = count;
   }
 
-  /** Parses a page. Throws a `BoltError` (`corrupt`) that mentions `name` if the page is invalid. */
-  static parse(page: Buffer, count: number, name: string): Leaf {
-    const usedBytes = checkElements(page, count, LEAF, name);
-    return new Leaf(page.subarray(0, usedBytes), 0, count);
+  /** Parses a page. Throws a `BoltError` (`corrupt`) if the page is invalid. */
+  static parse(page: TreePage): Leaf {
+    checkElements(page, LEAF);
+    return new Leaf(page.bytes, 0, page.header.count);
   }
 
   /** The used bytes of the page, or `null` if {@link after} has skipped some of the page's elements. */
   get wholePage(): Buffer | null {
-    return this.#first === 0 ? this.#page : null;
+    if (this.#first > 0) return null;
+    return this.bytes.subarray(0, this.count === 0 ? PAGE_HEADER_BYTES : this.valueEnd(this.count - 1));
   }
 
   get hasBuckets(): boolean {
@@ -50,25 +54,42 @@ export class Leaf {
   }
 
   key(index: number): Buffer {
-    return keyAt(this.#page, this.#element(index), LEAF);
+    return this.bytes.subarray(this.keyStart(index), this.valueStart(index));
   }
 
   value(index: number): Buffer {
+    return this.bytes.subarray(this.valueStart(index), this.valueEnd(index));
+  }
+
+  keyStart(index: number): number {
     const element = this.#element(index);
-    const start = element + this.#page.readUInt32LE(element + 4) + this.#page.readUInt32LE(element + 8);
-    return this.#page.subarray(start, start + this.#page.readUInt32LE(element + 12));
+    return element + uint32At(this.bytes, element + 4);
+  }
+
+  /** The value begins where the key ends. */
+  valueStart(index: number): number {
+    return this.keyStart(index) + uint32At(this.bytes, this.#element(index) + 8);
+  }
+
+  valueEnd(index: number): number {
+    return this.valueStart(index) + uint32At(this.bytes, this.#element(index) + 12);
   }
 
   isBucket(index: number): boolean {
-    return (this.#page.readUInt32LE(this.#element(index)) & BUCKET_ELEMENT) !== 0;
+    return (uint32At(this.bytes, this.#element(index)) & BUCKET_ELEMENT) !== 0;
+  }
+
+  /** Like `this.key(index).compare(other)`, but faster. */
+  compareKey(index: number, other: Uint8Array): number {
+    return compareKey(this.bytes, this.#element(index), LEAF, other);
   }
 
   /** Returns the index of the first element whose key is at least `key`, or `count` if there is none. */
   indexFrom(key: Uint8Array): number {
-    let [low, high] = [0, this.count];
-    while (low < high) {
+    let low = 0;
+    for (let high = this.count; low < high; ) {
       const middle = (low + high) >>> 1;
-      if (compareKey(this.#page, this.#element(middle), LEAF, key) < 0) low = middle + 1;
+      if (this.compareKey(middle, key) < 0) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -76,7 +97,7 @@ export class Leaf {
 
   /** Returns a view of this leaf that skips the first `count` elements. */
   after(count: number): Leaf {
-    return count === 0 ? this : new Leaf(this.#page, this.#first + count, this.count - count);
+    return count === 0 ? this : new Leaf(this.bytes, this.#first + count, this.count - count);
   }
 
   #element(index: number): number {
@@ -95,15 +116,17 @@ export class Branch {
     this.count = count;
   }
 
-  /** Parses a page. Throws a `BoltError` (`corrupt`) that mentions `name` if the page is invalid. */
-  static parse(page: Buffer, count: number, name: string): Branch {
-    if (count === 0) throw corrupt(`${name} has no children`);
-    checkElements(page, count, BRANCH, name);
-    return new Branch(page, count);
+  /** Parses a page. Throws a `BoltError` (`corrupt`) if the page is invalid. */
+  static parse(page: TreePage): Branch {
+    if (page.header.count === 0) throw corrupt(`${nameOf(page.header)} has no children`);
+    checkElements(page, BRANCH);
+    return new Branch(page.bytes, page.header.count);
   }
 
   key(index: number): Buffer {
-    return keyAt(this.#page, elementAt(index), BRANCH);
+    const element = elementAt(index);
+    const start = element + uint32At(this.#page, element + BRANCH.position);
+    return this.#page.subarray(start, start + uint32At(this.#page, element + BRANCH.keyBytes));
   }
 
   /** Like `this.key(index).compare(other)`, but faster. */
@@ -129,48 +152,47 @@ export class Branch {
 
 const elementAt = (index: number): number => PAGE_HEADER_BYTES + index * ELEMENT_BYTES;
 
-function keyAt(page: Buffer, element: number, layout: ElementLayout): Buffer {
-  const start = element + page.readUInt32LE(element + layout.position);
-  return page.subarray(start, start + page.readUInt32LE(element + layout.keyBytes));
-}
+/** Faster than `readUInt32LE`, which validates its argument. */
+const uint32At = (bytes: Buffer, at: number): number =>
+  ((bytes[at] ?? 0) |
+    ((bytes[at + 1] ?? 0) << 8) |
+    ((bytes[at + 2] ?? 0) << 16) |
+    ((bytes[at + 3] ?? 0) << 24)) >>>
+  0;
 
 function compareKey(page: Buffer, element: number, layout: ElementLayout, other: Uint8Array): number {
-  const start = element + page.readUInt32LE(element + layout.position);
-  return compareBytes(
-    page,
-    start,
-    start + page.readUInt32LE(element + layout.keyBytes),
-    other,
-    0,
-    other.length,
-  );
+  const start = element + uint32At(page, element + layout.position);
+  return compareBytes(page, start, start + uint32At(page, element + layout.keyBytes), other, 0, other.length);
 }
 
-/** Validates a page's elements and returns how many bytes of the page are used. */
-function checkElements(page: Buffer, count: number, layout: ElementLayout, name: string): number {
+function checkElements({ bytes: page, header }: TreePage, layout: ElementLayout): void {
+  const { count } = header;
   const dataStart = elementAt(count);
   if (dataStart > page.length)
-    throw corrupt(`${name} is too small for the ${count} elements that its header declares`);
-  let [lastStart, lastEnd, dataEnd] = [0, 0, dataStart];
+    throw corrupt(`${nameOf(header)} is too small for the ${count} elements that its header declares`);
+  let lastStart = 0;
+  let lastEnd = 0;
+  let dataEnd = dataStart;
   for (let index = 0; index < count; index += 1) {
     const element = elementAt(index);
-    const start = element + page.readUInt32LE(element + layout.position);
-    const end = start + page.readUInt32LE(element + layout.keyBytes);
-    const valueBytes = layout.valueBytes === null ? 0 : page.readUInt32LE(element + layout.valueBytes);
+    const start = element + uint32At(page, element + layout.position);
+    const end = start + uint32At(page, element + layout.keyBytes);
+    const valueBytes = layout.valueBytes === null ? 0 : uint32At(page, element + layout.valueBytes);
     if (end === start || end - start > KEY_BYTES_MAX) {
-      throw corrupt(`element ${index} of ${name} has an invalid key length of ${end - start} bytes`);
+      throw corrupt(
+        `element ${index} of ${nameOf(header)} has an invalid key length of ${end - start} bytes`,
+      );
     }
     if (start < dataEnd || end + valueBytes > page.length) {
-      throw corrupt(`element ${index} of ${name} is out of bounds`);
+      throw corrupt(`element ${index} of ${nameOf(header)} is out of bounds`);
     }
     if (index > 0 && compareBytes(page, lastStart, lastEnd, page, start, end) >= 0) {
-      throw corrupt(`the keys of ${name} are not in order at element ${index}`);
+      throw corrupt(`the keys of ${nameOf(header)} are not in order at element ${index}`);
     }
     lastStart = start;
     lastEnd = end;
     dataEnd = end + valueBytes;
   }
-  return dataEnd;
 }
 
 /** Compares two ranges of bytes. For short keys, a loop is faster than `Buffer.compare` and creates no garbage. */

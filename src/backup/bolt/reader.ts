@@ -1,4 +1,5 @@
 import { BoltError } from './bolt-error.ts';
+import { ChildPages } from './child-pages.ts';
 import type { ReadableFile } from './file-port.ts';
 import {
   BUCKET_HEADER_BYTES,
@@ -6,6 +7,7 @@ import {
   decodeMeta,
   META_BYTES,
   type Meta,
+  nameOf,
   nameText,
   PAGE_FLAG,
   PAGE_HEADER_BYTES,
@@ -45,10 +47,11 @@ export interface BoltBucket {
   last(): Promise<{ readonly key: Buffer; readonly value: Buffer } | null>;
   rightEdge(): Promise<RightEdge>;
   /**
-   * Like {@link leaves}, but also checks the branch keys and marks each page of the tree as used in `freePages`. Nested
+   * Like {@link leaves}, but much faster for a whole bucket. Each leaf is valid only until the next one is requested.
+   * @param freePages if given, the branch keys are checked too, and each page of the tree is marked as used. Nested
    * buckets are not entered.
    */
-  checkedLeaves(freePages: FreePages): AsyncGenerator<Leaf, void, undefined>;
+  scan(freePages?: FreePages): AsyncIterable<Leaf>;
   /** Returns a nested bucket, or `null` if it does not exist. Throws `corrupt` if `name` refers to a plain value. */
   bucket(name: Uint8Array): Promise<BoltBucket | null>;
 }
@@ -98,7 +101,7 @@ async function readMeta(file: ReadableFile): Promise<Meta> {
 }
 
 function createBucket(pages: PageCache, root: number | TreePage, sequence: bigint): BoltBucket {
-  const leaves: BoltBucket['leaves'] = (from) => walk(pages, root, from);
+  const leaves: BoltBucket['leaves'] = (from) => walk(pages, root, { from });
   const find = async (key: Uint8Array): Promise<{ readonly leaf: Leaf } | null> => {
     for await (const leaf of leaves(key)) return leaf.key(0).equals(key) ? { leaf } : null;
     return null;
@@ -106,7 +109,7 @@ function createBucket(pages: PageCache, root: number | TreePage, sequence: bigin
   return {
     sequence,
     leaves,
-    checkedLeaves: (freePages) => walk(pages, root, undefined, freePages),
+    scan: (freePages) => walk(pages, root, { levels: [], freePages }),
     rightEdge: async () => await rightEdgeOf(pages, root),
     get: async (key) => {
       const found = await find(key);
@@ -145,6 +148,13 @@ interface Step {
   index: number;
 }
 
+interface Walk {
+  readonly from?: Uint8Array | undefined;
+  /** The readers of a scan, by depth. Without them, pages come from the cache. */
+  readonly levels?: ChildPages[];
+  readonly freePages?: FreePages | undefined;
+}
+
 /**
  * Yields a tree's leaves in key order. The tree's depth and its number of leaf pages are limited, so that a corrupt
  * file cannot cause an endless loop. Throws if keys are out of order or a non-root leaf is empty.
@@ -152,38 +162,42 @@ interface Step {
 async function* walk(
   pages: PageCache,
   root: number | TreePage,
-  from: Uint8Array | undefined,
-  freePages?: FreePages,
+  { from, levels, freePages }: Walk,
 ): AsyncGenerator<Leaf, void, undefined> {
   const path: Step[] = [];
-  let next = root;
+  const load = ({ branch, index }: Step): TreePage | Promise<TreePage> => {
+    if (levels === undefined) return pages.page(branch.child(index));
+    const level = levels[path.length] ?? new ChildPages(pages);
+    levels[path.length] = level;
+    return level.page(branch, index);
+  };
+  let next = typeof root === 'number' ? pages.page(root) : root;
   let seek = from;
-  let lastKey: Buffer | null = null;
+  const previous = new LastKey();
   let pagesLeft = pages.pages;
   for (;;) {
-    const loaded: TreePage | Promise<TreePage> = typeof next === 'number' ? pages.page(next) : next;
-    const page = loaded instanceof Promise ? await loaded : loaded;
-    const name = nameOf(page);
-    if (typeof next === 'number') freePages?.markUsed(next, 1 + page.header.overflow);
-    if (page.header.flags === PAGE_FLAG.branch) {
+    const page = next instanceof Promise ? await next : next;
+    const { header } = page;
+    if (page !== root) freePages?.markUsed(header.id, 1 + header.overflow);
+    if (header.flags === PAGE_FLAG.branch) {
       if (path.length === DEPTH_MAX)
-        throw corrupt(`the B+tree is more than ${DEPTH_MAX} levels deep at ${name}`);
-      const branch = Branch.parse(page.bytes, page.header.count, name);
-      const index = seek === undefined ? 0 : branch.indexOf(seek);
-      path.push({ branch, index });
-      next = branch.child(index);
+        throw corrupt(`the B+tree is more than ${DEPTH_MAX} levels deep at ${nameOf(header)}`);
+      const branch = Branch.parse(page);
+      const step = { branch, index: seek === undefined ? 0 : branch.indexOf(seek) };
+      path.push(step);
+      next = load(step);
       continue;
     }
-    pagesLeft -= 1 + page.header.overflow;
+    pagesLeft -= 1 + header.overflow;
     if (pagesLeft < 0) throw corrupt('the B+tree’s leaves span more pages than the file contains');
-    const leaf = Leaf.parse(page.bytes, page.header.count, name);
-    if (leaf.count === 0 && path.length > 0) throw corrupt(`${name} is empty`);
+    const leaf = Leaf.parse(page);
+    if (leaf.count === 0 && path.length > 0) throw corrupt(`${nameOf(header)} is empty`);
     if (leaf.count > 0) {
-      if (lastKey !== null && Buffer.compare(lastKey, leaf.key(0)) >= 0) {
-        throw corrupt(`the keys of ${name} do not sort after the keys of the previous leaf`);
-      }
-      if (freePages !== undefined) checkBranchKeys(path, lastKey, leaf.key(0), name);
-      lastKey = leaf.key(leaf.count - 1);
+      if (previous.key !== null && leaf.compareKey(0, previous.key) <= 0)
+        throw corrupt(`the keys of ${nameOf(header)} do not sort after the keys of the previous leaf`);
+      if (freePages !== undefined && !areSeparated(path, previous.key, leaf.key(0)))
+        throw corrupt(`a branch page has the wrong key for ${nameOf(header)}`);
+      previous.copyFrom(leaf);
       const wanted = seek === undefined ? leaf : leaf.after(leaf.indexFrom(seek));
       if (wanted.count > 0) {
         seek = undefined;
@@ -194,24 +208,33 @@ async function* walk(
     const above = path.at(-1);
     if (above === undefined) return;
     above.index += 1;
-    next = above.branch.child(above.index);
+    next = load(above);
+  }
+}
+
+/** A copy of a leaf's last key, because a scan reuses the leaf's memory. */
+class LastKey {
+  key: Uint8Array | null = null;
+
+  copyFrom(leaf: Leaf): void {
+    const start = leaf.keyStart(leaf.count - 1);
+    const length = leaf.valueStart(leaf.count - 1) - start;
+    if (this.key?.length !== length) this.key = new Uint8Array(length);
+    for (let index = 0; index < length; index += 1) this.key[index] = leaf.bytes[start + index] ?? 0;
   }
 }
 
 /**
- * Checks that the branch keys above a leaf separate it from the previous leaf. A wrong branch key would send lookups to
- * the wrong leaf.
+ * Whether the branch keys above a leaf separate it from the previous leaf. A wrong branch key would send lookups to the
+ * wrong leaf.
  */
-function checkBranchKeys(path: readonly Step[], previous: Buffer | null, first: Buffer, name: string): void {
+function areSeparated(path: readonly Step[], previous: Uint8Array | null, first: Buffer): boolean {
   for (const { branch, index } of path.toReversed()) {
-    if (
-      branch.compareKey(index, first) > 0 ||
-      (previous !== null && branch.compareKey(index, previous) <= 0)
-    ) {
-      throw corrupt(`a branch page has the wrong key for ${name}`);
-    }
-    if (index > 0) return;
+    if (branch.compareKey(index, first) > 0) return false;
+    if (previous !== null && branch.compareKey(index, previous) <= 0) return false;
+    if (index > 0) break;
   }
+  return true;
 }
 
 async function rightEdgeOf(pages: PageCache, root: number | TreePage): Promise<RightEdge> {
@@ -220,18 +243,13 @@ async function rightEdgeOf(pages: PageCache, root: number | TreePage): Promise<R
   for (let depth = 0; depth <= DEPTH_MAX; depth += 1) {
     const page: TreePage = typeof next === 'number' ? await pages.page(next) : next;
     if (page.header.flags === PAGE_FLAG.leaf) {
-      const leaf = Leaf.parse(page.bytes, page.header.count, nameOf(page));
-      if (leaf.count === 0 && depth > 0) throw corrupt(`${nameOf(page)} is empty`);
+      const leaf = Leaf.parse(page);
+      if (leaf.count === 0 && depth > 0) throw corrupt(`${nameOf(page.header)} is empty`);
       return { branches, leaf };
     }
-    const branch = Branch.parse(page.bytes, page.header.count, nameOf(page));
+    const branch = Branch.parse(page);
     branches.push(branch);
     next = branch.child(branch.count - 1);
   }
   throw corrupt(`the B+tree is more than ${DEPTH_MAX} levels deep`);
-}
-
-function nameOf({ header }: TreePage): string {
-  if (header.id === 0) return 'an inline page';
-  return `${header.flags === PAGE_FLAG.branch ? 'branch' : 'leaf'} page ${header.id}`;
 }

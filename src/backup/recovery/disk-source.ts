@@ -17,10 +17,10 @@ import { WorkingCopy } from './working-copy.ts';
  */
 const LATER_FULLS_MAX = 1;
 
-/** Salvages the member's disk without reading the archive. */
+/** Salvages the member's disk without reading the archive. The copy's structure is not checked yet. */
 export async function fromDisk(extent: SalvageExtent, ports: BuildPorts): Promise<SourceData> {
   const { file, committedRevision } = await ports.salvage(extent);
-  const copy = await WorkingCopy.open(file, ports);
+  const copy = await WorkingCopy.openUnchecked(file, ports);
   const data = { ...committedData(copy), diskRevision: copy.backend.revision };
   return extent === 'committed' ? data : { ...data, committedRevision };
 }
@@ -74,6 +74,8 @@ async function withLog(
   const { revision } = copy.backend;
   const { confirmedRevision, forkRevision } = await compareOverlap(copy.backend, committedRevision, history);
   if (forkRevision !== null) {
+    // Damage must not be taken for a fork.
+    await copy.check();
     if (forkRevision <= committedRevision) throw contradiction(`they differ at revision ${forkRevision}`);
     return { ...(await withLog('committed', history, ports, laterFullsMax)), forkRevision };
   }
@@ -82,6 +84,7 @@ async function withLog(
   const laterFulls = history.ancestry.fulls.filter((full) => revisionOf(full) > revision).length;
   if (isConfirmed && laterFulls <= laterFullsMax) await history.extend(copy, history.reachFrom(revision));
   const hash = await history.compareHash(copy);
+  await copy.check();
   if (hash !== null && hash.mismatch !== null) {
     if (isConfirmed || hash.revision <= confirmedRevision) throw contradiction(hash.mismatch);
     // A hash does not show where the fork is, so report the earliest possible revision.

@@ -1,5 +1,5 @@
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
-import { BUCKETS, type EtcdBackend, openBackend } from '../backend/backend.ts';
+import { BUCKETS, type EtcdBackend, openBackend, type ScannedBackend } from '../backend/backend.ts';
 import { checkStructure } from '../backend/check-structure.ts';
 import { dropMembersAndAlarms } from '../backend/copy-buckets.ts';
 import { hashKv } from '../backend/hash-kv.ts';
@@ -17,25 +17,39 @@ export type Appended = Pick<SpliceResult, 'events' | 'unknownLeases'>;
 
 /**
  * The backend in a job's work file. Edits fill the file's free pages first, because etcd's quota applies to the size of
- * the file. Only {@link open}, {@link hashFor} and {@link seal} read the entire file.
+ * the file. Only {@link check}, {@link hashFor} and {@link seal} read the entire file.
  */
 export class WorkingCopy {
   readonly #file: EditableFile;
-  readonly #freePages: FreePages;
   readonly #job: JobControl;
   #backend: EtcdBackend;
+  /** `null` until the structure has been checked. */
+  #freePages: FreePages | null = null;
 
-  private constructor(file: EditableFile, backend: EtcdBackend, freePages: FreePages, job: JobControl) {
+  private constructor(file: EditableFile, backend: EtcdBackend, job: JobControl) {
     this.#file = file;
     this.#backend = backend;
-    this.#freePages = freePages;
     this.#job = job;
   }
 
   /** Opens a backend or snapshot file and checks its structure. */
   static async open(file: EditableFile, job: JobControl): Promise<WorkingCopy> {
-    const freePages = await checkStructure(await openBackend(tracked(file, 'checking the data', job)));
-    return new WorkingCopy(file, await openBackend(file), freePages, job);
+    const copy = await WorkingCopy.openUnchecked(file, job);
+    await copy.check();
+    return copy;
+  }
+
+  /** Leaves the check to {@link hashFor}, which reads the same pages. No edit and no seal goes without the check. */
+  static async openUnchecked(file: EditableFile, job: JobControl): Promise<WorkingCopy> {
+    return new WorkingCopy(file, await openBackend(file), job);
+  }
+
+  /** Checks the structure, unless that has been done. */
+  async check(): Promise<FreePages> {
+    this.#freePages ??= await checkStructure(
+      await openBackend(tracked(this.#file, 'checking the data', this.#job)),
+    );
+    return this.#freePages;
   }
 
   /** The content after the latest edit. */
@@ -68,7 +82,13 @@ export class WorkingCopy {
   async hashFor({ revision, compactRevision }: Proof): Promise<number> {
     const backend = await openBackend(tracked(this.#file, 'comparing hashes', this.#job));
     const at = { revision: BigInt(revision), compactRevision: BigInt(compactRevision) };
-    return (await hashKv(backend, at)).hash;
+    let hash = Number.NaN;
+    const compute = async (scanned: ScannedBackend): Promise<void> => {
+      ({ hash } = await hashKv(scanned, at));
+    };
+    if (this.#freePages === null) this.#freePages = await checkStructure(backend, compute);
+    else await compute(backend);
+    return hash;
   }
 
   /** Turns the file into a snapshot without members or alarms, optionally at a raised revision. */
@@ -84,7 +104,7 @@ export class WorkingCopy {
   }
 
   async #edit<T>(change: (writer: BoltWriter) => T | Promise<T>): Promise<T> {
-    const writer = await BoltWriter.edit(this.#file, this.#freePages);
+    const writer = await BoltWriter.edit(this.#file, await this.check());
     const result = await change(writer);
     await writer.finish();
     this.#backend = await openBackend(this.#file);

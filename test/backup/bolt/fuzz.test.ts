@@ -62,7 +62,11 @@ async function readAll(bytes: Buffer, random: RandomStream): Promise<'read'> {
       if (!leaf.isBucket(index)) continue;
       const bucket = (await database.root.bucket(leaf.key(index))) ?? expect.fail('a bucket is gone');
       const from = Buffer.from([random.integer(0, 255)]);
-      const pairs = [...(await pairsOf(bucket)), ...(await pairsOf(bucket, from))];
+      let scanned = 0;
+      for await (const { count } of bucket.scan()) scanned += count;
+      const all = await pairsOf(bucket);
+      expect(all).toHaveLength(scanned);
+      const pairs = [...all, ...(await pairsOf(bucket, from))];
       records += pairs.length;
       const [key] = pairs.at(-1) ?? [];
       if (key !== undefined) await bucket.get(key);

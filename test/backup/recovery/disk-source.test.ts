@@ -55,6 +55,20 @@ test('the archive’s later revisions are added to the disk, and the hash proves
   ]);
 });
 
+test('the structure and the hash of a disk are checked in one pass', async () => {
+  const disk = await at(20_000);
+  await model.log(puts(11, 20_000), await hashOf(disk));
+  const readBytes = new Map<string, number>();
+  const built = await build(disk, { onProgress: ({ step, doneBytes }) => readBytes.set(step, doneBytes) });
+  expect(built.provenRevision).toBe('20000');
+  expect([...readBytes.keys()]).toEqual([
+    'reading the archive',
+    'comparing hashes',
+    'computing the checksum',
+  ]);
+  expect(readBytes.get('comparing hashes')).toBeLessThan(1.5 * disk.length);
+});
+
 test('an archive that is behind the disk adds nothing', async () => {
   await model.log(puts(11, 22));
   await expectHistory(await build(await at(25)), 25, {
@@ -114,6 +128,19 @@ describe('a disk is unusable', () => {
     await model.log(puts(11, 30), await hashOf(await at(30)));
     await expect(build(await snapshotOf([...puts(2, 2, 'rot'), ...puts(3, 25)]))).rejects.toMatchObject({
       code: 'contradicted',
+    });
+  });
+
+  test.for(['hash', 'no hash', 'fork', 'no archive'])('if a late record is malformed: %s', async (kind) => {
+    const logged = kind === 'fork' ? FORKED : puts(2, 25);
+    await model.log(logged.slice(9), kind === 'hash' ? await hashOf(await at(25)) : undefined);
+    const records = puts(2, 900).map((one) =>
+      one.revision === 800n ? { ...one, record: Buffer.from([0xff]) } : one,
+    );
+    const disk = { epoch: kind === 'no archive' ? 2 : 1, clusterId: 'abc' };
+    await expect(build(await snapshotOf(records), { disk })).rejects.toMatchObject({
+      code: 'damaged',
+      message: 'a record in the "key" bucket is damaged',
     });
   });
 
