@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { EditableFile } from '../../backup/bolt/file-port.ts';
+import { readAhead } from '../../backup/bolt/read-ahead.ts';
 import { hasCode } from '../../base/errors.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { JobError } from './job-runner.ts';
@@ -13,18 +14,16 @@ export async function openDataFile(disk: RecoveryDisk): Promise<OpenDataFile> {
   return file;
 }
 
-/** Reads the data file through one reused buffer, so each chunk is valid only until the next one is requested. */
+/** Reads the data file. Each chunk is valid only until the next one is requested. */
 export async function* readDataFile(disk: RecoveryDisk, watch?: JobWatch): AsyncGenerator<Uint8Array> {
   const file = await openDataFile(disk);
   try {
-    const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, file.sizeBytes));
-    for (let doneBytes = 0; ; ) {
+    let doneBytes = 0;
+    for await (const chunk of readAhead(file)) {
       watch?.signal.throwIfAborted();
       watch?.onProgress({ step: 'checking the data file', doneBytes, totalBytes: file.sizeBytes });
-      const count = await file.readAt(buffer, doneBytes);
-      if (count === 0) return;
-      doneBytes += count;
-      yield buffer.subarray(0, count);
+      doneBytes += chunk.length;
+      yield chunk;
     }
   } finally {
     await file.close();
@@ -39,18 +38,24 @@ export async function verifyDataFile(disk: RecoveryDisk, sha256: string, watch: 
     throw new JobError('unusable', `the data file has SHA-256 ${found} instead of ${sha256}`);
 }
 
-/** Collects the small chunks from the network into large writes, because each write has a fixed cost. */
+/**
+ * Collects the small chunks from the network into large writes, because each write has a fixed cost. The download goes on
+ * while another thread writes.
+ */
 export async function fillDataFile(
   file: EditableFile,
   chunks: AsyncIterable<Uint8Array>,
   onWritten: (doneBytes: number) => void,
 ): Promise<void> {
-  const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+  let [buffer, spare] = [Buffer.allocUnsafe(CHUNK_BYTES), Buffer.allocUnsafe(CHUNK_BYTES)];
   let filled = 0;
+  let writing = Promise.resolve();
   const flush = async (): Promise<void> => {
-    await file.writeAt(buffer.subarray(0, filled), file.sizeBytes);
-    filled = 0;
-    onWritten(file.sizeBytes);
+    await writing;
+    writing = file.writeAt(buffer.subarray(0, filled), file.sizeBytes).then(() => onWritten(file.sizeBytes));
+    // If this write fails, the next `await writing` throws the error.
+    writing.catch(() => undefined);
+    [buffer, spare, filled] = [spare, buffer, 0];
   };
   for await (const chunk of chunks) {
     for (let offset = 0; offset < chunk.length; ) {
@@ -62,6 +67,7 @@ export async function fillDataFile(
     }
   }
   await flush();
+  await writing;
 }
 
 const MAKE_ROOM = 'free up space on the agent’s disk';

@@ -24,6 +24,7 @@ import {
 import { type JobContext, JobError, type JobWork } from './job-runner.ts';
 import { readOwnLog } from './read-log.ts';
 import type { DraftJob, OpenDataFile, RecoveryDisk } from './recovery-disk.ts';
+import { withWriteBehind } from './write-behind.ts';
 
 export interface JobWorkOptions {
   readonly disk: RecoveryDisk;
@@ -115,14 +116,14 @@ async function withNewDataFile<T>(
     },
     emptyFile: async () => {
       await close();
-      current.file = await disk.createFile();
+      current.file = withWriteBehind(await disk.createFile());
       return current.file;
     },
     salvage: async (extent) => {
       if (epoch === undefined) throw new JobError('unusable', 'the volume holds no data');
       await close();
       const { committedRevision } = await disk.salvage(epoch, extent, ports);
-      current.file = await openDataFile(disk);
+      current.file = withWriteBehind(await openDataFile(disk));
       return { file: current.file, committedRevision };
     },
   };

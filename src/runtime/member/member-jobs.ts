@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import type { HttpTransport } from '../../base/ports.ts';
 import { setupOf } from '../../member/etcd-command.ts';
 import type { FileCredentials } from '../../member/file-credentials.ts';
@@ -21,6 +22,8 @@ export function createMemberJobs(
 ): JobWork {
   // Save memory, because jobs stream the whole database and share the task's memory limit with etcd.
   keepNewSpaceSmall();
+  // With so small a heap, the buffers of a download would keep V8 marking all the time. That doubles the CPU time.
+  setFlagsFromString('--no-incremental-marking');
   const { launch, clock, processes, etcdVersion, workDirectory, environment } = options;
   const { etcdBinary, slot } = launch;
   // Make the path absolute, because a salvage runs etcd in another working directory.

@@ -25,7 +25,7 @@ export interface SalvageOptions {
   readonly disk: DiskPaths;
   /**
    * Where to write the resulting database. Unlike a snapshot file, it has no hash at the end. An existing file is
-   * deleted first.
+   * deleted first. The caller must sync the file.
    */
   readonly output: string;
   /** A path on the same volume as `output`. The salvage creates and removes this directory. */
@@ -114,17 +114,16 @@ async function writeOutput(plan: SalvagePlan, options: SalvageOptions): Promise<
       signal,
     });
   }
-  const revision = await syncAndVerify(databaseOf(copy), plan);
+  const revision = await verifyApplied(databaseOf(copy), plan);
   await rename(databaseOf(copy), output);
   await syncDirectory(path.dirname(output));
   return revision;
 }
 
 /** Checks that the database has applied exactly the planned log entries. Returns the database's revision. */
-async function syncAndVerify(database: string, plan: SalvagePlan): Promise<bigint> {
+async function verifyApplied(database: string, plan: SalvagePlan): Promise<bigint> {
   const file = await openLocalFile(database);
   try {
-    await file.sync();
     const { consistentIndex, revision } = await openBackend(file);
     const expected = plan.entries.length > 0 ? BigInt(salvageEnd(plan).index) : plan.backend.consistentIndex;
     if (consistentIndex !== expected) {
