@@ -5,6 +5,7 @@ import type { SpliceBatch } from '../src/backup/backend/splice.ts';
 import { BoltWriter } from '../src/backup/bolt/writer.ts';
 import { encodeFields } from '../src/etcd/protobuf.ts';
 import { createLocalFile } from '../src/runtime/machine/local-file.ts';
+import { scatteringWriter } from '../test/backup/bolt/scattered-pages.ts';
 
 const VALUE_BYTES = 1000;
 /** Three keys fit on a 4 KiB page. */
@@ -33,10 +34,15 @@ export function* batchesAfter(revision: bigint, events: number): Generator<Splic
   }
 }
 
-/** Writes a snapshot file. */
-export async function writeFull(path: string, keys: number): Promise<void> {
+/**
+ * Writes a snapshot file.
+ * @param isAged whether all revisions but the last are compacted, and the pages lie in random order
+ */
+export async function writeFull(path: string, keys: number, isAged = false): Promise<void> {
   const file = await createLocalFile(path);
-  const writer = new BoltWriter(file, 4096);
+  const writer = isAged
+    ? await scatteringWriter(file, 4096, Math.ceil(keys / 3))
+    : new BoltWriter(file, 4096);
   writer.begin(BUCKETS.key);
   for (let index = 0; index < keys; index += 1) {
     const revision = BigInt(index + 2);
@@ -45,6 +51,8 @@ export async function writeFull(path: string, keys: number): Promise<void> {
   }
   writer.begin(BUCKETS.meta);
   writer.append(META.consistentIndex, Buffer.alloc(8, 1));
+  for (const name of isAged ? [META.finishedCompactRevision, META.scheduledCompactRevision] : [])
+    writer.append(name, revisionKey(BigInt(keys), 0, false));
   await writer.finish();
   await sealSnapshot(file);
   await file.sync();

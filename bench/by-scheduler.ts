@@ -9,6 +9,7 @@ import { type PublishedMember, type PublishedView, publishedViewSchema } from '.
 import { createConnector } from '../src/runtime/http/connector.ts';
 import { startLocalCluster } from '../src/runtime/trial/start-local-cluster.ts';
 import { agentNames } from '../test/e2e/small-agents.ts';
+import { startScheduler as startFramework } from '../test/local/scheduler-client.ts';
 import { endpointAt } from '../test/member-access.ts';
 import { createApacheMesos } from '../test/real-mesos/apache-mesos.ts';
 import { freePorts } from '../test/wait.ts';
@@ -30,6 +31,8 @@ export interface ScheduledCluster extends TimedCluster {
   readonly api: string;
   /** Set if the cluster requires TLS. */
   readonly tokenFile: string | null;
+  /** Returns the seconds from accepting an offer until Mesos reports that a task of another framework runs. */
+  launchEmptyTask(): Promise<number>;
 }
 
 /** Polling the view costs the scheduler CPU time. A member's address is in the view long before it serves. */
@@ -94,6 +97,8 @@ export async function createScheduledCluster({ home, artifact, hasTls }: Setup):
         );
       };
     },
+    launchEmptyTask: async () =>
+      await launchEmptyTask(mesos.masterUrl, (await view(api)).members[0]?.hostname ?? ''),
     close: async () => {
       await stop(scheduler);
       await mesos.close();
@@ -117,6 +122,19 @@ export async function startMesos(home: string | null, directory: string, agents 
     allocationIntervalMs: 1000,
     ...(home === null ? {} : { programs: createApacheMesos({ home, isolation: 'posix', path }) }),
   });
+}
+
+async function launchEmptyTask(masterUrl: string, hostname: string): Promise<number> {
+  const framework = startFramework(masterUrl);
+  try {
+    const startMs = await framework.launch('empty', hostname, 'true');
+    const { atMs } = await framework.awaitUpdate('empty', { state: 'TASK_RUNNING' });
+    await framework.awaitUpdate('empty', { state: 'TASK_FINISHED' });
+    await framework.call({ type: 'TEARDOWN' });
+    return (atMs - startMs) / 1000;
+  } finally {
+    await framework.close();
+  }
 }
 
 async function killAndAwait(pid: number, etcdPid: number, endpoint: EtcdEndpoint): Promise<void> {

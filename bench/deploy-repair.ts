@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createHandCluster } from './by-hand.ts';
 import { createScheduledCluster, type Setup } from './by-scheduler.ts';
-import { type Benchmark, type Comparison, summarise } from './harness.ts';
+import { type Benchmark, type Comparison, median, summarise } from './harness.ts';
 import type { Scenario, TimedCluster } from './timed-cluster.ts';
 import { timeline } from './timeline.ts';
 
@@ -10,12 +10,14 @@ import { timeline } from './timeline.ts';
 export const COMPARISONS: Readonly<Record<Scenario, Comparison>> = {
   deploy: { name: 'scheduler start to three healthy voters', unit: 's', aim: 1.5 },
   etcd: { name: 'etcd SIGKILL to healthy', unit: 's', aim: 1.3 },
-  supervisor: { name: 'supervisor SIGKILL to healthy', unit: 's', aim: 2 },
+  supervisor: { name: 'supervisor SIGKILL to healthy', unit: 's', aim: 1.5 },
   agent: { name: 'agent marked gone to three voters', unit: 's', aim: 1.5 },
 };
 /** A first deployment from a tarball includes packing and three downloads, so its aim is a time. */
 const FIRST_DEPLOYMENT: Comparison = { ...COMPARISONS.deploy, aim: 4, judged: 'value' };
 const REPAIRS: readonly Scenario[] = ['etcd', 'supervisor', 'agent'];
+/** These cannot be faster than Mesos launches a task, so their baseline includes the launch of an empty one. */
+const WITH_LAUNCH: readonly Scenario[] = ['deploy', 'supervisor', 'agent'];
 
 /**
  * etcd rejects membership changes until its members have been connected for five seconds. Waiting beforehand keeps that
@@ -53,24 +55,34 @@ export function setups(note: (line: string) => void): readonly Setup[] {
 function benchmarkOf(scenarios: readonly Scenario[]): Benchmark {
   return async (repeats, note) => {
     const chosen = setups(note);
-    const timings: { setup: Setup | null; scenario: Scenario; seconds: number }[] = [];
+    const timings: { setup: Setup | null; what: Scenario | 'launch'; seconds: number }[] = [];
     for (let repeat = 1; repeat <= repeats; repeat += 1) {
-      for (const setup of [null, ...chosen]) {
-        note(`repeat ${repeat} of ${repeats}: ${setup?.name ?? 'by hand'}`);
-        const cluster = await (setup === null ? createHandCluster() : createScheduledCluster(setup));
-        await runScenarios(cluster, scenarios, (scenario, seconds) =>
-          timings.push({ setup, scenario, seconds }),
-        );
+      note(`repeat ${repeat} of ${repeats}`);
+      await runScenarios(await createHandCluster(), scenarios, (what, seconds) =>
+        timings.push({ setup: null, what, seconds }),
+      );
+      for (const setup of chosen) {
+        const cluster = await createScheduledCluster(setup);
+        await runScenarios(cluster, scenarios, async (what, seconds) => {
+          timings.push({ setup, what, seconds });
+          if (what !== scenarios.at(-1)) return;
+          await sleep(QUIET_MS);
+          timings.push({ setup, what: 'launch', seconds: await cluster.launchEmptyTask() });
+        });
       }
     }
-    const secondsOf = (setup: Setup | null, scenario: Scenario): number[] =>
-      timings.filter((one) => one.setup === setup && one.scenario === scenario).map(({ seconds }) => seconds);
+    const secondsOf = (setup: Setup | null, what: Scenario | 'launch'): number[] =>
+      timings.filter((one) => one.setup === setup && one.what === what).map(({ seconds }) => seconds);
+    for (const setup of chosen)
+      note(`${setup.name} launches an empty task in ${median(secondsOf(setup, 'launch')).toFixed(3)} s`);
     return chosen.flatMap((setup) =>
       scenarios.map((scenario) => {
         const comparison =
           setup.artifact === 'serve' && scenario === 'deploy' ? FIRST_DEPLOYMENT : COMPARISONS[scenario];
         const name = setup.home === null ? comparison.name : `${setup.name}: ${comparison.name}`;
-        return summarise({ ...comparison, name }, secondsOf(setup, scenario), secondsOf(null, scenario));
+        const launches = WITH_LAUNCH.includes(scenario) ? secondsOf(setup, 'launch') : [];
+        const floors = secondsOf(null, scenario).map((byHand, repeat) => byHand + (launches[repeat] ?? 0));
+        return summarise({ ...comparison, name }, secondsOf(setup, scenario), floors);
       }),
     );
   };

@@ -11,7 +11,8 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   offers: async () => (await import('./offers.ts')).offers,
   pause: async () => (await import('./pause.ts')).pause,
   proxy: async () => (await import('./proxy.ts')).proxy,
-  recovery: async () => (await import('./recovery.ts')).recoveryOf(sizesMib),
+  recovery: async () => (await import('./recovery.ts')).recoveryOf(sizesMib, false),
+  'recovery-aged': async () => (await import('./recovery.ts')).recoveryOf(sizesMib, true),
   undo: async () => (await import('./undo.ts')).undoOf(sizesMib),
   tls: async () => (await import('./tls.ts')).tls,
 };

@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type EtcdBinary, restoreProgram } from '../test/real-etcd/binaries.ts';
@@ -10,49 +11,58 @@ import {
   peerUrl,
   untilHealthyMember,
 } from './manual-members.ts';
-import { PROGRAM } from './scheduler-process.ts';
 import { untilWritten } from './timed-cluster.ts';
 
 const execute = promisify(execFile);
 
-/** Restores the archive's first epoch on `founders` members at once, and adds learners until there are three voters. */
-export async function recoverByHand(binary: EtcdBinary, archive: string, founders: number): Promise<Timing> {
+export interface Baselines {
+  /** What no recovery can do without: three durable copies, their checksums, and the start of etcd. */
+  readonly plainTools: Timing;
+  /** The procedure that etcd documents. */
+  readonly etcdutl: Timing;
+}
+
+/** Starts three members from a snapshot file, using nothing of etcd-mesos. The baselines share the time of the start. */
+export async function recoverByHand(binary: EtcdBinary, snapshot: string): Promise<Baselines> {
   const etcdutl = restoreProgram(binary);
   if (etcdutl === null) throw new Error(`no snapshot restore tool found next to ${binary.path}`);
-  const { directory, members, createMember, start, grow, close } = await createManualMembers(binary.path);
-  const file = join(directory, 'snapshot.db');
-  const restore = (member: ManualMember): Promise<unknown> =>
-    execute(etcdutl, [
-      ...['snapshot', 'restore', file, `--data-dir=${member.directory}`, `--name=${member.name}`],
-      `--initial-cluster=${members.map((each) => `${each.name}=${peerUrl(each)}`).join(',')}`,
-      `--initial-advertise-peer-urls=${peerUrl(member)}`,
-    ]);
-  const steps: [string, number][] = [];
-  const timed = async (step: string, work: () => Promise<unknown>): Promise<void> => {
+  const { members, createMember, start, close } = await createManualMembers(binary.path);
+  const databaseOf = (member: ManualMember): string => join(member.directory, 'member/snap/db');
+  const sourceOf = (member: ManualMember): string => `${member.directory}.db`;
+  const timed = async (step: string, work: (member: ManualMember) => Promise<unknown>): Promise<Step> => {
     const startMs = performance.now();
-    await work();
-    steps.push([step, (performance.now() - startMs) / 1000]);
+    await Promise.all(members.map(work));
+    return [step, (performance.now() - startMs) / 1000];
   };
   try {
-    while (members.length < founders) members.push(await createMember());
-    await timed('fetch and splice', () =>
-      execute(process.execPath, [
-        PROGRAM,
-        'restore',
-        `--archive=${archive}`,
-        '--epoch=1',
-        `--snapshot-file=${file}`,
+    while (members.length < 3) members.push(await createMember());
+    const restore = await timed('snapshot restore', (member) =>
+      execute(etcdutl, [
+        ...['snapshot', 'restore', snapshot, `--data-dir=${member.directory}`, `--name=${member.name}`],
+        `--initial-cluster=${members.map((each) => `${each.name}=${peerUrl(each)}`).join(',')}`,
+        `--initial-advertise-peer-urls=${peerUrl(member)}`,
       ]),
     );
-    await timed('snapshot restore', () => Promise.all(members.map(restore)));
-    await timed('start', async () => {
-      for (const member of members) start(member, 'restored');
-      await Promise.all(members.map(untilHealthyMember));
+    for (const member of members) await rename(databaseOf(member), sourceOf(member));
+    await execute('sync', members.map(sourceOf));
+    const copy = await timed('copy and checksum', async (member) => {
+      const database = databaseOf(member);
+      await execute('cp', ['--reflink=never', sourceOf(member), database]);
+      await Promise.all([execute('sync', [database]), execute('openssl', ['dgst', '-sha256', database])]);
     });
-    while (members.length < 3) await timed(`member ${members.length + 1}`, grow);
-    await timed('write', () => untilWritten(clientUrl(members[0] as ManualMember)));
-    return { seconds: steps.reduce((sum, [, seconds]) => sum + seconds, 0), steps };
+    const serve = await timed('start', async (member) => {
+      start(member, 'restored');
+      await untilHealthyMember(member);
+      if (member === members[0]) await untilWritten(clientUrl(member));
+    });
+    return { plainTools: timingOf([copy, serve]), etcdutl: timingOf([restore, serve]) };
   } finally {
     await close();
   }
+}
+
+type Step = Timing['steps'][number];
+
+function timingOf(steps: readonly Step[]): Timing {
+  return { seconds: steps.reduce((sum, [, seconds]) => sum + seconds, 0), steps };
 }

@@ -1,7 +1,10 @@
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
+import { createStreamClient } from '../src/etcd/stream-client.ts';
 import { clientUrlOf } from '../src/protocol/launch.ts';
 import type { RecoveryReport } from '../src/protocol/record/recovery.ts';
+import { createSystemClock } from '../src/runtime/machine/clock.ts';
 import { readRecord } from '../test/e2e/etcd-on-mesos.ts';
 import { stateOf } from '../test/e2e/scheduler-process.ts';
 import type { EtcdBinary } from '../test/real-etcd/binaries.ts';
@@ -17,14 +20,17 @@ const EVENTS = 100_000;
 const EVENTS_PER_TRANSACTION = 100;
 /** The new epoch is in the record for longer than this before its members can serve. */
 const RECORD_POLL_MS = 50;
+const SAVE_MS_MAX = 300_000;
 
 interface RecoveryRun {
   readonly binary: EtcdBinary;
   /** The Apache Mesos installation, or `null` for the local Mesos. */
   readonly home: string | null;
   readonly directory: string;
-  readonly archive: string;
+  /** Where to save a snapshot of the recovered cluster. */
+  readonly saveAs: string;
   readonly sizeMib: number;
+  readonly isAged: boolean;
 }
 
 /** Fills a cluster and kills the hosts of its leader and a follower. The time counts from marking them as gone. */
@@ -32,11 +38,12 @@ export async function recoverByScheduler({
   binary,
   home,
   directory,
-  archive,
+  saveAs,
   sizeMib,
+  isAged,
 }: RecoveryRun): Promise<Timing> {
   const snapshot = join(directory, 'initial.db');
-  if (sizeMib > 0) await writeFull(snapshot, sizeMib * KEYS_PER_MIB);
+  if (sizeMib > 0) await writeFull(snapshot, sizeMib * KEYS_PER_MIB, isAged);
   const [port = 0] = await freePorts(1);
   const api = `http://127.0.0.1:${port}`;
   const mesos = await startMesos(home, join(directory, 'mesos'), 5);
@@ -45,7 +52,7 @@ export async function recoverByScheduler({
       '--artifact=checkout',
       '--hostname=127.0.0.1',
       `--etcd-binary=${binary.path}`,
-      `--archive=${archive}`,
+      `--archive=${join(directory, 'archive')}`,
     ],
     ...(sizeMib > 0 ? [`--initial-snapshot=${snapshot}`] : []),
   ]);
@@ -65,7 +72,11 @@ export async function recoverByScheduler({
     await until(async () => record().epoch.number === 2 && urls().length === 3, RECORD_POLL_MS);
     await Promise.all(urls().map(untilHealthy));
     await untilWritten(urls()[0] ?? '');
-    return timingOf(record().recoveries.at(-1) as RecoveryReport, startMs, Date.now());
+    const timing = timingOf(record().recoveries.at(-1) as RecoveryReport, startMs, Date.now());
+    await stop(scheduler);
+    const client = createStreamClient({ url: urls()[0] ?? '' }, createSystemClock());
+    await writeFile(saveAs, client.snapshot(AbortSignal.timeout(SAVE_MS_MAX))).finally(() => client.close());
+    return timing;
   } finally {
     await stop(scheduler);
     await mesos.close();
