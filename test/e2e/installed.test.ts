@@ -43,7 +43,14 @@ test('the npm package contains no extra files, and runs as the Marathon app in d
     .trim()
     .split('\n')
     .filter((file) => !/^package\/dist\/(chunks\/)?[\w.-]+$/.test(file) || file.endsWith('.map'));
-  expect(others.toSorted()).toEqual(['package/LICENSE', 'package/README.md', 'package/package.json']);
+  expect(others.toSorted()).toEqual([
+    'package/LICENSE',
+    'package/README.md',
+    'package/monitoring/alerts.yml',
+    'package/monitoring/dashboard.json',
+    'package/monitoring/prometheus.yml',
+    'package/package.json',
+  ]);
 
   const app = marathonApp();
   const [packageName, release] = app.fetch.map(({ uri }) => path.basename(uri));
