@@ -43,6 +43,7 @@ describe('the project', () => {
       'manual',
       'monitoring',
       'package',
+      'page',
       'production',
       'operations',
       'real-etcd',
