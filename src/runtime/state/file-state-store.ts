@@ -9,7 +9,7 @@ import {
   type StateStore,
   StateStoreError,
 } from '../../base/ports.ts';
-import { createWorkQueue } from '../../base/work-queue.ts';
+import { createWorkQueue, type WorkQueue } from '../../base/work-queue.ts';
 import { DRAFT_SUFFIX, replaceFile, syncDirectory, writeSynced } from '../../member/durable-file.ts';
 import { RECORD_BYTES_MAX } from '../../protocol/record/stored-record.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
@@ -54,9 +54,12 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
   const recordPath = join(directory, 'record');
   /** Serializes operations, so that the version check and the save form one atomic step. */
   const queue = createWorkQueue();
+  /** The logs have their own queue, so that a slow log never delays a save, and with it a decision. */
+  const logQueue = createWorkQueue();
+  const bothQueues: WorkQueue = (work) => logQueue(() => queue(work));
   let isClosed = false;
-  const inOrder = <T>(work: () => Promise<T>): Promise<T> =>
-    queue(async () => {
+  const inOrder = <T>(work: () => Promise<T>, within = queue): Promise<T> =>
+    within(async () => {
       if (isClosed)
         throw new StateStoreError('unavailable', `the state store in ${directory} is already closed`);
       return await withStateErrors(directory, work);
@@ -77,11 +80,16 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
         if (version !== expectedVersion) throw conflict(recordPath, expectedVersion, version);
         const next = (found?.version ?? 0) + 1;
         const content = encodeStateFile({ version: next, bytes });
-        await reserve.spend(() => replaceFile(recordPath, content));
+        await reserve
+          .spend(() => replaceFile(recordPath, content))
+          .catch(async (error: unknown) => {
+            await unlink(`${recordPath}${DRAFT_SUFFIX}`).catch(() => undefined);
+            throw error;
+          });
         return String(next);
       }),
-    append: (kind, entry) => inOrder(() => appendEntry(directory, kind, entry)),
-    read: (kind) => inOrder(async () => (await readLines(directory, kind)).slice(-LOG_ENTRIES_MAX)),
+    append: (kind, entry) => inOrder(() => appendEntry(directory, kind, entry), logQueue),
+    read: (kind) => inOrder(async () => (await readLines(directory, kind)).slice(-LOG_ENTRIES_MAX), logQueue),
     clear: () =>
       inOrder(async () => {
         // Remove the cluster record last, so that a crash cannot leave logs behind without their record.
@@ -89,9 +97,9 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
         await rm(recordPath, { force: true });
         await reserve.remove();
         await syncDirectory(directory);
-      }),
+      }, bothQueues),
     close: () =>
-      queue(async () => {
+      bothQueues(async () => {
         if (isClosed) return;
         isClosed = true;
         await lock.release();
@@ -164,7 +172,6 @@ async function withStateErrors<T>(directory: string, work: () => Promise<T>): Pr
     return await work();
   } catch (error) {
     if (error instanceof StateStoreError) throw error;
-    await unlink(join(directory, `record${DRAFT_SUFFIX}`)).catch(() => undefined);
     throw unusable(directory, error);
   }
 }

@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import {
   appendFile,
   mkdtemp,
@@ -214,4 +214,15 @@ it('reports a path that is not a directory', async () => {
     code: 'unavailable',
     message: expect.stringContaining(join(directory, 'file')) as string,
   });
+});
+
+it('saves the record while a log hangs', async () => {
+  const store = await openFileStateStore(directory);
+  const pipe = join(directory, 'timeline.jsonl');
+  execFileSync('mkfifo', [pipe]);
+  const reading = store.read('timeline');
+  await store.save(bytes, null);
+  await writeFile(pipe, '"at last"\n');
+  expect(await reading).toEqual(['at last']);
+  await store.close();
 });
