@@ -13,6 +13,14 @@ import {
 import { PAGE_HEADERS } from './page-frame.ts';
 import { statusPage, unavailablePage } from './status-page.ts';
 
+export interface PageSource {
+  readonly view: () => PublishedView | null;
+}
+
+export function pageRoutes({ view }: PageSource, routes: () => readonly ApiRoute[]): readonly ApiRoute[] {
+  return [rootRoute(view, routes)];
+}
+
 /** Serves the status page to browsers, and the list of routes to all other clients. */
 export function rootRoute(view: () => PublishedView | null, routes: () => readonly ApiRoute[]): ApiRoute {
   return status('/', 'this list', (context) => {
