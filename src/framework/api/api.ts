@@ -20,7 +20,7 @@ import { type MonitoringSource, monitoringRoutes } from './api-monitoring.ts';
 import { planRoutes } from './api-plans.ts';
 import { podRoutes } from './api-pods.ts';
 import { type RecoverySource, recoveryRoutes } from './api-recovery.ts';
-import { rootRoute } from './api-root.ts';
+import { type PageSource, pageRoutes } from './api-root.ts';
 import { type ApiEnvironment, type ApiRoute, json, problem, status, withView } from './api-routes.ts';
 import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
@@ -33,6 +33,7 @@ export interface ApiOptions
     BackupSource,
     DrillSource,
     MonitoringSource,
+    PageSource,
     RecoverySource,
     TlsSource {
   /** Reports why recent offers were accepted or rejected. */
@@ -54,7 +55,7 @@ export interface ApiOptions
 export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
   const app = new Hono<ApiEnvironment>();
   const routes: readonly ApiRoute[] = [
-    rootRoute(options.view, () => routes),
+    ...pageRoutes(options, () => routes),
     ...endpointRoutes(options.view),
     ...podRoutes(options),
     ...healthRoutes(options.view),
