@@ -36,6 +36,7 @@ import { measureSpace, type SpaceMeasurement } from './members/space-measurement
 import { createStatusWatch } from './members/status-watch.ts';
 import { MesosDriver } from './mesos/driver.ts';
 import { describeRemoval } from './mesos/registration.ts';
+import { createArchiveWindow } from './page/archive-window.ts';
 import { createRecordKeeper } from './record-keeper.ts';
 import { resolveRestore } from './recovery/archive-queries.ts';
 import { createGateway, type Gateway } from './recovery/gateway.ts';
@@ -79,6 +80,7 @@ export interface Scheduler {
   resolveRestore(request: RestoreQuery): Promise<RestorePreview>;
   /** Lists the recovery reports, oldest first. Never rejects. */
   reports(): Promise<readonly RecoveryReport[]>;
+  readonly archiveWindow: ReturnType<typeof createArchiveWindow>;
   readonly serveSource: Gateway;
   readonly drills: Drills;
   readonly certificates: ClientCertificates;
@@ -156,7 +158,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     },
     onRemoved: async (removal) => {
       const { frameworkId, message, count } = removal;
-      report(describeRemoval(removal), message);
+      monitor.report({ slot: null, text: describeRemoval(removal), reason: message, level: 'bad' });
       await audit({ what: 'framework-removed', frameworkId, message, count });
     },
     onChange,
@@ -210,6 +212,7 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
     fullNow: async (reason) => await archiving.fullNow(reason),
     resolveRestore: async (request) => await resolveRestore(parts, request),
     reports: parts.reports.list,
+    archiveWindow: createArchiveWindow(archiving, ports.clock),
     drills: parts.drills,
     serveSource: createGateway({ ...ports, archiving, tickets, record: () => monitor.snapshot().record }),
     certificates: createClientCertificates({ ...parts, authorities, tls: () => keeper.current.tls }),

@@ -30,7 +30,7 @@ export async function takeOver(input: TakeOverInput, signal: AbortSignal): Promi
   const { config, ports, keeper, firstStartCheck, monitor } = input;
   await keeper.keep(withOptions(record, config.uninstall, ports.clock.wallMs()));
   firstStartCheck.begin(record);
-  monitor.report({ slot: null, text, reason });
+  monitor.report({ slot: null, text, reason, level: 'notice' });
   return 'ready';
 }
 

@@ -1,18 +1,20 @@
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import { warningCodes } from '../../protocol/status/cluster-status.ts';
-import { nextStepOf } from '../../protocol/status/outage-status.ts';
+import {
+  nextStepOf,
+  outageHeadline,
+  REPEATED_IN_OUTAGE,
+  riskLines,
+} from '../../protocol/status/outage-status.ts';
 import { highlight, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
-import { describeJob, describeLoss } from '../../protocol/status/recovery-status.ts';
+import { describeJob } from '../../protocol/status/recovery-status.ts';
 import type { Paint } from '../common/colours.ts';
 import { withOwnCommands } from '../common/dcos-mode.ts';
 import { COLUMNS, labelledLines, paragraph, textOf } from '../common/text-layout.ts';
 
 /** One line of a terminal's 24 is left for the prompt. */
 const ROWS = 23;
-
-/** These reasons only repeat that there is no quorum, or what the outlook says. */
-const REPEATED = /^(no-quorum|recover|supervisor-silent)/;
 
 /**
  * The output of `etcd-mesos status` during an outage. It fits one screen, and ends with the next command.
@@ -24,10 +26,7 @@ export function renderOutage(
   paint: Paint,
   commandLine: (command: string) => string,
 ): string {
-  const responding = outlook.members.filter(({ fate }) => fate === 'present' || fate === 'broken');
-  const count = `${responding.length} of ${outlook.members.length} members within reach`;
-  const state = view.recovery.running?.kind === 'restore' ? 'is restoring the cluster' : 'sees no quorum';
-  const headline = paragraph(`${view.framework.name}: this scheduler ${state}, and has ${count}`);
+  const headline = paragraph(`${view.framework.name}: this scheduler ${outageHeadline(view, outlook)}`);
   const { advice, command } = nextStepOf(view, outlook);
   const isDirect = command.startsWith('status --direct');
   const next = isDirect ? withOwnCommands(`etcd-mesos ${command}`) : commandLine(command);
@@ -43,15 +42,12 @@ export function renderOutage(
 }
 
 function situationLines({ mesos }: PublishedView, outlook: RecoveryOutlook): readonly StatusLine[] {
-  const { state, message, choices } = outlook;
-  const [best] = choices;
+  const { state, message } = outlook;
   const problem = highlight(`not subscribed: ${mesos.problem ?? 'no master'}`, 'bad');
   return [
     statusLine(state, highlight(message, state === 'asking' || state === 'stuck' ? 'bad' : 'warning')),
     ...(mesos.subscribed ? [] : [statusLine('mesos', problem)]),
-    ...(best === undefined || state === 'recovering' || !outlook.mayRecover
-      ? []
-      : [statusLine('at risk', `in a recovery now, ${describeLoss(best)}`)]),
+    ...riskLines(outlook),
   ];
 }
 
@@ -73,7 +69,7 @@ function moreLines(view: PublishedView): readonly StatusLine[] {
       statusLine('output', `${option} for ${hostname}: ${output}`),
     ),
     ...blocked
-      .filter(({ code }) => !REPEATED.test(code))
+      .filter(({ code }) => !REPEATED_IN_OUTAGE.test(code))
       .map(({ slot, code, message }) => statusLine(slot ?? 'blocked', `${code}: ${message}`)),
     ...(warnings === '' ? [] : [statusLine('warnings', `${warnings}; see etcd-mesos status --warnings`)]),
   ];

@@ -9,6 +9,7 @@ import {
   type MemberRow,
   memberRow,
   NO_ENDPOINTS,
+  problemLines,
   type StatusSection,
   summaryLines,
   warningCodes,
@@ -71,7 +72,18 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
       ? paintSection({ title: 'warnings', lines: [...warningLines(view), ...defectLines(view)] }, paint)
       : warningCodeLines(view, commandLine('status --warnings'))),
     ...(view.archive === null ? [] : section('archive', archiveLines(view.archive, view.atMs, paint))),
+    ...(explainsWarnings ? section('next', nextLines(view, commandLine)) : []),
   ]);
+}
+
+function nextLines(view: PublishedView, commandLine: (command: string) => string): readonly string[] {
+  const steps = problemLines(view).flatMap(({ next }) =>
+    // This is the output of `status --warnings`, so do not suggest it.
+    next === undefined || next.command.startsWith('status')
+      ? []
+      : `  ${next.advice} ${commandLine(next.command)}`,
+  );
+  return [...new Set(steps)];
 }
 
 const linesOf = (lines: readonly string[]): string => `${withOwnCommands(lines.join('\n'))}\n`;

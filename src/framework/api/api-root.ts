@@ -1,7 +1,11 @@
 import { Hono } from 'hono';
 import { accepts } from 'hono/accepts';
 import * as z from 'zod';
+import type { Timeline } from '../../protocol/api/timeline.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import { NO_HISTORY, NO_TIMELINE, type PageHistory } from '../page/page-data.ts';
+import { PAGE_HEADERS } from '../page/page-frame.ts';
+import { statusPage, unavailablePage } from '../page/status-page.ts';
 import {
   type ApiContext,
   type ApiEnvironment,
@@ -10,27 +14,31 @@ import {
   NOT_READY,
   status,
 } from './api-routes.ts';
-import { PAGE_HEADERS } from './page-frame.ts';
-import { statusPage, unavailablePage } from './status-page.ts';
 
 export interface PageSource {
   readonly view: () => PublishedView | null;
+  /** Default: nothing is known. */
+  readonly timeline?: () => Timeline | undefined;
+  readonly history?: () => Promise<PageHistory | undefined>;
 }
 
-export function pageRoutes({ view }: PageSource, routes: () => readonly ApiRoute[]): readonly ApiRoute[] {
-  return [rootRoute(view, routes)];
-}
-
-/** Serves the status page to browsers, and the list of routes to all other clients. */
-export function rootRoute(view: () => PublishedView | null, routes: () => readonly ApiRoute[]): ApiRoute {
-  return status('/', 'this list', (context) => {
-    context.header('vary', 'Accept');
-    if (!prefersHtml(context)) return json(context, { routes: routes().map(describeRoute) });
-    const current = view();
-    return current === null
-      ? context.html(unavailablePage(NOT_READY), 503, PAGE_HEADERS)
-      : context.html(statusPage(current), 200, PAGE_HEADERS);
-  });
+/** Serves the status page to browsers and the list of routes to all other clients, and the page's timeline as JSON. */
+export function pageRoutes(source: PageSource, routes: () => readonly ApiRoute[]): readonly ApiRoute[] {
+  const timeline = (): Timeline => source.timeline?.() ?? NO_TIMELINE;
+  return [
+    status('/', 'this list', async (context) => {
+      context.header('vary', 'Accept');
+      if (!prefersHtml(context)) return json(context, { routes: routes().map(describeRoute) });
+      const history = (await source.history?.()) ?? NO_HISTORY;
+      const view = source.view();
+      return view === null
+        ? await context.html(unavailablePage(NOT_READY), 503, PAGE_HEADERS)
+        : await context.html(statusPage({ ...history, timeline: timeline(), view }), 200, PAGE_HEADERS);
+    }),
+    status('/v1/timeline', 'what happened and why, oldest first, also under earlier schedulers', (context) =>
+      json(context, timeline()),
+    ),
+  ];
 }
 
 const problemSchema = z.object({ error: z.string() });

@@ -54,11 +54,18 @@ function sizeChanges(before: ClusterRecord, after: ClusterRecord): readonly Acti
   const { size, scaling } = after;
   if (size !== before.size) {
     const reason = `requested by ${scaling?.by ?? 'the option --cluster-size'}`;
-    return [{ slot: null, text: `resizing the cluster from ${before.size} to ${size} members`, reason }];
+    return [
+      {
+        slot: null,
+        text: `resizing the cluster from ${before.size} to ${size} members`,
+        reason,
+        level: 'notice',
+      },
+    ];
   }
   if (before.scaling === null || scaling !== null) return [];
   const reason = `requested by ${before.scaling.by}`;
-  return [{ slot: null, text: `the cluster has ${size} members now`, reason }];
+  return [{ slot: null, text: `the cluster has ${size} members now`, reason, level: 'notice' }];
 }
 
 function epochChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
@@ -90,6 +97,7 @@ function epochChanges(before: ClusterRecord, after: ClusterRecord): readonly Act
       slot: null,
       text: `the cluster has formed with ID ${epoch.clusterId ?? 'unknown'}`,
       reason: 'confirmed by a quorum of members',
+      level: 'notice',
     },
   ];
 }
@@ -99,7 +107,8 @@ function seatChanges(before: Seat | undefined, seat: Seat): readonly Activity[] 
   if (seat.taskEnd !== null && before?.taskEnd === null && before.task === seat.task) {
     const { state, message } = seat.taskEnd;
     const what = seat.taskEnd.standing === 'asserted' ? 'is reported as lost' : 'has terminated';
-    parts.push({ slot: seat.slot, text: `its task ${what}`, reason: join(state, message) });
+    const level = state === 'TASK_KILLED' ? undefined : 'warning';
+    parts.push({ slot: seat.slot, text: `its task ${what}`, reason: join(state, message), level });
   }
   if (seat.nameTask === null && before !== undefined && before.nameTask !== null) {
     parts.push({
@@ -119,6 +128,7 @@ function seatChanges(before: Seat | undefined, seat: Seat): readonly Activity[] 
       slot: seat.slot,
       text: `its reservation on ${seat.hostname} was abandoned`,
       reason: seat.lost.message,
+      level: 'notice',
     });
   }
   if (seat.lost === null && before !== undefined && before.lost !== null) {
@@ -153,9 +163,16 @@ function drillChanges({ drill: before }: ClusterRecord, { drill }: ClusterRecord
   if (drill === undefined) return [];
   const { name, by, ended } = drill;
   if (before === undefined)
-    return [{ slot: null, text: `the drill ${name} begins`, reason: `requested by ${by}` }];
+    return [{ slot: null, text: `the drill ${name} begins`, reason: `requested by ${by}`, level: 'notice' }];
   if (ended === null || before.ended !== null) return [];
-  return [{ slot: null, text: `the drill ${name} has ended`, reason: ended.reason }];
+  return [
+    {
+      slot: null,
+      text: `the drill ${name} has ended`,
+      reason: ended.reason,
+      level: ended.outcome === 'aborted' ? 'warning' : undefined,
+    },
+  ];
 }
 
 function disruptionChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
@@ -168,7 +185,8 @@ function disruptionChanges(before: ClusterRecord, after: ClusterRecord): readonl
   const next = before.disruption?.id === after.disruption?.id ? null : after.disruption;
   if (next !== null) {
     const reason = `${next.reason}, by ${next.by}${next.forced ? ', forced' : ''}`;
-    parts.push({ slot: next.slot, text: `${describeDisruption(next)} is planned`, reason });
+    const level = next.kind === 'drill' ? undefined : 'notice';
+    parts.push({ slot: next.slot, text: `${describeDisruption(next)} is planned`, reason, level });
   }
   return parts;
 }
@@ -223,7 +241,12 @@ function taskChanges(
   }
   if (after.kind === 'unreachable') {
     return [
-      { slot: seat.slot, text: `the master has lost contact with ${seat.hostname}`, reason: after.state },
+      {
+        slot: seat.slot,
+        text: `the master has lost contact with ${seat.hostname}`,
+        reason: after.state,
+        level: 'warning',
+      },
     ];
   }
   if (after.kind === 'alive' && after.state === 'TASK_RUNNING') {

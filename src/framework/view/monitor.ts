@@ -79,7 +79,8 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
 
   const report = (activity: Activity): void => {
     const sequence = (lines.at(-1)?.sequence ?? -1) + 1;
-    lines = [...lines, { sequence, atMs: clock.wallMs(), ...activity }].slice(-ACTIVITY_LINES_MAX);
+    const { slot, text, reason } = activity;
+    lines = [...lines, { sequence, atMs: clock.wallMs(), slot, text, reason }].slice(-ACTIVITY_LINES_MAX);
     onActivity?.(activity);
   };
 
@@ -95,12 +96,14 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
       if (event.kind === 'subscribed') {
         masterUrl = event.url;
         const version = event.master?.version ?? 'of unknown version';
-        report({ slot: null, text: `subscribed as ${event.frameworkId}`, reason: `master ${version}` });
+        const text = `subscribed as ${event.frameworkId}`;
+        report({ slot: null, text, reason: `master ${version}`, level: isMasterLost ? 'notice' : undefined });
         isMasterLost = false;
       } else if (event.kind === 'disconnected') {
         // Log only the first failure, so that a long outage does not flood the activity log.
         const reason = event.error.message;
-        if (!isMasterLost) report({ slot: null, text: 'lost the connection to the Mesos master', reason });
+        const text = 'lost the connection to the Mesos master';
+        if (!isMasterLost) report({ slot: null, text, reason, level: 'warning' });
         isMasterLost = true;
       }
     },

@@ -6,6 +6,7 @@ import {
   describeLoss,
   describeRequester,
   describeStep,
+  verdictOf,
 } from '../../protocol/status/recovery-status.ts';
 
 /** Compares two versions of the cluster record, and returns activity log entries for the recovery's progress. */
@@ -16,11 +17,14 @@ export function recoveryChanges(before: ClusterRecord, after: ClusterRecord): re
       const old = before.recoveries.find(({ id }) => id === report.id);
       const lateDisks = report.lateDisks
         .filter(({ seat }) => old?.lateDisks.some((disk) => disk.seat === seat) !== true)
-        .map(({ slot, hostname, message }) => ({
-          slot,
-          text: `the member’s old volume on ${hostname} is reachable again`,
-          reason: message,
-        }));
+        .map(
+          ({ slot, hostname, message, kept }): Activity => ({
+            slot,
+            text: `the member’s old volume on ${hostname} is reachable again`,
+            reason: message,
+            level: kept ? 'warning' : undefined,
+          }),
+        );
       return old?.state === report.state ? lateDisks : [stateChange(report), ...lateDisks];
     }),
     ...stepChanges(before, after),
@@ -33,7 +37,14 @@ function vouchedHosts(before: ClusterRecord, after: ClusterRecord): readonly Act
       outage?.vouched.find((one) => one.task === task),
     );
     if (vouched === undefined || old !== undefined) return [];
-    return [{ slot, text: `${hostname} counts as switched off`, reason: `confirmed by ${vouched.by}` }];
+    return [
+      {
+        slot,
+        text: `${hostname} counts as switched off`,
+        reason: `confirmed by ${vouched.by}`,
+        level: 'notice',
+      },
+    ];
   });
 }
 
@@ -43,13 +54,19 @@ function stepChanges(before: ClusterRecord, { recovery, seats }: ClusterRecord):
   const old = before.recovery?.id === id ? before.recovery : null;
   const parts: Activity[] = [];
   if (old === null)
-    parts.push({ slot: null, text: `the ${describeKind(kind)} has begun`, reason: describeRequester(by) });
+    parts.push({
+      slot: null,
+      text: `the ${describeKind(kind)} has begun`,
+      reason: describeRequester(by),
+      level: 'notice',
+    });
   for (const { source, problem } of rejected.slice(old?.rejected.length ?? 0)) {
     const slot = seats.find((seat) => seat.id === source)?.slot ?? null;
     parts.push({
       slot,
       text: `${slot === null ? `the ${source}` : 'its disk'} cannot be used`,
       reason: problem,
+      level: 'warning',
     });
   }
   if (old?.step !== step || old.attempt !== attempt)
@@ -59,10 +76,11 @@ function stepChanges(before: ClusterRecord, { recovery, seats }: ClusterRecord):
 
 function stateChange({ kind, state, reason, result }: RecoveryReport): Activity {
   const name = describeKind(kind);
-  if (result === null) return { slot: null, text: `the ${name} was cancelled`, reason };
+  if (result === null) return { slot: null, text: `the ${name} was cancelled`, reason, level: 'notice' };
   const { epoch, founders } = result;
   if (state === 'starting')
     return { slot: null, text: `starting epoch ${epoch} with ${founders.join(', ')}`, reason };
   const text = state === 'serving' ? `epoch ${epoch} is serving clients` : `the ${name} has finished`;
-  return { slot: null, text, reason: describeLoss(result) };
+  const level = state === 'serving' ? verdictOf(result.loss).tone : undefined;
+  return { slot: null, text, reason: describeLoss(result), level };
 }

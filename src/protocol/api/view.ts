@@ -5,6 +5,7 @@ import { archiveViewSchema } from './archive-view.ts';
 import { drillsViewSchema } from './drill-routes.ts';
 import { endpointViewSchema } from './endpoint-view.ts';
 import { NO_RECOVERY, recoveryViewSchema } from './recoveries.ts';
+import type { TimelineEvent } from './timeline.ts';
 import { tlsViewSchema } from './tls-view.ts';
 
 /*
@@ -109,7 +110,7 @@ const activityLineSchema = z.object({
 });
 export type ActivityLine = z.infer<typeof activityLineSchema>;
 /** An activity log line that has not been assigned a timestamp and sequence number yet. */
-export type Activity = Omit<ActivityLine, 'sequence' | 'atMs'>;
+export type Activity = Omit<ActivityLine, 'sequence' | 'atMs'> & Pick<TimelineEvent, 'level'>;
 /** The maximum number of activity log lines that `/v1/view` returns. */
 export const ACTIVITY_LINES_MAX = 100;
 

@@ -1,8 +1,9 @@
 import { formatDuration } from '../../base/duration.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { PublishedMember, PublishedPlan, PublishedView } from '../api/view.ts';
-import { outageLines } from './outage-status.ts';
+import { outageLines, REPEATED_IN_OUTAGE } from './outage-status.ts';
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
+import { codeLine, lookAt } from './problems.ts';
 import { lastRecoveryLines, runningRecoveryLines } from './recovery-status.ts';
 import { tlsLines } from './tls-status.ts';
 
@@ -11,7 +12,7 @@ import { tlsLines } from './tls-status.ts';
 export const NO_ENDPOINTS = 'none until the cluster has formed';
 export const AFTER_UNINSTALL = 'Stop the scheduler now.';
 
-const HEALTH_TONES: Readonly<Record<PublishedView['health']['state'], Tone>> = {
+export const HEALTH_TONES: Readonly<Record<PublishedView['health']['state'], Tone>> = {
   healthy: 'good',
   degraded: 'warning',
   forming: 'warning',
@@ -42,16 +43,18 @@ export function healthPhrase(view: PublishedView): Phrase {
   return ['is ', state, `: ${voters}`];
 }
 
+function subscriptionOf({ mesos }: PublishedView): string | Highlight {
+  return mesos.subscribed
+    ? `subscribed to ${mesos.master ?? 'no master'}`
+    : highlight(`not subscribed: ${mesos.problem ?? 'no master'}`, 'bad');
+}
+
 export function summaryLines(view: PublishedView): readonly StatusLine[] {
   const { framework, epoch, mesos, scheduler } = view;
   const cluster =
     epoch === null
       ? 'not created yet'
       : `${epoch.clusterId ?? 'no ID yet'}, epoch ${epoch.number}, attempt ${epoch.attempt}, ${PHASES[epoch.phase]}`;
-  const master = mesos.master ?? 'no master';
-  const subscription = mesos.subscribed
-    ? `subscribed to ${master}`
-    : highlight(`not subscribed: ${mesos.problem ?? 'no master'}`, 'bad');
   const timeout = formatDuration(mesos.failoverTimeoutMs);
   return [
     statusLine('cluster', cluster),
@@ -59,7 +62,7 @@ export function summaryLines(view: PublishedView): readonly StatusLine[] {
     statusLine('scheduler', `${scheduler.url}${scheduler.elected ? ' (active; standbys may exist)' : ''}`),
     statusLine(
       'mesos',
-      subscription,
+      subscriptionOf(view),
       `; Mesos kills the members if no scheduler is connected for ${timeout}`,
     ),
     ...tlsLines(view.tls),
@@ -106,7 +109,8 @@ function stateOf(member: PublishedMember): string {
   if (member.healthy) return 'healthy';
   // `phase` comes from the supervisor's last report. The task may have been lost since then.
   const isLost = /GONE|UNREACHABLE|LOST|UNKNOWN|DROPPED|FAILED|KILLED|FINISHED/.test(member.mesosState ?? '');
-  if (isLost && member.phase === 'running' && member.revision === null) return 'no response';
+  const isSilent = member.revision === null && (isLost || member.problem !== null);
+  if (member.phase === 'running' && isSilent) return 'no response';
   if (member.phase === 'running' && member.revision !== null && member.problem !== null) return 'not serving';
   return member.phase ?? (/STAGING|STARTING/.test(member.mesosState ?? '') ? 'launching' : 'no response');
 }
@@ -120,26 +124,44 @@ export interface StatusSection {
 export function workSections(view: PublishedView): readonly StatusSection[] {
   return [
     { title: 'no quorum', lines: outageLines(view) },
-    { title: 'problems', lines: view.members.flatMap(problemLines) },
-    { title: 'in progress', lines: [...runningRecoveryLines(view), ...progressLines(view)] },
+    { title: 'problems', lines: view.members.flatMap(memberProblemLines) },
+    { title: 'in progress', lines: progressLines(view) },
     { title: 'plans', lines: view.plans.filter(needsAttention).map(planLine) },
-    {
-      title: 'blocked',
-      lines: view.blocked.map(({ slot, code, message }) => statusLine(slot, `${code}: ${message}`)),
-    },
+    { title: 'blocked', lines: view.blocked.map(({ slot, code, message }) => codeLine(code, slot, message)) },
   ];
 }
 
-function problemLines({ slot, problem, restarts }: PublishedMember): readonly StatusLine[] {
+/** Everything that is wrong or waits, each with its next command. Leaves out what an outage's own lines say. */
+export function problemLines(view: PublishedView): readonly StatusLine[] {
+  const hasQuorum = view.recovery.outlook === null;
+  const unsubscribed = {
+    ...statusLine('mesos', subscriptionOf(view)),
+    tone: 'warning',
+    next: lookAt(null),
+  } as const;
   return [
-    ...(problem === null ? [] : [statusLine(slot, highlight(problem, 'bad'))]),
+    ...(view.mesos.subscribed ? [] : [unsubscribed]),
+    ...(hasQuorum ? view.members.flatMap(memberProblemLines) : []),
+    ...view.plans.filter(needsAttention).map(planLine),
+    ...view.blocked
+      .filter(({ code }) => hasQuorum || !REPEATED_IN_OUTAGE.test(code))
+      .map(({ slot, code, message }) => codeLine(code, slot, message)),
+    ...warningLines(view),
+  ].filter(({ next }) => next !== undefined);
+}
+
+function memberProblemLines({ slot, problem, restarts }: PublishedMember): readonly StatusLine[] {
+  const attention = { tone: 'warning', next: lookAt(slot) } as const;
+  return [
+    ...(problem === null ? [] : [{ ...statusLine(slot, highlight(problem, 'bad')), ...attention }]),
     ...(restarts === 0 ? [] : [statusLine(slot, `etcd was restarted ${countOf(restarts, 'time')}`)]),
   ];
 }
 
-function progressLines({ intent, scaling, size, disruption, space }: PublishedView): readonly StatusLine[] {
+export function progressLines(view: PublishedView): readonly StatusLine[] {
+  const { intent, scaling, size, disruption, space } = view;
   const { defragment = null, relief = null } = space ?? {};
-  const lines: StatusLine[] = [];
+  const lines = [...runningRecoveryLines(view)];
   if (scaling !== null)
     lines.push(statusLine(null, `scale to ${countOf(size, 'member')} (by ${scaling.by})`));
   if (defragment !== null) {
@@ -169,7 +191,11 @@ function planLine({ name, status, phases, paused, errors }: PublishedPlan): Stat
       ? steps.find((step) => step.status !== 'COMPLETE')?.message
       : `paused by ${paused.by} since ${new Date(paused.atMs).toISOString()}`);
   const count = steps.length === 0 ? '' : `, ${done} of ${steps.length} steps complete`;
-  return statusLine(name, `${status}${count}${reason === undefined ? '' : `: ${reason}`}`);
+  return {
+    ...statusLine(name, `${status}${count}${reason === undefined ? '' : `: ${reason}`}`),
+    tone: status === 'ERROR' || paused !== undefined ? 'warning' : undefined,
+    next: { advice: 'To see the steps:', command: `plan show ${name}` },
+  };
 }
 
 export function warningCodes({ warnings, members }: PublishedView): readonly string[] {
@@ -178,7 +204,7 @@ export function warningCodes({ warnings, members }: PublishedView): readonly str
 }
 
 export function warningLines({ warnings }: PublishedView): readonly StatusLine[] {
-  return warnings.map(({ code, message }) => statusLine(null, `${code}: ${message}`));
+  return warnings.map(({ code, message }) => codeLine(code, null, message));
 }
 
 /** Lists each known etcd defect once, together with the members that it affects. */

@@ -1,14 +1,25 @@
 import { quote } from '../../base/shell-quote.ts';
 import type { PublishedView } from '../api/view.ts';
 import type { RecoveryOutlook } from '../recovery/outlook.ts';
-import { highlight, type StatusLine, statusLine } from './phrase.ts';
+import { highlight, type NextStep, type StatusLine, statusLine } from './phrase.ts';
+import { describeLoss } from './recovery-status.ts';
 
 /* Describes an outage for `status`, `recover` and the status page, and decides what the operator should do next. */
 
-export interface NextStep {
-  readonly advice: string;
-  /** The words after `etcd-mesos`. */
-  readonly command: string;
+/** These codes only repeat that there is no quorum, or what the outlook says. */
+export const REPEATED_IN_OUTAGE = /^(no-quorum|recover|supervisor-silent)/;
+
+/** Completes a sentence that begins with `this scheduler`. */
+export function outageHeadline({ recovery }: PublishedView, { members }: RecoveryOutlook): string {
+  const responding = members.filter(({ fate }) => fate === 'present' || fate === 'broken');
+  const state = recovery.running?.kind === 'restore' ? 'is restoring the cluster' : 'sees no quorum';
+  return `${state}, and has ${responding.length} of ${members.length} members within reach`;
+}
+
+/** What a recovery would lose now. Returns no line if none can start. */
+export function riskLines({ state, choices: [best], mayRecover }: RecoveryOutlook): readonly StatusLine[] {
+  if (best === undefined || state === 'recovering' || !mayRecover) return [];
+  return [statusLine('at risk', `in a recovery now, ${describeLoss(best)}`)];
 }
 
 export const MESOS_IS_SLOW =

@@ -9,12 +9,25 @@ export interface Highlight {
 /** A line of text in which some parts are highlighted. */
 export type Phrase = readonly (string | Highlight)[];
 
+export interface NextStep {
+  readonly advice: string;
+  /** The words after `etcd-mesos`. */
+  readonly command: string;
+}
+
 /** A phrase with a label that names its subject, such as a slot or a plan. */
 export interface StatusLine {
   /** `null` if the line is about the whole cluster. */
   readonly label: string | null;
   readonly phrase: Phrase;
+  /** Set if the line needs an operator's attention. */
+  readonly tone?: Tone | undefined;
+  readonly next?: NextStep;
+  /** The entry in docs/troubleshoot.md. */
+  readonly code?: string;
 }
 
 export const highlight = (text: string, tone: Tone): Highlight => ({ text, tone });
+export const plainText = (phrase: Phrase): string =>
+  phrase.map((part) => (typeof part === 'string' ? part : part.text)).join('');
 export const statusLine = (label: string | null, ...phrase: Phrase): StatusLine => ({ label, phrase });

@@ -4,8 +4,10 @@ import { watchRecord } from '../../framework/record-watch.ts';
 import { createScheduler, type Scheduler, type SchedulerPorts } from '../../framework/scheduler.ts';
 import { portsWithin } from '../../framework/term-ports.ts';
 import type { TermsOptions } from '../../framework/terms.ts';
+import { createTimelineKeeper, type TimelineKeeper } from '../../framework/timeline/timeline-keeper.ts';
 import { publishedEndpointsOf } from '../../framework/view/published-view.ts';
 import { createEndpointPublisher } from '../../framework/view/zookeeper-publisher.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
 import type { EndpointsNode } from '../../zookeeper/endpoints-node.ts';
@@ -15,7 +17,7 @@ import type { SchedulerState } from '../state/scheduler-state.ts';
 export interface ActiveScheduler
   extends Pick<TermsOptions, 'act' | 'standBy' | 'isOvertaken' | 'isRegistered'> {
   /** Returns the current term's scheduler, or `null` between terms. After an uninstall, returns the last scheduler. */
-  current(): Omit<Scheduler, 'run'> | null;
+  current(): (Omit<Scheduler, 'run'> & { readonly timeline: TimelineKeeper['read'] }) | null;
 }
 
 export interface ActiveSchedulerOptions {
@@ -26,6 +28,8 @@ export interface ActiveSchedulerOptions {
   readonly endpointsNode: EndpointsNode | null;
   /** Called with each newer cluster record, also while this process is a standby. */
   readonly onRecord?: (record: ClusterRecord) => void;
+  /** The cluster's status. Without it, the timeline is not stored. */
+  readonly view?: () => PublishedView | null;
   readonly wrapPorts: (ports: SchedulerPorts) => SchedulerPorts;
 }
 
@@ -43,7 +47,7 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
   const { state, endpointsNode: node } = options;
   const { store, findOldNodes } = state;
   const { clock, log } = options.ports;
-  let current: Scheduler | null = null;
+  let current: ReturnType<ActiveScheduler['current']> = null;
   let generation = 0;
   /** Whether an uninstall was in progress. If so, a missing cluster record means that the uninstall has finished. */
   let wasUninstalling = false;
@@ -76,6 +80,8 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
       const term = portsWithin(options.wrapPorts({ ...options.ports, store, orderKey, findOldNodes }), time);
       const publisher =
         node === null ? null : createEndpointPublisher({ node, isActive: () => time.holds(), clock, log });
+      // The end of a term waits for everything that uses `term.ports`, and must not wait for the timeline.
+      const timeline = createTimelineKeeper({ store, clock, log, isActive: () => time.holds() });
       const scheduler = createScheduler({
         config,
         ports: term.ports,
@@ -84,15 +90,21 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
           publisher?.update(publishedEndpointsOf(snapshot));
           if (snapshot.record !== null) options.onRecord?.(snapshot.record);
         },
-        onActivity: ({ slot, text, reason }) => log.info('story', { slot, text, reason }),
+        onActivity: ({ slot, text, reason, level }) => {
+          log.info('story', { slot, text, reason });
+          timeline.note({ slot, text, reason, level });
+        },
       });
-      current = scheduler;
+      current = { ...scheduler, timeline: timeline.read };
+      const ended = new AbortController();
+      if (options.view !== undefined) void timeline.run(options.view, ended.signal);
       let isUninstalled = false;
       try {
         const end = await scheduler.run(time.over);
         isUninstalled = end === 'uninstalled';
         return end;
       } finally {
+        ended.abort();
         const settled = Promise.all([term.settled(), publisher?.stop()]);
         await withDeadline(clock, SETTLE_MS, never, async () => await settled);
         const { record } = scheduler.snapshot();

@@ -12,6 +12,7 @@ import type { ApiEnvironment } from '../../framework/api/api-routes.ts';
 import { createStandbyApi, type Relay } from '../../framework/api/api-standby.ts';
 import { createFullRequests } from '../../framework/archiving/full-requests.ts';
 import type { SchedulerConfig } from '../../framework/config.ts';
+import { historyOf } from '../../framework/page/page-data.ts';
 import { SchedulerError } from '../../framework/scheduler-error.ts';
 import { createMetrics } from '../../framework/view/metrics.ts';
 import { publishedViewOf } from '../../framework/view/published-view.ts';
@@ -29,6 +30,8 @@ import type { Monitoring } from './scheduler-monitoring.ts';
 export interface ApiFront {
   /** Returns the API that should handle the next request. */
   readonly app: () => Hono<ApiEnvironment>;
+  /** Returns the cluster's status, or `null` if no scheduler is active in this process. */
+  readonly view: () => PublishedView | null;
   /** @param baseUrl the advertised URL of this process */
   setAddress(baseUrl: string, leadership: Leadership | null): void;
   /** Connects the API to the scheduler's data. Before this call, the API cannot report on the cluster. */
@@ -63,6 +66,7 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
   const { isElected, security } = options;
   const metrics = createMetrics();
   collectDefaultMetrics({ register: metrics.registry });
+  let source: ApiSource | null = null;
   let baseUrl: string | null = null;
   let leadership: Leadership | null = null;
   let term: LeadershipTerm | null = null;
@@ -76,16 +80,21 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
     leader: isActive() ? baseUrl : (leadership?.leaderUrl() ?? null),
     terms,
   });
-  const apiOf = (source: ApiSource | null): Hono<ApiEnvironment> =>
-    activeApiOf(source, options, {
-      metrics,
-      liveness,
-      scheduler: () => ({ url: baseUrl ?? '', elected: isElected, terms }),
+  const view = (): PublishedView | null => {
+    const scheduler = source?.scheduler();
+    if (source === null || scheduler == null) return null;
+    const published = publishedViewOf(scheduler.snapshot(), source.config, {
+      build: options.build,
+      scheduler: { url: baseUrl ?? '', elected: isElected, terms },
     });
+    const warnings = [...published.warnings, ...options.monitoring.warnings(), ...security.warnings()];
+    return { ...published, drills: scheduler.drills.view(), warnings };
+  };
+  const apiOf = (): Hono<ApiEnvironment> => activeApiOf(source, options, { metrics, liveness, view });
   const forwarding = withUnavailablePage(
     createStandbyApi({ ...options, liveness, ownUrl: () => baseUrl, secureRelay: security.secureRelay }),
   );
-  let api = apiOf(null);
+  let api = apiOf();
   // While no scheduler is active, a standby's own log is what a bug report needs.
   const standby = new Hono<ApiEnvironment>()
     .get(DIAGNOSTICS_PATH, ({ req, env }, next) =>
@@ -99,9 +108,11 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
       baseUrl = url;
       leadership = newLeadership;
     },
-    setSource(source) {
-      security.followRecord(() => source.scheduler()?.snapshot().record?.tls !== undefined);
-      api = withGateway(apiOf(source), () => source.scheduler()?.serveSource ?? null);
+    view,
+    setSource(newSource) {
+      source = newSource;
+      security.followRecord(() => newSource.scheduler()?.snapshot().record?.tls !== undefined);
+      api = withGateway(apiOf(), () => newSource.scheduler()?.serveSource ?? null);
     },
     endElection() {
       hasElection = false;
@@ -116,23 +127,15 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
 function activeApiOf(
   source: ApiSource | null,
   options: ApiFrontOptions,
-  front: Pick<ApiOptions, 'metrics' | 'liveness'> & { readonly scheduler: () => PublishedView['scheduler'] },
+  front: Pick<ApiOptions, 'metrics' | 'liveness' | 'view'>,
 ): Hono<ApiEnvironment> {
   const { security, monitoring, store, log } = options;
   return createApi({
-    view: () => {
-      const snapshot = source?.scheduler()?.snapshot();
-      if (source === null || snapshot === undefined) return null;
-      const view = publishedViewOf(snapshot, source.config, {
-        build: options.build,
-        scheduler: front.scheduler(),
-      });
-      const drills = source.scheduler()?.drills.view();
-      return {
-        ...view,
-        drills,
-        warnings: [...view.warnings, ...monitoring.warnings(), ...security.warnings()],
-      };
+    view: front.view,
+    timeline: () => source?.scheduler()?.timeline(),
+    history: async () => {
+      const scheduler = source?.scheduler();
+      return scheduler == null ? undefined : await historyOf(scheduler);
     },
     offers: () => source?.scheduler()?.snapshot().offers ?? { summaries: [], explanations: [] },
     submit: async (command) => {

@@ -2,12 +2,16 @@ import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { plain } from '../../../src/cli/common/colours.ts';
 import { renderStatus } from '../../../src/cli/status/status-table.ts';
+import { NO_HISTORY } from '../../../src/framework/page/page-data.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import { emptySlot, sampleArchive, sampleMember, sampleView } from '../sample-view.ts';
-import { FORMING, get } from './api-fixture.ts';
+import { apiOf, FAR, FORMING, get } from './api-fixture.ts';
 
 const BROWSER = { headers: { accept: 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8' } };
-const pageOf = async (view: PublishedView): Promise<string> => await (await get(view, '/', BROWSER)).text();
+async function pageOf(view: PublishedView): Promise<string> {
+  const history = () => Promise.resolve({ ...NO_HISTORY, observedAtMs: view.atMs });
+  return await (await apiOf(view, { history }).request('/', BROWSER, FAR)).text();
+}
 
 test.for([
   [BROWSER.headers.accept, 'text/html'],
@@ -53,7 +57,9 @@ test.for([
 ] as const)('the page says everything that etcd-mesos status says: %s', async ([, view]) => {
   const text = (await pageOf(view)).replace(/<[^>]+>/g, '');
   const printed = renderStatus(view, plain, { explainsWarnings: true });
-  for (const piece of printed.split(/:?\n| {2,}|(?<=endpoints): /)) expect(text).toContain(piece);
+  const withoutHeadings = printed.replace(/^[a-z ]+:$|^ {2}-/gm, '');
+  for (const piece of withoutHeadings.split(/\n| {2,}|(?<=endpoints): | (?=etcd-mesos [a-z])/))
+    expect(text).toContain(piece);
 });
 
 test('markup in names and messages is shown as text', async () => {
@@ -76,7 +82,7 @@ test('the content security policy allows only the style and the script of the pa
 
 test('every link stays below a path prefix and works without a token', async () => {
   const prefix = 'https://dcos.example/service/team/etcd/';
-  const links = [...(await pageOf(sampleView())).matchAll(/(?:href|src)="([^"]*)"/g)];
+  const links = [...(await pageOf(sampleView())).matchAll(/(?:href|src)="([^"#]*)"/g)];
   expect(links).not.toEqual([]);
   for (const [, link = ''] of links) {
     expect(new URL(link, prefix).href).toBe(prefix + link);

@@ -1,0 +1,38 @@
+import type { DrillReport } from '../../protocol/api/drill-report.ts';
+import type { Timeline } from '../../protocol/api/timeline.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import type { RecoveryReport } from '../../protocol/record/recovery.ts';
+import type { Scheduler } from '../scheduler.ts';
+import type { ArchiveWindow } from './archive-window.ts';
+
+/** What the page shows besides the status. Lists are sorted oldest first, and `null` means not known. */
+export interface PageHistory {
+  readonly window: ArchiveWindow | null;
+  readonly recoveries: readonly RecoveryReport[];
+  readonly drills: readonly DrillReport[] | null;
+  /** When the scheduler last finished looking at the cluster. The status describes that moment. */
+  readonly observedAtMs: number | null;
+}
+
+export interface PageData extends PageHistory {
+  readonly view: PublishedView;
+  readonly timeline: Timeline;
+}
+
+export async function historyOf(
+  scheduler: Pick<Scheduler, 'archiveWindow' | 'drills' | 'snapshot'>,
+): Promise<PageHistory> {
+  const window = await scheduler.archiveWindow();
+  // Only the first read of the drills needs the store, and the page must not wait for that.
+  const drills = scheduler.drills.view().latest && (await scheduler.drills.history());
+  const { record, observation } = scheduler.snapshot();
+  return { window, drills, recoveries: record?.recoveries ?? [], observedAtMs: observation?.wallMs ?? null };
+}
+
+export const NO_TIMELINE: Timeline = { entries: [], problem: 'earlier events have not been read yet' };
+export const NO_HISTORY: PageHistory = {
+  window: null,
+  recoveries: [],
+  drills: null,
+  observedAtMs: null,
+};

@@ -1,0 +1,175 @@
+import { formatAge } from '../../base/duration.ts';
+import { countOf } from '../../base/quantities.ts';
+import { isArchiveWarning, type PublishedView } from '../../protocol/api/view.ts';
+import { archiveSummary } from '../../protocol/status/archive-status.ts';
+import { problemLines } from '../../protocol/status/cluster-status.ts';
+import { type NextStep, plainText, type Tone } from '../../protocol/status/phrase.ts';
+import { toneOfCode } from '../../protocol/status/problems.ts';
+import { quorumOf } from '../../reconcile/quorum.ts';
+import { restoreTestsOf } from '../timeline/view-events.ts';
+import type { PageData } from './page-data.ts';
+
+/* Answers whether the data is safe. Nothing is `good` unless the scheduler has seen it (invariants E1 to E5). */
+
+export type Standing = Tone | 'unknown';
+
+export interface Answer {
+  readonly question: string;
+  readonly standing: Standing;
+  readonly value: string;
+  readonly detail: string;
+  /** How to get the missing proof. */
+  readonly next?: NextStep;
+}
+
+/** An older test says little about today's data. The alert for drills uses the same age. */
+const PROOF_MS_MAX = 30 * 86_400_000;
+/** The scheduler looks at the cluster at least once a minute. */
+const OBSERVATION_MS_MAX = 90_000;
+const WORST_FIRST: readonly Standing[] = ['bad', 'warning', 'unknown', 'good'];
+
+export function worstOf(standings: readonly (Standing | undefined)[]): Standing {
+  return WORST_FIRST.find((standing) => standings.includes(standing)) ?? 'unknown';
+}
+
+/** Why the status of the members is not current, or `null` if it is. A pass that fails does not update it. */
+export function whyBlind({ view, observedAtMs }: PageData): string | null {
+  if (observedAtMs === null) return 'The scheduler has not looked at the cluster yet.';
+  const hasStopped = [...view.warnings, ...view.blocked].some(({ code }) =>
+    ['state-not-stored', 'decision-refused'].includes(code),
+  );
+  const ageMs = view.atMs - observedAtMs;
+  if (!hasStopped && ageMs < OBSERVATION_MS_MAX) return null;
+  return `The scheduler is stuck. It last updated the state of the members ${formatAge(ageMs)} ago.`;
+}
+
+export function answersOf(data: PageData): readonly Answer[] {
+  return [
+    { question: 'Can still fail', ...toleranceOf(data) },
+    { question: 'Archive', ...lagOf(data) },
+    { question: 'Last test restore', ...restoreOf(data) },
+    { question: 'Last drill', ...drillOf(data.view) },
+  ];
+}
+
+const VERDICTS: Readonly<Record<Standing, string>> = {
+  good: 'Yes. It survives a failure, it is archived, and a restore and a drill have passed.',
+  unknown: 'Not proven. Something below is unknown or was never tested.',
+  warning: 'Not fully. Something needs attention.',
+  bad: 'No. The data or the service is at risk.',
+};
+
+export function overallOf(
+  view: PublishedView,
+  answers: readonly Answer[],
+): { standing: Standing; text: string } {
+  const standing = worstOf([
+    ...answers.map((one) => one.standing),
+    ...problemLines(view).map(({ tone }) => tone),
+  ]);
+  return { standing, text: VERDICTS[standing] };
+}
+
+type Finding = Omit<Answer, 'question'>;
+const unknown = (detail: string, value = 'Unknown'): Finding => ({ standing: 'unknown', value, detail });
+
+function toleranceOf(data: PageData): Finding {
+  const { view } = data;
+  const { state, voters, healthyVoters } = view.health;
+  if (view.uninstall?.confirmed === true)
+    return {
+      standing: 'bad',
+      value: 'Uninstalling',
+      detail: 'The members and their data are being removed.',
+    };
+  const blind = whyBlind(data);
+  if (blind !== null) return unknown(blind);
+  if (view.recovery.outlook !== null)
+    return {
+      standing: 'bad',
+      value: 'None',
+      detail: `This scheduler sees no quorum. One needs ${quorumOf(voters)} of ${countOf(voters, 'voter')}.`,
+    };
+  if (state === 'forming') return unknown('The cluster has not formed yet.');
+  const spare = healthyVoters - quorumOf(voters);
+  const detail = `${healthyVoters} of ${countOf(voters, 'voter')} healthy. A quorum needs ${quorumOf(voters)}.`;
+  if (state === 'unknown')
+    return { standing: 'bad', value: 'Unknown', detail: 'No member responds to this scheduler.' };
+  if (state === 'quorum-lost' || spare < 0) return { standing: 'bad', value: 'None', detail };
+  const standing = spare > 0 && state === 'healthy' ? 'good' : 'warning';
+  return { standing, value: spare === 0 ? 'None' : countOf(spare, 'member'), detail };
+}
+
+const NO_ARCHIVE = 'There are no backups.';
+
+function lagOf(data: PageData): Finding {
+  const { archive, warnings, health } = data.view;
+  if (archive === null) return { standing: 'warning', value: 'Not configured', detail: NO_ARCHIVE };
+  // Unless archiving goes on, its problem is a warning, and is explained with the others.
+  const summary = archiveSummary(
+    archive.state === 'following' ? archive : { ...archive, problem: null },
+  ).slice(1);
+  const text = plainText(summary);
+  // The lag is measured against the members' revision, so it says nothing while they are out of sight.
+  const isMeasured = archive.state === 'following' && health.leader !== null && whyBlind(data) === null;
+  const standing = worstOf([
+    ...summary.map((part) => (typeof part === 'string' ? undefined : part.tone)),
+    ...warnings.filter(isArchiveWarning).map(({ code }) => toneOfCode(code)),
+    isMeasured && archive.lastFull !== null ? 'good' : 'unknown',
+  ]);
+  const behind = `${isMeasured ? '' : 'At least '}${formatAge(archive.lagMs)} behind`;
+  const level = isMeasured ? 'Up to date' : 'Lag unknown';
+  const missing =
+    archive.state === 'following' && archive.lastFull === null ? ' There is no full backup yet.' : '';
+  const detail = `${text.charAt(0).toUpperCase()}${text.slice(1)}.${missing}`;
+  return { standing, value: archive.lagMs === 0 ? level : behind, detail };
+}
+
+function restoreOf({ view, timeline }: PageData): Finding {
+  const { archive, epoch } = view;
+  if (archive === null) return unknown(NO_ARCHIVE, 'Never');
+  if (archive.id === null) return unknown('The archive has not been opened.');
+  const last = [...timeline.entries.flatMap(({ restoreTest }) => restoreTest ?? []), ...restoreTestsOf(view)]
+    .filter((test) => test.archive === archive.id && test.epoch === epoch?.number)
+    .toSorted((left, right) => left.atMs - right.atMs)
+    .at(-1);
+  const next = { advice: 'To take a full backup and test it:', command: 'backup now' };
+  if (last === undefined)
+    return { ...unknown('No test of this epoch’s backups is on record.', 'Not proven'), next };
+  const detail = last.passed
+    ? `Revision ${last.revision} was restored from the archive.`
+    : 'The archive may not be restorable.';
+  return proofOf(last.passed, view.atMs - last.atMs, detail, next);
+}
+
+function drillOf({ drills, atMs }: PublishedView): Finding {
+  if (drills?.latest == null) return unknown('The history of drills has not been read.');
+  const newestFirst = drills.latest.toSorted((left, right) => right.startedAtMs - left.startedAtMs);
+  // A failed drill counts until the same drill passes.
+  const drill = newestFirst.find(({ outcome }) => outcome === 'failed') ?? newestFirst[0];
+  const next = {
+    advice: 'To rehearse every failure on a copy, which leaves this cluster alone:',
+    command: 'drill run all',
+  };
+  if (drill === undefined)
+    return { ...unknown('No drill has been reported to this scheduler.', 'Never'), next };
+  const { name, place, outcome, startedAtMs } = drill;
+  const hasPassed = outcome === 'passed';
+  const show = { advice: 'To see what went wrong:', command: `drill show ${name}` };
+  return proofOf(hasPassed, atMs - startedAtMs, `${name}, ${placeOf(place)}.`, hasPassed ? next : show);
+}
+
+export const placeOf = (place: string): string => (place === 'live' ? 'on this cluster' : 'on a copy');
+
+function proofOf(hasPassed: boolean, ageMs: number, detail: string, next: NextStep): Finding {
+  const value = `${hasPassed ? 'Passed' : 'Failed'} ${agoOf(ageMs)}`;
+  if (!hasPassed) return { standing: 'bad', value, detail, next };
+  if (ageMs < PROOF_MS_MAX) return { standing: 'good', value, detail };
+  return { standing: 'unknown', value, detail: `${detail} That is too long ago to prove anything.`, next };
+}
+
+/** A rough age, so that the page does not change every time that it refreshes. */
+export function agoOf(ageMs: number): string {
+  const unitMs = ageMs < 10 * 3_600_000 ? 60_000 : 3_600_000;
+  return ageMs < unitMs ? 'just now' : `${formatAge(ageMs - (ageMs % unitMs))} ago`;
+}

@@ -1,0 +1,112 @@
+import { html } from 'hono/html';
+import type { EpochSurvey, RangeSurvey } from '../../backup/upkeep/survey.ts';
+import { countOf } from '../../base/quantities.ts';
+import type { PageData } from './page-data.ts';
+import { bar, chartRow, type Html, legend, mark, momentOf, note, panel, percent } from './page-parts.ts';
+import { agoOf } from './safety.ts';
+
+const TITLE = 'What can be restored';
+const EPOCHS_MAX = 5;
+const RANGES_MAX = 4;
+/** More marks than this would be drawn on top of each other. */
+const FULL_MARKS_MAX = 200;
+
+/** Draws each epoch on a common time axis, with the points that `etcd-mesos restore --to` accepts. */
+export function windowPanel({ view, window }: PageData): Html {
+  if (view.archive === null) return panel(TITLE, note('Nothing, because no archive is configured.'));
+  if (window === null) return panel(TITLE, note('Unknown. The archive has not been read yet.'));
+  if ('problem' in window)
+    return panel(TITLE, note(`Unknown. The archive cannot be read: ${window.problem}`));
+  const { survey, atMs } = window;
+  const holding = survey.epochs.filter(
+    (epoch) => ownRanges(epoch).length > 0 || epoch === survey.epochs.at(-1),
+  );
+  const epochs = holding.slice(-EPOCHS_MAX);
+  const startMs = Math.min(atMs - 1, ...epochs.map((epoch) => startOf(epoch, ownRanges(epoch)[0])));
+  const shareOf = (ms: number): number => (ms - startMs) / (atMs - startMs);
+  const { state, archivedRevision, lagMs } = view.archive;
+  const rows = epochs.map((epoch) => {
+    // An idle cluster archives nothing, but its last revision is still its present state.
+    const isLive =
+      epoch.document.epoch === view.epoch?.number && state === 'following' && view.health.leader !== null;
+    const isOpen = isLive && BigInt(archivedRevision) >= BigInt(epoch.log?.lastRevision ?? 0);
+    return epochRow(epoch, shareOf, isOpen ? { atMs: atMs - lagMs, revision: archivedRevision } : null);
+  });
+  const damaged = [...survey.damaged, ...survey.epochs.flatMap((epoch) => epoch.damaged)].map(
+    ({ problem }) => html`<p>${mark('bad')} Cannot be used: ${problem}</p>`,
+  );
+  const earlier = holding.length - epochs.length;
+  const key = legend(
+    [bar('ink', 0, 1), 'restorable'],
+    [fullMark(0.5), 'full backup'],
+    [bar('void bad', 0, 1), 'gap'],
+  );
+  return panel(
+    TITLE,
+    html`<ul class="chart window">${rows}<li class="axis dim"><span></span><span><span>${momentOf(startMs)}</span><span>${momentOf(atMs)}</span></span></li></ul>${key}${damaged}
+${note(`Read from the archive’s index ${agoOf(view.atMs - atMs)}. Only a test restore proves the data.${earlier > 0 ? ` Not shown: ${countOf(earlier, 'earlier epoch')}.` : ''}`)}`,
+  );
+}
+
+/** The survey lists the ranges of an epoch's ancestors too. They are drawn in their own rows. */
+function ownRanges({ document, restorable, fulls }: EpochSurvey): readonly RangeSurvey[] {
+  const fork = BigInt(document.parent?.forkRevision ?? 0);
+  return restorable.filter(
+    ({ to }) => BigInt(to) > fork || fulls.some((full) => full.document.revision === to),
+  );
+}
+
+function startOf({ document }: EpochSurvey, range: RangeSurvey | undefined): number {
+  return Math.max(document.createdAtMs, range?.fromMs ?? 0);
+}
+
+/** @param head where the log ends, if it is still growing */
+function epochRow(
+  epoch: EpochSurvey,
+  shareOf: (ms: number) => number,
+  head: { readonly atMs: number; readonly revision: string } | null,
+): Html {
+  const { document, fulls, log } = epoch;
+  const ranges = ownRanges(epoch);
+  const last = ranges.at(-1);
+  const endsInGap = last !== undefined && BigInt(last.to) < BigInt(log?.lastRevision ?? 0);
+  const growing = endsInGap ? undefined : last;
+  const shapes = ranges.flatMap((range, at) => {
+    const [from, next] = [startOf(epoch, range), ranges[at + 1]];
+    // A later backup of the same revision shows that nothing was written until then.
+    const lastFull = fulls.findLast((full) => full.document.revision === range.to)?.document;
+    const to = Math.max(
+      from,
+      range.toMs ?? from,
+      lastFull?.finishedAtMs ?? from,
+      range === growing ? (head?.atMs ?? from) : from,
+    );
+    const gapEnd = next === undefined ? (endsInGap ? (head?.atMs ?? to) : null) : startOf(epoch, next);
+    const gap = gapEnd === null ? [] : [bar('void bad', shareOf(to), shareOf(gapEnd))];
+    return [bar('ink', shareOf(from), shareOf(to)), ...gap];
+  });
+  const places = fulls.map((full) => Math.round(shareOf(full.document.finishedAtMs) * FULL_MARKS_MAX));
+  const marks = [...new Set(places)].map((place) => fullMark(place / FULL_MARKS_MAX));
+  const spans = ranges.slice(-RANGES_MAX).map((range) => {
+    const to = range === growing ? (head?.revision ?? range.to) : range.to;
+    return range.from === to ? to : `${range.from} to ${to}`;
+  });
+  const gaps = ranges.length - 1 + Number(endsInGap);
+  const facts = [
+    last === undefined
+      ? 'nothing can be restored'
+      : `revisions ${ranges.length > RANGES_MAX ? '…, ' : ''}${spans.join(', ')}`,
+    countOf(fulls.length, 'full backup'),
+    ...(gaps > 0 ? [countOf(gaps, 'gap')] : []),
+    ...(document.parent === null
+      ? []
+      : [`from epoch ${document.parent.epoch} at revision ${document.parent.forkRevision}`]),
+  ];
+  return chartRow(
+    `Epoch ${document.epoch}`,
+    [html`<line class="rail" x2="100%" y1="50%" y2="50%"/>`, ...shapes, ...marks],
+    facts.join(' · '),
+  );
+}
+
+const fullMark = (share: number): Html => html`<circle class="full" cx="${percent(share)}" cy="50%" r="5"/>`;
