@@ -234,6 +234,7 @@ async function serve(
       state: { ...state, orderKey: async () => tls.useOrderKey(await state.orderKey()) },
       onRecord: tls.follow,
       endpointsNode: state.endpointsNode,
+      view: front.view,
       wrapPorts: parts.wrapPorts,
       ports: { ...portsOf(parts, baseUrl, { memberTransport, masterTransport }), authorities },
     });
