@@ -6,6 +6,7 @@ import { printableJson } from '../../base/printable-text.ts';
 import { DIAGNOSTICS_PATH, type Diagnostics, diagnosticsSchema } from '../../protocol/api/diagnostics.ts';
 import { drillHistorySchema } from '../../protocol/api/drill-routes.ts';
 import { recoveriesAnswerSchema, WHOLE_REPORTS } from '../../protocol/api/recoveries.ts';
+import { timelineSchema } from '../../protocol/api/timeline.ts';
 import { publishedViewSchema } from '../../protocol/api/view.ts';
 import type { OptionInputs } from '../../protocol/options/option-sources.ts';
 import { type ShareableLog, shareableOwnLog, withoutUrlSecrets } from '../../protocol/shareable-log.ts';
@@ -76,6 +77,7 @@ export async function writeBugReport(
 function publicParts(api: SchedulerClient): Parts {
   return {
     status: api.read('/v1/view', publishedViewSchema.omit({ programOutputs: true })),
+    timeline: api.read('/v1/timeline', timelineSchema),
     recoveries: api.read(`/v1/recoveries${WHOLE_REPORTS}`, recoveriesAnswerSchema),
     drills: api.read('/v1/drills', drillHistorySchema),
     offers: api.offers(),
