@@ -2,6 +2,7 @@ import { decodeFields, uint64Of } from '../../etcd/protobuf.ts';
 import { NEWEST_MINOR } from '../../protocol/etcd-versions.ts';
 import type { ReadableFile } from '../bolt/file-port.ts';
 import { nameText } from '../bolt/format.ts';
+import type { Leaf } from '../bolt/pages.ts';
 import { type BoltBucket, type BoltDatabase, openBolt } from '../bolt/reader.ts';
 import { BackendError } from './backend-error.ts';
 import { checkRevisionKey, revisionOf } from './revision-key.ts';
@@ -64,7 +65,7 @@ export interface EtcdBackend {
 }
 /** What it takes to read all records in order. */
 export interface ScannedBackend extends Pick<EtcdBackend, 'revision' | 'compactRevision'> {
-  readonly keys: Pick<BoltBucket, 'scan'>;
+  readonly keys: { scan(): AsyncIterable<Leaf> };
 }
 export interface StoredLease {
   readonly id: bigint;

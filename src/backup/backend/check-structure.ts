@@ -39,11 +39,11 @@ export async function checkStructure(
 
 /** Yields the leaves of the `key` bucket once they have passed. */
 async function* checkBuckets({ root }: BoltDatabase, freePages: FreePages): AsyncGenerator<Leaf, void> {
-  for await (const names of root.scan(freePages)) {
+  for await (const names of root.scan({ freePages })) {
     for (let index = 0; index < names.count; index += 1) {
       const name = String(names.key(index));
       const bucket = await root.bucket(names.key(index));
-      for await (const leaf of bucket?.scan(freePages) ?? []) {
+      for await (const leaf of bucket?.scan({ freePages }) ?? []) {
         if (leaf.hasBuckets) throw new BackendError('malformed', 'found an unexpected nested bucket');
         checkRecords(leaf, name);
         if (name === KEY_BUCKET) yield leaf;

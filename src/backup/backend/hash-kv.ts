@@ -2,7 +2,7 @@ import { BUCKETS, type ScannedBackend } from './backend.ts';
 import { BackendError } from './backend-error.ts';
 import { crc32c, crc32cOfRange } from './crc32c.ts';
 import { checkRevisionKey, firstKeyOf } from './revision-key.ts';
-import { type Survivors, survivorsOf } from './survivors.ts';
+import { type Skips, type Survivors, survivorsOf } from './survivors.ts';
 
 /** A HashKV result. Two stores hold the same data if all three fields match. */
 export interface HashKv {
@@ -18,10 +18,12 @@ export interface HashKv {
  * @param at.revision the revision to hash. Defaults to the latest revision.
  * @param at.compactRevision the revision of the simulated compaction, or 0 or -1 for none. The database's last
  * compaction revision is both the default and the minimum.
+ * @param likely a rule from `likelySkips`, which saves a scan
  */
 export async function hashKv(
   backend: ScannedBackend,
   at: { readonly revision?: bigint; readonly compactRevision?: bigint } = {},
+  likely: Skips | null = null,
 ): Promise<HashKv> {
   const { revision = backend.revision, compactRevision = backend.compactRevision } = at;
   if (revision > backend.revision) {
@@ -38,7 +40,7 @@ export async function hashKv(
         `the database’s last compaction (revision ${backend.compactRevision}) and the revision to hash`,
     );
   }
-  const skips = await skippedRecords(backend, revision, asked);
+  const skips = likely ?? (await skippedRecords(backend, revision, asked));
   let hash = crc32c(BUCKETS.key);
   let ordinal = 0;
   const [compactEnd, end] = [firstKeyOf(asked + 1n), firstKeyOf(revision + 1n)];
@@ -49,7 +51,7 @@ export async function hashKv(
       checkRevisionKey(leaf.bytes, start, leaf.valueStart(index));
       if (index < compacted) {
         ordinal += 1;
-        if (skips(ordinal - 1)) continue;
+        if (skips(leaf, index, ordinal - 1)) continue;
       }
       hash = crc32cOfRange(leaf.bytes, start, leaf.valueEnd(index), hash);
     }
@@ -68,11 +70,12 @@ async function skippedRecords(
   { keys }: ScannedBackend,
   revision: bigint,
   compactRevision: bigint,
-): Promise<(ordinal: number) => boolean> {
+): Promise<Skips> {
   if (compactRevision === 0n) return () => false;
   const survivors: Survivors = await survivorsOf(keys, { compactRevision, revision });
-  if (survivors.anyNewest || survivors.count === 0) return (ordinal) => !survivors.isNewest(ordinal);
+  if (survivors.anyNewest || survivors.count === 0)
+    return (_leaf, _index, ordinal) => !survivors.isNewest(ordinal);
   const later = await survivorsOf(keys, { compactRevision: revision, revision });
-  if (later.anyNewest) return (ordinal) => !survivors.isNewest(ordinal);
-  return (ordinal) => !survivors.isKept(ordinal);
+  if (later.anyNewest) return (_leaf, _index, ordinal) => !survivors.isNewest(ordinal);
+  return (_leaf, _index, ordinal) => !survivors.isKept(ordinal);
 }

@@ -1,4 +1,5 @@
-import type { BoltBucket } from '../bolt/reader.ts';
+import type { Leaf } from '../bolt/pages.ts';
+import type { EtcdBackend, ScannedBackend } from './backend.ts';
 import { hashOf, KeyPlaces, NO_PLACE } from './key-places.ts';
 import { keyOf } from './key-value.ts';
 import { firstKeyOf, isTombstone } from './revision-key.ts';
@@ -28,7 +29,7 @@ export interface Survivors {
  * limited amount of memory for the keys.
  */
 export async function survivorsOf(
-  keys: Pick<BoltBucket, 'scan'>,
+  keys: ScannedBackend['keys'],
   {
     compactRevision,
     revision,
@@ -53,6 +54,36 @@ export async function survivorsOf(
   }
 }
 
+/** Whether a record at or below the compaction revision is left out of a hash. */
+export type Skips = (leaf: Leaf, index: number, ordinal: number) => boolean;
+
+/**
+ * A finished compaction leaves one record of each key, so only the later revisions need to be read to find what a hash
+ * leaves out. Returns `null` if that does not apply. In unusual stores the rule is wrong, so a hash that differs must
+ * be computed again without it.
+ */
+export async function likelySkips(
+  { keys, finishedCompactRevision }: EtcdBackend,
+  { compactRevision, revision }: { readonly compactRevision: bigint; readonly revision: bigint },
+): Promise<Skips | null> {
+  if (compactRevision <= 0n || compactRevision !== finishedCompactRevision) return null;
+  const later = new KeyPlaces();
+  const end = firstKeyOf(revision + 1n);
+  for await (const leaf of keys.scan({ from: firstKeyOf(compactRevision + 1n) })) {
+    const count = leaf.indexFrom(end);
+    for (let index = 0; index < count; index += 1) {
+      const key = keyOf(leaf.value(index));
+      later.add(key, hashOf(key));
+    }
+    if (later.sizeBytes > KEY_BYTES_MAX) return null;
+    if (count < leaf.count) break;
+  }
+  return (leaf, index) => {
+    const key = keyOf(leaf.value(index));
+    return later.find(key, hashOf(key)) >= 0 || isTombstone(leaf.key(index));
+  };
+}
+
 class Marks {
   readonly kept = new Bits();
   readonly newest = new Bits();
@@ -67,7 +98,7 @@ interface Part {
 }
 
 /** Marks the surviving records for one subset of the keys. Returns `null` if those keys exceed the memory limit. */
-async function markPart(keys: Pick<BoltBucket, 'scan'>, part: Part, marks: Marks): Promise<number | null> {
+async function markPart(keys: ScannedBackend['keys'], part: Part, marks: Marks): Promise<number | null> {
   const newest = new KeyPlaces();
   const [compactEnd, end] = [firstKeyOf(part.compactRevision + 1n), firstKeyOf(part.revision + 1n)];
   let ordinal = 0;

@@ -47,11 +47,11 @@ export interface BoltBucket {
   last(): Promise<{ readonly key: Buffer; readonly value: Buffer } | null>;
   rightEdge(): Promise<RightEdge>;
   /**
-   * Like {@link leaves}, but much faster for a whole bucket. Each leaf is valid only until the next one is requested.
-   * @param freePages if given, the branch keys are checked too, and each page of the tree is marked as used. Nested
+   * Like {@link leaves}, but much faster for many leaves. Each leaf is valid only until the next one is requested.
+   * @param how.freePages if given, the branch keys are checked too, and each page of the tree is marked as used. Nested
    * buckets are not entered.
    */
-  scan(freePages?: FreePages): AsyncIterable<Leaf>;
+  scan(how?: { readonly from: Uint8Array } | { readonly freePages: FreePages }): AsyncIterable<Leaf>;
   /** Returns a nested bucket, or `null` if it does not exist. Throws `corrupt` if `name` refers to a plain value. */
   bucket(name: Uint8Array): Promise<BoltBucket | null>;
 }
@@ -109,7 +109,7 @@ function createBucket(pages: PageCache, root: number | TreePage, sequence: bigin
   return {
     sequence,
     leaves,
-    scan: (freePages) => walk(pages, root, { levels: [], freePages }),
+    scan: (how) => walk(pages, root, { ...how, levels: [] }),
     rightEdge: async () => await rightEdgeOf(pages, root),
     get: async (key) => {
       const found = await find(key);

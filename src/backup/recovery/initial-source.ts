@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
 import type { EtcdBackend } from '../backend/backend.ts';
 import { recordsUpTo } from '../backend/key-list.ts';
+import { isTombstone } from '../backend/revision-key.ts';
 import { checkedDatabase } from '../backend/snapshot-file.ts';
 import type { EditableFile } from '../bolt/file-port.ts';
 import { openBolt } from '../bolt/reader.ts';
@@ -57,6 +58,8 @@ async function download({ bytes, sizeBytes }: SnapshotStream, ports: BuildPorts)
 }
 
 async function hasKeys(backend: EtcdBackend): Promise<boolean> {
+  const last = await backend.keys.last();
+  if (last !== null && last.value.length > 0 && !isTombstone(last.key)) return true;
   // Checksums stand in for the keys, because the supervisor has no room for millions of keys.
   const present = new Set<number>();
   for await (const { key, isDeleted } of recordsUpTo(backend, backend.revision)) {

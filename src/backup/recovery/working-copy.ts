@@ -5,6 +5,7 @@ import { dropMembersAndAlarms } from '../backend/copy-buckets.ts';
 import { hashKv } from '../backend/hash-kv.ts';
 import { sealSnapshot } from '../backend/snapshot-file.ts';
 import { appendChanges, raiseRevision, type SpliceBatch, type SpliceResult } from '../backend/splice.ts';
+import { likelySkips } from '../backend/survivors.ts';
 import type { EditableFile, ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import type { FreePages } from '../bolt/free-pages.ts';
 import { BoltWriter } from '../bolt/writer.ts';
@@ -79,16 +80,17 @@ export class WorkingCopy {
   }
 
   /** Computes the HashKV result that corresponds to `proof`. */
-  async hashFor({ revision, compactRevision }: Proof): Promise<number> {
+  async hashFor(proof: Pick<Proof, 'revision' | 'compactRevision' | 'hash'>): Promise<number> {
     const backend = await openBackend(tracked(this.#file, 'comparing hashes', this.#job));
-    const at = { revision: BigInt(revision), compactRevision: BigInt(compactRevision) };
+    const at = { revision: BigInt(proof.revision), compactRevision: BigInt(proof.compactRevision) };
+    const likely = await likelySkips(backend, at);
     let hash = Number.NaN;
     const compute = async (scanned: ScannedBackend): Promise<void> => {
-      ({ hash } = await hashKv(scanned, at));
+      ({ hash } = await hashKv(scanned, at, likely));
     };
     if (this.#freePages === null) this.#freePages = await checkStructure(backend, compute);
     else await compute(backend);
-    return hash;
+    return likely === null || hash === proof.hash ? hash : (await hashKv(backend, at)).hash;
   }
 
   /** Turns the file into a snapshot without members or alarms, optionally at a raised revision. */

@@ -3,9 +3,11 @@ import { META, openBackend } from '../../../src/backup/backend/backend.ts';
 import { crc32c } from '../../../src/backup/backend/crc32c.ts';
 import { hashKv } from '../../../src/backup/backend/hash-kv.ts';
 import { revisionKey } from '../../../src/backup/backend/revision-key.ts';
-import { survivorsOf } from '../../../src/backup/backend/survivors.ts';
+import { likelySkips, survivorsOf } from '../../../src/backup/backend/survivors.ts';
+import { WorkingCopy } from '../../../src/backup/recovery/working-copy.ts';
 import { createChance } from '../../sim/prng.ts';
 import { writeDatabase } from '../bolt/database.ts';
+import { never } from '../sample-log.ts';
 import { backendFile, compacted, type ModelRecord, newestOf, randomHistory } from './history-model.ts';
 
 /** A reference implementation of etcd's hash over the records that survive a compaction. */
@@ -41,6 +43,28 @@ describe('HashKV', () => {
       expect((await hashKv(whole)).hash).toBe(oracle(records, last, 0n));
       expect((await hashKv(whole, { compactRevision: -1n })).hash).toBe(oracle(records, last, 0n));
     }
+  });
+
+  it('takes one scan after a finished compaction, and is right even if that left too much or no key', async () => {
+    const random = createChance(9).stream('histories');
+    const outcomes = new Set<boolean>();
+    for (let run = 0; run < 60; run += 1) {
+      const records = randomHistory(random, random.integer(1, 40));
+      const revision = BigInt(random.integer(1, Number(records.at(-1)?.revision ?? 1n)));
+      const compactRevision = BigInt(random.integer(1, Number(revision)));
+      const left = compacted(records, compactRevision);
+      const isTidy = run % 2 === 0;
+      const file = await backendFile({ records: isTidy ? left : records, finished: compactRevision });
+      const copy = await WorkingCopy.openUnchecked(file, { onProgress: () => undefined, signal: never });
+      const [hash, at] = [oracle(left, revision, compactRevision), { revision, compactRevision }];
+      const quick = await hashKv(copy.backend, at, await likelySkips(copy.backend, at));
+      if (isTidy && newestOf(left, revision).size > 0) expect(quick.hash, `run ${run}`).toBe(hash);
+      outcomes.add(quick.hash === hash);
+      const proof = { revision: String(revision), compactRevision: String(compactRevision), hash };
+      expect(await copy.hashFor(proof), `run ${run}`).toBe(hash);
+      expect(await copy.hashFor({ ...proof, hash: hash + 1 }), `run ${run}`).toBe(hash);
+    }
+    expect(outcomes.size).toBe(2);
   });
 
   it('respects the memory limit for keys', async () => {

@@ -26,7 +26,7 @@ async function scanned(file: MemoryFile): Promise<Buffer> {
   const { root, sizeBytes } = await openBolt(file);
   const bucket = (await root.bucket(NAME)) as BoltBucket;
   const copies: Buffer[] = [];
-  for await (const leaf of bucket.scan(new FreePages(sizeBytes / PAGE_BYTES))) {
+  for await (const leaf of bucket.scan({ freePages: new FreePages(sizeBytes / PAGE_BYTES) })) {
     for (let index = 0; index < leaf.count; index += 1)
       copies.push(Buffer.concat([leaf.key(index), leaf.value(index)]));
   }
