@@ -36,6 +36,17 @@ describe('a revision older than --auto-compaction-retention', () => {
     expect(compactions(world)).toEqual(['to revision 15000']);
   });
 
+  it('is compacted in a few steps while the archive catches up in many', () => {
+    const world = worldAt(50_000n);
+    world.expiredRevision = '20000';
+    for (let archived = 100; archived <= 20_000; archived += 100) {
+      world.archive = { archivedRevision: String(archived), verifiedFull: null };
+      world.step();
+    }
+    expect(compactions(world).length).toBeLessThan(10);
+    expect(compactions(world).at(-1)).toBe('to revision 20000');
+  });
+
   it('is not compacted during a defragmentation or a NOSPACE alarm', () => {
     const world = worldAt(50_000n);
     world.tell({ kind: 'defragment', slot: null, by: 'alice', force: false });
