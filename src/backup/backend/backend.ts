@@ -38,6 +38,9 @@ export const META = {
 } as const;
 const KNOWN_META: ReadonlySet<string> = new Set(Object.values(META).map(String));
 
+/** The key in the `auth` bucket that says whether etcd asks for a user. */
+export const AUTH_SWITCH = 'authEnabled';
+
 /** The etcd minor version whose schema the file uses. The `key` bucket has the same format in all known versions. */
 export type BackendSchema = `3.${number}`;
 
@@ -118,7 +121,7 @@ export async function openBackend(file: ReadableFile): Promise<EtcdBackend> {
     finishedCompactRevision: finished,
     consistentIndex: uint64In(meta, META.consistentIndex),
     authRevision: uint64In(auth, AUTH_REVISION),
-    isAuthEnabled: auth.get('authEnabled')?.[0] === 1,
+    isAuthEnabled: await isAuthEnabledIn(database),
     keys,
     leases: () => leasesOf(buckets.get('lease')),
     members: async () =>
@@ -243,4 +246,10 @@ function unknownSchema(what: string): BackendError {
         'A newer etcd-mesos may support this format.',
     },
   );
+}
+
+/** Works with any etcd storage version. */
+export async function isAuthEnabledIn(database: BoltDatabase): Promise<boolean> {
+  const auth = await database.root.bucket(BUCKETS.auth);
+  return (await auth?.get(Buffer.from(AUTH_SWITCH)))?.[0] === 1;
 }
