@@ -49,6 +49,7 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 const clock = createSystemClock();
 const stop = new AbortController();
 for (const event of ['disconnect', 'SIGTERM']) process.on(event, () => stop.abort());
+if (!process.connected) stop.abort();
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => stop.abort());
 try {
   const [settings, port] = (await once(process, 'message', stop)) as [TrialSettings, Server];

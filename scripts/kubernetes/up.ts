@@ -60,8 +60,10 @@ const [program, ...args] = [
   process.execPath,
   path.join(import.meta.dirname, 'trial.ts'),
 ];
+// No HTTP proxy can be reached from inside.
+const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/_proxy$/i.test(name)));
 // In a session of its own, it outlives a signal to this process group, and can clean up.
-const inside = spawn(program, args, { detached: true, stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
+const inside = spawn(program, args, { env, detached: true, stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
 inside.send(settings, port, () => port.close());
 // Until the trial listens for it, a signal could interrupt the setup of the namespaces.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
