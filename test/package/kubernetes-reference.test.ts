@@ -41,7 +41,15 @@ test('the option of 2015 selects the framework', () => {
   const { env } = renderKubernetes({
     kubernetes: { 'etcd-mesos-framework-name': '/team/etcd', 'apiserver-args': '--a="b\\c"' },
   });
-  expect(env).toMatchObject({ ETCD_MESOS_FRAMEWORK_NAME: '/team/etcd', KUBE_APISERVER_ARGS: '--a="b\\c"' });
+  expect(env).toMatchObject({
+    ETCD_MESOS_FRAMEWORK_NAME: '/team/etcd',
+    KUBE_APISERVER_ARGS: '--service-node-port-range=32001-32767 --a="b\\c"',
+  });
+});
+
+test('without the package for nodes, node ports keep the range of Kubernetes', () => {
+  const { env } = renderKubernetes({}, { ...EXAMPLE_DOWNLOADS, kubernetes: undefined });
+  expect(env['KUBE_APISERVER_ARGS']).toBe('');
 });
 
 test.for([
