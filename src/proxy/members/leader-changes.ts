@@ -1,5 +1,5 @@
 import type { MemberReport } from './member-report.ts';
-import { type KnownMember, LEADERLESS_MS_MAX, type Leadership, latestReport } from './routing.ts';
+import { type KnownMember, LEADERLESS_MS_MAX, type LeaderVerdicts, latestReport } from './routing.ts';
 
 /** How long a new leader gets to answer the earlier requests, and the members get to report it. */
 export const SETTLE_MS = 100;
@@ -13,7 +13,7 @@ const NEVER = Number.NEGATIVE_INFINITY;
  * Follows the leadership of one etcd cluster through its members' reports. etcd reports the term of the last entry that
  * it has applied, so a higher term proves that a new leader has committed one.
  */
-export class LeaderChanges implements Leadership {
+export class LeaderChanges implements LeaderVerdicts {
   #term: bigint | null = null;
   #termAtMs = NEVER;
   #leader: KnownMember | null = null;

@@ -27,12 +27,12 @@ export interface KnownMember {
 export interface Routing {
   readonly members: readonly KnownMember[];
   readonly followed: FollowedEpoch | null;
-  readonly leadership: Leadership;
+  readonly leadership: LeaderVerdicts;
   readonly nowMs: number;
 }
 
 /** What follows from the changes of leader. */
-export interface Leadership {
+export interface LeaderVerdicts {
   /** Whether requests for this member must wait, because they could be lost. Each reason has a time limit. */
   holds(member: KnownMember, nowMs: number): boolean;
   /** Whether the others have replaced this member as their leader, and it has not noticed. */

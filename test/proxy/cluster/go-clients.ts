@@ -9,6 +9,8 @@ import { GiveUp, until } from '../../wait.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 const STEP_MS_MAX = 120_000;
+/** How long etcd lets a client wait for a write that it has dropped. */
+export const DROPPED_WRITE_MS = 7_000;
 
 /** Times are wall-clock times. */
 export interface Write {

@@ -10,13 +10,11 @@ import { releaseOf } from '../../operations/releases.ts';
 import { startTlsTrial } from '../../tls/closed-cluster.ts';
 import { proxyRoles } from '../../tls/proxy-users.ts';
 import { startProxy, temporaryDirectory } from '../proxy-process.ts';
-import { buildGoClients, startGoClients } from './go-clients.ts';
+import { buildGoClients, DROPPED_WRITE_MS, startGoClients } from './go-clients.ts';
 import { startLoad } from './load.ts';
 import { checkSwaps } from './swap-history.ts';
 
 const TOKEN = 'the-token-of-the-proxy-in-this-test';
-/** After this long etcd itself gives up a write that it has dropped. */
-const ETCD_TIMEOUT_MS = 7_000;
 const ROUNDS = Number(process.env['PROXY_ROUNDS'] ?? Number.POSITIVE_INFINITY);
 const TIMEOUT = { timeout: 3_600_000 };
 
@@ -89,7 +87,9 @@ test.for<readonly [Kind, number]>([
     await awaitCalm();
     console.log(`pauses in ms: ${pausesMs.join(', ')}`);
     expect(await checkSwaps(clients, etcdctl)).not.toEqual([]);
-    expect(pausesMs.filter((pauseMs) => pauseMs >= ETCD_TIMEOUT_MS).length).toBeLessThan(pausesMs.length / 2);
+    expect(pausesMs.filter((pauseMs) => pauseMs >= DROPPED_WRITE_MS).length).toBeLessThan(
+      pausesMs.length / 2,
+    );
   },
 );
 
