@@ -10,6 +10,12 @@ export type ArchiveWindow = { readonly atMs: number } & (
   | { readonly problem: string }
 );
 
+export function damageIn(window: ArchiveWindow | null): readonly string[] {
+  if (window === null || 'problem' in window) return [];
+  const { damaged, epochs } = window.survey;
+  return [...damaged, ...epochs.flatMap((epoch) => epoch.damaged)].map(({ problem }) => problem);
+}
+
 /** Anyone may open the page, so the archive is read this rarely, unless its backups or gaps have changed. */
 const FRESH_MS = 60_000;
 const SURVEY_MS = 60_000;
@@ -41,7 +47,8 @@ export function createArchiveWindow(
 
   return async () => {
     const view = archiving.view();
-    const version = JSON.stringify([view?.id, view?.lastFull?.name, view?.gaps.at(-1)]);
+    if (view?.id == null) return known;
+    const version = JSON.stringify([view.id, view.lastFull?.name, view.gaps.at(-1)]);
     if (reading === null && (version !== asked.version || clock.monotonicMs() - asked.atMs >= FRESH_MS)) {
       asked = { version, atMs: clock.monotonicMs() };
       const begun = read();

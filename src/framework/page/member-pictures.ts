@@ -48,6 +48,6 @@ export function spacePanel(members: readonly PublishedMember[]): Html {
     [bar('free', 0, 1), 'free pages'],
     [tick(0.5), `warning at ${100 * QUOTA_WARNING_RATIO} %`],
   );
-  const chart = rows.length === 0 ? note('Not known yet.') : html`<ul class="chart">${rows}</ul>${key}`;
+  const chart = rows.length === 0 ? note('Not known yet.') : html`<ul class="chart space">${rows}</ul>${key}`;
   return panel('Database against its quota', chart, 'half');
 }

@@ -43,7 +43,10 @@ export function panel(title: string, content: Html, width: 'half' | 'wide' = 'wi
 
 export const note = (text: string): Html => html`<p class="dim">${text}</p>`;
 
-/** Has the command in both forms, because only the browser knows whether it came through the DC/OS Admin Router. */
+/**
+ * Has the command in both forms, because only the browser knows whether it came through the DC/OS Admin Router.
+ * `data-for` makes a refresh drop the selection when another command takes this place.
+ */
 export function nextHtml({ framework, scheduler }: PublishedView, { advice, command }: NextStep): Html {
   const target = command.startsWith('status --direct') ? '' : ` --scheduler ${quote(scheduler.url)}`;
   // A line must not break within an option.
@@ -51,7 +54,7 @@ export function nextHtml({ framework, scheduler }: PublishedView, { advice, comm
     line.split(' ').map((word, at) => html`${at > 0 && ' '}<span>${word}</span>`);
   const plain = wordsOf(`etcd-mesos ${command}${target}`);
   const dcos = wordsOf(`dcos etcd --name=${quote(framework.name)} ${command}`);
-  return html`<p class="dim">${advice}</p><div class="command"><code class="plain">${plain}</code><code class="dcos">${dcos}</code><button type="button" aria-live="polite">Copy</button></div>`;
+  return html`<p class="dim">${advice}</p><div class="command" data-for="${command}"><code class="plain">${plain}</code><code class="dcos">${dcos}</code><button type="button" aria-live="polite">Copy</button></div>`;
 }
 
 export const dayOf = (ms: number): string => timeOf(ms).slice(0, 10);

@@ -127,8 +127,8 @@ td:not([data-label="AGENT"]), th { white-space: nowrap }
   .panel { padding: 0.75rem }
   .tasks :is(.dim, .command) { margin-left: 0 }
   .answer .value { font-size: 1.05rem }
-  .stages, .trend { grid-template-columns: 1fr auto }
-  :is(.stages, .trend) > li > svg { grid-area: 2 / 1 / 3 / 3; height: 1rem }
+  .space, .stages, .trend { grid-template-columns: 1fr auto }
+  :is(.space, .stages, .trend) > li > svg { grid-area: 2 / 1 / 3 / 3; height: 1rem }
   .events > li { grid-template-columns: auto 1fr auto }
   .events > li > .mark { order: -1 }
   .events > li > div { grid-area: 2 / 2 / 3 / 4 }

@@ -7,6 +7,7 @@ import { type NextStep, plainText, type Tone } from '../../protocol/status/phras
 import { toneOfCode } from '../../protocol/status/problems.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { restoreTestsOf } from '../timeline/view-events.ts';
+import { damageIn } from './archive-window.ts';
 import type { PageData } from './page-data.ts';
 
 /* Answers whether the data is safe. Nothing is `good` unless the scheduler has seen it (invariants E1 to E5). */
@@ -100,6 +101,7 @@ function toleranceOf(data: PageData): Finding {
   return { standing, value: spare === 0 ? 'None' : countOf(spare, 'member'), detail };
 }
 
+const TEST_NOW: NextStep = { advice: 'To take a full backup and test it:', command: 'backup now' };
 const NO_ARCHIVE = 'There are no backups.';
 
 function lagOf(data: PageData): Finding {
@@ -112,17 +114,28 @@ function lagOf(data: PageData): Finding {
   const text = plainText(summary);
   // The lag is measured against the members' revision, so it says nothing while they are out of sight.
   const isMeasured = archive.state === 'following' && health.leader !== null && whyBlind(data) === null;
+  const isDamaged = damageIn(data.window).length > 0;
+  const isUnread = data.window !== null && 'problem' in data.window;
   const standing = worstOf([
+    isDamaged || isUnread ? 'warning' : undefined,
     ...summary.map((part) => (typeof part === 'string' ? undefined : part.tone)),
     ...warnings.filter(isArchiveWarning).map(({ code }) => toneOfCode(code)),
     isMeasured && archive.lastFull !== null ? 'good' : 'unknown',
   ]);
   const behind = `${isMeasured ? '' : 'At least '}${formatAge(archive.lagMs)} behind`;
   const level = isMeasured ? 'Up to date' : 'Lag unknown';
-  const missing =
-    archive.state === 'following' && archive.lastFull === null ? ' There is no full backup yet.' : '';
-  const detail = `${text.charAt(0).toUpperCase()}${text.slice(1)}.${missing}`;
-  return { standing, value: archive.lagMs === 0 ? level : behind, detail };
+  const detail = [
+    `${text.charAt(0).toUpperCase()}${text.slice(1)}.`,
+    ...(archive.state === 'following' && archive.lastFull === null ? ['There is no full backup yet.'] : []),
+    ...(isDamaged ? ['Parts of it are damaged.'] : []),
+    ...(isUnread ? ['It cannot be read.'] : []),
+  ].join(' ');
+  return {
+    standing,
+    value: archive.lagMs === 0 ? level : behind,
+    detail,
+    ...(isDamaged || isUnread ? { next: TEST_NOW } : {}),
+  };
 }
 
 function restoreOf({ view, timeline }: PageData): Finding {
@@ -133,13 +146,12 @@ function restoreOf({ view, timeline }: PageData): Finding {
     .filter((test) => test.archive === archive.id && test.epoch === epoch?.number)
     .toSorted((left, right) => left.atMs - right.atMs)
     .at(-1);
-  const next = { advice: 'To take a full backup and test it:', command: 'backup now' };
   if (last === undefined)
-    return { ...unknown('No test of this epoch’s backups is on record.', 'Not proven'), next };
+    return { ...unknown('No test of this epoch’s backups is on record.', 'Not proven'), next: TEST_NOW };
   const detail = last.passed
     ? `Revision ${last.revision} was restored from the archive.`
     : 'The archive may not be restorable.';
-  return proofOf(last.passed, view.atMs - last.atMs, detail, next);
+  return proofOf(last.passed, view.atMs - last.atMs, detail, TEST_NOW);
 }
 
 function drillOf({ drills, atMs }: PublishedView): Finding {

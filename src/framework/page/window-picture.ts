@@ -1,6 +1,8 @@
 import { html } from 'hono/html';
 import type { EpochSurvey, RangeSurvey } from '../../backup/upkeep/survey.ts';
 import { countOf } from '../../base/quantities.ts';
+import { gapsAfterFirstBackup } from '../../protocol/api/archive-view.ts';
+import { damageIn } from './archive-window.ts';
 import type { PageData } from './page-data.ts';
 import { bar, chartRow, type Html, legend, mark, momentOf, note, panel, percent } from './page-parts.ts';
 import { agoOf } from './safety.ts';
@@ -25,16 +27,16 @@ export function windowPanel({ view, window }: PageData): Html {
   const startMs = Math.min(atMs - 1, ...epochs.map((epoch) => startOf(epoch, ownRanges(epoch)[0])));
   const shareOf = (ms: number): number => (ms - startMs) / (atMs - startMs);
   const { state, archivedRevision, lagMs } = view.archive;
+  const gaps = gapsAfterFirstBackup(view.archive);
   const rows = epochs.map((epoch) => {
     // An idle cluster archives nothing, but its last revision is still its present state.
     const isLive =
       epoch.document.epoch === view.epoch?.number && state === 'following' && view.health.leader !== null;
-    const isOpen = isLive && BigInt(archivedRevision) >= BigInt(epoch.log?.lastRevision ?? 0);
+    const end = BigInt(epoch.log?.lastRevision ?? 0);
+    const isOpen = isLive && BigInt(archivedRevision) >= end && gaps.every(({ to }) => BigInt(to) <= end);
     return epochRow(epoch, shareOf, isOpen ? { atMs: atMs - lagMs, revision: archivedRevision } : null);
   });
-  const damaged = [...survey.damaged, ...survey.epochs.flatMap((epoch) => epoch.damaged)].map(
-    ({ problem }) => html`<p>${mark('bad')} Cannot be used: ${problem}</p>`,
-  );
+  const damaged = damageIn(window).map((problem) => html`<p>${mark('bad')} Cannot be used: ${problem}</p>`);
   const earlier = holding.length - epochs.length;
   const key = legend(
     [bar('ink', 0, 1), 'restorable'],

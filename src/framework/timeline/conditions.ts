@@ -84,7 +84,7 @@ function conditionsOf({
     found.set('outage', { event, isUrgent: outlook.state !== 'waiting' });
   }
   for (const { code, message } of warnings) {
-    const event = { slot: null, text: `new warning ${code}`, reason: message, level: toneOfCode(code) };
+    const event = { slot: null, text: `warning ${code}`, reason: message, level: toneOfCode(code) };
     found.set(code, { event, ending: `the warning ${code} has ended` });
   }
   for (const { code, slot, message } of blocked) {

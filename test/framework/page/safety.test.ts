@@ -97,6 +97,18 @@ test.for<[string, PageData, string, string]>([
   ['no archive', provenPage({ archive: null }), 'warning', 'unknown: Never'],
   ['a late archive', archive({ lagMs: 61_000 }), 'bad', 'bad: 1m1s behind'],
   ['no full backup', archive({ lastFull: null }), 'unknown', 'unknown: Up to date'],
+  [
+    'a damaged archive',
+    { ...provenPage(), window: troubledPage('').window },
+    'warning',
+    'warning: Up to date',
+  ],
+  [
+    'an unreadable archive',
+    { ...provenPage(), window: { atMs: NOW_MS, problem: '' } },
+    'warning',
+    'warning: Up to date',
+  ],
   ['a failed test', remembering({ passed: false }), 'bad', 'bad: Failed 1h ago'],
   ['a test of another epoch', remembering({ epoch: 2 }), 'unknown', 'unknown: Not proven'],
   ['a test of another archive', remembering({ archive: 'other' }), 'unknown', 'unknown: Not proven'],
@@ -119,6 +131,20 @@ test('the window shows each epoch’s own ranges, gaps and origin', async () => 
   expect(text).toContain('revisions 5 to 30, 38 to 70 · 2 full backups · 1 gap');
   expect(text).toContain('1 full backup · from epoch 1 at revision 60');
   expect(text.slice(text.indexOf('<main'), text.indexOf('</main>'))).not.toMatch(/NaN|undefined|null|false/);
+});
+
+test('the window follows the archiver, but not across a gap that the survey has not seen', async () => {
+  const textWith = async (gaps: { reason: string; from: string; to: string }[]) => {
+    const { view, ...rest } = troubledPage('text');
+    return String(
+      await statusPage({
+        ...rest,
+        view: { ...view, archive: sampleArchive({ archivedRevision: '99', gaps }) },
+      }),
+    );
+  };
+  expect(await textWith([])).toContain('38 to 99');
+  expect(await textWith([{ reason: 'compacted', from: '92', to: '95' }])).toContain('38 to 90');
 });
 
 test('the command line accepts the next command of every documented code', async () => {

@@ -176,7 +176,7 @@ test('changes of the status become events, once each', async () => {
     'bad: a test restore failed (the hash differs)',
     'warning: has a problem (its disk hangs)',
     'good: the cluster is healthy (3 of 3 voters are healthy)',
-    'bad: new warning archive-away (no space left)',
+    'bad: warning archive-away (no space left)',
     'notice: the warning archive-away has ended (it was: no space left)',
   ]);
 });
