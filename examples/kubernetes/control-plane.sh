@@ -75,15 +75,16 @@ start_proxy() {
 }
 
 # Lets a holder of bootstrap.pem get a node's certificate, and lets a node renew it, run kube-proxy and delete itself.
+# This is repeated, because etcd may be restored to an earlier state.
 admit_nodes() {
-  trap 'kill $(jobs -p) 2>/dev/null; exit 0' TERM
-  until
+  trap 'kill $(jobs -p) 2>/dev/null; wait; exit 0' TERM
+  while :; do
     kubectl --kubeconfig=config/apiserver.yaml --cache-dir=config/cache --request-timeout=30s auth reconcile \
       --filename=config/nodes.yaml &>config/nodes.log &
+    wait $! && pause=600 || pause=2
+    [ "$pause" = 600 ] || printf 'control-plane: cannot admit nodes yet: %s\n' "$(tail -n 1 config/nodes.log)" >&2
+    sleep "$pause" &
     wait $!
-  do
-    printf 'control-plane: nodes cannot join yet: %s\n' "$(tail -n 1 config/nodes.log)" >&2
-    sleep 2
   done
 }
 rbac='apiVersion: rbac.authorization.k8s.io/v1'
@@ -152,7 +153,8 @@ keep_running kube-controller-manager --kubeconfig=config/controller-manager.yaml
   --use-service-account-credentials --service-cluster-ip-range="$service_range" --root-ca-file="$secrets/ca.crt" \
   --service-account-private-key-file="$secrets/service-account.key" \
   --cluster-signing-cert-file="$secrets/ca.crt" --cluster-signing-key-file="$secrets/ca.key" \
-  --allocate-node-cidrs --cluster-cidr="$pod_range" --flex-volume-plugin-dir="$PWD/volume-plugins" "${controller_args[@]}" &
+  --allocate-node-cidrs --cluster-cidr="$pod_range" \
+  --flex-volume-plugin-dir="$PWD/volume-plugins" "${controller_args[@]}" &
 controller=$!
 keep_running kube-scheduler --kubeconfig=config/scheduler.yaml --secure-port=0 "${scheduler_args[@]}" &
 components=("$controller" $! "$apiserver")

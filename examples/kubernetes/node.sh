@@ -41,7 +41,8 @@ ask_master() {
 
 # ask_api HOST:PORT CERTIFICATE PATH CURL_ARGUMENT... Wherever kube-apiserver runs, its certificate names `kubernetes`.
 ask_api() {
-  curl -fs --noproxy '*' --max-time 5 --connect-to "::$1" --cacert "$secrets/ca.crt" --cert "$2" "https://kubernetes$3" "${@:4}"
+  curl -fs --noproxy '*' --max-time 5 --connect-to "::$1" --cacert "$secrets/ca.crt" --cert "$2" \
+    "https://kubernetes$3" "${@:4}"
 }
 
 # --- Outside the namespaces ---
@@ -52,7 +53,8 @@ agent_labels() {
   ask_master -ce --arg id "$MESOS_SLAVE_ID" '.slaves[] | select(.id == $id)
     | (.attributes | with_entries(.key |= "mesos.apache.org/" + . | .value |= tostring))
       + (.domain.fault_domain // {} | with_entries(.key |= "topology.kubernetes.io/" + . | .value |= .name))
-    | with_entries(select(all((.key | sub("[^/]*/"; "")), .value; test("^[A-Za-z0-9]([-_.A-Za-z0-9]{0,61}[A-Za-z0-9])?$"))))'
+    | with_entries(select(all((.key | sub("[^/]*/"; "")), .value;
+        test("^[A-Za-z0-9]([-_.A-Za-z0-9]{0,61}[A-Za-z0-9])?$"))))'
 }
 
 # Creates the node's cgroups below those of the task, so that Mesos counts and limits the pods.
@@ -81,7 +83,9 @@ clean_up() {
     "$tables-save" | awk '
       /^\*/ { print; flush = remove = "" }
       /^:KUBE-/ { chain = substr($1, 2) }
-      /^-A/ && $2 !~ /^KUBE-/ && / -j KUBE-|kubernetes-node/ { sub(/^-A/, "-D"); print; if ($NF ~ /^CNI-DN-/) chain = $NF }
+      /^-A/ && $2 !~ /^KUBE-/ && / -j KUBE-|kubernetes-node/ {
+        sub(/^-A/, "-D"); print; if ($NF ~ /^CNI-DN-/) chain = $NF
+      }
       chain { flush = flush "-F " chain "\n"; remove = remove "-X " chain "\n"; chain = "" }
       /^COMMIT/ { print flush remove $0 }' | "$tables-restore" --wait --noflush || say "some $tables rules remain"
   done
@@ -95,7 +99,8 @@ clean_up() {
 outside() {
   [ -n "$masters$servers" ] || fail 'set KUBE_MESOS_MASTER or KUBE_API_SERVERS, to find the control plane'
   [[ $masters != *zk://* ]] || fail 'KUBE_MESOS_MASTER takes the masters as HOST:PORT, not a zk:// address'
-  [[ $servers, =~ ^(,|([A-Za-z0-9.-]+:[0-9]+,)+)$ ]] || fail 'KUBE_API_SERVERS takes HOST:PORT, or several with commas between'
+  [[ $servers, =~ ^(,|([A-Za-z0-9.-]+:[0-9]+,)+)$ ]] ||
+    fail 'KUBE_API_SERVERS takes HOST:PORT, or several with commas between'
   [[ $network =~ ^(routes|plugin)$ ]] || fail "KUBE_POD_NETWORK is \"$network\", but must be routes or plugin"
   for file in ca.crt bootstrap.pem; do
     grep -qsI -e '-----BEGIN' "$secrets/$file" ||
@@ -111,7 +116,7 @@ outside() {
   done
   # Other network plugins call the last four.
   mapfile -t plugins < <(PATH=$folders command -v ptp host-local loopback portmap bridge bandwidth firewall tuning)
-  labels={}
+  labels='{}'
   if [ -n "$masters" ] && [ -n "${MESOS_SLAVE_ID:-}" ]; then
     labels=$(agent_labels) || fail "cannot read the attributes of the agent $MESOS_SLAVE_ID from $masters"
   fi
@@ -150,7 +155,8 @@ mount_private_view() {
     fi
   done <"$state/cgroups"
   # Network and storage plugins expect the usual paths, and the host may have a containerd of its own.
-  for path in /etc/cni/net.d /opt/cni/bin /run/{containerd,netns,nri} /var/lib/{cni,containerd,kubelet} /var/log/{containers,pods}; do
+  for path in /etc/cni/net.d /opt/cni/bin /run/{containerd,netns,nri} /var/lib/{cni,containerd,kubelet} \
+    /var/log/{containers,pods}; do
     mkdir -p "$state$path" "$path"
     mount --bind "$state$path" "$path"
   done
@@ -262,7 +268,8 @@ candidates() {
 
 # Prints both ends of the connection if kube-apiserver is ready at HOST:PORT.
 probe() {
-  ask_api "$1" "$secrets/bootstrap.pem" /readyz --output /dev/null --write-out '%{local_ip} %{remote_ip} %{remote_port}' "${@:2}"
+  ask_api "$1" "$secrets/bootstrap.pem" /readyz --output /dev/null \
+    --write-out '%{local_ip} %{remote_ip} %{remote_port}' "${@:2}"
 }
 
 # Points the alias at a kube-apiserver that is ready, and resets the connections to others. Fails if none is ready.
@@ -301,7 +308,8 @@ route_pods() {
       own=$range
       mtu=$(cat "/sys/class/net/$(ip -o address show to "$via" | awk '{ print $2; exit }')/mtu") || mtu=1500
     else
-      ip route replace "$range" via "$via" proto "$route_mark" || say "pods on $peer are out of reach: $via is in another network"
+      ip route replace "$range" via "$via" proto "$route_mark" ||
+        say "the pods on $peer are out of reach; if $via is in another network, use a network plugin"
     fi
   done
   for range in $(ip route show proto "$route_mark" scope global | cut -d ' ' -f 1); do
@@ -320,6 +328,7 @@ END
 
 host_network() { ip route show proto "$route_mark" && iptables --wait -t nat -S KUBE-MESOS-POSTROUTING 2>&1; }
 
+# Notices when the kubelet has registered the Node, and keeps the routes to the other nodes up to date.
 follow_nodes() {
   nodes=$(ask_api "$server" "$identity" /api/v1/nodes) || return
   node=$(jq -c --arg name "$name" '.items[] | select(.metadata.name == $name)' <<<"$nodes") || return
@@ -329,7 +338,9 @@ follow_nodes() {
   [ "$network" = routes ] || return 0
   peers=$(jq -r '.items[] | select(.spec.podCIDR) | "\(.metadata.name) \(.spec.podCIDR) \(first(.status.addresses[]?
     | select(.type == "InternalIP").address))"' <<<"$nodes") || return
-  [ "$routed" = "$peers$(host_network)" ] || { [ -n "$peers" ] && route_pods <<<"$peers" && routed=$peers$(host_network); }
+  if [ -n "$peers" ] && [ "$routed" != "$peers$(host_network)" ]; then
+    route_pods <<<"$peers" && routed=$peers$(host_network)
+  fi
 }
 
 inside() {
@@ -346,7 +357,7 @@ inside() {
     # Mesos sends SIGTERM to every process of a task, so any command may fail here.
     { follow_control_plane && found=yes && follow_nodes; } || true
     for program in containerd ${found:+kubelet} ${uid:+kube-proxy}; do keep_running "$program"; done
-    for _ in 1 2 3; do [ -e "$state/stop" ] || sleep 1 || true; done
+    for _ in {1..5}; do [ -e "$state/stop" ] || sleep 1 || true; done
   done
   kill -TERM -1 || true
   # Without its Node, Kubernetes replaces the pods within about a minute instead of six.
