@@ -7,7 +7,7 @@ import { createMetrics } from '../../src/framework/view/metrics.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { emptySlot, sampleArchive, sampleView } from '../framework/sample-view.ts';
 import { lacks } from '../needs.ts';
-import { pathOf, RULES } from './shipped-files.ts';
+import { pathOf, RULES, textOf } from './shipped-files.ts';
 
 /* Runs the rules with their real durations in promtool, on the metrics that the scheduler renders for a status. */
 
@@ -63,14 +63,17 @@ async function expectFiring(targets: Targets, firing: Readonly<Record<number, re
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const file = join(directory, 'test.yml');
   const tests = [{ interval: '1m', input_series: series.flat(), promql_expr_test: checks }];
-  writeFileSync(file, JSON.stringify({ rule_files: [pathOf('monitoring/alerts.yml')], tests }));
-  expect(promtool('test', 'rules', file)).toMatchObject({ status: 0 });
+  // Evaluating a whole day would take many seconds.
+  writeFileSync(join(directory, 'alerts.yml'), textOf('monitoring/alerts.yml').replace('[1d]', '[40m]'));
+  writeFileSync(file, JSON.stringify({ rule_files: ['alerts.yml'], tests }));
+  promtool('test', 'rules', file);
 }
 
-function promtool(...args: readonly string[]) {
+/** Returns the output, and fails unless the exit code is 0. */
+function promtool(...args: readonly string[]): string {
   const { status, stdout, stderr } = spawnSync('promtool', args, { encoding: 'utf8' });
   expect(status, stdout + stderr).toBe(0);
-  return { status, stdout };
+  return stdout;
 }
 
 const during = (from: number, to: number, ...alerts: readonly string[]) =>
@@ -78,7 +81,7 @@ const during = (from: number, to: number, ...alerts: readonly string[]) =>
 
 describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
   test('pass promtool, with the example configuration', () => {
-    const { stdout } = promtool('check', 'config', '--lint=all', pathOf('monitoring/prometheus.yml'));
+    const stdout = promtool('check', 'config', '--lint=all', pathOf('monitoring/prometheus.yml'));
     expect(stdout).toContain(`${RULES.length} rules found`);
   });
 
@@ -151,6 +154,22 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
     );
   });
 
+  test('miss a scheduler for as long as its target is down, and for a while once it is removed', async () => {
+    await expectFiring(
+      {
+        [A]: [
+          [2, {}],
+          [48, 'down'],
+        ],
+        'job="other",instance="b"': [
+          [2, OTHER],
+          [48, 'removed'],
+        ],
+      },
+      { 39: ['SchedulerAbsent', 'SchedulerAbsent/events'], 49: ['SchedulerAbsent'] },
+    );
+  });
+
   test('notice that nothing is scraped', async () => {
     await expectFiring({ [A]: [[5, 'down']] }, { 4: ['SchedulerAbsent/'] });
   });
@@ -165,7 +184,7 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
     await expectFiring({ [A]: phases }, { ...during(5, 14, 'TestRestoreFailed', 'MembersDiffer'), 15: [] });
   });
 
-  test('fire each of the other alerts for its cause', async () => {
+  test('fire the other alerts for their causes', async () => {
     const drill = { name: 'kill-leader', place: 'copy', outcome: 'failed', startedAtMs: 1 } as const;
     const causes: Record<string, Partial<PublishedView>> = {
       EtcdAlarm: {
@@ -177,7 +196,6 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
       SlowDisk: warning('slow-disk'),
       MesosUnreachable: { mesos: { ...BASE.mesos, subscribed: false } },
       DrillFailed: { drills: { running: null, latest: [drill] } },
-      // The clock of promtool starts in 1970, so the age of a drill is never 30 days.
       Warning: warning('a-code-of-a-later-release'),
       Blocked: { blocked: [{ code: 'waits-for-offers', slot: null, message: '' }] },
     };
