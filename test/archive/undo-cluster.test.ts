@@ -1,6 +1,11 @@
+import { execFile } from 'node:child_process';
+import { globSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { promisify } from 'node:util';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import * as z from 'zod';
+import { PROGRAM } from '../built-program.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startRecoveryTrial } from '../recovery/trial.ts';
@@ -52,9 +57,19 @@ test('an undo survives kill -9, is audited, can be undone, and respects the quot
 
   const scheduler = ['--scheduler', trial.scheduler().apiUrl() ?? ''];
   const when = until('the first keys', PHASE_MS_MAX, async () => (await count("/it's/")) > 0);
-  expect((await runCli([...undo, '--yes', ...scheduler], {}, { signal: 'SIGKILL', when })).signal).toBe(
-    'SIGKILL',
+  const work = dirname(trial.archive);
+  const killed = await runCli(
+    [...undo, '--yes', ...scheduler, '--work-dir', work],
+    {},
+    { signal: 'SIGKILL', when },
   );
+  expect([killed.signal, globSync('etcd-mesos-scratch-*/.*', { cwd: work })]).toEqual(['SIGKILL', []]);
+  const written = await count("/it's/");
+  const more = until('more keys', PHASE_MS_MAX, async () => (await count("/it's/")) > written + 127);
+  expect(await runCli([...undo, '--yes', ...scheduler], {}, { signal: 'SIGINT', when: more })).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('To write the rest') as string,
+  });
   await etcd3.put("/it's/newer").value('kept');
   const { result } = resultSchema.parse(JSON.parse(await trial.command(...undo, '--yes', '--json')));
   expect(await count("/it's/")).toBe(KEYS + 1);
@@ -69,6 +84,25 @@ test('an undo survives kill -9, is audited, can be undone, and respects the quot
   const inverse = result.undoCommand.replace(`'/it'\\''s/'`, "/it's/").split(' ').slice(1);
   expect((await runCli([...inverse, '--yes'])).code).toBe(0);
   expect(await count("/it's/")).toBe(KEYS + 2 - (result.keys['bringBack'] ?? 0));
+
+  // The commands that are printed work in a shell, whatever bytes the keys have.
+  const shell = async (line: string): Promise<string> => {
+    const script = `etcd-mesos() { '${process.execPath}' '${PROGRAM}' "$@"; }; ${line} --json`;
+    const env = { ETCD_MESOS_SCHEDULER: scheduler[1], ETCD_MESOS_ARCHIVE: trial.archive };
+    return (await promisify(execFile)('/bin/bash', ['-c', script], { env })).stdout;
+  };
+  const key = Buffer.from("\xff\n'/\xff", 'latin1');
+  await etcd3.put(key).value('old');
+  const { revision } = (await etcd3.delete().key(key)).header;
+  await trial.awaitArchived(BigInt(revision));
+  const rows = JSON.parse(await shell(`etcd-mesos backup log --summary --from ${revision}`)) as {
+    command?: string;
+  }[];
+  const odd = resultSchema.parse(JSON.parse(await shell(`${rows.at(-1)?.command} --yes`)));
+  expect(await etcd3.get(key).string()).toBe('old');
+  await trial.awaitArchived(BigInt(revision) + 1n);
+  await shell(`${odd.result.undoCommand} --yes`);
+  expect(await etcd3.get(key).string()).toBeNull();
 
   const to = await fill('/large/', 25, Buffer.alloc(2 ** 20, 1));
   const refused = await trial.cli('backup', 'undo', '--prefix', '/large/', '--to', to, '--yes', ...archive);

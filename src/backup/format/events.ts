@@ -24,5 +24,16 @@ export function readEvent(bytes: Uint8Array): EtcdEvent {
   const type = uint64Of(event, 1);
   const keyValue = bytesOf(event, 2).at(-1) ?? NOTHING;
   if (type !== PUT && type !== DELETE) throw malformed(`unknown event type ${type}`);
-  return { type: type === PUT ? 'put' : 'delete', keyValue, ...decodeKeyValue(keyValue) };
+  // Spreading the fields would take longer than decoding them.
+  const { key, value, createRevision, modRevision, version, lease } = decodeKeyValue(keyValue);
+  return {
+    type: type === PUT ? 'put' : 'delete',
+    keyValue,
+    key,
+    value,
+    createRevision,
+    modRevision,
+    version,
+    lease,
+  };
 }

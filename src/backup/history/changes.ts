@@ -13,8 +13,10 @@ import { bufferOf, type Change, type Entry } from './entry.ts';
 import { etcdPrefixIn } from './kubernetes-keys.ts';
 import { type Selection, selectionOf } from './selection.ts';
 
-interface Reading {
+export interface Reading {
   readonly archive: Archive;
+  /** Called after each batch of the log. Timers may not run between them. */
+  readonly onBatch?: () => void;
   readonly signal: AbortSignal;
 }
 
@@ -158,6 +160,7 @@ export async function* revisionsIn(
       if (events.length > 0)
         yield { kind: 'changes', revision: done, atMs: receivedAtMs(batch, archived), events };
     }
+    reading.onBatch?.();
   }
   if (done < last) {
     throw new RestoreError('unreachable', `the archive's log does not have revision ${done + 1n}`, {

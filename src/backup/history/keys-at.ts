@@ -10,12 +10,12 @@ import { copyFull, noUsableFull } from '../restore/archive-source.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
 import type { SkippedFull } from '../restore/restore-plan.ts';
 import { isUnusableFull } from '../restore/splice-restore.ts';
-import { revisionsIn } from './changes.ts';
+import { type Reading, revisionsIn } from './changes.ts';
 import { type Entry, entryOf } from './entry.ts';
 import { RecordSpool } from './record-spool.ts';
 import type { Selection } from './selection.ts';
 
-export type KeysAtOptions = Pick<RestoreOptions, 'archive' | 'plan' | 'work' | 'onProgress' | 'signal'>;
+export type KeysAtOptions = Reading & Pick<RestoreOptions, 'plan' | 'work' | 'onProgress'>;
 
 /** The selected keys as they were at one revision. They can be read until the work directory is removed. */
 export interface PastKeys extends AsyncIterable<Entry> {

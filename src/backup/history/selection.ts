@@ -2,8 +2,7 @@ import { objectKeyOf } from './kubernetes-keys.ts';
 
 /** The keys that a command works on. An empty prefix selects all keys. */
 export type Scope =
-  | { readonly kind: 'key'; readonly text: string }
-  | { readonly kind: 'prefix'; readonly text: string }
+  | { readonly kind: 'key' | 'prefix'; readonly text: string | Buffer }
   | { readonly kind: 'namespace'; readonly text: string; readonly etcdPrefix: string };
 
 export interface Selection {
@@ -18,7 +17,8 @@ const ZERO = Buffer.from([0]);
 export function selectionOf(scope: Scope): Selection {
   const bytes = Buffer.from(scope.text);
   if (scope.kind === 'prefix') return withPrefix(bytes);
-  if (scope.kind === 'key') return { from: bytes, to: keyAfter(bytes), has: (key) => key.equals(bytes) };
+  if (scope.kind !== 'namespace')
+    return { from: bytes, to: keyAfter(bytes), has: (key) => key.equals(bytes) };
   const all = withPrefix(Buffer.from(`${scope.etcdPrefix}/`));
   const prefixes = [scope.etcdPrefix];
   return {
@@ -30,13 +30,12 @@ export function selectionOf(scope: Scope): Selection {
 /** The smallest key that is greater than `key`. */
 export const keyAfter = (key: Buffer): Buffer => Buffer.concat([key, ZERO]);
 
-/** @param prefix UTF-8, in which no byte is 0xff */
 function withPrefix(prefix: Buffer): Selection {
-  const last = prefix.at(-1);
-  if (last === undefined) return { from: ZERO, to: ZERO, has: () => true };
+  const to = Buffer.from(prefix.subarray(0, prefix.findLastIndex((byte) => byte < 0xff) + 1));
+  if (to.length > 0) to[to.length - 1] = to.readUInt8(to.length - 1) + 1;
   return {
-    from: prefix,
-    to: Buffer.from([...prefix.subarray(0, -1), last + 1]),
-    has: (key) => key.length >= prefix.length && prefix.compare(key, 0, prefix.length) === 0,
+    from: prefix.length === 0 ? ZERO : prefix,
+    to: to.length === 0 ? ZERO : to,
+    has: (key) => prefix.every((byte, at) => byte === key[at]),
   };
 }

@@ -18,7 +18,10 @@ export async function checkPastNamespace(
 ): Promise<void> {
   const key = namespaceKeyOf(etcdPrefix, name);
   let entry: Entry | null = null;
-  for await (const each of past) if (each.key.equals(key)) entry = each;
+  for await (const each of past) {
+    if (each.key.equals(key)) entry = each;
+    if (each.key.compare(key) >= 0) break;
+  }
   if (entry === null ? mayBeAbsent : metaOf(entry.value)?.isTerminating !== true) return;
   const what =
     entry === null

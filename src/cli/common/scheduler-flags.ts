@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { baseOf, parseHttpAddress } from '../../base/http-address.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { dcosMode } from './dcos-mode.ts';
+import { parsePath } from './option-values.ts';
 
 /** The scheduler's default port. */
 export const API_PORT = 23_400;
@@ -60,6 +61,14 @@ export function tokenFileOption(): Option {
     '--token-file <path>',
     `File with the API token; not needed if ETCD_MESOS_API_TOKEN is set${exception}`,
   ).env('ETCD_MESOS_TOKEN_FILE');
+}
+
+/** The `--etcd-password-file` option, for commands that write to the running cluster. */
+export function etcdPasswordOption(): Option {
+  return new Option(
+    '--etcd-password-file <file>',
+    'File with root’s password, if the running cluster has authentication but no TLS',
+  ).argParser(parsePath);
 }
 
 export async function connect({ scheduler, tokenFile }: ConnectionFlags): Promise<SchedulerClient> {

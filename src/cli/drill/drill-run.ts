@@ -14,7 +14,7 @@ import { confirm } from '../common/confirm.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import { parseClusterSize, parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
-import { connect, schedulerOption, tokenFileOption } from '../common/scheduler-flags.ts';
+import { connect, etcdPasswordOption, schedulerOption, tokenFileOption } from '../common/scheduler-flags.ts';
 import { textOf } from '../common/text-layout.ts';
 import { INTERRUPTED } from '../operations/operation.ts';
 import { renderDrillReport } from './drill-report.ts';
@@ -49,11 +49,7 @@ export function registerRun(command: Command): void {
     .argument('<name...>', `Drills from \`drill list\`, or ${ALL}`)
     .option('--live', 'Break the running cluster instead, in ways that cannot lose data')
     .option('--yes', 'Do not ask before breaking the running cluster')
-    .option(
-      '--etcd-password-file <file>',
-      'File with the password of etcd’s root user, for --live without TLS',
-      parsePath,
-    )
+    .addOption(etcdPasswordOption())
     .option('--max-pause <duration>', 'Fail if writes stop for longer, such as 5s', parseLimit)
     .option(
       '--max-loss <duration>',

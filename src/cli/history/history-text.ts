@@ -1,3 +1,5 @@
+import { isUtf8 } from 'node:buffer';
+import { printable } from '../../base/printable-text.ts';
 import { quote } from '../../base/shell-quote.ts';
 import type { HistoryItem, RestorePlan } from '../../runtime/history/history.ts';
 import { timeText } from '../../runtime/history/moments.ts';
@@ -20,15 +22,24 @@ export function undoCommand(flags: HistoryFlags, options: string): string {
 
 /** Formats options for a shell. `true` is a switch, and `undefined` leaves the option out. */
 export function optionsText(
-  options: Readonly<Record<string, string | number | bigint | true | undefined>>,
+  options: Readonly<Record<string, string | Buffer | number | bigint | true | undefined>>,
 ): string {
   return Object.entries(options)
     .flatMap(([name, value]) => {
       if (value === undefined) return [];
       if (value === true) return `--${name}`;
-      return `--${name}${String(value).startsWith('-') ? '=' : ' '}${quote(String(value))}`;
+      return `--${name}${String(value).startsWith('-') ? '=' : ' '}${wordOf(value)}`;
     })
     .join(' ');
+}
+
+/** Quotes any bytes for a shell, in a form that is safe to print. */
+export function wordOf(value: string | Buffer | number | bigint): string {
+  const text = String(value);
+  const bytes = value instanceof Buffer ? value : Buffer.from(text);
+  if (isUtf8(bytes) && printable(text) === text) return quote(text);
+  const escaped = (byte: string): string => `\\${byte.charCodeAt(0).toString(8).padStart(3, '0')}`;
+  return `$'${bytes.toString('latin1').replace(/[^\w/.:-]/g, escaped)}'`;
 }
 
 /** Something that interrupts the list of changes. */

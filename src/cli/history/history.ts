@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { GivenScope } from '../../runtime/history/history.ts';
+import { bytesOfArgument } from '../../runtime/machine/argument-bytes.ts';
 import {
   type ArchiveFlags,
   addArchiveOptions,
@@ -9,10 +10,15 @@ import {
   WORK_DIR,
 } from '../backup/archive-flags.ts';
 import { parseNonEmpty, parsePath } from '../common/option-values.ts';
-import { type ConnectionFlags, schedulerOption, tokenFileOption } from '../common/scheduler-flags.ts';
+import {
+  type ConnectionFlags,
+  etcdPasswordOption,
+  schedulerOption,
+  tokenFileOption,
+} from '../common/scheduler-flags.ts';
 
 export interface HistoryFlags extends ArchiveFlags {
-  readonly prefix?: string | true;
+  readonly prefix?: Buffer | true;
   readonly namespace?: string;
   readonly etcdPrefix?: string;
   readonly epoch?: number;
@@ -56,7 +62,7 @@ export function registerHistory(backup: Command): void {
     .option('--to <moment>', MOMENT, parseMoment, 'head')
     .option('--summary', 'Count the changes by time and prefix, and show the largest deletions')
     .addOption(new Option('--values', VALUES).conflicts('summary'))
-    .action(async (key: string | undefined, flags: LogFlags) => {
+    .action(async (key: Buffer | undefined, flags: LogFlags) => {
       await (await import('./log.ts')).printLog(scopeOf(log, key, flags) ?? everything(flags), flags);
     });
   const get = addWorkDir(addScope(backup.command('get')))
@@ -73,7 +79,7 @@ export function registerHistory(backup: Command): void {
         .default('simple')
         .conflicts('json'),
     )
-    .action(async (key: string | undefined, flags: GetFlags) => {
+    .action(async (key: Buffer | undefined, flags: GetFlags) => {
       const scope = scopeOf(get, key, flags) ?? get.error('error: specify a key, --prefix or --namespace');
       if (flags.writeOut === 'protobuf' && process.stdout.isTTY)
         get.error('error: --write-out protobuf is binary. Redirect the output to a file or a program');
@@ -86,7 +92,7 @@ export function registerHistory(backup: Command): void {
   addWorkDir(addScope(diff, 'default: all keys'))
     .description('List the keys that were created, changed and deleted from one moment to another')
     .option('--values', VALUES)
-    .action(async (from: string, to: string, key: string | undefined, flags: HistoryFlags) => {
+    .action(async (from: string, to: string, key: Buffer | undefined, flags: HistoryFlags) => {
       await (await import('./diff.ts')).printDiff(
         scopeOf(diff, key, flags) ?? everything(flags),
         [from, to],
@@ -112,18 +118,14 @@ function registerUndo(undo: Command): void {
     .option('--yes', 'Do not ask for confirmation')
     .addOption(schedulerOption())
     .addOption(tokenFileOption())
-    .option(
-      '--etcd-password-file <file>',
-      'File with root’s password, if etcd has authentication but no TLS',
-      parsePath,
-    )
+    .addOption(etcdPasswordOption())
     .addHelpText(
       'after',
       '\nExit code: 0 on success, 1 if the undo is refused, declined or unfinished, 2 for invalid input.',
     )
-    .action(async (key: string | undefined, flags: UndoFlags) => {
+    .action(async (key: Buffer | undefined, flags: UndoFlags) => {
       const scope = scopeOf(undo, key, flags) ?? undo.error('error: specify a key, --prefix or --namespace');
-      if (scope.text === '')
+      if (scope.text.length === 0)
         undo.error(
           'error: the prefix is empty. To take the whole cluster back, use etcd-mesos restore --into-cluster',
         );
@@ -162,21 +164,21 @@ const addWorkDir = (command: Command): Command =>
 const everything = ({ etcdPrefix }: HistoryFlags): GivenScope => ({ kind: 'prefix', text: '', etcdPrefix });
 
 /** Returns `null` if the command line selects nothing. */
-function scopeOf(command: Command, key: string | undefined, flags: HistoryFlags): GivenScope | null {
+function scopeOf(command: Command, key: Buffer | undefined, flags: HistoryFlags): GivenScope | null {
   const { prefix, namespace, etcdPrefix } = flags;
-  if (key !== undefined && (namespace !== undefined || typeof prefix === 'string'))
+  if (key !== undefined && (namespace !== undefined || prefix instanceof Buffer))
     command.error('error: specify only one of a key, a prefix and a namespace');
   if (namespace !== undefined) return { kind: 'namespace', text: namespace, etcdPrefix };
-  if (typeof prefix === 'string') return { kind: 'prefix', text: prefix, etcdPrefix };
+  if (prefix instanceof Buffer) return { kind: 'prefix', text: prefix, etcdPrefix };
   if (key === undefined) return prefix === undefined ? null : command.error('error: --prefix needs a prefix');
-  if (key === '' && prefix === undefined) command.error('error: the key is empty');
+  if (key.length === 0 && prefix === undefined) command.error('error: the key is empty');
   return { kind: prefix === true ? 'prefix' : 'key', text: key, etcdPrefix };
 }
 
-/** Node.js replaces the bytes of an argument that are not UTF-8, so such a key would silently match nothing. */
-function parseKey(text: string): string {
-  if (!text.includes('\ufffd')) return text;
-  throw new InvalidArgumentError('It must be UTF-8. Select other keys by a prefix that is.');
+function parseKey(text: string): Buffer {
+  const bytes = bytesOfArgument(text);
+  if (bytes === null) throw new InvalidArgumentError('On this system it must be UTF-8.');
+  return bytes;
 }
 
 function parseNamespace(text: string): string {

@@ -1,4 +1,3 @@
-import { isUtf8 } from 'node:buffer';
 import { formatDuration } from '../../base/duration.ts';
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
@@ -90,9 +89,9 @@ function commandFor(
       optionsText({ namespace: group.name, 'etcd-prefix': etcdPrefix, to: before, epoch }),
     );
   }
-  const bytes = prefixOf(group);
-  const prefix = bytes.toString();
-  if (prefix === '' || !isUtf8(bytes) || printable(prefix) !== prefix) return null;
+  const prefix = prefixOf(group);
+  // No argument can contain a zero byte.
+  if (prefix.length === 0 || prefix.includes(0)) return null;
   return undoCommand(flags, optionsText({ prefix, to: before, until: last, epoch }));
 }
 

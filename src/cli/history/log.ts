@@ -1,10 +1,10 @@
 import { bytesText } from '../../base/printable-text.ts';
-import { openArchiveToRead } from '../../runtime/archive/archive-place.ts';
 import {
   findScope,
   type GivenScope,
   type HistoryItem,
   historyOf,
+  openReading,
   periodOf,
 } from '../../runtime/history/history.ts';
 import { parseTarget, timeText } from '../../runtime/history/moments.ts';
@@ -18,7 +18,7 @@ import { bytesField, jsonArray, printAll } from './stream-output.ts';
 export async function printLog(given: GivenScope, flags: LogFlags): Promise<void> {
   const { signal } = new AbortController();
   const [from, to] = [flags.from === undefined ? null : parseTarget(flags.from), parseTarget(flags.to)];
-  const reading = { archive: await openArchiveToRead(flags, signal), signal };
+  const reading = await openReading(flags, signal);
   const period = await periodOf({
     ...reading,
     from,

@@ -1,6 +1,5 @@
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
-import { quote } from '../../base/shell-quote.ts';
 import { COMMAND_CHARACTERS_MAX, UNDO_PATH, type UndoNotice } from '../../protocol/api/undo.ts';
 import type { GivenScope } from '../../runtime/history/history.ts';
 import { parseTarget } from '../../runtime/history/moments.ts';
@@ -22,7 +21,7 @@ import { prettyJson, printLine } from '../common/output.ts';
 import { connect, defaultSchedulerUrl } from '../common/scheduler-flags.ts';
 import { textOf } from '../common/text-layout.ts';
 import type { UndoFlags } from './history.ts';
-import { optionsText, undoCommand } from './history-text.ts';
+import { optionsText, undoCommand, wordOf } from './history-text.ts';
 import { reading, remark } from './stream-output.ts';
 import { countsJson, previewLines, resultLines } from './undo-text.ts';
 
@@ -40,17 +39,27 @@ export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<voi
   const view = await scheduler.view();
   const client = await reachCluster(scheduler, view, flags.etcdPasswordFile);
   try {
-    await reading(flags, async (history) => {
-      await withPreparedUndo(history, client, request, async (prepared) => {
+    // After Ctrl-C, `reading` would replace an error that says how to go on.
+    const unfinished = await reading(flags, (history) =>
+      withPreparedUndo(history, client, request, async (prepared) => {
         const isOwnArchive = view.archive?.id === history.archive.id;
         const stream = flags.json === true ? process.stderr : process.stdout;
         stream.write(textOf(previewLines(prepared, { framework: view.framework.name, isOwnArchive })));
         await prepared.check(await scheduler.view());
-        if (flags.dryRun === true || prepared.plan.count === 0) return report(prepared, null, flags);
-        if (await confirm(`Write ${prepared.plan.count} of these keys now?`, flags, history.signal))
-          await write(prepared, { scheduler, client, flags, scope, isOwnArchive, signal: history.signal });
-      });
-    });
+        if (flags.dryRun === true || prepared.plan.count === 0) report(prepared, null, flags);
+        else if (await confirm(`Write ${prepared.plan.count} of these keys now?`, flags, history.signal))
+          return await write(prepared, {
+            scheduler,
+            client,
+            flags,
+            scope,
+            isOwnArchive,
+            signal: history.signal,
+          });
+        return null;
+      }),
+    );
+    if (unfinished !== null) throw unfinished;
   } finally {
     client.close();
   }
@@ -66,10 +75,11 @@ interface Writing {
   readonly signal: AbortSignal;
 }
 
+/** Returns an error if the undo has stopped half-way. */
 async function write(
   prepared: PreparedUndo,
   { scheduler, client, scope, flags, isOwnArchive, signal }: Writing,
-): Promise<void> {
+): Promise<UndoError | null> {
   const { plan, point } = prepared;
   await prepared.check(await scheduler.view());
   const before = await client.revision(signal);
@@ -108,8 +118,8 @@ async function write(
     isOwnArchive && last !== null && last > before ? inverseOf(prepared, flags, { before, last }) : null;
   report(prepared, { ...result, before, inverse }, flags);
   if (result.outcomes.has('tooLarge')) process.exitCode = 1;
-  if (failure === null) return;
-  throw new UndoError(
+  if (failure === null) return null;
+  return new UndoError(
     'unfinished',
     `stopped after ${keys} of ${plan.count} keys: ${describeError(failure.cause)}`,
     {
@@ -169,20 +179,18 @@ function inverseOf(
   { before, last }: { readonly before: bigint; readonly last: bigint },
 ): string {
   const { scope } = prepared;
-  const options = scoped(scope, {
-    ...{
-      'etcd-prefix': scope.kind === 'namespace' ? scope.etcdPrefix || '/' : flags.etcdPrefix,
-      to: before,
-      // What controllers have created since must not outlive a Namespace that is deleted again.
-      until: isWholeNamespace(prepared) ? undefined : last,
-      overwrite: true,
-      prune: true,
-    },
+  const options = {
+    'etcd-prefix': scope.kind === 'namespace' ? scope.etcdPrefix || '/' : flags.etcdPrefix,
+    to: before,
+    // What controllers have created since must not outlive a Namespace that is deleted again.
+    until: isWholeNamespace(prepared) ? undefined : last,
+    overwrite: true,
+    prune: true,
     scheduler: flags.scheduler === defaultSchedulerUrl(process.env) ? undefined : flags.scheduler,
     'token-file': flags.tokenFile,
     'etcd-password-file': flags.etcdPasswordFile,
-  });
-  return undoCommand(flags, options);
+  } as const;
+  return scoped(scope, options, (text) => undoCommand(flags, text));
 }
 
 const isWholeNamespace = ({ scope, plan }: PreparedUndo): boolean =>
@@ -191,10 +199,10 @@ const isWholeNamespace = ({ scope, plan }: PreparedUndo): boolean =>
 function scoped(
   { kind, text }: Pick<GivenScope, 'kind' | 'text'>,
   options: Parameters<typeof optionsText>[0],
+  complete = (text: string): string => text,
 ): string {
-  return kind === 'key'
-    ? `${quote(text)} ${optionsText(options)}`
-    : optionsText({ [kind]: text, ...options });
+  if (kind !== 'key') return complete(optionsText({ [kind]: text, ...options }));
+  return `${complete(optionsText(options))}${String(text).startsWith('-') ? ' --' : ''} ${wordOf(text)}`;
 }
 
 async function notify(scheduler: SchedulerClient, notice: UndoNotice): Promise<void> {

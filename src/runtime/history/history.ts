@@ -1,10 +1,10 @@
+import { rm } from 'node:fs/promises';
 import { changedKeysIn } from '../../backup/history/changed-keys.ts';
-import { etcdPrefixesAt } from '../../backup/history/changes.ts';
+import { etcdPrefixesAt, type Reading } from '../../backup/history/changes.ts';
 import { keysAt, type PastKeys } from '../../backup/history/keys-at.ts';
 import { ETCD_PREFIX_DEFAULT } from '../../backup/history/kubernetes-keys.ts';
 import { type Scope, type Selection, selectionOf } from '../../backup/history/selection.ts';
-import type { Archive } from '../../backup/log/archive.ts';
-import type { Ancestry } from '../../backup/restore/ancestry.ts';
+import { type Ancestry, withHoles } from '../../backup/restore/ancestry.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import type { RestoreProgress } from '../../backup/restore/restore-options.ts';
 import { planRestore, type RestorePlan } from '../../backup/restore/restore-plan.ts';
@@ -12,6 +12,7 @@ import { parseTarget } from '../../backup/restore/restore-target.ts';
 import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
 import { type ArchiveLocation, openArchiveToRead } from '../archive/archive-place.ts';
 import { createSystemClock } from '../machine/clock.ts';
+import { limitDeadBuffers } from '../machine/dead-buffers.ts';
 import { withWorkDirectory } from '../machine/local-work-directory.ts';
 import { interruptible } from '../restore/interruptible.ts';
 
@@ -32,7 +33,7 @@ export { encodeFields } from '../../etcd/protobuf.ts';
 /** The keys that a command line selects. */
 export interface GivenScope {
   readonly kind: Scope['kind'];
-  readonly text: string;
+  readonly text: Scope['text'];
   /** If absent, the prefix is looked for in the archive. */
   readonly etcdPrefix: string | undefined;
 }
@@ -44,14 +45,16 @@ export interface FoundScope {
 }
 
 /** An open archive, for one command. */
-export interface History {
-  readonly archive: Archive;
-  readonly signal: AbortSignal;
+export interface History extends Reading {
   readonly work: WorkDirectory;
   /** Rejects with a `RestoreError` if the archive does not cover the moment. */
   plan(moment: string, epoch: number | undefined): Promise<RestorePlan>;
   /** The keys can be read until the command ends. */
   keysAt(plan: RestorePlan, selection: Selection): Promise<PastKeys>;
+}
+
+export async function openReading(place: ArchiveLocation, signal: AbortSignal): Promise<Reading> {
+  return { archive: await openArchiveToRead(place, signal), onBatch: limitDeadBuffers(), signal };
 }
 
 export async function withHistory<T>(
@@ -60,20 +63,28 @@ export async function withHistory<T>(
   use: (history: History) => Promise<T>,
 ): Promise<T> {
   return await interruptible(async (signal) => {
-    const archive = await openArchiveToRead(place, signal);
-    return await withWorkDirectory(place.workDir ?? null, async (work) => {
+    const reading = await openReading(place, signal);
+    return await withWorkDirectory(place.workDir ?? null, async (directory) => {
+      // The files hold decrypted data. Without a name, they vanish even if the command is killed.
+      const newFile: WorkDirectory['newFile'] = async (purpose) => {
+        const file = await directory.newFile(purpose);
+        await rm(file.path);
+        return file;
+      };
+      const work = { ...directory, newFile };
       const opened: PastKeys[] = [];
       try {
         return await use({
-          ...{ archive, signal, work },
+          ...reading,
+          work,
           plan: async (moment, epoch) =>
-            await planRestore(archive, parseTarget(moment), {
+            await planRestore(reading.archive, parseTarget(moment), {
               epoch,
               nowMs: createSystemClock().wallMs(),
               signal,
             }),
           keysAt: async (plan, selection) => {
-            const keys = await keysAt(selection, { archive, plan, work, onProgress, signal });
+            const keys = await keysAt(selection, { ...reading, plan, work, onProgress });
             opened.push(keys);
             return keys;
           },
@@ -91,7 +102,7 @@ export async function withHistory<T>(
  */
 export async function findScope(
   given: GivenScope,
-  reading: Pick<History, 'archive' | 'signal'>,
+  reading: Reading,
   options: { readonly ancestry: Ancestry; readonly revision: bigint; readonly needsPrefixes: boolean },
 ): Promise<FoundScope> {
   const { kind, text } = given;
@@ -103,22 +114,22 @@ export async function findScope(
       hint: 'Select one with --etcd-prefix.',
     });
   }
-  const scope: Scope = kind === 'namespace' ? { kind, text, etcdPrefix } : { kind, text };
+  const scope: Scope = kind === 'namespace' ? { kind, text: String(text), etcdPrefix } : { kind, text };
   return { scope, selection: selectionOf(scope), etcdPrefixes: [etcdPrefix, ...others] };
 }
 
 /** Narrows a selection to the keys that can differ between two points, if the log leads from one to the other. */
 export async function mayDiffer(
-  history: History,
+  history: Reading,
   from: RestorePlan,
   to: RestorePlan,
   selection: Selection,
 ): Promise<Selection> {
-  const { ancestry, revision: last } = to;
-  const after = from.revision;
-  const isSameEpoch = from.ancestry.epoch.document.epoch === ancestry.epoch.document.epoch;
-  if (!isSameEpoch || after > last || !ancestry.runs.some((run) => run.after <= after && last <= run.last))
+  const span = { after: from.revision, last: to.revision };
+  if (from.ancestry.epoch.document.epoch !== to.ancestry.epoch.document.epoch || span.after > span.last)
     return selection;
-  const changed = await changedKeysIn({ after, last }, ancestry, selection, history);
+  const ancestry = await withHoles(history.archive, to.ancestry, span, history.signal);
+  if (!ancestry.runs.some(({ after, last }) => after <= span.after && span.last <= last)) return selection;
+  const changed = await changedKeysIn(span, ancestry, selection, history);
   return { ...selection, has: (key) => changed(key) !== null };
 }

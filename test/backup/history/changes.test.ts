@@ -4,6 +4,7 @@ import { keysAt } from '../../../src/backup/history/keys-at.ts';
 import { selectionOf } from '../../../src/backup/history/selection.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../../src/backup/restore/restore-target.ts';
+import { mayDiffer } from '../../../src/runtime/history/history.ts';
 import { createMemoryWorkDirectory } from '../memory-work-directory.ts';
 import { ModelArchive, puts, snapshotOf } from '../recovery/model-archive.ts';
 import { never } from '../sample-log.ts';
@@ -83,6 +84,7 @@ test('writes that only a salvaged disk had are a gap', async () => {
 
 test('a missing segment is a gap', async () => {
   const model = await ModelArchive.create();
+  await model.full(await snapshotOf(puts(2, 3)));
   await model.log(puts(4, 5));
   const lost = await model.log(puts(6, 7));
   await model.log(puts(8, 9));
@@ -91,6 +93,10 @@ test('a missing segment is a gap', async () => {
   expect(await story(model, null, HEAD)).toBe('4 5 gap(6-7) 8 9');
   expect(await story(model, revision(5), time(6))).toBe('5 gap(6-7)');
   expect(await story(model, time(7), HEAD)).toBe('gap(6-7) 8 9');
+  const plan = async (target: RestoreTarget) =>
+    await planRestore(model.archive, target, { nowMs: 1e6, signal: never });
+  const history = { archive: model.archive, signal: never };
+  expect(await mayDiffer(history, await plan(revision(4)), await plan(HEAD), ALL)).toBe(ALL);
 });
 
 async function valuesAt({ archive }: ModelArchive, target: RestoreTarget) {
