@@ -1,3 +1,4 @@
+import pRetry from 'p-retry';
 import type { Clock } from '../base/ports.ts';
 import { openChannel } from './client.ts';
 import { decodeKeyValue, headerOf, type KeyValueFields, type UnaryMethod } from './messages.ts';
@@ -8,8 +9,7 @@ import { leaseTtlMethod } from './stream-client.ts';
 import type { ConditionalWrite, UndoClient, WriteOutcomes } from './undo-port.ts';
 
 /** How long a request is repeated. That outlasts an election and the restart of a member. */
-const RETRY_MS_MAX = 30_000;
-const RETRY_PAUSE_MS = 250;
+const RETRIES = { retries: Number.POSITIVE_INFINITY, maxRetryTime: 30_000, minTimeout: 250, factor: 1 };
 const PASSING: readonly EtcdError['code'][] = ['unavailable', 'timeout', 'no-leader', 'refused-on-learner'];
 
 /** Uses one member until it fails, and then the next. Every request is safe to repeat, because writes are conditional. */
@@ -17,23 +17,19 @@ export function createUndoClient(endpoints: readonly EtcdEndpoint[], clock: Cloc
   // A value can be as large as the cluster's `--max-request-bytes`.
   const unlimited = { 'grpc.max_send_message_length': -1, 'grpc.max_receive_message_length': -1 };
   const channels = endpoints.map((endpoint) => openChannel(endpoint, clock, unlimited));
-  let failures = 0;
+  const shouldRetry = ({ error }: { readonly error: Error }): boolean =>
+    error instanceof EtcdError && PASSING.includes(error.code);
   const call = async <Request, Response>(
     method: UnaryMethod<Request, Response>,
     request: Request,
     signal: AbortSignal,
   ): Promise<Response> => {
-    for (const untilMs = clock.monotonicMs() + RETRY_MS_MAX; ; failures += 1) {
-      const channel = channels[failures % channels.length];
-      if (channel === undefined) throw new EtcdError('unavailable', 'the cluster has no members');
-      try {
-        return await channel.call(method, request, signal);
-      } catch (error) {
-        if (!(error instanceof EtcdError && PASSING.includes(error.code)) || clock.monotonicMs() > untilMs)
-          throw error;
-        await clock.sleep(RETRY_PAUSE_MS, signal);
-      }
-    }
+    const attempt = async (number: number): Promise<Response> => {
+      if (number > 1) channels.push(...channels.splice(0, 1));
+      if (channels[0] === undefined) throw new EtcdError('unavailable', 'the cluster has no members');
+      return await channels[0].call(method, request, signal);
+    };
+    return await pRetry(attempt, { ...RETRIES, shouldRetry, signal });
   };
   return {
     revision: async (signal) => await call(revisionMethod, null, signal),
