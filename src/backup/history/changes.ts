@@ -29,8 +29,8 @@ export interface RevisionChanges {
   readonly kind: 'changes';
   readonly revision: bigint;
   readonly atMs: number;
-  /** Never empty. */
-  readonly events: readonly KeyChange[];
+  /** Can be read once. Each is decoded only then, because one revision can delete a million keys. */
+  readonly events: Iterable<KeyChange>;
 }
 
 export type HistoryItem =
@@ -150,15 +150,8 @@ export async function* revisionsIn(
     for (const archived of batch.revisions) {
       if (archived.revision !== done + 1n || done === last) continue;
       done = archived.revision;
-      const events: KeyChange[] = [];
-      for (const { type, key: bytes, value, version, keyValue } of archived.events.map(readEvent)) {
-        const key = bufferOf(bytes);
-        const put = version === 1n ? 'created' : 'changed';
-        if (selection.has(key))
-          events.push({ change: type === 'put' ? put : 'deleted', key, value: bufferOf(value), keyValue });
-      }
-      if (events.length > 0)
-        yield { kind: 'changes', revision: done, atMs: receivedAtMs(batch, archived), events };
+      const events = changesIn(archived.events, selection);
+      yield { kind: 'changes', revision: done, atMs: receivedAtMs(batch, archived), events };
     }
     reading.onBatch?.();
   }
@@ -166,6 +159,16 @@ export async function* revisionsIn(
     throw new RestoreError('unreachable', `the archive's log does not have revision ${done + 1n}`, {
       hint: 'Run `etcd-mesos backup list` to see which revisions it has.',
     });
+  }
+}
+
+function* changesIn(events: readonly Uint8Array[], selection: Pick<Selection, 'has'>): Generator<KeyChange> {
+  for (const event of events) {
+    const { type, key: bytes, value, version, keyValue } = readEvent(event);
+    const key = bufferOf(bytes);
+    const put = version === 1n ? 'created' : 'changed';
+    if (selection.has(key))
+      yield { change: type === 'put' ? put : 'deleted', key, value: bufferOf(value), keyValue };
   }
 }
 

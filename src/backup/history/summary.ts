@@ -106,10 +106,10 @@ export function createSummary(intervalMs: number, etcdPrefixes: readonly string[
       const startMs = changes.atMs - (changes.atMs % intervalMs);
       const ended = startMs === fromMs ? null : endInterval();
       fromMs = startMs;
-      const deleted: Placed[] = [];
+      let [all, deleted]: [Placed | null, number] = [null, 0];
       for (const event of changes.events) {
         const placed = place(event, etcdPrefixes);
-        if (event.change === 'deleted') deleted.push(placed);
+        if (event.change === 'deleted') [all, deleted] = [together(all ?? placed, placed), deleted + 1];
         else count(placed, event.change, 1);
         if (placed.isNamespace && event.change === 'changed' && open.get(placed.id)?.isTerminating !== true) {
           // An encrypted Namespace does not show why it changed, but Namespaces hardly change for another reason.
@@ -117,10 +117,9 @@ export function createSummary(intervalMs: number, etcdPrefixes: readonly string[
             begin(placed.id, placed.group, changes).isTerminating = true;
         }
       }
-      if (deleted.length === 0) return ended;
-      const all = together(deleted);
-      count(all, 'deleted', deleted.length);
-      noteDeleted(all, deleted.length, changes);
+      if (all === null) return ended;
+      count(all, 'deleted', deleted);
+      noteDeleted(all, deleted, changes);
       if (all.isNamespace) end(all.id);
       return ended;
     },
@@ -154,12 +153,10 @@ function place({ key }: KeyChange, etcdPrefixes: readonly string[]): Placed {
 }
 
 /** What one revision deletes is one deletion, even if it spans several groups. */
-function together(all: readonly Placed[]): Placed {
-  const group = all.map((each) => each.group).reduce(joined);
-  const [first] = all;
-  if (first === undefined || all.some(({ id }) => id !== first.id))
-    return { id: `p${prefixOf(group).toString('latin1')}`, group, isNamespace: false };
-  return { id: first.id, group, isNamespace: all.some(({ isNamespace }) => isNamespace) };
+function together(left: Placed, right: Placed): Placed {
+  const group = joined(left.group, right.group);
+  if (left.id === right.id) return { id: left.id, group, isNamespace: left.isNamespace || right.isNamespace };
+  return { id: `p${prefixOf(group).toString('latin1')}`, group, isNamespace: false };
 }
 
 function joined(left: Group, right: Group): Group {

@@ -63,9 +63,10 @@ async function* linesOf(items: AsyncIterable<HistoryItem>, { values }: LogFlags)
       yield breakText(item);
       continue;
     }
-    isEmpty = false;
-    const lead = `${timeText(item.atMs)}  ${String(item.revision).padStart(10)}`;
+    let lead: string | undefined;
     for (const { change, key, value } of item.events) {
+      isEmpty = false;
+      lead ??= `${timeText(item.atMs)}  ${String(item.revision).padStart(10)}`;
       const shown = values === true && change !== 'deleted' ? `  ${bytesText(value)}` : '';
       yield `${lead}  ${change}  ${bytesText(key)}${shown}\n`;
     }
