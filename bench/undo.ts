@@ -4,6 +4,7 @@ import { createReadStream } from 'node:fs';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Etcd3 } from 'etcd3';
 import { putFull } from '../src/backup/log/full.ts';
 import { LogWriter } from '../src/backup/log/log-writer.ts';
 import { openDirectoryArchiveStore } from '../src/runtime/archive/directory-archive-store.ts';
@@ -14,20 +15,34 @@ import { PROGRAM } from '../test/built-program.ts';
 import { clock } from '../test/wait.ts';
 import { batchesAfter, KEYS_PER_MIB, writeFull } from './backend-data.ts';
 import { benchBinary, TUNING } from './bench-etcd.ts';
-import { type Benchmark, type BenchResult, summarise } from './harness.ts';
+import { createScheduledCluster, view } from './by-scheduler.ts';
+import { type Benchmark, type BenchResult, type Comparison, summarise } from './harness.ts';
 
 const WRITES = 100_000;
 const HOUR_MS = 3_600_000;
 /** Selects 100 keys. */
 const PREFIX = 'bench/00000001';
+/** Selects the keys that the log has written, one for each write. */
+const LARGE_PREFIX = 'bench/00000';
 const MEMORY_MB_MAX = 200;
+const AIMS: Readonly<Record<string, Pick<Comparison, 'aim' | 'judged'>>> = {
+  log: { aim: 1, judged: 'value' },
+  'log --summary': { aim: 1, judged: 'value' },
+  get: { aim: 0.33 },
+  'undo of 100 keys': { aim: 1 },
+  // The baseline does not write, so it says little about this.
+  [`undo of ${WRITES} keys`]: { aim: 20, judged: 'value' },
+};
 
 interface Run {
   readonly seconds: number;
   readonly peakMb: number;
 }
 
-/** Measures `backup log`, `get` and `diff`. The baseline restores the archive, starts an etcd on it and reads the keys. */
+/**
+ * Measures `backup log`, `get`, `diff` and `undo`. The baseline restores the archive, starts an etcd on it and reads
+ * 100 keys. An undo also writes its keys to a cluster of three members.
+ */
 export const undoOf =
   (sizesMib: readonly number[]): Benchmark =>
   async (repeats, note) => {
@@ -65,10 +80,10 @@ async function measure(
       runs.set(name, [...(runs.get(name) ?? []), await run(directory, ['backup', ...args])]);
     baselines.push(await secondsByRestore(directory));
   }
+  note('undoing');
+  for (const [name, all] of await undoRuns(directory, repeats)) runs.set(name, all);
   return [...runs].flatMap(([name, all]) => {
-    const aim = name.startsWith('log')
-      ? ({ aim: 1, judged: 'value' } as const)
-      : { aim: name === 'get' ? 0.33 : 2 };
+    const aim = AIMS[name] ?? { aim: 2 };
     const [times, peaks] = [all.map(({ seconds }) => seconds), all.map(({ peakMb }) => peakMb)];
     return [
       summarise({ name: `${name}, ${sizeMib} MiB`, unit: 's', ...aim }, times, baselines),
@@ -79,6 +94,33 @@ async function measure(
       ),
     ];
   });
+}
+
+async function undoRuns(directory: string, repeats: number): Promise<ReadonlyMap<string, Run[]>> {
+  const runs = new Map<string, Run[]>();
+  const cluster = await createScheduledCluster({ name: 'undo', home: null, artifact: 'checkout' });
+  try {
+    await (await cluster.deploy())();
+    const etcd3 = new Etcd3({ hosts: (await view(cluster.api)).endpoints.client });
+    for (const [prefix, keys] of [
+      [PREFIX, 100],
+      [LARGE_PREFIX, WRITES],
+    ] as const) {
+      const all: Run[] = [];
+      const args = ['--prefix', prefix, '--to', 'head', '--yes', '--scheduler', cluster.api];
+      while (all.length < repeats) {
+        all.push(await run(directory, ['backup', 'undo', ...args]));
+        const { deleted, header } = await etcd3.delete().prefix(prefix);
+        if (Number(deleted) !== keys) throw new Error(`the undo put back ${deleted} of ${keys} keys`);
+        await etcd3.kv.compact({ revision: header.revision, physical: true });
+      }
+      runs.set(`undo of ${keys} keys`, all);
+    }
+    etcd3.close();
+    return runs;
+  } finally {
+    await cluster.close();
+  }
 }
 
 /** Archives a full backup, and writes that are spread over the last half hour. Returns the full backup's revision. */
