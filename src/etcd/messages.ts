@@ -1,5 +1,7 @@
 import type { AlarmName, EtcdMember, EtcdStatus, KeySizes, KeyValue, KvHash } from './port.ts';
 import {
+  asBytes,
+  asInteger,
   bytesOf,
   decodeFields,
   encodeFields,
@@ -8,6 +10,7 @@ import {
   textOf,
   textsOf,
   uint64Of,
+  visitFields,
 } from './protobuf.ts';
 
 /** A unary method with its codec. Field numbers are those of etcd's `api/etcdserverpb/rpc.proto`, 3.4 to 3.7. */
@@ -197,17 +200,27 @@ export interface KeyValueFields {
   readonly lease: bigint;
 }
 
+const NO_BYTES: Uint8Array = new Uint8Array();
+
 /** Decodes a KeyValue message. Throws an `EtcdError` with code `protocol` if the message is malformed. */
 export function decodeKeyValue(message: Uint8Array): KeyValueFields {
-  const fields = decodeFields(message);
-  return {
-    key: bytesOf(fields, 1).at(-1) ?? new Uint8Array(),
-    value: bytesOf(fields, 5).at(-1) ?? new Uint8Array(),
-    createRevision: uint64Of(fields, 2),
-    modRevision: uint64Of(fields, 3),
-    version: uint64Of(fields, 4),
-    lease: uint64Of(fields, 6),
+  const found = {
+    key: NO_BYTES,
+    value: NO_BYTES,
+    createRevision: 0n,
+    modRevision: 0n,
+    version: 0n,
+    lease: 0n,
   };
+  visitFields(message, (number, value) => {
+    if (number === 1) found.key = asBytes(value, number);
+    else if (number === 2) found.createRevision = asInteger(value, number);
+    else if (number === 3) found.modRevision = asInteger(value, number);
+    else if (number === 4) found.version = asInteger(value, number);
+    else if (number === 5) found.value = asBytes(value, number);
+    else if (number === 6) found.lease = asInteger(value, number);
+  });
+  return found;
 }
 
 /** etcd prints IDs in hex without leading zeros. */

@@ -19,33 +19,42 @@ const NUMBER_VARINT_BYTES = 7;
 /** Decodes all fields, keeping repeated values in order. Throws an {@link EtcdError} on malformed input. */
 export function decodeFields(bytes: Uint8Array): ProtoFields {
   const fields = new Map<number, ProtoValue[]>();
-  let offset = 0;
-  while (offset < bytes.length) {
-    const tag = readVarint(bytes, offset);
-    const key = Number(tag.value);
-    const field = readValue(bytes, tag.end, key % 8);
-    const number = Math.floor(key / 8);
+  visitFields(bytes, (number, value) => {
     const known = fields.get(number);
-    if (known === undefined) fields.set(number, [field.value]);
-    else known.push(field.value);
-    offset = field.end;
-  }
+    if (known === undefined) fields.set(number, [value]);
+    else known.push(value);
+  });
   return fields;
 }
 
-/** Returns the last value of a scalar field, or 0 if the field is absent, as protobuf specifies. */
-export function uint64Of(fields: ProtoFields, number: number): bigint {
-  const value = fields.get(number)?.at(-1);
-  if (value === undefined) return 0n;
+/** Passes on each field without collecting them, for the messages that are decoded by the million. */
+export function visitFields(bytes: Uint8Array, visit: (number: number, value: ProtoValue) => void): void {
+  for (let offset = 0; offset < bytes.length; ) {
+    const tag = readVarint(bytes, offset);
+    const key = Number(tag.value);
+    const field = readValue(bytes, tag.end, key % 8);
+    visit(Math.floor(key / 8), field.value);
+    offset = field.end;
+  }
+}
+
+export function asInteger(value: ProtoValue, number: number): bigint {
   if (typeof value !== 'bigint') throw malformed(`field ${number} is not an integer`);
   return value;
 }
 
+export function asBytes(value: ProtoValue, number: number): Uint8Array {
+  if (typeof value === 'bigint') throw malformed(`field ${number} is not length-delimited`);
+  return value;
+}
+
+/** Returns the last value of a scalar field, or 0 if the field is absent, as protobuf specifies. */
+export function uint64Of(fields: ProtoFields, number: number): bigint {
+  return asInteger(fields.get(number)?.at(-1) ?? 0n, number);
+}
+
 export function bytesOf(fields: ProtoFields, number: number): readonly Uint8Array[] {
-  return (fields.get(number) ?? []).map((value) => {
-    if (typeof value === 'bigint') throw malformed(`field ${number} is not length-delimited`);
-    return value;
-  });
+  return (fields.get(number) ?? []).map((value) => asBytes(value, number));
 }
 
 export function textsOf(fields: ProtoFields, number: number): readonly string[] {

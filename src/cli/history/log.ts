@@ -58,15 +58,17 @@ async function* jsonOf(items: AsyncIterable<HistoryItem>, { values }: LogFlags):
 
 async function* linesOf(items: AsyncIterable<HistoryItem>, { values }: LogFlags): AsyncGenerator<string> {
   let isEmpty = true;
+  /** Formatting a time is slow, and many revisions can share one. */
+  let time = { atMs: Number.NaN, text: '' };
   for await (const item of items) {
     if (item.kind !== 'changes') {
       yield breakText(item);
       continue;
     }
-    let lead: string | undefined;
     for (const { change, key, value } of item.events) {
       isEmpty = false;
-      lead ??= `${timeText(item.atMs)}  ${String(item.revision).padStart(10)}`;
+      if (item.atMs !== time.atMs) time = { atMs: item.atMs, text: timeText(item.atMs) };
+      const lead = `${time.text}  ${String(item.revision).padStart(10)}`;
       const shown = values === true && change !== 'deleted' ? `  ${bytesText(value)}` : '';
       yield `${lead}  ${change}  ${bytesText(key)}${shown}\n`;
     }
