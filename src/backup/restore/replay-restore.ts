@@ -2,6 +2,7 @@ import { EtcdError } from '../../etcd/port.ts';
 import { createReplayClient } from '../../etcd/replay-client.ts';
 import { createStreamClient } from '../../etcd/stream-client.ts';
 import { watchDefectsOf } from '../../protocol/etcd-versions.ts';
+import { isAuthEnabledIn } from '../backend/backend.ts';
 import { checkedDatabase, databaseIn } from '../backend/snapshot-file.ts';
 import { UNKNOWN_LEASE_TTL_SECONDS } from '../backend/splice.ts';
 import { openBolt } from '../bolt/reader.ts';
@@ -10,14 +11,7 @@ import type { Proof } from '../format/documents.ts';
 import type { Full } from '../log/full.ts';
 import { changesAfter, copyFull, type LogNotes, noUsableFull } from './archive-source.ts';
 import { type EtcdHost, type EtcdPrograms, type PrivateEtcd, withPrivateEtcd } from './private-etcd.ts';
-import {
-  copyWithLeases,
-  hasAuthentication,
-  type LeaseTimes,
-  leaseTimes,
-  replay,
-  writeReplayBase,
-} from './replay.ts';
+import { copyWithLeases, type LeaseTimes, leaseTimes, replay, writeReplayBase } from './replay.ts';
 import { RestoreError } from './restore-error.ts';
 import type { RestoredSnapshot, RestoreOptions } from './restore-options.ts';
 import {
@@ -84,7 +78,7 @@ async function makeBase(
   try {
     await copyFull(options, full, source);
     const database = await openBolt(databaseIn(source));
-    const original = { times: await leaseTimes(database), isAuthEnabled: await hasAuthentication(database) };
+    const original = { times: await leaseTimes(database), isAuthEnabled: await isAuthEnabledIn(database) };
     const base = await writeNewFile(work, async (file) => await writeReplayBase(file, database));
     return { base, ...original };
   } finally {

@@ -1,6 +1,6 @@
 import { decodeFields, encodeFields, uint64Of } from '../../etcd/protobuf.ts';
 import type { ReplayClient, ReplayOperation } from '../../etcd/replay-client.ts';
-import { BUCKETS, pairsOf } from '../backend/backend.ts';
+import { AUTH_SWITCH, BUCKETS } from '../backend/backend.ts';
 import { BackendError } from '../backend/backend-error.ts';
 import { sealSnapshot } from '../backend/snapshot-file.ts';
 import { ENDED_LEASE_TTL_SECONDS, type SpliceBatch, UNKNOWN_LEASE_TTL_SECONDS } from '../backend/splice.ts';
@@ -14,8 +14,6 @@ import { readEvent } from '../format/events.ts';
  * revision.
  */
 const REPLAY_TTL_SECONDS = 1_000_000_000n;
-
-const AUTH_SWITCH = 'authEnabled';
 
 /** Maps lease IDs to TTLs in seconds. */
 export type LeaseTimes = Map<bigint, bigint>;
@@ -69,12 +67,6 @@ export async function leaseTimes(database: BoltDatabase): Promise<LeaseTimes> {
     }
   }
   return times;
-}
-
-/** Works with any etcd storage version. */
-export async function hasAuthentication(database: BoltDatabase): Promise<boolean> {
-  const pairs = await pairsOf((await database.root.bucket(BUCKETS.auth)) ?? undefined, 'auth');
-  return pairs.get(AUTH_SWITCH)?.[0] === 1;
 }
 
 /** Copies a database for a temporary etcd. In the copy, no lease expires, and etcd asks for no user. */
