@@ -124,8 +124,8 @@ build_s3_server() {
   fi
 }
 
-# Builds the Kubernetes control plane for tests, once, unless its programs are in PATH or KUBERNETES_DIR. The build takes
-# about ten minutes. If it fails, the tests with Kubernetes are skipped.
+# Builds the Kubernetes programs for tests, once, unless they are in PATH or KUBERNETES_DIR. The build takes more than
+# ten minutes. If it fails, the tests with Kubernetes are skipped.
 kubernetes_pinned=v1.34.4
 kubernetes_programs='kube-apiserver kube-controller-manager kube-scheduler kubectl kubelet kube-proxy'
 kubernetes_minutes=30
@@ -135,7 +135,7 @@ build_kubernetes() {
   if command -v kube-apiserver >/dev/null 2>&1; then return 0; fi
   folder="$root/.cache/kubernetes-$kubernetes_pinned"
   export KUBERNETES_DIR="$folder"
-  [ ! -d "$folder" ] || return 0
+  [ ! -e "$folder/${kubernetes_programs##* }" ] || return 0
   if ! command -v go >/dev/null 2>&1; then
     say 'Tests with Kubernetes are skipped here: Go is not installed, so it cannot be built.'
     return 0
@@ -144,6 +144,7 @@ build_kubernetes() {
   fresh="$folder.$$"
   mkdir -p "$fresh"
   if (cd "$fresh" && compile_kubernetes) >.cache/kubernetes.log 2>&1; then
+    rm -rf "$folder"
     mv "$fresh" "$folder"
   else
     tail -n 3 .cache/kubernetes.log >&2

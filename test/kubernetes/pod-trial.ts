@@ -1,0 +1,207 @@
+import { execFile, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, type TestContext } from 'vitest';
+import { packKubectlCli } from '../../scripts/dcos-cli.ts';
+import { IMAGE, makeImage, SERVE } from '../../scripts/kubernetes/image.ts';
+import { hostOf, IN_PRIVATE_MACHINE, missingForNodes } from '../../scripts/kubernetes/machine.ts';
+import { type Marathon, startMarathon, type Task } from '../../scripts/kubernetes/marathon.ts';
+import { renderKubernetes, renderKubernetesNode } from '../../scripts/package/kubernetes-app.ts';
+import { PROGRAM } from '../built-program.ts';
+import { startAdminRouter } from '../cli/admin-router.ts';
+import { agentNames, smallAgents } from '../e2e/small-agents.ts';
+import { skipUnless, skipWithout } from '../needs.ts';
+import { releaseOf } from '../operations/releases.ts';
+import { type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
+import { until } from '../wait.ts';
+import { KUBERNETES_DIR, makeSecrets, programOf } from './control-plane.ts';
+import { createKubeClient, type KubeClient } from './kube-client.ts';
+
+/* etcd, a control plane and two nodes as Mesos tasks in a private machine, with `dcos kubectl` in front of them. */
+
+/** The timeout for a step. Kubernetes takes a minute to give a node up, and the machine may be busy. */
+export const STEP_MS_MAX = 240_000;
+export const PODS = '/api/v1/namespaces/default/pods';
+/** The disks are too small for etcd. */
+const AGENT = { cpus: 2, memMb: 2048, diskMb: 100 };
+const AGENTS = [
+  { ...AGENT, hostname: 'control-1' },
+  { ...AGENT, hostname: 'control-2' },
+  { ...AGENT, hostname: 'node-1', zone: 'east', attributes: { rack: 'r1', path: '/no/label' } },
+  { ...AGENT, hostname: 'node-2', zone: 'west', attributes: { rack: 'r2' } },
+];
+
+export interface Pod {
+  readonly metadata: { readonly name: string };
+  readonly spec: { readonly nodeName?: string };
+  readonly status: {
+    readonly phase: string;
+    readonly podIP: string;
+    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
+    readonly containerStatuses: readonly { readonly containerID: string; readonly restartCount: number }[];
+  };
+}
+
+export interface PodTrial {
+  readonly etcd: RecoveryTrial;
+  readonly secrets: string;
+  /** A client of the control plane that was started last. */
+  api(): KubeClient;
+  /** Runs `dcos kubectl`, and returns its output. */
+  kubectl(...args: readonly string[]): Promise<string>;
+  /** Runs `dcos kubectl create -f`. */
+  create(...objects: readonly object[]): Promise<void>;
+  startControlPlane(hostname: string): Promise<Task>;
+  startNode(hostname: string, options?: object): Promise<Task>;
+  agentOf(task: Task): number;
+  /** The process that runs the app's command. */
+  pidOf(task: Task): number;
+  /** Waits until the pod is ready and answers HTTP with its name. */
+  serving(name: string): Promise<Pod>;
+}
+
+/** Runs the current test again in a private machine, because a process cannot move into one. */
+export async function runInPrivateMachine(context: TestContext): Promise<void> {
+  skipWithout(context, 'etcd', 'unzip');
+  releaseOf(context, 6);
+  skipUnless(context, process.arch === 'x64', 'x86-64, for dcos kubectl');
+  const missing = missingForNodes(KUBERNETES_DIR);
+  skipUnless(context, missing.length === 0, missing.join(', '));
+  const { name, file } = context.task;
+  const directory = mkdtempSync(join(tmpdir(), 'pods-'));
+  const vitest = [process.execPath, join(import.meta.dirname, '../../node_modules/vitest/vitest.mjs'), 'run'];
+  const only = ['--project', file.projectName ?? '', file.filepath, '-t', name, '--reporter', 'verbose'];
+  const [program, ...args] = [...IN_PRIVATE_MACHINE, 'env', `TMPDIR=${directory}`, ...vitest, ...only];
+  const child = spawn(program, args, { signal: context.signal });
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text));
+  const [code] = await once(child, 'close');
+  console.log(output);
+  expect([code, output]).toEqual([0, expect.stringContaining('1 passed')]);
+  rmSync(directory, { recursive: true });
+}
+
+export async function startPodTrial(context: TestContext, members: number): Promise<PodTrial> {
+  const agents = [...AGENTS, ...smallAgents(agentNames(members === 1 ? 1 : members + 1))];
+  const etcd = await startRecoveryTrial(context, { agents });
+  const { directory, mesos } = etcd;
+  const binary = releaseOf(context, 6).path;
+  etcd.start('--etcd-binary', binary, '--cluster-size', `${members}`, '--archive', etcd.archive);
+  const secrets = makeSecrets(directory, 'the secrets');
+  const image = join(directory, 'busybox.image');
+  makeImage(image);
+  const PATH = [dirname(PROGRAM), dirname(process.execPath), '/usr/local/bin:/usr/bin:/bin'].join(':');
+  const { masterUrl } = mesos;
+  const marathon = startMarathon({ masterUrl, programs: programOf, secrets, image, env: { PATH } });
+  context.onTestFinished(marathon.close);
+  const kubectl = await installKubectl(context, marathon, directory, secrets);
+  await etcd.settled('etcd');
+
+  let api: KubeClient;
+  const agentOf = ({ host }: Task): number => agents.findIndex(({ hostname }) => hostname === host);
+  return {
+    etcd,
+    secrets,
+    kubectl,
+    agentOf,
+    api: () => api,
+    pidOf: (task) =>
+      mesos.tasks(agentOf(task)).find(({ taskId }) => taskId === task.id)?.taskPid ?? Number.NaN,
+    create: async (...items) => {
+      const file = join(directory, 'objects.json');
+      writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
+      await kubectl('create', '-f', file);
+    },
+    startControlPlane: async (hostname) => {
+      const kubernetes = { name: 'team/kubernetes', 'etcd-mesos-framework-name': 'etcd' };
+      const app = renderKubernetes({ kubernetes, mesos: { master: mesos.masterAddress } });
+      const task = await marathon.launch(app, hostname);
+      api = createKubeClient(task.ports[0] ?? 0, secrets);
+      await until('the control plane', STEP_MS_MAX, async () => {
+        await api.json('GET', '/api/v1/namespaces/default/serviceaccounts/default');
+        return (await api.request('GET', '/readyz')).status === 200;
+      });
+      return task;
+    },
+    startNode: (hostname, options) => {
+      const node = {
+        'control-plane': 'team/kubernetes',
+        cpus: 1,
+        mem: 1024,
+        labels: 'team=blue',
+        ...options,
+      };
+      const app = renderKubernetesNode({ node, mesos: { master: marathon.masterAddress } });
+      return marathon.launch(app, hostname, { isolated: true });
+    },
+    serving: (name) =>
+      until(`the pod ${name} to serve`, STEP_MS_MAX, async () => {
+        const pod = await api.json<Pod>('GET', `${PODS}/${name}`);
+        expect(pod.status.conditions).toContainEqual(
+          expect.objectContaining({ type: 'Ready', status: 'True' }),
+        );
+        expect(await curl(pod.spec.nodeName ?? '', pod.status.podIP)).toBe(name);
+        return pod;
+      }),
+  };
+}
+
+async function installKubectl(context: TestContext, marathon: Marathon, directory: string, secrets: string) {
+  await packKubectlCli(join(directory, 'cli.zip'), join(KUBERNETES_DIR, 'kubectl'));
+  execFileSync('unzip', ['-q', 'cli.zip', '-d', 'cli'], { cwd: directory });
+  const server = createServer(({ url = '' }, response) => {
+    response.end(JSON.stringify(marathon.tasksOf(/^\/v2\/apps\/(.*)\/tasks$/.exec(url)?.[1] ?? '')));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const router = await startAdminRouter(
+    'marathon',
+    () => `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+  );
+  context.onTestFinished(async () => {
+    await router.close();
+    server.close();
+  });
+  const env = {
+    ...router.environment,
+    PATH: '/usr/bin:/bin',
+    HOME: directory,
+    DCOS_KUBECTL_KUBECONFIG: join(secrets, 'admin.yaml'),
+    DCOS_KUBECTL_SERVICE_NAME: 'team/kubernetes',
+  };
+  return (...args: readonly string[]): Promise<string> =>
+    run([join(directory, 'cli/bin/dcos-kubectl'), 'kubectl', ...args], env);
+}
+
+async function run([program = '', ...args]: readonly string[], env = process.env): Promise<string> {
+  return (await promisify(execFile)(program, args, { env, timeout: STEP_MS_MAX })).stdout.trim();
+}
+
+/** Runs a command in the network of a node's host. */
+export const onHost = (hostname: string, ...command: readonly string[]): Promise<string> =>
+  run([...hostOf(hostname, true).enter, ...command]);
+
+export const curl = (hostname: string, address: string): Promise<string> =>
+  onHost(hostname, 'curl', '-fsS', '--noproxy', '*', '--max-time', '5', `http://${address}/`);
+
+/** A web server on the agent with this attribute `rack`, or anywhere. */
+export function podOf(name: string, rack: string | null, container: object = {}) {
+  const spec = {
+    nodeSelector: rack === null ? {} : { 'mesos.apache.org/rack': rack },
+    containers: [{ name: 'main', image: IMAGE, command: SERVE, ...container }],
+  };
+  return { apiVersion: 'v1', kind: 'Pod', metadata: { name, labels: { app: name } }, spec };
+}
+
+export const SERVICE_ADDRESS = '10.96.0.80';
+/** The Service for the pod `web`. */
+export const SERVICE = {
+  apiVersion: 'v1',
+  kind: 'Service',
+  metadata: { name: 'web' },
+  spec: { clusterIP: SERVICE_ADDRESS, selector: { app: 'web' }, ports: [{ port: 80 }] },
+};
