@@ -15,6 +15,8 @@ COPY LICENSE ./
 COPY scripts scripts
 COPY src src
 RUN node scripts/build.ts && node scripts/image-files.ts /out
+COPY monitoring monitoring
+RUN install -D --mode=644 --target-directory=/out/monitoring monitoring/*
 
 FROM ${BASE_IMAGE} AS etcd
 USER 0

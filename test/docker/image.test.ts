@@ -89,6 +89,7 @@ describe.skipIf(missing !== null)('the image', () => {
     ['licenses/go.etcd.io/etcd/server/v3/LICENSE', 'Apache License'],
     ['licenses/go/LICENSE', 'The Go Authors'],
     ['lib/packages.LEGAL.txt', '== commander'],
+    ['monitoring/alerts.yml', 'EtcdMesosNoQuorum'],
   ] as const)('contains %s', async ([file, text]) => {
     expect(await runProgram('cat', `/opt/etcd-mesos/${file}`)).toContain(text);
   });
