@@ -2,6 +2,7 @@ import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { receivedAtMs } from '../format/batch.ts';
 import { type EtcdEvent, readEvent } from '../format/events.ts';
 import type { Archive } from '../log/archive.ts';
+import { revisionOf as revisionOfFull } from '../log/full.ts';
 import type { LogRun } from '../log/log-runs.ts';
 import { type Ancestry, epochAtTime, findAncestry, revisionAtTime, withHoles } from '../restore/ancestry.ts';
 import { changesAfter } from '../restore/archive-source.ts';
@@ -81,7 +82,9 @@ export async function periodOf(
     return [found ?? 1n, ...doubted];
   };
   const revisionOf = (target: RestoreTarget): bigint => (target.kind === 'revision' ? target.revision : end);
-  let after = from === null ? (ancestry.runs[0]?.after ?? 1n) : revisionOf(from) - 1n;
+  // The archive starts before its log does if the first segments are lost.
+  const start = ancestry.fulls.map(revisionOfFull).reduce(earlierOf, ancestry.runs[0]?.after ?? 1n);
+  let after = from === null ? start : revisionOf(from) - 1n;
   if (from?.kind === 'time') after = (await candidatesAt(from.atMs - 1)).reduce(earlierOf);
   let last = to.kind === 'time' ? (await candidatesAt(to.atMs)).reduce(laterOf) : revisionOf(to);
   ancestry = await withHoles(archive, ancestry, { after, last: last + 1n }, signal);

@@ -85,7 +85,7 @@ test('writes that only a salvaged disk had are a gap', async () => {
 test('a missing segment is a gap', async () => {
   const model = await ModelArchive.create();
   await model.full(await snapshotOf(puts(2, 3)));
-  await model.log(puts(4, 5));
+  const first = await model.log(puts(4, 5));
   const lost = await model.log(puts(6, 7));
   await model.log(puts(8, 9));
   await model.full(await snapshotOf(puts(2, 9)));
@@ -97,6 +97,8 @@ test('a missing segment is a gap', async () => {
     await planRestore(model.archive, target, { nowMs: 1e6, signal: never });
   const history = { archive: model.archive, signal: never };
   expect(await mayDiffer(history, await plan(revision(4)), await plan(HEAD), ALL)).toBe(ALL);
+  model.store.objects.delete(first);
+  expect(await story(model, null, HEAD)).toBe('gap(4-7) 8 9');
 });
 
 async function valuesAt({ archive }: ModelArchive, target: RestoreTarget) {
