@@ -15,6 +15,8 @@ import type { LogWriter } from '../log/log-writer.ts';
 export interface KnownFull extends Full {
   /** When the backup passed a test restore, or `null` if this archiver has not verified it. */
   readonly verifiedAtMs: number | null;
+  /** Set if the backup failed its test restore. */
+  readonly failedTest?: { readonly atMs: number; readonly problem: string } | undefined;
 }
 
 export interface FullRequest {
@@ -261,7 +263,8 @@ export class FullTaker {
       // Keep a backup that fails its test restore. The fault may lie with the scheduler's disk or with this release.
       const failure = verify ? await this.#verify(taken, signal) : null;
       const isVerified = verify && failure === null;
-      const full = { ...taken, verifiedAtMs: isVerified ? clock.wallMs() : null };
+      const failedTest = failure === null ? undefined : { atMs: clock.wallMs(), problem: failure.message };
+      const full = { ...taken, verifiedAtMs: isVerified ? clock.wallMs() : null, failedTest };
       [this.#lastFull, this.#countedFromMs] = [full, Number.POSITIVE_INFINITY];
       this.#logBytes -= bytesBefore;
       this.#problem = failure === null ? null : `${failure.message}; to try again, run etcd-mesos backup now`;
