@@ -83,6 +83,8 @@ export type TaskEvidence =
       readonly state: string;
       readonly agentId: string | null;
       readonly healthy: boolean | null;
+      /** The wall time since which Mesos has reported the task as alive again, after it had not. */
+      readonly returnedAtMs?: number;
     }
   /** The task is in state TASK_UNREACHABLE. It may still be running and may become reachable again. */
   | { readonly kind: 'unreachable'; readonly state: string; readonly agentId: string | null }

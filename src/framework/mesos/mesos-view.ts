@@ -247,7 +247,7 @@ function withUpdate(view: MesosView, status: ReceivedTaskStatus, now: ViewTime):
   };
   return {
     ...view,
-    ...(reported === null ? {} : withEvidence(view, taskId, reported)),
+    ...(reported === null ? {} : withEvidence(view, taskId, reported, now)),
     counts: { ...view.counts, taskUpdates },
     ...(status.state === 'TASK_GONE_BY_OPERATOR' && agentId !== undefined
       ? { markedGone: new Set(view.markedGone).add(agentId) }
@@ -262,11 +262,17 @@ function withEvidence(
   view: MesosView,
   taskId: string,
   reported: TaskEvidence,
+  now: ViewTime,
 ): Pick<MesosView, 'tasks' | 'answered'> {
   const tasks = new Map(view.tasks);
-  const evidence = mergeEvidence(tasks.get(taskId), reported);
+  const before = tasks.get(taskId);
+  const evidence = mergeEvidence(before, reported);
+  const wasAway = before !== undefined && (before.kind !== 'alive' || !view.answered.has(taskId));
   tasks.delete(taskId);
-  tasks.set(taskId, evidence);
+  tasks.set(
+    taskId,
+    wasAway && evidence.kind === 'alive' ? { ...evidence, returnedAtMs: now.wallMs } : evidence,
+  );
   keepNewest(tasks, TASKS_MAX);
   return { tasks, answered: new Set(view.answered).add(taskId) };
 }

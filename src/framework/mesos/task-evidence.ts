@@ -68,7 +68,8 @@ function explainExitCode(message: string): string {
 export function mergeEvidence(before: TaskEvidence | undefined, next: TaskEvidence): TaskEvidence {
   if (before === undefined) return next;
   if (before.kind === 'over' && before.end.standing === 'ended') return before;
-  if (next.kind === 'alive') return { ...next, healthy: next.healthy ?? healthOf(before) };
+  if (next.kind === 'alive' && before.kind === 'alive')
+    return { ...before, ...next, healthy: next.healthy ?? before.healthy };
   if (next.kind === 'over' && next.end.standing === 'never-ran' && hasRun(before)) {
     // Ignore these errors. They mean that Mesos rejected a duplicate launch, which does not affect the original task.
     if (next.end.state === 'TASK_ERROR' || next.end.reason === 'REASON_INVALID_OFFERS') return before;
@@ -80,8 +81,4 @@ export function mergeEvidence(before: TaskEvidence | undefined, next: TaskEviden
 
 function hasRun(evidence: TaskEvidence): boolean {
   return evidence.kind === 'unreachable' || (evidence.kind === 'alive' && evidence.state !== 'TASK_STAGING');
-}
-
-function healthOf(evidence: TaskEvidence): boolean | null {
-  return evidence.kind === 'alive' ? evidence.healthy : null;
 }

@@ -66,6 +66,19 @@ describe('offers', () => {
   });
 });
 
+describe('a task', () => {
+  const running = update('T', {});
+  const unreachable = update('T', { state: 'TASK_UNREACHABLE', source: 'SOURCE_MASTER' });
+
+  it.each<[string, readonly ConnectionEvent[], boolean]>([
+    ['has not returned if it was never away', [running, running], false],
+    ['returns after it was unreachable', [running, unreachable, running, running], true],
+    ['returns after the scheduler was disconnected', [running, disconnected, subscribed, running], true],
+  ])('%s', (_, events, hasReturned) => {
+    expect('returnedAtMs' in (viewAfter(subscribed, ...events).tasks.get('T') ?? {})).toBe(hasReturned);
+  });
+});
+
 describe('an agent', () => {
   const ours = record({ seats: [seat()] });
   const reborn = offer({ agent: 'S9', ip: '10.0.0.1' });
