@@ -217,7 +217,7 @@ export class MemberEtcd {
     const { clock, launch } = this.#options;
     const url = securestClientUrlOf({ ...launch, host: '127.0.0.1', tls: this.#setup });
     const client = await this.#options.etcd(url);
-    const repairAppliedIndex = createAppliedIndexRepair(this.#options, ended);
+    const repairAppliedIndex = createAppliedIndexRepair(this.#options, url.startsWith('https:'), ended);
     const monitor = new EtcdMonitor({
       clock,
       client,

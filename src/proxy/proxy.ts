@@ -55,7 +55,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
   let saved = options.saved;
   const table: MemberTable = new MemberTable({
     ...options,
-    onNewLeader: (isPlanned) => void gateway.followNewLeader(isPlanned),
+    onNewLeader: (change) => void gateway.followNewLeader(change),
     onChange: () => {
       checkNewMembers();
       gateway.review();

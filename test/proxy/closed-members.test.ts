@@ -115,7 +115,7 @@ test.concurrent('plain clients get the proxy’s certificate and a GOAWAY, and T
   const passed = connectHttp2('https://etcd', { createConnection: () => connectTls(port, HOST, identity) });
   context.expect(await post(passed)).toBe('https alice ');
   passed.destroy();
-  await context.expect(fetch(`http://${HOST}:${port}/`)).rejects.toThrow('fetch failed');
+  context.expect((await fetch(`http://${HOST}:${port}/`)).status).toBe(504);
 
   const inFlight = session.request({ ':method': 'POST' });
   await new Promise((resolve) => inFlight.write('before, ', resolve));

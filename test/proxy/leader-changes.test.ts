@@ -15,7 +15,7 @@ function world(sequence: number | null = 1) {
   const table = new MemberTable({
     clock: { wallMs: () => nowMs, monotonicMs: () => nowMs, sleep: () => Promise.resolve() },
     ...{ log: silentLogger, saved: null, localHosts: [], zone: null, onChange: () => undefined },
-    onNewLeader: (isPlanned) => newLeaders.push(isPlanned ? 'planned' : 'unplanned'),
+    onNewLeader: (change) => newLeaders.push(change),
   });
   table.offerView(viewOf(['a', 'b', 'c']), 'scheduler');
   const { members } = table.routing();
@@ -57,9 +57,9 @@ test.for([
     check('a', result);
     expect(held()).toBe('abc');
     report('b', 3, 'leader');
-    expect([held(), newLeaders]).toEqual(['c', ['unplanned']]);
+    expect([held(), newLeaders]).toEqual(['c', ['lost']]);
     report('c', 3, 'follower');
-    expect([held(), newLeaders]).toEqual(['', ['unplanned']]);
+    expect([held(), newLeaders]).toEqual(['', ['lost']]);
   },
 );
 
@@ -103,16 +103,33 @@ test.for([
   },
 );
 
-test('an announced handover holds all requests until the new term, and deposes nobody', () => {
+test('an announced handover holds all requests until the new term', () => {
   const { report, held, fateOf, pass, newLeaders } = world();
   report('a', 2, 'leader', { handover: 1 });
   expect(held()).toBe('abc');
   report('b', 3, 'leader');
   expect([held(), newLeaders]).toEqual(['ac', ['planned']]);
   pass(SETTLE_MS);
-  expect([held(), fateOf('a')]).toEqual(['', ['serving', null]]);
+  expect([held(), fateOf('a')]).toEqual(['', ['deposed', null]]);
+  report('a', 3, 'follower');
+  expect(fateOf('a')).toEqual(['serving', null]);
   report('c', 4, 'leader');
-  expect(newLeaders).toEqual(['planned', 'unplanned']);
+  expect(newLeaders).toEqual(['planned', 'lost']);
+});
+
+test('a leader that dies after its notice is lost, and one that freezes loses its connections', () => {
+  const [died, froze] = [world(), world()];
+  for (const { report } of [died, froze]) report('a', 2, 'leader', { handover: 1 });
+  died.check('a', DISCONNECTED);
+  for (const { report } of [died, froze]) report('b', 3, 'leader');
+  froze.pass(1_000);
+  expect([died.newLeaders, froze.fateOf('a')]).toEqual([['lost'], ['deposed', 'leader-lost']]);
+});
+
+test('a leader that sends no events may have handed over', () => {
+  const { report, newLeaders } = world(null);
+  report('b', 3, 'leader');
+  expect(newLeaders).toEqual(['unknown']);
 });
 
 test('a notice ends when it is withdrawn or too old, and a new supervisor may use its number again', () => {
@@ -133,7 +150,7 @@ test('a notice that arrives together with the new term makes no change planned',
   report('a', 3, 'follower', { handover: 1 });
   pass(SETTLE_MS);
   report('a', 3, 'follower', { handover: 1 });
-  expect([held(), newLeaders]).toEqual(['', ['unplanned']]);
+  expect([held(), newLeaders]).toEqual(['', ['lost']]);
 });
 
 test('a member of another cluster can neither hold requests nor end them', () => {

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer as createHttpServer } from 'node:http';
+import { createServer as createHttpServer, type IncomingMessage } from 'node:http';
 import { connect, createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
-import type { Server } from 'node:net';
+import type { Server, Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { expect, type TestContext, test } from 'vitest';
 import { ignore, Link } from '../../src/proxy/gateway/link.ts';
@@ -11,10 +11,8 @@ import { socketAddressOf } from '../../src/proxy/members/address.ts';
 import { listenForClients } from '../../src/runtime/proxy/client-listeners.ts';
 import { writeNow } from '../../src/runtime/proxy/write-now.ts';
 import { silentLogger } from '../silent-logger.ts';
-import { clock, until } from '../wait.ts';
+import { clock } from '../wait.ts';
 import { serve } from './fake-member.ts';
-
-const STEP_MS_MAX = 30_000;
 
 /** Puts a link before `etcd`. `link` returns that of the latest client. */
 async function linkTo(context: TestContext, etcd: Server, write = writeNow) {
@@ -134,14 +132,26 @@ test('a held link delivers answers, and forwards no request until it is released
   expect(link.requests.hasUnanswered(0)).toBe(true);
 });
 
-test('an HTTP/1 connection is closed only if its request is unanswered', async (context) => {
-  const etcd = createHttpServer((request, response) => request.url === '/answered' && response.end());
-  const { url, link } = await linkTo(context, etcd);
-  await (await fetch(`${url}/answered`)).text();
-  expect(link().requests.hasUnanswered(0)).toBe(false);
-  const dropped = fetch(`${url}/dropped`);
-  await until('the request', STEP_MS_MAX, () => link().requests.hasUnanswered(0));
-  link().requests.suspectUnanswered(0);
-  link().endSuspects();
-  await expect(dropped).rejects.toThrow('fetch failed');
-});
+test.for<readonly [string, (link: Link, member: Socket) => unknown]>([
+  ['it is suspect', (link) => link.endSuspects()],
+  ['its member is given up', (link) => link.close()],
+  ['its member closes', (_, member) => member.destroy()],
+  ['its member resets', (_, member) => member.resetAndDestroy()],
+])(
+  'an HTTP/1 request gets a response if %s, because curl would repeat it after silence',
+  async ([, end], context) => {
+    const etcd = createHttpServer((request, response) => request.url === '/answered' && response.end());
+    const { url, link } = await linkTo(context, etcd);
+    await (await fetch(`${url}/answered`)).text();
+    expect(link().requests.hasUnanswered()).toBe(false);
+    const dropped = fetch(`${url}/dropped`);
+    const [{ socket }] = (await once(etcd, 'request')) as [IncomingMessage];
+    link().requests.suspectUnanswered(0);
+    end(link(), socket);
+    const response = await dropped;
+    expect([response.status, await response.text()]).toEqual([
+      504,
+      expect.stringContaining('may have been applied'),
+    ]);
+  },
+);

@@ -4,7 +4,7 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import type { Access, CertificateKeeper } from '../certificate/certificate-keeper.ts';
 import { socketAddressOf } from '../members/address.ts';
-import { SETTLE_MS } from '../members/leader-changes.ts';
+import { type LeaderChange, PATIENT_SETTLE_MS, SETTLE_MS } from '../members/leader-changes.ts';
 import {
   type Eviction,
   evictionOf,
@@ -147,17 +147,24 @@ export class Gateway {
 
   /**
    * etcd drops what it has forwarded to a lost leader, and lets the client wait for its timeout. So this ends the
-   * requests that the new leader does not answer at once. A planned change has lost none.
+   * requests that the new leader does not answer at once. A planned change has lost none, unless the old leader is gone.
    */
-  async followNewLeader(isPlanned: boolean): Promise<void> {
+  async followNewLeader(change: LeaderChange): Promise<void> {
     const { clock, log } = this.#options;
-    const atMs = clock.monotonicMs();
-    if (!isPlanned) for (const { requests } of this.#links()) requests.suspectUnanswered(atMs - LONG_CALL_MS);
-    log.info('new leader', { planned: isPlanned });
+    const sinceMs = clock.monotonicMs() - LONG_CALL_MS;
+    for (const { requests } of this.#links()) requests.suspectUnanswered(sinceMs);
+    log.info('new leader', { change });
     // A timer can fire a little early.
     await clock.sleep(SETTLE_MS + 2);
     this.review();
-    for (const link of this.#links()) link.endSuspects();
+    // TLS that passes through always looks unanswered, so it is closed only if the leader was certainly lost.
+    for (const link of this.#links())
+      if (change === 'lost' || (change === 'unknown' && !link.isOpaque)) link.endSuspects();
+    await clock.sleep(PATIENT_SETTLE_MS - SETTLE_MS + 2);
+    this.review();
+    const { members, leadership, nowMs } = this.#options.routing();
+    if (members.some((member) => leadership.isGone(member, nowMs)))
+      for (const link of this.#links()) link.endSuspects();
   }
 
   /** Drains all connections. Keep calling {@link review} until all of them are closed. */

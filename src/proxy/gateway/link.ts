@@ -2,14 +2,14 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';
 import { FrameTracker, GO_AWAY } from './http2-frames.ts';
 import { connectToMember, type Target } from './member-socket.ts';
-import { OpenRequests } from './open-requests.ts';
+import { NO_ANSWER, OpenRequests } from './open-requests.ts';
 import { type OriginCheck, REFUSAL } from './origin-check.ts';
 import { SchemeRewriter } from './scheme-rewriter.ts';
 
 /** If a GOAWAY cannot be sent, a draining connection counts as idle after this much silence. */
 const IDLE_MS = 500;
-/** How long a refused client may be silent before its connection is closed. */
-const REFUSED_IDLE_MS = 1_000;
+/** How long a client may be silent after the proxy's own response, before its connection is closed. */
+const RESPONDED_IDLE_MS = 1_000;
 /** All links read their member's data into this buffer, so that an idle link needs no buffer of its own. */
 const readBuffer = Buffer.allocUnsafeSlow(512 * 1024);
 
@@ -65,12 +65,21 @@ export class Link {
     });
     member.on('close', (hasFailed) => {
       if (!this.#isConnected) return ports.onEnd(this, true);
-      if (hasFailed) client.destroy();
+      if (hasFailed) this.close();
     });
   }
 
   get isDraining(): boolean {
     return this.#drain !== null;
+  }
+
+  /** Whether the client speaks TLS itself, which hides its requests. */
+  get isOpaque(): boolean {
+    return this.#clientFrames.protocol === 'tls';
+  }
+
+  get #owesResponse(): boolean {
+    return this.#clientFrames.protocol === 'other' && this.#client.writable && this.requests.hasUnanswered();
   }
 
   /** Asks the client to finish its requests and to reconnect. {@link tick} closes the link at `endsAtMs`. */
@@ -101,7 +110,7 @@ export class Link {
 
   /** Ends the suspect requests with an unknown outcome. With HTTP/2, the connection's other streams go on. */
   endSuspects(): void {
-    if (!this.requests.hasSuspects) return;
+    if (this.#member.destroyed || !this.requests.hasSuspects) return;
     if (this.#clientFrames.protocol !== 'http2') {
       this.#ports.onRequestsEnded(1);
       this.close();
@@ -118,13 +127,16 @@ export class Link {
   /** A client that is not yet connected to its member is handed back unused. */
   close(): void {
     this.#member.destroy();
-    if (this.#isConnected) this.#client.destroy();
+    if (this.#owesResponse) this.#respond(NO_ANSWER);
+    else if (this.#isConnected) this.#client.destroy();
   }
 
   #start(): void {
     const [client, member] = [this.#client, this.#member];
     this.#isConnected = true;
-    member.on('end', () => client.destroySoon()).on('drain', () => this.#regulateClient());
+    member
+      .on('end', () => (this.#owesResponse ? this.close() : client.destroySoon()))
+      .on('drain', () => this.#regulateClient());
     client.on('end', () => member.end()).on('drain', () => member.resume());
     client.on('data', (bytes: Buffer) => this.#fromClient(bytes));
     client.on('close', () => {
@@ -135,17 +147,21 @@ export class Link {
   }
 
   /** Keeps reading from the client. Closing a socket with unread data resets it, which could discard the response. */
-  #refuse(): void {
+  #respond(response: string): void {
     this.#member.destroy();
-    this.#client.end(REFUSAL).setTimeout(REFUSED_IDLE_MS, () => this.close());
-    this.#ports.onRefused();
+    this.requests.noteResponseBytes();
+    this.#client
+      .end(response)
+      .setTimeout(RESPONDED_IDLE_MS, () => this.close())
+      .resume();
   }
 
   #fromClient(bytes: Buffer): void {
     if (this.#member.destroyed) return;
     this.#scheme?.rewrite(bytes);
     if (!this.#ports.origins.permits(bytes)) {
-      this.#refuse();
+      this.#respond(REFUSAL);
+      this.#ports.onRefused();
       return;
     }
     this.#clientFrames.pass(bytes);

@@ -1,4 +1,5 @@
 import { END_HEADERS, END_STREAM, type FrameHeader, frameOf, TYPE } from './http2-frames.ts';
+import { responseOf } from './origin-check.ts';
 
 /** A stream of HTTP/2, or else a whole connection. */
 interface Stream {
@@ -51,12 +52,12 @@ export class OpenRequests {
     this.#streams.delete(WHOLE_CONNECTION);
   }
 
-  hasUnanswered(sinceMs: number): boolean {
-    return this.#unanswered(sinceMs).length > 0;
+  hasUnanswered(sinceMs = Number.NEGATIVE_INFINITY): boolean {
+    return [...this.#streams.values()].some((stream) => isUnanswered(stream, sinceMs));
   }
 
   suspectUnanswered(sinceMs: number): void {
-    for (const stream of this.#unanswered(sinceMs)) stream.isSuspect = true;
+    for (const stream of this.#streams.values()) stream.isSuspect = isUnanswered(stream, sinceMs);
   }
 
   get hasSuspects(): boolean {
@@ -77,11 +78,15 @@ export class OpenRequests {
     const toMember = suspects.map(([id]) => frameOf(TYPE.reset, 0, id, CANCEL));
     return { count: suspects.length, toClient: Buffer.concat(toClient), toMember: Buffer.concat(toMember) };
   }
-
-  #unanswered(sinceMs: number): Stream[] {
-    return [...this.#streams.values()].filter(({ sentAtMs }) => sentAtMs !== null && sentAtMs >= sinceMs);
-  }
 }
+
+const isUnanswered = ({ sentAtMs }: Stream, sinceMs: number): boolean =>
+  sentAtMs !== null && sentAtMs >= sinceMs;
+
+/** For HTTP/1. curl repeats any request, even a POST, if a reused connection is closed without a response. */
+export const NO_ANSWER = responseOf('504 Gateway Timeout', {
+  error: 'the proxy got no response from etcd; the request may have been applied',
+});
 
 /** Never REFUSED_STREAM: it promises that nothing was applied, and gRPC then repeats the request by itself. */
 const [NO_ERROR, CANCEL] = [

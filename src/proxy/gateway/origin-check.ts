@@ -10,13 +10,17 @@ const ORIGIN_LINE = /\norigin:([^\n]*)(?=\n)/gi;
 /** How much of an unfinished line is kept. It is longer than any allowed origin, so a cut line matches none. */
 const LINE_CHARACTERS_MAX = 1024;
 
-const REFUSAL_BODY = `${JSON.stringify({
+/** Returns the last HTTP/1 response of a connection. */
+export function responseOf(status: string, json: object): string {
+  const body = `${JSON.stringify(json)}\n`;
+  const headers = `content-type: application/json\r\nconnection: close\r\ncontent-length: ${Buffer.byteLength(body)}`;
+  return `HTTP/1.1 ${status}\r\n${headers}\r\n\r\n${body}`;
+}
+
+export const REFUSAL = responseOf('403 Forbidden', {
   error: 'the proxy refuses requests with an Origin header, because any web page could send them',
   hint: 'To allow this origin, start the proxy with --allow-origins.',
-})}\n`;
-export const REFUSAL =
-  'HTTP/1.1 403 Forbidden\r\ncontent-type: application/json\r\nconnection: close\r\n' +
-  `content-length: ${Buffer.byteLength(REFUSAL_BODY)}\r\n\r\n${REFUSAL_BODY}`;
+});
 
 /**
  * Looks for Origin headers in what one client sends. It does not tell headers from bodies, so it cannot disagree with

@@ -3,11 +3,14 @@ import { type KnownMember, LEADERLESS_MS_MAX, type LeaderVerdicts, latestReport 
 
 /** How long a new leader gets to answer the earlier requests, and the members get to report it. */
 export const SETTLE_MS = 100;
-/** The same for a member that sends no events, and so reports only when it is polled. */
-const POLLED_SETTLE_MS = 1_000;
+/** The same for an old leader that has probably handed over, and so is probably alive. */
+export const PATIENT_SETTLE_MS = 1_000;
 /** Allows for the supervisor's wait for the proxies, and for the election timeout after which etcd gives up. */
 const HANDOVER_MS_MAX = 2_000;
 const NEVER = Number.NEGATIVE_INFINITY;
+
+/** `unknown`: the old leader sends no events, and so could not have announced a handover. */
+export type LeaderChange = 'lost' | 'planned' | 'unknown';
 
 /**
  * Follows the leadership of one etcd cluster through its members' reports. etcd reports the term of the last entry that
@@ -19,13 +22,14 @@ export class LeaderChanges implements LeaderVerdicts {
   #leader: KnownMember | null = null;
   /** Since when the leader is known not to lead. */
   #lostAtMs: number | null = null;
-  /** The leader of the previous term, if it was replaced without notice and has not reported the new term. */
+  /** The leader of the previous term, until it reports the new term. */
   #deposed: KnownMember | null = null;
+  #goneAtMs = NEVER;
   /** The latest notice of a handover. `id` is `null` once the supervisor has withdrawn it. */
   #handover: { readonly member: KnownMember; id: number | null; readonly atMs: number } | null = null;
 
   /** Call after each check of a member. Says whether the check has revealed a new leader, and of which kind. */
-  note(member: KnownMember, nowMs: number): 'planned' | 'unplanned' | null {
+  note(member: KnownMember, nowMs: number): LeaderChange | null {
     const report = latestReport(member);
     const { raft = null, handover: id = null } = report ?? {};
     const change = raft !== null && raft.term > (this.#term ?? -1n) ? this.#begin(raft.term, nowMs) : null;
@@ -58,20 +62,25 @@ export class LeaderChanges implements LeaderVerdicts {
   }
 
   isGone(member: KnownMember, nowMs: number): boolean {
-    const limitMs = latestReport(member)?.sequence === null ? POLLED_SETTLE_MS : SETTLE_MS;
-    return this.isDeposed(member) && nowMs - this.#termAtMs >= limitMs;
+    return this.isDeposed(member) && nowMs >= this.#goneAtMs;
   }
 
-  #begin(term: bigint, nowMs: number): 'planned' | 'unplanned' | null {
-    const isFirst = this.#term === null;
-    const isPlanned = this.#isAnnounced(nowMs);
-    this.#deposed = isPlanned ? null : this.#leader;
+  #begin(term: bigint, nowMs: number): LeaderChange | null {
+    const change = this.#term === null ? null : this.#kindOfChange(nowMs);
+    this.#deposed = this.#leader;
+    this.#goneAtMs = nowMs + (change === 'lost' ? SETTLE_MS : PATIENT_SETTLE_MS);
     this.#term = term;
     this.#leader = null;
     this.#lostAtMs = null;
-    if (isFirst) return null;
-    this.#termAtMs = nowMs;
-    return isPlanned ? 'planned' : 'unplanned';
+    if (change !== null) this.#termAtMs = nowMs;
+    return change;
+  }
+
+  #kindOfChange(nowMs: number): LeaderChange {
+    const report = this.#leader && latestReport(this.#leader);
+    if (report?.raft == null) return 'lost';
+    if (this.#isAnnounced(nowMs)) return 'planned';
+    return report.sequence === null ? 'unknown' : 'lost';
   }
 
   #isAnnounced(nowMs: number): boolean {

@@ -9,7 +9,7 @@ import {
 import { ServingJudge } from '../../protocol/serving.ts';
 import { type MemberAddress, memberAddressSchema, socketAddressOf } from './address.ts';
 import { type FollowedEpoch, withReports, withView } from './followed-epoch.ts';
-import { LeaderChanges } from './leader-changes.ts';
+import { type LeaderChange, LeaderChanges } from './leader-changes.ts';
 import { knowsLeader } from './member-report.ts';
 import { type KnownMember, latestReport, type Routing } from './routing.ts';
 
@@ -37,7 +37,7 @@ export interface MemberTableOptions {
   readonly zone: string | null;
   readonly onChange: () => void;
   /** Called before `onChange`. */
-  readonly onNewLeader: (isPlanned: boolean) => void;
+  readonly onNewLeader: (change: LeaderChange) => void;
 }
 
 /**
@@ -139,7 +139,7 @@ export class MemberTable {
     if (report?.cluster != null && report.cluster === this.#followed?.cluster) this.#heardAtMs = askedAtMs;
     if (report === null || report.clusterId === this.#followed?.clusterId) {
       const change = this.#leadership.note(member, this.#options.clock.monotonicMs());
-      if (change !== null) this.#options.onNewLeader(change === 'planned');
+      if (change !== null) this.#options.onNewLeader(change);
     }
     this.#reconsider();
   }
