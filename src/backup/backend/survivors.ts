@@ -68,10 +68,12 @@ export async function likelySkips(
 ): Promise<Skips | null> {
   if (compactRevision <= 0n || compactRevision !== finishedCompactRevision) return null;
   const later = new KeyPlaces();
-  const end = firstKeyOf(revision + 1n);
-  for await (const leaf of keys.scan({ from: firstKeyOf(compactRevision + 1n) })) {
-    const count = leaf.indexFrom(end);
+  const [compactEnd, end] = [firstKeyOf(compactRevision + 1n), firstKeyOf(revision + 1n)];
+  for await (const leaf of keys.scan({ from: firstKeyOf(compactRevision) })) {
+    const [compacted, count] = [leaf.indexFrom(compactEnd), leaf.indexFrom(end)];
     for (let index = 0; index < count; index += 1) {
+      // Newer etcd versions keep the tombstones of the compaction revision.
+      if (index < compacted && !isTombstone(leaf.key(index))) continue;
       const key = keyOf(leaf.value(index));
       later.add(key, hashOf(key));
     }
@@ -80,7 +82,7 @@ export async function likelySkips(
   }
   return (leaf, index) => {
     const key = keyOf(leaf.value(index));
-    return later.find(key, hashOf(key)) >= 0 || isTombstone(leaf.key(index));
+    return later.find(key, hashOf(key)) >= 0;
   };
 }
 

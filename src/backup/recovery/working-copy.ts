@@ -2,7 +2,7 @@ import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import { BUCKETS, type EtcdBackend, openBackend, type ScannedBackend } from '../backend/backend.ts';
 import { checkStructure } from '../backend/check-structure.ts';
 import { dropMembersAndAlarms } from '../backend/copy-buckets.ts';
-import { hashKv } from '../backend/hash-kv.ts';
+import { type HashKv, hashKv } from '../backend/hash-kv.ts';
 import { sealSnapshot } from '../backend/snapshot-file.ts';
 import { appendChanges, raiseRevision, type SpliceBatch, type SpliceResult } from '../backend/splice.ts';
 import { likelySkips } from '../backend/survivors.ts';
@@ -83,14 +83,23 @@ export class WorkingCopy {
   async hashFor(proof: Pick<Proof, 'revision' | 'compactRevision' | 'hash'>): Promise<number> {
     const backend = await openBackend(tracked(this.#file, 'comparing hashes', this.#job));
     const at = { revision: BigInt(proof.revision), compactRevision: BigInt(proof.compactRevision) };
-    const likely = await likelySkips(backend, at);
+    const likely = await this.#likelyHash(backend, at);
+    return likely.isExact || likely.hash === proof.hash ? likely.hash : (await hashKv(backend, at)).hash;
+  }
+
+  /** Also checks the structure if that is still due. A method of its own, so that its table of keys is freed on return. */
+  async #likelyHash(
+    backend: EtcdBackend,
+    at: Omit<HashKv, 'hash'>,
+  ): Promise<{ readonly hash: number; readonly isExact: boolean }> {
+    const skips = await likelySkips(backend, at);
     let hash = Number.NaN;
     const compute = async (scanned: ScannedBackend): Promise<void> => {
-      ({ hash } = await hashKv(scanned, at, likely));
+      ({ hash } = await hashKv(scanned, at, skips));
     };
     if (this.#freePages === null) this.#freePages = await checkStructure(backend, compute);
     else await compute(backend);
-    return likely === null || hash === proof.hash ? hash : (await hashKv(backend, at)).hash;
+    return { hash, isExact: skips === null };
   }
 
   /** Turns the file into a snapshot without members or alarms, optionally at a raised revision. */

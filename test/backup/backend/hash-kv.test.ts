@@ -5,6 +5,7 @@ import { hashKv } from '../../../src/backup/backend/hash-kv.ts';
 import { revisionKey } from '../../../src/backup/backend/revision-key.ts';
 import { likelySkips, survivorsOf } from '../../../src/backup/backend/survivors.ts';
 import { WorkingCopy } from '../../../src/backup/recovery/working-copy.ts';
+import { encodeFields } from '../../../src/etcd/protobuf.ts';
 import { createChance } from '../../sim/prng.ts';
 import { writeDatabase } from '../bolt/database.ts';
 import { never } from '../sample-log.ts';
@@ -65,6 +66,17 @@ describe('HashKV', () => {
       expect(await copy.hashFor({ ...proof, hash: hash + 1 }), `run ${run}`).toBe(hash);
     }
     expect(outcomes.size).toBe(2);
+  });
+
+  it.for([3n, 4n])('notices a tombstone of revision %d whose key has turned into a live one', async (at) => {
+    const change = (revision: bigint, key: string, isDelete: boolean): ModelRecord => {
+      return { revision, subRevision: 0, key, isDelete, record: encodeFields([[1, key]]) };
+    };
+    const intact = [change(2n, '/a/3', false), change(at, '/a/1', true), change(5n, '/b', false)];
+    const file = await backendFile({ records: intact.with(1, change(at, '/a/3', true)), finished: 4n });
+    const copy = await WorkingCopy.openUnchecked(file, { onProgress: () => undefined, signal: never });
+    const hash = oracle(intact, 5n, 4n);
+    expect(await copy.hashFor({ revision: '5', compactRevision: '4', hash })).not.toBe(hash);
   });
 
   it('respects the memory limit for keys', async () => {
