@@ -183,7 +183,7 @@ groups:
       - alert: EtcdMesosNoUsableBackup
         expr: |
           max without (instance) (
-            etcd_mesos_warnings{code=~"archive-full-old|archive-format-unknown"}
+            etcd_mesos_warnings{code=~"archive-(full-old|full-unverified|format-unknown)"}
             * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
           ) > 0
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosNoUsableBackup"}
@@ -274,7 +274,7 @@ groups:
         expr: |
           max without (instance) (
             etcd_mesos_warnings{
-              code!~"archive-(away|behind|refused|verification-failed|full-old|format-unknown)",
+              code!~"archive-(away|behind|refused|verification-failed|full-old|full-unverified|format-unknown)",
               code!~"members-differ|loss-possible|slow-disk"
             }
             * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed

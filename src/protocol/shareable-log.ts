@@ -59,13 +59,19 @@ function reduce(
       Object.entries(entry).map(([field, value]) => {
         if (typeof value === 'number' || typeof value === 'boolean' || value === null) return [field, value];
         const isKept = typeof value === 'string' && isShareable(field, entry);
-        return [field, isKept ? withoutUrlSecrets(value).slice(0, TEXT_LENGTH_MAX) : OMITTED];
+        return [field, isKept ? shareableText(value).slice(0, TEXT_LENGTH_MAX) : OMITTED];
       }),
     );
   });
 }
 
-/** Removes the user, the password and the query of every URL in a sentence, because other programs quote URLs. */
-export function withoutUrlSecrets(text: string): string {
-  return text.replace(/:\/\/\S+/g, hideCredentials);
+/**
+ * How a supervisor introduces etcd's last words, which can quote keys. Released supervisors do so too, and the
+ * scheduler passes their sentences on in many of its own, so no field could mark the quotation.
+ */
+const LAST_WORDS = /(etcd (?:exited|crashed) [^:]*: ).*/s;
+
+/** Removes what a sentence quotes from other programs: etcd's last words, and each URL's user, password and query. */
+export function shareableText(text: string): string {
+  return text.replace(LAST_WORDS, `$1${OMITTED}`).replace(/:\/\/\S+/g, hideCredentials);
 }

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { sampleView } from '../framework/sample-view.ts';
+import { sampleMember, sampleView } from '../framework/sample-view.ts';
 import { freePorts } from '../wait.ts';
 import { runCli } from './run-cli.ts';
 
@@ -29,6 +29,7 @@ test('a scheduler of an earlier release gives its status, and the rest is named 
   const view = {
     ...sampleView({
       warnings: [{ code: 'a', message: 'cannot fetch https://ann:SECRET@host/a?sig=SECRET' }],
+      members: [sampleMember(0, { problem: 'etcd exited with code 2: panic: SECRET' })],
     }),
     programOutputs: [{ option: '--fence-command', hostname: 'a', output: 'SECRET' }],
     fieldOfTomorrow: 'SECRET',

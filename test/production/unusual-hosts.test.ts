@@ -102,7 +102,7 @@ test('a new member leaves agents that cannot run it, and listens only on loopbac
   host.start('prlimit', '--nofile=256', ...agent(3, '127.0.1.1'));
   const { members, warnings } = await host.awaitView('a healthy cluster', isHealthy);
   const message = expect.stringContaining('only 106 client connections');
-  expect(warnings).toContainEqual({ code: 'few-open-files', message });
+  expect(warnings).toContainEqual({ code: 'few-open-files', message, slot: 'etcd-0' });
   const { client, peer, supervisor } = members[0]?.ports ?? {};
   await post(`http://127.0.1.1:${client}/v3/kv/put`, KEY);
   for (const port of [client, peer, supervisor])

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { shareableEtcdLog, shareableOwnLog, withoutUrlSecrets } from '../../src/protocol/shareable-log.ts';
+import { shareableStatusSchema } from '../../src/protocol/api/diagnostics.ts';
+import { shareableEtcdLog, shareableOwnLog, shareableText } from '../../src/protocol/shareable-log.ts';
 
 const lines = (...entries: readonly object[]): string[] => entries.map((entry) => JSON.stringify(entry));
 
@@ -40,9 +41,24 @@ test('etcd’s log keeps its own messages, but no request and no message of a li
 });
 
 test('URLs lose their credentials before a long text is cut', () => {
-  expect(withoutUrlSecrets('ann@host: https://u:p@ss@a/x and s3://b/y?sig=1 failed')).toBe(
+  expect(shareableText('ann@host: https://u:p@ss@a/x and s3://b/y?sig=1 failed')).toBe(
     'ann@host: https://…@a/x and s3://b/y?… failed',
   );
   const problem = `${'x'.repeat(480)} http://u:SECRET${'x'.repeat(50)}@host`;
   expect(JSON.stringify(shareableOwnLog(lines({ level: 'warn', problem })))).not.toContain('SECRET');
+});
+
+test.for([
+  'etcd has been unable to run on a for 9 s: etcd exited with code 2',
+  'etcd exited before it had applied the log',
+  "etcd crashed on a copy of the member's data",
+])('etcd’s last words are omitted after "%s"', (start) => {
+  const problem = `${start}: panic: key\nSECRET`;
+  const etcd = { version: '', pid: 1, restarts: 1, lastExit: { code: 2, signal: null, line: 'SECRET' } };
+  const shared = [
+    ...shareableOwnLog(lines({ level: 'warn', problem })),
+    shareableStatusSchema.pick({ problem: true, etcd: true }).parse({ problem, etcd }),
+  ];
+  expect(shared.map((one) => one.problem)).toEqual(Array(2).fill(`${start}: (omitted)`));
+  expect(JSON.stringify(shared)).not.toContain('SECRET');
 });

@@ -87,13 +87,15 @@ async function surveyHistory(
   epoch: Epoch,
   signal: AbortSignal,
 ): Promise<Pick<EpochSurvey, 'log' | 'restorable'>> {
+  // Read the end first. If the log grew after the ranges were read, it would seem to end in a gap.
+  const log = await surveyLog(archive, epoch, signal);
   const ancestry = await findAncestry(archive, epoch.document.epoch, signal);
   const restorable = (await restorableRanges(archive, ancestry, signal)).map((range) => ({
     ...range,
     from: String(range.from),
     to: String(range.to),
   }));
-  return { log: await surveyLog(archive, epoch, signal), restorable };
+  return { log, restorable };
 }
 
 async function surveyLog(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<LogSurvey | null> {

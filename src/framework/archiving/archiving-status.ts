@@ -102,6 +102,7 @@ function publishedOf(
             startedAtMs: lastFull.document.startedAtMs,
             sizeBytes: lastFull.document.sizeBytes,
             verifiedAtMs: lastFull.verifiedAtMs,
+            ...(lastFull.failedTest && { failedTest: lastFull.failedTest }),
             hasUnknownFormat: lastFull.document.revision === null,
           },
     fullWanted: numbers?.fullWanted ?? null,

@@ -1,13 +1,13 @@
 import { formatAge } from '../../base/duration.ts';
 import { countOf } from '../../base/quantities.ts';
-import { isArchiveWarning, type PublishedView } from '../../protocol/api/view.ts';
+import { previousOf } from '../../protocol/api/drill-report.ts';
+import { isArchiveWarning } from '../../protocol/api/view.ts';
 import { archiveSummary } from '../../protocol/status/archive-status.ts';
-import { problemLines } from '../../protocol/status/cluster-status.ts';
 import { type NextStep, plainText, type Tone } from '../../protocol/status/phrase.ts';
 import { toneOfCode } from '../../protocol/status/problems.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { restoreTestsOf } from '../timeline/view-events.ts';
-import { damageIn } from './archive-window.ts';
+import { damageIn, reachesPresent } from './archive-window.ts';
 import type { PageData } from './page-data.ts';
 
 /* Answers whether the data is safe. Nothing is `good` unless the scheduler has seen it (invariants E1 to E5). */
@@ -49,26 +49,8 @@ export function answersOf(data: PageData): readonly Answer[] {
     { question: 'Can still fail', ...toleranceOf(data) },
     { question: 'Archive', ...lagOf(data) },
     { question: 'Last test restore', ...restoreOf(data) },
-    { question: 'Last drill', ...drillOf(data.view) },
+    { question: 'Last drill', ...drillOf(data) },
   ];
-}
-
-const VERDICTS: Readonly<Record<Standing, string>> = {
-  good: 'Yes. It survives a failure, it is archived, and a restore and a drill have passed.',
-  unknown: 'Not proven. Something below is unknown or was never tested.',
-  warning: 'Not fully. Something needs attention.',
-  bad: 'No. The data or the service is at risk.',
-};
-
-export function overallOf(
-  view: PublishedView,
-  answers: readonly Answer[],
-): { standing: Standing; text: string } {
-  const standing = worstOf([
-    ...answers.map((one) => one.standing),
-    ...problemLines(view).map(({ tone }) => tone),
-  ]);
-  return { standing, text: VERDICTS[standing] };
 }
 
 type Finding = Omit<Answer, 'question'>;
@@ -116,11 +98,13 @@ function lagOf(data: PageData): Finding {
   const isMeasured = archive.state === 'following' && health.leader !== null && whyBlind(data) === null;
   const isDamaged = damageIn(data.window).length > 0;
   const isUnread = data.window !== null && 'problem' in data.window;
+  const isWhole = reachesPresent(data.window, data.view);
   const standing = worstOf([
+    isWhole === false ? 'bad' : undefined,
     isDamaged || isUnread ? 'warning' : undefined,
     ...summary.map((part) => (typeof part === 'string' ? undefined : part.tone)),
     ...warnings.filter(isArchiveWarning).map(({ code }) => toneOfCode(code)),
-    isMeasured && archive.lastFull !== null ? 'good' : 'unknown',
+    isMeasured && archive.lastFull !== null && isWhole ? 'good' : 'unknown',
   ]);
   const behind = `${isMeasured ? '' : 'At least '}${formatAge(archive.lagMs)} behind`;
   const level = isMeasured ? 'Up to date' : 'Lag unknown';
@@ -128,13 +112,16 @@ function lagOf(data: PageData): Finding {
     `${text.charAt(0).toUpperCase()}${text.slice(1)}.`,
     ...(archive.state === 'following' && archive.lastFull === null ? ['There is no full backup yet.'] : []),
     ...(isDamaged ? ['Parts of it are damaged.'] : []),
-    ...(isUnread ? ['It cannot be read.'] : []),
+    ...(isWhole === null ? [isUnread ? 'It cannot be read.' : 'What it can restore is not known yet.'] : []),
+    ...(isWhole === false ? ['Parts of it are missing, so it cannot restore the present state.'] : []),
   ].join(' ');
+  if (isWhole === false) return { standing, value: 'Incomplete', detail, next: TEST_NOW };
+  const hasProblem = isDamaged || isUnread || (archive.state === 'following' && archive.problem !== null);
   return {
     standing,
     value: archive.lagMs === 0 ? level : behind,
     detail,
-    ...(isDamaged || isUnread ? { next: TEST_NOW } : {}),
+    ...(hasProblem && { next: TEST_NOW }),
   };
 }
 
@@ -154,21 +141,24 @@ function restoreOf({ view, timeline }: PageData): Finding {
   return proofOf(last.passed, view.atMs - last.atMs, detail, TEST_NOW);
 }
 
-function drillOf({ drills, atMs }: PublishedView): Finding {
-  if (drills?.latest == null) return unknown('The history of drills has not been read.');
-  const newestFirst = drills.latest.toSorted((left, right) => right.startedAtMs - left.startedAtMs);
-  // A failed drill counts until the same drill passes.
-  const drill = newestFirst.find(({ outcome }) => outcome === 'failed') ?? newestFirst[0];
+function drillOf({ view, drills }: PageData): Finding {
+  if (drills === null) return unknown('The history of drills has not been read.');
+  // A failed drill counts until the same drill passes in the same place.
+  const drill =
+    drills.findLast((one) => one.outcome === 'failed' && previousOf(one, drills) === one) ??
+    drills.findLast(
+      ({ outcome, place, hasOwnData }) => outcome === 'passed' && (place === 'live' || hasOwnData),
+    );
   const next = {
     advice: 'To rehearse every failure on a copy, which leaves this cluster alone:',
     command: 'drill run all',
   };
   if (drill === undefined)
-    return { ...unknown('No drill has been reported to this scheduler.', 'Never'), next };
-  const { name, place, outcome, startedAtMs } = drill;
+    return { ...unknown('No drill has passed on this cluster, or on a copy of its archive.', 'Never'), next };
+  const { id, name, place, outcome, startedAtMs } = drill;
   const hasPassed = outcome === 'passed';
-  const show = { advice: 'To see what went wrong:', command: `drill show ${name}` };
-  return proofOf(hasPassed, atMs - startedAtMs, `${name}, ${placeOf(place)}.`, hasPassed ? next : show);
+  const show = { advice: 'To see what went wrong:', command: `drill show ${id}` };
+  return proofOf(hasPassed, view.atMs - startedAtMs, `${name}, ${placeOf(place)}.`, hasPassed ? next : show);
 }
 
 export const placeOf = (place: string): string => (place === 'live' ? 'on this cluster' : 'on a copy');

@@ -20,8 +20,8 @@ import type { PageData } from './page-data.ts';
 import { framePage } from './page-frame.ts';
 import { type Html, linesHtml, mark, momentOf, nextHtml, note, panel, phraseHtml } from './page-parts.ts';
 import { drillsPanel, recoveriesPanel, runningSteps } from './recovery-pictures.ts';
-import { answersOf, overallOf, whyBlind } from './safety.ts';
-import { tasksHtml, tasksLink, tasksOf } from './tasks.ts';
+import { answersOf, whyBlind } from './safety.ts';
+import { overallOf, tasksHtml, tasksLink, tasksOf } from './tasks.ts';
 import { timelineHtml } from './timeline-list.ts';
 import { windowPanel } from './window-picture.ts';
 
@@ -78,8 +78,8 @@ function uninstalledHtml(skipped: readonly string[]): Html {
 function clusterHtml(data: PageData): Html {
   const { view } = data;
   const answers = answersOf(data);
-  const overall = overallOf(view, answers);
   const tasks = tasksOf(view, answers);
+  const overall = overallOf(tasks);
   const cards = answers.map(
     ({ question, standing, value, detail }) =>
       html`<section class="panel answer"><h3>${question}</h3><p class="value">${mark(standing)}${value}</p>${note(detail)}</section>`,

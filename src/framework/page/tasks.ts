@@ -4,8 +4,9 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import { problemLines } from '../../protocol/status/cluster-status.ts';
 import { nextStepOf } from '../../protocol/status/outage-status.ts';
 import { plainText, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
+import { lookAt } from '../../protocol/status/problems.ts';
 import { type Html, mark, nextHtml } from './page-parts.ts';
-import type { Answer, Standing } from './safety.ts';
+import { type Answer, type Standing, worstOf } from './safety.ts';
 
 export interface Task extends StatusLine {
   /** `notice` if it passes by itself. */
@@ -29,11 +30,30 @@ export function tasksOf(view: PublishedView, answers: readonly Answer[]): readon
   }
   for (const { question, standing, value, detail, next } of answers) {
     const line = statusLine(question.toLowerCase(), `${value.toLowerCase()}. ${detail}`);
-    if (next !== undefined) tasks.push({ ...line, standing, next });
+    // An answer without a command of its own is usually the consequence of a problem that is already listed.
+    const isExplained = next === undefined && worstOf([standing, standingOf(tasks)]) === standingOf(tasks);
+    if (!isExplained) tasks.push({ ...line, standing, next: next ?? lookAt(null) });
   }
   return tasks.toSorted(
     (left, right) => URGENT_FIRST.indexOf(left.standing) - URGENT_FIRST.indexOf(right.standing),
   );
+}
+
+function standingOf(tasks: readonly Task[]): Standing {
+  return worstOf(['good', ...tasks.map(({ standing }) => (standing === 'notice' ? undefined : standing))]);
+}
+
+const VERDICTS: Readonly<Record<Standing, string>> = {
+  good: 'Yes. It survives a failure, it is archived, and a restore and a drill have passed.',
+  unknown: 'Not proven. Something below is unknown or was never tested.',
+  warning: 'Not fully. Something needs attention.',
+  bad: 'No. The data or the service is at risk.',
+};
+
+/** The verdict follows from the tasks alone, so that the two cannot disagree. */
+export function overallOf(tasks: readonly Task[]): { standing: Standing; text: string } {
+  const standing = standingOf(tasks);
+  return { standing, text: VERDICTS[standing] };
 }
 
 export function tasksLink(tasks: readonly Task[]): Html {

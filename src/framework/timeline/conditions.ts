@@ -83,9 +83,9 @@ function conditionsOf({
     } as const;
     found.set('outage', { event, isUrgent: outlook.state !== 'waiting' });
   }
-  for (const { code, message } of warnings) {
-    const event = { slot: null, text: `warning ${code}`, reason: message, level: toneOfCode(code) };
-    found.set(code, { event, ending: `the warning ${code} has ended` });
+  for (const { code, message, slot = null } of warnings) {
+    const event = { slot, text: `warning ${code}`, reason: message, level: toneOfCode(code) };
+    found.set(`warning ${code} ${slot}`, { event, ending: `the warning ${code} has ended` });
   }
   for (const { code, slot, message } of blocked) {
     const event = { slot, text: `blocked by ${code}`, reason: message };

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import { printable } from '../../base/printable-text.ts';
 import { type TimelineEntry, type TimelineEvent, timelineEntrySchema } from '../../protocol/api/timeline.ts';
+import { shareableText } from '../../protocol/shareable-log.ts';
 
 /* The timeline as a value: how it grows, what it forgets, and the form in which it is stored. */
 
@@ -22,11 +23,11 @@ const REASON_CHARACTERS_MAX = 600;
 export function entryOf(event: TimelineEvent, atMs: number): Unnumbered {
   const cut = (text: string, max: number): string =>
     printable(text.length > max ? `${text.slice(0, max)}…` : text);
-  const text = cut(event.text, TEXT_CHARACTERS_MAX);
+  const text = cut(shareableText(event.text), TEXT_CHARACTERS_MAX);
   return {
     ...event,
     text,
-    reason: cut(event.reason, REASON_CHARACTERS_MAX),
+    reason: cut(shareableText(event.reason), REASON_CHARACTERS_MAX),
     count: 1,
     firstAtMs: atMs,
     atMs,
@@ -62,13 +63,20 @@ function newest(entries: Entries): Entries {
     .toSorted((left, right) => left.sequence - right.sequence);
 }
 
-const batchSchema = z.object({ cluster: z.string(), entries: z.array(timelineEntrySchema) });
+const batchSchema = z.object({
+  cluster: z.string(),
+  /** The generation of the scheduler that wrote the batch. */
+  generation: z.number().default(0),
+  /** The generation of the last batch that this scheduler found when it read the log. */
+  follows: z.number().default(0),
+  entries: z.array(timelineEntrySchema),
+});
 const CHECKSUM_LENGTH = 16;
 const checksumOf = (json: string): string =>
   createHash('sha256').update(json).digest('hex').slice(0, CHECKSUM_LENGTH);
 
-export function encodeBatch(cluster: string, entries: Entries): string {
-  const json = JSON.stringify({ cluster, entries });
+export function encodeBatch(batch: z.infer<typeof batchSchema>): string {
+  const json = JSON.stringify(batch);
   return checksumOf(json) + json;
 }
 
@@ -77,25 +85,33 @@ export interface StoredTimeline {
   /** The number of the last batch that has the entry, keyed by the entry's ID. */
   readonly batchOf: ReadonlyMap<number, number>;
   readonly damaged: number;
+  /** The generation of the last batch that was used. */
+  readonly generation: number;
 }
 
 /**
  * Reads the log, in which a later version of an entry replaces an earlier one. Skips the batches of other clusters,
- * because an uninstall by an older release leaves the log behind.
+ * because an uninstall by an older release leaves the log behind. Also skips the late batches of a deposed scheduler,
+ * whose IDs its successor has used. A lower generation that has read the higher one is not late: the generations start
+ * again if the cluster record is lost.
  */
 export function decodeBatches(cluster: string, batches: readonly string[]): StoredTimeline {
   const entries = new Map<number, TimelineEntry>();
   const batchOf = new Map<number, number>();
   let damaged = 0;
+  let generation = 0;
   for (const [number, text] of batches.entries()) {
     const json = text.slice(CHECKSUM_LENGTH);
     const batch = text.startsWith(checksumOf(json)) ? batchSchema.safeParse(jsonOf(json)).data : undefined;
     if (batch === undefined) damaged += 1;
-    for (const entry of batch?.cluster === cluster ? batch.entries : []) {
+    if (batch?.cluster !== cluster || (batch.generation < generation && batch.follows !== generation))
+      continue;
+    generation = batch.generation;
+    for (const entry of batch.entries) {
       entries.set(entry.id, entry);
       batchOf.set(entry.id, number);
     }
   }
   const sorted = [...entries.values()].toSorted((left, right) => left.sequence - right.sequence);
-  return { entries: newest(sorted), batchOf, damaged };
+  return { entries: newest(sorted), batchOf, damaged, generation };
 }

@@ -47,6 +47,7 @@ export function createTimelineKeeper({ store, clock, log, isActive }: TimelineKe
   let stored: Map<number, { readonly entry: TimelineEntry; readonly batch: number }> | null = null;
   let batches = 0;
   let damaged = 0;
+  let follows = 0;
   let failure: string | null = null;
   let busySinceMs: number | null = null;
 
@@ -57,12 +58,12 @@ export function createTimelineKeeper({ store, clock, log, isActive }: TimelineKe
     const texts = await store.read('timeline');
     const found = decodeBatches(cluster, texts);
     entries = entries.reduce(withEntry, found.entries);
-    [batches, damaged] = [texts.length, found.damaged];
+    [batches, damaged, follows] = [texts.length, found.damaged, found.generation];
     return new Map(
       found.entries.map((entry) => [entry.id, { entry, batch: found.batchOf.get(entry.id) ?? 0 }]),
     );
   };
-  const write = async (cluster: string): Promise<void> => {
+  const write = async (cluster: string, generation: number): Promise<void> => {
     stored ??= await load(cluster);
     const known = stored;
     const isDue = (entry: TimelineEntry): boolean => {
@@ -77,7 +78,7 @@ export function createTimelineKeeper({ store, clock, log, isActive }: TimelineKe
     });
     while (unsaved.length > 0 && isActive()) {
       const batch = unsaved.splice(0, BATCH_ENTRIES_MAX);
-      await store.append('timeline', encodeBatch(cluster, batch));
+      await store.append('timeline', encodeBatch({ cluster, generation, follows, entries: batch }));
       for (const entry of batch) known.set(entry.id, { entry, batch: batches });
       batches += 1;
     }
@@ -86,10 +87,10 @@ export function createTimelineKeeper({ store, clock, log, isActive }: TimelineKe
     if (failure === null) log.warn('the timeline could not be stored', { error: describeError(error) });
     failure = describeError(error);
   };
-  const writeInBackground = async (cluster: string): Promise<void> => {
+  const writeInBackground = async (cluster: string, generation: number): Promise<void> => {
     busySinceMs = clock.monotonicMs();
     try {
-      await write(cluster);
+      await write(cluster, generation);
       failure = null;
     } catch (error) {
       fail(error);
@@ -101,7 +102,7 @@ export function createTimelineKeeper({ store, clock, log, isActive }: TimelineKe
     changesIn(view, clock.monotonicMs()).forEach(note);
     // A write during an uninstall could create the scheduler's state again.
     if (view.cluster !== null && view.uninstall?.confirmed !== true && busySinceMs === null)
-      void writeInBackground(view.cluster);
+      void writeInBackground(view.cluster, view.framework.generation);
   };
   const problem = (): string | null => {
     const isSlow = busySinceMs !== null && clock.monotonicMs() - busySinceMs >= SLOW_MS;

@@ -48,10 +48,11 @@ export function restoreTestsOf({ archive, epoch }: PublishedView): readonly Rest
   if (archive?.id == null || epoch === null) return [];
   const of = { archive: archive.id, epoch: epoch.number };
   const { lastFull: full, lastVerification: last } = archive;
+  const testedAtMs = full?.failedTest?.atMs ?? full?.verifiedAtMs;
   return [
-    ...(full?.verifiedAtMs == null
+    ...(full === null || testedAtMs == null
       ? []
-      : [{ ...of, atMs: full.verifiedAtMs, revision: full.revision, passed: true }]),
+      : [{ ...of, atMs: testedAtMs, revision: full.revision, passed: full.failedTest === undefined }]),
     ...(last === null
       ? []
       : [{ ...of, atMs: last.atMs, revision: last.revision, passed: last.problems.length === 0 }]),
@@ -60,8 +61,10 @@ export function restoreTestsOf({ archive, epoch }: PublishedView): readonly Rest
 
 function restoreTestEvents(before: PublishedView, now: PublishedView): readonly TimelineEvent[] {
   return onlyIn(restoreTestsOf(now), restoreTestsOf(before), ({ atMs }) => atMs).map((restoreTest) => {
-    const { passed, revision } = restoreTest;
-    const problems = now.archive?.lastVerification?.problems ?? [];
+    const { atMs, passed, revision } = restoreTest;
+    const ofFull = now.archive?.lastFull?.failedTest;
+    const problems =
+      ofFull?.atMs === atMs ? [ofFull.problem] : (now.archive?.lastVerification?.problems ?? []);
     return {
       slot: null,
       text: `a test restore ${passed ? 'passed' : 'failed'}`,

@@ -13,6 +13,7 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
       'no archive is configured (--archive), so there are no backups to restore if data is lost or deleted';
     return [{ code: 'no-archive', message }];
   }
+  const failedTest = archive.lastFull?.failedTest;
   return [
     ...stateWarnings(archive),
     ...gapsAfterFirstBackup(archive)
@@ -23,6 +24,7 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
         message: `revisions ${from} to ${to} are missing from the archive's log (${reason}). You cannot restore to any point from revision ${from} until the next full backup`,
       })),
     ...verificationWarnings(archive),
+    ...(failedTest === undefined ? [] : [{ code: 'archive-full-unverified', message: failedTest.problem }]),
     ...fullWarnings(archive, nowMs),
   ];
 }

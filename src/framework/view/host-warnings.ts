@@ -52,6 +52,6 @@ export function openFilesWarningsOf({ record, observation }: SchedulerSnapshot):
     const message =
       `${slot} accepts only ${limit - ETCD_OWN_FILES} client connections, because ${hostname} limits it to ` +
       `${limit} open files. ${OPEN_FILES_ADVICE}`;
-    return [{ code: 'few-open-files', message }];
+    return [{ code: 'few-open-files', message, slot }];
   });
 }

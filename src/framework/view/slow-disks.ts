@@ -68,7 +68,7 @@ export function createDiskWatch(parts: {
         const message =
           `the disk of ${slot} on ${hostname} is too slow for etcd: the 99th percentile of the log’s fsync is ` +
           `about ${Math.round(slowMs)} ms, and should be well below ${SLOW_MS} ms`;
-        return [{ code: 'slow-disk', message }];
+        return [{ code: 'slow-disk', message, slot }];
       }),
   };
 }

@@ -40,7 +40,7 @@ function renewalWarnings({ record, observation, atMs }: Source): readonly ViewWa
     if (grant == null || seat.lost !== null) return [];
     if (atMs < lifetimeAtMs(grantValidity(grant), OVERDUE_SHARE)) return [];
     const message = `the certificate of ${seat.slot} has not been renewed, and ${endOf(grant.notAfterMs, atMs)}`;
-    return [{ code: 'renewal-overdue', message }];
+    return [{ code: 'renewal-overdue', message, slot: seat.slot }];
   });
 }
 

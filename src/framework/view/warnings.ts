@@ -45,7 +45,7 @@ function unusedImagesOf({ seats }: ClusterRecord): readonly ViewWarning[] {
     const { imageFailure } = readPin(pinned.artifact);
     if (imageFailure === undefined || lost !== null) return [];
     const message = `${slot} uses the tarball because ${hostname} could not start the image: ${imageFailure}`;
-    return [{ code: 'image-not-used', message }];
+    return [{ code: 'image-not-used', message, slot }];
   });
 }
 
@@ -118,9 +118,9 @@ export function quotaWarningsOf(
     if (share >= QUOTA_WARNING_RATIO) {
       const cause = isGrowing ? `, and ${growth}` : '';
       const message = `${used} (etcd rejects writes at 100 %; see etcd-mesos space)${cause}`;
-      return [{ code: 'nearly-full', message }];
+      return [{ code: 'nearly-full', message, slot }];
     }
-    return isGrowing ? [{ code: 'history-not-compacted', message: `${used}, and ${growth}` }] : [];
+    return isGrowing ? [{ code: 'history-not-compacted', message: `${used}, and ${growth}`, slot }] : [];
   });
 }
 

@@ -37,6 +37,8 @@ export const archiveViewSchema = z.object({
       sizeBytes: z.number().min(0),
       /** When the code of a recovery built a database from this backup, or `null` if it has not. */
       verifiedAtMs: wallMs.nullable(),
+      /** Present if the backup failed its test restore. */
+      failedTest: z.object({ atMs: wallMs, problem: z.string() }).optional(),
       /** Whether the database in the backup has a format that this release does not know. */
       hasUnknownFormat: z.boolean().optional(),
     })

@@ -1,27 +1,34 @@
 import * as z from 'zod';
 import { memberStatusSchema } from '../member-status.ts';
-import { memberLogsSchema, shareableLogSchema } from '../shareable-log.ts';
+import { memberLogsSchema, shareableLogSchema, shareableText } from '../shareable-log.ts';
 
 export const DIAGNOSTICS_PATH = '/v1/diagnostics';
 
+const etcdSchema = memberStatusSchema.shape.etcd.unwrap();
+
 /** The rest of a supervisor's status holds the cluster token, and key names that a recovery has found. */
-export const shareableStatusSchema = memberStatusSchema.pick({
-  build: true,
-  task: true,
-  phase: true,
-  problem: true,
-  dataProblem: true,
-  fence: true,
-  floor: true,
-  etcd: true,
-  probe: true,
-  program: true,
-  busy: true,
-  needsUser: true,
-  differs: true,
-  portsTaken: true,
-  openFilesMax: true,
-});
+export const shareableStatusSchema = memberStatusSchema
+  .pick({
+    build: true,
+    task: true,
+    phase: true,
+    dataProblem: true,
+    fence: true,
+    floor: true,
+    probe: true,
+    program: true,
+    busy: true,
+    needsUser: true,
+    differs: true,
+    portsTaken: true,
+    openFilesMax: true,
+  })
+  .extend({
+    problem: z.string().overwrite(shareableText).nullable(),
+    etcd: etcdSchema
+      .extend({ lastExit: etcdSchema.shape.lastExit.unwrap().omit({ line: true }).nullable() })
+      .nullable(),
+  });
 
 /** What a scheduler adds to a bug report, beyond its public routes. */
 export const diagnosticsSchema = z.object({

@@ -77,6 +77,8 @@ export const drillReportSchema = z.object({
   etcdVersion: text.nullable(),
   /** What a copy was made from. `null` on the running cluster. */
   source: text.nullable(),
+  /** Whether a copy was made from the cluster's own archive. Only the history has this field. */
+  hasOwnData: z.boolean().optional(),
   /** What was broken, or `null` if the drill ended before that. */
   fault: text.nullable(),
   times: drillTimesSchema,

@@ -82,7 +82,12 @@ const blockedViewSchema = z.object({
 });
 
 /** A warning that requires operator action. `code` is stable across releases. */
-const viewWarningSchema = z.object({ code: z.string(), message: z.string() });
+const viewWarningSchema = z.object({
+  code: z.string(),
+  message: z.string(),
+  /** Present if each member has a warning of its own with this code. */
+  slot: z.string().optional(),
+});
 export type ViewWarning = z.infer<typeof viewWarningSchema>;
 
 /** The result of the last comparison of the members' data. */

@@ -147,6 +147,7 @@ export function problemLines(view: PublishedView): readonly StatusLine[] {
       .filter(({ code }) => hasQuorum || !REPEATED_IN_OUTAGE.test(code))
       .map(({ slot, code, message }) => codeLine(code, slot, message)),
     ...warningLines(view),
+    ...defectWarnings(view).map(({ code, message }) => codeLine(code, null, message)),
   ].filter(({ next }) => next !== undefined);
 }
 
@@ -198,9 +199,15 @@ function planLine({ name, status, phases, paused, errors }: PublishedPlan): Stat
   };
 }
 
-export function warningCodes({ warnings, members }: PublishedView): readonly string[] {
-  const hasDefects = members.some((member) => member.warnings.length > 0);
-  return [...new Set([...warnings.map(({ code }) => code), ...(hasDefects ? ['etcd-defects'] : [])])];
+/** Sums up {@link defectLines}. */
+function defectWarnings({ members }: PublishedView): PublishedView['warnings'] {
+  const slots = members.filter(({ warnings }) => warnings.length > 0).map(({ slot }) => slot);
+  const message = `the etcd of ${slots.join(', ')} has known defects, or is untested`;
+  return slots.length === 0 ? [] : [{ code: 'etcd-defects', message }];
+}
+
+export function warningCodes(view: PublishedView): readonly string[] {
+  return [...new Set([...view.warnings, ...defectWarnings(view)].map(({ code }) => code))];
 }
 
 export function warningLines({ warnings }: PublishedView): readonly StatusLine[] {

@@ -46,9 +46,14 @@ const REMEDIES: readonly Remedy[] = [
     'backup status',
   ],
   [
-    ['archive-gap', 'archive-full-old', 'archive-verification-failed'],
+    ['archive-gap', 'archive-full-old', 'archive-full-unverified'],
     'To take a full backup and test it:',
     'backup now',
+  ],
+  [
+    ['archive-verification-failed'],
+    'Locate the damage with backup verify --archive. To see the archive’s place and the failed test:',
+    'backup status',
   ],
   [
     [
@@ -59,6 +64,7 @@ const REMEDIES: readonly Remedy[] = [
       'downgrade-enabled',
       'older-supervisor',
       'etcd-defect',
+      'etcd-defects',
       'etcd-refused',
       'etcd-untested',
     ],
@@ -88,6 +94,7 @@ const GRAVE = [
   'archive-away',
   'archive-refused',
   'archive-verification-failed',
+  'archive-full-unverified',
   'archive-format-unknown',
 ];
 /** These pass by themselves. */

@@ -9,7 +9,7 @@ import { recoveriesAnswerSchema, WHOLE_REPORTS } from '../../protocol/api/recove
 import { timelineSchema } from '../../protocol/api/timeline.ts';
 import { publishedViewSchema } from '../../protocol/api/view.ts';
 import type { OptionInputs } from '../../protocol/options/option-sources.ts';
-import { type ShareableLog, shareableOwnLog, withoutUrlSecrets } from '../../protocol/shareable-log.ts';
+import { type ShareableLog, shareableOwnLog, shareableText } from '../../protocol/shareable-log.ts';
 import { readDirectOptions } from '../direct/direct-status.ts';
 import { findMembers } from '../direct/find-members.ts';
 import { createConnector } from '../http/connector.ts';
@@ -61,7 +61,7 @@ export async function writeBugReport(
   const report = { createdAt, versions: ownVersions(), missing, ...Object.fromEntries(found) } as unknown;
   const text = JSON.stringify(
     report,
-    (_, value: unknown) => (typeof value === 'string' ? withoutUrlSecrets(value) : value),
+    (_, value: unknown) => (typeof value === 'string' ? shareableText(value) : value),
     2,
   );
   await writeFile(file, `${printableJson(text)}\n`, { flag: 'wx', mode: 0o600 }).catch((cause: unknown) => {

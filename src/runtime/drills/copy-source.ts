@@ -24,6 +24,8 @@ import type { Original } from './copy-original.ts';
 export interface CopySource {
   /** For example `the archive s3://bucket/etcd`. */
   readonly text: string;
+  /** Whether this is the cluster's archive, or a copy of it. */
+  readonly hasOwnData: boolean;
   /** The expected size of the database. */
   readonly sizeBytes: number;
   /** The etcd version that wrote the data, or `null` if unknown. */
@@ -81,6 +83,7 @@ async function fromFile(file: string, signal: AbortSignal): Promise<CopySource> 
   const checked = await checkSnapshotFile(read(), Number.POSITIVE_INFINITY);
   return {
     text: `the snapshot ${printable(file)}`,
+    hasOwnData: false,
     sizeBytes: checked.sizeBytes,
     etcdVersion: null,
     copyTo: async (directory) => {
@@ -112,6 +115,7 @@ async function fromArchive(
   const inUse = isCurrent ? view.members.map(({ dbSizeInUseBytes }) => dbSizeInUseBytes ?? 0) : [];
   return {
     text: `the archive ${printable(archive.store.place)}`,
+    hasOwnData: view?.archive?.id === archive.id,
     sizeBytes: Math.max(newest?.sizeBytes ?? 0, ...inUse),
     etcdVersion: newest?.etcdVersion ?? null,
     copyTo: (directory, note) =>

@@ -32,6 +32,7 @@ export interface Copy {
   readonly about: {
     /** For example `the archive s3://bucket/etcd at revision 123 (1.0 GiB)`. */
     readonly source: string;
+    readonly hasOwnData: boolean;
     readonly sizeBytes: number;
     readonly size: number;
     readonly etcdVersion: string;
@@ -86,7 +87,13 @@ export async function prepareCopy(
     const isClosed = data !== null || original.view?.tls?.wanted === 'required';
     let starts = 0;
     return {
-      about: { ...shape, source: data?.text ?? 'an empty cluster', etcdVersion: etcd.version, tuning },
+      about: {
+        ...shape,
+        source: data?.text ?? 'an empty cluster',
+        hasOwnData: source?.hasOwnData === true,
+        etcdVersion: etcd.version,
+        tuning,
+      },
       signal: ended.signal,
       start: async ({ schedulerArgs }, starting) => {
         starts += 1;

@@ -88,7 +88,7 @@ export async function runDrillsOnCopy(
     },
   );
   try {
-    const { source, etcdVersion } = copy.about;
+    const { source, hasOwnData, etcdVersion } = copy.about;
     const signal = AbortSignal.any([run.signal, copy.signal]);
     const timeouts = { production: original.timeouts, copy: shortened(original.timeouts, copy.about) };
     listener.note(
@@ -99,7 +99,7 @@ export async function runDrillsOnCopy(
       listener.note(`its scheduler is at ${cluster.apiUrl}, and its logs are in ${cluster.directory}`);
       const world = trialWorld(cluster, cluster.access, { source, timeouts, objectives, progress: listener });
       await runInTurn({ ...run, drills, signal }, world, history, async (report) => {
-        await keep(report);
+        await keep({ ...report, hasOwnData });
         return report.outcome !== 'aborted' && report.times.fullStrengthMs !== null;
       });
     } finally {

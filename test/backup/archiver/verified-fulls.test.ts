@@ -62,7 +62,11 @@ test.for([
     message: expect.stringContaining(why),
   });
   expect(archiver.status()).toMatchObject({
-    lastFull: { verifiedAtMs: null, document: { reason: 'test' } },
+    lastFull: {
+      verifiedAtMs: null,
+      failedTest: { problem: expect.stringContaining(why) },
+      document: { reason: 'test' },
+    },
     problem: expect.stringContaining(why),
   });
   expect(await fulls()).toHaveLength(2);

@@ -16,7 +16,7 @@ async function archived() {
   return { model, full, segment: await model.log(puts(11, 20)) };
 }
 
-test('a verification passes while the log grows between any two requests', async () => {
+test('a verification passes, and a survey shows no gap, while the log grows between any two requests', async () => {
   const { model } = await archived();
   const log = await sampleWriter(model, 9, { segmentBytesMax: 1e9 });
   const { store } = model;
@@ -28,6 +28,8 @@ test('a verification passes while the log grows between any two requests', async
   };
   const archive = { ...model.archive, store: { ...store, head } };
   expect((await verifyArchive(archive, { signal: never })).problems).toEqual([]);
+  const [epoch] = (await surveyArchive(archive, never)).epochs;
+  expect(Number(epoch?.restorable.at(-1)?.to)).toBeGreaterThanOrEqual(Number(epoch?.log?.lastRevision));
 });
 
 test('an incomplete frame is a problem only if its writer does not finish it', async () => {

@@ -117,7 +117,7 @@ test('a copy takes the cluster’s data, size and tuning, and nothing else of it
   expect(leftoversIn(work)).toEqual([]);
   await expectSameArchive();
   expectSameMembers(before, await cluster.atRest());
-  expect(await cluster.history()).toEqual(reports);
+  expect(await cluster.history()).toEqual(reports.map((report) => ({ ...report, hasOwnData: true })));
 });
 
 const TROUBLES: readonly (readonly [

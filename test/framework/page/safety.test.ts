@@ -2,18 +2,19 @@ import { Command } from 'commander';
 import { expect, test, vi } from 'vitest';
 import { COMMANDS } from '../../../src/cli/commands.ts';
 import type { PageData } from '../../../src/framework/page/page-data.ts';
-import { answersOf, overallOf } from '../../../src/framework/page/safety.ts';
+import { answersOf } from '../../../src/framework/page/safety.ts';
 import { statusPage } from '../../../src/framework/page/status-page.ts';
+import { overallOf, tasksOf } from '../../../src/framework/page/tasks.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import { codeLine } from '../../../src/protocol/status/problems.ts';
 import { readProject } from '../../tidy/project-files.ts';
-import { sampleArchive } from '../sample-view.ts';
-import { HOUR_MS, NOW_MS, provenPage, troubledPage } from './sample-page.ts';
+import { sampleArchive, sampleMember } from '../sample-view.ts';
+import { HOUR_MS, NOW_MS, provenPage, sampleDrill, troubledPage, windowOf } from './sample-page.ts';
 
 function verdictsOf(data: PageData): readonly string[] {
   const answers = answersOf(data);
   return [
-    overallOf(data.view, answers).standing,
+    overallOf(tasksOf(data.view, answers)).standing,
     ...answers.map(({ standing, value }) => `${standing}: ${value}`),
   ];
 }
@@ -21,18 +22,14 @@ const health = (state: PublishedView['health']['state'], healthyVoters: number, 
   provenPage({ health: { state, healthyVoters, voters, leader: healthyVoters > voters / 2 ? '1' : null } });
 const archive = (changes: Parameters<typeof sampleArchive>[0]) =>
   provenPage({ archive: sampleArchive(changes) });
-const drills = (...latest: (readonly ['passed' | 'failed', number])[]) =>
-  provenPage({
-    drills: {
-      running: null,
-      latest: latest.map(([outcome, hours]) => ({
-        name: outcome,
-        place: 'copy',
-        outcome,
-        startedAtMs: NOW_MS - hours * HOUR_MS,
-      })),
-    },
-  });
+const drills = (...reports: Parameters<typeof sampleDrill>[0][]) => ({
+  ...provenPage(),
+  drills: reports.map((changes) => sampleDrill(changes)),
+});
+const surveyed = (window: PageData['window']) => ({ ...provenPage(), window });
+const WHOLE = windowOf([[5, 90]]);
+const FULL = sampleArchive().lastFull;
+const UNVERIFIED = FULL && { ...FULL, verifiedAtMs: null, failedTest: { atMs: NOW_MS, problem: 'no room' } };
 
 /** The status of a scheduler that has just started, and a timeline that remembers a test restore. */
 function remembering(changes: { archive?: string; epoch?: number; passed?: boolean }): PageData {
@@ -99,7 +96,7 @@ test.for<[string, PageData, string, string]>([
   ['no full backup', archive({ lastFull: null }), 'unknown', 'unknown: Up to date'],
   [
     'a damaged archive',
-    { ...provenPage(), window: troubledPage('').window },
+    surveyed({ ...WHOLE, survey: { ...WHOLE.survey, damaged: [{ object: '', problem: '' }] } }),
     'warning',
     'warning: Up to date',
   ],
@@ -113,17 +110,56 @@ test.for<[string, PageData, string, string]>([
   ['a test of another epoch', remembering({ epoch: 2 }), 'unknown', 'unknown: Not proven'],
   ['a test of another archive', remembering({ archive: 'other' }), 'unknown', 'unknown: Not proven'],
   ['no drill', drills(), 'unknown', 'unknown: Never'],
-  ['an old drill', drills(['passed', 35 * 24]), 'unknown', 'unknown: Passed 5w ago'],
+  ['an old drill', drills({ startedAtMs: NOW_MS - 35 * 24 * HOUR_MS }), 'unknown', 'unknown: Passed 5w ago'],
+  ['a drill on other data', drills({ hasOwnData: false }), 'unknown', 'unknown: Never'],
   [
-    'a failed drill before another that passed',
-    drills(['failed', 2], ['passed', 1]),
+    'a failed drill before another',
+    drills({ outcome: 'failed' }, { name: 'other' }),
     'bad',
-    'bad: Failed 2h ago',
+    'bad: Failed just now',
   ],
-])('the data is not called safe with %s', ([, data, overall, answer]) => {
+  ['a failed live drill', drills({ outcome: 'failed', place: 'live' }, {}), 'bad', 'bad: Failed just now'],
+  [
+    'an epoch that is newer than the survey',
+    provenPage({ epoch: { number: 2, attempt: 1, phase: 'go', clusterId: null } }),
+    'unknown',
+    'unknown: Up to date',
+  ],
+  ['an unread archive', surveyed(null), 'unknown', 'unknown: Up to date'],
+  ['no full backup left', surveyed(windowOf([])), 'bad', 'bad: Incomplete'],
+  ['a segment gone', surveyed(windowOf([[5, 92]], { logEnd: '99' })), 'bad', 'bad: Incomplete'],
+  ['the last segment gone', surveyed(windowOf([[5, 80]], { logEnd: '80' })), 'bad', 'bad: Incomplete'],
+  [
+    'a survey before the first full',
+    surveyed(windowOf([], { lastFull: null })),
+    'unknown',
+    'unknown: Up to date',
+  ],
+  [
+    'a gap that a later full may have closed',
+    surveyed(windowOf([[5, 80]], { lastFull: FULL && { ...FULL, name: 'earlier' } })),
+    'unknown',
+    'unknown: Up to date',
+  ],
+  ['a full that failed its test', archive({ lastFull: UNVERIFIED }), 'bad', 'bad: Failed just now'],
+  ['a problem of the archiver', archive({ problem: 'cannot prune' }), 'warning', 'warning: Up to date'],
+  [
+    'a defective etcd',
+    provenPage({ members: [sampleMember(0, { warnings: ['a bug'] })] }),
+    'warning',
+    'good: 1 member',
+  ],
+])('the data is not called safe with %s', async ([, data, overall, answer]) => {
   const [standing, ...answers] = verdictsOf(data);
   expect(standing).toBe(overall);
   expect(answers).toContain(answer);
+  expect(String(await statusPage(data))).toMatch(/id="to-do".*class="command"/s);
+});
+
+test('a failed drill is shown by its ID, until it passes in the same place', async () => {
+  const failed = { id: 'bad-1', outcome: 'failed', place: 'live' } as const;
+  expect(String(await statusPage(drills(failed, {})))).toContain('data-for="drill show bad-1"');
+  expect(verdictsOf(drills(failed, { place: 'live', hasOwnData: false }))[0]).toBe('good');
 });
 
 test('the window shows each epoch’s own ranges, gaps and origin', async () => {

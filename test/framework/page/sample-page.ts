@@ -9,19 +9,41 @@ export const NOW_MS = sampleView().atMs;
 
 /** A cluster whose safety is proven, with `changes` applied to its status. */
 export function provenPage(changes: Partial<PublishedView> = {}): PageData {
-  const latest = [{ name: 'kill-leader', place: 'copy', outcome: 'passed', startedAtMs: NOW_MS } as const];
   return {
-    view: sampleView({ archive: sampleArchive(), drills: { running: null, latest }, ...changes }),
+    view: sampleView({ archive: sampleArchive(), ...changes }),
     timeline: { entries: [], problem: null },
-    window: null,
+    window: windowOf([[5, 90]]),
     recoveries: [],
-    drills: [],
+    drills: [sampleDrill()],
     observedAtMs: NOW_MS,
   };
 }
 
+export const sampleDrill = (changes: Partial<DrillReport> = {}): DrillReport => ({
+  ...NOT_MEASURED,
+  id: 'drill-1',
+  name: 'kill-leader',
+  place: 'copy',
+  hasOwnData: true,
+  startedAtMs: NOW_MS,
+  outcome: 'passed',
+  size: 3,
+  etcdVersion: null,
+  problems: [],
+  ...changes,
+});
+
+/** A survey of the first epoch, which began when revision 90 had been archived. */
+export function windowOf(ranges: Ranges, { logEnd = '90', lastFull = sampleArchive().lastFull } = {}) {
+  const epochs = [{ ...epochOf(1, 0, ranges), log: { lastRevision: logEnd } } as EpochSurvey];
+  const survey = { place: '', archiveId: '', owner: '', epochs, damaged: [] };
+  return { atMs: NOW_MS, before: { archivedRevision: '90', lastFull }, survey };
+}
+
+type Ranges = readonly (readonly [number, number])[];
+
 /** @param ranges the first and last revision of each range. Revision N was archived 100 - N hours ago. */
-function epochOf(epoch: number, fork: number, ranges: readonly (readonly [number, number])[]): EpochSurvey {
+function epochOf(epoch: number, fork: number, ranges: Ranges): EpochSurvey {
   const timeOf = (revision: number): number => NOW_MS - (100 - revision) * HOUR_MS;
   const parent = fork === 0 ? null : { epoch: epoch - 1, forkRevision: String(fork) };
   return {
@@ -106,5 +128,5 @@ export function troubledPage(text: string): PageData {
     epochs,
     damaged: [{ object: text, problem: text }],
   };
-  return { ...rest, view, drills, timeline: { entries, problem: text }, window: { atMs: NOW_MS, survey } };
+  return { ...rest, view, drills, timeline: { entries, problem: text }, window: { ...windowOf([]), survey } };
 }

@@ -191,3 +191,43 @@ test('a state that passes at once is no event, unless the quorum is lost', async
     ['healthy', 'quorum-lost', 'healthy'].map((state) => `the cluster is ${state}`),
   );
 });
+
+test('each member’s warning and a full backup’s failed test are events, without etcd’s last words', async () => {
+  const world = await startWorld();
+  const slow = (slot: string) => ({ code: 'slow-disk', message: 'slow', slot });
+  const { lastFull } = sampleArchive();
+  await world.show({ warnings: [slow('etcd-1')] });
+  await world.show({
+    warnings: [slow('etcd-0'), slow('etcd-1')],
+    members: [sampleMember(0, { problem: 'etcd exited with code 2: panic: key SECRET' })],
+    archive: sampleArchive({
+      lastFull: lastFull && { ...lastFull, failedTest: { atMs: 5, problem: 'no room' } },
+      lastVerification: null,
+    }),
+  });
+  expect(world.read().entries.map(({ slot, text, reason }) => `${slot}: ${text} (${reason})`)).toEqual([
+    'null: the cluster is healthy (3 of 3 voters are healthy)',
+    'etcd-1: warning slow-disk (slow)',
+    'null: a test restore failed (no room)',
+    'etcd-0: has a problem (etcd exited with code 2: (omitted))',
+    'etcd-0: warning slow-disk (slow)',
+  ]);
+});
+
+test('a deposed scheduler’s late write replaces nothing, but generations may start again', async () => {
+  const world = await startWorld();
+  const rule = async (generation: number, text: string): Promise<void> => {
+    world.view = sampleView({ ...QUIET, framework: { ...world.view.framework, generation } });
+    await world.restart();
+    await world.note(event(text));
+  };
+  await rule(5, 'first');
+  await world.note(event('late'));
+  const late = world.log.splice(-1);
+  await rule(6, 'successor');
+  world.log.push(...late);
+  await rule(1, 'record lost');
+  await rule(2, 'next');
+  await world.restart();
+  expect(world.texts()).toEqual(['first', 'successor', 'record lost', 'next']);
+});

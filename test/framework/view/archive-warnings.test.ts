@@ -72,3 +72,11 @@ test.for<[string, Partial<PublishedArchive>]>([
 test('a full backup is not late until an hour after it was due', () => {
   expect(warningsFor(sampleArchive({ nextFullAtMs: NOW_MS - 3_599_000 }))).toEqual([]);
 });
+
+test('a full backup that failed its test restore causes a warning', () => {
+  const { lastFull } = sampleArchive();
+  const failedTest = { atMs: NOW_MS, problem: 'no room' };
+  expect(warningsFor(sampleArchive({ lastFull: lastFull && { ...lastFull, failedTest } }))).toEqual([
+    'archive-full-unverified: no room',
+  ]);
+});

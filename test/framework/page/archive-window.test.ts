@@ -1,0 +1,51 @@
+import { expect, test } from 'vitest';
+import { createArchiveWindow } from '../../../src/framework/page/archive-window.ts';
+import { createVirtualClock } from '../../sim/virtual-clock.ts';
+import { sampleArchive } from '../sample-view.ts';
+
+/** An open page, and an archive whose surveys each take `takesMs`. */
+function startWorld(takesMs: number, outcome: 'fails' | 'succeeds') {
+  const clock = createVirtualClock();
+  const world = {
+    view: sampleArchive(),
+    surveys: 0,
+    refreshFor: async (ms: number): Promise<number> => {
+      for (let passed = 0; passed < ms; passed += 3_000) {
+        void window();
+        await clock.advance(3_000);
+      }
+      return world.surveys;
+    },
+  };
+  const open = async (signal: AbortSignal): Promise<null> => {
+    world.surveys += 1;
+    await clock.sleep(takesMs, signal);
+    if (outcome === 'fails') throw new Error('no answer');
+    return null;
+  };
+  const window = createArchiveWindow({ open, view: () => world.view }, clock);
+  return world;
+}
+
+test('after a survey has hung, no other starts until the archiver has stored something', async () => {
+  const world = startWorld(30_000, 'fails');
+  await world.refreshFor(3_000);
+  // This was stored before the mount hung.
+  world.view = sampleArchive({ archivedRevision: '7' });
+  expect(await world.refreshFor(300_000)).toBe(1);
+  world.view = sampleArchive({ archivedRevision: '8' });
+  expect(await world.refreshFor(300_000)).toBe(2);
+});
+
+test('a survey that fails at once is repeated every minute', async () => {
+  expect(await startWorld(1, 'fails').refreshFor(150_000)).toBe(3);
+});
+
+test('a slow survey is followed by a pause, even if the archive has changed', async () => {
+  const world = startWorld(59_000, 'succeeds');
+  expect(await world.refreshFor(117_000)).toBe(1);
+  expect(await world.refreshFor(6_000)).toBe(2);
+  world.view = sampleArchive({ lastFull: null });
+  expect(await world.refreshFor(60_000)).toBe(2);
+  expect(await world.refreshFor(6_000)).toBe(3);
+});
