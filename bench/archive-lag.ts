@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { createKvClient } from '../src/etcd/client.ts';
+import { createKvClient } from '../test/real-etcd/kv-client.ts';
 import { clock, until } from '../test/wait.ts';
 import { placeIn, startBenchS3 } from './archive-place.ts';
 import { type BenchEtcd, startBenchEtcd } from './bench-etcd.ts';

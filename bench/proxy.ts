@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { putMethod, rangeMethod } from '../src/etcd/messages.ts';
 import { startLocalTrial } from '../src/runtime/trial/local-up.ts';
 import { startMesos } from '../test/mesos-under-test.ts';
+import { putMethod, rangeMethod } from '../test/real-etcd/kv-client.ts';
 import { clock, freePorts } from '../test/wait.ts';
 import { type Benchmark, type BenchResult, median, summarise } from './harness.ts';
 import { usageOf } from './process-usage.ts';

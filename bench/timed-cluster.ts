@@ -1,8 +1,9 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { createEtcdClient, createKvClient } from '../src/etcd/client.ts';
+import { createEtcdClient } from '../src/etcd/client.ts';
 import type { EtcdEndpoint } from '../src/etcd/port.ts';
 import { createSystemClock } from '../src/runtime/machine/clock.ts';
+import { createKvClient } from '../test/real-etcd/kv-client.ts';
 
 /** The first deployment, or the loss of a follower's etcd, supervisor or agent. */
 export type Scenario = 'deploy' | 'etcd' | 'supervisor' | 'agent';

@@ -1,15 +1,22 @@
+export const SECOND_MS = 1000;
+export const MINUTE_MS = 60 * SECOND_MS;
+export const HOUR_MS = 60 * MINUTE_MS;
+export const DAY_MS = 24 * HOUR_MS;
+const WEEK_MS = 7 * DAY_MS;
+export const YEAR_MS = 365 * DAY_MS;
+
 const UNIT_MS: Readonly<Record<string, number>> = {
   ms: 1,
-  s: 1000,
-  m: 60_000,
-  min: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-  w: 604_800_000,
+  s: SECOND_MS,
+  m: MINUTE_MS,
+  min: MINUTE_MS,
+  h: HOUR_MS,
+  d: DAY_MS,
+  w: WEEK_MS,
 };
 
 /** The largest accepted duration, one year. Longer ones are probably mistakes. */
-export const DURATION_MS_MAX = 366 * 86_400_000;
+export const DURATION_MS_MAX = 366 * DAY_MS;
 
 /**
  * Parses a duration such as `1500ms`, `240s`, `20m`, `1h30m` or `4w`. A number without a unit means seconds, for
@@ -26,7 +33,7 @@ export function parseDurationMs(text: string): number | null {
   );
 }
 
-const ROUND_MS = [604_800_000, 86_400_000, 3_600_000, 60_000, 1000] as const;
+const ROUND_MS = [WEEK_MS, DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS] as const;
 
 /** Formats a duration using its two largest units, rounded down (`3d4h`). Uses milliseconds below one second. */
 export function formatAge(durationMs: number): string {

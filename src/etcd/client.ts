@@ -23,8 +23,6 @@ import {
   memberRemoveMethod,
   memberUpdateMethod,
   moveLeaderMethod,
-  putMethod,
-  rangeMethod,
   statusMethod,
   type UnaryMethod,
 } from './messages.ts';
@@ -34,7 +32,6 @@ import {
   type EtcdClient,
   type EtcdEndpoint,
   EtcdError,
-  type KvClient,
   type KvHash,
 } from './port.ts';
 
@@ -183,15 +180,6 @@ async function fetchClusterVersion(
   const { text } = await readBody(response.body, VERSION_BYTES_MAX);
   const etcdcluster = (jsonOf(text) as { etcdcluster?: unknown } | undefined)?.etcdcluster;
   return typeof etcdcluster === 'string' && /^\d+\.\d+\.\d+/.test(etcdcluster) ? etcdcluster : null;
-}
-
-export function createKvClient(endpoint: EtcdEndpoint, clock: Clock): KvClient {
-  const { call, close } = openChannel(endpoint, clock);
-  return {
-    put: (key, value, signal) => call(putMethod, { key, value }, signal),
-    range: (from, to, countMax, signal) => call(rangeMethod, { from, to, countMax }, signal),
-    close,
-  };
 }
 
 type Call = ReturnType<typeof openChannel>['call'];

@@ -1,4 +1,4 @@
-import type { AlarmName, EtcdMember, EtcdStatus, KeySizes, KeyValue, KvHash } from './port.ts';
+import type { AlarmName, EtcdMember, EtcdStatus, KeySizes, KvHash } from './port.ts';
 import {
   asBytes,
   asInteger,
@@ -157,36 +157,6 @@ export const keySizesMethod: UnaryMethod<{ from: Uint8Array; countMax: number },
     });
     return { keys, more: uint64Of(fields, 3) !== 0n };
   },
-};
-
-export const putMethod: UnaryMethod<{ key: string; value: string }, { readonly revision: string }> = {
-  path: '/etcdserverpb.KV/Put',
-  encode: (request) =>
-    encodeFields([
-      [1, request.key],
-      [2, request.value],
-    ]),
-  decode: (bytes) => ({ revision: uint64Of(headerOf(decodeFields(bytes)), 3).toString() }),
-};
-export const rangeMethod: UnaryMethod<
-  { readonly from: string; readonly to: string; readonly countMax: number },
-  readonly KeyValue[]
-> = {
-  path: '/etcdserverpb.KV/Range',
-  encode: (request) =>
-    encodeFields([
-      [1, request.from],
-      [2, request.to],
-      [3, BigInt(request.countMax)],
-    ]),
-  decode: (bytes) =>
-    bytesOf(decodeFields(bytes), 2)
-      .map(decodeFields)
-      .map((pair) => ({
-        key: textOf(pair, 1),
-        value: textOf(pair, 5),
-        modRevision: uint64Of(pair, 3).toString(),
-      })),
 };
 
 /** The record that etcd stores for each change to a key. See `KeyValue` in `api/mvccpb/kv.proto` (3.4 to 3.7). */

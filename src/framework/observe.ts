@@ -192,6 +192,7 @@ export function observe(input: {
   const { record, view, offers, wallMs } = input;
   return {
     wallMs,
+    monotonicMs: input.monotonicMs,
     elapsedMs: Math.min(ELAPSED_MS_MAX, input.elapsedMs ?? 0),
     freshId: input.freshId,
     mesos: {

@@ -83,7 +83,7 @@ export type TaskEvidence =
       readonly state: string;
       readonly agentId: string | null;
       readonly healthy: boolean | null;
-      /** The wall time since which Mesos has reported the task as alive again, after it had not. */
+      /** The monotonic time since which Mesos has reported the task as alive again, after it had not. */
       readonly returnedAtMs?: number;
     }
   /** The task is in state TASK_UNREACHABLE. It may still be running and may become reachable again. */
@@ -125,6 +125,7 @@ export interface MemberView {
 /** An immutable snapshot of the observed state. */
 export interface Observation {
   readonly wallMs: number;
+  readonly monotonicMs: number;
   /** Monotonic milliseconds since the previous observation, at most {@link ELAPSED_MS_MAX}. */
   readonly elapsedMs: number;
   /** A new UUID, from which all IDs created in this pass are derived. */

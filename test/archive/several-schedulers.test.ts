@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { openArchive } from '../../src/backup/log/archive.ts';
 import { verifyArchive } from '../../src/backup/upkeep/verify.ts';
-import { createKvClient } from '../../src/etcd/client.ts';
 import { type BackupAnswer, backupAnswerSchema } from '../../src/protocol/api/answers.ts';
 import type { PublishedArchive } from '../../src/protocol/api/archive-view.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
@@ -18,6 +17,7 @@ import {
   type SeveralSchedulers,
   startSeveral,
 } from '../production/several-schedulers.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
 import { restorableBinaries, restoreTo, withRestored } from './checks.ts';
 

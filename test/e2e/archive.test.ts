@@ -5,7 +5,6 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { openArchive } from '../../src/backup/log/archive.ts';
 import { verifyArchive } from '../../src/backup/upkeep/verify.ts';
 import { createLedger, type Ledger } from '../../src/drills/ledger.ts';
-import { createKvClient } from '../../src/etcd/client.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import type { PublishedArchive } from '../../src/protocol/api/archive-view.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
@@ -14,6 +13,7 @@ import { missingFromData, restorableBinaries, restoreTo } from '../archive/check
 import { restoreSnapshot } from '../archive/lone-etcd.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { lacks } from '../needs.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
 import { readRecord } from './etcd-on-mesos.ts';
 import { type SchedulerProcess, startScheduler, stateOf } from './scheduler-process.ts';

@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createLedger, type Ledger } from '../../src/drills/ledger.ts';
-import { createKvClient } from '../../src/etcd/client.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { identify, isAlive } from '../../src/local/containers/process-table.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
@@ -12,6 +11,7 @@ import type { Seat } from '../../src/protocol/record/seat.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { skipWithout } from '../needs.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
 import {
   etcdProcesses,

@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createLedger, type Ledger } from '../../src/drills/ledger.ts';
-import { createKvClient } from '../../src/etcd/client.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { isNameTaskId } from '../../src/protocol/identifiers.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
@@ -11,6 +10,7 @@ import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts'
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { skipWithout } from '../needs.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
 import { etcdProcesses, readRecord, tasksOfMaster, votersOf } from './etcd-on-mesos.ts';
 import { type SchedulerProcess, startScheduler, stateOf } from './scheduler-process.ts';

@@ -2,11 +2,11 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import { readAll } from '../../src/drills/ledger.ts';
-import { createKvClient } from '../../src/etcd/client.ts';
 import { type SchedulerProcess, startScheduler } from '../e2e/scheduler-process.ts';
 import { releaseOf } from '../operations/releases.ts';
 import { PHASE_MS_MAX, startTrial } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
 import { makeSecrets, skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
 

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { createKvClient } from '../../src/etcd/client.ts';
 import { EtcdError } from '../../src/etcd/port.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import { skipWithout } from '../needs.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
 import { type OperationsTrial, PHASE_MS_MAX, type SettledCluster, startTrial } from './trial.ts';
 

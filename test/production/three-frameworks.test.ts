@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { createKvClient } from '../../src/etcd/client.ts';
 import type { KvClient } from '../../src/etcd/port.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
@@ -21,6 +20,7 @@ import { type SchedulerProcess, startScheduler, stateOf } from '../e2e/scheduler
 import { agentNames, smallAgents } from '../e2e/small-agents.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { skipWithout } from '../needs.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
 import { mesosDnsRecords } from './mesos-dns.ts';
 

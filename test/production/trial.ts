@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { createLedger, type Ledger, type LedgerOptions } from '../../src/drills/ledger.ts';
-import { createKvClient } from '../../src/etcd/client.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { basicHeaders } from '../../src/mesos/credentials.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
@@ -21,6 +20,7 @@ import { type SchedulerProcess, startScheduler, stateOf } from '../e2e/scheduler
 import { agentNames, smallAgents } from '../e2e/small-agents.ts';
 import { endpointAt } from '../member-access.ts';
 import { type MesosOptions, startMesos } from '../mesos-under-test.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
 
 /*

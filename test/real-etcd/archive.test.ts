@@ -7,7 +7,7 @@ import { RevisionWatcher } from '../../src/backup/archiver/revision-watcher.ts';
 import { createWatchAssembly } from '../../src/backup/archiver/watch-assembly.ts';
 import type { RevisionEvents } from '../../src/backup/format/events.ts';
 import { listFulls, takeFull, verifyFull } from '../../src/backup/log/full.ts';
-import { createEtcdClient, createKvClient } from '../../src/etcd/client.ts';
+import { createEtcdClient } from '../../src/etcd/client.ts';
 import type { KvClient, StreamClient } from '../../src/etcd/port.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
@@ -20,6 +20,7 @@ import { clock, until } from '../wait.ts';
 import { type ArchiverProcess, startArchiver } from './archiving-process.ts';
 import { etcdBinaries } from './binaries.ts';
 import { expectFollowed, startCuttingLanes } from './cut-streams.ts';
+import { createKvClient } from './kv-client.ts';
 import { awaitLeader, type PlainCluster, startPlainCluster } from './plain-cluster.ts';
 
 /** The number of bytes between cut positions. test/archive/cuts.test.ts cuts the stream at every byte. */

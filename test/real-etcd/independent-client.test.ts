@@ -1,10 +1,10 @@
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { createKvClient } from '../../src/etcd/client.ts';
 import type { KvClient } from '../../src/etcd/port.ts';
 import { createSystemClock } from '../../src/runtime/machine/clock.ts';
 import { until } from '../wait.ts';
 import { etcdBinaries } from './binaries.ts';
+import { createKvClient } from './kv-client.ts';
 import { awaitLeader, type PlainCluster, type PlainEtcd, startPlainCluster } from './plain-cluster.ts';
 
 const timeout = () => AbortSignal.timeout(5_000);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Processes, RunningProcess } from '../../src/base/ports.ts';
 import { etcdArguments } from '../../src/etcd/arguments.ts';
-import { createEtcdClient, createKvClient } from '../../src/etcd/client.ts';
+import { createEtcdClient } from '../../src/etcd/client.ts';
 import type { AlarmName, EtcdClient } from '../../src/etcd/port.ts';
 import { parseEtcdVersion } from '../../src/protocol/etcd-versions.ts';
 import { createSystemClock } from '../../src/runtime/machine/clock.ts';
@@ -12,6 +12,7 @@ import { createModelEtcd, silentObserver } from '../sim/model-etcd.ts';
 import { createChance } from '../sim/prng.ts';
 import { freePorts, until } from '../wait.ts';
 import type { EtcdBinary } from './binaries.ts';
+import { createKvClient } from './kv-client.ts';
 
 /** An etcd process that a test runs without a supervisor. */
 export interface PlainEtcd {

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { createKvClient } from '../../src/etcd/client.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { PrefixReport } from '../../src/protocol/orders.ts';
 import { createSystemClock } from '../../src/runtime/machine/clock.ts';
 import { etcdBinaries } from './binaries.ts';
+import { createKvClient } from './kv-client.ts';
 import { createSupervisedMember, type SupervisedMember } from './supervised-member.ts';
 
 const clock = createSystemClock();

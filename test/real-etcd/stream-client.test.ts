@@ -1,7 +1,7 @@
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { listFulls } from '../../src/backup/log/full.ts';
-import { createEtcdClient, createKvClient } from '../../src/etcd/client.ts';
+import { createEtcdClient } from '../../src/etcd/client.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { archiveEtcd, createArchiveTarget } from '../archive/archiving.ts';
@@ -10,6 +10,7 @@ import { type StreamSubject, streamClientContract } from '../contract/stream-cli
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
 import { clock, until } from '../wait.ts';
 import { type EtcdBinary, etcdBinaries } from './binaries.ts';
+import { createKvClient } from './kv-client.ts';
 import { awaitLeader, startPlainCluster } from './plain-cluster.ts';
 
 async function startSubject(binary: EtcdBinary): Promise<StreamSubject & { readonly url: string }> {

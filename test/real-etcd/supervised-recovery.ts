@@ -1,7 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { expect, type TestContext } from 'vitest';
-import { createKvClient } from '../../src/etcd/client.ts';
 import type { KvClient } from '../../src/etcd/port.ts';
 import { clientUrlOf, type Launch, peerUrlOf, supervisorUrlOf } from '../../src/protocol/launch.ts';
 import type { Order } from '../../src/protocol/orders.ts';
@@ -10,6 +9,7 @@ import { signTicket } from '../../src/protocol/recovery/ticket.ts';
 import { createSystemClock } from '../../src/runtime/machine/clock.ts';
 import { accessWith, BUILD, NEW_TOKEN, runJob, START_DRAFT } from '../member/recovery/job-orders.ts';
 import { skipUnless } from '../needs.ts';
+import { createKvClient } from './kv-client.ts';
 import { createSupervisedMember, key, type SupervisedMember } from './supervised-member.ts';
 
 /* Plays the scheduler's part in a recovery of real supervisors. */

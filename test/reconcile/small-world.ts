@@ -150,6 +150,7 @@ export class SmallWorld {
     this.passes += 1;
     return {
       wallMs: this.nowMs,
+      monotonicMs: this.nowMs,
       elapsedMs,
       freshId: `${this.passes}`.padStart(8, '0'),
       mesos: {

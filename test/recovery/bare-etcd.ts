@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type EtcdBackend, openBackend } from '../../src/backup/backend/backend.ts';
 import { etcdArguments } from '../../src/etcd/arguments.ts';
-import { createEtcdClient, createKvClient } from '../../src/etcd/client.ts';
+import { createEtcdClient } from '../../src/etcd/client.ts';
 import type { EtcdClient, KvClient } from '../../src/etcd/port.ts';
 import { createProcesses } from '../../src/runtime/machine/processes.ts';
 import type { DiskPaths } from '../../src/runtime/recovery/member-disk.ts';
@@ -14,6 +14,7 @@ import {
 } from '../../src/runtime/recovery/salvage-disk.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
 import type { EtcdBinary } from '../real-etcd/binaries.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, freePorts, GiveUp, until } from '../wait.ts';
 
 /** The addresses and directories of a member, which a test may prepare or alter while etcd is not running. */

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import { readAll } from '../../src/drills/ledger.ts';
-import { createEtcdClient, createKvClient } from '../../src/etcd/client.ts';
+import { createEtcdClient } from '../../src/etcd/client.ts';
 import type { EtcdStatus, KvClient } from '../../src/etcd/port.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
@@ -8,6 +8,7 @@ import type { Seat } from '../../src/protocol/record/seat.ts';
 import { REVISION_BUMP } from '../../src/protocol/recovery/jobs.ts';
 import { endpointAt } from '../member-access.ts';
 import { PHASE_MS_MAX, type Trial } from '../production/trial.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
 import { startWatcher } from './watcher.ts';
 

@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import { existsSync, openSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readAll } from '../../src/drills/ledger.ts';
-import { createKvClient } from '../../src/etcd/client.ts';
 import { recoveriesAnswerSchema } from '../../src/protocol/api/recoveries.ts';
 import { type PublishedView, publishedViewSchema } from '../../src/protocol/api/view.ts';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import { PROGRAM } from '../built-program.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
 
 /*

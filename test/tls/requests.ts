@@ -1,8 +1,8 @@
 import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { text } from 'node:stream/consumers';
-import { createKvClient } from '../../src/etcd/client.ts';
 import type { ClientIdentity, KvClient } from '../../src/etcd/port.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock } from '../wait.ts';
 
 const RESPONSE_MS_MAX = 10_000;

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { createKvClient } from '../../src/etcd/client.ts';
 import { urlOf } from '../../src/protocol/launch.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import { stageOf, type TlsStage } from '../../src/protocol/tls/member-tls.ts';
@@ -9,6 +8,7 @@ import { listMembers } from '../e2e/etcd-on-mesos.ts';
 import { endpointAt } from '../member-access.ts';
 import { releaseOf } from '../operations/releases.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
+import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
 import { startTlsTrial, type TlsTrial } from './closed-cluster.ts';
 

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { formatDuration, parseDurationMs } from '../../base/duration.ts';
+import { formatDuration, HOUR_MS, parseDurationMs } from '../../base/duration.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { RemovalPlan } from '../../runtime/archive/archive-place.ts';
 import { integerParser } from '../common/option-values.ts';
@@ -15,7 +15,6 @@ interface PruneFlags extends ArchiveFlags {
 
 const DEFAULT_FULLS = 7;
 const DEFAULT_DAYS = 30;
-const HOUR_MS = 3_600_000;
 const never = new AbortController().signal;
 
 /** Registers `etcd-mesos backup prune`. The scheduler also prunes the archive after each full backup. */

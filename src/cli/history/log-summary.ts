@@ -1,4 +1,4 @@
-import { formatDuration } from '../../base/duration.ts';
+import { DAY_MS, formatDuration, MINUTE_MS } from '../../base/duration.ts';
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import {
@@ -29,9 +29,7 @@ type Row =
   | (Interval & { readonly kind: 'interval' })
   | (Deletion & { readonly kind: 'deletion'; readonly command: string | null });
 
-const MINUTE_MS = 60_000;
 const INTERVALS_MS = [1, 5, 15, 60, 360].map((minutes) => minutes * MINUTE_MS);
-const DAY_MS = 1440 * MINUTE_MS;
 /** The shortest interval is used that gives no more intervals than this. */
 const INTERVALS_MAX = 30;
 /** An interval's other groups share one line. */

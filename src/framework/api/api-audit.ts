@@ -1,4 +1,5 @@
 import { jsonOf } from '../../base/body.ts';
+import { DAY_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { OPERATOR_HEADER } from '../../protocol/api/answers.ts';
@@ -52,7 +53,6 @@ export function claimIn(context: ApiContext, header: string): string | undefined
 const printable = (text: string | undefined): string | undefined =>
   text?.replace(/[^\x20-\x7e]/g, '').trim() || undefined;
 
-const DAY_MS = 86_400_000;
 /** How many different `routine` entries are stored in a day, and how many `stranger` entries. */
 const DAILY_ENTRIES_MAX = 20;
 

@@ -271,7 +271,7 @@ function withEvidence(
   tasks.delete(taskId);
   tasks.set(
     taskId,
-    wasAway && evidence.kind === 'alive' ? { ...evidence, returnedAtMs: now.wallMs } : evidence,
+    wasAway && evidence.kind === 'alive' ? { ...evidence, returnedAtMs: now.monotonicMs } : evidence,
   );
   keepNewest(tasks, TASKS_MAX);
   return { tasks, answered: new Set(view.answered).add(taskId) };

@@ -2,6 +2,7 @@ import { html } from 'hono/html';
 import { formatAge } from '../../base/duration.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { DrillReport } from '../../protocol/api/drill-report.ts';
+import { describePlace } from '../../protocol/api/drill-report.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 import {
@@ -15,7 +16,7 @@ import {
 } from '../../protocol/status/recovery-status.ts';
 import type { PageData } from './page-data.ts';
 import { bar, chartRow, type Html, legend, mark, momentOf, note, panel, percent } from './page-parts.ts';
-import { agoOf, placeOf } from './safety.ts';
+import { agoOf } from './safety.ts';
 
 const durationOf = (ms: number): string => (ms < 60_000 ? `${(ms / 1000).toFixed(2)} s` : formatAge(ms));
 
@@ -83,7 +84,7 @@ function trendRow(runs: readonly DrillReport[], atMs: number): readonly Html[] {
   });
   const { name, place, outcome, startedAtMs, longestPauseMs } = last;
   const failures = runs.filter((run) => run.outcome === 'failed').length;
-  const label = html`${mark(OUTCOME_MARKS[outcome])} ${name}<br><span class="dim">${outcome} ${placeOf(place)} ${agoOf(atMs - startedAtMs)}</span>`;
+  const label = html`${mark(OUTCOME_MARKS[outcome])} ${name}<br><span class="dim">${outcome} ${describePlace(place)} ${agoOf(atMs - startedAtMs)}</span>`;
   const value = html`${longestPauseMs === null ? 'no figure' : durationOf(longestPauseMs)}<br><span class="dim">${failures > 0 && `${failures} failed of `}${countOf(runs.length, 'run')}</span>`;
   return [chartRow(label, [html`<line class="rail" x2="100%" y1="100%" y2="100%"/>`, ...shapes], value)];
 }

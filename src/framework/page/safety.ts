@@ -1,10 +1,10 @@
-import { formatAge } from '../../base/duration.ts';
+import { DAY_MS, formatAge } from '../../base/duration.ts';
 import { countOf } from '../../base/quantities.ts';
-import { previousOf } from '../../protocol/api/drill-report.ts';
+import { describePlace, previousOf } from '../../protocol/api/drill-report.ts';
 import { isArchiveWarning } from '../../protocol/api/view.ts';
 import { archiveSummary } from '../../protocol/status/archive-status.ts';
 import { type NextStep, plainText, type Tone } from '../../protocol/status/phrase.ts';
-import { toneOfCode } from '../../protocol/status/problems.ts';
+import { TEST_NOW, toneOfCode } from '../../protocol/status/problems.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { restoreTestsOf } from '../timeline/view-events.ts';
 import { damageIn, reachesPresent } from './archive-window.ts';
@@ -24,7 +24,7 @@ export interface Answer {
 }
 
 /** An older test says little about today's data. The alert for drills uses the same age. */
-const PROOF_MS_MAX = 30 * 86_400_000;
+const PROOF_MS_MAX = 30 * DAY_MS;
 /** The scheduler looks at the cluster at least once a minute. */
 const OBSERVATION_MS_MAX = 90_000;
 const WORST_FIRST: readonly Standing[] = ['bad', 'warning', 'unknown', 'good'];
@@ -83,7 +83,6 @@ function toleranceOf(data: PageData): Finding {
   return { standing, value: spare === 0 ? 'None' : countOf(spare, 'member'), detail };
 }
 
-const TEST_NOW: NextStep = { advice: 'To take a full backup and test it:', command: 'backup now' };
 const NO_ARCHIVE = 'There are no backups.';
 
 function lagOf(data: PageData): Finding {
@@ -158,10 +157,13 @@ function drillOf({ view, drills }: PageData): Finding {
   const { id, name, place, outcome, startedAtMs } = drill;
   const hasPassed = outcome === 'passed';
   const show = { advice: 'To see what went wrong:', command: `drill show ${id}` };
-  return proofOf(hasPassed, view.atMs - startedAtMs, `${name}, ${placeOf(place)}.`, hasPassed ? next : show);
+  return proofOf(
+    hasPassed,
+    view.atMs - startedAtMs,
+    `${name}, ${describePlace(place)}.`,
+    hasPassed ? next : show,
+  );
 }
-
-export const placeOf = (place: string): string => (place === 'live' ? 'on this cluster' : 'on a copy');
 
 function proofOf(hasPassed: boolean, ageMs: number, detail: string, next: NextStep): Finding {
   const value = `${hasPassed ? 'Passed' : 'Failed'} ${agoOf(ageMs)}`;

@@ -66,9 +66,9 @@ function newest(entries: Entries): Entries {
 const batchSchema = z.object({
   cluster: z.string(),
   /** The generation of the scheduler that wrote the batch. */
-  generation: z.number().default(0),
+  generation: z.number(),
   /** The generation of the last batch that this scheduler found when it read the log. */
-  follows: z.number().default(0),
+  follows: z.number(),
   entries: z.array(timelineEntrySchema),
 });
 const CHECKSUM_LENGTH = 16;

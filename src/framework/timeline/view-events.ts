@@ -1,4 +1,5 @@
 import { countOf } from '../../base/quantities.ts';
+import { describePlace } from '../../protocol/api/drill-report.ts';
 import type { RestoreTest, TimelineEvent } from '../../protocol/api/timeline.ts';
 import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
 import { watchConditions } from './conditions.ts';
@@ -81,7 +82,7 @@ function drillEvents(before: PublishedView, now: PublishedView): readonly Timeli
   return onlyIn(is, was, (drill) => JSON.stringify(drill)).map(({ name, place, outcome }) => ({
     slot: null,
     text: `the drill ${name} ${outcome}`,
-    reason: place === 'live' ? 'it ran on this cluster' : 'it ran on a copy',
+    reason: `it ran ${describePlace(place)}`,
     level: outcome === 'passed' ? 'good' : 'bad',
   }));
 }

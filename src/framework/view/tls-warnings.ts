@@ -1,11 +1,10 @@
-import { formatAge } from '../../base/duration.ts';
+import { DAY_MS, formatAge } from '../../base/duration.ts';
 import type { ViewWarning } from '../../protocol/api/view.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { grantValidity, lifetimeAtMs } from '../../protocol/tls/authority.ts';
 import { EXPIRED_KEPT_MS, newestIssued } from '../../protocol/tls/issued.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
-const DAY_MS = 86_400_000;
 /** The scheduler replaces the CA long before this. So something has stopped it, and operators need time for that. */
 const AUTHORITY_NOTICE_MS = 180 * DAY_MS;
 const CLIENT_NOTICE_MS = 30 * DAY_MS;

@@ -1,3 +1,4 @@
+import { DAY_MS } from '../../base/duration.ts';
 import type { PublishedMember, ViewWarning } from '../../protocol/api/view.ts';
 import { readPin } from '../../protocol/artifact-pin.ts';
 import { refusalOf } from '../../protocol/etcd-versions.ts';
@@ -98,7 +99,6 @@ function concentration(kind: 'zone' | 'host', name: string, count: number, size:
 
 /** The fraction of the database quota at which the scheduler warns about uncompacted history. */
 const UNCOMPACTED_WARN_SHARE = 0.5;
-const DAY_MS = 86_400_000;
 
 /**
  * Warns if a member's database is close to etcd's quota. Free pages do not count as used. If the history has not been

@@ -1,3 +1,4 @@
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../../base/duration.ts';
 import { baseOf, isLoopback, parseHttpAddress } from '../../base/http-address.ts';
 import {
   durationKind,
@@ -12,10 +13,6 @@ import {
 import { option } from './option-spec.ts';
 import { NO_SCHEDULE, parseSchedule } from './schedule.ts';
 
-const SECOND_MS = 1000;
-const MINUTE_MS = 60 * SECOND_MS;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
 const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 

@@ -1,7 +1,6 @@
+import { SECOND_MS } from '../../base/duration.ts';
 import { durationKind, integerKind, sizeKind } from './option-kinds.ts';
 import { key, option, variable2019 } from './option-spec.ts';
-
-const SECOND_MS = 1000;
 
 /**
  * Options for tuning etcd and maintaining its database. If you add an option that must be passed to etcd, also update

@@ -1,8 +1,7 @@
+import { DAY_MS, SECOND_MS } from '../../base/duration.ts';
 import { credentialKind, durationKind, mastersKind, pathKind, textKind } from './option-kinds.ts';
 import { flag, key, option, variable, variable2019 } from './option-spec.ts';
 
-const SECOND_MS = 1000;
-const DAY_MS = 86_400_000;
 const WORD = /^[^\s]{1,200}$/;
 
 export const MASTER_OPTIONS = {

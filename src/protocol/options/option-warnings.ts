@@ -1,10 +1,8 @@
-import { formatDuration } from '../../base/duration.ts';
+import { formatDuration, HOUR_MS } from '../../base/duration.ts';
 import { isLoopback } from '../../base/http-address.ts';
 import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../identifiers.ts';
 import type { SchedulerOptions } from './options.ts';
-
-const HOUR_MS = 3_600_000;
 
 /** Returns warnings for option values that are valid but dangerous or probably a mistake. */
 export function warningsOf(options: SchedulerOptions): readonly string[] {

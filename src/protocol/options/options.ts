@@ -1,3 +1,4 @@
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../../base/duration.ts';
 import { CLUSTER_SIZES, DEFAULT_CLUSTER_SIZE } from '../identifiers.ts';
 import { ACCESS_OPTIONS } from './access-options.ts';
 import { ARCHIVE_OPTIONS } from './archive-options.ts';
@@ -24,10 +25,6 @@ import { flag, key, type OptionSpec, option, platform, variable, variable2019 } 
 import { RECOVERY_OPTIONS } from './recovery-options.ts';
 import { TLS_OPTIONS } from './tls-options.ts';
 
-const SECOND_MS = 1000;
-const MINUTE_MS = 60 * SECOND_MS;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
 const ROLE = /^(?!\*$|\.\.?$|-|\/)(?!.*\/\/)(?!.*\/$)[^\s\\]{1,200}$/;
 
 /**

@@ -1,10 +1,7 @@
+import { DAY_MS, HOUR_MS, SECOND_MS } from '../../base/duration.ts';
 import { archiveLocationKind } from './archive-options.ts';
 import { choiceKind, durationKind, type OptionKind, pathKind } from './option-kinds.ts';
 import { flag, key, option, variable } from './option-spec.ts';
-
-const SECOND_MS = 1000;
-const HOUR_MS = 3600 * SECOND_MS;
-const DAY_MS = 24 * HOUR_MS;
 
 export function isHttpUrl(location: string): boolean {
   return /^https?:\/\//i.test(location);

@@ -1,8 +1,6 @@
+import { SECOND_MS, YEAR_MS } from '../../base/duration.ts';
 import { choiceKind, durationKind } from './option-kinds.ts';
 import { option } from './option-spec.ts';
-
-const SECOND_MS = 1000;
-const YEAR_MS = 365 * 24 * 3600 * SECOND_MS;
 
 export const TLS_OPTIONS = {
   tls: option({

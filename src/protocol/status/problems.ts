@@ -9,6 +9,8 @@ import { statusLine } from './phrase.ts';
 /** `SLOT` in the command stands for the member that the code is about. */
 type Remedy = readonly [codes: readonly string[], advice: string, command: string];
 
+export const TEST_NOW = { advice: 'To take a full backup and test it:', command: 'backup now' } as const;
+
 const REMEDIES: readonly Remedy[] = [
   [
     ['waits-for-offers', 'no-free-host', 'quota-reached', 'offers-never-fit', 'place-incomplete'],
@@ -45,11 +47,7 @@ const REMEDIES: readonly Remedy[] = [
     'To check the archive:',
     'backup status',
   ],
-  [
-    ['archive-gap', 'archive-full-old', 'archive-full-unverified'],
-    'To take a full backup and test it:',
-    'backup now',
-  ],
+  [['archive-gap', 'archive-full-old', 'archive-full-unverified'], TEST_NOW.advice, TEST_NOW.command],
   [
     ['archive-verification-failed'],
     'Locate the damage with backup verify --archive. To see the archive’s place and the failed test:',

@@ -1,10 +1,10 @@
 import * as z from 'zod';
+import { DAY_MS } from '../../base/duration.ts';
 import { operatorName, wallMs } from '../identifiers.ts';
 import { RESERVED_PREFIX } from './authority.ts';
 import { authorityId } from './member-tls.ts';
 
 export const ISSUED_MAX = 256;
-const DAY_MS = 86_400_000;
 export const CLIENT_LIFETIME_MS: number = 365 * DAY_MS;
 /** A certificate stays listed, and revoked, this long after its end, because clocks differ. */
 export const EXPIRED_KEPT_MS: number = 7 * DAY_MS;

@@ -62,8 +62,8 @@ export function mayRestart(pass: Pass, seat: DraftSeat): boolean {
 export function killIfSilent(pass: Pass, seat: DraftSeat): void {
   const view = viewOf(pass, seat);
   const evidence = evidenceOf(pass, seat.task);
-  const returnedAtMs = evidence?.kind === 'alive' ? (evidence.returnedAtMs ?? 0) : 0;
-  if (Math.abs(pass.seen.wallMs - returnedAtMs) < SILENT_MS_MAX) return;
+  const returnedAtMs = evidence?.kind === 'alive' ? evidence.returnedAtMs : undefined;
+  if (returnedAtMs !== undefined && pass.seen.monotonicMs - returnedAtMs < SILENT_MS_MAX) return;
   const limitMs = view?.status?.task === seat.task ? SILENT_MS_MAX : UNSEEN_MS_MAX;
   if ((view?.failingMs ?? 0) >= limitMs && !isLaunching(pass, seat))
     killTask(pass, seat, 'the supervisor is not responding');

@@ -1,3 +1,4 @@
+import { YEAR_MS } from '../../base/duration.ts';
 import type { OrderBody } from '../../protocol/orders.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -25,7 +26,6 @@ import { hasExpired, isSameSetup, OPEN, setupOf, storedOn } from './setups.ts';
  * quorum or on a valid certificate, so it also works when everything has expired.
  */
 
-const YEAR_MS = 365 * 24 * 3600_000;
 /** Certificates are backdated by more than this, so a clock that was set back by less does not invalidate them. */
 const CLOCK_SLACK_MS = 600_000;
 

@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
 import { createLedger } from '../../../src/drills/ledger.ts';
-import { createKvClient } from '../../../src/etcd/client.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
+import { createKvClient } from '../../real-etcd/kv-client.ts';
 import { clock, until } from '../../wait.ts';
 
 const HEAL_MS = 240_000;

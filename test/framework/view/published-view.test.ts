@@ -64,6 +64,7 @@ function snapshot(
 ): SchedulerSnapshot {
   const observation: Observation = {
     wallMs: 1,
+    monotonicMs: 0,
     elapsedMs: 0,
     freshId: 'x',
     mesos: {

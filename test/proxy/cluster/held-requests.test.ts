@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { createKvClient } from '../../../src/etcd/client.ts';
 import { clientUrlOf } from '../../../src/protocol/launch.ts';
+import { createKvClient } from '../../real-etcd/kv-client.ts';
 import { startRecoveryTrial } from '../../recovery/trial.ts';
 import { clock } from '../../wait.ts';
 import { STEP_MS_MAX, startProxy } from '../proxy-process.ts';
