@@ -89,11 +89,11 @@ function awaitBuilder(pass: Pass, recovery: Recovery, fates: readonly MemberFate
 export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepOutcome {
   const { file } = recovery;
   assert(file !== null, 'the data file is built before it is fetched');
-  const objection = objectionToFile(pass, recovery);
-  if (objection !== null) return { state: 'asking', message: objection };
   const builder = builderOf(pass, recovery);
   const status = builder === undefined ? null : liveStatus(pass, builder);
   if (builder === undefined || status === null) return awaitBuilder(pass, recovery, fates);
+  const objection = objectionToFile(pass, recovery);
+  if (objection !== null) return { state: 'asking', message: objection };
   if (status.recovery?.job?.id !== jobIdOf(recovery, 'build')) {
     startNextAttempt(pass, recovery);
     return 'next';

@@ -294,6 +294,20 @@ test('the loss bound includes a long time in which only Mesos could reach the me
   });
 });
 
+test('a recovery stops asking for approval of a data file whose disk is gone', () => {
+  const world = new RecoveryWorld();
+  for (const slot of ['etcd-1', 'etcd-2']) world.faults.set(`fetch ${slot}`, 'failed');
+  world.loseAgents('etcd-1', 'etcd-2');
+  world.until(() => world.record.recovery?.step === 'fetch');
+  const { recovery } = world.record;
+  world.record = { ...world.record, recovery: recovery && { ...recovery, maxLossMs: 1 } };
+  world.run(2_000);
+  expect(world.last?.outlook?.state).toBe('asking');
+  world.loseAgents('etcd-0');
+  world.run(5_000);
+  expect([world.record.recovery, world.last?.outlook?.state]).toEqual([null, 'stuck']);
+});
+
 test('a restore keeps the old data if no disk could be read and archived', () => {
   const world = new RecoveryWorld({ hasArchive: true });
   for (const slot of ['etcd-0', 'etcd-1', 'etcd-2']) world.faults.set(`read-log ${slot}`, 'unusable');
