@@ -38,6 +38,8 @@ export async function settle(
       resumeAll(world);
     }
     if (approves) operator.attend();
+    // The operator may have switched hosts off for a recovery, which is over or was refused.
+    if (world.record()?.outage === null) startAgents(world);
     operator.tidyUp();
     requestFittingSize(world);
     forceDefragmentation(world);
@@ -119,10 +121,14 @@ async function heal(world: World): Promise<void> {
   world.deny([]);
   world.endAbandoned();
   for (const host of world.hosts) world.slowDisk(host, 0);
-  for (const host of world.hosts) if (!world.isGone(host)) world.startAgent(host);
+  startAgents(world);
   world.startScheduler();
   resumeAll(world);
   await world.run(1);
+}
+
+function startAgents(world: World): void {
+  for (const host of world.hosts) if (!world.isGone(host)) world.startAgent(host);
 }
 
 /** Retries an unanswered resize request. If there are too few hosts for that size, requests a size that fits. */
