@@ -108,7 +108,7 @@ export interface MemberState {
   readonly memberId: string | null;
   /** `none` if the member is not in the member list, or if the member list is unknown. */
   readonly role: 'voter' | 'learner' | 'none';
-  /** Whether the member has a leader, has intact data, and is not being stopped or defragmented. */
+  /** Whether the member serves, has intact data, and is not being stopped. A learner refuses reads, so it never does. */
   readonly healthy: boolean;
   /** The supervisor's latest status, or `null` if the status is missing or stale. */
   readonly status: MemberStatus | null;

@@ -109,3 +109,12 @@ test('if all members hang, none is healthy, but none is touched and the quorum d
   world.run(1_000);
   expect([world.isWhole(), world.story]).toEqual([true, []]);
 });
+
+test('a learner that names a leader is not healthy, because no read proves it', () => {
+  const world = new StallingWorld();
+  world.refuse.add('member-promote');
+  world.tell({ kind: 'pod', verb: 'replace', slot: 'etcd-1', by: 'alice', force: false });
+  world.until(() => world.story.some((line) => line.endsWith('refuses member-promote')));
+  const learners = world.last?.members.filter(({ role }) => role === 'learner');
+  expect(learners).toMatchObject([{ healthy: false, status: { probe: { leaderId: expect.any(String) } } }]);
+});

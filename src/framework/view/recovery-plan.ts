@@ -125,8 +125,7 @@ function inPlace({ disruption }: ClusterRecord, known: Known, seat: Seat): Step[
   return [step(name, 'STARTING', 'the member is not a healthy voter yet')];
 }
 
-/** Whether the member is a healthy voter. If etcd authentication hides the role, the member counts as a voter. */
+/** Only a voter is ever healthy. */
 function votes({ decision }: Known, seat: Seat): boolean {
-  const member = decision?.members.find((one) => one.seat === seat.id);
-  return member?.healthy === true && member.role !== 'learner';
+  return decision?.members.some((one) => one.seat === seat.id && one.healthy) === true;
 }

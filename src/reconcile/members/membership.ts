@@ -192,7 +192,7 @@ export function memberStatesOf(pass: Pass, membership: Membership | null): Membe
       role: member === undefined ? 'none' : member.isLearner ? 'learner' : 'voter',
       healthy: hiding.includes(seat)
         ? status?.needsUser?.quorum === true && passesReads(pass, seat)
-        : member !== undefined && healthy.has(member.id),
+        : member?.isLearner === false && healthy.has(member.id),
       status,
     };
   });
@@ -208,7 +208,7 @@ export function healthOf(
   const leader =
     membership?.leaderId ?? witnesses.find((one) => one.probe.leaderId !== null)?.probe.leaderId ?? null;
   const silent = seatsHidingStatus(pass);
-  const healthyVoters = members.filter(({ healthy, role }) => healthy && role !== 'learner').length;
+  const healthyVoters = members.filter(({ healthy }) => healthy).length;
   if (membership !== null) {
     const { voters } = membership.set;
     const isFullyHealthy = healthyVoters === voters.size && voters.size >= pass.record.size;
