@@ -164,7 +164,7 @@ describe('the published view', () => {
     expect(shown.map(({ role, leader, healthy, memberId }) => [role, leader, healthy, memberId])).toEqual([
       ['voter', false, true, 'a0'],
       ['voter', true, true, 'a1'],
-      ['learner', false, true, 'a2'],
+      ['learner', false, false, 'a2'],
     ]);
     expect(shown[0]).toMatchObject({ mesosState: 'TASK_RUNNING', revision: '18446744073709551615' });
   });
