@@ -7,14 +7,14 @@ const SEEDS_PER_TEST = 5;
 
 const { commit, seeds } = commitSeeds(commitOf(import.meta.dirname), SEEDS);
 
-describe(`seeds of ${commit}`, () => {
+describe.for(['faults', 'disasters'] as const)(`seeds of ${commit} with %s`, (scenario) => {
   const firsts = Array.from({ length: SEEDS / SEEDS_PER_TEST }, (_, batch) => batch * SEEDS_PER_TEST);
 
   test.each(firsts.map((first) => seeds.slice(first, first + SEEDS_PER_TEST)))(
     '%i and four more',
     async (...batch) => {
-      process.stdout.write(`seeds of ${commit}: ${batch.join(', ')}\n`);
-      for (const seed of batch) await testSeed(seed);
+      process.stdout.write(`seeds of ${commit} with ${scenario}: ${batch.join(', ')}\n`);
+      for (const seed of batch) await testSeed(seed, 'persistent', scenario);
     },
   );
 });
