@@ -84,12 +84,15 @@ test('a scheduler, three members and a proxy work on a network that has only IPv
 });
 
 test('a new member leaves agents that cannot run it, and listens only on loopback if its agent is at 127.0.1.1', async () => {
-  const awaitCause = (cause: string) =>
-    host.awaitView(
-      `a move because of "${cause}"`,
-      ({ blocked, members }) =>
-        members[0]?.seat === null && blocked.some(({ message }) => message.includes(cause)),
+  const awaitCause = async (cause: string): Promise<void> => {
+    await host.awaitView(`"${cause}"`, ({ blocked }) =>
+      blocked.some(({ message }) => message.includes(cause)),
     );
+    // The member may get its next seat at once, so only the activity log is sure to show the move.
+    await host.awaitView(`a move because of "${cause}"`, ({ story }) =>
+      story.some(({ text, reason }) => text.startsWith('leaves ') && reason.includes(cause)),
+    );
+  };
   await host.run('ip', 'address', 'add', '10.0.0.1/32', 'dev', 'lo');
   mkdirSync(join(host.directory, 'agent-1'));
   await host.run('mount', '-t', 'tmpfs', '-o', 'noexec', 'tmpfs', 'agent-1');

@@ -9,6 +9,7 @@ import { createKeyPair, TLS_PATHS } from '../../src/protocol/api/tls.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
 import { skipWithout } from '../needs.ts';
+import { releaseOf } from '../operations/releases.ts';
 import { loseMajority } from '../recovery/trial.ts';
 import { API_TOKEN, startTlsTrial, type TlsTrial } from './closed-cluster.ts';
 
@@ -141,9 +142,12 @@ test('no key, password or token appears outside its file', async (context) => {
 
 test('the password of etcd’s user root appears nowhere, not even on the volumes', async (context) => {
   skipWithout(context, 'etcdctl');
+  // etcd 3.4 itself writes the password of `user add` to its log.
+  const etcd = releaseOf(context, 6).path;
   const trial = await startTlsTrial(context);
   const password = randomBytes(16).toString('hex');
   trial.start(
+    `--etcd-binary=${etcd}`,
     '--log-level=debug',
     `--archive=${trial.archive}`,
     fileOption(trial, 'etcd-password', password),
