@@ -1,6 +1,6 @@
 import type { Clock } from '../../src/base/ports.ts';
 import { openChannel } from '../../src/etcd/client.ts';
-import type { UnaryMethod } from '../../src/etcd/messages.ts';
+import { headerOf, type UnaryMethod } from '../../src/etcd/messages.ts';
 import type { EtcdEndpoint, KeyValue, KvClient } from '../../src/etcd/port.ts';
 import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from '../../src/etcd/protobuf.ts';
 
@@ -11,10 +11,7 @@ export const putMethod: UnaryMethod<{ key: string; value: string }, { readonly r
       [1, request.key],
       [2, request.value],
     ]),
-  decode: (bytes) => {
-    const header = decodeFields(bytesOf(decodeFields(bytes), 1).at(-1) ?? new Uint8Array());
-    return { revision: uint64Of(header, 3).toString() };
-  },
+  decode: (bytes) => ({ revision: uint64Of(headerOf(decodeFields(bytes)), 3).toString() }),
 };
 export const rangeMethod: UnaryMethod<
   { readonly from: string; readonly to: string; readonly countMax: number },
