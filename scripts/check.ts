@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { mkdir, readFile, rm } from 'node:fs/promises';
+import { mkdir, open, readFile, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { hasControlGroups } from '../test/real-mesos/agent-leftovers.ts';
@@ -15,6 +15,8 @@ import { hasControlGroups } from '../test/real-mesos/agent-leftovers.ts';
  * MESOS_DIR is an Apache Mesos installation with sbin/, libexec/mesos and lib/. Separate several installations with
  * colons. All real-Mesos tests run on the first installation, and one short test runs on the others. Without
  * MESOS_DIR, those tests are skipped.
+ *
+ * Two stages run at a time. A stage's output is printed when it ends, and can be followed in .cache/check/STAGE.log.
  *
  * With CI=true, a failed test with real processes is repeated once. If it then passes, it is listed as unstable.
  *
@@ -37,9 +39,10 @@ interface Stage {
   /** Marks a slow stage that runs only if it is named on the command line, or with `--all`. */
   readonly onlyNamed?: true;
   /**
-   * Marks a stage that mostly waits for real processes. Such stages run one at a time, alongside the CPU-bound stages.
+   * Two `computing` stages never run together, because each keeps the processors busy. Nor do two `exclusive` stages,
+   * because they use fixed ports, control groups or Docker. A `waiting` stage runs beside any other.
    */
-  readonly isMostlyWaiting?: true;
+  readonly kind: 'computing' | 'exclusive' | 'waiting';
 }
 
 interface Counts {
@@ -72,42 +75,43 @@ interface VitestResults {
   }[];
 }
 
+/** Stages start in this order. The longest suites come before the shorter ones, so that none runs alone at the end. */
 const STAGES: readonly Stage[] = [
-  { name: 'build', command: ['node', 'scripts/build.ts'], limitMin: 2 },
-  { name: 'biome', command: ['biome', 'ci', '--error-on-warnings', '.'], limitMin: 5 },
-  { name: 'oxlint', command: ['oxlint', '--deny-warnings'], limitMin: 5 },
-  { name: 'types', command: ['tsc', '--noEmit'], limitMin: 5 },
+  { name: 'build', command: ['node', 'scripts/build.ts'], limitMin: 2, kind: 'computing' },
+  { name: 'biome', command: ['biome', 'ci', '--error-on-warnings', '.'], limitMin: 5, kind: 'computing' },
+  { name: 'oxlint', command: ['oxlint', '--deny-warnings'], limitMin: 5, kind: 'computing' },
+  { name: 'types', command: ['tsc', '--noEmit'], limitMin: 5, kind: 'computing' },
   tests('unit', 12, 3),
   tests('replay', 5),
   tests('package', 5),
   tests('sim', 12),
   tests('mutants', 12),
+  { ...tests('lives', 40), onlyNamed: true },
+  { ...tests('wal-fuzz', 30, 1), onlyNamed: true },
   withProcesses('e2e', 20, 4),
   withProcesses('contract', 10, 4),
-  withProcesses('etcd', 10, 4),
+  withProcesses('etcd', 30, 4),
   withProcesses('compatibility', 15),
-  { ...withProcesses('real-mesos', 10), obstacle: whyNoMesos },
-  { ...withProcesses('real-mesos-posix', 90, 4), obstacle: whyNoMesos, onlyNamed: true },
-  { ...withProcesses('real-mesos-linux', 90, 4), obstacle: whyNoLinuxIsolation, onlyNamed: true },
-  { ...tests('lives', 20), onlyNamed: true },
-  { ...withProcesses('crash', 15), onlyNamed: true },
-  { ...withProcesses('mesos', 40), onlyNamed: true },
-  { ...withProcesses('archive', 30), onlyNamed: true },
-  { ...withProcesses('operations', 40), onlyNamed: true },
-  { ...withProcesses('recovery', 60), onlyNamed: true },
-  { ...withProcesses('recovery-real-mesos', 60), obstacle: whyNoMesos, onlyNamed: true },
-  { ...withProcesses('proxy', 60), onlyNamed: true },
-  { ...withProcesses('proxy-real-mesos', 60), obstacle: whyNoMesos, onlyNamed: true },
-  { ...withProcesses('tls', 60), onlyNamed: true },
-  { ...withProcesses('drills', 60), onlyNamed: true },
-  { ...withProcesses('page', 30, 1), onlyNamed: true },
-  { ...withProcesses('monitoring', 30, 1), onlyNamed: true },
-  { ...withProcesses('k8s', 45, 1), onlyNamed: true },
-  { ...withProcesses('k8s-real-mesos', 45, 1), obstacle: whyNoMesos, onlyNamed: true },
-  { ...tests('wal-fuzz', 30, 1), onlyNamed: true },
-  { ...withProcesses('package-start', 30), onlyNamed: true },
-  { ...withProcesses('manual', 60, 1), onlyNamed: true },
-  { ...withProcesses('docker', 60, 1), onlyNamed: true },
+  onMesos(withProcesses('real-mesos', 10)),
+  onMesos(long('real-mesos-posix', 90, 4)),
+  { ...onMesos(long('real-mesos-linux', 90, 4)), obstacle: whyNoLinuxIsolation },
+  onMesos(long('recovery-real-mesos', 90)),
+  onMesos(long('proxy-real-mesos', 90)),
+  onMesos(long('k8s-real-mesos', 90, 1)),
+  { ...long('docker', 60, 1), kind: 'exclusive' },
+  { ...long('manual', 60, 1), kind: 'exclusive' },
+  long('proxy', 90),
+  long('tls', 90),
+  long('k8s', 90, 1),
+  long('recovery', 90),
+  long('drills', 60),
+  long('mesos', 60),
+  long('operations', 40),
+  long('archive', 40),
+  { ...long('package-start', 30), kind: 'exclusive' },
+  long('monitoring', 30, 1),
+  long('crash', 15),
+  long('page', 30, 1),
 ];
 
 /** Functions that kill a running stage with all its processes. */
@@ -141,17 +145,15 @@ async function main(): Promise<number> {
     : STAGES.filter((stage) =>
         positionals.length === 0 ? values.all || stage.onlyNamed !== true : positionals.includes(stage.name),
       );
-  const {
-    build = [],
-    busy = [],
-    waiting = [],
-  } = Object.groupBy(chosen, (stage) => {
-    if (stage.name === 'build') return 'build';
-    return stage.isMostlyWaiting === true ? 'waiting' : 'busy';
-  });
+  await mkdir(resultsDirectory, { recursive: true });
+  const pending = new Set(chosen);
   // Tests with real processes run the built program.
-  const results = await runInOrder(build);
-  results.push(...(await Promise.all([runInOrder(busy), runInOrder(waiting)])).flat());
+  const results = await runPending(pending, ({ name }) => name === 'build');
+  const lanes = await Promise.all([
+    runPending(pending, ({ kind }) => kind !== 'exclusive'),
+    runPending(pending, ({ kind }) => kind !== 'computing'),
+  ]);
+  results.push(...lanes.flat());
   const total = results.map(({ counts }) => counts).reduce(add, NOTHING);
   report(results, total, values.require);
   return total.failed === 0 && !(values.require && total.skipped.length > 0) ? 0 : 1;
@@ -163,9 +165,12 @@ interface Result {
   readonly seconds: number;
 }
 
-async function runInOrder(stages: readonly Stage[]): Promise<Result[]> {
+/** Takes the stages that it accepts out of `pending`, and runs them one after another. */
+async function runPending(pending: Set<Stage>, accepts: (stage: Stage) => boolean): Promise<Result[]> {
   const results: Result[] = [];
-  for (const stage of stages) {
+  for (const stage of pending) {
+    if (!accepts(stage)) continue;
+    pending.delete(stage);
     const startedMs = performance.now();
     process.stdout.write(`${stage.name} starts\n`);
     const counts = await runStage(stage);
@@ -194,6 +199,7 @@ function tests(project: string, limitMin: number, workers = 2): Stage {
     ],
     limitMin,
     resultsFile,
+    kind: 'computing',
   };
 }
 
@@ -201,7 +207,18 @@ function tests(project: string, limitMin: number, workers = 2): Stage {
 function withProcesses(project: string, limitMin: number, workers?: number): Stage {
   const stage = tests(project, limitMin, workers);
   const retry = process.env['CI'] === 'true' ? ['--retry=1'] : [];
-  return { ...stage, command: [...stage.command, ...retry], isMostlyWaiting: true };
+  return { ...stage, command: [...stage.command, ...retry], kind: 'waiting' };
+}
+
+/** Creates a long suite. It reports each test and its error at once, so that a stage that is stopped has told them. */
+function long(project: string, limitMin: number, workers?: number): Stage {
+  const stage = withProcesses(project, limitMin, workers);
+  const command = stage.command.map((word) => (word === '--reporter=default' ? '--reporter=verbose' : word));
+  return { ...stage, command, onlyNamed: true };
+}
+
+function onMesos(stage: Stage): Stage {
+  return { ...stage, obstacle: whyNoMesos, kind: 'exclusive' };
 }
 
 function whyNoMesos(): string | null {
@@ -217,7 +234,6 @@ async function runStage(stage: Stage): Promise<Counts> {
   const obstacle = stage.obstacle?.() ?? null;
   if (obstacle !== null) return { ...NOTHING, skipped: [`${stage.name}: ${obstacle}`] };
   if (stage.resultsFile === undefined) return { ...NOTHING, failed: (await run(stage)) ? 0 : 1 };
-  await mkdir(resultsDirectory, { recursive: true });
   await rm(stage.resultsFile, { force: true });
   const succeeded = await run(stage);
   const counts = await readCounts(stage.resultsFile);
@@ -225,39 +241,39 @@ async function runStage(stage: Stage): Promise<Counts> {
   return { ...counts, failed: Math.max(counts.failed, succeeded ? 0 : 1) };
 }
 
-/**
- * Runs the stage and returns whether it exited with code 0 within its time limit. Output is buffered until the stage
- * finishes, because stages run in parallel.
- */
+/** Runs the stage and returns whether it exited with code 0 within its time limit. */
 async function run(stage: Stage): Promise<boolean> {
   const [program = '', ...args] = stage.command;
-  const output: Buffer[] = [];
+  const logFile = path.join(resultsDirectory, `${stage.name}.log`);
+  const log = await open(logFile, 'w');
+  let remark = '';
   const child = spawn(program, args, {
     cwd: root,
-    stdio: ['ignore', 'pipe', 'pipe'],
+    stdio: ['ignore', log.fd, log.fd],
     env: { ...process.env, PATH: `${path.join(root, 'node_modules/.bin')}:${process.env['PATH'] ?? ''}` },
     // Use a separate process group, so that a timeout can kill all of the stage's processes.
     detached: true,
   });
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (bytes: Buffer) => output.push(bytes));
   const endGroup = (): void => {
     if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
   };
   const timer = setTimeout(() => {
-    output.push(Buffer.from(`\n${stage.name} was stopped after its limit of ${stage.limitMin} minutes\n`));
+    remark = `\n${stage.name} was stopped after its limit of ${stage.limitMin} minutes\n`;
     endGroup();
   }, stage.limitMin * 60_000);
   running.add(endGroup);
   const succeeded = await new Promise<boolean>((resolve) => {
     child.once('error', (error) => {
-      output.push(Buffer.from(`${stage.name} could not be started: ${error.message}\n`));
+      remark = `${stage.name} could not be started: ${error.message}\n`;
       resolve(false);
     });
     child.once('close', (code) => resolve(code === 0));
   });
   clearTimeout(timer);
   running.delete(endGroup);
-  process.stdout.write(`\n== ${stage.name}: ${stage.command.join(' ')}\n${Buffer.concat(output).toString()}`);
+  await log.close();
+  const output = await readFile(logFile, 'utf8');
+  process.stdout.write(`\n== ${stage.name}: ${stage.command.join(' ')}\n${output}${remark}`);
   return succeeded;
 }
 
