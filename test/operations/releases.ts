@@ -1,6 +1,6 @@
 import type { TestContext } from 'vitest';
 import { type EtcdVersion, judgeVersion } from '../../src/protocol/etcd-versions.ts';
-import { type EtcdBinary, etcdBinaries } from '../real-etcd/binaries.ts';
+import { type EtcdBinary, installedEtcds } from '../real-etcd/binaries.ts';
 
 const isAccepted = (version: EtcdVersion): boolean => judgeVersion(version).refusal === null;
 
@@ -23,7 +23,7 @@ function findRelease(
   skipReason: string,
   isWanted: (version: EtcdVersion) => boolean,
 ): EtcdBinary {
-  const release = etcdBinaries().find(({ version }) => isWanted(version));
+  const release = installedEtcds().find(({ version }) => isWanted(version));
   if (release !== undefined) return release;
   console.log(`tests are skipped: ${skipReason} in PATH, ETCD_BINARIES or .cache/etcd`);
   return context.skip(skipReason);

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'vitest';
-import { type EtcdVersion, parseEtcdVersion } from '../../src/protocol/etcd-versions.ts';
+import { type EtcdVersion, parseEtcdVersion, refusalOf } from '../../src/protocol/etcd-versions.ts';
 
 export interface EtcdBinary {
   readonly path: string;
@@ -15,7 +15,7 @@ const CACHE = join(import.meta.dirname, '..', '..', '.cache', 'etcd');
  * Finds one etcd binary per version by searching ETCD_BINARIES (colon-separated), the subdirectories of `.cache/etcd`,
  * and PATH.
  */
-export function etcdBinaries(): readonly EtcdBinary[] {
+export function installedEtcds(): readonly EtcdBinary[] {
   const named = (process.env['ETCD_BINARIES'] ?? '').split(':').filter((path) => path !== '');
   const cached = existsSync(CACHE) ? readdirSync(CACHE).map((name) => join(CACHE, name, 'etcd')) : [];
   const system = (process.env['PATH'] ?? '').split(':').map((folder) => join(folder, 'etcd'));
@@ -24,7 +24,12 @@ export function etcdBinaries(): readonly EtcdBinary[] {
     const version = parseEtcdVersion(execFileSync(path, ['--version'], { encoding: 'utf8' }));
     if (!found.has(version.text)) found.set(version.text, { path, version });
   }
-  const binaries = [...found.values()];
+  return [...found.values()];
+}
+
+/** Returns the installed releases that the framework accepts. */
+export function etcdBinaries(): readonly EtcdBinary[] {
+  const binaries = installedEtcds().filter(({ version }) => refusalOf(version.text) === null);
   console.log(`etcd versions found: ${binaries.map((binary) => binary.version.text).join(', ') || 'none'}`);
   // Callers define their tests per binary. If there is no binary, a skipped test explains why nothing ran.
   if (binaries.length === 0) test.skip('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
