@@ -33,10 +33,17 @@ export interface Serving {
   readonly isStuck: boolean;
 }
 
-export function readReportOf(status: MemberStatus): ReadReport {
+/**
+ * @param peers the statuses of the other members of the same cluster. Only they know of a learner's promotion if its
+ *   disk hangs, because it cannot apply the promotion then.
+ */
+export function readReportOf(status: MemberStatus, peers: readonly MemberStatus[] = []): ReadReport {
   const { task, phase, etcd, probe, busy } = status;
+  const listed = peers.flatMap((peer) => peer.probe?.localMembers ?? []);
+  const isLearner =
+    probe?.isLearner === true && listed.every((member) => member.id !== probe.memberId || member.isLearner);
   return {
-    process: phase !== 'running' || probe?.isLearner === true ? null : `${task}/${etcd?.pid}`,
+    process: phase !== 'running' || isLearner ? null : `${task}/${etcd?.pid}`,
     isBusy: busy !== null,
     passAgeMs: passAgeOf(status),
     appliedIndex: probe?.raftAppliedIndex ?? null,

@@ -6,8 +6,8 @@ import { type SmallMember, SmallWorld } from './small-world.ts';
 
 /** A world whose members can name a leader and yet complete no reads. */
 class StallingWorld extends SmallWorld {
-  /** Keyed by seat ID. A `slow` member still applies entries. */
-  readonly stalled = new Map<string, 'hung' | 'slow'>();
+  /** Keyed by seat ID. A `slow` member still applies entries. A `hung-learner` never applies its promotion. */
+  readonly stalled = new Map<string, 'hung' | 'hung-learner' | 'slow'>();
   /** A scheduler restart forgets them. */
   readonly judges = new Map<string, ServingJudge>();
 
@@ -33,7 +33,8 @@ class StallingWorld extends SmallWorld {
       const judge = this.judges.get(id) ?? new ServingJudge();
       const others = [...this.judges.values()].filter((other) => other !== judge);
       this.judges.set(id, judge);
-      if (view.status !== null) judge.note(readReportOf(view.status), this.nowMs, others);
+      const peers = [...seen.members.values()].flatMap((other) => (other === view ? [] : (other.status ?? [])));
+      if (view.status !== null) judge.note(readReportOf(view.status, peers), this.nowMs, others);
       return [id, { ...view, serving: judge.verdict }] as const;
     });
     return { ...seen, members: new Map(members) };
@@ -42,8 +43,9 @@ class StallingWorld extends SmallWorld {
   protected override probe(member: SmallMember): Probe {
     const how = this.stalled.get(member.seat.id);
     if (how === undefined) return super.probe(member);
-    const raftAppliedIndex = how === 'hung' ? '100' : String(this.passes);
-    return { ...super.probe(member), confirmedMembers: null, raftAppliedIndex };
+    const raftAppliedIndex = how === 'slow' ? String(this.passes) : '100';
+    const asLearner = how === 'hung-learner' ? { isLearner: true, localMembers: [] } : {};
+    return { ...super.probe(member), confirmedMembers: null, raftAppliedIndex, ...asLearner };
   }
 }
 
@@ -91,6 +93,16 @@ test('a hung member that recovers before it has a successor is taken back', () =
   world.stalled.clear();
   world.run(12_000);
   expect([world.isWhole(), world.seat('etcd-1').id]).toEqual([true, 'seat-2']);
+});
+
+test('a voter that hung before it applied its promotion is unhealthy, and is replaced', () => {
+  const world = new StallingWorld();
+  world.stalled.set('seat-2', 'hung-learner');
+  world.run(7_000);
+  expect(world.last?.health).toMatchObject({ state: 'degraded', healthyVoters: 2 });
+  expect(world.pause('etcd-2')).toBe('refused');
+  world.run(world.spec.unreachableTimeoutMs + 15_000);
+  expect([world.isWhole(), world.seat('etcd-1').hostname]).toEqual([true, 'host-4']);
 });
 
 test('a member that is too slow to serve, but applies entries, is not replaced', () => {

@@ -87,10 +87,12 @@ export function createStatusWatch(options: {
     watch.requestMs = watch.answeredAtMs - askedAtMs;
     watch.failingSinceMs = null;
     watch.notServingSinceMs = servesClients(status) ? null : (watch.notServingSinceMs ?? watch.answeredAtMs);
-    const others = [...watches.values()].flatMap((other) =>
-      other !== watch && other.status?.identity?.token === status.identity?.token ? other.judge : [],
+    const others = [...watches.values()].filter(
+      (other) => other !== watch && other.status?.identity?.token === status.identity?.token,
     );
-    watch.judge.note(readReportOf(status), watch.answeredAtMs, others);
+    const peers = others.flatMap((other) => other.status ?? []);
+    const judges = others.map(({ judge }) => judge);
+    watch.judge.note(readReportOf(status, peers), watch.answeredAtMs, judges);
   };
 
   const keepPolling = async (watch: Watch): Promise<void> => {
