@@ -33,7 +33,9 @@ class StallingWorld extends SmallWorld {
       const judge = this.judges.get(id) ?? new ServingJudge();
       const others = [...this.judges.values()].filter((other) => other !== judge);
       this.judges.set(id, judge);
-      const peers = [...seen.members.values()].flatMap((other) => (other === view ? [] : (other.status ?? [])));
+      const peers = [...seen.members.values()].flatMap((other) =>
+        other === view ? [] : (other.status ?? []),
+      );
       if (view.status !== null) judge.note(readReportOf(view.status, peers), this.nowMs, others);
       return [id, { ...view, serving: judge.verdict }] as const;
     });

@@ -87,12 +87,7 @@ export function createStatusWatch(options: {
     watch.requestMs = watch.answeredAtMs - askedAtMs;
     watch.failingSinceMs = null;
     watch.notServingSinceMs = servesClients(status) ? null : (watch.notServingSinceMs ?? watch.answeredAtMs);
-    const others = [...watches.values()].filter(
-      (other) => other !== watch && other.status?.identity?.token === status.identity?.token,
-    );
-    const peers = others.flatMap((other) => other.status ?? []);
-    const judges = others.map(({ judge }) => judge);
-    watch.judge.note(readReportOf(status, peers), watch.answeredAtMs, judges);
+    judgeReads(watch, status, [...watches.values()]);
   };
 
   const keepPolling = async (watch: Watch): Promise<void> => {
@@ -185,6 +180,15 @@ function newWatch(target: WatchTarget): Watch {
     notServingSinceMs: null,
     judge: new ServingJudge(),
   };
+}
+
+function judgeReads(watch: Watch, status: MemberStatus, all: readonly Watch[]): void {
+  const others = all.filter(
+    (other) => other !== watch && other.status?.identity?.token === status.identity?.token,
+  );
+  const peers = others.flatMap((other) => other.status ?? []);
+  const judges = others.map(({ judge }) => judge);
+  watch.judge.note(readReportOf(status, peers), watch.answeredAtMs, judges);
 }
 
 function isEnded(watch: Watch): boolean {
