@@ -42,8 +42,6 @@ export interface Observed {
   readonly foreign: readonly Ownership[];
   readonly seen: Observation;
   readonly releases: ReleaseState;
-  /** The monotonic time of this observation. */
-  readonly atMs: number;
 }
 
 export interface Observer {
@@ -117,11 +115,11 @@ export function createObserver(parts: ObserverParts): Observer {
         authorities: parts.authorityKeeper?.observe(record),
         drill: parts.drills?.observe(record),
       });
-      return { before, record, view, offers, foreign: strays.foreign, seen, releases: state, atMs };
+      return { before, record, view, offers, foreign: strays.foreign, seen, releases: state };
     },
     stored: (observed, record) => {
-      lastMs = observed.atMs;
-      const offsetMs = observed.seen.wallMs - observed.atMs;
+      lastMs = observed.seen.monotonicMs;
+      const offsetMs = observed.seen.wallMs - lastMs;
       if (isClockJump(offsetMs - clockOffsetMs)) clockOffsetMs = offsetMs;
       if (record.epoch.number !== observed.before.epoch.number) {
         history = createRevisionHistory(clock, config.spec.autoCompactionRetentionMs);

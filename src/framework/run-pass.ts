@@ -78,7 +78,7 @@ export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<n
 
   return async (signal) => {
     const observed = observer.observe();
-    const { seen, view, atMs } = observed;
+    const { seen, view } = observed;
 
     const taken = commands.take(observed.record, { spec: config.spec, seen });
     const decision = decide(config.spec, taken.record, seen);
@@ -107,9 +107,9 @@ export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<n
     );
 
     const problems = parts.orders.problems();
-    const tookMs = clock.monotonicMs() - atMs;
+    const tookMs = clock.monotonicMs() - seen.monotonicMs;
     monitor.onPass({ ...observed, decision, match, ...matcher.known, problems, tookMs });
-    const isTimeToEnd = decision.givenUp && atMs - mesos.view.subscribedAtMs >= FIRST_OFFERS_MS;
+    const isTimeToEnd = decision.givenUp && seen.monotonicMs - mesos.view.subscribedAtMs >= FIRST_OFFERS_MS;
     if (isTimeToEnd) await mesos.tearDown();
     return kept === 'saved' ? 0 : waitMs;
   };

@@ -1,8 +1,7 @@
 import { html } from 'hono/html';
 import { formatAge } from '../../base/duration.ts';
 import { countOf } from '../../base/quantities.ts';
-import type { DrillReport } from '../../protocol/api/drill-report.ts';
-import { describePlace } from '../../protocol/api/drill-report.ts';
+import { type DrillReport, describePlace } from '../../protocol/api/drill-report.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 import {
