@@ -301,6 +301,24 @@ test('the volume of a replaced member is kept without a quorum, and is offered i
   expect(world.report?.result?.sourceSeat).toBe('seat-1');
 });
 
+test('the volume of a replaced member that was offered as the last copy is released if the quorum returns', () => {
+  const world = new RecoveryWorld();
+  world.killsAreLost = true;
+  world.tell({ kind: 'pod', verb: 'replace', slot: 'etcd-0', by: 'an operator', force: false });
+  world.until(() => world.record.leaving.length === 1);
+  const reconnect = world.cutOff('etcd-0', 'etcd-1', 'etcd-2');
+  world.killsAreLost = false;
+  world.run(10_000);
+  expect([world.record.oldDisks.map(({ seat }) => seat.id), destructions(world)]).toEqual([['seat-1'], []]);
+  reconnect();
+  world.run(10_000);
+  expect([world.record.epoch.number, world.record.oldDisks, destructions(world)]).toEqual([
+    1,
+    [],
+    ['release seat-1'],
+  ]);
+});
+
 test('a volume that a rolled-back record is releasing is kept if a later epoch exists', () => {
   const world = new RecoveryWorld();
   world.killsAreLost = true;
