@@ -108,6 +108,12 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     answer: 'warn',
   },
   {
+    issue: 15495,
+    effect: 'while TLS is being switched on or off, a member may refuse all clients that use http',
+    affected: { 4: { fixedIn: 25 }, 5: { fixedIn: 8 } },
+    answer: 'warn',
+  },
+  {
     issue: 17529,
     effect: 'a watch may lose events after a compaction, and an old leader may revoke leases',
     affected: { 4: { fixedIn: 31 }, 5: { fixedIn: 13 } },

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { createEtcdClient } from '../../src/etcd/client.ts';
 import { createKeyPair } from '../../src/protocol/api/tls.ts';
+import { judgeVersion } from '../../src/protocol/etcd-versions.ts';
 import { peerUrlOf, supervisorUrlOf } from '../../src/protocol/launch.ts';
 import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import type { TlsStage } from '../../src/protocol/tls/member-tls.ts';
@@ -119,7 +120,9 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         expect(await canWrite(client, revoked)).toBe(false);
         return [await canWrite(client, PLAIN), await canWrite(client, valid)];
       };
-      expect(await switchTo('clients')).toEqual([true, true]);
+      const mayRefuseHttp = judgeVersion(binary.version).warnings.some((text) => text.includes('#15495'));
+      const both = [mayRefuseHttp ? expect.any(Boolean) : true, true];
+      expect(await switchTo('clients')).toEqual(both);
       const memberId = identity?.memberId ?? '';
       const peerUrl = peerUrlOf({ ...member.launch, tls: { stage: 'peers' } });
       for (const _ of ['first', 'repeated']) {
@@ -129,7 +132,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         });
         expect(receipt).toMatchObject({ outcome: 'done' });
       }
-      expect(await switchTo('peers')).toEqual([true, true]);
+      expect(await switchTo('peers')).toEqual(both);
       expect(await switchTo('closed')).toEqual([false, true]);
       expect((await serving('closed')).probe?.confirmedMembers).toMatchObject([
         { id: memberId, peerUrls: [peerUrl] },
