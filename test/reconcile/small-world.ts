@@ -85,6 +85,8 @@ export class SmallWorld {
   spec: Spec;
   record: ClusterRecord;
   nowMs = 1_000_000;
+  /** How far the wall clock has jumped. */
+  wallJumpMs = 0;
   passes = 0;
   /** etcd's member list. */
   listed: EtcdMember[] = [];
@@ -149,7 +151,7 @@ export class SmallWorld {
   observe(elapsedMs: number): Observation {
     this.passes += 1;
     return {
-      wallMs: this.nowMs,
+      wallMs: this.nowMs + this.wallJumpMs,
       monotonicMs: this.nowMs,
       elapsedMs,
       freshId: `${this.passes}`.padStart(8, '0'),

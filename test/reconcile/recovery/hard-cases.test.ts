@@ -112,20 +112,24 @@ describe('with sandbox storage', () => {
   });
 });
 
-test('a member that returns from a partition has time to respond before it is killed', () => {
-  const world = new RecoveryWorld();
-  world.silentMs = 300_000;
-  world.cutOff('etcd-0');
-  world.loseAgents('etcd-1', 'etcd-2');
-  world.run(60_000);
-  const { task, agentId } = world.seat('etcd-0');
-  const alive = { kind: 'alive', state: 'TASK_RUNNING', agentId, healthy: null } as const;
-  world.tasks.set(task, { ...alive, returnedAtMs: world.nowMs });
-  world.run(8_000);
-  expect(kills(world)).toEqual([]);
-  world.run(4_000);
-  expect(kills(world)).not.toEqual([]);
-});
+test.for([0, 600_000, -600_000])(
+  'a member that returns has time to respond, if the clock jumps %i ms',
+  (jumpMs) => {
+    const world = new RecoveryWorld();
+    world.silentMs = 300_000;
+    world.cutOff('etcd-0');
+    world.loseAgents('etcd-1', 'etcd-2');
+    world.run(60_000);
+    const { task, agentId } = world.seat('etcd-0');
+    const alive = { kind: 'alive', state: 'TASK_RUNNING', agentId, healthy: null } as const;
+    world.tasks.set(task, { ...alive, returnedAtMs: world.nowMs });
+    world.wallJumpMs = jumpMs;
+    world.run(8_000);
+    expect(kills(world)).toEqual([]);
+    world.run(4_000);
+    expect(kills(world)).not.toEqual([]);
+  },
+);
 
 describe('after a cancelled recovery has released a voter’s seat', () => {
   function worldWithoutFirstSeat(): { world: RecoveryWorld; reconnect: (() => void)[] } {
