@@ -47,7 +47,7 @@ const CRASH = 'test/e2e/crash.test.ts';
 /** The test file that injects dozens of bugs, one per simulation, and checks that each bug is detected. */
 const MUTANTS = 'test/sim/mutants.test.ts';
 
-/** The test files that simulate dozens of clusters per scenario. They are too slow to run on every change. */
+/** The test files that simulate dozens of clusters per scenario. */
 const LIVES = ['crashes', 'interrupted-move', 'scaling', 'tls', 'users'].map(
   (name) => `test/sim/${name}.test.ts`,
 );

@@ -86,7 +86,7 @@ const STAGES: readonly Stage[] = [
   tests('package', 5),
   tests('sim', 12),
   tests('mutants', 12),
-  { ...tests('lives', 40), onlyNamed: true },
+  tests('lives', 15),
   { ...tests('wal-fuzz', 30, 1), onlyNamed: true },
   withProcesses('e2e', 20, 4),
   withProcesses('contract', 10, 4),

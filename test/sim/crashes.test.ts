@@ -18,7 +18,9 @@ interface RunResult {
  * unreachable for a while and returns with its task.
  */
 async function runWith(plan: CrashPlan | null): Promise<RunResult> {
-  const world = createWorld({ seed: 7, size: 3, hosts: 5, latencyMs: 1, debug: false });
+  // The retention must be shorter than the scenario, or nothing is compacted.
+  const spec = { autoCompactionRetentionMs: 20_000 };
+  const world = createWorld({ seed: 7, size: 3, hosts: 5, latencyMs: 1, spec, debug: false });
   const untilHealthy = async (what: string) =>
     await world.runUntil(what, () => world.schedulerRuns && world.problems().length === 0, HEALTHY_WITHIN_MS);
   try {
@@ -144,9 +146,9 @@ describe.each(['disks-lost', 'restore'] as const)('a scheduler crash during the 
     }
   }
 
-  const plans = ['save', 'any order', 'call ACCEPT', 'any archive'].flatMap((kind) =>
-    (['before', 'after'] as const).map((when) => ({ kind, when })),
-  );
+  // A restore keeps the running supervisors, so it accepts no offer.
+  const kinds = ['save', 'any order', 'any archive', ...(name === 'restore' ? [] : ['call ACCEPT'])];
+  const plans = kinds.flatMap((kind) => (['before', 'after'] as const).map((when) => ({ kind, when })));
   test.for(plans)('does not change the outcome: $when each $kind', async (plan) => {
     let nth = 1;
     while (await crashesAt({ ...plan, nth })) nth += 1;

@@ -52,7 +52,17 @@ export function describeAgent(host: string, index: number, storage: SimStorage):
 
 /** Options with which a scheduler may be restarted. */
 export type SimOptions = Partial<
-  Pick<Spec, 'artifact' | 'etcd' | 'resources' | 'updateStrategy' | 'volumeTimeoutMs' | 'recovery' | 'tls'>
+  Pick<
+    Spec,
+    | 'artifact'
+    | 'autoCompactionRetentionMs'
+    | 'etcd'
+    | 'resources'
+    | 'updateStrategy'
+    | 'volumeTimeoutMs'
+    | 'recovery'
+    | 'tls'
+  >
 >;
 
 export const KEEP_REVISIONS = 5;
