@@ -5,16 +5,7 @@ import { consequencesOf } from '../losses.ts';
 import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import { relaunchWaitMs } from '../members/timeouts.ts';
-import {
-  block,
-  type Draft,
-  type DraftSeat,
-  evidenceOf,
-  type Pass,
-  retire,
-  setAside,
-  wakeWithin,
-} from '../pass.ts';
+import { block, type Draft, type DraftSeat, evidenceOf, type Pass, setAside, wakeWithin } from '../pass.ts';
 import { hasLeftThisEpoch, possibleSourcesOf } from '../recovery/old-sources.ts';
 import { withCurrentSupervisor } from '../versions/older-supervisors.ts';
 
@@ -27,8 +18,6 @@ export function releaseLeavingSeats(pass: Pass, membership: Membership | null): 
   pass.record.leaving = pass.record.leaving.filter(
     (leaving) => !agentsGone.has(leaving.seat.agentId) && !hasNothingReserved(pass, leaving),
   );
-  if (membership !== null)
-    for (const { seat } of pass.record.oldDisks) reopenLastCopy(pass, membership, seat);
   for (const leaving of pass.record.leaving) release(pass, membership, leaving);
   const sources = possibleSourcesOf(pass);
   for (const { seat, state } of pass.record.oldDisks) {
@@ -76,17 +65,6 @@ function closeAsLastCopy({ outlook, record, seen }: Pass, seat: DraftSeat): bool
   seat.oldData = [...(seat.oldData ?? []), data];
   seat.data = null;
   return true;
-}
-
-/** Undoes {@link closeAsLastCopy} if the quorum has returned without a recovery. */
-function reopenLastCopy(pass: Pass, { clusterId }: Membership, seat: DraftSeat): void {
-  const { epoch, outage, recovery } = pass.record;
-  const { oldData = [] } = seat;
-  if (outage !== null || recovery !== null || oldData.at(-1)?.origin?.clusterId !== clusterId) return;
-  if (oldData.length === 1) delete seat.oldData;
-  else oldData.pop();
-  seat.data = { epoch: epoch.number, attempt: epoch.attempt, started: true, memberId: null, floor: null };
-  retire(pass, seat, 'the member was replaced, and the quorum has returned');
 }
 
 function makeRoom(pass: Pass, seat: DraftSeat): void {

@@ -43,6 +43,7 @@ export function tendOldDisks(pass: Pass, membership: Membership | null): void {
 /** @param isSource whether a recovery could start from the disk, which then needs a supervisor */
 function tend(pass: Pass, membership: Membership | null, disk: Draft<OldDisk>, isSource: boolean): void {
   const { seat } = disk;
+  if (membership !== null && reopenLastCopy(pass, membership, seat)) return;
   if (disk.state === 'unread') seat.oldData ??= unknownOldData();
   if (pass.seen.mesos.offered.get(seat.id)?.volume === false)
     abandonSeat(seat, { cause: 'volume-gone', message: 'the volume is gone' });
@@ -69,6 +70,21 @@ function tend(pass: Pass, membership: Membership | null, disk: Draft<OldDisk>, i
   } else if (needsOperator(pass.record, seat) && !isSource && seat.storage === 'persistent') {
     killTask(pass, seat, 'the member belongs to an earlier epoch');
   }
+}
+
+/**
+ * A replaced member's volume is set aside if it may be the last copy. If the quorum returns without a recovery, the
+ * volume is queued for release again. Returns whether it was.
+ */
+function reopenLastCopy(pass: Pass, { clusterId }: Membership, seat: DraftSeat): boolean {
+  const { epoch, outage, recovery } = pass.record;
+  const { oldData = [] } = seat;
+  if (outage !== null || recovery !== null || oldData.at(-1)?.origin?.clusterId !== clusterId) return false;
+  if (oldData.length === 1) delete seat.oldData;
+  else oldData.pop();
+  seat.data = { epoch: epoch.number, attempt: epoch.attempt, started: true, memberId: null, floor: null };
+  retire(pass, seat, 'the member was replaced, and the quorum has returned');
+  return true;
 }
 
 /** Whether an examination may never end: the disk has no room for a supervisor, or it fails while a slot is waiting. */
