@@ -71,17 +71,15 @@ test('the dashboard has data, and no alert fires during a rolling update', async
   await trial.command('update', 'start', '--no-wait');
   await until('the first member', PHASE_MS_MAX, () => trial.record().rollout?.canary === 'held');
   await trial.command('plan', 'continue', 'update');
-  await trial.settled('the update', (record) =>
-    record.seats.every(({ pinned }) => pinned.etcd.snapshotCount === 5000),
-  );
+  await trial.settled('the update', ({ rollout }) => rollout === null);
+  const restarted = async (): Promise<unknown> =>
+    await prometheus.query(
+      `changes(process_start_time_seconds{slot!=""}[${clock.wallMs() - restartMs}ms]) > 0`,
+    );
+  await expect.poll(restarted, { timeout: PHASE_MS_MAX, interval: 500 }).toHaveLength(3);
   await prometheus.awaitAlerts();
   const updateTookMs = clock.wallMs() - updateMs;
 
-  expect(
-    await prometheus.query(
-      `changes(process_start_time_seconds{slot!=""}[${clock.wallMs() - restartMs}ms]) > 0`,
-    ),
-  ).toHaveLength(3);
   const planned = 'etcd_mesos_cluster_healthy_voters == 2 unless on () etcd_mesos_slot_down == 1';
   await prometheus.awaitResult(`count_over_time((${planned})[${updateTookMs}ms:1s])`);
   // No condition lasts from one member to the next, so a longer update adds up to no alert either.
