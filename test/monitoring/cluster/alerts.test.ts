@@ -71,7 +71,11 @@ test('the dashboard has data, and no alert fires during a rolling update', async
   await trial.command('update', 'start', '--no-wait');
   await until('the first member', PHASE_MS_MAX, () => trial.record().rollout?.canary === 'held');
   await trial.command('plan', 'continue', 'update');
-  await trial.settled('the update', ({ rollout }) => rollout === null);
+  await trial.settled(
+    'the update',
+    ({ rollout, seats: updated }) =>
+      rollout === null && updated.every(({ pinned }) => pinned.etcd.snapshotCount === 5000),
+  );
   const restarted = async (): Promise<unknown> =>
     await prometheus.query(
       `changes(process_start_time_seconds{slot!=""}[${clock.wallMs() - restartMs}ms]) > 0`,
