@@ -19,7 +19,6 @@ import { smallAgents } from './small-agents.ts';
 const WATCHED_MS = 20_000;
 const PHASE_MS_MAX = 90_000;
 
-/** The etcd releases that the framework accepts for a new cluster. */
 describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as const))(
   'etcd %s',
   ([, binary]) => {

@@ -1,8 +1,6 @@
 import type { TestContext } from 'vitest';
-import { type EtcdVersion, judgeVersion } from '../../src/protocol/etcd-versions.ts';
-import { type EtcdBinary, installedEtcds } from '../real-etcd/binaries.ts';
-
-const isAccepted = (version: EtcdVersion): boolean => judgeVersion(version).refusal === null;
+import type { EtcdVersion } from '../../src/protocol/etcd-versions.ts';
+import { type EtcdBinary, installedEtcds, isAccepted } from '../real-etcd/binaries.ts';
 
 /** Finds an etcd 3.`minor` binary that the framework accepts. Skips the test if there is none. */
 export function releaseOf(context: TestContext, minor: number, patchMin = 0): EtcdBinary {

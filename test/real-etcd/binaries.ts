@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'vitest';
-import { type EtcdVersion, parseEtcdVersion, refusalOf } from '../../src/protocol/etcd-versions.ts';
+import { type EtcdVersion, judgeVersion, parseEtcdVersion } from '../../src/protocol/etcd-versions.ts';
 
 export interface EtcdBinary {
   readonly path: string;
@@ -27,9 +27,11 @@ export function installedEtcds(): readonly EtcdBinary[] {
   return [...found.values()];
 }
 
+export const isAccepted = (version: EtcdVersion): boolean => judgeVersion(version).refusal === null;
+
 /** Returns the installed releases that the framework accepts. */
 export function etcdBinaries(): readonly EtcdBinary[] {
-  const binaries = installedEtcds().filter(({ version }) => refusalOf(version.text) === null);
+  const binaries = installedEtcds().filter(({ version }) => isAccepted(version));
   console.log(`etcd versions found: ${binaries.map((binary) => binary.version.text).join(', ') || 'none'}`);
   // Callers define their tests per binary. If there is no binary, a skipped test explains why nothing ran.
   if (binaries.length === 0) test.skip('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
