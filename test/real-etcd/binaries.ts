@@ -29,9 +29,12 @@ export function installedEtcds(): readonly EtcdBinary[] {
 
 export const isAccepted = (version: EtcdVersion): boolean => judgeVersion(version).refusal === null;
 
-/** Returns the installed releases that the framework accepts. */
+/** Returns the first accepted release of each minor version. The others serve only the tests that ask for them. */
 export function etcdBinaries(): readonly EtcdBinary[] {
-  const binaries = installedEtcds().filter(({ version }) => isAccepted(version));
+  const accepted = installedEtcds().filter(({ version }) => isAccepted(version));
+  const binaries = accepted.filter(
+    (binary) => binary === accepted.find(({ version }) => version.minor === binary.version.minor),
+  );
   console.log(`etcd versions found: ${binaries.map((binary) => binary.version.text).join(', ') || 'none'}`);
   // Callers define their tests per binary. If there is no binary, a skipped test explains why nothing ran.
   if (binaries.length === 0) test.skip('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
