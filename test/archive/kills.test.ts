@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { RevisionEvents } from '../../src/backup/format/events.ts';
 import { findAncestry } from '../../src/backup/restore/ancestry.ts';
 import { restorableRanges } from '../../src/backup/restore/restore-plan.ts';
@@ -35,11 +35,11 @@ const cases = restorableBinaries().flatMap((binary) =>
 
 describe.for(cases)('archivers that are killed repeatedly: $name', ({ binary, compacts }) => {
   let directory: string;
-  beforeAll(async () => {
+  beforeEach(async () => {
     console.log(`seed ${SEED}; to reproduce: SEED=${SEED} npx vitest run --project archive kills`);
     directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-archive-'));
   });
-  afterAll(async () => await rm(directory, { recursive: true, force: true }));
+  afterEach(async () => await rm(directory, { recursive: true, force: true }));
 
   test(
     `lose no revision that they reported as archived, and record every gap (${KILLS} kills)`,
