@@ -108,7 +108,7 @@ export async function segmentOf(
   revision: bigint,
   signal: AbortSignal,
 ): Promise<number> {
-  return await lastSegment(bounds, async (sequence) => {
+  const found = await lastSegment(bounds, async (sequence) => {
     let header = await headerOf(archive, epoch, sequence, signal);
     if (header === null) {
       const next = await segmentFrom(archive, epoch, sequence, signal);
@@ -118,6 +118,9 @@ export async function segmentOf(
     // If the header is unreadable, continue the search in the later segments.
     return header === null || BigInt(header.firstRevision) <= revision;
   });
+  // A takeover skips an empty segment if the one before it has grown. The revision is then in that earlier segment.
+  const next = found < bounds.last ? await headerOf(archive, epoch, found + 1, signal) : null;
+  return Math.max(bounds.first, next?.previous.sequence ?? found);
 }
 
 /** Binary-searches for the last segment that satisfies `isEarly`. Falls back to the first segment. */

@@ -135,16 +135,12 @@ export class LogWriter {
       [this.#position, this.#nextSequence] = [position, nextSequence];
       this.#base = BigInt(header?.base ?? position.lastRevision);
       const claimed = await this.#createSegment(null, NOTHING);
-      try {
-        end = await findLogEnd(archive, epoch, this.#signal);
-      } catch (error) {
-        await this.#releaseSegment();
-        throw error;
-      }
+      // Never append to this segment: another takeover may have found it empty, and be about to skip it.
+      await this.#releaseSegment();
+      end = await findLogEnd(archive, epoch, this.#signal);
       // The takeover succeeded if the log ends with the segment just created. The previous writer will notice that
       // segment after its next append, and will then stop.
       if (end.position.hash === claimed?.hash) return;
-      await this.#releaseSegment();
     }
     throw new ArchiveStoreError(
       'unavailable',

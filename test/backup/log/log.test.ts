@@ -6,6 +6,7 @@ import { segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { beginEpoch, createArchive, listEpochs, openArchive } from '../../../src/backup/log/archive.ts';
 import { findLogEnd } from '../../../src/backup/log/log-end.ts';
 import { readLog } from '../../../src/backup/log/log-reader.ts';
+import { timeOf } from '../../../src/backup/log/log-runs.ts';
 import { headerOf } from '../../../src/backup/log/log-segments.ts';
 import type { LogWriter } from '../../../src/backup/log/log-writer.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
@@ -197,6 +198,26 @@ describe.for([
     await write(young, 11n, 12n);
   });
 
+  test('a takeover keeps what was acknowledged while it looked for the end of the log', async () => {
+    const store = createMemoryArchiveStore({ grows });
+    const place = await sampleArchive(store);
+    const first = await sampleWriter(place, 1, { segmentBytesMax: 1e9 });
+    await write(first, 1n, 10n);
+    const second = await sampleWriter(place, 2, { segmentBytesMax: 1e9 });
+    await expect(write(first, 11n, 20n)).rejects.toMatchObject({ code: 'fenced' });
+    const { growing } = store;
+    const slow: ArchiveStore = {
+      ...store,
+      put: async (...args) => await write(second, 11n, 30n).then(async () => await store.put(...args)),
+      growing: growing && {
+        create: async (...args) =>
+          await write(second, 11n, 30n).then(async () => await growing.create(...args)),
+      },
+    };
+    await sampleWriter({ ...place, archive: { ...place.archive, store: slow } }, 3);
+    expect(shown((await contentOf(place)).revisions)).toEqual(shown(sampleRevisions(1n, 30n)));
+  });
+
   test('a writer that fails to take the log over closes its segment', async () => {
     const store = createMemoryArchiveStore({ grows });
     const place = await sampleArchive(store);
@@ -327,7 +348,7 @@ async function randomWriters(chance: Chance, grows: boolean): Promise<void> {
     failing = roll(3) === 0 ? 0.3 : 0;
     if (writers.length === 0 || roll(8) === 0) {
       generation += 1;
-      const opened = await sampleWriter(place, generation, { segmentBytesMax: 600 + roll(3000) }).catch(
+      const opened = await sampleWriter(place, generation, { segmentBytesMax: 600 + roll(20_000) }).catch(
         tolerated,
       );
       if (opened !== null) {
@@ -350,6 +371,10 @@ async function randomWriters(chance: Chance, grows: boolean): Promise<void> {
   expect(shown(revisions)).toEqual(shown(sampleRevisions(1n, BigInt(revisions.length))));
   const end = await findLogEnd(place.archive, place.epoch, never);
   expect(end.position.lastRevision).toBe(BigInt(revisions.length));
+  for (const { revision } of revisions) {
+    const atMs = await timeOf(place.archive, place.epoch, { revision, end: end.position, signal: never });
+    expect(atMs, `the time of revision ${revision}`).toBeLessThanOrEqual(Number(revision));
+  }
 }
 
 function tolerated(error: unknown): null {
@@ -363,7 +388,9 @@ test('a growing segment is valid up to where a crash truncated it', async () => 
   const place = await sampleArchive(store);
   const log = await sampleWriter(place, 1, { segmentBytesMax: 1e6 });
   const ends: { bytes: number; revision: bigint }[] = [];
-  const key = segmentKey(1, 1);
+  await log.writeProof(proof);
+  const key = segmentKey(1, log.position.sequence);
+  const before = new Map(store.objects);
   const sizeOf = (): number => store.objects.get(key)?.byteLength ?? 0;
   ends.push({ bytes: sizeOf(), revision: 0n });
   for (let revision = 1n; revision <= 6n; revision += 2n) {
@@ -374,13 +401,13 @@ test('a growing segment is valid up to where a crash truncated it', async () => 
   for (let cut = ends[0]?.bytes ?? 0; cut <= bytes.byteLength; cut += 1) {
     for (const torn of [bytes.subarray(0, cut), Buffer.concat([bytes.subarray(0, cut), Buffer.alloc(64)])]) {
       store.objects.clear();
-      const again = await sampleArchive(store);
+      for (const [other, content] of before) store.objects.set(other, content);
       store.objects.set(key, torn);
       const durable = ends.findLast((end) => end.bytes <= cut)?.revision ?? 0n;
-      const next = await sampleWriter(again, 2);
+      const next = await sampleWriter(place, 2);
       expect(next.position.lastRevision).toBe(durable);
       await write(next, durable + 1n, durable + 2n);
-      expect(shown((await contentOf(again)).revisions)).toEqual(shown(sampleRevisions(1n, durable + 2n)));
+      expect(shown((await contentOf(place)).revisions)).toEqual(shown(sampleRevisions(1n, durable + 2n)));
     }
   }
 });

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { ArchiveError } from '../../../src/backup/errors.ts';
+import { segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { createArchive, openArchive } from '../../../src/backup/log/archive.ts';
 import { findLogEnd } from '../../../src/backup/log/log-end.ts';
 import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
@@ -267,7 +268,7 @@ describe('an appendable object', () => {
     const place = await sampleArchive(store);
     const old = await sampleWriter(place, 1, { segmentBytesMax: 1e9 });
     const ends: number[] = [];
-    const [name = ''] = [...inner.objects.keys()].filter((key) => key.includes('/log/'));
+    const name = segmentKey(1, old.position.sequence + 1);
     for (let revision = 1n; revision <= 30n; revision += 1n) {
       await old.write({ atMs: 1, leases: [], revisions: sampleRevisions(revision, revision) });
       expect(shown((await contentOf(place)).revisions)).toEqual(shown(sampleRevisions(1n, revision)));

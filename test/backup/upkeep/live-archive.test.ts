@@ -59,9 +59,8 @@ test.for(['reading the log', 'reading full backup', 'test restore'])(
 
 test('the list of backups names an old epoch whose log is unreadable, and shows the others', async () => {
   const { model } = await archived();
-  const segments: string[] = [];
-  for (let revision = 21; revision <= 40; revision += 1)
-    segments.push(await model.log(puts(revision, revision)));
+  for (let revision = 21; revision <= 40; revision += 1) await model.log(puts(revision, revision));
+  const segments = [...model.store.objects.keys()].filter((key) => key.includes('/log/')).slice(-20);
   await (await model.child(40)).full(await snapshotOf(puts(2, 40)));
   for (const key of segments) model.store.objects.set(key, Buffer.from('damaged'));
   const { epochs, damaged } = await surveyArchive(model.archive, never);

@@ -22,12 +22,12 @@ beforeAll(async () => {
   const member = createFakeMember();
   member.write(9);
   await takeFull({ ...place, generation: 1, client: member.connect(''), clock, reason: 'a test' }, never);
-  for (let first = 11n; first <= 10 * SEGMENTS + 1; first += 10n) {
-    const log = await sampleWriter(place, Number(first), { segmentBytesMax: 1e9 });
-    if (first === 11n) await log.writeGap({ reason: 'begin', from: '1', to: '10' });
+  // Each write starts a segment.
+  const log = await sampleWriter(place, 1, { segmentBytesMax: 0 });
+  await log.writeGap({ reason: 'begin', from: '1', to: '10' });
+  for (let first = 11n; first <= 10 * SEGMENTS + 1; first += 10n)
     await log.write({ atMs: 1000, leases: [], revisions: sampleRevisions(first, first + 9n) });
-    await log.close();
-  }
+  await log.close();
 });
 afterAll(() => rmSync(root, { recursive: true }));
 
