@@ -203,14 +203,14 @@ test('a disk that is too small is refused, and one that fills up ends the drill'
 
 test('a hole in the real archive fails the drill, names the revisions, and shows in the history', async (context) => {
   const cluster = await clusterWithData(context, ...ARCHIVED);
-  // Each scheduler begins a segment of its own.
+  // Each scheduler takes over with an empty segment, and then writes to one of its own.
   for (let round = 0; round < 2; round += 1) {
     await cluster.replaceScheduler(...ARCHIVED);
     await cluster.write(KEYS);
   }
   const work = newWorkDirectory();
   const segments = globSync('epochs/*/log/*/*', { cwd: cluster.archive }).sort();
-  const [middle = '', last = ''] = segments.slice(-2);
+  const [middle = '', , last = ''] = segments.slice(-3);
   const damaged = join(cluster.directory, 'damaged');
   cpSync(cluster.archive, damaged, { recursive: true });
   rmSync(join(damaged, middle));
