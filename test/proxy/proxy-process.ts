@@ -19,6 +19,8 @@ export interface ProxyProcess {
   readonly url: string;
   readonly port: number;
   readonly statusUrl: string;
+  /** What it has logged so far. */
+  readonly lines: readonly string[];
   status(): Promise<ProxyStatus>;
   /** Polls the status until the condition holds. */
   awaitStatus(what: string, condition: (status: ProxyStatus) => boolean): Promise<ProxyStatus>;
@@ -99,6 +101,7 @@ export async function startProxy(
     url,
     port: Number(new URL(url).port),
     statusUrl,
+    lines,
     status,
     awaitStatus,
     awaitServing,

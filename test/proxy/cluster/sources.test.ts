@@ -110,9 +110,14 @@ test('ZooKeeper, the scheduler and DNS may be away, one by one and together', as
   };
 
   await names.stop();
+  const linesBefore = proxy.lines.length;
   await replace('etcd-0');
   const served = await urls();
-  expect((await proxy.awaitServing(served)).view?.from).toBe('zookeeper');
+  await proxy.awaitServing(served);
+  // A replacement publishes several views. The occasional poll of the scheduler can be first to bring any one of them.
+  expect(proxy.lines.slice(linesBefore).map((line) => JSON.parse(line) as unknown)).toContainEqual(
+    expect.objectContaining({ event: 'new endpoint view', from: 'zookeeper' }),
+  );
   const failures = load.failures.length;
   await killScheduler();
   await expectServed({ zookeeper: 'ok', scheduler: 'failed' }, served);
