@@ -6,7 +6,7 @@ import { readLog } from '../../src/backup/log/log-reader.ts';
 import { LogWriter } from '../../src/backup/log/log-writer.ts';
 import type { ArchiveStore } from '../../src/backup/store/store-port.ts';
 import { encodeFields } from '../../src/etcd/protobuf.ts';
-import { clock } from '../wait.ts';
+import { clock as systemClock } from '../wait.ts';
 
 export const never = new AbortController().signal;
 
@@ -58,7 +58,7 @@ export async function sampleArchive(
 export async function sampleWriter(
   { archive, epoch }: { archive: Archive; epoch: Epoch },
   generation: number,
-  { writer = `w${generation}`, segmentBytesMax = 5_000, segmentAgeMsMax = 1e9 } = {},
+  { writer = `w${generation}`, segmentBytesMax = 5_000, segmentAgeMsMax = 1e9, clock = systemClock } = {},
 ) {
   const limits = { segmentBytesMax, segmentAgeMsMax };
   return await LogWriter.open({ archive, epoch, generation, writer, clock, ...limits }, never);
@@ -66,7 +66,7 @@ export async function sampleWriter(
 
 /** Creates a queue that has no spool. */
 export const sampleQueue = ({ batchBytesMax = 1e9 } = {}): LogQueue =>
-  new LogQueue({ bytesMax: 1e9, batchBytesMax, clock, spooling: null });
+  new LogQueue({ bytesMax: 1e9, batchBytesMax, clock: systemClock, spooling: null });
 
 /** Reads the entire log. */
 export async function contentOf({ archive, epoch }: { archive: Archive; epoch: Epoch }, from?: bigint) {

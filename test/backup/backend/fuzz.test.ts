@@ -1,4 +1,3 @@
-import { expect, it } from 'vitest';
 import { openBackend } from '../../../src/backup/backend/backend.ts';
 import { BackendError } from '../../../src/backup/backend/backend-error.ts';
 import { hashKv } from '../../../src/backup/backend/hash-kv.ts';
@@ -6,39 +5,31 @@ import { listKeys } from '../../../src/backup/backend/key-list.ts';
 import { splice } from '../../../src/backup/backend/splice.ts';
 import { BoltError } from '../../../src/backup/bolt/bolt-error.ts';
 import { encodeFields } from '../../../src/etcd/protobuf.ts';
-import { createChance, type RandomStream } from '../../sim/prng.ts';
+import { fuzzTest } from '../../fuzz.ts';
+import type { RandomStream } from '../../sim/prng.ts';
 import { altered } from '../bolt/alteration.ts';
 import { RECORDED_VERSIONS, recordedSnapshot } from '../fixtures.ts';
 import { createMemoryFile } from '../memory-file.ts';
 
-const SEED = Number(process.env['SEED'] ?? 1);
-const RUNS = Number(process.env['RUNS'] ?? 300);
 const HASH_BYTES = 32;
 
-it(
-  `operations on a corrupted backend either succeed or fail with a clear error (${RUNS} times)`,
-  async () => {
-    console.log(`seed ${SEED}; again: SEED=${SEED} RUNS=${RUNS} npx vitest run --project unit backend/fuzz`);
-    const random = createChance(SEED).stream('alterations');
+fuzzTest(
+  'operations on a corrupted backend either succeed or fail with a clear error',
+  { done: 0.01, malformed: 0.01, 'schema-unknown': 0.01, corrupt: 0.01 },
+  () => {
     const bases = RECORDED_VERSIONS.map((version) => recordedSnapshot(version).subarray(0, -HASH_BYTES));
-    const outcomes = new Map<string, number>();
-    for (let run = 1; run <= RUNS; run += 1) {
+    return async (random, reach) => {
       const base = random.pick(bases);
       const bytes = random.chance(0.5) ? altered(base, random) : withAlteredRecord(base, random);
       for (const use of USES) {
         const outcome = await use(bytes).catch((error: unknown) => {
           if (error instanceof BoltError || error instanceof BackendError) return error.code;
-          throw new Error(`run ${run} of seed ${SEED}, ${use.name}`, { cause: error });
+          throw new Error(`${use.name} failed`, { cause: error });
         });
-        outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
+        reach(outcome);
       }
-    }
-    console.log([...outcomes].map(([outcome, count]) => `${outcome} ${count}`).join(', '));
-    for (const outcome of ['done', 'malformed', 'schema-unknown', 'corrupt']) {
-      expect(outcomes.get(outcome), outcome).toBeGreaterThan(RUNS / 100);
-    }
+    };
   },
-  20_000 + RUNS * 20,
 );
 
 /** Corrupts a record but keeps the page structure valid, because page checks catch almost all other corruption. */

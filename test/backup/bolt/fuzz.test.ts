@@ -1,38 +1,27 @@
-import { expect, it } from 'vitest';
+import { expect } from 'vitest';
 import { BoltError } from '../../../src/backup/bolt/bolt-error.ts';
 import { openBolt } from '../../../src/backup/bolt/reader.ts';
-import { createChance, type RandomStream } from '../../sim/prng.ts';
+import { fuzzTest } from '../../fuzz.ts';
+import type { RandomStream } from '../../sim/prng.ts';
 import { RECORDED_VERSIONS, recordedSnapshot } from '../fixtures.ts';
 import { createMemoryFile } from '../memory-file.ts';
 import { altered } from './alteration.ts';
 import { pairsOf, writeDatabase } from './database.ts';
 
-const SEED = Number(process.env['SEED'] ?? 1);
-/** `npm run fuzz:backend` runs a million iterations. */
-const RUNS = Number(process.env['RUNS'] ?? 4000);
-
-it(
-  `is either read or rejected with a clear error after any corruption (${RUNS} times)`,
+fuzzTest(
+  'is either read or rejected with a clear error after any corruption',
+  { read: 0.001, corrupt: 0.001, truncated: 0.001, 'not-a-database': 0.001 },
   async () => {
-    console.log(`seed ${SEED}; again: SEED=${SEED} RUNS=${RUNS} npx vitest run --project unit bolt/fuzz`);
-    const random = createChance(SEED).stream('alterations');
     const bases = [...RECORDED_VERSIONS.map(recordedSnapshot), await branched()];
-    const outcomes = new Map<string, number>();
-    for (let run = 1; run <= RUNS; run += 1) {
+    return async (random, reach) => {
       const bytes = altered(random.pick(bases), random);
       const outcome = await readAll(bytes, random).catch((error: unknown) => {
         if (error instanceof BoltError && error.message !== '') return error.code;
-        throw new Error(`run ${run} of seed ${SEED}`, { cause: error });
+        throw error;
       });
-      outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
-    }
-    console.log([...outcomes].map(([outcome, count]) => `${outcome} ${count}`).join(', '));
-    // Require every outcome to occur, to show that the corruptions exercise different code paths.
-    for (const outcome of ['read', 'corrupt', 'truncated', 'not-a-database']) {
-      expect(outcomes.get(outcome), outcome).toBeGreaterThan(RUNS / 1000);
-    }
+      reach(outcome);
+    };
   },
-  20_000 + RUNS * 5,
 );
 
 /** Builds a three-level tree that includes overflow pages. */

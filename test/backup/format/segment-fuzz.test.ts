@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { expect, test } from 'vitest';
+import { expect } from 'vitest';
 import type * as z from 'zod';
 import { ArchiveError } from '../../../src/backup/errors.ts';
 import {
@@ -10,68 +10,47 @@ import {
 } from '../../../src/backup/format/documents.ts';
 import { createFrameDecoder, createFrameEncoder, type Frame } from '../../../src/backup/format/frames.ts';
 import { readSegment } from '../../../src/backup/format/segment.ts';
+import { fuzzTest } from '../../fuzz.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
-import { createChance, type RandomStream } from '../../sim/prng.ts';
+import type { RandomStream } from '../../sim/prng.ts';
 import { sampleArchive, sampleRevisions, sampleWriter } from '../sample-log.ts';
-
-const SEED = Number(process.env['SEED'] ?? 1);
-const RUNS = Number(process.env['RUNS'] ?? 4000);
-const again = `SEED=${SEED} RUNS=${RUNS} npx vitest run --project unit segment-fuzz`;
 
 /*
  * A buggy writer can produce frames that have a correct hash but invalid content. These tests compute the hashes after
  * corrupting the data, in order to exercise the checks that follow hash verification.
  */
 
-test(
-  `a segment is decoded, or rejected with a clear error, whatever its frames contain (${RUNS} times)`,
+fuzzTest(
+  'a segment is decoded, or rejected with a clear error, whatever its frames contain',
+  { read: 0.01, corrupt: 0.01 },
   async () => {
-    const random = createChance(SEED).stream('segments');
     const bases = await sampleSegments();
-    const outcomes = new Map<string, number>();
-    for (let run = 1; run <= RUNS; run += 1) {
+    return async (random, reach) => {
       const frames = alteredFrames(random.pick(bases), random);
-      const outcome = await readAll(encoded(frames, random.chance(0.5)), random).catch(refusal(run));
-      outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
-    }
-    console.log([...outcomes].map(([outcome, count]) => `${outcome} ${count}`).join(', '));
-    for (const outcome of ['read', 'corrupt']) {
-      expect(outcomes.get(outcome), outcome).toBeGreaterThan(RUNS / 100);
-    }
+      reach(await readAll(encoded(frames, random.chance(0.5)), random).catch(refusal));
+    };
   },
-  20_000 + RUNS * 5,
 );
 
-test(
-  `a document is decoded, or rejected with a clear error, whatever it contains (${RUNS} times)`,
-  async () => {
-    const random = createChance(SEED).stream('documents');
-    const outcomes = new Map<string, number>();
-    for (let run = 1; run <= RUNS; run += 1) {
-      const { schema, document } = random.pick(DOCUMENTS);
-      const bytes = alteredDocument(document, random);
-      const outcome = await Promise.resolve()
-        .then(() => {
-          decodeDocument(schema, 'document', bytes);
-          return 'read';
-        })
-        .catch(refusal(run));
-      outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
-    }
-    console.log([...outcomes].map(([outcome, count]) => `${outcome} ${count}`).join(', '));
-    for (const outcome of ['read', 'corrupt', 'unsupported']) {
-      expect(outcomes.get(outcome), outcome).toBeGreaterThan(RUNS / 500);
+fuzzTest(
+  'a document is decoded, or rejected with a clear error, whatever it contains',
+  { read: 0.002, corrupt: 0.002, unsupported: 0.002 },
+  () => (random, reach) => {
+    const { schema, document } = random.pick(DOCUMENTS);
+    const bytes = alteredDocument(document, random);
+    try {
+      decodeDocument(schema, 'document', bytes);
+      reach('read');
+    } catch (error) {
+      reach(refusal(error));
     }
   },
-  20_000 + RUNS * 5,
 );
 
-const refusal =
-  (run: number) =>
-  (error: unknown): string => {
-    if (error instanceof ArchiveError && error.message !== '') return error.code;
-    throw new Error(`run ${run}; again: ${again}`, { cause: error });
-  };
+function refusal(error: unknown): string {
+  if (error instanceof ArchiveError && error.message !== '') return error.code;
+  throw error;
+}
 
 interface Part {
   readonly kind: Frame['kind'];

@@ -6,12 +6,10 @@ import { segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { beginEpoch, createArchive, listEpochs, openArchive } from '../../../src/backup/log/archive.ts';
 import { findLogEnd } from '../../../src/backup/log/log-end.ts';
 import { readLog } from '../../../src/backup/log/log-reader.ts';
-import { timeOf } from '../../../src/backup/log/log-runs.ts';
 import { headerOf } from '../../../src/backup/log/log-segments.ts';
 import type { LogWriter } from '../../../src/backup/log/log-writer.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
-import { type Chance, createChance } from '../../sim/prng.ts';
 import { failingStore } from '../failing-store.ts';
 import {
   contentOf,
@@ -318,70 +316,7 @@ describe.for([
     await expect(log.writeGap({ from: '3', to: '4', reason: 'lost' })).rejects.toMatchObject({ code });
     expect(store.objects).toEqual(objects);
   });
-
-  test('nothing that was acknowledged is lost or altered, despite random failures and pauses', async () => {
-    const runs = 40;
-    const firstSeed = 1;
-    for (let seed = firstSeed; seed < firstSeed + runs; seed += 1) {
-      try {
-        await randomWriters(createChance(seed), grows);
-      } catch (error) {
-        throw new Error(`seed ${seed}, grows ${grows}`, { cause: error });
-      }
-    }
-  });
 });
-
-/** Runs writers of increasing generations against a flaky store. The older writers keep trying to write. */
-async function randomWriters(chance: Chance, grows: boolean): Promise<void> {
-  const random = chance.stream('log');
-  const roll = (below: number): number => Math.floor(random.next() * below);
-  const memory = createMemoryArchiveStore({ grows });
-  await sampleArchive(memory);
-  let failing = 0;
-  const store = failingStore(memory, () => random.next() < failing);
-  const place = await sampleArchive(store);
-  const writers: LogWriter[] = [];
-  let durable = 0n;
-  let generation = 0;
-  for (let step = 0; step < 60; step += 1) {
-    failing = roll(3) === 0 ? 0.3 : 0;
-    if (writers.length === 0 || roll(8) === 0) {
-      generation += 1;
-      const opened = await sampleWriter(place, generation, { segmentBytesMax: 600 + roll(20_000) }).catch(
-        tolerated,
-      );
-      if (opened !== null) {
-        expect(opened.position.lastRevision).toBeGreaterThanOrEqual(durable);
-        writers.push(opened);
-      }
-    } else {
-      const at = roll(3) === 0 ? roll(writers.length) : writers.length - 1;
-      const log = writers[at];
-      if (log === undefined) continue;
-      const from = log.position.lastRevision + 1n;
-      const to = from + BigInt(roll(6));
-      const done = await write(log, from, to).then(() => true, tolerated);
-      if (done !== null && to > durable) durable = to;
-    }
-  }
-  failing = 0;
-  const { revisions } = await contentOf(place);
-  expect(BigInt(revisions.length)).toBeGreaterThanOrEqual(durable);
-  expect(shown(revisions)).toEqual(shown(sampleRevisions(1n, BigInt(revisions.length))));
-  const end = await findLogEnd(place.archive, place.epoch, never);
-  expect(end.position.lastRevision).toBe(BigInt(revisions.length));
-  for (const { revision } of revisions) {
-    const atMs = await timeOf(place.archive, place.epoch, { revision, end: end.position, signal: never });
-    expect(atMs, `the time of revision ${revision}`).toBeLessThanOrEqual(Number(revision));
-  }
-}
-
-function tolerated(error: unknown): null {
-  if (error instanceof ArchiveStoreError) return null;
-  if (error instanceof ArchiveError && error.code === 'fenced') return null;
-  throw error;
-}
 
 test('a growing segment is valid up to where a crash truncated it', async () => {
   const store = createMemoryArchiveStore();

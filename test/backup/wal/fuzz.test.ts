@@ -1,44 +1,36 @@
-import { expect, it } from 'vitest';
 import type { Wal } from '../../../src/backup/wal/reader.ts';
-import { createChance, type RandomStream } from '../../sim/prng.ts';
+import { fuzzTest } from '../../fuzz.ts';
+import type { RandomStream } from '../../sim/prng.ts';
 import { frameOffsets, RECORDED_LOGS, read, recordedLog, type Segments, writeLog } from './sample-logs.ts';
 
-const SEED = Number(process.env['SEED'] ?? 1);
-/** `npm run test:recovery` runs a million iterations. */
-const RUNS = Number(process.env['RUNS'] ?? 4000);
 const SCRIPT = 'e1.1 e1.2 c1.1 e1.3 | c1.1 e2.2 c2.2 s2.2 e2.3 | c2.2 s3.9 c3.9 e3.10 e3.11 c3.10';
 
-it(
-  `reads a prefix of an altered log, and reports any loss but a torn end (${RUNS} times)`,
+fuzzTest(
+  'reads a prefix of an altered log, and reports any loss but a torn end',
+  { complete: 0.01, torn: 0.01, damaged: 0.01 },
   async () => {
-    console.log(`seed ${SEED}; again: SEED=${SEED} RUNS=${RUNS} npx vitest run --project unit wal/fuzz`);
-    const random = createChance(SEED).stream('alterations');
     const logs = [
       ...RECORDED_LOGS.map(recordedLog),
       writeLog(SCRIPT),
       writeLog(SCRIPT, Buffer.alloc(200, 7)),
     ];
     const bases = await Promise.all(logs.map(async (log) => ({ log, prefixes: await prefixesOf(log) })));
-    const outcomes = { complete: 0, torn: 0, damaged: 0 };
-    for (let run = 1; run <= RUNS; run += 1) {
+    return async (random, reach) => {
       const { log, prefixes } = random.pick(bases);
       const [name, original] = random.pick([...log]);
       const bytes = altered(original, random);
       const wal = await read(new Map(log).set(name, bytes));
       const lost = prefixes.get(stateOf(wal));
-      if (lost === undefined) throw new Error(`run ${run}: ${stateOf(wal)} was never written`);
-      if (wal.damage !== null) outcomes.damaged += 1;
-      else if (lost === null) outcomes.complete += 1;
+      if (lost === undefined) throw new Error(`${stateOf(wal)} was never written`);
+      if (wal.damage !== null) reach('damaged');
+      else if (lost === null) reach('complete');
       else {
         const isAtEnd = name === [...log.keys()].at(-1) && !hasIntactFrame(original, bytes, lost);
-        if (!isAtEnd) throw new Error(`run ${run}: records were dropped silently`);
-        outcomes.torn += 1;
+        if (!isAtEnd) throw new Error('records were dropped silently');
+        reach('torn');
       }
-    }
-    console.log(outcomes);
-    for (const count of Object.values(outcomes)) expect(count).toBeGreaterThan(RUNS / 100);
+    };
   },
-  60_000 + RUNS * 2,
 );
 
 function stateOf({ owner, log, entries }: Wal): string {

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { describe, expect, test } from 'vitest';
+import { describe, expect } from 'vitest';
 import { openBackend } from '../../src/backup/backend/backend.ts';
 import { hashKv } from '../../src/backup/backend/hash-kv.ts';
 import { checkedDatabase } from '../../src/backup/backend/snapshot-file.ts';
@@ -13,16 +13,16 @@ import { restoreBySplice } from '../../src/backup/restore/splice-restore.ts';
 import { ArchiveStoreError } from '../../src/backup/store/store-port.ts';
 import { surveyArchive } from '../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../src/backup/upkeep/verify.ts';
+import { fuzzTest } from '../fuzz.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../sim/memory-archive-store.ts';
-import { createChance, type RandomStream } from '../sim/prng.ts';
-import { clock } from '../wait.ts';
+import type { RandomStream } from '../sim/prng.ts';
+import { createVirtualClock } from '../sim/virtual-clock.ts';
 import { createFakeMember } from './fake-member.ts';
 import { createMemoryWorkDirectory } from './memory-work-directory.ts';
 import { contentOf, never, sampleArchive, sampleRevisions, sampleWriter, shown } from './sample-log.ts';
 
-const SEED = Number(process.env['SEED'] ?? 1);
-/** With at least this many runs, the test also checks that every kind of outcome occurred. */
-const MANY_RUNS = 300;
+/** Time stands still, so that a seed always alters the same bytes. */
+const clock = createVirtualClock();
 
 /** The result of reading a part of an archive. */
 interface Reading {
@@ -30,47 +30,29 @@ interface Reading {
   readonly value: unknown;
 }
 
-/**
- * Tests that reading a corrupted archive returns the original data, returns a prefix and reports it, or rejects.
- * @param project the vitest project name to print in the reproduction command
- */
-export function testAlteredArchive(project: string, runs: number): void {
-  describe.for([
-    ['with append support', true],
-    ['without append support', false],
-  ] as const)('an altered archive in a store %s', ([, grows]) => {
-    test(
-      `never returns altered bytes (${runs} alterations)`,
-      async () => {
-        const store = createMemoryArchiveStore({ grows });
-        await fill(store);
-        const whole = new Map(store.objects);
-        const written = await readAll(store);
-        const verified = await verifyArchive(await opened(store), { signal: never });
-        expect(verified.problems).toEqual([]);
-        const random = createChance(SEED).stream(`alterations ${grows}`);
-        const outcomes = { same: 0, shorter: 0, refused: 0 };
-        for (let run = 1; run <= runs; run += 1) {
-          store.objects.clear();
-          for (const [key, bytes] of whole) store.objects.set(key, bytes);
-          const what = alter(store, random);
-          try {
-            const outcome = await compare(store, written, verified);
-            outcomes[outcome] += 1;
-          } catch (error) {
-            const again = `SEED=${SEED} RUNS=${run} npx vitest run --project ${project} altered-archive`;
-            throw new Error(`${what}; again: ${again}`, { cause: error });
-          }
-        }
-        console.log(`of ${runs} alterations: ${JSON.stringify(outcomes)}`);
-        if (runs < MANY_RUNS) return;
-        expect(outcomes.refused).toBeGreaterThan(runs / 4);
-        expect(outcomes.shorter).toBeGreaterThan(runs / 100);
-      },
-      20_000 + runs * 500,
-    );
+describe.for([
+  ['with append support', true],
+  ['without append support', false],
+] as const)('an altered archive in a store %s', ([, grows]) => {
+  fuzzTest('is read unchanged, read in part, or refused', { refused: 0.25, shorter: 0.01 }, async () => {
+    const store = createMemoryArchiveStore({ grows });
+    await fill(store);
+    const whole = new Map(store.objects);
+    const written = await readAll(store);
+    const verified = await verifyArchive(await opened(store), { signal: never });
+    expect(verified.problems).toEqual([]);
+    return async (random, reach) => {
+      store.objects.clear();
+      for (const [key, bytes] of whole) store.objects.set(key, bytes);
+      const what = alter(store, random);
+      try {
+        reach(await compare(store, written, verified));
+      } catch (error) {
+        throw new Error(what, { cause: error });
+      }
+    };
   });
-}
+});
 
 /** Writes two full backups and a log with several segments, writers and a gap. Kept small so every byte is hit. */
 async function fill(store: MemoryArchiveStore): Promise<void> {
@@ -79,7 +61,7 @@ async function fill(store: MemoryArchiveStore): Promise<void> {
   for (const generation of [1, 2]) {
     // The log starts at the first full backup. The second full backup contains all revisions.
     member.write(generation === 1 ? 4 : 36);
-    const log = await sampleWriter(place, generation, { segmentBytesMax: 1_500 });
+    const log = await sampleWriter(place, generation, { segmentBytesMax: 1_500, clock });
     const from = log.position.lastRevision + 1n;
     for (const start of [from, from + 5n, from + 10n]) {
       await log.write({
@@ -240,7 +222,9 @@ interface EndReading {
 
 /** Applies one random corruption and returns a description of it. */
 function alter({ objects }: MemoryArchiveStore, random: RandomStream): string {
-  const key = random.pick([...objects.keys()]);
+  const segments = [...objects.keys()].filter((each) => each.includes('/log/')).toSorted();
+  // Favour the last segment, because damage there can look like a log that simply ends earlier.
+  const key = random.pick(random.chance(0.15) ? segments.slice(-1) : [...objects.keys()]);
   const bytes = Buffer.from(objects.get(key) ?? '');
   const at = random.integer(0, bytes.byteLength - 1);
   const other = random.integer(0, bytes.byteLength - 1);

@@ -1,63 +1,37 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect } from 'vitest';
 import { ArchiveError } from '../../../src/backup/errors.ts';
 import type { Batch } from '../../../src/backup/format/batch.ts';
 import { readEvent } from '../../../src/backup/format/events.ts';
 import { ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
 import { encodeFields } from '../../../src/etcd/protobuf.ts';
+import { fuzzTest } from '../../fuzz.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
-import { type Chance, createChance } from '../../sim/prng.ts';
+import type { RandomStream } from '../../sim/prng.ts';
 import { interleave } from '../interleave.ts';
 import { contentOf, sampleArchive, sampleWriter } from '../sample-log.ts';
 
-const SEED = Number(process.env['SEED'] ?? 1);
-/** With at least this many runs, the test also checks that the runs exercised enough cases. */
-const MANY_RUNS = 100;
 const STEPS = 300;
 const AT_ONCE_MAX = 4;
 
-/**
- * Tests archivers of different generations that share a store. Each archiver may pause, fail or crash at any point.
- * @param project the vitest project name to print in the reproduction command
- */
-export function testArchiversAtOnce(project: string, runs: number): void {
-  describe.for([
-    ['with append support', true],
-    ['without append support', false],
-  ] as const)('concurrent archivers with a store %s', ([, grows]) => {
-    test(
-      `write one log, with everything that was acknowledged (${runs} runs)`,
-      async () => {
-        const total = { durable: 0, fenced: 0, read: 0 };
-        for (let seed = SEED; seed < SEED + runs; seed += 1) {
-          try {
-            const counts = await randomRun(createChance(seed), grows);
-            total.durable += counts.durable;
-            total.fenced += counts.fenced;
-            total.read += counts.read;
-          } catch (error) {
-            const again = `SEED=${seed} RUNS=1 npx vitest run --project ${project} archivers-at-once`;
-            throw new Error(`seed ${seed}, grows ${grows}; again: ${again}`, { cause: error });
-          }
-        }
-        if (runs < MANY_RUNS) return;
-        expect(total.durable).toBeGreaterThan(runs * 10);
-        expect(total.fenced).toBeGreaterThan(runs / 2);
-        expect(total.read).toBeGreaterThan(runs / 2);
-      },
-      20_000 + runs * 500,
-    );
-  });
-}
+describe.for([
+  ['with append support', true],
+  ['without append support', false],
+] as const)('concurrent archivers with a store %s', ([, grows]) => {
+  fuzzTest(
+    'write one log, with everything that was acknowledged',
+    { durable: 10, fenced: 0.5, read: 0.5 },
+    () => async (random, reach) => await randomRun(random, reach, grows),
+  );
+});
 
-async function randomRun(chance: Chance, grows: boolean) {
-  const random = chance.stream('interleaving');
+/** Runs archivers of different generations that share a store. Each may pause, fail or crash at any point. */
+async function randomRun(random: RandomStream, reach: (name: string) => void, grows: boolean): Promise<void> {
   const memory = createMemoryArchiveStore({ grows });
   const place = await sampleArchive(memory);
   const run = interleave(memory, random);
   /** Maps each revision to the writer that acknowledged it. */
   const writerOf = new Map<bigint, string>();
   const living = new Set<string>();
-  const counts = { durable: 0, fenced: 0, read: 0 };
   const faults: unknown[] = [];
   let [started, generation] = [0, 0];
 
@@ -73,7 +47,7 @@ async function randomRun(chance: Chance, grows: boolean) {
         const other = writerOf.get(revision);
         if (other !== undefined) throw new Error(`${actor} acknowledged ${revision}, as ${other} had before`);
         writerOf.set(revision, actor);
-        counts.durable += 1;
+        reach('durable');
       }
       if (random.chance(0.05)) await persist(async () => await log.close());
     }
@@ -81,13 +55,13 @@ async function randomRun(chance: Chance, grows: boolean) {
   const look = async (actor: string): Promise<void> => {
     const acknowledged = [...writerOf];
     await assertAcknowledged(seenBy(actor), acknowledged);
-    counts.read += 1;
+    reach('read');
   };
   const begin = (actor: string, work: Promise<void>): void => {
     living.add(actor);
     work
       .catch((error: unknown) => {
-        if (error instanceof ArchiveError && error.code === 'fenced') counts.fenced += 1;
+        if (error instanceof ArchiveError && error.code === 'fenced') reach('fenced');
         else if (!(error instanceof ArchiveStoreError)) faults.push(error);
       })
       .finally(() => living.delete(actor));
@@ -114,7 +88,6 @@ async function randomRun(chance: Chance, grows: boolean) {
     if (faults.length > 0) throw faults[0];
   }
   await assertAcknowledged(place, [...writerOf]);
-  return counts;
 }
 
 /** Retries as an archiver does. */
