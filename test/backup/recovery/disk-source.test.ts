@@ -57,7 +57,7 @@ test('the archive’s later revisions are added to the disk, and the hash proves
 
 test('the structure and the hash of a disk are checked in one pass', async () => {
   const disk = await at(20_000);
-  await model.log(puts(11, 20_000), await hashOf(disk));
+  await model.log(puts(11, 20_000), await hashOf(disk), 1_000);
   const readBytes = new Map<string, number>();
   const built = await build(disk, { onProgress: ({ step, doneBytes }) => readBytes.set(step, doneBytes) });
   expect(built.provenRevision).toBe('20000');

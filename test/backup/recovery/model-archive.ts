@@ -87,19 +87,21 @@ export class ModelArchive {
   }
 
   /** Adds a segment, optionally with the hash of its last revision, and returns its key. */
-  async log(records: readonly ModelRecord[], hash?: number): Promise<string> {
+  async log(records: readonly ModelRecord[], hash?: number, revisionsPerBatch = 1): Promise<string> {
     this.#generation += 1;
     const writer = await sampleWriter(this, this.#generation, { segmentBytesMax: 1e9 });
-    for (const events of eventsOf(records)) {
-      const [from, to] = [this.#lastRevision + 1n, events.revision - 1n];
+    const batches = Map.groupBy(eventsOf(records), (_, at) => Math.floor(at / revisionsPerBatch));
+    for (const revisions of batches.values()) {
+      const [first = 0n, last = 0n] = [revisions[0]?.revision, revisions.at(-1)?.revision];
+      const [from, to] = [this.#lastRevision + 1n, first - 1n];
       if (from <= to)
         await writer.writeGap({
           reason: from === 1n ? 'begin' : 'compacted',
           from: String(from),
           to: String(to),
         });
-      await writer.write({ atMs: Number(events.revision), leases: [], revisions: [events] });
-      this.#lastRevision = events.revision;
+      await writer.write({ atMs: Number(last), leases: [], revisions });
+      this.#lastRevision = last;
     }
     const proof = { revision: String(this.#lastRevision), compactRevision: '0', etcdVersion: '3.6.17' };
     if (hash !== undefined) await writer.writeProof({ ...proof, hash, memberId: 'f', atMs: 1 });
