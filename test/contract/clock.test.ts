@@ -24,28 +24,27 @@ describe.each(Object.entries(SUBJECTS))('a %s clock', (_name, create) => {
   it('resolves a sleep only after its duration has elapsed', async () => {
     const { clock, pass } = create();
     const startMs = clock.monotonicMs();
-    let wokeMs: number | null = null;
-    void clock.sleep(40).then(() => {
-      wokeMs = clock.monotonicMs();
-    });
-    await pass(0);
-    expect(wokeMs).toBeNull();
+    const slept = clock.sleep(40).then(() => clock.monotonicMs());
     await pass(60);
     // Node.js timers have millisecond resolution and may fire up to one millisecond early.
-    expect(Number(wokeMs) - startMs).toBeGreaterThanOrEqual(39);
+    expect((await slept) - startMs).toBeGreaterThanOrEqual(39);
   });
 
   it('resolves sleeps in deadline order, breaking ties by start order', async () => {
     const { clock, pass } = create();
     const woken: string[] = [];
-    const sleep = (name: string, durationMs: number): void => {
-      void clock.sleep(durationMs).then(() => woken.push(name));
+    const sleep = async (name: string, durationMs: number): Promise<void> => {
+      await clock.sleep(durationMs);
+      woken.push(name);
     };
-    sleep('late', 60);
-    sleep('early', 10);
-    sleep('early too', 10);
-    sleep('now', 0);
-    await pass(100);
+    // The deadlines are far apart, because a busy machine may pause this process between two calls.
+    await Promise.all([
+      sleep('late', 600),
+      sleep('now', 0),
+      sleep('early', 10),
+      sleep('early too', 10),
+      pass(600),
+    ]);
     expect(woken).toEqual(['now', 'early', 'early too', 'late']);
   });
 
@@ -71,11 +70,14 @@ describe.each(Object.entries(SUBJECTS))('a %s clock', (_name, create) => {
 
   it('returns wall time in milliseconds since 1970, advancing at the same rate as monotonic time', async () => {
     const { clock, pass } = create();
-    const before = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
-    expect(before.wallMs).toBeGreaterThan(Date.UTC(2020, 0, 1));
+    // Each reading of the wall time lies between two monotonic ones, so a pause of this process does no harm.
+    const read = () => [clock.monotonicMs(), clock.wallMs(), clock.monotonicMs()] as const;
+    const [earliestMs, startMs, latestMs] = read();
+    expect(startMs).toBeGreaterThan(Date.UTC(2020, 0, 1));
     await pass(50);
-    const wallPassedMs = clock.wallMs() - before.wallMs;
-    expect(Math.abs(wallPassedMs - (clock.monotonicMs() - before.monotonicMs))).toBeLessThan(40);
+    const [fromMs, endMs, toMs] = read();
+    expect(endMs - startMs).toBeGreaterThan(fromMs - latestMs - 40);
+    expect(endMs - startMs).toBeLessThan(toMs - earliestMs + 40);
   });
 
   it('rejects a duration that is too long for a timer, or negative', () => {

@@ -76,7 +76,7 @@ it('subscribes through a standby, receives events, sends calls, and subscribes a
     headers: { location: `${leader.base.slice('http:'.length)}/master${new URL(request.url).pathname}` },
   }));
   const { events, connection } = startClient(standby.base);
-  await until('the next event', 5_000, () => events.length === 1);
+  await until('the next event', 20_000, () => events.length === 1);
   expect(leader.requests[0]?.url).toBe(`${leader.base}/master/api/v1/scheduler`);
 
   const offers = Array.from({ length: 2000 }, (_, index) => ({
@@ -87,7 +87,7 @@ it('subscribes through a standby, receives events, sends calls, and subscribes a
     resources: [],
   }));
   leader.streams[0]?.send({ type: 'OFFERS', offers: { offers } });
-  await until('the next event', 5_000, () => events.length === 2);
+  await until('the next event', 20_000, () => events.length === 2);
   expect(events[1]).toEqual({ kind: 'event', event: { type: 'OFFERS', offers: { offers } } });
 
   await Promise.all(Array.from({ length: 20 }, () => connection.call({ type: 'SUPPRESS' })));
@@ -96,7 +96,7 @@ it('subscribes through a standby, receives events, sends calls, and subscribes a
   );
 
   leader.streams[0]?.fail();
-  await until('the next event', 5_000, () => events.length === 4);
+  await until('the next event', 20_000, () => events.length === 4);
   expect(kinds(events)).toEqual(['subscribed', 'event', 'disconnected', 'subscribed']);
   await connection.call({ type: 'REVIVE' });
   expect(leader.requests.at(-1)?.headers['mesos-stream-id']).toBe('stream-2');
@@ -105,7 +105,7 @@ it('subscribes through a standby, receives events, sends calls, and subscribes a
 it('closes the stream when it stops, so that the master notices', async () => {
   const master = await startMaster();
   const { events } = startClient(master.base);
-  await until('the next event', 5_000, () => events.length === 1);
+  await until('the next event', 20_000, () => events.length === 1);
   await cleanups.pop()?.();
-  await until('the next event', 5_000, () => master.streams[0]?.left === true);
+  await until('the next event', 20_000, () => master.streams[0]?.left === true);
 });

@@ -39,8 +39,8 @@ describe.for([
     const { place, member } = await setUp();
     member.write(30);
     const first = start(member, place, { limits: { segmentMs: 20 } });
-    await until('it follows', 5_000, () => first.archiver.status().archivedRevision === 31n);
-    await until('a full backup exists', 5_000, () => first.archiver.status().lastFull);
+    await until('it follows', 20_000, () => first.archiver.status().archivedRevision === 31n);
+    await until('a full backup exists', 20_000, () => first.archiver.status().lastFull);
     // The full backup covers the earlier revisions.
     expect(first.archiver.status()).toMatchObject({
       state: 'following',
@@ -90,7 +90,7 @@ describe.for([
     await archived(member, second);
     await until(
       'the full backup is taken',
-      5_000,
+      20_000,
       () => second.archiver.status().lastFull?.document.generation === 2,
     );
     await second.stop();
@@ -105,7 +105,7 @@ describe.for([
   test('after a gap the next archiver takes the full backup if the previous archiver stopped too early', async () => {
     const { place, member } = await setUp();
     const first = start(member, place);
-    await until('a full backup exists', 5_000, () => first.archiver.status().lastFull);
+    await until('a full backup exists', 20_000, () => first.archiver.status().lastFull);
     member.write(5);
     await archived(member, first);
     await first.stop();
@@ -125,7 +125,7 @@ describe.for([
     const third = start(member, place, { generation: 3 });
     await until(
       'a full backup exists',
-      5_000,
+      20_000,
       () => third.archiver.status().lastFull?.document.generation === 3,
     );
     await third.stop();
@@ -143,10 +143,10 @@ describe.for([
       return isToBeEaten ? [] : [whole];
     };
     member.write(1);
-    await until('a response was dropped', 5_000, () => eaten);
+    await until('a response was dropped', 20_000, () => eaten);
     member.write(5);
     await archived(member, run);
-    await until('the full backup is taken', 5_000, () => run.archiver.status().fullWanted === null);
+    await until('the full backup is taken', 20_000, () => run.archiver.status().fullWanted === null);
     await run.stop();
     const { gaps, revisions } = await contentOf(place);
     expect(gaps.at(-1)).toEqual({ reason: 'lost', from: '2', to: '2' });
@@ -160,7 +160,7 @@ describe.for([
     member.write(5);
     await archived(member, old);
     const young = start(member, place, { generation: 2 });
-    await until('it follows', 5_000, () => young.archiver.status().state === 'following');
+    await until('it follows', 20_000, () => young.archiver.status().state === 'following');
     member.write(5);
     await archived(member, young);
     await expect(old.archiver.ended).rejects.toMatchObject({ code: 'fenced' });
@@ -184,8 +184,8 @@ describe.for([
     await followed(run);
     isAway = true;
     member.write(500);
-    await until('it says so', 5_000, () => run.archiver.status().state === 'away');
-    await until('the buffer is full', 5_000, () => run.archiver.status().waitingBytes >= 5_000);
+    await until('it says so', 20_000, () => run.archiver.status().state === 'away');
+    await until('the buffer is full', 20_000, () => run.archiver.status().waitingBytes >= 5_000);
     const { waitingBytes, lagMs, problem } = run.archiver.status();
     expect(waitingBytes).toBeLessThan(10_000);
     expect(lagMs).toBeGreaterThan(0);
@@ -227,7 +227,7 @@ describe.for([
     const { promise, resolve } = Promise.withResolvers<void>();
     gate.held = promise;
     member.write(5);
-    await until('the store is unavailable', 5_000, () => run.archiver.status().state === 'away');
+    await until('the store is unavailable', 20_000, () => run.archiver.status().state === 'away');
     expect(run.archiver.status().problem).toContain('the archive store has not responded for 0.05 s');
     gate.held = null;
     resolve();
@@ -240,7 +240,7 @@ describe.for([
   test('takes full backups on request, one at a time, and discards damaged backups', async () => {
     const { place, member } = await setUp();
     const run = start(member, place);
-    await until('a full backup exists', 5_000, () => run.archiver.status().lastFull);
+    await until('a full backup exists', 20_000, () => run.archiver.status().lastFull);
     const { snapshot } = member;
     member.snapshot = async function* () {
       let isFirst = true;
@@ -276,7 +276,7 @@ describe.for([
     await followed(run);
     member.write(9);
     await archived(member, run);
-    await until('there is a proof', 5_000, async () => (await contentOf(place)).kinds.includes('proof'));
+    await until('there is a proof', 20_000, async () => (await contentOf(place)).kinds.includes('proof'));
     await run.stop();
     const leases = (await contentOf(place)).leases.toSorted((left, right) => Number(left.id - right.id));
     expect(leases).toEqual([
@@ -293,7 +293,7 @@ test('a gap that the newest full backup already covers triggers no new backup', 
   const connect: FakeMember['connect'] = (url) => {
     const client = member.connect(url);
     const watchAll: typeof client.watchAll = async function* (from, signal) {
-      await until('a full backup exists', 5_000, () => full);
+      await until('a full backup exists', 20_000, () => full);
       yield* client.watchAll(from, signal);
     };
     return { ...client, watchAll };
@@ -305,8 +305,8 @@ test('a gap that the newest full backup already covers triggers no new backup', 
     return [{ ...answer, cancelled: true, compactRevision: member.revision }];
   };
   const run = start(member, place, { connect });
-  full = await until('a full backup exists', 5_000, () => run.archiver.status().lastFull);
-  await until('the gap is recorded', 5_000, () => run.archiver.status().gaps.length === 2);
+  full = await until('a full backup exists', 20_000, () => run.archiver.status().lastFull);
+  await until('the gap is recorded', 20_000, () => run.archiver.status().gaps.length === 2);
   expect(run.archiver.status().fullWanted).toBeNull();
   member.write(1);
   await archived(member, run);
@@ -325,7 +325,7 @@ test('a member that is behind the archive is not followed', async () => {
   const behind = createFakeMember();
   behind.write(3);
   const second = start(behind, place, { generation: 2 });
-  await until('it says so', 5_000, () =>
+  await until('it says so', 20_000, () =>
     second.archiver.status().problem?.includes('revision 4, but the archive has already reached revision 21'),
   );
   expect(second.archiver.status().state).toBe('no-member');

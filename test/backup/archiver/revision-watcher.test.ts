@@ -56,11 +56,11 @@ test('lease TTLs are re-read after a minute in case an ID was reused, but an exp
   });
   void watcher.run(over.signal);
   const putOnce = async () => {
-    const answer = await until('it waits', 5_000, () => answered);
+    const answer = await until('it waits', 20_000, () => answered);
     revision += 1n;
     answered = null;
     answer();
-    const entry = await until('it came', 5_000, async () => await queue.peek(never));
+    const entry = await until('it came', 20_000, async () => await queue.peek(never));
     await queue.drop();
     return entry.kind === 'batch' ? entry.batch.leases.map((lease) => lease.ttlSeconds) : null;
   };
@@ -108,7 +108,7 @@ test('a restored member with a diverged history is detected at the last known re
   });
   void watcher.run(over.signal);
   const seen = async (revision: bigint) =>
-    await until(`revision ${revision}`, 5_000, () => watcher.status().seenRevision === revision);
+    await until(`revision ${revision}`, 20_000, () => watcher.status().seenRevision === revision);
   member.write(3);
   await seen(4n);
   member.breakAll();

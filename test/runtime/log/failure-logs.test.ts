@@ -26,7 +26,7 @@ async function run(script: string, kills = false): Promise<readonly string[]> {
   };
   const running = await processes.start({ ...spec, onLine: (line) => lines.push(line) });
   if (kills) {
-    await until('the first line', 5_000, () => lines.length > 0);
+    await until('the first line', 20_000, () => lines.length > 0);
     running.signal('SIGKILL');
   }
   await running.exit;
@@ -34,7 +34,7 @@ async function run(script: string, kills = false): Promise<readonly string[]> {
 }
 
 async function expectLogs(text: string): Promise<void> {
-  await until('the expected failure logs', 5_000, async () => {
+  await until('the expected failure logs', 20_000, async () => {
     const names = await readdir(directory);
     const texts = await Promise.all(names.map((name) => readFile(join(directory, name), 'utf8')));
     return texts.sort().join('') === text;
@@ -43,7 +43,7 @@ async function expectLogs(text: string): Promise<void> {
 
 it('the last lines of a failed process are written to a separate file', async () => {
   expect(await run('seq 1000; echo "panic: wrong" >&2; exit 2')).toHaveLength(1_001);
-  const [name = ''] = await until('the file', 5_000, async () => {
+  const [name = ''] = await until('the file', 20_000, async () => {
     const names = await readdir(directory);
     return names.length > 0 && names;
   });

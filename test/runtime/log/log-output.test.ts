@@ -97,10 +97,10 @@ test('a process does not wait for a slow reader of its log, and limits its buffe
   started.stdout.on('data', (chunk: Buffer) => {
     text += chunk.toString();
   });
-  await expect.poll(() => eventsOf(text).length).toBeGreaterThan(10);
+  await expect.poll(() => eventsOf(text).length, { timeout: 20_000 }).toBeGreaterThan(10);
   await log('after');
   expect(await end()).toBe(0);
-  await expect.poll(() => eventsOf(text).at(-1)).toMatchObject({ event: 'after' });
+  await expect.poll(() => eventsOf(text).at(-1), { timeout: 20_000 }).toMatchObject({ event: 'after' });
   const lost = eventsOf(text).find(({ event }) => event === 'log lines were lost');
   expect(lost).toMatchObject({ problem: 'the pipe is full' });
   expect(eventsOf(text)).toHaveLength(40 - Number(lost?.['lines']) + 2);

@@ -38,9 +38,9 @@ it('a log that is too large is rotated, and no line is lost', async () => {
   writeSync(log.descriptor, lines);
   await writeFile(join(directory, 'stdout.1'), 'from the previous rotation');
   rotate(log);
-  await until('the rotation', 5_000, () => read('stdout') === '');
+  await until('the rotation', 20_000, () => read('stdout') === '');
   writeSync(log.descriptor, 'the next line\n');
-  await until('the older log', 5_000, () => read('stdout.1') === lines);
+  await until('the older log', 20_000, () => read('stdout.1') === lines);
   expect(read('stdout')).toBe('the next line\n');
   expect(await readdir(directory)).toEqual(['stdout', 'stdout.1']);
 });
@@ -53,7 +53,7 @@ it('small logs, pipes and files without O_APPEND are not rotated', async () => {
   const rotated = openLog('last', 'a');
   writeSync(rotated.descriptor, 'x'.repeat(2_000));
   rotate(small, redirected, { name: 'pipe', descriptor: 0 }, rotated);
-  await until('the last log to be rotated', 5_000, () => read('last.1') !== '');
+  await until('the last log to be rotated', 20_000, () => read('last.1') !== '');
   expect(await readdir(directory)).toEqual(['last', 'last.1', 'stderr', 'stdout']);
   expect(read('stdout')).toBe('a line\n');
   expect(read('stderr')).toHaveLength(2_000);

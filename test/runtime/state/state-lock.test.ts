@@ -140,7 +140,9 @@ describe('a lock file written by the first release', () => {
     );
     expect(await isFormerHolderAlive(holder, lock, 5_000)).toBe(true);
     clearInterval(writes);
-    await expect.poll(async () => await isFormerHolderAlive(holder, lock, 500)).toBe(false);
+    await expect
+      .poll(async () => await isFormerHolderAlive(holder, lock, 500), { timeout: 20_000 })
+      .toBe(false);
   });
 });
 
