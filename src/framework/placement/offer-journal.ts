@@ -19,6 +19,13 @@ export interface OfferJournal {
   rejections(): Readonly<Record<string, number>>;
 }
 
+interface Entry {
+  readonly atMs: number;
+  readonly judged: EvaluatedOffer;
+  /** Built on first use and then kept, because every snapshot asks for it. */
+  explanation?: OfferExplanation;
+}
+
 interface Tally {
   readonly slot: string;
   readonly sinceMs: number;
@@ -29,7 +36,7 @@ interface Tally {
 }
 
 export function createOfferJournal(): OfferJournal {
-  const entries = new Map<string, { readonly atMs: number; readonly judged: EvaluatedOffer }>();
+  const entries = new Map<string, Entry>();
   const tallies = new Map<string, Tally>();
   const rejections: Record<string, number> = {};
 
@@ -74,7 +81,7 @@ export function createOfferJournal(): OfferJournal {
     explanations: (nowMs) =>
       [...entries.values()]
         .filter(({ atMs }) => nowMs - atMs <= OFFER_EXPLANATION_AGE_MS)
-        .map(({ atMs, judged }) => explanationOf(judged, atMs)),
+        .map((entry) => (entry.explanation ??= explanationOf(entry.judged, entry.atMs))),
     summaries: (nowMs) =>
       [...tallies.values()]
         .filter(({ lastMs }) => nowMs - lastMs <= OFFER_EXPLANATION_AGE_MS)

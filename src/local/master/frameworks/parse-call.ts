@@ -19,14 +19,17 @@ export type ParsedCall =
   /** A valid call that the local Mesos does not implement. The master responds with HTTP 501. */
   | { readonly kind: 'unsupported'; readonly what: string };
 
+const envelopeSchema = z.looseObject({ type: z.string().optional(), framework_id: value.optional() });
+const operationTypesSchema = z.looseObject({
+  accept: z.looseObject({ operations: z.array(z.looseObject({ type: z.string() })) }),
+});
+
 /**
  * Parses a scheduler call from a request body. Error messages use Mesos's wording.
  * @param principal the authenticated principal, or `null` if authentication is disabled
  */
 export function parseSchedulerCall(json: unknown, principal: string | null): ParsedCall {
-  const envelope = z
-    .looseObject({ type: z.string().optional(), framework_id: value.optional() })
-    .safeParse(json);
+  const envelope = envelopeSchema.safeParse(json);
   if (!envelope.success) return unconvertible(envelope.error);
   const { type } = envelope.data;
   const frameworkId = envelope.data.framework_id?.value;
@@ -88,9 +91,7 @@ export function differingPrincipal(authenticated: string, named: string): string
 }
 
 function unsupportedOperation(json: Record<string, unknown>): string | null {
-  const accept = z
-    .looseObject({ accept: z.looseObject({ operations: z.array(z.looseObject({ type: z.string() })) }) })
-    .safeParse(json);
+  const accept = operationTypesSchema.safeParse(json);
   if (!accept.success) return null;
   return accept.data.accept.operations.find(({ type }) => UNSUPPORTED_OPERATIONS.has(type))?.type ?? null;
 }
