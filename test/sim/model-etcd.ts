@@ -30,6 +30,7 @@ import { alarmsOf, exceedsQuota, hasAlarm, inUseOf } from './model-store.ts';
 import { createModelVersions, versionOfProgram } from './model-versions.ts';
 import type { RandomStream } from './prng.ts';
 import type { SimTls, TlsParty } from './sim-tls.ts';
+import type { VirtualClock } from './virtual-clock.ts';
 
 /**
  * Simulates all etcd instances of a run: processes that take etcd's real command line, data directories that outlive
@@ -112,7 +113,7 @@ export interface EtcdProcess {
 }
 
 export interface ModelEtcdOptions {
-  readonly clock: Clock;
+  readonly clock: Clock | VirtualClock;
   readonly random: RandomStream;
   readonly reachable: (fromHost: string, toHost: string) => boolean;
   readonly latencyMs: (fromHost: string, toHost: string) => number;
@@ -479,7 +480,9 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     const loopback = target.hostname === '127.0.0.1' || target.hostname === 'localhost';
     const host = loopback ? fromHost : target.hostname;
     const [scheme, port] = [schemeOf(url), portOf(url)];
-    const closed = new AbortController();
+    let isClosed = false;
+    /** Aborts the calls in progress. */
+    const aborts = new Set<() => void>();
 
     const rejectWithoutUser = ({ data }: RaftNode, when: RequiresUser): void => {
       if (!loopback || !data.store.authentication || (when === 'always' && requiresUser !== 'always')) return;
@@ -501,7 +504,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
       throw new EtcdError('unavailable', `${url}: connection refused`);
     };
 
-    /** This is a hot path, so each call uses just one timer, plus one listener per signal. */
+    /** This is a hot path, so each call uses just one timer, plus one listener. */
     const call = <T>(
       signal: AbortSignal,
       work: (node: RaftNode, caller: Caller) => Promise<T>,
@@ -509,7 +512,6 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     ): Promise<T> => {
       const caller: Caller = { hasLeft: false };
       const { promise, resolve, reject } = Promise.withResolvers<T>();
-      const timer = new AbortController();
       let process: EtcdProcess | null = null;
       const onAbort = () => reject(new EtcdError('aborted', `${url}: the call was aborted`));
       const onDisconnect = () => reject(new EtcdError('unavailable', `${url}: the connection broke`));
@@ -522,22 +524,21 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         while (rewriting.has(process.node.data)) await clock.sleep(10);
         return await work(process.node, caller);
       };
-      if (signal.aborted || closed.signal.aborted) {
+      if (signal.aborted || isClosed) {
         onAbort();
         return promise;
       }
       signal.addEventListener('abort', onAbort);
-      closed.signal.addEventListener('abort', onAbort);
-      void clock.sleep(callMs, timer.signal).then(() => {
-        if (timer.signal.aborted) return;
-        reject(new EtcdError('timeout', `${url}: no response within ${callMs} ms`));
-      });
+      aborts.add(onAbort);
+      const cancelTimeout = after(clock, callMs, () =>
+        reject(new EtcdError('timeout', `${url}: no response within ${callMs} ms`)),
+      );
       respond().then(resolve, reject);
       return promise.finally(() => {
         caller.hasLeft = true;
-        timer.abort(DONE);
+        cancelTimeout();
         signal.removeEventListener('abort', onAbort);
-        closed.signal.removeEventListener('abort', onAbort);
+        aborts.delete(onAbort);
         process?.onExit.delete(onDisconnect);
       });
     };
@@ -629,7 +630,10 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
         call(signal, async (node) => {
           await proposed(rejectLearner(node), { kind: 'delete', key });
         }),
-      close: () => closed.abort(),
+      close: () => {
+        isClosed = true;
+        for (const abort of aborts) abort();
+      },
     };
   };
 
@@ -861,4 +865,12 @@ function portsOf(commandLine: EtcdCommandLine): readonly number[] {
 
 function directoryKey(host: string, path: string): string {
   return `${host}:${path.replace(/\/+$/, '')}`;
+}
+
+/** {@link VirtualClock.after} for any clock. The comparisons with real etcd run the model in real time. */
+function after(clock: Clock | VirtualClock, durationMs: number, fire: () => void): () => void {
+  if ('after' in clock) return clock.after(durationMs, fire);
+  const timer = new AbortController();
+  void clock.sleep(durationMs, timer.signal).then(() => (timer.signal.aborted ? undefined : fire()));
+  return () => timer.abort(DONE);
 }

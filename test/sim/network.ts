@@ -65,9 +65,10 @@ export function createNetwork({ clock, random, latencyMs: base }: NetworkOptions
     for (const listener of [...listeners]) listener();
   };
   const severed = (left: string, right: string) =>
-    left !== right && (isolated.has(left) || isolated.has(right) || pairs.has(pairOf(left, right)));
+    left !== right &&
+    (isolated.has(left) || isolated.has(right) || (pairs.size > 0 && pairs.has(pairOf(left, right))));
   const reachable = (from: string, to: string) =>
-    from === to || !(severed(from, to) || mute.has(`${from}>${to}`));
+    from === to || !(severed(from, to) || (mute.size > 0 && mute.has(`${from}>${to}`)));
   const latencyMs = (from: string, to: string) => {
     if (from === to) return random.between(0.02, 0.2);
     const usual = base * random.between(1, 3);

@@ -93,11 +93,8 @@ function hash32(text: string): number {
 }
 
 function uuidOf(random: RandomStream): string {
-  const digits = Array.from({ length: 32 }, () => random.integer(0, 15).toString(16));
-  digits[12] = '4';
-  digits[16] = '89ab'[random.integer(0, 3)] as string;
-  const text = digits.join('');
-  return [text.slice(0, 8), text.slice(8, 12), text.slice(12, 16), text.slice(16, 20), text.slice(20)].join(
-    '-',
-  );
+  let text = '';
+  while (text.length < 32) text += '0123456789abcdef'[random.integer(0, 15)];
+  const variant = '89ab'[random.integer(0, 3)];
+  return `${text.slice(0, 8)}-${text.slice(8, 12)}-4${text.slice(13, 16)}-${variant}${text.slice(17, 20)}-${text.slice(20)}`;
 }

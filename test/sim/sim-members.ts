@@ -29,8 +29,7 @@ const CONNECT_MS = 5_000;
  */
 export function createSimMembers(options: SimMembersOptions): Members {
   const { clock, network, members, fromHost, understood = PROTOCOL_VERSION } = options;
-  const memberAt = (url: string): SimMember => {
-    const { hostname, port } = new URL(url);
+  const memberAt = (url: string, { hostname, port }: URL): SimMember => {
     for (const member of members) {
       const matchesUrl = member.host === hostname && String(member.launch.ports.supervisor) === port;
       if (matchesUrl && member.listening) return member;
@@ -43,7 +42,8 @@ export function createSimMembers(options: SimMembersOptions): Members {
     signal: AbortSignal,
     call: (member: SimMember) => Promise<T>,
   ): Promise<T> => {
-    const { hostname } = new URL(url);
+    const address = new URL(url);
+    const { hostname } = address;
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const connected = new Set<SimMember>();
     let isOver = false;
@@ -56,7 +56,7 @@ export function createSimMembers(options: SimMembersOptions): Members {
         await clock.sleep(CONNECT_MS, signal);
         throw new MembersError('unreachable', `${url}: no connection within ${CONNECT_MS} ms`);
       }
-      const member = memberAt(url);
+      const member = memberAt(url, address);
       if (!isOver) {
         connected.add(member);
         member.onExit.add(onDisconnect);

@@ -1,4 +1,4 @@
-import { assert } from '../../src/base/assert.ts';
+import { AssertionError, assert } from '../../src/base/assert.ts';
 import type { Clock } from '../../src/base/ports.ts';
 
 /**
@@ -8,6 +8,8 @@ import type { Clock } from '../../src/base/ports.ts';
 export interface VirtualClock extends Clock {
   /** The number of pending timers. */
   readonly pending: number;
+  /** Calls `fire` after `durationMs`. Returns a function that cancels the call, far cheaper than aborting a `sleep`. */
+  after(durationMs: number, fire: () => void): () => void;
   /** Runs everything that can run without time passing. */
   settle(): Promise<void>;
   /** Advances time by `durationMs` and fires all timers that become due, including newly created ones. */
@@ -36,7 +38,6 @@ const SLEEP_MS_MAX = 2 ** 31 - 1;
 
 interface Timer {
   readonly dueMs: number;
-  readonly sequence: number;
   readonly fire: () => void;
 }
 
@@ -44,12 +45,22 @@ export function createVirtualClock(options: VirtualClockOptions = {}): VirtualCl
   const settleTurns = options.settleTurns ?? 1;
   let wallOffsetMs = options.startMs ?? Date.UTC(2026, 0, 1);
   let nowMs = 0;
-  let sequence = 0;
   /** Sorted by descending due time, so the next timer to fire is at the end. */
   const timers: Timer[] = [];
 
   const settle = async (): Promise<void> => {
     for (let turn = 0; turn < settleTurns; turn += 1) await new Promise<void>((done) => setImmediate(done));
+  };
+
+  const after = (durationMs: number, fire: () => void): (() => void) => {
+    if (!(durationMs >= 0 && durationMs <= SLEEP_MS_MAX))
+      throw new AssertionError(`invalid sleep duration: ${durationMs} ms`);
+    const timer: Timer = { dueMs: nowMs + durationMs, fire };
+    insert(timers, timer);
+    return () => {
+      const index = timers.indexOf(timer);
+      if (index >= 0) timers.splice(index, 1);
+    };
   };
 
   /** Fires the next timer if it is due by `untilMs`. */
@@ -80,23 +91,21 @@ export function createVirtualClock(options: VirtualClockOptions = {}): VirtualCl
     jumpWall: (byMs) => {
       wallOffsetMs += byMs;
     },
+    after,
     sleep(durationMs, signal) {
-      assert(durationMs >= 0 && durationMs <= SLEEP_MS_MAX, `invalid sleep duration: ${durationMs} ms`);
       if (signal?.aborted === true) return Promise.resolve();
-      return new Promise((resolve) => {
-        const done = (): void => {
-          signal?.removeEventListener('abort', abort);
-          resolve();
-        };
-        const timer: Timer = { dueMs: nowMs + durationMs, sequence, fire: done };
-        const abort = (): void => {
-          timers.splice(timers.indexOf(timer), 1);
-          done();
-        };
-        sequence += 1;
-        insert(timers, timer);
-        signal?.addEventListener('abort', abort);
-      });
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const done = (): void => {
+        signal?.removeEventListener('abort', abort);
+        resolve();
+      };
+      const abort = (): void => {
+        cancel();
+        done();
+      };
+      const cancel = after(durationMs, done);
+      signal?.addEventListener('abort', abort);
+      return promise;
     },
     settle,
     async advance(durationMs) {
@@ -106,7 +115,9 @@ export function createVirtualClock(options: VirtualClockOptions = {}): VirtualCl
       nowMs = untilMs;
     },
     async step() {
-      await settle();
+      // Like `settle`, this lets the caller's promises run first, but it saves a turn of the event loop in every step.
+      // A tick that is requested from a microtask comes after all microtasks.
+      await new Promise<void>((done) => queueMicrotask(() => process.nextTick(done)));
       return await fireNext(Number.POSITIVE_INFINITY);
     },
     async runUntilIdle(limitMs = 3_600_000) {
