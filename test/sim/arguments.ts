@@ -10,6 +10,7 @@ export type SimCommand =
       readonly kind: 'one';
       readonly seed: number;
       readonly scenario: ScenarioName;
+      readonly fault: string | undefined;
       readonly storage: SimStorage;
       readonly mutant: string | null;
       /** Prints the story (the simulation's event log) during the run. */
@@ -41,6 +42,7 @@ npm run sim -- --mutants [--mutant NAME]... [--seeds N]   plant bugs: each must 
     --scenario NAME                      faults (default), disasters, or one fixed scenario such as forked-log
     --storage persistent|sandbox|mount   where members keep their data (persistent)
     --mutant NAME                        with --seed: plant this bug in the run
+    --fault NAME                         with --seed: inject only this fault
     --save-seeds                         with --mutants: save the seeds that detect them
     --jobs N                             number of processes (one per core)`;
 
@@ -72,10 +74,19 @@ export function parseSimArguments(args: readonly string[]): SimCommand {
       'save-seeds',
     ]);
     if (names.length > 1) throw new ArgumentsError('--seed takes only one --mutant');
-    const { story = false, trace = false } = given;
-    return { kind: 'one', seed, scenario, storage, mutant: names[0] ?? null, story: story || trace, trace };
+    const { story = false, trace = false, fault } = given;
+    return {
+      kind: 'one',
+      seed,
+      scenario,
+      fault,
+      storage,
+      mutant: names[0] ?? null,
+      story: story || trace,
+      trace,
+    };
   }
-  assertAbsent(given, 'requires --seed', ['story', 'trace']);
+  assertAbsent(given, 'requires --seed', ['story', 'trace', 'fault']);
   if (given.mutants === true || names.length > 0) {
     assertAbsent(given, 'cannot be combined with --mutants', [
       'from',
@@ -113,6 +124,7 @@ function parsed(args: readonly string[]) {
         story: { type: 'boolean' },
         trace: { type: 'boolean' },
         scenario: { type: 'string' },
+        fault: { type: 'string' },
         storage: { type: 'string' },
         'until-failure': { type: 'boolean' },
         mutants: { type: 'boolean' },

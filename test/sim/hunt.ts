@@ -2,7 +2,6 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Mutant } from './mutant.ts';
 import { MUTANTS } from './mutants.ts';
-import { missingFunctions } from './planting.ts';
 import type { RunSpec, SeedReport } from './report.ts';
 import { createSeedRunner, HANGS, type SeedRunner, SeedRunnerError } from './seed-runner.ts';
 
@@ -39,47 +38,42 @@ export interface Hunter {
 
 export function createHunter(): Hunter {
   const runners = new Set<SeedRunner>();
+  /** Processes are reused, because a new one takes longer to load and warm up than a run takes. */
+  const idle: SeedRunner[] = [];
   /** Control runs without a planted bug, cached by seed because one seed may expose several bugs. */
   const controls = new Map<string, Promise<SeedReport>>();
-  const withRunner = async <T>(mutant: string | null, use: (runner: SeedRunner) => Promise<T>) => {
-    const runner = createSeedRunner(mutant);
-    runners.add(runner);
-    try {
-      return await use(runner);
-    } finally {
-      runner.end();
-      runners.delete(runner);
+
+  const search = async (runner: SeedRunner, mutant: Mutant, seedsMax: number): Promise<Hunt> => {
+    const { name, scenario = 'faults', fault } = mutant;
+    let tried = 0;
+    let unclear = '';
+    for (const seed of seedsFor(mutant, seedsMax)) {
+      tried += 1;
+      const spec: RunSpec = { seed, scenario, fault, storage: 'persistent', mutant: name };
+      const report = await reportOrProblem(runner, spec);
+      if (typeof report === 'string') return missed(mutant, tried, report);
+      if (report.failure === null) continue;
+      if (report.failure.includes(HANGS) || IS_BROKEN.test(report.failure))
+        return missed(mutant, tried, `seed ${seed}: ${report.failure}`);
+      const key = `${scenario} ${fault} ${seed}`;
+      const control = controls.get(key) ?? runner.run({ ...spec, mutant: null });
+      controls.set(key, control);
+      const { failure } = await control;
+      if (failure === null) return { mutant, tried, seen: report, problem: null };
+      unclear = `; seed ${seed} also fails without the bug: ${failure}`;
     }
-  };
-  const withoutBug = (spec: RunSpec): Promise<SeedReport> => {
-    const key = `${spec.scenario} ${spec.seed}`;
-    const control = controls.get(key) ?? withRunner(null, (runner) => runner.run({ ...spec, mutant: null }));
-    controls.set(key, control);
-    return control;
+    return missed(mutant, tried, `not detected in ${tried} seeds${unclear}`);
   };
 
   return {
     hunt: async (mutant, seedsMax = DETECTION_SEEDS_MAX) => {
-      const problems = missingFunctions(mutant);
-      if (problems.length > 0) return missed(mutant, 0, `the bug cannot be planted: ${problems.join('; ')}`);
-      return await withRunner(mutant.name, async (runner) => {
-        let tried = 0;
-        let unclear = '';
-        for (const seed of seedsFor(mutant, seedsMax)) {
-          tried += 1;
-          const { name, scenario = 'faults' } = mutant;
-          const spec: RunSpec = { seed, scenario, storage: 'persistent', mutant: name };
-          const report = await reportOrProblem(runner, spec);
-          if (typeof report === 'string') return missed(mutant, tried, report);
-          if (report.failure === null) continue;
-          if (report.failure.includes(HANGS) || IS_BROKEN.test(report.failure))
-            return missed(mutant, tried, `seed ${seed}: ${report.failure}`);
-          const control = await withoutBug(spec);
-          if (control.failure === null) return { mutant, tried, seen: report, problem: null };
-          unclear = `; seed ${seed} also fails without the bug: ${control.failure}`;
-        }
-        return missed(mutant, tried, `not detected in ${tried} seeds${unclear}`);
-      });
+      const runner = idle.pop() ?? createSeedRunner();
+      runners.add(runner);
+      try {
+        return await search(runner, mutant, seedsMax);
+      } finally {
+        idle.push(runner);
+      }
     },
     end: () => {
       for (const runner of runners) runner.end();

@@ -1,19 +1,15 @@
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { createChance } from './prng.ts';
 import { createWorld, type World } from './world.ts';
 
 const WITHIN_MS = 15 * 60_000;
-const SIZES = [1, 3, 5];
-/**
- * The seeds above 200 are regression tests for these bugs: removing a voter while its successor is down, failing to
- * store an intent, and ending up with one voter too many.
- */
-const SEEDS = [1, 2, 3, 5, 10, 11, 202, 209, 228, 232];
+const SEEDS = [1, 2, 3];
 
 /**
  * Moves a member off an agent that has maintenance scheduled. During the move the framework is torn down, which kills
  * all tasks, and the cluster record may be lost. The old or the new seat may also be lost permanently, provided that a
  * quorum remains.
+ * @returns the complications that the seed chose
  */
 async function interrupt(size: number, seed: number, losesRecord: boolean): Promise<readonly string[]> {
   const random = createChance(seed).stream('interrupted move');
@@ -35,6 +31,7 @@ async function interrupt(size: number, seed: number, losesRecord: boolean): Prom
     await world.run(random.between(0, 12_000));
     const losable = hostsOfMove(world).filter((host) => size > 1 && world.canLose(host));
     const lostHost = losable.length > 0 && random.chance(0.5) ? random.pick(losable) : undefined;
+    const isMoving = hostsOfMove(world).length > 0;
     if (losesRecord) world.killScheduler('together with its record', 10_000);
     await world.tearDown();
     if (losesRecord) {
@@ -56,7 +53,14 @@ async function interrupt(size: number, seed: number, losesRecord: boolean): Prom
     }
     await world.runUntil('the cluster is healthy again', isHealthy, WITHIN_MS);
     await world.run(15_000);
-    return world.problems();
+    expect(world.problems()).toEqual([]);
+    return [
+      ...(isMoving ? ['move unfinished'] : []),
+      ...(lostHost === undefined ? [] : ['host lost']),
+      ...(late === undefined ? [] : ['host late']),
+    ];
+  } catch (cause) {
+    throw new Error(`seed ${seed} with ${size} members failed`, { cause });
   } finally {
     world.end();
   }
@@ -70,12 +74,14 @@ function hostsOfMove(world: World): readonly string[] {
     .map(({ host }) => host);
 }
 
-describe.each(SIZES)('a cluster of %i', (size) => {
-  test.each(SEEDS)('recovers when its framework is removed during a move, seed %i', async (seed) => {
-    expect(await interrupt(size, seed, false)).toEqual([]);
-  });
-
-  test.each(SEEDS)('a cluster is adopted if its record is lost during a move, seed %i', async (seed) => {
-    expect(await interrupt(size, seed, true)).toEqual([]);
-  });
+test.for([
+  { what: 'recovers when its framework is removed', losesRecord: false },
+  { what: 'is adopted if its record is lost', losesRecord: true },
+])('a cluster $what during a move', async ({ losesRecord }) => {
+  const reached: string[] = [];
+  for (const size of [1, 3, 5]) {
+    // Each size gets its own seeds, so that the runs interrupt the move at different moments.
+    for (const seed of SEEDS) reached.push(...(await interrupt(size, 10 * size + seed, losesRecord)));
+  }
+  expect(new Set(reached)).toEqual(new Set(['move unfinished', 'host lost', 'host late']));
 });

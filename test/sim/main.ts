@@ -1,7 +1,7 @@
 import { ArgumentsError, parseSimArguments, type SimCommand, USAGE } from './arguments.ts';
 import { createHunter, type Hunt, saveSeed } from './hunt.ts';
 import { MUTANTS } from './mutants.ts';
-import { mutantNamed, plant } from './planting.ts';
+import { plant, preparePlanting } from './planting.ts';
 import { explain, type SeedReport } from './report.ts';
 import { FAILURES_KEPT, runSeeds, type Tally } from './run-seeds.ts';
 import { STORY_HEADER } from './story.ts';
@@ -43,13 +43,14 @@ async function run(command: SimCommand): Promise<number> {
 }
 
 async function runOne(command: SimCommand & { kind: 'one' }): Promise<number> {
-  const { seed, scenario, storage, mutant, story, trace } = command;
+  const { seed, scenario, fault, storage, mutant, story, trace } = command;
   process.once('SIGINT', () => process.exit(SIGNALS.SIGINT));
-  if (mutant !== null) plant(mutantNamed(mutant));
+  if (mutant !== null) preparePlanting();
   const { runSeed } = await import('./run-seed.ts');
+  plant(mutant);
   if (story) print(STORY_HEADER);
   const report = await runSeed(
-    { seed, scenario, storage, mutant },
+    { seed, scenario, fault, storage, mutant },
     { debug: trace, ...(story ? { onLine: print } : {}) },
   );
   print(report.failure === null ? summary(report) : explain(story ? { ...report, tail: [] } : report));
@@ -88,7 +89,7 @@ async function huntAll({ names, seeds, jobs, saveSeeds }: SimCommand & { kind: '
       printHunt(hunt);
     }
   };
-  await Promise.all(Array.from({ length: jobs }, work));
+  await Promise.all(Array.from({ length: jobs }, work)).finally(hunter.end);
   print(
     `${seen} of ${total} planted bugs were detected in ${seconds((performance.now() - startedMs) / 1000)}`,
   );

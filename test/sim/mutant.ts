@@ -12,8 +12,8 @@ export interface Mutant {
   readonly replace: { readonly [Path in keyof Modules]?: Replacements<Modules[Path]> };
   /** The scenario that exposes the bug. Default: `faults`. */
   readonly scenario?: ScenarioName;
-  /** If set, `./scripts/check` also tests this bug. Otherwise only `npm run sim -- --mutants` does. */
-  readonly isQuick?: true;
+  /** The fault that exposes the bug. Without it, finding a new seed for a rare bug takes hundreds of runs. */
+  readonly fault?: string;
 }
 
 /** Each entry takes the original function and returns its replacement. */

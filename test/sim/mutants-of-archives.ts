@@ -7,13 +7,11 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'upgrade-without-full',
     about: 'a member gets another minor version of etcd without a full backup before it',
-    isQuick: true,
     replace: { 'src/reconcile/versions/upgrade-backup.ts': { needsFullBackup: () => () => false } },
   },
   {
     name: 'full-of-another-rollout',
     about: 'a full backup from before the roll-out counts for it',
-    isQuick: true,
     replace: {
       'src/reconcile/versions/upgrade-backup.ts': {
         fullBackupTimeOf: (original) => (pass, rollout) =>
@@ -24,7 +22,6 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'full-not-read-back',
     about: 'an upgrade does not wait until its full backup was verified',
-    isQuick: true,
     replace: {
       'src/backup/archiver/archiver.ts': {
         startArchiver: (original) => (options, signal) => {
@@ -39,7 +36,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'verified-by-checksum',
     about: 'a full backup is called verified because its checksum is right, although no recovery can read it',
-    isQuick: true,
+    fault: 'archive gets a full backup in an unknown format',
     replace: {
       'src/backup/archiver/archiver.ts': {
         startArchiver: (original) => (options, signal) =>
@@ -50,7 +47,6 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'first-start-over-archive',
     about: 'a new cluster starts without a check that the archive is empty',
-    isQuick: true,
     replace: {
       'src/framework/take-over.ts': {
         takeOver: (original) => (input, signal) =>
@@ -100,6 +96,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'foreign-archive-used',
     about: 'the archiver writes to an archive with another ID',
+    fault: 'archive replaced',
     replace: {
       'src/backup/log/archive.ts': {
         openArchive:
@@ -112,6 +109,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'segment-replaced',
     about: 'a scheduler that was paused overwrites a log segment of the scheduler that replaced it',
+    fault: 'archive write delayed',
     replace: {
       'src/backup/archiver/archiver.ts': {
         startArchiver: (original) => (options, signal) => {
@@ -126,6 +124,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'compacted-beyond-the-archive',
     about: 'a full database is compacted beyond what is archived',
+    fault: 'archive unreachable, and the database full',
     replace: {
       'src/reconcile/space/space.ts': {
         compactionTarget: (original) => (pass, membership) =>

@@ -6,7 +6,6 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   {
     name: 'leader-means-healthy',
     about: 'a member counts as healthy if it names a leader, even though it completes no read',
-    isQuick: true,
     replace: {
       'src/framework/observe.ts': {
         observe: (original) => (input) => {
@@ -33,7 +32,6 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   {
     name: 'act-before-persisting',
     about: 'orders are sent before the record that explains them is stored',
-    isQuick: true,
     replace: {
       'src/framework/record-keeper.ts': {
         createRecordKeeper: (original) => (store, clock) => {
@@ -64,7 +62,6 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   {
     name: 'go-not-stored',
     about: 'the founding members are started while the stored record still says that they are being prepared',
-    isQuick: true,
     replace: {
       'src/protocol/record/stored-record.ts': {
         serializeRecord: (original) => (record) => {
@@ -78,6 +75,7 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   {
     name: 'bootstrap-over-running-cluster',
     about: 'a scheduler without a record bootstraps a new cluster even if the master reports an existing one',
+    fault: 'record lost',
     replace: {
       'src/framework/adoption/first-start.ts': {
         firstStart: (original) => (input, signal) =>
@@ -88,7 +86,6 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   {
     name: 'never-suppressed',
     about: 'offers are not suppressed when none is needed',
-    isQuick: true,
     replace: {
       'src/framework/mesos/offer-interest.ts': {
         nextInterest: (original) => (before, input) => {
@@ -115,6 +112,7 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
   {
     name: 'timer-on-wall-clock',
     about: 'the time for which a member is unreachable is measured with the wall clock',
+    fault: 'clock jump while an agent is unreachable',
     replace: {
       'src/framework/observe.ts': {
         observe: (original) => {

@@ -2,13 +2,15 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { createHunter } from './hunt.ts';
 import { MUTANTS } from './mutants.ts';
 
-/** Tests only the bugs that are detected quickly. `npm run sim -- --mutants` tests all of them. */
+/** The saved seed and a few more. Most bugs survive a change to the simulation that way, and the time stays bounded. */
+const SEEDS_MAX = 5;
+
 describe.concurrent('a planted bug is detected', () => {
   const hunter = createHunter();
   afterAll(hunter.end);
 
-  test.each(MUTANTS.filter(({ isQuick }) => isQuick === true))('$name: $about', async (mutant) => {
-    const { problem } = await hunter.hunt(mutant);
-    expect(problem).toBeNull();
+  test.each(MUTANTS)('$name: $about', async (mutant) => {
+    const { problem } = await hunter.hunt(mutant, SEEDS_MAX);
+    expect(problem, 'if the saved seeds are stale, run `npm run sim -- --mutants --save-seeds`').toBeNull();
   });
 });

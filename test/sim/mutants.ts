@@ -24,17 +24,18 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'promote-without-catching-up',
     about: 'a learner is promoted as soon as it is listed',
-    isQuick: true,
     replace: { 'src/reconcile/members/membership.ts': { hasCaughtUp: () => () => true } },
   },
   {
     name: 'remove-without-quorum',
     about: 'a voter is removed even if no quorum remains',
+    fault: 'maintenance announced',
     replace: { 'src/reconcile/quorum.ts': { objectionToRemoval: () => () => null } },
   },
   {
     name: 'quorum-off-by-one',
     about: 'a quorum is one voter too small',
+    fault: 'hung disk, and another member is to be stopped',
     replace: {
       'src/reconcile/quorum.ts': { quorumOf: () => (voters) => Math.max(1, Math.floor(voters / 2)) },
     },
@@ -42,7 +43,6 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'remove-before-successor',
     about: 'a lost voter is removed as soon as its successor has a seat, before the seat is prepared',
-    isQuick: true,
     replace: {
       'src/reconcile/cluster/next-intent.ts': {
         successorOf: () => (pass, _membership, slot) =>
@@ -59,6 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'intent-closed-early',
     about: 'a membership change is forgotten while it is in progress',
+    fault: 'hosts cut off in a move',
     replace: {
       'src/reconcile/cluster/current-intent.ts': {
         isDone: (original) => (pass, membership, intent) =>
@@ -74,6 +75,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'start-removed-data',
     about: 'a member that was removed is started again on its data',
+    fault: 'maintenance announced',
     replace: {
       'src/member/restart-policy.ts': {
         decideRestart: (original) => (seen) =>
@@ -84,7 +86,6 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'prepare-twice',
     about: 'founding members that were started are prepared again until they serve',
-    isQuick: true,
     replace: {
       'src/reconcile/cluster/formation.ts': {
         form: (original) => (pass) => {
@@ -109,7 +110,6 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'destroy-before-replaced',
     about: 'the volume of a lost member is destroyed as soon as the member is removed, before it is replaced',
-    isQuick: true,
     replace: {
       'src/reconcile/cluster/repair.ts': {
         retireReplaced: (original) => (pass, membership) => {
@@ -123,7 +123,6 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'destroy-while-listed',
     about: 'the volume of a lost member is destroyed while the cluster still lists the member',
-    isQuick: true,
     replace: {
       'src/reconcile/cluster/repair.ts': {
         retireReplaced: (original) => (pass, membership) => {
@@ -136,7 +135,6 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'running-member-replaced',
     about: 'a member is abandoned immediately although its task is running',
-    isQuick: true,
     replace: {
       'src/reconcile/members/find-loss.ts': {
         lossByTimeout: (original) => (pass, seat) => {
@@ -150,7 +148,6 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'stale-task-list',
     about: 'a task that the master has not reported yet counts as ended',
-    isQuick: true,
     replace: {
       'src/reconcile/members/evidence.ts': {
         recordTaskState: (original) => (pass, membership, seat) => {
@@ -165,6 +162,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'orphans-left',
     about: 'a supervisor does not stop the etcd left behind by an earlier supervisor',
+    fault: 'supervisor killed, etcd orphaned',
     replace: {
       'src/member/supervisor.ts': {
         createSupervisor: (original) => (options) =>
@@ -198,7 +196,6 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'old-data-taken-for-empty',
     about: 'during an outage, a volume counts as empty if the current epoch has no data on it (E4)',
     scenario: 'lost-before-backup',
-    isQuick: true,
     replace: {
       'src/reconcile/destruction.ts': {
         objectionToOldData: (original) => (facts, listed, seat) =>
@@ -230,6 +227,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'unstarted-member-kept',
     about: 'a member that was added and never started stays listed',
+    fault: 'record lost around a move',
     replace: {
       'src/reconcile/cluster/next-intent.ts': {
         promotionOfLearner: () => () => undefined,
@@ -250,7 +248,6 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'two-changes-at-once',
     about: 'all lost voters are removed at the same time',
-    isQuick: true,
     replace: {
       'src/reconcile/cluster/repair.ts': {
         repair: (original) => (pass, membership) => {
@@ -272,6 +269,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'sound-data-given-up',
     about: 'without a quorum, a member is permanently abandoned based on a report from its supervisor',
+    fault: 'power failure, intact data considered damaged',
     replace: {
       'src/reconcile/members/evidence.ts': {
         mayBeAbandoned: () => (pass) => pass.record.epoch.phase !== 'adopting',
@@ -305,6 +303,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'floor-ignored',
     about: 'a member is started on data that is older than its last reported log position',
+    fault: 'disk restored',
     replace: {
       'src/member/member-decisions.ts': {
         workFor: (original) => (view, order) =>
@@ -316,6 +315,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'generation-ignored',
     about: 'a supervisor carries out orders of a scheduler that was replaced',
+    fault: 'paused before an order is sent',
     replace: {
       'src/member/order-check.ts': {
         compareFences: (original) => (left, right) => Math.abs(original(left, right)),
@@ -337,6 +337,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'disarmed-while-full',
     about: 'the alarm of a full database is disarmed although nothing was freed',
+    fault: 'filled with live data',
     replace: {
       'src/reconcile/space/space.ts': {
         disarmAlarms: (original) => (pass, membership, relief) => original(pass, membership, relief, []),
@@ -346,6 +347,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'option-undoes-command',
     about: 'an unchanged option reverts the size that an operator has requested',
+    fault: 'size changed by command',
     replace: {
       'src/reconcile/cluster/scaling.ts': {
         applySizeOption: (original) => (pass, membership) => {

@@ -11,12 +11,14 @@ const ROOT = path.resolve(import.meta.dirname, '../..');
 export function missingFunctions({ replace }: Mutant): readonly string[] {
   return Object.entries(replace).flatMap(([file, functions]) => {
     const source = readFileSync(path.join(ROOT, file), 'utf8');
-    const isMissing = (name: string) =>
-      !new RegExp(`^(export )?(async )?function\\*? ${name}\\b`, 'm').test(source);
     return Object.keys(functions)
-      .filter(isMissing)
+      .filter((name) => !declares(source, name))
       .map((name) => `${file} has no function ${name}`);
   });
+}
+
+function declares(source: string, name: string): boolean {
+  return new RegExp(`^(export )?(async )?function\\*? ${name}\\b`, 'm').test(source);
 }
 
 /**
@@ -27,39 +29,61 @@ const NO_GUARD: Mutant['replace'] = {
   'src/reconcile/decision-checks.ts': { violationOf: () => () => null },
 };
 
-/** The functions that are replaced in this process, by module and name. */
-export let planted: Mutant['replace'] = {};
+type AnyFunction = (...args: unknown[]) => unknown;
+
+/** The functions that a bug can replace in this process, by module and name. */
+const sites = new Map<string, { readonly original: AnyFunction; current: AnyFunction }>();
 
 /**
- * Plants a bug in this process. Must be called before the affected modules are imported. Each function is reassigned by
- * a line appended to its module, so importers also see the replacement. Throws if a function does not exist.
- * @returns a function that lists the affected files that have not been loaded yet.
+ * Lets {@link plant} switch between bugs, so that one process, loaded and compiled once, can try them all. Must be
+ * called before the affected modules are imported. Each function that some bug replaces is reassigned by a line
+ * appended to its module, so importers also see the replacement.
  */
-export function plant(mutant: Mutant): () => readonly string[] {
-  const problems = missingFunctions(mutant);
-  if (problems.length > 0) throw new Error(`${mutant.name} does not apply: ${problems.join('; ')}`);
-  planted = { ...NO_GUARD, ...mutant.replace };
-  const notLoaded = new Map(Object.entries(planted));
+export function preparePlanting(): void {
+  const replaced = [NO_GUARD, ...MUTANTS.map(({ replace }) => replace)].flatMap((one) => Object.entries(one));
   registerHooks({
     load(url, context, next) {
       const loaded = next(url, context);
-      const file = url.startsWith('file:') ? path.relative(ROOT, fileURLToPath(url)) : '';
-      const functions = notLoaded.get(file);
-      if (functions === undefined) return loaded;
-      notLoaded.delete(file);
-      const lines = [
-        String(loaded.source),
-        `import { planted } from '${import.meta.url}';`,
-        ...Object.keys(functions).map((name) => `${name} = planted['${file}'].${name}(${name});`),
-      ];
-      return { ...loaded, source: lines.join('\n') };
+      const loadedFile = url.startsWith('file:') ? path.relative(ROOT, fileURLToPath(url)) : '';
+      const names = new Set(
+        replaced.flatMap(([file, functions]) => (file === loadedFile ? Object.keys(functions) : [])),
+      );
+      if (names.size === 0) return loaded;
+      const source = String(loaded.source);
+      const lines = [...names]
+        .filter((name) => declares(source, name))
+        .map((name) => `${name} = replaceable('${loadedFile} ${name}', ${name});`);
+      return {
+        ...loaded,
+        source: [source, `import { replaceable } from '${import.meta.url}';`, ...lines].join('\n'),
+      };
     },
   });
-  return () => [...notLoaded.keys()];
+}
+
+/** Called by the lines that {@link preparePlanting} appends. */
+export function replaceable(key: string, original: AnyFunction): AnyFunction {
+  const site = { original, current: original };
+  sites.set(key, site);
+  return (...args) => site.current(...args);
+}
+
+/** Makes this the only bug in this process, or none if `name` is `null`. Throws if the bug does not fit the code. */
+export function plant(name: string | null): void {
+  for (const site of sites.values()) site.current = site.original;
+  if (name === null) return;
+  for (const [file, functions] of Object.entries({ ...NO_GUARD, ...mutantNamed(name).replace })) {
+    for (const [target, replace] of Object.entries<unknown>(functions)) {
+      const site = sites.get(`${file} ${target}`);
+      if (site === undefined)
+        throw new Error(`${name} does not apply: ${file} is not loaded, or has no function ${target}`);
+      site.current = (replace as (original: AnyFunction) => AnyFunction)(site.original);
+    }
+  }
 }
 
 /** Throws if there is no planted bug of that name. */
-export function mutantNamed(name: string): Mutant {
+function mutantNamed(name: string): Mutant {
   const mutant = MUTANTS.find((known) => known.name === name);
   if (mutant === undefined) throw new Error(`there is no planted bug ${name}`);
   return mutant;

@@ -24,15 +24,18 @@ export interface RunSpec {
   readonly seed: number;
   /** Default: `faults`. */
   readonly scenario?: ScenarioName;
+  /** The name of the only fault to inject. */
+  readonly fault?: string | undefined;
   readonly storage: SimStorage;
   /** The name of the planted bug. */
   readonly mutant: string | null;
 }
 
-export function replayOf({ seed, scenario = 'faults', storage, mutant }: RunSpec): string {
+export function replayOf({ seed, scenario = 'faults', fault, storage, mutant }: RunSpec): string {
   const flags = [
     `--seed ${seed}`,
     ...(scenario === 'faults' ? [] : [`--scenario ${scenario}`]),
+    ...(fault === undefined ? [] : [`--fault '${fault}'`]),
     ...(storage === 'persistent' ? [] : [`--storage ${storage}`]),
     ...(mutant === null ? [] : [`--mutant ${mutant}`]),
     '--story',

@@ -3,13 +3,13 @@ import { runScenario } from './scenario.ts';
 
 const TAIL_LINES = 60;
 
-/** Runs a seed in this process. To run it with a planted bug, plant the bug before this module is loaded. */
+/** Runs a seed in this process. To run it with a planted bug, plant the bug first. */
 export async function runSeed(
   spec: RunSpec,
   output: { readonly debug?: boolean; readonly onLine?: (line: string) => void } = {},
 ): Promise<SeedReport> {
-  const { seed, storage, scenario = 'faults' } = spec;
-  const outcome = await runScenario({ seed, storage, scenario, ...output });
+  const { seed, storage, scenario = 'faults', fault } = spec;
+  const outcome = await runScenario({ seed, storage, scenario, fault, ...output });
   const { hash, plan, failure, virtualMs, steps } = outcome;
   return {
     seed,

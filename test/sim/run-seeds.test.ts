@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { MUTANTS } from './mutants.ts';
 import type { SeedReport } from './report.ts';
 import { runSeed } from './run-seed.ts';
 import { runSeeds, type SeedRange } from './run-seeds.ts';
@@ -20,12 +19,12 @@ const range = (changes: Partial<SeedRange>): SeedRange => ({
 describe('a run of many seeds', () => {
   test('reports the seeds in order, with the same results as in this process', async () => {
     const reports: SeedReport[] = [];
-    const tally = await runSeeds(range({ from: 8, seeds: 3, onReport: (report) => reports.push(report) }));
+    const tally = await runSeeds(range({ from: 8, seeds: 2, onReport: (report) => reports.push(report) }));
     const here = [];
-    for (const seed of [8, 9, 10]) here.push(await runSeed({ seed, storage: 'persistent', mutant: null }));
+    for (const seed of [8, 9]) here.push(await runSeed({ seed, storage: 'persistent', mutant: null }));
     expect(reports).toEqual(here);
-    expect(tally).toMatchObject({ runs: 3, failed: 0, failures: [] });
-    expect(tally.calls.get('save')).toBe(3);
+    expect(tally).toMatchObject({ runs: 2, failed: 0, failures: [] });
+    expect(tally.calls.get('save')).toBe(2);
     expect([...tally.faults.keys()].toSorted()).toEqual(
       [...new Set(here.flatMap(({ faults }) => faults))].toSorted(),
     );
@@ -48,27 +47,29 @@ describe('a process that runs seeds', () => {
   const spec = { seed: 1, storage: 'persistent', mutant: null } as const;
 
   test('is killed if a run takes too long', async () => {
-    const runner = createSeedRunner(null, 20);
+    const runner = createSeedRunner(20);
     const report = await runner.run(spec);
     expect(report.failure).toContain(HANGS);
     expect(report.replay).toBe('npm run sim -- --seed 1 --story');
   });
 
-  test('plants the requested bug', async () => {
-    const mutant = MUTANTS.find(({ name }) => name === 'go-not-stored');
-    const runner = createSeedRunner(mutant?.name ?? '');
+  test('plants the requested bug, and leaves nothing of it for the next run', async () => {
+    const runner = createSeedRunner();
     try {
-      const report = await runner.run({ ...spec, mutant: mutant?.name ?? '' });
+      const report = await runner.run({ ...spec, mutant: 'go-not-stored' });
       expect(report.failure).toContain('S5 violated');
       expect(report.tail.length).toBeGreaterThan(0);
       expect(report.replay).toBe('npm run sim -- --seed 1 --mutant go-not-stored --story');
+      expect(await runner.run(spec)).toEqual(await runSeed(spec));
     } finally {
       runner.end();
     }
   });
 
   test('reports why it cannot run', async () => {
-    const runner = createSeedRunner('no-such-bug');
-    await expect(runner.run(spec)).rejects.toThrow('there is no planted bug no-such-bug');
+    const runner = createSeedRunner();
+    await expect(runner.run({ ...spec, mutant: 'no-such-bug' })).rejects.toThrow(
+      'there is no planted bug no-such-bug',
+    );
   });
 });

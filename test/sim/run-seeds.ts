@@ -39,7 +39,7 @@ export async function runSeeds(range: SeedRange): Promise<Tally> {
   const { from, seeds, scenario, storage, signal } = range;
   const tally = createTally();
   const waiting = new Map<number, SeedReport>();
-  const runners = Array.from({ length: Math.min(range.jobs, seeds) }, () => createSeedRunner(null));
+  const runners = Array.from({ length: Math.min(range.jobs, seeds) }, () => createSeedRunner());
   const end = () => {
     for (const runner of runners) runner.end();
   };

@@ -1,5 +1,6 @@
+import { assert } from '../../src/base/assert.ts';
 import { describeCrash } from './crash-point.ts';
-import { faultsIn, losesData } from './faults.ts';
+import { FAULTS, faultsIn, losesData } from './faults.ts';
 import { ARCHIVE_THEME, startWithUnusableArchive } from './faults-of-archives.ts';
 import { startMessageFaults } from './faults-of-network.ts';
 import { type Chance, createChance, type RandomStream } from './prng.ts';
@@ -49,10 +50,13 @@ export interface ScenarioOptions {
    * if the run has an archive.
    */
   readonly theme?: string;
+  /**
+   * The name of the only fault to inject. The run then has two schedulers and three members, or one member with every
+   * third seed. For a fault of the archive it also has an archive, which is unusable at first.
+   */
+  readonly fault?: string | undefined;
   readonly debug?: boolean;
   readonly onLine?: (line: string) => void;
-  /** Replaces components of the simulation with faulty ones. */
-  readonly faultyParts?: WorldOptions['faultyParts'];
 }
 
 /** The fraction of runs that have two schedulers. */
@@ -80,7 +84,6 @@ export async function runScenario(options: ScenarioOptions): Promise<Outcome> {
     ...(options.storage === undefined ? {} : { storage: options.storage }),
     debug: options.debug === true,
     ...(options.onLine === undefined ? {} : { onLine: options.onLine }),
-    ...(options.faultyParts === undefined ? {} : { faultyParts: options.faultyParts }),
   });
   const plan: string[] = [];
   const faults: string[] = [];
@@ -106,6 +109,7 @@ export async function runScenario(options: ScenarioOptions): Promise<Outcome> {
       archived: chance.stream('archived'),
       storage,
       theme,
+      fault: options.fault,
       faults,
       say,
     });
@@ -137,6 +141,7 @@ interface Run {
   readonly archived: RandomStream;
   readonly storage: SimStorage;
   readonly theme: string | null;
+  readonly fault: string | undefined;
   /** Names of the injected faults. */
   readonly faults: string[];
   say(text: string): void;
@@ -147,7 +152,7 @@ interface Script {
   play(run: Run): Promise<void>;
 }
 
-function scriptOf({ scenario = 'faults', seed, storage }: ScenarioOptions, chance: Chance): Script {
+function scriptOf({ scenario = 'faults', seed, storage, fault }: ScenarioOptions, chance: Chance): Script {
   const random = chance.stream('scenario');
   const worldOf = (name: DisasterName): Script['world'] => {
     const world = worldFor(name, random);
@@ -173,6 +178,17 @@ function scriptOf({ scenario = 'faults', seed, storage }: ScenarioOptions, chanc
   }
   if (scenario !== 'faults')
     return { world: worldOf(scenario), play: (run) => runPlainDisaster(run, scenario) };
+  if (fault !== undefined) {
+    assert(
+      FAULTS.some(({ name }) => name === fault),
+      `there is no fault '${fault}'`,
+    );
+    const isArchived = fault.startsWith(ARCHIVE_THEME);
+    return {
+      world: { size: seed % 3 === 0 ? 1 : 3, hosts: 5, latencyMs: 1, isElected: true, isArchived },
+      play: runFaults,
+    };
+  }
   const size = random.pick([1, 3, 3, 3, 5]);
   const world = {
     size,
@@ -195,7 +211,7 @@ async function runFaults(run: Run): Promise<void> {
     startMessageFaults(run);
     void world.clock.sleep(FIRST_MESSAGE_FAULTS_MS).then(() => world.network.setMessageFaults(null));
   }
-  if (world.archive !== null && archived.chance(UNUSABLE_ARCHIVE_FRACTION))
+  if (world.archive !== null && (run.fault !== undefined || archived.chance(UNUSABLE_ARCHIVE_FRACTION)))
     await startWithUnusableArchive(world, archived, say);
   await formCluster(world, random.between(0, 20_000));
   const budget = { lost: 0 };
@@ -258,7 +274,11 @@ async function inject(run: Run, budget: Budget): Promise<void> {
   const { theme } = run;
   const themed = theme === null ? [] : harmless.filter(({ name }) => name.startsWith(theme));
   const usual = mayLose ? [...harmless, ...harmless, ...harmful, ...harmful] : harmless;
-  const fault = random.pick(themed.length > 0 && random.chance(0.5) ? themed : usual);
+  const fault =
+    run.fault === undefined
+      ? random.pick(themed.length > 0 && random.chance(0.5) ? themed : usual)
+      : usual.find(({ name }) => name === run.fault);
+  if (fault === undefined) return;
   run.faults.push(fault.name);
   if (random.chance(0.5)) planCrash(world, random, say);
   if (losesData(fault, storage)) budget.lost += 1;

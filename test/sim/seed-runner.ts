@@ -7,7 +7,7 @@ import { type RunSpec, reportOfEnd, type SeedReport } from './report.ts';
 export interface SeedRunner {
   /**
    * Runs one seed at a time. A run that takes too long is killed and reported as failed. Rejects if the process cannot
-   * run seeds, for example because its bug cannot be planted.
+   * run seeds, for example because a bug cannot be planted.
    */
   run(spec: RunSpec): Promise<SeedReport>;
   /** Kills the process. */
@@ -28,8 +28,7 @@ export class SeedRunnerError extends Error {
   override readonly name = 'SeedRunnerError';
 }
 
-/** @param mutant the name of the bug to plant; `null` for none. */
-export function createSeedRunner(mutant: string | null, runMsMax = RUN_MS_MAX): SeedRunner {
+export function createSeedRunner(runMsMax = RUN_MS_MAX): SeedRunner {
   let worker: Worker | null = null;
   let runs = 0;
 
@@ -41,7 +40,7 @@ export function createSeedRunner(mutant: string | null, runMsMax = RUN_MS_MAX): 
   const run = async (spec: RunSpec): Promise<SeedReport> => {
     if (runs >= RUNS_PER_PROCESS) end();
     if (worker === null) runs = 0;
-    worker ??= startWorker(mutant);
+    worker ??= startWorker();
     runs += 1;
     const { child, ended } = worker;
     const { promise, resolve, reject } = Promise.withResolvers<SeedReport>();
@@ -67,8 +66,8 @@ interface Worker {
   readonly ended: Promise<string>;
 }
 
-function startWorker(mutant: string | null): Worker {
-  const child = fork(WORKER, mutant === null ? [] : [mutant], {
+function startWorker(): Worker {
+  const child = fork(WORKER, {
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     execArgv: [],
   });

@@ -1,18 +1,18 @@
-import { mutantNamed, plant } from './planting.ts';
+// Compiles each schema on first use. A run validates the cluster record hundreds of times.
+import 'zod/compile';
+import { plant, preparePlanting } from './planting.ts';
 import type { RunSpec } from './report.ts';
 
 /*
  * A worker process that runs the seeds it receives, one at a time, and sends back a report for each. The worker exits
- * when its parent does. The optional argument is the name of a bug to plant first.
+ * when its parent does.
  */
 
-const [name] = process.argv.slice(2);
-const notLoaded = name === undefined ? () => [] : plant(mutantNamed(name));
+preparePlanting();
 const { runSeed } = await import('./run-seed.ts');
-const [missing] = notLoaded();
-if (missing !== undefined) throw new Error(`${name} does not apply: ${missing} is not loaded`);
 
 process.on('message', (spec: RunSpec) => {
+  plant(spec.mutant);
   void runSeed(spec).then((report) => process.send?.(report));
 });
 process.on('disconnect', () => process.exit());

@@ -57,8 +57,6 @@ export interface SimMemberOptions {
   readonly downloads?: ReturnType<SimRecovery['memberPorts']>;
   /** The supervisors of all hosts. */
   readonly members: ReadonlySet<SimMember>;
-  /** Wraps the supervisor's process launcher to inject faults. */
-  readonly wrapProcesses?: (processes: Processes) => Processes;
   /** Called just before the supervisor or the scheduler stops this etcd process. */
   readonly stopping: (process: EtcdProcess, why: string) => void;
 }
@@ -154,7 +152,7 @@ export function startSimMember(options: SimMemberOptions): SimMember {
       schedulerKey: parsePublicOrderKey(launch.schedulerKey),
       clock: ownClock,
       loadJobs,
-      processes: killable.port(options.wrapProcesses?.(processes) ?? processes),
+      processes: killable.port(processes),
       volume: killable.port(options.disk.open(host, volumePath)),
       ...credentials,
       orphans: killable.port(orphans),

@@ -1,12 +1,4 @@
-import type {
-  Clock,
-  HttpTransport,
-  Ids,
-  Leadership,
-  Logger,
-  Random,
-  StateStore,
-} from '../../src/base/ports.ts';
+import type { Clock, HttpTransport, Ids, Leadership, Logger, Random } from '../../src/base/ports.ts';
 import type { ArchiveAccess } from '../../src/framework/archiving/archive-access.ts';
 import type { SchedulerConfig } from '../../src/framework/config.ts';
 import {
@@ -68,8 +60,6 @@ export interface SimSchedulerOptions {
   readonly archive: ((clock: Clock) => ArchiveAccess) | null;
   /** Called when the process receives a status from a supervisor. */
   readonly onStatus: (status: MemberStatus) => void;
-  /** Wraps the state store to inject faults. */
-  readonly wrapStore?: ((store: StateStore) => StateStore) | undefined;
   readonly plan: CrashPlan | null;
   /** Called when the process reaches its planned crash point. */
   readonly onCrash: (why: string) => void;
@@ -137,7 +127,7 @@ export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
   const run = async (): Promise<SchedulerEnd> => {
     const opened = await options.state.open({ host, clock, ids, log });
     state = opened;
-    const store = killable.port(crash.store(options.wrapStore?.(opened.store) ?? opened.store));
+    const store = killable.port(crash.store(opened.store));
     const ports = { ...world, store, orderKey };
     return opened.leadership === null
       ? await actAlone(ports)

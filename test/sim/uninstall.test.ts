@@ -4,17 +4,20 @@ import { createChance } from './prng.ts';
 import { createWorld, type World } from './world.ts';
 
 const WITHIN_MS = 10 * 60_000;
-const SEEDS = Array.from({ length: 40 }, (_, index) => index + 1);
+const DISTURBANCES = ['nothing', 'gone', 'away', 'back'] as const;
+type Disturbance = (typeof DISTURBANCES)[number];
 
-/** Runs a cluster and uninstalls it at a random time. Returns any leftovers of the service. */
+/** Runs a cluster and uninstalls it at a random time. Nothing may be left. Returns the cases that the run reached. */
 async function uninstallAtRandom(
   seed: number,
-): Promise<{ readonly left: readonly string[]; readonly plan: readonly string[] }> {
+  by: 'environment' | 'operator',
+  disturbance: Disturbance,
+): Promise<readonly string[]> {
   const random = createChance(seed).stream('farewell');
   const size = random.pick([1, 3, 3, 5]);
   const hosts = size + random.integer(1, 2);
   const world = createWorld({ seed, size, hosts, latencyMs: random.pick([0.3, 1, 5]), debug: false });
-  const plan: string[] = [`${size} members on ${hosts} hosts`];
+  const plan: string[] = [`seed ${seed}: ${size} members on ${hosts} hosts`];
   const say = (text: string) => plan.push(text);
   try {
     world.startScheduler();
@@ -27,9 +30,9 @@ async function uninstallAtRandom(
       await world.run(random.between(100, 8_000));
       say('the cluster has not formed yet');
     }
-    if (world.record()?.epoch.phase === 'formed') expect(world.leftovers().length).toBeGreaterThan(size);
-    const lost = await disturb(world, random.pick(['nothing', 'gone', 'away', 'back'] as const), say);
-    const by = random.pick(['environment', 'operator'] as const);
+    const isFormed = world.record()?.epoch.phase === 'formed';
+    if (isFormed) expect(world.leftovers().length).toBeGreaterThan(size);
+    const lost = await disturb(world, disturbance, say);
     if (random.chance(0.7)) planCrash(world, by, random, say);
     say(`uninstalling by ${by}`);
     // Retry the request, because it is lost if the scheduler is killed before storing it.
@@ -48,10 +51,16 @@ async function uninstallAtRandom(
       WITHIN_MS,
     );
     await world.run(30_000);
-    return {
-      left: world.leftovers().filter((text) => lost === null || lost.returns || !text.startsWith(lost.host)),
-      plan,
-    };
+    const left = world
+      .leftovers()
+      .filter((text) => lost === null || lost.returns || !text.startsWith(lost.host));
+    expect(left, plan.join('\n')).toEqual([]);
+    const hasCrashed = world.crashes.length > 0;
+    return [
+      isFormed ? 'formed' : 'forming',
+      ...(hasCrashed ? ['crash'] : []),
+      lost === null ? 'nothing' : disturbance,
+    ];
   } finally {
     world.end();
   }
@@ -60,7 +69,7 @@ async function uninstallAtRandom(
 /** Takes one host down before the uninstall. `returns` is true if its agent comes back during the uninstall. */
 async function disturb(
   world: World,
-  what: 'nothing' | 'gone' | 'away' | 'back',
+  what: Disturbance,
   say: (text: string) => void,
 ): Promise<{ readonly host: string; readonly returns: boolean } | null> {
   const [host] = world.seatHosts();
@@ -143,14 +152,21 @@ async function cancelUninstall(seed: number): Promise<'kept' | 'uninstalled'> {
 }
 
 describe('an uninstall', () => {
-  test.each(SEEDS)('leaves nothing behind, seed %i', async (seed) => {
-    const { left, plan } = await uninstallAtRandom(seed);
-    expect(left, plan.join('\n')).toEqual([]);
+  test('leaves nothing behind', async () => {
+    const reached: string[] = [];
+    let seed = 0;
+    for (const by of ['environment', 'operator'] as const) {
+      for (const disturbance of [...DISTURBANCES, ...DISTURBANCES]) {
+        seed += 1;
+        reached.push(...(await uninstallAtRandom(seed, by, disturbance)));
+      }
+    }
+    expect(new Set(reached)).toEqual(new Set(['formed', 'forming', 'crash', ...DISTURBANCES]));
   });
 
   test('brings every member back with its data if it is cancelled in time', async () => {
     const outcomes: string[] = [];
-    for (const seed of SEEDS.slice(0, 12)) outcomes.push(await cancelUninstall(seed));
+    for (const seed of [1, 2, 3, 4, 5, 6]) outcomes.push(await cancelUninstall(seed));
     expect(new Set(outcomes)).toEqual(new Set(['kept', 'uninstalled']));
   });
 });

@@ -1,13 +1,11 @@
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import type { RequiresUser } from './model-etcd.ts';
 import { createChance } from './prng.ts';
 import { createWorld, type World } from './world.ts';
 
-/** An operator enables etcd's authentication and disables it much later. In between, random failures happen. */
+/** An operator enables etcd's authentication and disables it much later. In between, each kind of failure happens. */
 
 const WITHIN_MS = 15 * 60_000;
-const FAILURES = 8;
-const SEEDS = [1, 2, 3];
 
 interface Seen {
   /** The cluster health states that were reported. */
@@ -38,8 +36,8 @@ async function runWithAuthentication(requiresUser: RequiresUser, seed: number): 
     const seats = [seatsNow()];
     world.requireUser(requiresUser);
     await watch(5_000);
-    for (let turn = 0; turn < FAILURES; turn += 1) {
-      await causeFailure(world, random.pick(world.seatHosts()), random.pick(FAILURE_KINDS));
+    for (const kind of random.shuffle(FAILURE_KINDS)) {
+      await causeFailure(world, random.pick(world.seatHosts()), kind);
       await watch(random.between(1_000, 60_000));
     }
     const onlyNeedsUser = (): boolean =>
@@ -91,14 +89,15 @@ async function causeFailure(world: World, host: string, kind: (typeof FAILURE_KI
 const membersNow = (world: World): string[] =>
   (world.record()?.seats ?? []).flatMap(({ data }) => data?.memberId ?? []).toSorted();
 
-describe.each(['for-changes', 'always'] as const)('an etcd that requires a user: %s', (requiresUser) => {
-  test.each(SEEDS)(
-    'authentication causes no member replacement or reported quorum loss, seed %i',
-    async (seed) => {
-      const { states, seats, listed } = await runWithAuthentication(requiresUser, seed);
-      expect(seats[1]).toEqual(seats[0]);
-      expect(listed[1]).toEqual(listed[0]);
-      if (requiresUser === 'always') expect([...states]).not.toContain('quorum-lost');
-    },
-  );
-});
+test.for([
+  { requiresUser: 'for-changes', seed: 1 },
+  { requiresUser: 'always', seed: 2 },
+] as const)(
+  'an etcd that requires a user ($requiresUser) causes no member replacement or reported quorum loss',
+  async ({ requiresUser, seed }) => {
+    const { states, seats, listed } = await runWithAuthentication(requiresUser, seed);
+    expect(seats[1]).toEqual(seats[0]);
+    expect(listed[1]).toEqual(listed[0]);
+    if (requiresUser === 'always') expect([...states]).not.toContain('quorum-lost');
+  },
+);

@@ -1,6 +1,5 @@
 import { assert } from '../../src/base/assert.ts';
 import { describeError } from '../../src/base/errors.ts';
-import type { Processes, StateStore } from '../../src/base/ports.ts';
 import type { SchedulerConfig } from '../../src/framework/config.ts';
 import { ownerOf } from '../../src/framework/mesos/labels.ts';
 import { DECISION_REFUSED } from '../../src/framework/view/monitor.ts';
@@ -9,7 +8,6 @@ import type { Resource } from '../../src/mesos/wire.ts';
 import { readPin } from '../../src/protocol/artifact-pin.ts';
 import { isNameTaskId } from '../../src/protocol/identifiers.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
-import type { Members } from '../../src/protocol/members-port.ts';
 import { orderSchema, type SignedOrder } from '../../src/protocol/orders.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import { createOrderKey } from '../../src/protocol/signature.ts';
@@ -80,14 +78,6 @@ export interface WorldOptions {
   readonly initialSnapshot?: KeyStore;
   readonly debug: boolean;
   readonly onLine?: (line: string) => void;
-  readonly faultyParts?: FaultyParts;
-}
-
-/** Replaces components of the simulation with faulty ones, to test that the checkers detect the faults. */
-export interface FaultyParts {
-  readonly store?: (store: StateStore) => StateStore;
-  readonly members?: (members: Members) => Members;
-  readonly processes?: (processes: Processes) => Processes;
 }
 
 const SCHEDULER_HOST = '10.0.2.1';
@@ -334,9 +324,6 @@ export function createWorld(options: WorldOptions): World {
       tls,
       members,
       downloads: recovery.memberPorts(host),
-      ...(options.faultyParts?.processes === undefined
-        ? {}
-        : { wrapProcesses: options.faultyParts.processes }),
       log: story.logger(`member ${host.split('.').at(-1)}`),
       stopping: (process, why) => {
         if (!endedByOperator.has(spec.taskId)) invariants.stopping(process, why);
@@ -381,7 +368,6 @@ export function createWorld(options: WorldOptions): World {
     story,
     state,
     hosts: options.isElected === true ? [SCHEDULER_HOST, STANDBY_HOST] : [SCHEDULER_HOST],
-    wrapStore: options.faultyParts?.store,
     given: (host) => {
       const onDone = (task: string, order: SignedOrder) => {
         for (const problem of [fences.done(task, order), databases.done(order)]) {
@@ -393,7 +379,6 @@ export function createWorld(options: WorldOptions): World {
           archiveChecks.compacted(BigInt(done.args.revision));
         }
       };
-      const port = createSimMembers({ clock, network, members, fromHost: host, onDone });
       const config = { ...currentConfig(), uninstall };
       return {
         config,
@@ -403,7 +388,7 @@ export function createWorld(options: WorldOptions): World {
         orderKey: ORDER_KEY,
         authorities: tls?.authorities,
         link: mesos.transport(host),
-        members: options.faultyParts?.members?.(port) ?? port,
+        members: createSimMembers({ clock, network, members, fromHost: host, onDone }),
         archive: archive === null ? null : (own) => archive.access({ host, clock: own }),
       };
     },

@@ -33,7 +33,6 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     about:
       'an unreachable host counts as switched off after the timeout, although nobody has vouched for that',
     scenario: 'partition-heals',
-    isQuick: true,
     replace: {
       ...NO_LOSS_LIMIT,
       'src/reconcile/recovery/fates.ts': {
@@ -48,7 +47,6 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     name: 'silence-ends-bound',
     about: 'the loss bound assumes that hosts stopped when they fell silent (E1)',
     scenario: 'partition-fenced',
-    isQuick: true,
     replace: {
       'src/reconcile/recovery/stops.ts': {
         stoppedAtMsOf: () => (pass) => pass.record.outage?.servedUntilMs ?? null,
@@ -65,7 +63,6 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     name: 'fenced-beyond-limit',
     about: 'the fence command runs however much the recovery would lose afterwards (E2)',
     scenario: 'partition-not-fenced',
-    isQuick: true,
     replace: NO_LOSS_LIMIT,
   },
   {
@@ -151,7 +148,6 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     name: 'spliced-beyond-a-fork',
     about: 'archived revisions are appended to a log that ends with other writes than the archive has',
     scenario: 'forked-log',
-    isQuick: true,
     replace: {
       'src/backup/recovery/overlap.ts': { containsAll: () => () => true },
       'src/backup/recovery/disk-source.ts': {
