@@ -84,10 +84,17 @@ async function recordOnce(options: HistoryOptions): Promise<ArchivedHistory & Ru
     );
     await until('the first full backup', 30_000, () => archiver.status().lastFull);
     const atHalf = async () => void (await archiver.fullNow('test'));
-    const workload = await runWorkload(etcd, random, { ...options, atHalf });
+    const watched = async (revision: bigint): Promise<void> => {
+      await watch.reach(revision);
+      await until(
+        `revision ${revision} is archived`,
+        30_000,
+        () => archiver.status().archivedRevision >= revision,
+      );
+    };
+    const workload = await runWorkload(etcd, random, { ...options, atHalf, watched });
     const last = workload.observations.at(-1)?.revision ?? 0n;
-    await until('the watch has reported all revisions', 30_000, () => watch.lastRevision >= last);
-    await until('all revisions are archived', 30_000, () => archiver.status().archivedRevision >= last);
+    await watched(last);
     const archived = archiver.status().archivedRevision;
     await until(
       'the hash of the last revision is archived',

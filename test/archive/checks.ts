@@ -14,11 +14,13 @@ import { createWorkDirectory } from '../../src/runtime/machine/local-work-direct
 import { lookUp } from '../backup/backend-content.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
 import { contentOf, never } from '../backup/sample-log.ts';
+import { SEED } from '../fuzz.ts';
 import { type EtcdBinary, etcdBinaries, restoreProgram } from '../real-etcd/binaries.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock } from '../wait.ts';
 import type { ArchiveTarget } from './archiving.ts';
 import { type LoneEtcd, restoreSnapshot, startLoneEtcd } from './lone-etcd.ts';
+import { scaled } from './scale.ts';
 import { type Observation, observe } from './workload.ts';
 
 /** Returns the etcd binaries that come with a snapshot restore tool. Skipped binaries are logged. */
@@ -27,6 +29,23 @@ export function restorableBinaries(): readonly EtcdBinary[] {
     const restores = restoreProgram(binary) !== null;
     if (!restores) console.log(`skipping etcd ${binary.version.text}: no snapshot restore tool found`);
     return restores;
+  });
+}
+
+/**
+ * Pairs etcd versions with configurations, so that each version and each configuration occurs at least once. The pairs
+ * change with the seed.
+ */
+export function randomHistories<Configuration extends object>(
+  binaries: readonly EtcdBinary[],
+  configurations: readonly Configuration[],
+): readonly (Configuration & { readonly binary: EtcdBinary; readonly seed: number })[] {
+  const perRound = Math.max(binaries.length, configurations.length);
+  return Array.from({ length: scaled(perRound) }).flatMap((_, at) => {
+    const binary = binaries[at % binaries.length];
+    const turn = SEED + at + Math.floor(at / perRound);
+    const configuration = configurations[turn % configurations.length];
+    return binary && configuration ? [{ ...configuration, binary, seed: SEED + at }] : [];
   });
 }
 

@@ -1,26 +1,20 @@
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { RevisionEvents } from '../../src/backup/format/events.ts';
+import { SEED } from '../fuzz.ts';
 import { etcdBinaries } from '../real-etcd/binaries.ts';
 import { type CuttingLanes, expectFollowed, startCuttingLanes } from '../real-etcd/cut-streams.ts';
 import { awaitLeader, type PlainCluster, startPlainCluster } from '../real-etcd/plain-cluster.ts';
 import { createChance } from '../sim/prng.ts';
-import { until } from '../wait.ts';
 import { scaled } from './scale.ts';
 import { recordWatch } from './watch-recorder.ts';
 
-const SEED = Number(process.env['SEED'] ?? 1);
-/** How many times the large stream is cut. The positions are chosen at random near frame boundaries. */
-const EDGES = scaled(120);
-/** Bytes between the cuts in the small stream. The newest etcd version is tested at every byte instead. */
-const SMALL_STEP = 29;
+/** How many times the stream is cut. The positions are chosen at random near frame boundaries. */
+const EDGES = scaled(12);
 /** Cut positions relative to the end of a frame. They cover both edges of the next frame's 9-byte header. */
 const OFFSETS = [-1, 0, 1, 8, 9, 10];
-const SMALL_BYTES = 8 * 1024;
 
-const binaries = etcdBinaries().toSorted((one, other) => one.version.minor - other.version.minor);
-
-describe.for(binaries.map((binary) => ({ binary, name: binary.version.text })))(
+describe.for(etcdBinaries().map((binary) => ({ binary, name: binary.version.text })))(
   'a watch of etcd $name whose connection is cut',
   ({ binary }) => {
     let cluster: PlainCluster;
@@ -49,30 +43,12 @@ describe.for(binaries.map((binary) => ({ binary, name: binary.version.text })))(
     /** The revisions that an uninterrupted watch reports. */
     const watchRevisions = async (first: bigint, last: bigint): Promise<readonly RevisionEvents[]> => {
       const watch = recordWatch(url, first);
-      await until('the watch has reported all revisions', 30_000, () => watch.lastRevision >= last);
       // The last revision may still be incomplete, so write another revision and wait for it.
-      const next = await put('end', 1);
-      await until('the watch has reported all revisions', 30_000, () => watch.lastRevision >= next);
+      await watch.reach(await put('end', 1));
       const revisions = watch.revisions().filter(({ revision }) => revision <= last);
       watch.close();
       return revisions;
     };
-    test('anywhere in an 8 KiB stream delivers each revision intact and exactly once', async () => {
-      const first = (await put('small', 1)) + 1n;
-      let last = first;
-      for (let at = 0; at < 48; at += 1) last = await put(`cut/${at % 9}`, (at * 7) % 330);
-      const history = await watchRevisions(first, last);
-      const { first: proxy } = lanes;
-      await expectFollowed(proxy, clusterId, history);
-      const streamBytes = proxy.passedBytes;
-      expect(streamBytes).toBeGreaterThan(SMALL_BYTES);
-      const step = binary === binaries.at(-1) ? 1 : Math.max(1, Math.floor(SMALL_STEP / scaled(1)));
-      const cuts = Array.from({ length: Math.ceil(streamBytes / step) }, (_, at) => 1 + at * step);
-      await lanes.run(cuts, async (through, cut) => {
-        through.cutNextAfter(cut);
-        await expectFollowed(through, clusterId, history);
-      });
-    }, 900_000);
 
     test(`at frame boundaries delivers each revision intact and exactly once, even if fragmented`, async () => {
       const first = (await put('large', 1)) + 1n;

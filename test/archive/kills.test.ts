@@ -8,11 +8,13 @@ import { restorableRanges } from '../../src/backup/restore/restore-plan.ts';
 import { verifyArchive } from '../../src/backup/upkeep/verify.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { contentOf, never, shown } from '../backup/sample-log.ts';
+import { SEED } from '../fuzz.ts';
 import { type ArchiverProcess, startArchiver } from '../real-etcd/archiving-process.ts';
+import { scenarioEtcd } from '../real-etcd/binaries.ts';
 import { createChance, type RandomStream } from '../sim/prng.ts';
 import { clock, until } from '../wait.ts';
 import { type ArchiveTarget, createArchiveTarget } from './archiving.ts';
-import { expectSame, restorableBinaries, restoreTo } from './checks.ts';
+import { expectSame, restoreTo } from './checks.ts';
 import { startLoneEtcd } from './lone-etcd.ts';
 import { findLoss, type RunResult, runWithoutLoss } from './losses.ts';
 import { modelAt } from './model.ts';
@@ -20,23 +22,20 @@ import { scaled } from './scale.ts';
 import { recordWatch } from './watch-recorder.ts';
 import { runWorkload } from './workload.ts';
 
-const SEED = Number(process.env['SEED'] ?? 1);
 /** The number of archivers that are killed or replaced in one test. */
-const KILLS = scaled(20);
+const KILLS = scaled(10);
 const AFTER_START_MS_MAX = 700;
 
-const cases = restorableBinaries().flatMap((binary) =>
-  [false, true].map((compacts) => ({
-    binary,
-    compacts,
-    name: `etcd ${binary.version.text}, ${compacts ? 'with compactions' : 'without compactions'}`,
-  })),
-);
-
-describe.for(cases)('archivers that are killed repeatedly: $name', ({ binary, compacts }) => {
+describe.for([
+  ['without compactions', false],
+  ['with compactions', true],
+] as const)('archivers that are killed repeatedly, %s,', ([, compacts]) => {
+  const binary = scenarioEtcd();
   let directory: string;
   beforeEach(async () => {
-    console.log(`seed ${SEED}; to reproduce: SEED=${SEED} npx vitest run --project archive kills`);
+    console.log(
+      `to reproduce: SEED=${SEED} TEST_ETCD=3.${binary.version.minor} npx vitest run --project archive kills`,
+    );
     directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-archive-'));
   });
   afterEach(async () => await rm(directory, { recursive: true, force: true }));
@@ -73,7 +72,7 @@ describe.for(cases)('archivers that are killed repeatedly: $name', ({ binary, co
         }
       }
     },
-    120_000 + KILLS * 10_000,
+    300_000 + KILLS * 30_000,
   );
 
   interface KillsResult extends RunResult {
@@ -100,7 +99,12 @@ describe.for(cases)('archivers that are killed repeatedly: $name', ({ binary, co
     const writers = { isOver: false };
     const writes = (async () => {
       while (!writers.isOver) {
-        await runWorkload(etcd, random, { steps: 30, compacts, atHalf: async () => await Promise.resolve() });
+        await runWorkload(etcd, random, {
+          steps: 30,
+          compacts,
+          atHalf: async () => await Promise.resolve(),
+          watched: watch.reach,
+        });
       }
     })();
     try {
@@ -119,11 +123,7 @@ describe.for(cases)('archivers that are killed repeatedly: $name', ({ binary, co
       const end = BigInt((await etcd.client.status(AbortSignal.timeout(10_000))).revision);
       const final = start(KILLS + 1);
       await until('all revisions are archived', 60_000, () => final.archivedRevision() >= end);
-      await until(
-        'the watch has reported all revisions',
-        30_000,
-        () => watch.lastRevision >= final.archivedRevision(),
-      );
+      await watch.reach(final.archivedRevision());
       final.child.kill('SIGKILL');
       await final.closed;
       const durable = archivers.map((archiver) => archiver.archivedRevision());

@@ -12,6 +12,7 @@ import { writeReplayBase } from '../../src/backup/restore/replay.ts';
 import { createLocalFile, type LocalFile, openLocalFile } from '../../src/runtime/machine/local-file.ts';
 import { revisionsOf } from '../backup/backend-content.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
+import { SEED } from '../fuzz.ts';
 import type { EtcdBinary } from '../real-etcd/binaries.ts';
 import { createChance, type RandomStream } from '../sim/prng.ts';
 import { until } from '../wait.ts';
@@ -21,6 +22,7 @@ import {
   expectWorks,
   leasesOf,
   plain,
+  randomHistories,
   restorableBinaries,
   withRestored,
 } from './checks.ts';
@@ -30,9 +32,6 @@ import { replayInto } from './replay.ts';
 import { recordWatch } from './watch-recorder.ts';
 import { observe, proofAt, runWorkload, type WorkloadResult } from './workload.ts';
 
-const SEED = Number(process.env['SEED'] ?? 1);
-/** The number of random histories for each etcd version and configuration. */
-const ROUNDS = Number(process.env['ROUNDS'] ?? 2);
 const STEPS = 60;
 const RAISE = 1_000_000_000n;
 
@@ -46,23 +45,17 @@ interface History {
   readonly workload: WorkloadResult;
 }
 
-const cases = binaries.flatMap((binary) =>
-  [false, true].flatMap((compacts) =>
-    Array.from({ length: ROUNDS }, (_, round) => ({
-      binary,
-      compacts,
-      seed: SEED + round,
-      name: `etcd ${binary.version.text}, ${compacts ? 'with' : 'without'} compactions, seed ${SEED + round}`,
-    })),
-  ),
-);
+const cases = randomHistories(binaries, [
+  { name: 'without compactions', compacts: false },
+  { name: 'with compactions', compacts: true },
+]);
 
-describe.for(cases)('$name', ({ binary, compacts, seed }) => {
+describe.for(cases)('etcd $binary.version.text, $name', ({ binary, compacts, seed }) => {
   let directory: string;
   let history: History;
   beforeAll(async () => {
     directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-archive-'));
-    console.log(`seed ${seed}; to reproduce: SEED=${seed} ROUNDS=1 npm run test:archive`);
+    console.log(`to reproduce: SEED=${SEED} npx vitest run --project archive splice`);
     const random = createChance(seed).stream(`history ${compacts}`);
     history = await runWithoutLoss(binary, async (attempt) => {
       const workload = await recordHistory(binary, join(directory, `attempt-${attempt}`), random, compacts);
@@ -146,11 +139,7 @@ describe.for(cases)('$name', ({ binary, compacts, seed }) => {
   }
 
   test('etcd verifies and restores the spliced snapshot, and works normally afterwards', async () => {
-    const seen = history.workload.observations.findLast(({ keys }) =>
-      keys.some(({ lease }) => lease !== '0'),
-    );
-    if (seen === undefined || seen.revision < history.full.revision)
-      throw new Error('no lease was ever seen');
+    const seen = history.workload.observations.at(-1) ?? expect.fail('there is no observation');
     const { path, backend } = await spliceTo('restore.db', watched(history), seen.revision);
     await withRestored(binary, path, join(directory, 'restored'), async (etcd) => {
       expect(plain(await observe(etcd.etcd3))).toEqual(plain(seen));
@@ -224,15 +213,15 @@ async function recordHistory(
     const atHalf = async () => {
       full = await etcd.snapshot();
     };
-    const watchedTo = async (revision: bigint) => {
-      await until(`the watch has reported revision ${revision}`, 20_000, () => {
-        return watch.revisions().length > 0 && watch.lastRevision >= revision;
-      });
-    };
-    const workload = await runWorkload(etcd, random, { steps: STEPS, compacts, atHalf, watched: watchedTo });
+    const workload = await runWorkload(etcd, random, {
+      steps: STEPS,
+      compacts,
+      atHalf,
+      watched: watch.reach,
+    });
     // Ignore revisions after the last observation, because short leases may still expire.
     const last = workload.observations.at(-1)?.revision ?? 0n;
-    await watchedTo(last);
+    await watch.reach(last);
     if (full === null) throw new Error('no full backup was taken');
     return {
       full: await open(full),

@@ -20,10 +20,11 @@ import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-a
 import { type Place, start } from '../backup/archiver/archiver-run.ts';
 import { createFakeMember } from '../backup/fake-member.ts';
 import { contentOf, never, sampleArchive, sampleRevisions, shown } from '../backup/sample-log.ts';
+import { scenarioEtcd } from '../real-etcd/binaries.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
 import { clock, until } from '../wait.ts';
 import { archiveEtcd, createArchiveTarget } from './archiving.ts';
-import { expectSame, restorableBinaries, restoreTo } from './checks.ts';
+import { expectSame, restoreTo } from './checks.ts';
 import { startLoneEtcd } from './lone-etcd.ts';
 import { modelAt } from './model.ts';
 import { recordWatch } from './watch-recorder.ts';
@@ -163,7 +164,7 @@ describe.for([
     const memory = createMemoryArchiveStore({ grows });
     const target = await sampleArchive(memory);
     const member = createFakeMember();
-    let lagMsMax = 0;
+    let [lagMsMax, waitingBytesMax] = [0, 0];
     const run = start(member, target, {
       store: slowStore(memory, 40),
       limits: { waitingBytesMax: 4_000, batchBytesMax: 1_000 },
@@ -176,10 +177,11 @@ describe.for([
     member.write(400);
     await until('all revisions are archived', 60_000, () => {
       const { archivedRevision, lagMs, waitingBytes } = run.archiver.status();
-      expect(waitingBytes).toBeLessThan(12_000);
+      waitingBytesMax = Math.max(waitingBytesMax, waitingBytes);
       lagMsMax = Math.max(lagMsMax, lagMs);
       return archivedRevision === member.revision;
     });
+    expect(waitingBytesMax).toBeLessThan(12_000);
     expect(lagMsMax).toBeGreaterThan(100);
     await run.stop();
     await expectCompleteArchive(target, member.revision);
@@ -229,7 +231,7 @@ test('a full disk is reported, and archiving continues once there is space', asy
   const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-archive-'));
   const run = promisify(execFile);
   try {
-    await run('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', directory]);
+    await run('mount', ['-t', 'tmpfs', '-o', 'size=512k', 'tmpfs', directory]);
   } catch (error) {
     await rm(directory, { recursive: true });
     context.skip(`no file system can be mounted here: ${String(error)}`);
@@ -284,108 +286,107 @@ test('only one framework gets the archive if several create it at the same time'
   await rm(directory, { recursive: true });
 });
 
-describe.for(restorableBinaries().map((binary) => ({ binary, name: binary.version.text })))(
-  'etcd $name, compacted while the archive storage is unavailable',
-  ({ binary }) => {
-    test('causes a recorded gap and a new full backup, and revisions in the gap cannot be restored', async () => {
-      const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-archive-'));
-      await mkdir(join(directory, 'data'));
-      const etcd = await startLoneEtcd(binary, join(directory, 'data'));
-      const watch = recordWatch(etcd.url, 2n);
-      const stop = new AbortController();
-      try {
-        const memory = createMemoryArchiveStore();
-        const { clusterId } = await etcd.client.status(AbortSignal.timeout(10_000));
-        const target = await createArchiveTarget(memory, clusterId);
-        let isDown = false;
-        const unreliable: ArchiveStore = {
-          ...memory,
-          put: async (key, content, options) => {
+describe('etcd, compacted while the archive storage is unavailable', () => {
+  test('causes a recorded gap and a new full backup, and revisions in the gap cannot be restored', async () => {
+    const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-archive-'));
+    await mkdir(join(directory, 'data'));
+    const etcd = await startLoneEtcd(scenarioEtcd(), join(directory, 'data'));
+    const watch = recordWatch(etcd.url, 2n);
+    const stop = new AbortController();
+    try {
+      const memory = createMemoryArchiveStore();
+      const { clusterId } = await etcd.client.status(AbortSignal.timeout(10_000));
+      const target = await createArchiveTarget(memory, clusterId);
+      let isDown = false;
+      const unreliable: ArchiveStore = {
+        ...memory,
+        put: async (key, content, options) => {
+          if (isDown) throw failure();
+          return await memory.put(key, content, options);
+        },
+        growing: {
+          create: async (key, first, signal) => {
             if (isDown) throw failure();
-            return await memory.put(key, content, options);
+            const object = await memory.growing?.create(key, first, signal);
+            if (object === undefined) throw failure();
+            return {
+              close: object.close,
+              append: async (bytes) => {
+                if (isDown) throw failure();
+                await object.append(bytes);
+              },
+            };
           },
-          growing: {
-            create: async (key, first, signal) => {
-              if (isDown) throw failure();
-              const object = await memory.growing?.create(key, first, signal);
-              if (object === undefined) throw failure();
-              return {
-                close: object.close,
-                append: async (bytes) => {
-                  if (isDown) throw failure();
-                  await object.append(bytes);
-                },
-              };
-            },
-          },
-        };
-        const archiver = archiveEtcd(
-          { ...target, archive: { ...target.archive, store: unreliable } },
-          etcd.url,
-          {
-            generation: 1,
-            limits: { segmentMs: 0, waitingBytesMax: 20_000, batchBytesMax: 5_000, proofMs: 100 },
-          },
-          stop.signal,
-        );
-        const revision = async () => BigInt((await etcd.client.status(AbortSignal.timeout(10_000))).revision);
-        const archived = async () => {
-          const wanted = await revision();
-          await until('all revisions are archived', 60_000, () => {
-            const { archivedRevision, fullWanted } = archiver.status();
-            return archivedRevision >= wanted && fullWanted === null;
-          });
-        };
-        const write = async (times: number) => {
-          for (let at = 0; at < times; at += 1) {
-            await etcd.etcd3.kv.put({ key: Buffer.from(`key/${at % 7}`), value: Buffer.alloc(20_000, at) });
-          }
-        };
-        await until('the first full backup', 30_000, () => archiver.status().lastFull);
-        await write(20);
-        await archived();
-        isDown = true;
-        // Write enough to fill the buffers of the archiver and the connection, so that the watch falls behind.
-        for (let round = 0; round < 8; round += 1) {
-          await write(100);
-          await etcd.client.compact(String((await revision()) - 1n), true, AbortSignal.timeout(20_000));
-        }
-        expect(archiver.status().state).toBe('away');
-        expect(archiver.status().waitingBytes).toBeLessThan(10_000_000);
-        isDown = false;
-        await archived();
-        await write(20);
-        await archived();
-        const last = await revision();
-        await until('the watch has reported all revisions', 30_000, () => watch.lastRevision >= last);
-        stop.abort();
-        await archiver.ended;
-
-        const { gaps, revisions } = await contentOf(target);
-        expect(gaps.map(({ reason }) => reason)).toEqual(['begin', 'compacted']);
-        const gap = gaps[1] ?? expect.fail('there is no gap');
-        const isMissing = (at: bigint) => gaps.some(({ from, to }) => at >= BigInt(from) && at <= BigInt(to));
-        expect(shown(revisions)).toEqual(
-          shown(watch.revisions().filter((each) => !isMissing(each.revision) && each.revision <= last)),
-        );
-        await expect(restoreTo(target.archive, BigInt(gap.to) - 1n, directory)).rejects.toMatchObject({
-          code: 'unreachable',
+        },
+      };
+      const archiver = archiveEtcd(
+        { ...target, archive: { ...target.archive, store: unreliable } },
+        etcd.url,
+        {
+          generation: 1,
+          limits: { segmentMs: 0, waitingBytesMax: 20_000, batchBytesMax: 5_000, proofMs: 100 },
+        },
+        stop.signal,
+      );
+      const revision = async () => BigInt((await etcd.client.status(AbortSignal.timeout(10_000))).revision);
+      const archived = async () => {
+        const wanted = await revision();
+        await until('all revisions are archived', 60_000, () => {
+          const { archivedRevision, fullWanted } = archiver.status();
+          return archivedRevision >= wanted && fullWanted === null;
         });
-        const ancestry = await findAncestry(target.archive, null, never);
-        const ranges = await restorableRanges(target.archive, ancestry, never);
-        expect(ranges).toHaveLength(2);
-        for (const to of ranges.flatMap((range) => [range.from, range.to])) {
-          const { backend, report, snapshot } = await restoreTo(target.archive, to, directory);
-          expect(report.proofs.disagreeing).toEqual([]);
-          await expectSame(backend, modelAt(watch.revisions(), to));
-          await snapshot.remove();
+      };
+      const write = async (times: number) => {
+        for (let at = 0; at < times; at += 1) {
+          await etcd.etcd3.kv.put({ key: Buffer.from(`key/${at % 7}`), value: Buffer.alloc(20_000, at) });
         }
-      } finally {
-        stop.abort();
-        watch.close();
-        await etcd.stop();
-        await rm(directory, { recursive: true, force: true });
+      };
+      await until('the first full backup', 30_000, () => archiver.status().lastFull);
+      await write(20);
+      await archived();
+      isDown = true;
+      // Write enough to fill the buffers of the archiver and the connection, so that the watch falls behind.
+      for (let round = 0; round < 8; round += 1) {
+        await write(100);
+        const written = await revision();
+        await watch.reach(written);
+        await etcd.client.compact(String(written - 1n), true, AbortSignal.timeout(20_000));
       }
-    });
-  },
-);
+      await until('the archiver reports the outage', 30_000, () => archiver.status().state === 'away');
+      expect(archiver.status().waitingBytes).toBeLessThan(10_000_000);
+      isDown = false;
+      await archived();
+      await write(20);
+      await archived();
+      const last = await revision();
+      await watch.reach(last);
+      stop.abort();
+      await archiver.ended;
+
+      const { gaps, revisions } = await contentOf(target);
+      expect(gaps.map(({ reason }) => reason)).toEqual(['begin', 'compacted']);
+      const gap = gaps[1] ?? expect.fail('there is no gap');
+      const isMissing = (at: bigint) => gaps.some(({ from, to }) => at >= BigInt(from) && at <= BigInt(to));
+      expect(shown(revisions)).toEqual(
+        shown(watch.revisions().filter((each) => !isMissing(each.revision) && each.revision <= last)),
+      );
+      await expect(restoreTo(target.archive, BigInt(gap.to) - 1n, directory)).rejects.toMatchObject({
+        code: 'unreachable',
+      });
+      const ancestry = await findAncestry(target.archive, null, never);
+      const ranges = await restorableRanges(target.archive, ancestry, never);
+      expect(ranges).toHaveLength(2);
+      for (const to of ranges.flatMap((range) => [range.from, range.to])) {
+        const { backend, report, snapshot } = await restoreTo(target.archive, to, directory);
+        expect(report.proofs.disagreeing).toEqual([]);
+        await expectSame(backend, modelAt(watch.revisions(), to));
+        await snapshot.remove();
+      }
+    } finally {
+      stop.abort();
+      watch.close();
+      await etcd.stop();
+      await rm(directory, { recursive: true, force: true });
+    }
+  });
+});

@@ -2,12 +2,14 @@ import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import type { RevisionEvents } from '../../src/backup/format/events.ts';
 import { readEvent } from '../../src/backup/format/events.ts';
 import { bytesOf, decodeFields, encodeFields, uint64Of } from '../../src/etcd/protobuf.ts';
+import { until } from '../wait.ts';
 
 /** A minimal, uninterrupted watch on all keys. Tests compare the archive with the events that it records. */
 export interface WatchRecorder {
   /** The revisions received so far. Only the last one may be incomplete. */
   revisions(): readonly RevisionEvents[];
-  readonly lastRevision: bigint;
+  /** Waits until the watch has reported this revision. A compaction before that would cancel the watch. */
+  reach(revision: bigint): Promise<void>;
   close(): void;
 }
 
@@ -51,8 +53,13 @@ export function recordWatch(url: string, startRevision: bigint): WatchRecorder {
       if (failure !== null) throw failure;
       return [...byRevision].map(([revision, events]) => ({ revision, events }));
     },
-    get lastRevision() {
-      return lastRevision;
+    reach: async (revision) => {
+      await until(
+        `the watch has reported revision ${revision}`,
+        30_000,
+        () => failure ?? lastRevision >= revision,
+      );
+      if (failure !== null) throw failure;
     },
     close: () => {
       stream.cancel();

@@ -42,8 +42,8 @@ export async function runWorkload(
     readonly steps: number;
     readonly compacts: boolean;
     readonly atHalf: () => Promise<void>;
-    /** Waits until the caller's watch, if any, reaches `revision`. Compacting earlier would cancel the watch. */
-    readonly watched?: (revision: bigint) => Promise<void>;
+    /** Waits until the caller's watches reach `revision`. Compacting earlier would cancel them. */
+    readonly watched: (revision: bigint) => Promise<void>;
   },
 ): Promise<WorkloadResult> {
   const observations: Observation[] = [];
@@ -67,14 +67,16 @@ export async function runWorkload(
         const at = seen.revision - BigInt(random.integer(0, 20));
         if (at <= compactedAt) continue;
         compactedAt = at;
-        await options.watched?.(at);
+        await options.watched(at);
         await compact(client, at, random.chance(0.5));
       }
     }
   })();
   await Promise.all([...writers, observer]);
   // Always include one revision with more changes than etcd allows in a transaction.
-  await revokeWith(etcd3, 3, 100, random, granted);
+  await etcd3.leaseClient.leaseRevoke({ ID: await leaseWith(etcd3, 'many', 3, 100, random, granted) });
+  // Always end with a live lease, because the writers may have revoked all of theirs.
+  await leaseWith(etcd3, 'kept', 1, 3, random, granted);
   for (const [id] of [...granted].filter(([, ttlSeconds]) => ttlSeconds <= SHORT_TTL_SECONDS)) {
     await until(`lease ${id} has expired`, 20_000, async () => {
       const { TTL } = await etcd3.leaseClient.leaseTimeToLive({ ID: String(id) });
@@ -209,18 +211,19 @@ const leasedPuts = (random: RandomStream, lease: string, prefix: string, count: 
     request_put: { key: Buffer.from(`${prefix}/${index}`), value: anyValue(random), lease },
   }));
 
-/** Revokes a lease whose keys were written by several transactions. */
-async function revokeWith(
+/** Grants a long lease, attaches `count` keys to it in each transaction, and returns its ID. */
+async function leaseWith(
   etcd: Etcd3,
+  prefix: string,
   transactions: number,
   count: number,
   random: RandomStream,
   granted: Map<bigint, bigint>,
-): Promise<void> {
+): Promise<string> {
   const { ID, TTL } = await etcd.leaseClient.leaseGrant({ TTL: 7200 });
   granted.set(BigInt(ID), BigInt(TTL));
   for (let at = 0; at < transactions; at += 1) {
-    await etcd.kv.txn({ success: leasedPuts(random, ID, `many/${at}`, count) });
+    await etcd.kv.txn({ success: leasedPuts(random, ID, `${prefix}/${at}`, count) });
   }
-  await etcd.leaseClient.leaseRevoke({ ID });
+  return ID;
 }
