@@ -1,6 +1,10 @@
+import { createRequire } from 'node:module';
 import type { ArchiveStore } from '../../src/backup/store/store-port.ts';
-import { readBackOnly } from '../backup/test-restores.ts';
 import type { Mutant } from './mutant.ts';
+
+/** Loads the module on first use. It imports from src, and no bug can be planted in a module that is loaded early. */
+const testRestores = (): typeof import('../backup/test-restores.ts') =>
+  createRequire(import.meta.url)('../backup/test-restores.ts');
 
 /** Bugs that damage an archive, or a cluster that relies on it. */
 export const ARCHIVE_MUTANTS: readonly Mutant[] = [
@@ -40,7 +44,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     replace: {
       'src/backup/archiver/archiver.ts': {
         startArchiver: (original) => (options, signal) =>
-          original({ ...options, testRestore: readBackOnly }, signal),
+          original({ ...options, testRestore: testRestores().readBackOnly }, signal),
       },
     },
   },
