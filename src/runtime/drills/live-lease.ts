@@ -21,7 +21,11 @@ export function createDrillLease(access: EtcdAccess, ttlMs: number): DrillLease 
   const etcd = etcd3For(access);
   const leases = etcd.leaseClient;
   let id = '0';
+  const exists = async (signal: AbortSignal): Promise<boolean> =>
+    Number((await leases.leaseTimeToLive({ ID: id }, endingWith(signal))).TTL) >= 0;
   const renew = async (signal: AbortSignal): Promise<boolean> => {
+    // A member that restarts forgets the login, and etcd3 logs in again only for a request that is no stream.
+    if (!(await exists(signal))) return false;
     const stream = await leases.leaseKeepAlive(endingWith(signal));
     stream.on('error', () => undefined);
     try {
@@ -41,7 +45,7 @@ export function createDrillLease(access: EtcdAccess, ttlMs: number): DrillLease 
     },
     renew,
     revoke: async (signal) => {
-      if (id !== '0' && (await renew(signal))) await leases.leaseRevoke({ ID: id }, endingWith(signal));
+      if (id !== '0' && (await exists(signal))) await leases.leaseRevoke({ ID: id }, endingWith(signal));
     },
     close: () => etcd.close(),
   };
