@@ -59,7 +59,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'intent-closed-early',
     about: 'a membership change is forgotten while it is in progress',
-    fault: 'hosts cut off in a move',
+    fault: 'agent unreachable',
     replace: {
       'src/reconcile/cluster/current-intent.ts': {
         isDone: (original) => (pass, membership, intent) =>

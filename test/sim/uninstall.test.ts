@@ -12,6 +12,7 @@ async function uninstallAtRandom(
   seed: number,
   by: 'environment' | 'operator',
   disturbance: Disturbance,
+  waitsForCluster: boolean,
 ): Promise<readonly string[]> {
   const random = createChance(seed).stream('farewell');
   const size = random.pick([1, 3, 3, 5]);
@@ -21,13 +22,14 @@ async function uninstallAtRandom(
   const say = (text: string) => plan.push(text);
   try {
     world.startScheduler();
-    if (random.chance(0.7)) {
+    if (waitsForCluster) {
       await world.runUntil('the cluster is healthy', () => world.problems().length === 0, WITHIN_MS);
       world.startWriter();
       await world.run(random.between(0, 10_000));
       world.stopWriter();
     } else {
-      await world.run(random.between(100, 8_000));
+      while (world.seatHosts().length === 0) await world.run(1);
+      await world.run(random.between(0, 1_000));
       say('the cluster has not formed yet');
     }
     const isFormed = world.record()?.epoch.phase === 'formed';
@@ -156,9 +158,11 @@ describe('an uninstall', () => {
     const reached: string[] = [];
     let seed = 0;
     for (const by of ['environment', 'operator'] as const) {
-      for (const disturbance of [...DISTURBANCES, ...DISTURBANCES]) {
-        seed += 1;
-        reached.push(...(await uninstallAtRandom(seed, by, disturbance)));
+      for (const disturbance of DISTURBANCES) {
+        for (const waitsForCluster of [true, false]) {
+          seed += 1;
+          reached.push(...(await uninstallAtRandom(seed, by, disturbance, waitsForCluster)));
+        }
       }
     }
     expect(new Set(reached)).toEqual(new Set(['formed', 'forming', 'crash', ...DISTURBANCES]));
