@@ -112,7 +112,8 @@ const PROJECTS: Readonly<Record<string, Project>> = {
     timeoutMs: 900_000,
     env: { ETCD_MESOS_TEST_ON: 'posix' },
   },
-  'wal-fuzz': { include: ['test/backup/wal/*fuzz*.test.ts'], timeoutMs: 1_800_000, env: { RUNS: '1000000' } },
+  fuzz: { include: ['test/**/*fuzz.test.ts'], timeoutMs: 600_000, env: { FUZZ_S: '10' } },
+  soak: { include: ['bench/soak/*.test.ts'], timeoutMs: 3_600_000 },
   'real-mesos': {
     include: ['test/real-mesos/main-job.test.ts'],
     timeoutMs: 300_000,
@@ -121,6 +122,19 @@ const PROJECTS: Readonly<Record<string, Project>> = {
   'real-mesos-posix': { ...ON_REAL_MESOS, env: { ETCD_MESOS_TEST_ON: 'posix' } },
   'real-mesos-linux': { ...ON_REAL_MESOS, env: { ETCD_MESOS_TEST_ON: 'linux' } },
 };
+
+/** The projects without scenarios. The others give each test file one etcd version, see test/scenario-etcd.ts. */
+const WITHOUT_SCENARIOS = [
+  'unit',
+  'contract',
+  'replay',
+  'sim',
+  'lives',
+  'mutants',
+  'package',
+  'fuzz',
+  'docker',
+];
 
 /** Enables the Node.js compile cache, because the tests start etcd-mesos hundreds of times. */
 process.env['NODE_COMPILE_CACHE'] ??= path.join(import.meta.dirname, '.cache/compiled');
@@ -132,7 +146,14 @@ export default defineConfig({
     // Load modules with Node.js directly, which takes about 25% less time than loading them through Vite.
     experimental: { viteModuleRunner: false, nodeLoader: false },
     projects: Object.entries(PROJECTS).map(([name, { timeoutMs, ...files }]) => ({
-      test: { name, environment: 'node', testTimeout: timeoutMs, hookTimeout: timeoutMs, ...files },
+      test: {
+        name,
+        environment: 'node',
+        testTimeout: timeoutMs,
+        hookTimeout: timeoutMs,
+        setupFiles: WITHOUT_SCENARIOS.includes(name) ? [] : ['test/scenario-etcd.ts'],
+        ...files,
+      },
     })),
   },
 });

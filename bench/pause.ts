@@ -66,7 +66,7 @@ function cellOf(all: readonly Outcome[], way: Way): string {
 }
 
 async function startCluster(clients: string) {
-  const trial = await startTrial('pause', 3);
+  const trial = await startTrial('pause', 3, { isOpen: true });
   return { trial, scheduler: trial.start(), hosts: hostsOf(trial), clients };
 }
 type Cluster = Awaited<ReturnType<typeof startCluster>>;

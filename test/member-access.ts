@@ -24,16 +24,20 @@ export function useRootPassword(password: string | null): void {
  * agent, it borrows the supervisor's certificate from the volume, and so needs no scheduler.
  */
 export function endpointAt(url: string): EtcdEndpoint {
-  let known: ClientIdentity | null = null;
-  let readAtMs = Number.NEGATIVE_INFINITY;
-  const identity = (): ClientIdentity | null => {
-    if (clock.monotonicMs() - readAtMs < CACHE_MS) return known;
-    readAtMs = clock.monotonicMs();
-    const found = identityAt(url) ?? known;
-    if (JSON.stringify(found) !== JSON.stringify(known)) known = found;
-    return known;
-  };
-  return { url, identity, login };
+  return { url, identity: () => cachedIdentityAt(url), login };
+}
+
+const cache = new Map<string, { readonly identity: ClientIdentity | null; readonly readAtMs: number }>();
+
+/** Returns the same object until the identity changes, because clients reconnect when they get another. */
+function cachedIdentityAt(url: string): ClientIdentity | null {
+  const { identity: known = null, readAtMs = Number.NEGATIVE_INFINITY } = cache.get(url) ?? {};
+  if (clock.monotonicMs() - readAtMs < CACHE_MS) return known;
+  const found = identityAt(url) ?? known;
+  const identity = JSON.stringify(found) === JSON.stringify(known) ? known : found;
+  // A member that is not running yet is looked for again at once.
+  if (identity !== null) cache.set(url, { identity, readAtMs: clock.monotonicMs() });
+  return identity;
 }
 
 function identityAt(url: string): ClientIdentity | null {

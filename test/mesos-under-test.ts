@@ -1,9 +1,11 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { describeError } from '../src/base/errors.ts';
 import type { LocalCluster, LocalClusterOptions } from '../src/local/cluster/local-cluster.ts';
 import { startLocalCluster } from '../src/runtime/trial/start-local-cluster.ts';
 import { PROGRAM } from './built-program.ts';
 import { createApacheMesos, type Isolation } from './real-mesos/apache-mesos.ts';
+import { SET_UP_REPEATED } from './wait.ts';
 
 /** The Apache Mesos installation directories. Each contains `sbin/`, `libexec/mesos` and `lib/`. */
 export const MESOS_HOMES = (process.env['MESOS_DIR'] ?? '').split(':');
@@ -31,10 +33,22 @@ export async function startMesos(
   home = MESOS_HOMES[0] ?? '',
 ): Promise<LocalCluster> {
   const cluster = { program: [process.execPath, PROGRAM] as const, ...options, environment };
-  if (ISOLATION === '') return await startLocalCluster(cluster);
+  if (ISOLATION === '') return await startTwiceAtMost(cluster);
   if (!existsSync(join(home, 'sbin/mesos-master'))) {
     throw new Error(`MESOS_DIR is not an Apache Mesos installation: '${home}' has no sbin/mesos-master`);
   }
   const programs = createApacheMesos({ home, isolation: ISOLATION, path: environment['PATH'] ?? '' });
-  return await startLocalCluster({ ...cluster, programs });
+  return await startTwiceAtMost({ ...cluster, programs });
+}
+
+/** This is the only thing that a test repeats: nothing has been asserted yet. scripts/check.ts counts the lines. */
+async function startTwiceAtMost(options: Parameters<typeof startLocalCluster>[0]): Promise<LocalCluster> {
+  try {
+    return await startLocalCluster(options);
+  } catch (error) {
+    const reason = describeError(error);
+    if (!/was not ready after|no master was elected within/.test(reason)) throw error;
+    console.log(`${SET_UP_REPEATED}${reason}`);
+    return await startLocalCluster(options);
+  }
 }

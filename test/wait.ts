@@ -8,7 +8,7 @@ export const clock = createSystemClock();
 /** {@link until} pauses this many times as long as its check took, so that expensive checks run less often. */
 const PAUSE_FACTOR = 20;
 const PAUSE_MS_MIN = 20;
-const PAUSE_MS_MAX = 100;
+const PAUSE_MS_MAX = 250;
 
 /**
  * Polls `check` until it returns a value other than `null`, `undefined` or `false`, and returns that value. If `check`
@@ -38,8 +38,23 @@ export async function until<T>(
   throw new Error(`timed out after ${limitMs / 1000} s waiting for "${what}"${reason}`);
 }
 
+/** Begins the line that a test prints when it repeats a set-up that has timed out. */
+export const SET_UP_REPEATED = 'set-up repeated: ';
+
 /** A `check` throws this error to stop the polling when its condition can no longer be met. */
 export class GiveUp extends Error {}
+
+/** Starts `run` and returns a stop function, which aborts `run`, waits for it, and rethrows any error. */
+export function runUntilStopped(run: (signal: AbortSignal) => Promise<void>): () => Promise<void> {
+  const ended = new AbortController();
+  const running = run(ended.signal);
+  // Avoid an unhandled rejection. The stop function rethrows the error.
+  running.catch(() => undefined);
+  return async () => {
+    ended.abort();
+    await running;
+  };
+}
 
 /** The number of ports that each test file reserves and cycles through. */
 const RESERVED_PORTS = 100;

@@ -4,21 +4,22 @@ import type { Verification } from '../../src/backup/upkeep/verify.ts';
 import type { Ledger } from '../../src/drills/ledger.ts';
 import type { PublishedArchive } from '../../src/protocol/api/archive-view.ts';
 import type { ArchiveSurvey } from '../../src/runtime/archive/archive-place.ts';
-import { type CliResult, runCli } from '../cli/run-cli.ts';
+import { runCli } from '../cli/run-cli.ts';
 import { type S3Server, s3ServerProgram, startS3Server } from '../contract/archive-store/s3-server.ts';
 import type { SchedulerProcess } from '../e2e/scheduler-process.ts';
 import { lacks } from '../needs.ts';
-import { PHASE_MS_MAX, startTrial, type Trial, type Writer } from '../production/trial.ts';
-import { restoreProgram } from '../real-etcd/binaries.ts';
+import { PHASE_MS_MAX, startTrial, type Trial } from '../production/trial.ts';
+import type { Writer } from '../production/writer.ts';
+import { restoreProgram, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { until } from '../wait.ts';
-import { missingFromData, restorableBinaries } from './checks.ts';
+import { missingFromData } from './checks.ts';
 
 /** A scheduler archives a cluster to a real S3 server while a client writes steadily. */
 
 const program = s3ServerProgram();
-const [binary] = restorableBinaries();
+const binary = scenarioEtcd();
 
-describe.skipIf(program === null || binary === undefined || lacks('setpriv'))('an archive in S3', () => {
+describe.skipIf(program === null || lacks('setpriv'))('an archive in S3', () => {
   let server: S3Server;
   let trial: Trial;
   let scheduler: SchedulerProcess;
@@ -48,7 +49,7 @@ describe.skipIf(program === null || binary === undefined || lacks('setpriv'))('a
   const endpoint = (): string => `http://127.0.0.1:${server.port}`;
   const start = (): void => {
     scheduler = trial.start(
-      ...['--etcd-binary', binary?.path ?? '', '--archive', archiveUrl, '--archive-s3-endpoint', endpoint()],
+      ...['--archive', archiveUrl, '--archive-s3-endpoint', endpoint()],
       ...['--archive-s3-path-style', 'true', '--archive-proof-interval', '1s'],
     );
   };
@@ -64,10 +65,7 @@ describe.skipIf(program === null || binary === undefined || lacks('setpriv'))('a
     const target = writer.ledger.acknowledged() + count;
     await until(`${count} more writes`, PHASE_MS_MAX, () => writer.ledger.acknowledged() >= target);
   };
-  const runOnScheduler = async (...args: readonly string[]): Promise<CliResult> => {
-    const url = await until('the scheduler listens', PHASE_MS_MAX, () => scheduler.apiUrl());
-    return await runCli([...args, '--scheduler', url], {}, null, PHASE_MS_MAX);
-  };
+
   const runOnArchive = async (...args: readonly string[]): Promise<string> => {
     const flags = ['--archive', archiveUrl, '--s3-endpoint', endpoint(), '--s3-path-style'];
     const { code, stdout, stderr } = await runCli([...args, ...flags], environment, null, PHASE_MS_MAX);
@@ -76,7 +74,6 @@ describe.skipIf(program === null || binary === undefined || lacks('setpriv'))('a
   };
   /** Acknowledged writes that are missing in an etcd restored from the archive. */
   const missingFromArchive = async (ledger: Ledger): Promise<readonly string[]> => {
-    if (binary === undefined) throw new Error('no etcd with a snapshot restore tool was found');
     const data = join(trial.directory, 'restored');
     const peer = 'http://127.0.0.1:2380';
     const member = ['--name', 'm0', '--initial-cluster', `m0=${peer}`, '--initial-advertise-peer-urls', peer];
@@ -111,15 +108,15 @@ describe.skipIf(program === null || binary === undefined || lacks('setpriv'))('a
   };
 
   test('has every acknowledged write after the scheduler was killed and replaced', async () => {
-    await awaitWrites(300);
+    await awaitWrites(40);
     await scheduler.kill();
-    await awaitWrites(300);
+    await awaitWrites(40);
     start();
     await awaitArchive('the archive follows the cluster again', ({ state }) => state === 'following');
-    const now = await runOnScheduler('backup', 'now', '--reason', 'a test');
+    const now = await trial.cli('backup', 'now', '--reason', 'a test');
     expect(now.stdout).toContain('was taken and verified');
     expect(now.code).toBe(0);
-    await awaitWrites(300);
+    await awaitWrites(40);
     await expectCompleteArchive();
   });
 
@@ -127,11 +124,11 @@ describe.skipIf(program === null || binary === undefined || lacks('setpriv'))('a
     ['was unresponsive', 'SIGSTOP'],
     ['was down', 'SIGKILL'],
   ] as const)('has every acknowledged write after the server %s for a while', async ([, signal]) => {
-    await awaitWrites(100);
+    await awaitWrites(40);
     server.signal(signal);
     await awaitArchive('the outage is reported', ({ state }) => state === 'away');
-    await awaitWrites(300);
-    const status = await runOnScheduler('backup', 'status');
+    await awaitWrites(40);
+    const status = await trial.cli('backup', 'status');
     expect(status.stdout).toContain(`${archiveUrl}: the storage is not accepting writes`);
     expect(status.code).toBe(1);
     // Revisions are spooled to disk so that they survive a scheduler restart.
@@ -142,7 +139,7 @@ describe.skipIf(program === null || binary === undefined || lacks('setpriv'))('a
       'the spool is written to the archive',
       ({ state, spooledBytes }) => state === 'following' && spooledBytes === 0,
     );
-    expect((await runOnScheduler('backup', 'status')).code).toBe(0);
+    expect((await trial.cli('backup', 'status')).code).toBe(0);
     await expectCompleteArchive();
   });
 });

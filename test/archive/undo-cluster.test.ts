@@ -5,9 +5,11 @@ import { promisify } from 'node:util';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import * as z from 'zod';
+import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
 import { PROGRAM } from '../built-program.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
+import { ADMIN_TOKEN } from '../readme-set-up.ts';
 import { startRecoveryTrial } from '../recovery/trial.ts';
 import { until } from '../wait.ts';
 
@@ -22,7 +24,7 @@ test('an undo survives kill -9, is audited, can be undone, and respects the quot
   trial.start('--archive', trial.archive, '--quota-backend-bytes', String(QUOTA_BYTES));
   await trial.settled('three members');
   await trial.awaitArchived(1n);
-  const etcd3 = new Etcd3({ hosts: (await trial.scheduler().view()).endpoints.client });
+  const etcd3 = new Etcd3({ hosts: (await trial.startProxy()).url });
   context.onTestFinished(() => etcd3.close());
   const fill = async (prefix: string, count: number, value: Buffer): Promise<string> => {
     for (let from = 0, step = value.length > 1000 ? 1 : 100; from < count; from += step) {
@@ -55,7 +57,7 @@ test('an undo survives kill -9, is audited, can be undone, and respects the quot
   });
   expect(await count("/it's/")).toBe(0);
 
-  const scheduler = ['--scheduler', trial.scheduler().apiUrl() ?? ''];
+  const scheduler = ['--scheduler', trial.apiUrl, '--token-file', trial.tokenFile];
   const when = until('the first keys', PHASE_MS_MAX, async () => (await count("/it's/")) > 0);
   const work = dirname(trial.archive);
   const killed = await runCli(
@@ -73,7 +75,9 @@ test('an undo survives kill -9, is audited, can be undone, and respects the quot
   await etcd3.put("/it's/newer").value('kept');
   const { result } = resultSchema.parse(JSON.parse(await trial.command(...undo, '--yes', '--json')));
   expect(await count("/it's/")).toBe(KEYS + 1);
-  const audit = await (await fetch(`${scheduler[1]}/v1/audit`)).json();
+  const audit = JSON.parse(
+    await createSchedulerClient(trial.apiUrl, { token: ADMIN_TOKEN }).text('/v1/audit'),
+  ) as unknown;
   expect(audit).toContainEqual(
     expect.objectContaining({
       details: expect.objectContaining({ stage: 'finished', keys: result.keys['bringBack'] }) as object,
@@ -82,13 +86,17 @@ test('an undo survives kill -9, is audited, can be undone, and respects the quot
 
   await trial.awaitArchived(BigInt((await etcd3.put("/it's/latest").value('kept')).header.revision));
   const inverse = result.undoCommand.replace(`'/it'\\''s/'`, "/it's/").split(' ').slice(1);
-  expect((await runCli([...inverse, '--yes'])).code).toBe(0);
+  expect((await runCli([...inverse, '--yes'], { ETCD_MESOS_TOKEN_FILE: trial.tokenFile })).code).toBe(0);
   expect(await count("/it's/")).toBe(KEYS + 2 - (result.keys['bringBack'] ?? 0));
 
   // The commands that are printed work in a shell, whatever bytes the keys have.
   const shell = async (line: string): Promise<string> => {
     const script = `etcd-mesos() { '${process.execPath}' '${PROGRAM}' "$@"; }; ${line} --json`;
-    const env = { ETCD_MESOS_SCHEDULER: scheduler[1], ETCD_MESOS_ARCHIVE: trial.archive };
+    const env = {
+      ETCD_MESOS_SCHEDULER: trial.apiUrl,
+      ETCD_MESOS_TOKEN_FILE: trial.tokenFile,
+      ETCD_MESOS_ARCHIVE: trial.archive,
+    };
     return (await promisify(execFile)('/bin/bash', ['-c', script], { env })).stdout;
   };
   const key = Buffer.from("\xff\n'/\xff", 'latin1');

@@ -44,7 +44,11 @@ afterEach(async ({ task }) => {
 /** Starts a local Mesos with three agents. `environment` is passed to the schedulers. */
 async function start(released: string, environment: Readonly<Record<string, string>> = {}): Promise<Trial> {
   // Run the release's own local Mesos, because the first release cannot parse the version that later ones report.
-  trial = await startTrial('compatibility', 3, { environment, program: [process.execPath, released] });
+  trial = await startTrial('compatibility', 3, {
+    environment,
+    isOpen: true,
+    program: [process.execPath, released],
+  });
   return trial;
 }
 

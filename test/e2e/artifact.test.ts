@@ -25,6 +25,7 @@ import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { readPin } from '../../src/protocol/artifact-pin.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import { type BuiltArtifact, buildArtifact } from '../../src/runtime/artifact/artifact.ts';
+import { endpointAt } from '../member-access.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { findProgram, lacks, skipWithout } from '../needs.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
@@ -132,7 +133,7 @@ test('a member downloads node, etcd-mesos and etcd from the scheduler, and uses 
     filesSha256: artifact.filesSha256,
   });
 
-  const client = createKvClient({ url: clientUrlOf(seat) }, clock);
+  const client = createKvClient(endpointAt(clientUrlOf(seat)), clock);
   cleanups.push(async () => client.close());
   await client.put('greeting', 'hello', AbortSignal.timeout(10_000));
   const [found] = await client.range('greeting', 'greeting~', 1, AbortSignal.timeout(10_000));
@@ -142,7 +143,7 @@ test('a member downloads node, etcd-mesos and etcd from the scheduler, and uses 
 test('a relaunch runs the program on the volume, and downloads it again only if it is damaged', async () => {
   start('--artifact-file', artifact.path);
   const first = await servingTask(null);
-  const client = createKvClient({ url: clientUrlOf(first.seat) }, clock);
+  const client = createKvClient(endpointAt(clientUrlOf(first.seat)), clock);
   cleanups.push(async () => client.close());
   await client.put('greeting', 'hello', AbortSignal.timeout(10_000));
   const [program = ''] = globSync(join(cluster.directory, 'agents/agent-1/volumes/**/etcd-mesos-program'));

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { runCli } from '../cli/run-cli.ts';
-import { startTlsTrial } from '../tls/closed-cluster.ts';
+import { startRecoveryTrial } from '../recovery/trial.ts';
 import { ask, canWrite } from '../tls/requests.ts';
 import { stateOf } from './scheduler-process.ts';
 
 test('with --tls=required, a member serves only the holders of issued certificates', async (context) => {
-  const trial = await startTlsTrial(context, { agents: 1 });
-  trial.start('--tls=required', '--cluster-size', '1');
+  const trial = await startRecoveryTrial(context, { agents: 1 });
+  trial.start('--cluster-size', '1');
   const [seat] = (await trial.inStage('closed')).record.seats;
   const { client = 0, peer = 0, supervisor = 0 } = seat?.ports ?? {};
   const { identity, paths } = await trial.issue('app');

@@ -10,11 +10,10 @@ import { createLedger } from '../../src/drills/ledger.ts';
 import type { KvClient } from '../../src/etcd/port.ts';
 import { renderApp } from '../package/cosmos.ts';
 import { awaitMembers, startTestDcos, type TestDcos, WAIT_MS_MAX } from '../package/start/test-dcos.ts';
-import { runUntilStopped } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
 import { writeScript } from '../runtime/artifact/fake-parts.ts';
-import { clock, freePorts, GiveUp, until } from '../wait.ts';
+import { clock, freePorts, GiveUp, runUntilStopped, until } from '../wait.ts';
 import { etcdProcesses, taskProcesses } from './etcd-on-mesos.ts';
 
 const open = (url: string): KvClient => createKvClient({ url }, clock);

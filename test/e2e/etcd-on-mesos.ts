@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { withDeadline } from '../../src/base/deadline.ts';
 import type { HttpTransport } from '../../src/base/ports.ts';
 import { createEtcdClient } from '../../src/etcd/client.ts';
+import type { EtcdClient } from '../../src/etcd/port.ts';
 import { ownerOf } from '../../src/framework/mesos/labels.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { readProcessTable } from '../../src/local/containers/process-table.ts';
@@ -35,14 +36,14 @@ export function readRecord(stateDirectory: string): ClusterRecord {
 /** Fetches the member list from `url` after confirming the quorum with a linearizable read. */
 export async function listMembers(url: string): Promise<readonly EtcdMember[]> {
   const client = createEtcdClient(endpointAt(url), clock);
-  try {
-    return await withDeadline(clock, RESPONSE_MS_MAX, NEVER, async (signal) => {
-      await client.confirmQuorum(signal);
-      return await client.members(signal);
-    });
-  } finally {
-    client.close();
-  }
+  return await confirmedMembers(client).finally(client.close);
+}
+
+export async function confirmedMembers(client: EtcdClient): Promise<readonly EtcdMember[]> {
+  return await withDeadline(clock, RESPONSE_MS_MAX, NEVER, async (signal) => {
+    await client.confirmQuorum(signal);
+    return await client.members(signal);
+  });
 }
 
 /** Returns the leader ID reported by the member at `url`. */

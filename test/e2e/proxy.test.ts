@@ -7,12 +7,13 @@ import { startRecoveryTrial } from '../recovery/trial.ts';
 
 test('a proxy finds the cluster by its name, and follows a scheduler and a member to new addresses', async (context) => {
   const trial = await startRecoveryTrial(context, { agents: 2 });
-  const startScheduler = () => trial.start('--framework-name', 'k8s', '--cluster-size', '1');
+  const startScheduler = () => trial.start('--framework-name', 'k8s', '--cluster-size', '1', '--port', '0');
   startScheduler();
   const proxy = await startProxy(context, [], {
     ETCD_MESOS_FRAMEWORK_NAME: 'k8s',
     ETCD_MESOS_MASTER: trial.mesos.masterAddress,
     ETCD_MESOS_SCHEDULER: '',
+    ETCD_MESOS_PROXY_TOKEN_FILE: trial.proxyTokenFile,
     ETCD_MESOS_DNS_SERVERS: (await startMesosNames(context, trial.mesos)).address,
   });
   const before = (await trial.settled('one member')).record.seats.map(clientUrlOf);

@@ -2,10 +2,11 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createWriteStream, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { GiveUp } from '../wait.ts';
+import { bundled } from './bundled.ts';
 
 /** How long a scheduler may take to exit after SIGTERM. */
 const STOP_MS_MAX = 10_000;
-const ENTRY = join(import.meta.dirname, 'crashing-scheduler.ts');
+const ENTRY = await bundled(join(import.meta.dirname, 'crashing-scheduler.ts'));
 
 /**
  * Runs a scheduler that kills itself at the first crash point it reaches, then starts a new scheduler with the
@@ -45,6 +46,7 @@ export function keepScheduler(options: {
     const args = [ENTRY, journal, JSON.stringify([...left]), ...options.args];
     child = spawn(process.execPath, args, {
       stdio: ['pipe', 'pipe', 'pipe'],
+      detached: true,
       // Share a compile cache, because the test starts dozens of schedulers.
       env: { ...process.env, NODE_COMPILE_CACHE: join(options.directory, 'compile-cache') },
     });

@@ -1,9 +1,9 @@
 import { createInterface } from 'node:readline';
 import { expect, type TestContext } from 'vitest';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
-import { PHASE_MS_MAX, runUntilStopped } from '../production/trial.ts';
+import { PHASE_MS_MAX } from '../production/trial.ts';
 import { resultOf } from '../recovery/clients.ts';
-import { clock, until } from '../wait.ts';
+import { clock, runUntilStopped, until } from '../wait.ts';
 import type { KubeClient } from './kube-client.ts';
 
 const NAMESPACE = 'ledger';

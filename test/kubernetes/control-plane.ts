@@ -1,13 +1,14 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, openSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { TestContext } from 'vitest';
 import type { KubernetesApp } from '../../scripts/package/kubernetes-app.ts';
 import { CONTROL_PLANE_SCRIPT } from '../../scripts/package/kubernetes-files.ts';
 import { PROGRAM } from '../built-program.ts';
 import { findProgram, skipUnless, skipWithout } from '../needs.ts';
-import { PHASE_MS_MAX } from '../production/trial.ts';
+import { PHASE_MS_MAX, type Trial } from '../production/trial.ts';
+import { addProxyToken } from '../tls/proxy-users.ts';
 import { freePorts, GiveUp, until } from '../wait.ts';
 import { createKubeClient, type KubeClient } from './kube-client.ts';
 import { groupOf, processesWith } from './processes.ts';
@@ -38,6 +39,13 @@ export function makeSecrets(parent: string, name: string): string {
     'kubernetes.example',
   ]);
   return join(parent, name);
+}
+
+/** Makes the secrets of a control plane, and lets its proxy into the trial's cluster. */
+export function makeSecretsFor(trial: Trial, name: string): string {
+  const secrets = makeSecrets(trial.directory, name);
+  addProxyToken(trial, 'kubernetes', readFileSync(join(secrets, 'etcd.token'), 'utf8'));
+  return secrets;
 }
 
 export interface ControlPlane {

@@ -1,14 +1,19 @@
 import { expect, test } from 'vitest';
 import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
-import { releaseOf } from '../operations/releases.ts';
+import { releaseFrom } from '../operations/releases.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
 import { replaceAllMembers } from '../proxy/cluster/replace-all.ts';
 import { type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
 import { clock, until } from '../wait.ts';
 import { isReported, startConfigMaps } from './config-maps.ts';
-import { type ControlPlane, makeSecrets, skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
+import {
+  type ControlPlane,
+  makeSecretsFor,
+  skipWithoutKubernetes,
+  startControlPlane,
+} from './control-plane.ts';
 
 /* One control plane goes through every failure in turn. It is told only the framework's name and the master. */
 
@@ -17,18 +22,22 @@ type Failure = () => Promise<RecoveryReport | undefined>;
 
 test('kube-apiserver keeps its objects and its watchers through every failure', async (context) => {
   skipWithoutKubernetes(context);
-  const args = ['--etcd-binary', releaseOf(context, 6).path];
+  const args = ['--etcd-binary', releaseFrom(context, 5).path];
   const trial = await startRecoveryTrial(context, { agents: 6 });
   const startScheduler = () => trial.start(...args, '--archive', trial.archive);
   startScheduler();
   await trial.settled('three members');
   const app = renderKubernetes({
-    kubernetes: { 'etcd-mesos-framework-name': 'etcd', 'apiserver-args': '--bind-address=127.0.0.1' },
+    kubernetes: {
+      'etcd-mesos-framework-name': 'etcd',
+      'etcd-tls': true,
+      'apiserver-args': '--bind-address=127.0.0.1',
+    },
     mesos: { master: trial.mesos.masterAddress },
   });
   const place = {
     directory: trial.directory,
-    secrets: makeSecrets(trial.directory, 'the secrets'),
+    secrets: makeSecretsFor(trial, 'the secrets'),
     dnsServer: (await startMesosNames(context, trial.mesos)).address,
   };
   let plane = await startControlPlane(context, app, place);

@@ -1,16 +1,16 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, type TestContext, test } from 'vitest';
 import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import { SECRETS_SCRIPT } from '../../scripts/package/kubernetes-files.ts';
-import { releaseOf } from '../operations/releases.ts';
+import { releaseFrom } from '../operations/releases.ts';
 import { PHASE_MS_MAX, startTrial } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
-import { startProxy } from '../proxy/proxy-process.ts';
 import { awaitLeader, startPlainCluster } from '../real-etcd/plain-cluster.ts';
+import { addProxyToken } from '../tls/proxy-users.ts';
 import { freePorts, until } from '../wait.ts';
 import { KUBERNETES_DIR, skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
 import { createKubeClient, type KubeClient } from './kube-client.ts';
@@ -71,11 +71,12 @@ async function firstEvent(api: KubeClient, resourceVersion: string): Promise<unk
 
 test('an existing control plane moves its data onto etcd-mesos, and then moves onto Mesos itself', async (context) => {
   skipWithoutKubernetes(context);
-  const etcd = releaseOf(context, 5, 13);
+  const etcd = releaseFrom(context, 5);
   const trial = await startTrial('moving', 3);
   context.onTestFinished(async ({ task }) => await trial.end(task.result?.state === 'fail'));
   const secrets = join(trial.directory, 'secrets');
   adoptKeys(secrets);
+  addProxyToken(trial, 'kubernetes', readFileSync(join(secrets, 'etcd.token'), 'utf8'));
   const old = await startPlainCluster(etcd, 1);
   context.onTestFinished(old.close);
   await awaitLeader(old);
@@ -100,11 +101,7 @@ test('an existing control plane moves its data onto etcd-mesos, and then moves o
   trial.start('--etcd-binary', etcd.path, '--artifact', 'checkout', '--initial-snapshot', snapshot);
   await trial.settled('the new cluster');
   const dnsServer = (await startMesosNames(context, trial.mesos)).address;
-  const proxy = await startProxy(context, [
-    '--framework-name=etcd',
-    `--master=${trial.mesos.masterAddress}`,
-    `--dns-servers=${dnsServer}`,
-  ]);
+  const proxy = await trial.startProxy();
   const after = await startApiServer(context, secrets, proxy.url);
   expect((await after.api.json<List>('GET', SECRETS)).items).toEqual(listed.items);
   const added = await after.api.json<List>('POST', SECRETS, { metadata: { name: 'c' } });
@@ -118,7 +115,7 @@ test('an existing control plane moves its data onto etcd-mesos, and then moves o
   await after.stop();
 
   const app = renderKubernetes({
-    kubernetes: { 'apiserver-args': '--bind-address=127.0.0.1' },
+    kubernetes: { 'etcd-tls': true, 'apiserver-args': '--bind-address=127.0.0.1' },
     mesos: { master: trial.mesos.masterAddress },
   });
   const { api } = await startControlPlane(context, app, { directory: trial.directory, secrets, dnsServer });

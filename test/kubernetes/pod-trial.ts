@@ -16,10 +16,10 @@ import { PROGRAM } from '../built-program.ts';
 import { startAdminRouter } from '../cli/admin-router.ts';
 import { agentNames, smallAgents } from '../e2e/small-agents.ts';
 import { skipUnless, skipWithout } from '../needs.ts';
-import { releaseOf } from '../operations/releases.ts';
+import { releaseFrom } from '../operations/releases.ts';
 import { type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
 import { until } from '../wait.ts';
-import { KUBERNETES_DIR, makeSecrets, programOf } from './control-plane.ts';
+import { KUBERNETES_DIR, makeSecretsFor, programOf } from './control-plane.ts';
 import { createKubeClient, type KubeClient } from './kube-client.ts';
 
 /* etcd, a control plane and two nodes as Mesos tasks in a private machine, with `dcos kubectl` in front of them. */
@@ -68,7 +68,7 @@ export interface PodTrial {
 /** Runs the current test again in a private machine, because a process cannot move into one. */
 export async function runInPrivateMachine(context: TestContext): Promise<void> {
   skipWithout(context, 'etcd', 'unzip');
-  releaseOf(context, 6);
+  releaseFrom(context, 5);
   skipUnless(context, process.arch === 'x64', 'x86-64, for dcos kubectl');
   const missing = missingForNodes(KUBERNETES_DIR);
   skipUnless(context, missing.length === 0, missing.join(', '));
@@ -90,9 +90,9 @@ export async function startPodTrial(context: TestContext, members: number): Prom
   const agents = [...AGENTS, ...smallAgents(agentNames(members === 1 ? 1 : members + 1))];
   const etcd = await startRecoveryTrial(context, { agents });
   const { directory, mesos } = etcd;
-  const binary = releaseOf(context, 6).path;
+  const binary = releaseFrom(context, 5).path;
   etcd.start('--etcd-binary', binary, '--cluster-size', `${members}`, '--archive', etcd.archive);
-  const secrets = makeSecrets(directory, 'the secrets');
+  const secrets = makeSecretsFor(etcd, 'the secrets');
   const image = join(directory, 'busybox.image');
   makeImage(image);
   const PATH = [dirname(PROGRAM), dirname(process.execPath), '/usr/local/bin:/usr/bin:/bin'].join(':');
@@ -118,7 +118,7 @@ export async function startPodTrial(context: TestContext, members: number): Prom
       await kubectl('create', '-f', file);
     },
     startControlPlane: async (hostname) => {
-      const kubernetes = { name: 'team/kubernetes', 'etcd-mesos-framework-name': 'etcd' };
+      const kubernetes = { name: 'team/kubernetes', 'etcd-mesos-framework-name': 'etcd', 'etcd-tls': true };
       const app = renderKubernetes({ kubernetes, mesos: { master: mesos.masterAddress } });
       const task = await marathon.launch(app, hostname);
       api = createKubeClient(task.ports[0] ?? 0, secrets);

@@ -3,15 +3,17 @@ import { expect, test } from 'vitest';
 import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import { readAll } from '../../src/drills/ledger.ts';
 import { type SchedulerProcess, startScheduler } from '../e2e/scheduler-process.ts';
-import { releaseOf } from '../operations/releases.ts';
+import { endpointAt } from '../member-access.ts';
+import { releaseFrom } from '../operations/releases.ts';
 import { PHASE_MS_MAX, startTrial } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
+import { closedWith } from '../readme-set-up.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
 import { clock, until } from '../wait.ts';
-import { makeSecrets, skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
+import { makeSecretsFor, skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
 
 async function keysIn(scheduler: SchedulerProcess): Promise<readonly string[]> {
-  const client = createKvClient({ url: (await scheduler.view()).endpoints.client[0] ?? '' }, clock);
+  const client = createKvClient(endpointAt((await scheduler.view()).endpoints.client[0] ?? ''), clock);
   return [...(await readAll(client, '/', AbortSignal.timeout(PHASE_MS_MAX)).finally(client.close)).keys()];
 }
 
@@ -19,7 +21,7 @@ test('two control planes share one etcd by prefixes, and one keeps its events in
   skipWithoutKubernetes(context);
   const args = [
     '--etcd-binary',
-    releaseOf(context, 5, 13).path,
+    releaseFrom(context, 5).path,
     '--cluster-size',
     '1',
     '--artifact',
@@ -31,6 +33,7 @@ test('two control planes share one etcd by prefixes, and one keeps its events in
     masterUrl: trial.mesos.masterAddress,
     directory: join(trial.directory, 'events'),
     args: [...args, '--framework-name', 'etcd-events', '--cpus', '0.1', '--mem', '256', '--disk', '1024'],
+    environment: closedWith(trial),
   });
   context.onTestFinished(async ({ task }) => {
     await events.stop();
@@ -44,10 +47,11 @@ test('two control planes share one etcd by prefixes, and one keeps its events in
     const kubernetes = {
       ...options,
       'etcd-prefix': `/${name}`,
+      'etcd-tls': true,
       'apiserver-args': '--bind-address=127.0.0.1',
     };
     const app = renderKubernetes({ kubernetes, mesos: { master: trial.mesos.masterAddress } });
-    const secrets = makeSecrets(trial.directory, name);
+    const secrets = makeSecretsFor(trial, name);
     const { api } = await startControlPlane(context, app, { directory: trial.directory, secrets, dnsServer });
     // The second control plane would get a conflict if it could see the first one's objects.
     await api.json('POST', '/api/v1/namespaces', { metadata: { name: 'same' } });

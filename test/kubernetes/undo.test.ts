@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import { runCli } from '../cli/run-cli.ts';
-import { releaseOf } from '../operations/releases.ts';
+import { releaseFrom } from '../operations/releases.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
 import { startRecoveryTrial } from '../recovery/trial.ts';
 import { clock, until } from '../wait.ts';
 import { startConfigMaps } from './config-maps.ts';
-import { makeSecrets, skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
+import { makeSecretsFor, skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
 import type { KubeClient } from './kube-client.ts';
 
 interface KubeObject {
@@ -34,7 +34,7 @@ const OBSERVE_MS = 60_000;
 test('a deleted namespace comes back with one command, while another keeps working', async (context) => {
   skipWithoutKubernetes(context);
   const trial = await startRecoveryTrial(context);
-  trial.start('--etcd-binary', releaseOf(context, 6).path, '--archive', trial.archive);
+  trial.start('--etcd-binary', releaseFrom(context, 5).path, '--archive', trial.archive);
   const { record } = await trial.settled('three members');
   const encryption = join(trial.directory, 'encryption.json');
   const providers = [{ aescbc: { keys: [{ name: 'one', secret: randomBytes(32).toString('base64') }] } }];
@@ -44,13 +44,14 @@ test('a deleted namespace comes back with one command, while another keeps worki
     kubernetes: {
       'etcd-mesos-framework-name': 'etcd',
       'etcd-prefix': '/clusters/blue',
+      'etcd-tls': true,
       'apiserver-args': `--bind-address=127.0.0.1 --encryption-provider-config=${encryption}`,
     },
     mesos: { master: trial.mesos.masterAddress },
   });
   const { api, pids } = await startControlPlane(context, app, {
     directory: trial.directory,
-    secrets: makeSecrets(trial.directory, 'secrets'),
+    secrets: makeSecretsFor(trial, 'secrets'),
     dnsServer: (await startMesosNames(context, trial.mesos)).address,
   });
   const maps = await startConfigMaps(context, () => api);

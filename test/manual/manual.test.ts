@@ -4,10 +4,11 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { agentNames } from '../e2e/small-agents.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { findProgram, skipWithout } from '../needs.ts';
+import { seedOfTestFile } from '../real-etcd/binaries.ts';
 import { GiveUp, until } from '../wait.ts';
 import { commandBlocks, PAGES } from './command-blocks.ts';
 
@@ -108,43 +109,40 @@ const PARTS = [
   { name: 'docs/install.md', page: PAGES[1], isTrial: false },
 ];
 
-describe.for(TOOLCHAINS)('with Node.js $node and npm $npm', (toolchain) => {
-  test.for(PARTS)('$name', async ({ page, isTrial }, context) => {
-    skipWithout(context, 'git', 'npm', 'etcd', 'etcdctl');
-    const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-manual-'));
-    onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-    const user = await newUser(directory, toolchain);
-    expect(await shell('node --version; npm --version', user)).toBe(`v${toolchain.node}\n${toolchain.npm}\n`);
-    const agents = agentNames(3).map((hostname) => ({ hostname, cpus: 4, memMb: 8192, diskMb: 20_480 }));
-    const mesos = await startMesos(
-      { directory: join(directory, 'mesos'), agents },
-      { PATH: '/usr/bin:/bin' },
-    );
-    onTestFinished(mesos.close);
+/** Each part gets another toolchain. Which one depends on the commit. */
+const CASES = PARTS.map((part, at) => ({
+  ...part,
+  toolchain: TOOLCHAINS[(seedOfTestFile() + at) % TOOLCHAINS.length] ?? expect.unreachable(),
+}));
 
-    const blocks = commandBlocks(page, user.cwd).filter(
-      ({ mark, commands }) => mark !== 'not tested' && commands.startsWith('./scripts/') === isTrial,
-    );
-    expect(blocks.length).toBeGreaterThan(1);
-    const local = (commands: string): string =>
-      commands
-        .replaceAll('http://10.0.0.1:5050', mesos.masterUrl)
-        .replaceAll(/\/(mnt|run|var\/lib)\//g, `${directory}/`);
-    for (const block of blocks) {
-      const commands = local(block.commands)
-        // The whole check is what runs in CI. Three stages show that it finds its tools.
-        .replace('./scripts/check', './scripts/check build types replay');
-      if (block.mark === 'run') {
-        await shell(commands, user);
-        continue;
-      }
-      const [, proof] = Object.entries(PROOFS).find(([command]) => commands.startsWith(command)) ?? [];
-      const stop = await start(
-        commands,
-        local(proof ?? expect.unreachable(`no proof for ${commands}`)),
-        user,
-      );
-      if (isTrial) await stop();
+test.for(CASES)('$name, with Node.js $toolchain.node', async ({ page, isTrial, toolchain }, context) => {
+  skipWithout(context, 'git', 'npm', 'etcd', 'etcdctl');
+  const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-manual-'));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const user = await newUser(directory, toolchain);
+  expect(await shell('node --version; npm --version', user)).toBe(`v${toolchain.node}\n${toolchain.npm}\n`);
+  const agents = agentNames(3).map((hostname) => ({ hostname, cpus: 4, memMb: 8192, diskMb: 20_480 }));
+  const mesos = await startMesos({ directory: join(directory, 'mesos'), agents }, { PATH: '/usr/bin:/bin' });
+  onTestFinished(mesos.close);
+
+  const blocks = commandBlocks(page, user.cwd).filter(
+    ({ mark, commands }) => mark !== 'not tested' && commands.startsWith('./scripts/') === isTrial,
+  );
+  expect(blocks.length).toBeGreaterThan(1);
+  const local = (commands: string): string =>
+    commands
+      .replaceAll('http://10.0.0.1:5050', mesos.masterUrl)
+      .replaceAll(/\/(mnt|run|var\/lib)\//g, `${directory}/`);
+  for (const block of blocks) {
+    const commands = local(block.commands)
+      // The whole check is what runs in CI. Two stages show that it finds its tools.
+      .replace('./scripts/check', './scripts/check build replay');
+    if (block.mark === 'run') {
+      await shell(commands, user);
+      continue;
     }
-  });
+    const [, proof] = Object.entries(PROOFS).find(([command]) => commands.startsWith(command)) ?? [];
+    const stop = await start(commands, local(proof ?? expect.unreachable(`no proof for ${commands}`)), user);
+    if (isTrial) await stop();
+  }
 });

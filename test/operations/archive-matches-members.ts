@@ -1,4 +1,3 @@
-import { Etcd3 } from 'etcd3';
 import { expect } from 'vitest';
 import { hashKv } from '../../src/backup/backend/hash-kv.ts';
 import { openArchive } from '../../src/backup/log/archive.ts';
@@ -7,11 +6,13 @@ import { createEtcdClient } from '../../src/etcd/client.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { ArchiveSurvey } from '../../src/runtime/archive/archive-place.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
+import { etcd3For } from '../../src/runtime/drills/etcd3-client.ts';
 import { createWorkDirectory } from '../../src/runtime/machine/local-work-directory.ts';
 import { expectSame, restoreTo } from '../archive/checks.ts';
 import { observe } from '../archive/workload.ts';
 import { never } from '../backup/sample-log.ts';
 import { runCli } from '../cli/run-cli.ts';
+import { endpointAt } from '../member-access.ts';
 import { clock, until } from '../wait.ts';
 import { type OperationsTrial, PHASE_MS_MAX } from './trial.ts';
 
@@ -58,8 +59,13 @@ export async function expectArchiveMatchesMembers(
   const { backend, report, snapshot } = await restoreTo(archive, null, trial.directory);
   expect(report.proofs.disagreeing).toEqual([]);
   for (const seat of trial.record().seats) {
-    const url = clientUrlOf(seat);
-    const [client, otherClient] = [createEtcdClient({ url }, clock), new Etcd3({ hosts: url })];
+    const endpoint = endpointAt(clientUrlOf(seat));
+    const { ca = '', cert = '', key = '' } = endpoint.identity?.() ?? {};
+    const tls = { ca: Buffer.from(ca), cert: Buffer.from(cert), key: Buffer.from(key) };
+    const [client, otherClient] = [
+      createEtcdClient(endpoint, clock),
+      etcd3For({ url: endpoint.url, tls, user: null }),
+    ];
     try {
       const data = await observe(otherClient);
       expect(String(data.revision)).toBe(report.revision);

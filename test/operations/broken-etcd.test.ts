@@ -2,7 +2,6 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { runCli } from '../cli/run-cli.ts';
 import { etcdProcesses } from '../e2e/etcd-on-mesos.ts';
 import type { SchedulerProcess } from '../e2e/scheduler-process.ts';
 import { skipWithout } from '../needs.ts';
@@ -53,8 +52,7 @@ test('a cluster whose etcd cannot start any more is updated to a fixed release w
 
   let scheduler: SchedulerProcess = trial.start('--etcd-binary', program.path);
   const command = async (...args: readonly string[]): Promise<string> => {
-    const url = await until('the scheduler to listen', PHASE_MS_MAX, () => scheduler.apiUrl());
-    const { code, stdout, stderr } = await runCli([...args, '--scheduler', url], {}, null, PHASE_MS_MAX);
+    const { code, stdout, stderr } = await scheduler.cli(...args);
     expect([code, stderr], stdout).toEqual([0, '']);
     return stdout;
   };

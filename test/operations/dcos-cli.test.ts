@@ -11,12 +11,12 @@ import { type CliResult, runCli } from '../cli/run-cli.ts';
 import type { SchedulerProcess } from '../e2e/scheduler-process.ts';
 import { findProgram, lacks, skipUnless } from '../needs.ts';
 import { PHASE_MS_MAX, startTrial, type Trial } from '../production/trial.ts';
+import { ADMIN_TOKEN } from '../readme-set-up.ts';
 import { HAS_SECCOMP, UNDER_SECCOMP } from '../seccomp.ts';
 import { until } from '../wait.ts';
 
 /* An operator manages a real cluster with the unpacked zip of `dcos etcd`, through a stand-in Admin Router. */
 
-const TOKEN = 'the-api-token-of-this-test';
 const NAME = '--name=/team/etcd';
 const isSkipped = process.arch !== 'x64' || lacks('etcd', 'setpriv', 'openssl', 'unzip');
 
@@ -28,7 +28,10 @@ const at = (file: string): string => path.join(directory, file);
 
 async function dcosEtcd(
   args: readonly string[],
-  environment: Readonly<Record<string, string>> = { ...router.environment, ETCD_MESOS_API_TOKEN: TOKEN },
+  environment: Readonly<Record<string, string>> = {
+    ...router.environment,
+    ETCD_MESOS_API_TOKEN: ADMIN_TOKEN,
+  },
 ): Promise<CliResult> {
   const options = { env: { PATH: at('path'), ...environment }, timeout: PHASE_MS_MAX };
   return await new Promise((resolve) => {
@@ -58,11 +61,11 @@ beforeAll(async () => {
     await symlink(findProgram(tool) ?? tool, at(`path/${tool}`));
   await mkdir(at('archive'));
   trial = await startTrial('dcos-cli', 3, {
-    environment: { ETCD_MESOS_API_TOKEN: TOKEN, ETCD_MESOS_ARCHIVE: at('archive') },
+    environment: { ETCD_MESOS_ARCHIVE: at('archive') },
   });
   scheduler = trial.start();
   await trial.settled('the members');
-  router = await startAdminRouter('team/etcd', () => scheduler.apiUrl() ?? 404);
+  router = await startAdminRouter('team/etcd', () => scheduler.apiUrl()?.replace('http:', 'https:') ?? 404);
 }, 2 * PHASE_MS_MAX);
 
 afterAll(async () => {
@@ -140,12 +143,16 @@ describe.skipIf(isSkipped)('dcos etcd', () => {
     expect((await dcosEtcd(['permissions', '--rol=x'])).stderr).toContain('dcos etcd permissions --help');
   });
 
-  test('needs the API token for a change, except in the scheduler’s task', async () => {
+  test('needs the API token for a change, and finds the scheduler inside its task', async () => {
     const restart = ['pod', 'restart', 'etcd-0'];
     const { code, stderr } = await dcosEtcd([...restart, NAME], router.environment);
     expect([code, stderr]).toEqual([1, expect.stringContaining('Set ETCD_MESOS_API_TOKEN')]);
     const { port } = new URL(scheduler.apiUrl() ?? '');
-    const inTask = await runCli(restart, { MARATHON_APP_LABEL_DCOS_PACKAGE_NAME: 'etcd', PORT_API: port });
+    const inTask = await runCli(restart, {
+      MARATHON_APP_LABEL_DCOS_PACKAGE_NAME: 'etcd',
+      PORT_API: port,
+      ETCD_MESOS_API_TOKEN: ADMIN_TOKEN,
+    });
     expect(inTask.stdout).toContain('etcd-0 was restarted');
     await trial.settled('etcd-0 is back');
   });
@@ -185,7 +192,7 @@ describe.skipIf(isSkipped)('dcos etcd', () => {
 
   test('leaves neither token in the scheduler’s log', async () => {
     const log = await readFile(path.join(trial.directory, 'scheduler.log'), 'utf8');
-    for (const secret of [TOKEN, LOGIN]) expect(log).not.toContain(secret);
+    for (const secret of [ADMIN_TOKEN, LOGIN]) expect(log).not.toContain(secret);
   });
 
   test('uninstalls the cluster, and says how to remove the service', async () => {

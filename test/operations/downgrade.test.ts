@@ -6,10 +6,11 @@ import { createEtcdClient } from '../../src/etcd/client.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
+import { endpointAt } from '../member-access.ts';
 import { skipWithout } from '../needs.ts';
 import { clock, until } from '../wait.ts';
 import { expectArchiveMatchesMembers, fullsIn } from './archive-matches-members.ts';
-import { releaseOf } from './releases.ts';
+import { consecutiveReleases, releaseOf } from './releases.ts';
 import { type OperationsTrial, PHASE_MS_MAX, startTrial } from './trial.ts';
 
 /*
@@ -42,7 +43,7 @@ async function clusterVersionsOf(trial: OperationsTrial): Promise<readonly strin
   try {
     return await Promise.all(
       trial.record().seats.map(async (seat) => {
-        const client = createEtcdClient({ url: clientUrlOf(seat) }, clock, transport);
+        const client = createEtcdClient(endpointAt(clientUrlOf(seat)), clock, transport);
         try {
           const signal = AbortSignal.timeout(5_000);
           const { downgradeTo } = await client.status(signal);
@@ -57,60 +58,54 @@ async function clusterVersionsOf(trial: OperationsTrial): Promise<readonly strin
   }
 }
 
-test.for([
-  [7, 6],
-  [6, 5],
-  [5, 4],
-] as const)(
-  'etcd 3.%i is downgraded to 3.%i member by member without losing a write, while schedulers are killed',
-  async ([from, to], context) => {
-    const [older, newer] = [releaseOf(context, to, to === 4 ? 32 : 0), releaseOf(context, from)];
-    const archive = join(mkdtempSync(join(tmpdir(), 'etcd-mesos-downgrade-')), 'archive');
-    const archived = ['--archive', archive, '--archive-proof-interval', '1s'];
-    const trial = await startTrial(`downgrade-${from}-${to}`, {
-      agents: 3,
-      schedulerArgs: ['--etcd-binary', newer.path, ...archived],
-    });
-    openTrial = trial;
-    await until('the cluster version to match the member version', PHASE_MS_MAX, async () =>
-      (await clusterVersionsOf(trial)).every((version) => version === `3.${from}.0, stays`),
-    );
-    await until('archiving to start', PHASE_MS_MAX, async () => {
-      const { archive: view } = await trial.scheduler().view();
-      return view?.state === 'following' && view.lastFull !== null;
-    });
+test('etcd is downgraded member by member without losing a write, while schedulers are killed', async (context) => {
+  const [older, newer] = consecutiveReleases(context, ({ minor, patch }) => minor > 4 || patch >= 32);
+  const [from, to] = [newer.version.minor, older.version.minor];
+  const archive = join(mkdtempSync(join(tmpdir(), 'etcd-mesos-downgrade-')), 'archive');
+  const archived = ['--archive', archive, '--archive-proof-interval', '1s'];
+  const trial = await startTrial(`downgrade-${from}-${to}`, {
+    agents: 3,
+    schedulerArgs: ['--etcd-binary', newer.path, ...archived],
+  });
+  openTrial = trial;
+  await until('the cluster version to match the member version', PHASE_MS_MAX, async () =>
+    (await clusterVersionsOf(trial)).every((version) => version === `3.${from}.0, stays`),
+  );
+  await until('archiving to start', PHASE_MS_MAX, async () => {
+    const { archive: view } = await trial.scheduler().view();
+    return view?.state === 'following' && view.lastFull !== null;
+  });
 
-    const olderOptions = ['--etcd-binary', older.path, ...archived];
-    await restartWith(trial, ...olderOptions);
-    const report = await trial.observe(
-      `${newer.version.text} to ${older.version.text}`,
-      async () => {
-        expect(await trial.command('update', 'start')).toContain('a full backup is taken first');
-        // etcd 3.5 needs no preparation.
-        await until('etcd to prepare the downgrade', PHASE_MS_MAX, async () =>
-          (await clusterVersionsOf(trial)).some((version) => from === 5 || version.endsWith(`to 3.${to}.0`)),
-        );
-        await trial.scheduler().kill();
-        trial.start(...olderOptions);
-        await until('the update of the first member', PHASE_MS_MAX, () => trial.record().disruption !== null);
-        await trial.scheduler().kill();
-        trial.start(...olderOptions);
-      },
-      isRolledOut,
-    );
-    expect(report.outMax).toBe(1);
-    expect(report.cluster.voters).toEqual(trial.initial.voters);
-    expect(await versionsOf(trial)).toEqual(SLOTS.map(() => older.version.text));
-    expect(await trial.command('backup', 'now', '--reason', 'a trial')).toContain('was taken and verified');
-    await trial.expectNoLostWrites();
-    const before = (await fullsIn(archive)).find(
-      ({ reason }) => reason === `before the downgrade to etcd ${older.version.text}`,
-    );
-    expect(before?.etcdVersion).toBe(newer.version.text);
-    await expectArchiveMatchesMembers(trial, archive, before?.revision ?? null);
-    rmSync(dirname(archive), { recursive: true });
-  },
-);
+  const olderOptions = ['--etcd-binary', older.path, ...archived];
+  await restartWith(trial, ...olderOptions);
+  const report = await trial.observe(
+    `${newer.version.text} to ${older.version.text}`,
+    async () => {
+      expect(await trial.command('update', 'start')).toContain('a full backup is taken first');
+      // etcd 3.5 needs no preparation.
+      await until('etcd to prepare the downgrade', PHASE_MS_MAX, async () =>
+        (await clusterVersionsOf(trial)).some((version) => from === 5 || version.endsWith(`to 3.${to}.0`)),
+      );
+      await trial.scheduler().kill();
+      trial.start(...olderOptions);
+      await until('the update of the first member', PHASE_MS_MAX, () => trial.record().disruption !== null);
+      await trial.scheduler().kill();
+      trial.start(...olderOptions);
+    },
+    isRolledOut,
+  );
+  expect(report.outMax).toBe(1);
+  expect(report.cluster.voters).toEqual(trial.initial.voters);
+  expect(await versionsOf(trial)).toEqual(SLOTS.map(() => older.version.text));
+  expect(await trial.command('backup', 'now', '--reason', 'a trial')).toContain('was taken and verified');
+  await trial.expectNoLostWrites();
+  const before = (await fullsIn(archive)).find(
+    ({ reason }) => reason === `before the downgrade to etcd ${older.version.text}`,
+  );
+  expect(before?.etcdVersion).toBe(newer.version.text);
+  await expectArchiveMatchesMembers(trial, archive, before?.revision ?? null);
+  rmSync(dirname(archive), { recursive: true });
+});
 
 test('a downgrade can be cancelled midway by restarting the scheduler with the previous etcd', async (context) => {
   const [older, newer] = [releaseOf(context, 5), releaseOf(context, 6)];

@@ -1,6 +1,9 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
+import type { Seat } from '../../src/protocol/record/seat.ts';
+import { endpointAt } from '../member-access.ts';
 import { skipWithout } from '../needs.ts';
+import { ask } from '../tls/requests.ts';
 import { until } from '../wait.ts';
 import { type OperationsTrial, seatOf, startTrial } from './trial.ts';
 
@@ -20,15 +23,15 @@ afterEach(async ({ task }) => {
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
 /** Calls etcd's JSON gateway at one member. */
-async function call(url: string, path: string, body: unknown): Promise<string> {
-  const response = await fetch(`${url}/v3/kv/${path}`, { method: 'POST', body: JSON.stringify(body) });
-  return await response.text();
+async function call(seat: Seat, path: string, body: unknown): Promise<string> {
+  const identity = endpointAt(clientUrlOf(seat)).identity?.() ?? {};
+  return (await ask(seat.ports.client, identity, `/v3/kv/${path}`, body)).text;
 }
 
 test('a member whose data differs from the others is reported until it is replaced', async () => {
   const trial = await startTrial('members-differ', { agents: 4 });
   openTrial = trial;
-  const member = clientUrlOf(seatOf(trial.initial, 'etcd-0'));
+  const member = seatOf(trial.initial, 'etcd-0');
   const put = { key: base64('a'), value: base64('1') };
   await call(member, 'put', put);
   await call(member, 'put', put);

@@ -1,13 +1,46 @@
 import type { TestContext } from 'vitest';
 import type { EtcdVersion } from '../../src/protocol/etcd-versions.ts';
-import { type EtcdBinary, installedEtcds, isAccepted } from '../real-etcd/binaries.ts';
+import { skipUnless } from '../needs.ts';
+import {
+  acceptedEtcds,
+  type EtcdBinary,
+  installedEtcds,
+  isAccepted,
+  scenarioEtcd,
+} from '../real-etcd/binaries.ts';
 
 /** Finds an etcd 3.`minor` binary that the framework accepts. Skips the test if there is none. */
-export function releaseOf(context: TestContext, minor: number, patchMin = 0): EtcdBinary {
-  const skipReason = `no accepted etcd 3.${minor}${patchMin === 0 ? '' : ` (3.${minor}.${patchMin} or later)`}`;
-  return findRelease(context, skipReason, (version) => {
-    return version.minor === minor && version.patch >= patchMin && isAccepted(version);
-  });
+export function releaseOf(context: TestContext, minor: number): EtcdBinary {
+  return findRelease(
+    context,
+    `no accepted etcd 3.${minor}`,
+    (version) => version.minor === minor && isAccepted(version),
+  );
+}
+
+/** Chooses the release for a scenario that needs at least etcd 3.`minorMin`. Skips the test if there is none. */
+export function releaseFrom(context: TestContext, minorMin: number): EtcdBinary {
+  const candidates = acceptedEtcds().filter(({ version }) => version.minor >= minorMin);
+  skipUnless(context, candidates.length > 0, `etcd 3.${minorMin} or later`);
+  return scenarioEtcd(candidates);
+}
+
+/**
+ * Chooses releases of two consecutive minor versions. Skips the test if there are none.
+ * @param canBeOlder which releases fit as the older one
+ */
+export function consecutiveReleases(
+  context: TestContext,
+  canBeOlder: (version: EtcdVersion) => boolean = () => true,
+): readonly [older: EtcdBinary, newer: EtcdBinary] {
+  const before = ({ version: { minor } }: EtcdBinary): EtcdBinary | undefined =>
+    installedEtcds().find(
+      ({ version }) => version.minor === minor - 1 && isAccepted(version) && canBeOlder(version),
+    );
+  const candidates = acceptedEtcds().filter(before);
+  skipUnless(context, candidates.length > 0, 'two consecutive minor versions of etcd');
+  const newer = scenarioEtcd(candidates);
+  return [before(newer) as EtcdBinary, newer];
 }
 
 /** Finds an etcd 3.`minor` binary that the framework rejects as defective. Skips the test if there is none. */

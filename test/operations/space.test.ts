@@ -1,8 +1,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { EtcdError } from '../../src/etcd/port.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
+import { endpointAt } from '../member-access.ts';
 import { skipWithout } from '../needs.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
+import { ask } from '../tls/requests.ts';
 import { clock, until } from '../wait.ts';
 import { type OperationsTrial, PHASE_MS_MAX, type SettledCluster, startTrial } from './trial.ts';
 
@@ -34,7 +36,7 @@ afterEach(async ({ task }) => await trial?.end(task.result?.state === 'fail'));
 async function write(key: string, shouldStop: () => Promise<boolean>): Promise<number | null> {
   const [seat] = trial.record().seats;
   if (seat === undefined) throw new Error('the record has no member');
-  const keys = createKvClient({ url: clientUrlOf(seat) }, clock);
+  const keys = createKvClient(endpointAt(clientUrlOf(seat)), clock);
   let refusals = 0;
   try {
     return await until(`${key} is written`, PHASE_MS_MAX, async () => {
@@ -64,14 +66,14 @@ async function callEtcd(
 ): Promise<Record<string, unknown>> {
   const [seat] = trial.record().seats;
   if (seat === undefined) throw new Error('the record has no member');
-  const response = await fetch(`${clientUrlOf(seat)}${path}`, {
-    method: 'POST',
-    body: JSON.stringify(body),
-    signal: AbortSignal.timeout(10_000),
-  });
-  const answer = (await response.json()) as Record<string, unknown>;
-  expect(response.status, JSON.stringify(answer)).toBe(200);
-  return answer;
+  const { status, text } = await ask(
+    seat.ports.client,
+    endpointAt(clientUrlOf(seat)).identity?.() ?? {},
+    path,
+    body,
+  );
+  expect(status, text).toBe(200);
+  return JSON.parse(text) as Record<string, unknown>;
 }
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64');

@@ -2,17 +2,17 @@ import { expect } from 'vitest';
 import { withDeadline } from '../../src/base/deadline.ts';
 import { createEtcdClient } from '../../src/etcd/client.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
-import { type CliResult, runCli } from '../cli/run-cli.ts';
-import { leaderId, listMembers } from '../e2e/etcd-on-mesos.ts';
-import type { SchedulerProcess } from '../e2e/scheduler-process.ts';
+import type { EtcdMember } from '../../src/protocol/member-status.ts';
+import { leaderId } from '../e2e/etcd-on-mesos.ts';
+import { endpointAt } from '../member-access.ts';
 import {
   PHASE_MS_MAX,
   type Trial as ProductionTrial,
-  runUntilStopped,
   type SettledCluster,
   startTrial as startProductionTrial,
-  type Writer,
+  watchMemberList,
 } from '../production/trial.ts';
+import type { Writer } from '../production/writer.ts';
 import { clock, until } from '../wait.ts';
 
 export { PHASE_MS_MAX, type SettledCluster, seatOf } from '../production/trial.ts';
@@ -23,9 +23,7 @@ export { PHASE_MS_MAX, type SettledCluster, seatOf } from '../production/trial.t
  */
 
 /** Milliseconds between two status requests to a voter. */
-const STATUS_MS = 20;
-/** Milliseconds between two reads of the member list. */
-const LIST_MS = 100;
+const STATUS_MS = 50;
 /** A voter that does not respond within this time counts as unavailable. The value allows for a busy machine. */
 const RESPONSE_MS_MAX = 2_000;
 const NEVER = new AbortController().signal;
@@ -44,14 +42,9 @@ export interface OperationReport {
 }
 
 export interface OperationsTrial extends ProductionTrial {
-  /** Runs an `etcd-mesos` command against the current scheduler. */
-  cli(...args: readonly string[]): Promise<CliResult>;
-  /** Like `cli`, but returns stdout, and fails if the exit code is not 0. */
-  command(...args: readonly string[]): Promise<string>;
   /** Kills the scheduler and starts the next one. */
   crash(): Promise<void>;
-  /** The scheduler that was started last. */
-  scheduler(): SchedulerProcess;
+
   /** Returns the leader's slot. */
   leader(): Promise<string>;
   /** Runs `operate`, waits until the cluster has no change in progress, and reports what was measured. */
@@ -75,22 +68,18 @@ export async function startTrial(
 ): Promise<OperationsTrial & { readonly initial: SettledCluster }> {
   const trial = await startProductionTrial(name, options.agents);
   try {
-    let scheduler: SchedulerProcess = trial.start(...(options.schedulerArgs ?? []));
+    trial.start(...(options.schedulerArgs ?? []));
     const initial = await trial.settled('the members');
     const writer = await trial.startWriter();
     const watch = watchVoters(trial);
-    const operations = operationsOf(trial, { writer, watch, scheduler: () => scheduler });
+    const operations = operationsOf(trial, writer, watch);
     return {
       ...trial,
       ...operations,
       initial,
-      start: (...args) => {
-        scheduler = trial.start(...args);
-        return scheduler;
-      },
       crash: async () => {
-        await scheduler.kill();
-        scheduler = trial.start(...(options.schedulerArgs ?? []));
+        await trial.scheduler().kill();
+        trial.start(...(options.schedulerArgs ?? []));
       },
       end: async (hasFailed) => {
         await watch.stop();
@@ -105,22 +94,12 @@ export async function startTrial(
 
 function operationsOf(
   trial: ProductionTrial,
-  options: {
-    readonly writer: Writer;
-    readonly watch: VoterWatch;
-    readonly scheduler: () => SchedulerProcess;
-  },
-): Pick<OperationsTrial, 'cli' | 'command' | 'scheduler' | 'leader' | 'observe' | 'expectNoLostWrites'> {
-  const { writer, watch, scheduler } = options;
-  const cli = async (...args: readonly string[]): Promise<CliResult> => {
-    const url = await until('the scheduler to listen', PHASE_MS_MAX, () => scheduler().apiUrl());
-    return await runCli([...args, '--scheduler', url], {}, null, PHASE_MS_MAX);
-  };
+  writer: Writer,
+  watch: VoterWatch,
+): Pick<OperationsTrial, 'command' | 'leader' | 'observe' | 'expectNoLostWrites'> {
   return {
-    cli,
-    scheduler,
     command: async (...args) => {
-      const { code, stdout, stderr } = await cli(...args);
+      const { code, stdout, stderr } = await trial.cli(...args);
       expect(stderr).toBe('');
       expect(code, stdout).toBe(0);
       return stdout;
@@ -177,18 +156,16 @@ function watchVoters(trial: ProductionTrial): VoterWatch {
     outMax = Math.max(outMax, unavailable.length);
     for (const { slot } of unavailable) out.add(slot);
   };
-  const stop = runUntilStopped(async (signal) => {
-    const polls = new Map<string, Promise<void>>();
-    while (!signal.aborted) {
-      await refreshVoters(trial, voters);
-      for (const url of voters.keys()) {
-        if (polls.has(url)) continue;
-        const poll = pollVoter(url, { voters, note: updateReport, signal }).finally(() => polls.delete(url));
-        polls.set(url, poll);
-      }
-      await clock.sleep(LIST_MS, signal);
+  const polls = new Map<string, Promise<void>>();
+  const stopListing = watchMemberList(trial.record, (members) => {
+    refreshVoters(members, voters);
+    for (const url of voters.keys()) {
+      if (!polls.has(url))
+        polls.set(
+          url,
+          pollVoter(url, voters, updateReport).finally(() => polls.delete(url)),
+        );
     }
-    await Promise.all(polls.values());
   });
   return {
     begin: () => {
@@ -196,48 +173,42 @@ function watchVoters(trial: ProductionTrial): VoterWatch {
       out = new Set();
     },
     seen: () => ({ outMax, out }),
-    stop,
+    stop: async () => {
+      await stopListing();
+      voters.clear();
+      await Promise.all(polls.values());
+    },
   };
 }
 
-/** Updates the voters from the member list of the first member that completes a linearizable read. */
-async function refreshVoters(
-  trial: ProductionTrial,
+function refreshVoters(
+  members: readonly EtcdMember[],
   voters: Map<string, { readonly slot: string; isOut: boolean }>,
-): Promise<void> {
-  for (const seat of trial.record().seats) {
-    const members = await listMembers(clientUrlOf(seat)).catch(() => null);
-    if (members === null) continue;
-    const urls = new Map(
-      members
-        .filter(({ isLearner }) => !isLearner)
-        .flatMap(({ clientUrls, name }) => clientUrls.map((url) => [url, name] as const)),
-    );
-    for (const url of voters.keys()) if (!urls.has(url)) voters.delete(url);
-    for (const [url, slot] of urls) if (!voters.has(url)) voters.set(url, { slot, isOut: false });
-    return;
-  }
+): void {
+  const urls = new Map(
+    members
+      .filter(({ isLearner }) => !isLearner)
+      .flatMap(({ clientUrls, name }) => clientUrls.map((url) => [url, name] as const)),
+  );
+  for (const url of voters.keys()) if (!urls.has(url)) voters.delete(url);
+  for (const [url, slot] of urls) if (!voters.has(url)) voters.set(url, { slot, isOut: false });
 }
 
 /** Polls one voter's status until the voter is removed from `voters`. */
 async function pollVoter(
   url: string,
-  options: {
-    readonly voters: ReadonlyMap<string, { isOut: boolean }>;
-    readonly note: () => void;
-    readonly signal: AbortSignal;
-  },
+  voters: ReadonlyMap<string, { isOut: boolean }>,
+  note: () => void,
 ): Promise<void> {
-  const { voters, note, signal } = options;
-  const client = createEtcdClient({ url }, clock);
+  const client = createEtcdClient(endpointAt(url), clock);
   try {
     for (;;) {
       const isOut = !(await isResponding(client));
       const voter = voters.get(url);
-      if (voter === undefined || signal.aborted) return;
+      if (voter === undefined) return;
       voter.isOut = isOut;
       note();
-      await clock.sleep(STATUS_MS, signal);
+      await clock.sleep(STATUS_MS);
     }
   } finally {
     client.close();

@@ -7,10 +7,10 @@ import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts'
 import { runCli } from '../cli/run-cli.ts';
 import type { SchedulerProcess } from '../e2e/scheduler-process.ts';
 import { skipWithout } from '../needs.ts';
-import { restoreProgram } from '../real-etcd/binaries.ts';
+import { restoreProgram, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { clock, until } from '../wait.ts';
 import { expectArchiveMatchesMembers, fullsIn } from './archive-matches-members.ts';
-import { releaseOf } from './releases.ts';
+import { consecutiveReleases } from './releases.ts';
 import { type OperationsTrial, PHASE_MS_MAX, type SettledCluster, seatOf, startTrial } from './trial.ts';
 
 /*
@@ -88,168 +88,150 @@ test('new etcd options and resources are applied to every member in place, endin
   await trial.expectNoLostWrites();
 });
 
-test.for([
-  [4, 5],
-  [5, 6],
-  [6, 7],
-] as const)(
-  'etcd 3.%i is upgraded to 3.%i member by member after a confirmation, and a pause survives a scheduler crash',
-  async ([from, to], context) => {
-    const [old, next] = [releaseOf(context, from), releaseOf(context, to)];
-    const trial = await startUpdateTrial(`upgrade-${from}-${to}`, '--etcd-binary', old.path);
-    const leader = await trial.leader();
-    expect(await versions()).toEqual(SLOTS.map(() => old.version.text));
+test('etcd is upgraded member by member after a confirmation, and a pause survives a scheduler crash', async (context) => {
+  const [old, next] = consecutiveReleases(context);
+  const [from, to] = [old.version.minor, next.version.minor];
+  const trial = await startUpdateTrial(`upgrade-${from}-${to}`, '--etcd-binary', old.path);
+  const leader = await trial.leader();
+  expect(await versions()).toEqual(SLOTS.map(() => old.version.text));
 
-    await restartWith(trial, '--etcd-binary', next.path);
-    // The plan is published before the scheduler's first pass, which adds what it knows of the archive.
-    const waiting = await until('the update to wait for a confirmation', PHASE_MS_MAX, async () => {
-      const plan = await planOf('update');
-      return plan.phases[0]?.steps[0]?.message.includes('no full backup') === true && plan;
-    });
-    expect(waiting.status).toBe('WAITING');
-    expect(waiting.phases[0]?.steps[0]?.message).toMatch(
-      /becomes etcd 3.*no full backup will be taken because no archive is configured; to start, run etcd-mesos update start/,
-    );
+  await restartWith(trial, '--etcd-binary', next.path);
+  // The plan is published before the scheduler's first pass, which adds what it knows of the archive.
+  const waiting = await until('the update to wait for a confirmation', PHASE_MS_MAX, async () => {
+    const plan = await planOf('update');
+    return plan.phases[0]?.steps[0]?.message.includes('no full backup') === true && plan;
+  });
+  expect(waiting.status).toBe('WAITING');
+  expect(waiting.phases[0]?.steps[0]?.message).toMatch(
+    /becomes etcd 3.*no full backup will be taken because no archive is configured; to start, run etcd-mesos update start/,
+  );
 
-    const paused = await trial.observe(
-      `3.${from} to 3.${to}, paused after the first member`,
-      async () => {
-        expect(await trial.command('update', 'start')).toContain('one at a time, leader last');
-        await until(
-          'the update of the first member',
-          PHASE_MS_MAX,
-          () => trial.record().rollout?.step != null,
-        );
-        expect(await trial.command('update', 'pause')).toContain('has been paused');
-        await scheduler.kill();
-        scheduler = trial.start('--etcd-binary', next.path);
-      },
-      ({ rollout }) => rollout !== null && rollout.step === null,
-    );
-    const pausedAtMs = clock.monotonicMs();
-    await until('the pause to outlast one update step', PHASE_MS_MAX, async () => {
-      expect((await planOf('update')).status).toBe('WAITING');
-      return clock.monotonicMs() - pausedAtMs > PAUSE_MS;
-    });
-    const updated = paused.cluster.record.seats.filter(({ launches }) => launches > 1);
-    expect(updated.map(({ slot }) => slot)).toEqual(
-      trial
-        .record()
-        .seats.filter(({ launches }) => launches > 1)
-        .map(({ slot }) => slot),
-    );
-    expect(updated.length).toBeLessThanOrEqual(1);
-    expect((await planOf('update')).paused?.by).toMatch(/@.* at 127\.0\.0\.1$/);
+  const paused = await trial.observe(
+    `3.${from} to 3.${to}, paused after the first member`,
+    async () => {
+      expect(await trial.command('update', 'start')).toContain('one at a time, leader last');
+      await until('the update of the first member', PHASE_MS_MAX, () => trial.record().rollout?.step != null);
+      expect(await trial.command('update', 'pause')).toContain('has been paused');
+      await scheduler.kill();
+      scheduler = trial.start('--etcd-binary', next.path);
+    },
+    ({ rollout }) => rollout !== null && rollout.step === null,
+  );
+  const pausedAtMs = clock.monotonicMs();
+  await until('the pause to outlast one update step', PHASE_MS_MAX, async () => {
+    expect((await planOf('update')).status).toBe('WAITING');
+    return clock.monotonicMs() - pausedAtMs > PAUSE_MS;
+  });
+  const updated = paused.cluster.record.seats.filter(({ launches }) => launches > 1);
+  expect(updated.map(({ slot }) => slot)).toEqual(
+    trial
+      .record()
+      .seats.filter(({ launches }) => launches > 1)
+      .map(({ slot }) => slot),
+  );
+  expect(updated.length).toBeLessThanOrEqual(1);
+  expect((await planOf('update')).paused?.by).toMatch(/^admin \(.*@.* at 127\.0\.0\.1\)$/);
 
-    const resumed = await trial.observe(
-      `3.${from} to 3.${to}, resumed`,
-      async () => expect(await trial.command('update', 'resume')).toContain('has been resumed'),
-      isRolledOut,
-    );
-    expect(await versions()).toEqual(SLOTS.map(() => next.version.text));
-    expect(Math.max(paused.outMax, resumed.outMax)).toBe(1);
-    expect(Math.max(paused.gapMs, resumed.gapMs)).toBeLessThan(GAP_MS_MAX);
-    expect(resumed.cluster.voters).toEqual(trial.initial.voters);
-    expect(lastLaunches(resumed.cluster).at(-1)).toBe(leader);
+  const resumed = await trial.observe(
+    `3.${from} to 3.${to}, resumed`,
+    async () => expect(await trial.command('update', 'resume')).toContain('has been resumed'),
+    isRolledOut,
+  );
+  expect(await versions()).toEqual(SLOTS.map(() => next.version.text));
+  expect(Math.max(paused.outMax, resumed.outMax)).toBe(1);
+  expect(Math.max(paused.gapMs, resumed.gapMs)).toBeLessThan(GAP_MS_MAX);
+  expect(resumed.cluster.voters).toEqual(trial.initial.voters);
+  expect(lastLaunches(resumed.cluster).at(-1)).toBe(leader);
 
-    if (to === 5) {
-      // etcd raises its cluster version shortly after the last member is upgraded, which rules out a simple rollback.
-      await until('the rollback to be rejected', PHASE_MS_MAX, async () => {
-        await restartWith(trial, '--etcd-binary', old.path);
-        const refused = await until('a response', PHASE_MS_MAX, async () => {
-          const result = await trial.cli('update', 'start');
-          return /has not formed|not subscribed/.test(result.stderr) ? null : result;
-        });
-        return refused.stderr.includes('To downgrade, restore a pre-upgrade backup') ? refused : null;
+  if (to === 5) {
+    // etcd raises its cluster version shortly after the last member is upgraded, which rules out a simple rollback.
+    await until('the rollback to be rejected', PHASE_MS_MAX, async () => {
+      await restartWith(trial, '--etcd-binary', old.path);
+      const refused = await until('a response', PHASE_MS_MAX, async () => {
+        const result = await trial.cli('update', 'start');
+        return /has not formed|not subscribed/.test(result.stderr) ? null : result;
       });
-      expect((await planOf('update')).status).toBe('ERROR');
-      await restartWith(trial, '--etcd-binary', next.path);
-    }
-    await trial.expectNoLostWrites();
-  },
-);
+      return refused.stderr.includes('To downgrade, restore a pre-upgrade backup') ? refused : null;
+    });
+    expect((await planOf('update')).status).toBe('ERROR');
+    await restartWith(trial, '--etcd-binary', next.path);
+  }
+  await trial.expectNoLostWrites();
+});
 
-test.for([
-  [4, 5],
-  [5, 6],
-  [6, 7],
-] as const)(
-  'with an archive, etcd 3.%i is upgraded to 3.%i only after a full backup, from which it can be restored',
-  async ([from, to], context) => {
-    const [old, next] = [releaseOf(context, from), releaseOf(context, to)];
-    const archive = join(mkdtempSync(join(tmpdir(), 'etcd-mesos-upgrade-')), 'archive');
-    const archived = ['--archive', archive, '--archive-proof-interval', '1s'];
-    const trial = await startUpdateTrial(
-      `upgrade-archived-${from}-${to}`,
-      '--etcd-binary',
-      old.path,
-      ...archived,
-    );
-    await until('archiving to start', PHASE_MS_MAX, async () => {
-      const { archive: view } = await scheduler.view();
-      return view?.state === 'following' && view.lastFull !== null;
+test('with an archive, etcd is upgraded only after a full backup, from which it can be restored', async (context) => {
+  const [old, next] = consecutiveReleases(context);
+  const [from, to] = [old.version.minor, next.version.minor];
+  const archive = join(mkdtempSync(join(tmpdir(), 'etcd-mesos-upgrade-')), 'archive');
+  const archived = ['--archive', archive, '--archive-proof-interval', '1s'];
+  const trial = await startUpdateTrial(
+    `upgrade-archived-${from}-${to}`,
+    '--etcd-binary',
+    old.path,
+    ...archived,
+  );
+  await until('archiving to start', PHASE_MS_MAX, async () => {
+    const { archive: view } = await scheduler.view();
+    return view?.state === 'following' && view.lastFull !== null;
+  });
+  await restartWith(trial, '--etcd-binary', next.path, ...archived);
+  await until('the plan to begin with a full backup', PHASE_MS_MAX, async () => {
+    const [first] = (await planOf('update')).phases[0]?.steps ?? [];
+    return first?.name === 'full-backup' && first.message.endsWith('; to start, run etcd-mesos update start');
+  });
+
+  await trial.observe(
+    `${old.version.text} to ${next.version.text}, with an archive`,
+    async () => expect(await trial.command('update', 'start')).toContain('a full backup is taken first'),
+    isRolledOut,
+  );
+  expect(await versions()).toEqual(SLOTS.map(() => next.version.text));
+  const taken = await fullsIn(archive);
+  const before = taken.filter(({ reason }) => reason === `before the upgrade to etcd ${next.version.text}`);
+  const [full, ...others] = before;
+  if (full === undefined)
+    throw new Error(`no full backup was taken for the upgrade: ${JSON.stringify(taken)}`);
+  expect(others).toEqual([]);
+  expect(full.etcdVersion).toBe(old.version.text);
+  expect(full.finishedAtMs).toBeLessThan(
+    Math.min(...trial.record().seats.map(({ launchedAtMs }) => launchedAtMs)),
+  );
+
+  expect(await trial.command('backup', 'now', '--reason', 'a trial')).toContain('was taken and verified');
+  expect(await trial.command('backup', 'status')).toContain(`${archive}: archived up to revision`);
+
+  const takenAt = new Date(full.finishedAtMs).toISOString();
+  if (to === 5) {
+    await until('the rollback to be rejected with a restore hint', PHASE_MS_MAX, async () => {
+      await restartWith(trial, '--etcd-binary', old.path, ...archived);
+      const { stderr } = await trial.cli('update', 'start');
+      return stderr.includes(`restore --to ${takenAt} (the full backup of etcd ${old.version.text})`);
     });
     await restartWith(trial, '--etcd-binary', next.path, ...archived);
-    await until('the plan to begin with a full backup', PHASE_MS_MAX, async () => {
-      const [first] = (await planOf('update')).phases[0]?.steps ?? [];
-      return (
-        first?.name === 'full-backup' && first.message.endsWith('; to start, run etcd-mesos update start')
-      );
-    });
+  }
+  await trial.expectNoLostWrites();
+  await expectArchiveMatchesMembers(trial, archive, full.revision);
+  const program = restoreProgram(old);
+  const restored = await runCli(
+    [
+      ...['restore', '--archive', archive, '--to', takenAt, '--data-dir', join(trial.directory, 'back')],
+      ...['--json', ...(program === null ? [] : ['--etcdutl', program])],
+    ],
+    {},
+    null,
+    PHASE_MS_MAX,
+  );
+  expect(restored.code, restored.stderr).toBe(0);
+  expect(JSON.parse(restored.stdout)).toMatchObject({
+    full: { name: full.name },
+    program: { version: old.version.text },
+    proofs: { disagreeing: [] },
+  });
+  rmSync(dirname(archive), { recursive: true });
+});
 
-    await trial.observe(
-      `${old.version.text} to ${next.version.text}, with an archive`,
-      async () => expect(await trial.command('update', 'start')).toContain('a full backup is taken first'),
-      isRolledOut,
-    );
-    expect(await versions()).toEqual(SLOTS.map(() => next.version.text));
-    const taken = await fullsIn(archive);
-    const before = taken.filter(({ reason }) => reason === `before the upgrade to etcd ${next.version.text}`);
-    const [full, ...others] = before;
-    if (full === undefined)
-      throw new Error(`no full backup was taken for the upgrade: ${JSON.stringify(taken)}`);
-    expect(others).toEqual([]);
-    expect(full.etcdVersion).toBe(old.version.text);
-    expect(full.finishedAtMs).toBeLessThan(
-      Math.min(...trial.record().seats.map(({ launchedAtMs }) => launchedAtMs)),
-    );
-
-    expect(await trial.command('backup', 'now', '--reason', 'a trial')).toContain('was taken and verified');
-    expect(await trial.command('backup', 'status')).toContain(`${archive}: archived up to revision`);
-
-    const takenAt = new Date(full.finishedAtMs).toISOString();
-    if (to === 5) {
-      await until('the rollback to be rejected with a restore hint', PHASE_MS_MAX, async () => {
-        await restartWith(trial, '--etcd-binary', old.path, ...archived);
-        const { stderr } = await trial.cli('update', 'start');
-        return stderr.includes(`restore --to ${takenAt} (the full backup of etcd ${old.version.text})`);
-      });
-      await restartWith(trial, '--etcd-binary', next.path, ...archived);
-    }
-    await trial.expectNoLostWrites();
-    await expectArchiveMatchesMembers(trial, archive, full.revision);
-    const program = restoreProgram(old);
-    const restored = await runCli(
-      [
-        ...['restore', '--archive', archive, '--to', takenAt, '--data-dir', join(trial.directory, 'back')],
-        ...['--json', ...(program === null ? [] : ['--etcdutl', program])],
-      ],
-      {},
-      null,
-      PHASE_MS_MAX,
-    );
-    expect(restored.code, restored.stderr).toBe(0);
-    expect(JSON.parse(restored.stdout)).toMatchObject({
-      full: { name: full.name },
-      program: { version: old.version.text },
-      proofs: { disagreeing: [] },
-    });
-    rmSync(dirname(archive), { recursive: true });
-  },
-);
-
-test('an update stops at a member that fails, and reverting the options repairs the member', async (context) => {
-  const binary = releaseOf(context, 4);
+test('an update stops at a member that fails, and reverting the options repairs the member', async () => {
+  const binary = scenarioEtcd();
   const trial = await startUpdateTrial('failing', '--etcd-binary', binary.path);
   const broken = join(trial.directory, 'broken-etcd');
   writeFileSync(

@@ -5,8 +5,8 @@ import { startDrill } from '../drills/cluster/drill-process.ts';
 import { agentNames, smallAgents } from '../e2e/small-agents.ts';
 import { skipWithout } from '../needs.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
-import { startTlsTrial } from '../tls/closed-cluster.ts';
-import { freePorts, until } from '../wait.ts';
+import { startRecoveryTrial } from '../recovery/trial.ts';
+import { until } from '../wait.ts';
 import { startBrowser } from './browser.ts';
 
 const answer = (question: string): string => `.answer:has(h3:text-is("${question}"))`;
@@ -18,12 +18,11 @@ test('one open page follows a closed cluster through a bad night', async (contex
   skipWithout(context, 'openssl');
   const open = await startBrowser(context);
   const agents = smallAgents(agentNames(3)).map((agent, at) => ({ ...agent, zone: `eu-west-1${'abc'[at]}` }));
-  const trial = await startTlsTrial(context, { agents });
+  const trial = await startRecoveryTrial(context, { agents });
   const { hosts } = trial;
-  const [port] = await freePorts(1);
-  const url = `http://127.0.0.1:${port}`;
-  const options = [`--archive=${trial.archive}`, '--tls=required', '--auto-reseed=false', '--allow-drills'];
-  const start = () => trial.start('--port', String(port), ...options);
+  const url = trial.apiUrl;
+  const options = [`--archive=${trial.archive}`, '--auto-reseed=false', '--allow-drills'];
+  const start = () => trial.start(...options);
   /** Runs a command as it was copied from the page. */
   const run = async (line: string, ...more: readonly string[]): Promise<void> => {
     const [program, ...words] = line.trim().split(' ');

@@ -8,13 +8,14 @@ import { expectSameMembers, PHASE_MS_MAX, startTrial, type Trial } from './trial
 /*
  * Tests adoption when only a cluster's volumes remain. All its processes have exited, the framework is torn down, and
  * the scheduler's state is lost. The reservation labels identify the cluster.
+ * A closed cluster would lose the key of its CA too, which test/tls/lost-ca-key.test.ts covers.
  */
 
 let trial: Trial;
 
 beforeEach(async (context) => {
   skipWithout(context, 'etcd', 'setpriv');
-  trial = await startTrial('adoption', 4);
+  trial = await startTrial('adoption', 4, { isOpen: true });
 });
 afterEach(async ({ task }) => await trial?.end(task.result?.state === 'fail'));
 

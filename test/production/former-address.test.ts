@@ -6,7 +6,6 @@ import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { claimPortRange, type PortRange } from '../../src/local/cluster/port-range.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
-import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
 import { createSystemRandom } from '../../src/runtime/machine/random.ts';
 import { readRecord } from '../e2e/etcd-on-mesos.ts';
 import { type SchedulerProcess, startScheduler, stateOf } from '../e2e/scheduler-process.ts';
@@ -14,7 +13,7 @@ import { agentNames, smallAgents } from '../e2e/small-agents.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { skipWithout } from '../needs.ts';
 import { until } from '../wait.ts';
-import { PHASE_MS_MAX } from './trial.ts';
+import { outputOf, PHASE_MS_MAX } from './trial.ts';
 
 /** The port range is small so that a second cluster on the agent is likely to hit a former member's ports. */
 const PORTS = 9;
@@ -74,7 +73,7 @@ async function memberOf(name: string, scheduler: SchedulerProcess, previous?: Se
 test('the next cluster on a host does not reuse the ports of a member that moved away', async () => {
   const first = start('first');
   const before = await memberOf('first', first);
-  await createSchedulerClient(first.apiUrl() ?? '').post('/v1/pod/etcd-0/replace', {});
+  outputOf(await first.cli('pod', 'replace', 'etcd-0', '--no-wait'));
   const moved = await memberOf('first', first, before);
   expect(moved.hostname).not.toBe(before.hostname);
 

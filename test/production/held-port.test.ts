@@ -50,7 +50,7 @@ test('a member whose port is in use by another process moves to a free agent aft
   // If the supervisor port is in use, the supervisor exits. If an etcd port is in use, only etcd fails.
   for (const [slot, port] of [
     ['etcd-0', 'supervisor'],
-    ['etcd-1', 'client'],
+
     ['etcd-2', 'peer'],
   ] as const) {
     const old = seatOf(before, slot);

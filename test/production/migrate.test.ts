@@ -3,12 +3,11 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { clientUrlOf } from '../../src/protocol/launch.ts';
 import { codeBlocks } from '../cli/install-page.ts';
 import { skipWithout } from '../needs.ts';
 import { type EtcdBinary, etcdBinaries } from '../real-etcd/binaries.ts';
 import { freePorts, until } from '../wait.ts';
-import { PHASE_MS_MAX, seatOf, startTrial, type Trial } from './trial.ts';
+import { PHASE_MS_MAX, startTrial, type Trial } from './trial.ts';
 
 /** Runs the commands of docs/migrate.md. Add old releases of etcd to ETCD_BINARIES to copy from them too. */
 
@@ -80,11 +79,8 @@ test.each(etcdBinaries().filter(({ version }) => version.minor < 6))(
   'the commands of the guide copy every v2 and v3 key that does not expire from etcd $version.text',
   async (binary) => {
     trial.start('--framework-name', 'etcd-new', '--cluster-size', '1');
-    const env = {
-      ...process.env,
-      OLD: await startOldEtcd(binary),
-      NEW: clientUrlOf(seatOf(await trial.settled('the new cluster'), 'etcd-0')),
-    };
+    await trial.settled('the new cluster');
+    const env = { ...process.env, OLD: await startOldEtcd(binary), NEW: (await trial.startProxy()).url };
     const run = async (script: string): Promise<string> => {
       const options = { env, cwd: trial.directory, timeout: PHASE_MS_MAX, maxBuffer: 2 ** 24 };
       return (await promisify(execFile)('bash', ['-ec', script], options)).stdout.trim();

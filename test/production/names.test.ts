@@ -53,6 +53,8 @@ function startFramework(name: string): SchedulerProcess {
   const scheduler = startScheduler({
     masterUrl: cluster.masterUrl,
     directory: join(directory, 'scheduler'),
+    // etcd's gateway and its proxy have no certificate.
+    isOpen: true,
     args: [
       ...['--framework-name', name, '--cluster-size', String(SIZE), '--artifact', 'checkout'],
       ...['--cpus', '0.1', '--mem', '256', '--disk', '1024'],
@@ -70,10 +72,8 @@ async function awaitHealthyCluster(scheduler: SchedulerProcess) {
   });
 }
 
-it.for([
-  ['etcd', 'etcd.mesos'],
-  ['/prod/k8s-a/etcd', 'prodk8s-aetcd.mesos'],
-] as const)('%s is discovered via DNS by etcdctl and the gateway', async ([name, domain], context) => {
+it('a framework in a folder is discovered via DNS by etcdctl and the gateway', async (context) => {
+  const [name, domain] = ['/prod/k8s-a/etcd', 'prodk8s-aetcd.mesos'];
   skipWithout(context, 'etcdctl');
   const { members } = await awaitHealthyCluster(startFramework(name));
   expect(await portsOf(`_etcd-server._tcp.${domain}`)).toEqual(

@@ -6,9 +6,10 @@ import { createInterface } from 'node:readline';
 import * as z from 'zod';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
+import { bundled } from '../e2e/bundled.ts';
 import type { JournalEntry } from './pausing-scheduler.ts';
 
-const ENTRY = join(import.meta.dirname, 'pausing-scheduler.ts');
+const ENTRY = await bundled(join(import.meta.dirname, 'pausing-scheduler.ts'));
 /** How long a scheduler may take to exit after SIGTERM. */
 const STOP_MS_MAX = 10_000;
 const RESPONSE_MS_MAX = 5_000;
@@ -60,6 +61,7 @@ export function startPausableScheduler(options: {
   const state = ['--state-dir', join(directory, 'state')];
   const child = spawn(process.execPath, [ENTRY, journal, points, ...addressArgs, ...state, ...options.args], {
     stdio: ['pipe', 'pipe', 'pipe'],
+    detached: true,
   });
   child.stdin.on('error', () => undefined);
   const log = createWriteStream(join(directory, 'scheduler.log'), { flags: 'a' });

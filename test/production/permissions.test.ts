@@ -52,7 +52,7 @@ async function startStrictMesos(options: readonly string[]): Promise<Trial> {
 }
 
 async function command(scheduler: SchedulerProcess, ...args: readonly string[]): Promise<void> {
-  const result = await runCli([...args, '--no-wait', `--scheduler=${scheduler.apiUrl()}`]);
+  const result = await scheduler.cli(...args, '--no-wait');
   expect(result).toMatchObject({ code: 0, stderr: '' });
 }
 

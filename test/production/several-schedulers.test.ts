@@ -1,28 +1,31 @@
 import { existsSync } from 'node:fs';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test } from 'vitest';
 import { frameworkInfoOf } from '../../src/framework/config.ts';
 import { createFixedMasterSource } from '../../src/mesos/master-source.ts';
 import { SchedulerConnection } from '../../src/mesos/scheduler-connection.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
+import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
 import { createSystemRandom } from '../../src/runtime/machine/random.ts';
 import { reservationsOfMaster, taskProcesses, tasksOfMaster } from '../e2e/etcd-on-mesos.ts';
 import { lacks, lacksZooKeeper } from '../needs.ts';
+import { ADMIN_TOKEN } from '../readme-set-up.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { clock, until } from '../wait.ts';
 import type { PausableScheduler } from './pausable-scheduler.ts';
 import type { JournalEntry } from './pausing-scheduler.ts';
 import {
-  API_TOKEN,
   SESSION_MS,
   SETTLE_MS,
   type SettledCluster,
   type SeveralSchedulers,
   startSeveral,
 } from './several-schedulers.ts';
+import { expectAllWrites, type Writer } from './writer.ts';
 
 /** The longest allowed gap between writes while all members run. A scheduler failover must not delay etcd. */
 const GAP_MS_MAX = 5_000;
-const OUTAGE_MS = 60_000;
+/** Long enough for every session to expire. */
+const OUTAGE_MS = 3 * SESSION_MS;
 const OUTSIDER_FRAMEWORK = {
   preReservedRole: null,
   user: 'root',
@@ -33,21 +36,22 @@ const OUTSIDER_FRAMEWORK = {
 
 describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with several schedulers', () => {
   let world: SeveralSchedulers;
+  let writer: Writer;
   let schedulers: readonly PausableScheduler[] = [];
 
-  beforeEach(async () => {
-    world = await startSeveral();
-  });
   afterEach(async ({ task }) => await world.close(task.result?.state === 'fail'));
 
   /** Starts one scheduler, waits until it is active, and then starts two standbys. */
-  async function startThreeSchedulers(pausesBefore: readonly string[] = []): Promise<SettledCluster> {
+  async function startThreeSchedulers({
+    pausesBefore = [] as readonly string[],
+    isOpen = false,
+  } = {}): Promise<SettledCluster> {
+    world = await startSeveral({ isOpen });
     const first = world.start('a', { pausesBefore });
     await world.awaitLeader([first]);
     schedulers = [first, world.start('b'), world.start('c')];
     const formed = await world.settled('three members');
-    world.startWriting();
-    await world.awaitWrite();
+    writer = await world.startWriter();
     for (const instance of schedulers) {
       await until(`${instance.name} knows the leader`, SETTLE_MS, async () => {
         return (await instance.liveness()).leader === first.url();
@@ -61,16 +65,16 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
 
   /** Checks that the etcd members and the recorded seats are unchanged and that no acknowledged write is missing. */
   async function expectUnchanged(before: SettledCluster, sinceMs: number): Promise<SettledCluster> {
-    await world.awaitWrite();
+    await writer.awaitWrite();
     const after = await world.settled('three healthy members');
     expect(after.voters).toEqual(before.voters);
     expect(identitiesOf(after.record)).toEqual(identitiesOf(before.record));
-    expect(world.ledger.longestGapMs(sinceMs), 'longest gap between writes').toBeLessThan(GAP_MS_MAX);
-    expect(await world.missingWrites(after.record)).toEqual({});
+    expect(writer.ledger.longestGapMs(sinceMs), 'longest gap between writes').toBeLessThan(GAP_MS_MAX);
+    await expectAllWrites(after.record, writer.ledger);
     return after;
   }
 
-  test('the members stay the same when the leading master is killed', async () => {
+  test('the members stay the same when the leading master is killed, and ZooKeeper has the endpoints of the API', async () => {
     const before = await startThreeSchedulers();
     const sinceMs = clock.monotonicMs();
     const leading = await world.cluster.awaitLeadingMaster();
@@ -85,9 +89,17 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     });
     const { record } = await expectUnchanged(before, sinceMs);
     expect(record.generation, 'the same scheduler is active').toBe(before.record.generation);
+
+    const { endpoints, endpointView: view } = await first.view();
+    expect(endpoints.client).toHaveLength(before.record.size);
+    await until('the endpoints in ZooKeeper to match the API', SETTLE_MS, async () => {
+      const { data } = await (await world.client.session()).get(world.nodes.endpoints);
+      const stored = JSON.parse(Buffer.from(data).toString('utf8')) as unknown;
+      return JSON.stringify(stored) === JSON.stringify({ ...endpoints, view });
+    });
   });
 
-  test('a standby takes over without changing the cluster when the active scheduler is killed', async () => {
+  test('a standby takes over without changing the cluster when the active scheduler is killed, and at once when it is stopped', async () => {
     const before = await startThreeSchedulers();
     const sinceMs = clock.monotonicMs();
     const [first, ...others] = schedulers as [PausableScheduler, ...PausableScheduler[]];
@@ -105,20 +117,16 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     expect(done.filter((kind) => kind.startsWith('order')).every((kind) => kind === 'order fence')).toBe(
       true,
     );
-  });
 
-  test('a standby takes over at once when the active scheduler is stopped', async () => {
-    const before = await startThreeSchedulers();
-    const [first, ...others] = schedulers as [PausableScheduler, ...PausableScheduler[]];
-    expect(await first.stop()).toBe(0);
-    const sinceMs = clock.monotonicMs();
-    await world.awaitLeader(others);
-    expect(clock.monotonicMs() - sinceMs, 'scheduler handover time').toBeLessThan(SESSION_MS);
-    await expectUnchanged(before, sinceMs);
+    expect(await next.stop()).toBe(0);
+    const stoppedMs = clock.monotonicMs();
+    await world.awaitLeader(others.filter((instance) => instance !== next));
+    expect(clock.monotonicMs() - stoppedMs, 'scheduler handover time').toBeLessThan(SESSION_MS);
+    await expectUnchanged(before, stoppedMs);
   });
 
   test('a stale scheduler cannot remove a member after waking up', async () => {
-    const before = await startThreeSchedulers(['order member-remove']);
+    const before = await startThreeSchedulers({ pausesBefore: ['order member-remove'] });
     const [first, ...others] = schedulers as [PausableScheduler, ...PausableScheduler[]];
     await loseHost(before.record, 'etcd-2');
     await until('the scheduler to pause before sending the order', SETTLE_MS, () =>
@@ -177,7 +185,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     await expectUnchanged(before, sinceMs);
   });
 
-  test('during a one-minute ZooKeeper outage, members serve but no scheduler is active', async () => {
+  test('during a ZooKeeper outage, members serve but no scheduler is active', async () => {
     const before = await startThreeSchedulers();
     const sinceMs = clock.monotonicMs();
     await world.zooKeeper.stop();
@@ -191,7 +199,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     const [first, second, third] = schedulers as [PausableScheduler, PausableScheduler, PausableScheduler];
     expect(await third.stop(), 'exit code of a scheduler stopped during the outage').toBe(0);
     await clock.sleep(Math.max(0, sinceMs + OUTAGE_MS - clock.monotonicMs()));
-    await world.awaitWrite();
+    await writer.awaitWrite();
     await world.zooKeeper.start();
     await world.awaitLeader([first, second]);
     const { record } = await expectUnchanged(before, sinceMs);
@@ -218,7 +226,7 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
       seats.every(({ id }) => id !== seatOf(adopted.record, 'etcd-1').id),
     );
     expect(repaired.voters.get('etcd-0')).toBe(before.voters.get('etcd-0'));
-    expect(await world.missingWrites(repaired.record)).toEqual({});
+    await expectAllWrites(repaired.record, writer.ledger);
   });
 
   test('a standby has the order key when ZooKeeper has lost all data and the active scheduler is killed', async () => {
@@ -234,7 +242,8 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
   });
 
   test('a new scheduler requests the order key when ZooKeeper and all schedulers have lost it', async () => {
-    const before = await startThreeSchedulers();
+    // A closed cluster would lose the key of its CA too, which test/tls/lost-ca-key.test.ts covers.
+    const before = await startThreeSchedulers({ isOpen: true });
     for (const instance of schedulers) await instance.stop();
     await world.zooKeeper.stop();
     await world.zooKeeper.wipe();
@@ -253,27 +262,15 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     await expectUnchanged(before, sinceMs);
   });
 
-  test('the endpoints in ZooKeeper match the endpoints returned by the API', async () => {
-    const before = await startThreeSchedulers();
-    const [first] = schedulers as [PausableScheduler];
-    const { endpoints, endpointView: view } = await first.view();
-    expect(endpoints.client).toHaveLength(before.record.size);
-    await until('the endpoints in ZooKeeper to match the API', SETTLE_MS, async () => {
-      const { data } = await (await world.client.session()).get(world.nodes.endpoints);
-      const stored = JSON.parse(Buffer.from(data).toString('utf8')) as unknown;
-      return JSON.stringify(stored) === JSON.stringify({ ...endpoints, view });
-    });
-  });
-
   test('a service uninstalled through a standby leaves nothing behind, and no scheduler starts it again', async () => {
     const { record } = await startThreeSchedulers();
     const [, standby] = schedulers as [PausableScheduler, PausableScheduler];
-    const response = await fetch(`${standby.url()}/v1/uninstall`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', authorization: `Bearer ${API_TOKEN}` },
-      body: JSON.stringify({ destroyData: true }),
+    await until('the standby to know the CA', SETTLE_MS, () =>
+      createSchedulerClient(standby.url(), { token: ADMIN_TOKEN }).text('/v1/space'),
+    );
+    await createSchedulerClient(standby.url(), { token: ADMIN_TOKEN }).post('/v1/uninstall', {
+      destroyData: true,
     });
-    expect(response.status).toBe(200);
     for (const instance of schedulers) {
       await until(`${instance.name} reports that the uninstall is complete`, SETTLE_MS, async () => {
         const plan = await fetch(`${instance.url()}/v1/plans/deploy`);

@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createLedger, type Ledger } from '../../src/drills/ledger.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
@@ -12,24 +11,24 @@ import { createSystemIds } from '../../src/runtime/machine/ids.ts';
 import { openZooKeeperStateStore } from '../../src/runtime/state/zookeeper-state-store.ts';
 import { type FrameworkNodes, frameworkNodes } from '../../src/zookeeper/nodes.ts';
 import type { ZooKeeper } from '../../src/zookeeper/port.ts';
+import { createCleanups } from '../cleanups.ts';
 import { connectTo } from '../contract/zookeeper/real.ts';
 import { votersOf } from '../e2e/etcd-on-mesos.ts';
 import { agentNames, smallAgents } from '../e2e/small-agents.ts';
 import { startMesos } from '../mesos-under-test.ts';
-import { createKvClient } from '../real-etcd/kv-client.ts';
+import { startProxyByName } from '../proxy/proxy-process.ts';
+import { type TokenFiles, writeTokens } from '../readme-set-up.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { clock, GiveUp, until } from '../wait.ts';
 import { startZooKeeper, type ZooKeeperServer } from '../zookeeper-server.ts';
 import { type PausableScheduler, startPausableScheduler } from './pausable-scheduler.ts';
+import { startWriter, type Writer } from './writer.ts';
 
 /*
  * A test environment with ZooKeeper, two Mesos masters, agents, a client that writes continuously, and any number of
  * schedulers that share their state in ZooKeeper. The tests read the cluster's state from the cluster record, etcd and
  * the masters instead of trusting the schedulers.
  */
-
-/** The token that the schedulers require for requests, including those forwarded by a standby. */
-export const API_TOKEN = 'a-token';
 
 const SIZE = 3;
 const AGENTS = 4;
@@ -45,16 +44,15 @@ export interface SettledCluster {
   readonly voters: ReadonlyMap<string, string>;
 }
 
-export interface SeveralSchedulers {
+export interface SeveralSchedulers extends TokenFiles {
   readonly zooKeeper: ZooKeeperServer;
   readonly cluster: LocalCluster;
   readonly transport: ClosableHttpTransport;
   readonly nodes: FrameworkNodes;
-  readonly ledger: Ledger;
+
   /** The test's own ZooKeeper client. */
   readonly client: ZooKeeper;
-  /** A file with {@link API_TOKEN}. */
-  readonly tokenFile: string;
+
   /** @param options.args additional command-line options for this scheduler. */
   start(
     name: string,
@@ -65,25 +63,20 @@ export interface SeveralSchedulers {
   awaitLeader(among: readonly PausableScheduler[]): Promise<PausableScheduler>;
   /** Resolves when every slot has a healthy voter and no membership change or seat release is in progress. */
   settled(what: string, condition?: (record: ClusterRecord) => boolean): Promise<SettledCluster>;
-  /** Starts the client, which writes to the members in the most recently read cluster record. */
-  startWriting(): void;
-  /** Stops the client. Resolves when its last write has finished. */
-  stopWriting(): Promise<void>;
-  /** Resolves when the next write is acknowledged. */
-  awaitWrite(): Promise<void>;
-  /** Returns the acknowledged writes missing from each member, keyed by slot. Complete members are omitted. */
-  missingWrites(record: ClusterRecord): Promise<Readonly<Record<string, readonly string[]>>>;
+  /** Starts a client that writes continuously. */
+  startWriter(): Promise<Writer>;
   /** Stops everything. Keeps the files if the test failed. */
   close(failed: boolean): Promise<void>;
 }
 
-export async function startSeveral(): Promise<SeveralSchedulers> {
+/** @param options.isOpen leaves out TLS and the writer's proxy */
+export async function startSeveral({ isOpen = false } = {}): Promise<SeveralSchedulers> {
   const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-several-'));
-  const cleanups: (() => Promise<unknown>)[] = [];
+  const cleanups = createCleanups();
   const transport = createHttpTransport();
-  cleanups.push(() => transport.close());
+  cleanups.onTestFinished(() => transport.close());
   const zooKeeper = await startZooKeeper();
-  cleanups.push(() => zooKeeper.dispose());
+  cleanups.onTestFinished(() => zooKeeper.dispose());
   const cluster = await startMesos({
     directory: join(directory, 'mesos'),
     masters: 2,
@@ -91,33 +84,22 @@ export async function startSeveral(): Promise<SeveralSchedulers> {
     zookeeperSessionMs: SESSION_MS,
     agents: smallAgents(agentNames(AGENTS)),
   });
-  cleanups.push(() => cluster.close());
+  cleanups.onTestFinished(() => cluster.close());
   const client = connectTo([zooKeeper.port], { sessionTimeoutMs: SESSION_MS });
-  cleanups.push(() => client.close());
+  cleanups.onTestFinished(() => client.close());
   const nodes = frameworkNodes('/etcd-mesos', 'etcd');
   const ids = createSystemIds();
   const shared = { zooKeeper: client, nodes, clock, ids, log: silentLogger };
   const store = await openZooKeeperStateStore(shared);
 
-  let stopWriting = async (): Promise<void> => await Promise.resolve();
-  cleanups.push(async () => await stopWriting());
-  let lastRecord: ClusterRecord | null = null;
   const record = async (): Promise<ClusterRecord> => {
     const stored = await store.load();
     if (stored === null) throw new Error('no record is stored');
-    lastRecord = parseRecord(stored.bytes);
-    return lastRecord;
+    return parseRecord(stored.bytes);
   };
-  const ledger = createLedger({
-    clock,
-    endpoints: () => (lastRecord?.seats ?? []).filter(isUsable).map(clientUrlOf),
-    open: (url) => createKvClient({ url }, clock),
-    prefix: 'several/',
-  });
-  const tokenFile = join(directory, 'token');
-  writeFileSync(tokenFile, API_TOKEN, { mode: 0o600 });
+  const tokens = writeTokens(directory);
   const args = [
-    ...['--api-token-file', tokenFile],
+    ...['--api-roles-file', tokens.rolesFile, `--tls=${isOpen ? 'off' : 'required'}`],
     ...['--master', cluster.masterAddress],
     ...['--zk-framework-persist', `zk://${zooKeeper.address}/etcd-mesos`],
     ...['--zk-session-timeout', `${SESSION_MS}ms`, '--cluster-size', String(SIZE), '--artifact', 'checkout'],
@@ -129,13 +111,12 @@ export async function startSeveral(): Promise<SeveralSchedulers> {
     cluster,
     transport,
     nodes,
-    ledger,
     client,
-    tokenFile,
+    ...tokens,
     record,
     start: (name, { pausesBefore = [], args: own = [] } = {}) => {
       const started = startPausableScheduler({ name, directory, pausesBefore, args: [...args, ...own] });
-      cleanups.push(() => started.stop());
+      cleanups.onTestFinished(() => started.stop());
       return started;
     },
     awaitLeader: async (among) =>
@@ -158,34 +139,15 @@ export async function startSeveral(): Promise<SeveralSchedulers> {
         if (!isAtRest || now.seats.filter(isUsable).length !== SIZE || now.seats.length !== SIZE) return null;
         return extraCondition(now) ? { record: now, voters: await votersOf(now) } : null;
       }),
-    startWriting: () => {
-      const ended = new AbortController();
-      const running = ledger.run(ended.signal);
-      stopWriting = async () => {
-        ended.abort();
-        await running;
-      };
-    },
-    stopWriting: async () => await stopWriting(),
-    awaitWrite: async () => {
-      const before = ledger.acknowledged();
-      await until('another acknowledged write', 30_000, () => ledger.acknowledged() > before);
-    },
-    missingWrites: async ({ seats }) => {
-      const missing: Record<string, readonly string[]> = {};
-      for (const seat of seats) {
-        const kv = createKvClient({ url: clientUrlOf(seat) }, clock);
-        try {
-          const entries = await ledger.missingFrom(kv, AbortSignal.timeout(30_000));
-          if (entries.length > 0) missing[seat.slot] = entries;
-        } finally {
-          kv.close();
-        }
-      }
-      return missing;
+    startWriter: async () => {
+      const byName = [`--master=${cluster.masterAddress}`, `--proxy-token-file=${tokens.proxyTokenFile}`];
+      const urls = isOpen
+        ? (await record()).seats.map(clientUrlOf)
+        : [(await startProxyByName(cleanups, 'etcd', byName)).url];
+      return await startWriter(cleanups, { endpoints: () => urls, prefix: 'several/' });
     },
     close: async (failed) => {
-      for (const cleanup of cleanups.toReversed()) await cleanup();
+      await cleanups.run(failed);
       if (failed) console.log(`the files of the failed test are in ${directory}`);
       else rmSync(directory, { recursive: true, force: true });
     },

@@ -18,6 +18,7 @@ import {
 } from '../e2e/etcd-on-mesos.ts';
 import { type SchedulerProcess, startScheduler, stateOf } from '../e2e/scheduler-process.ts';
 import { agentNames, smallAgents } from '../e2e/small-agents.ts';
+import { endpointAt } from '../member-access.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { skipWithout } from '../needs.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
@@ -160,7 +161,7 @@ async function rolesOfReservations(): Promise<readonly string[]> {
 
 async function clientPortsInDns(at: number): Promise<readonly number[]> {
   const state: unknown = await (await fetch(`${cluster.masterUrl}/state`)).json();
-  const services = mesosDnsRecords(state).srv.get(`_etcd-client._tcp.${DOMAINS[at]}`) ?? [];
+  const services = mesosDnsRecords(state).srv.get(`_etcd-client-ssl._tcp.${DOMAINS[at]}`) ?? [];
   return services.map(({ port }) => port).toSorted((a, b) => a - b);
 }
 
@@ -186,7 +187,7 @@ async function withClient<T>(
 ): Promise<T> {
   const chosen = record.seats[seat];
   if (chosen === undefined) throw new Error(`there is no seat ${seat}`);
-  const client = createKvClient({ url: clientUrlOf(chosen) }, clock);
+  const client = createKvClient(endpointAt(clientUrlOf(chosen)), clock);
   try {
     return await request(client);
   } finally {

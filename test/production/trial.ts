@@ -2,15 +2,19 @@ import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { createLedger, type Ledger, type LedgerOptions } from '../../src/drills/ledger.ts';
+import type { Ledger, LedgerOptions } from '../../src/drills/ledger.ts';
+import { createEtcdClient } from '../../src/etcd/client.ts';
 import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { basicHeaders } from '../../src/mesos/credentials.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
+import type { EtcdMember } from '../../src/protocol/member-status.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
+import { createCleanups } from '../cleanups.ts';
+import type { CliResult } from '../cli/run-cli.ts';
 import {
-  listMembers,
+  confirmedMembers,
   readRecord,
   reservationsOfMaster,
   reservedResourcesOf,
@@ -20,12 +24,14 @@ import { type SchedulerProcess, startScheduler, stateOf } from '../e2e/scheduler
 import { agentNames, smallAgents } from '../e2e/small-agents.ts';
 import { endpointAt } from '../member-access.ts';
 import { type MesosOptions, startMesos } from '../mesos-under-test.ts';
-import { createKvClient } from '../real-etcd/kv-client.ts';
-import { clock, until } from '../wait.ts';
+import { type ProxyProcess, startProxyByName } from '../proxy/proxy-process.ts';
+import { type TokenFiles, writeTokens } from '../readme-set-up.ts';
+import { clock, freePorts, runUntilStopped, until } from '../wait.ts';
+import { expectAllWrites, startWriter, type Writer } from './writer.ts';
 
 /*
- * Runs a cluster on a local Mesos, with three members by default. The tests inspect the cluster from the outside,
- * through the cluster record on disk, etcd's member list and the master's API.
+ * Runs a cluster on a local Mesos, by default with three members and the README's set-up. The tests inspect the cluster
+ * from the outside, through the cluster record on disk, etcd's member list and the master's API.
  */
 
 /** The timeout for each test step. The value allows for a busy machine. */
@@ -50,13 +56,6 @@ export interface SettledCluster {
   readonly voters: ReadonlyMap<string, string>;
 }
 
-export interface Writer {
-  readonly ledger: Ledger;
-  /** Resolves when the next write is acknowledged. */
-  awaitWrite(): Promise<void>;
-  stop(): Promise<void>;
-}
-
 /** The minimum and maximum member counts observed by `watchMembership`. */
 export interface MembershipBounds {
   votersMin: number;
@@ -66,13 +65,30 @@ export interface MembershipBounds {
   lostMax: number;
 }
 
-export interface Trial {
+export interface TrialOptions extends Pick<MesosOptions, 'access' | 'program' | 'zookeeper'> {
+  /** Variables to add to the environment that the schedulers inherit from the test. */
+  readonly environment?: Readonly<Record<string, string>>;
+  /** Leaves out TLS, the tokens and the writer's proxy. */
+  readonly isOpen?: boolean;
+}
+
+export interface Trial extends TokenFiles {
   readonly directory: string;
   readonly mesos: LocalCluster;
+  /** The address of each scheduler that is started without `--port`. */
+  readonly apiUrl: string;
   /** Starts a scheduler that stores its state in `directory`. The previous scheduler must have exited. */
   start(...args: readonly string[]): SchedulerProcess;
   /** Like `start`, but runs the build at `entry`, which packs a tarball for the members. */
   startBuilt(entry: string, ...args: readonly string[]): SchedulerProcess;
+  /** The scheduler that was started last. */
+  scheduler(): SchedulerProcess;
+  /** Runs an `etcd-mesos` command against that scheduler. */
+  cli(...args: readonly string[]): Promise<CliResult>;
+  /** Like `cli`, but returns stdout, and fails if the exit code is not 0. */
+  command(...args: readonly string[]): Promise<string>;
+  /** Starts a proxy that finds the cluster by its name. It ends with the trial. */
+  startProxy(...args: readonly string[]): Promise<ProxyProcess>;
   record(): ClusterRecord;
   /** The events that the schedulers logged, in order. */
   story(): readonly string[];
@@ -88,8 +104,8 @@ export interface Trial {
   agentOf(seat: Seat): number;
   /** The path of the seat's data volume. */
   volumeOf(seat: Seat): string;
-  /** @param onAck called for every acknowledged write */
-  startWriter(onAck?: LedgerOptions['onAck']): Promise<Writer>;
+  /** Starts a client behind a proxy of its own. `onAck` is called for every acknowledged write. */
+  startWriter(onAck?: LedgerOptions['onAck'], intervalMs?: number): Promise<Writer>;
   /** Sends an operator call to the master. */
   callMaster(call: { readonly type: string; readonly [field: string]: unknown }): Promise<unknown>;
   /** Polls the member list until `stop` is called. */
@@ -103,12 +119,9 @@ export interface Trial {
 export async function startTrial(
   name: string,
   agents: number | MesosOptions['agents'],
-  options: Pick<MesosOptions, 'access' | 'program' | 'zookeeper'> & {
-    /** Variables to add to the environment that the schedulers inherit from the test. */
-    readonly environment?: Readonly<Record<string, string>>;
-  } = {},
+  options: TrialOptions = {},
 ): Promise<Trial> {
-  const { environment = {}, ...local } = options;
+  const { environment = {}, isOpen = false, ...local } = options;
   const directory = mkdtempSync(join(tmpdir(), `etcd-mesos-${name}-`));
   const mesos = await startMesos({
     directory: join(directory, 'mesos'),
@@ -117,11 +130,15 @@ export async function startTrial(
   });
   const transport = createHttpTransport();
   const [operator] = Object.entries(options.access?.credentials ?? {});
-  /** Cleanup functions, most recently added first. */
-  const cleanups: (() => Promise<unknown>)[] = [mesos.close, () => transport.close()];
+  const tokens = writeTokens(directory);
+  const [port = 0] = await freePorts(1);
+  const cleanups = createCleanups();
+  cleanups.onTestFinished(() => transport.close());
+  cleanups.onTestFinished(() => mesos.close());
   let scheduler: SchedulerProcess | null = null;
   const record = (): ClusterRecord => readRecord(stateOf(directory));
 
+  const defaults = [...DEFAULTS, ['--port', String(port)] as const];
   const launch = (command: {
     readonly args: readonly string[];
     readonly entry?: string;
@@ -131,16 +148,32 @@ export async function startTrial(
       masterUrl: mesos.masterAddress,
       directory,
       environment,
-      args: [...DEFAULTS.filter(([name]) => !command.args.includes(name)).flat(), ...command.args],
+      isOpen,
+      args: [...defaults.filter(([name]) => !command.args.includes(name)).flat(), ...command.args],
     });
-    cleanups.unshift(scheduler.stop);
+    cleanups.onTestFinished(scheduler.stop);
     return scheduler;
   };
 
   const trial: Trial = {
+    ...tokens,
     directory,
     mesos,
+    apiUrl: `http://127.0.0.1:${port}`,
     record,
+    scheduler: () => scheduler ?? expect.unreachable('no scheduler has been started'),
+    cli: async (...args) => await trial.scheduler().cli(...args),
+    command: async (...args) => outputOf(await trial.cli(...args)),
+    startProxy: async (...args) => {
+      const { name: framework } = (await until('the scheduler', PHASE_MS_MAX, () => trial.scheduler().view()))
+        .framework;
+      return await startProxyByName(cleanups, framework, [
+        // The proxy has no credentials for a master that asks for them.
+        options.access === undefined ? `--master=${mesos.masterAddress}` : `--scheduler=${trial.apiUrl}`,
+        ...(isOpen ? [] : [`--proxy-token-file=${tokens.proxyTokenFile}`]),
+        ...args,
+      ]);
+    },
     start: (...args) =>
       launch({ args: args.includes('--artifact') ? args : ['--artifact', 'checkout', ...args] }),
     startBuilt: (entry, ...args) => launch({ args, entry }),
@@ -177,22 +210,11 @@ export async function startTrial(
       if (volume === undefined) throw new Error(`${seat.hostname} has no volume of ${seat.slot}`);
       return volume;
     },
-    startWriter: async (onAck) => {
-      const ledger = createLedger({
-        clock,
-        endpoints: () => record().seats.map(clientUrlOf),
-        open: (url) => createKvClient(endpointAt(url), clock),
-        prefix: `${name}/`,
-        onAck,
-      });
-      const stop = runUntilStopped(async (signal) => await ledger.run(signal));
-      cleanups.unshift(stop);
-      const written = async (): Promise<void> => {
-        const before = ledger.acknowledged();
-        await until('another acknowledged write', RESPONSE_MS_MAX, () => ledger.acknowledged() > before);
-      };
-      await written();
-      return { ledger, awaitWrite: written, stop };
+    startWriter: async (onAck, intervalMs) => {
+      const proxy = isOpen ? null : await trial.startProxy();
+      const endpoints = (): readonly string[] =>
+        proxy === null ? record().seats.map(clientUrlOf) : [proxy.url];
+      return await startWriter(cleanups, { endpoints, prefix: `${name}/`, onAck, intervalMs });
     },
     callMaster: async (call) => {
       const response = await fetch(`${mesos.masterUrl}/api/v1`, {
@@ -207,13 +229,14 @@ export async function startTrial(
     },
     watchMembership: () => {
       const bounds: MembershipBounds = { votersMin: SLOTS.length, votersMax: 0, membersMax: 0, lostMax: 0 };
-      const stop = runUntilStopped(async (signal) => {
-        while (!signal.aborted) {
-          await updateBounds(bounds, record());
-          await clock.sleep(WATCH_MS, signal);
-        }
+      const stop = watchMemberList(record, (members) => {
+        const voters = members.filter(({ isLearner }) => !isLearner).length;
+        bounds.lostMax = Math.max(bounds.lostMax, record().seats.filter(({ lost }) => lost !== null).length);
+        bounds.votersMin = Math.min(bounds.votersMin, voters);
+        bounds.votersMax = Math.max(bounds.votersMax, voters);
+        bounds.membersMax = Math.max(bounds.membersMax, members.length);
       });
-      cleanups.unshift(stop);
+      cleanups.onTestFinished(stop);
       return {
         stop: async () => {
           await stop();
@@ -221,18 +244,9 @@ export async function startTrial(
         },
       };
     },
-    expectAllWrites: async (cluster, ledger) => {
-      for (const seat of cluster.record.seats) {
-        const client = createKvClient(endpointAt(clientUrlOf(seat)), clock);
-        try {
-          expect(await ledger.missingFrom(client, AbortSignal.timeout(RESPONSE_MS_MAX))).toEqual([]);
-        } finally {
-          client.close();
-        }
-      }
-    },
+    expectAllWrites: async (cluster, ledger) => await expectAllWrites(cluster.record, ledger),
     end: async (hasFailed) => {
-      for (const cleanup of cleanups) await cleanup();
+      await cleanups.run(hasFailed);
       if (hasFailed) console.log(`the files of the failed test are in ${directory}`);
       else rmSync(directory, { recursive: true, force: true });
     },
@@ -240,30 +254,30 @@ export async function startTrial(
   return trial;
 }
 
-/** Updates the bounds with the member list from the first member that responds. */
-async function updateBounds(bounds: MembershipBounds, { seats }: ClusterRecord): Promise<void> {
-  bounds.lostMax = Math.max(bounds.lostMax, seats.filter(({ lost }) => lost !== null).length);
-  for (const seat of seats) {
-    const members = await listMembers(clientUrlOf(seat)).catch(() => null);
-    if (members === null) continue;
-    const voters = members.filter(({ isLearner }) => !isLearner).length;
-    bounds.votersMin = Math.min(bounds.votersMin, voters);
-    bounds.votersMax = Math.max(bounds.votersMax, voters);
-    bounds.membersMax = Math.max(bounds.membersMax, members.length);
-    return;
-  }
+/** Returns stdout, and fails if the exit code is not 0. */
+export function outputOf({ code, stdout, stderr }: CliResult): string {
+  expect(code, stdout + stderr).toBe(0);
+  return stdout;
 }
 
-/** Starts `run` and returns a stop function, which aborts `run`, waits for it, and rethrows any error. */
-export function runUntilStopped(run: (signal: AbortSignal) => Promise<void>): () => Promise<void> {
-  const ended = new AbortController();
-  const running = run(ended.signal);
-  // Avoid an unhandled rejection. The stop function rethrows the error.
-  running.catch(() => undefined);
-  return async () => {
-    ended.abort();
-    await running;
-  };
+/** Keeps reading the member list from the first member that confirms a quorum. Returns a function that stops it. */
+export function watchMemberList(
+  record: () => ClusterRecord,
+  onList: (members: readonly EtcdMember[]) => void,
+): () => Promise<void> {
+  return runUntilStopped(async (signal) => {
+    // The connection is kept for as long as it works, because each new one costs a TLS handshake.
+    for (let turn = 0; !signal.aborted; turn += 1) {
+      const { seats } = record();
+      const client = createEtcdClient(endpointAt(clientUrlOf(seats[turn % seats.length] as Seat)), clock);
+      for (let isServing = true; isServing && !signal.aborted; await clock.sleep(WATCH_MS, signal)) {
+        const members = await confirmedMembers(client).catch(() => null);
+        if (members === null) isServing = false;
+        else onList(members);
+      }
+      client.close();
+    }
+  });
 }
 
 export function seatOf({ record }: SettledCluster, slot: string): Seat {

@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -8,10 +8,10 @@ import { createSystemRandom } from '../../src/runtime/machine/random.ts';
 import { createSockets } from '../../src/runtime/machine/sockets.ts';
 import { createZooKeeper } from '../../src/zookeeper/client.ts';
 import type { ZooKeeperSession } from '../../src/zookeeper/port.ts';
-import { runCli } from '../cli/run-cli.ts';
 import { type SchedulerProcess, startScheduler } from '../e2e/scheduler-process.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { lacksZooKeeper, skipWithout } from '../needs.ts';
+import { ADMIN_TOKEN } from '../readme-set-up.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { clock, until } from '../wait.ts';
 import { startZooKeeper, type ZooKeeperServer } from '../zookeeper-server.ts';
@@ -122,7 +122,10 @@ test('SDK_UNINSTALL, which DC/OS sets, uninstalls the service, even if an agent 
   );
   expect(await deployPlanStatus(unconfirmed)).toBe(202);
   const { cluster: before } = await unconfirmed.view();
-  const resumed = await fetch(`${unconfirmed.apiUrl()}/v1/plans/deploy/continue`, { method: 'POST' });
+  const resumed = await fetch(`${unconfirmed.apiUrl()}/v1/plans/deploy/continue`, {
+    method: 'POST',
+    headers: { authorization: `Bearer ${ADMIN_TOKEN}` },
+  });
   expect(resumed.status).toBe(409);
   await unconfirmed.stop();
 
@@ -130,10 +133,9 @@ test('SDK_UNINSTALL, which DC/OS sets, uninstalls the service, even if an agent 
   const end = await awaitUninstalled(second);
   expect(await deployPlanStatus(second)).toBe(200);
   expect(end.uninstall?.skipped.join()).toMatch(/the agent and its volumes are gone/);
-  const runOnScheduler = async (...args: readonly string[]) =>
-    await runCli([...args, `--scheduler=${second.apiUrl()}`]);
-  expect((await runOnScheduler('status')).stdout).toContain(`${FRAMEWORK} is uninstalled\n`);
-  expect((await runOnScheduler('uninstall', '--cancel')).stderr).toContain('it is too late to cancel');
+
+  expect((await second.cli('status')).stdout).toContain(`${FRAMEWORK} is uninstalled\n`);
+  expect((await second.cli('uninstall', '--cancel')).stderr).toContain('it is too late to cancel');
   await expectNoLeftovers(mesos, { ...view, cluster: before }, [lost]);
   expect(await isRegistered(mesos)).toBe(false);
   expect(
@@ -159,13 +161,11 @@ test('the command uninstalls the service through a standby, even if an agent nev
   const zk = await startZooKeeper();
   zooKeeper = zk;
   const mesos = await startAgents();
-  const token = join(directory, 'token');
-  writeFileSync(token, 'a-secret-token\n');
+
   const state = [
     `--zk-framework-persist=zk://${zk.address}/services`,
     '--zk-session-timeout=4s',
     '--unreachable-timeout=10s',
-    `--api-token-file=${token}`,
   ];
   const leader = start(mesos, 'one', state);
   const view = await awaitHealthyCluster(leader);
@@ -180,13 +180,7 @@ test('the command uninstalls the service through a standby, even if an agent nev
   );
   await mesos.killHost(lost);
 
-  const output = await runCli([
-    'uninstall',
-    '--destroy-data',
-    '--no-wait',
-    `--token-file=${token}`,
-    `--scheduler=${standby.apiUrl()}`,
-  ]);
+  const output = await standby.cli('uninstall', '--destroy-data', '--no-wait');
   expect(output).toMatchObject({ code: 0, stderr: '' });
   const end = await awaitUninstalled(leader);
   expect(end.uninstall?.skipped.join()).toContain('was unreachable for');

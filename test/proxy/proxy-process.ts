@@ -1,14 +1,14 @@
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import type { TestContext } from 'vitest';
 import type { ProxyStatus } from '../../src/protocol/api/proxy-status.ts';
 import { readProxyStatus } from '../../src/runtime/proxy/read-proxy-status.ts';
 import { PROGRAM } from '../built-program.ts';
-import { GiveUp, until } from '../wait.ts';
+import type { Cleanup } from '../cleanups.ts';
+import { spawnInOwnSession } from '../own-session.ts';
+import { freePorts, GiveUp, until } from '../wait.ts';
 
 /** The timeout for each step. The value allows for a busy machine. */
 export const STEP_MS_MAX = 120_000;
@@ -29,8 +29,6 @@ export interface ProxyProcess {
   /** Returns the exit code. */
   end(signal: NodeJS.Signals): Promise<number | null>;
 }
-
-type Cleanup = Pick<TestContext, 'onTestFinished'>;
 
 export function temporaryDirectory(context: Cleanup): string {
   const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-proxy-'));
@@ -54,11 +52,7 @@ export async function startProxy(
     ETCD_MESOS_DATA_DIR: temporaryDirectory(context),
     ...environment,
   };
-  const [program = '', ...words] = [...launcher, process.execPath, entry, 'proxy', ...args];
-  const child = spawn(program, words, {
-    env,
-    stdio: ['ignore', 'pipe', 'pipe'],
-  });
+  const child = spawnInOwnSession([...launcher, process.execPath, entry, 'proxy', ...args], env);
   const closed = once(child, 'close');
   const lines: string[] = [];
   for (const input of [child.stdout, child.stderr])
@@ -107,4 +101,16 @@ export async function startProxy(
     awaitServing,
     end,
   };
+}
+
+/** Starts a proxy as the README does. Nothing listens at its DNS server, so that no query leaves the machine. */
+export async function startProxyByName(
+  context: Cleanup,
+  name: string,
+  args: readonly string[],
+): Promise<ProxyProcess> {
+  const [port] = await freePorts(1);
+  return await startProxy(context, [`--framework-name=${name}`, ...args], {
+    ETCD_MESOS_DNS_SERVERS: `127.0.0.1:${port}`,
+  });
 }

@@ -1,21 +1,26 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { test } from 'vitest';
+import { dirname, join, relative } from 'node:path';
+import { expect, test } from 'vitest';
 import { type EtcdVersion, judgeVersion, parseEtcdVersion } from '../../src/protocol/etcd-versions.ts';
+import { commitOf, commitSeeds } from '../sim/commit.ts';
 
 export interface EtcdBinary {
   readonly path: string;
   readonly version: EtcdVersion;
 }
 
-const CACHE = join(import.meta.dirname, '..', '..', '.cache', 'etcd');
+const ROOT = join(import.meta.dirname, '../..');
+const CACHE = join(ROOT, '.cache/etcd');
 
 /**
  * Finds one etcd binary per version by searching ETCD_BINARIES (colon-separated), the subdirectories of `.cache/etcd`,
  * and PATH.
  */
-export function installedEtcds(): readonly EtcdBinary[] {
+export const installedEtcds = (): readonly EtcdBinary[] => (installed ??= findEtcds());
+let installed: readonly EtcdBinary[] | undefined;
+
+function findEtcds(): readonly EtcdBinary[] {
   const named = (process.env['ETCD_BINARIES'] ?? '').split(':').filter((path) => path !== '');
   const cached = existsSync(CACHE) ? readdirSync(CACHE).map((name) => join(CACHE, name, 'etcd')) : [];
   const system = (process.env['PATH'] ?? '').split(':').map((folder) => join(folder, 'etcd'));
@@ -29,16 +34,44 @@ export function installedEtcds(): readonly EtcdBinary[] {
 
 export const isAccepted = (version: EtcdVersion): boolean => judgeVersion(version).refusal === null;
 
-/** Returns the first accepted release of each minor version. The others serve only the tests that ask for them. */
-export function etcdBinaries(): readonly EtcdBinary[] {
+/** Returns the first accepted release of each minor version, oldest first. The others serve tests that ask for them. */
+export function acceptedEtcds(): readonly EtcdBinary[] {
   const accepted = installedEtcds().filter(({ version }) => isAccepted(version));
-  const binaries = accepted.filter(
-    (binary) => binary === accepted.find(({ version }) => version.minor === binary.version.minor),
-  );
+  return accepted
+    .filter((binary) => binary === accepted.find(({ version }) => version.minor === binary.version.minor))
+    .toSorted((one, other) => one.version.minor - other.version.minor);
+}
+
+/** The releases for tests of etcd's formats and clients, which run with each of them. */
+export function etcdBinaries(): readonly EtcdBinary[] {
+  const binaries = acceptedEtcds();
   console.log(`etcd versions found: ${binaries.map((binary) => binary.version.text).join(', ') || 'none'}`);
   // Callers define their tests per binary. If there is no binary, a skipped test explains why nothing ran.
   if (binaries.length === 0) test.skip('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
   return binaries;
+}
+
+/** A number that depends only on the commit and the test file, so that each commit tries other combinations. */
+export function seedOfTestFile(): number {
+  const file = relative(ROOT, expect.getState().testPath ?? ROOT);
+  return commitSeeds(`${commitOf(ROOT)} ${file}`, 1).seeds[0] ?? 0;
+}
+
+/**
+ * Chooses the one release with which a scenario runs. TEST_ETCD=3.6 asks for that version, or the nearest candidate.
+ * @param candidates oldest first
+ */
+export function scenarioEtcd(candidates = acceptedEtcds()): EtcdBinary {
+  const wanted = process.env['TEST_ETCD'] || null;
+  const minor = Number(/^3\.(\d+)$/.exec(wanted ?? '3.0')?.[1]);
+  if (Number.isNaN(minor)) throw new Error(`TEST_ETCD must be a version such as 3.6, not ${wanted}`);
+  const chosen =
+    wanted === null
+      ? candidates[seedOfTestFile() % candidates.length]
+      : (candidates.find(({ version }) => version.minor >= minor) ?? candidates.at(-1));
+  if (chosen === undefined) throw new Error('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
+  console.log(`the scenario uses etcd ${chosen.version.text}; again: TEST_ETCD=3.${chosen.version.minor}`);
+  return chosen;
 }
 
 /** Returns the snapshot restore tool (etcdutl or etcdctl) next to the etcd binary, or `null` if it is missing. */

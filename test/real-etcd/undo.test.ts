@@ -8,7 +8,7 @@ import { PROGRAM } from '../built-program.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { skipWithout } from '../needs.ts';
 import { createChance } from '../sim/prng.ts';
-import { etcdBinaries } from './binaries.ts';
+import { scenarioEtcd } from './binaries.ts';
 import { changeAtRandom, startUndoWorld } from './undo-world.ts';
 
 const SEEDS = Array.from({ length: scaled(2) }, (_, at) => at + 1);
@@ -19,7 +19,9 @@ async function bytesOf(program: string, args: readonly string[]): Promise<string
   return (await promisify(execFile)(program, args, { encoding: 'latin1', env, maxBuffer: 1e9 })).stdout;
 }
 
-describe.for(etcdBinaries())('with etcd $version.text', (binary) => {
+const binary = scenarioEtcd();
+
+describe(`with etcd ${binary.version.text}`, () => {
   test.for(SEEDS)(
     'seed %i: get and diff equal etcd’s answers, and undo restores only its prefix',
     async (seed) => {

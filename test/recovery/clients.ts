@@ -15,6 +15,8 @@ import { startWatcher } from './watcher.ts';
 /** The name of every recovery trial. All keys begin with it. */
 export const TRIAL_NAME = 'recovery';
 const RESPONSE_MS_MAX = 30_000;
+/** Often enough for writes to be on their way to the archive when the hosts fail. */
+const WRITE_EVERY_MS = 20;
 
 interface Ack {
   readonly key: string;
@@ -39,8 +41,9 @@ export interface Clients {
 export async function startClients(trial: Trial): Promise<Clients> {
   const acks: Ack[] = [];
   const alreadyLost = new Set<string>();
-  const writer = await trial.startWriter((key, revision) =>
-    acks.push({ key, revision: BigInt(revision), atMs: clock.wallMs() }),
+  const writer = await trial.startWriter(
+    (key, revision) => acks.push({ key, revision: BigInt(revision), atMs: clock.wallMs() }),
+    WRITE_EVERY_MS,
   );
   const watcher = startWatcher(() => trial.record().seats.map(clientUrlOf));
 

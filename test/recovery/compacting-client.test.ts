@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
 import { createEtcdClient } from '../../src/etcd/client.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
-import { PHASE_MS_MAX, runUntilStopped } from '../production/trial.ts';
-import { clock, until } from '../wait.ts';
+import { endpointAt } from '../member-access.ts';
+import { PHASE_MS_MAX } from '../production/trial.ts';
+import { clock, runUntilStopped, until } from '../wait.ts';
 import { startRecoveryTrial } from './trial.ts';
 
 /** As in Kubernetes, each compaction goes up to the revision of the previous round. */
@@ -13,7 +14,7 @@ test('a new epoch is archived without a gap while a client compacts every five s
   trial.start('--archive', trial.archive, '--auto-reseed-max-loss', '1h');
   const clients = await trial.startClients();
   const [leader, follower, survivor] = await trial.members();
-  const etcd = createEtcdClient({ url: clientUrlOf(survivor) }, clock);
+  const etcd = createEtcdClient(endpointAt(clientUrlOf(survivor)), clock);
   let [previous, compacted] = ['1', 0n];
   const stop = runUntilStopped(async (signal) => {
     for (; !signal.aborted; await clock.sleep(COMPACT_EVERY_MS, signal)) {

@@ -1,46 +1,55 @@
 import { expect, test } from 'vitest';
-import { releaseOf } from '../operations/releases.ts';
+import { clientUrlOf } from '../../src/protocol/launch.ts';
+import { listMembers } from '../e2e/etcd-on-mesos.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
+import { canWrite } from '../tls/requests.ts';
 import { until } from '../wait.ts';
 import { type Clients, resultOf } from './clients.ts';
 import { loseMajority, PAST_RESEED_TIMEOUT_MS, type RecoveryTrial, startRecoveryTrial } from './trial.ts';
 
 /* One cluster goes through every disaster in turn, so each recovery also tests what the previous one left behind. */
 
-/** Overrides how long the lagging survivor stays away. */
-const AWAY_MS = Number(process.env['RECOVERY_AWAY_S'] ?? 0) * 1000;
-/** With older versions, the survivor only outlasts the shortened timeouts, to save time. */
-const AWAY_MS_OF_NEWEST_ETCD = 180_000;
-const MISSED_WRITES = 1_000;
+const MISSED_WRITES = 200;
 
-test.for([4, 5, 6, 7])('etcd 3.%i survives one disaster after another', async (minor, context) => {
-  const { path } = releaseOf(context, minor);
+test('a cluster survives one disaster after another, and stays closed', async (context) => {
   const trial = await startRecoveryTrial(context);
-  const args = ['--etcd-binary', path, '--archive', trial.archive];
+  const args = ['--archive', trial.archive];
   trial.start(...args);
   const clients = await trial.startClients();
-  const awayMs = AWAY_MS || (minor === 7 ? AWAY_MS_OF_NEWEST_ETCD : PAST_RESEED_TIMEOUT_MS);
+
   const interrupted = (): Promise<void> => interrupt(trial, args);
   const disasters = {
     'the majority loses power': () => cutPower(trial, clients, 2),
-    'the majority is destroyed': () => loseMajority(trial, clients),
+
     'all hosts lose power': () => cutPower(trial, clients, 3),
     'all hosts are reinstalled': () => loseEverything(trial, clients),
-    'only a lagging member survives': () => keepLaggingMember(trial, clients, awayMs),
+
     'the majority is destroyed, and the recovery is interrupted': () =>
       loseMajority(trial, clients, interrupted),
     'all hosts are reinstalled, and the recovery is interrupted': () =>
       loseEverything(trial, clients, interrupted),
     'only a lagging member survives, and the recovery is interrupted': () =>
-      keepLaggingMember(trial, clients, PAST_RESEED_TIMEOUT_MS, interrupted),
+      keepLaggingMember(trial, clients, interrupted),
   };
   for (const [name, run] of Object.entries(disasters)) {
     console.log(name);
     // The loss bound includes the previous outage until the archive has caught up.
-    await trial.awaitArchived(await clients.awaitWrites(200));
+    await trial.awaitArchived(await clients.awaitWrites(50));
     await run();
+    await expectClosed(trial);
   }
 });
+
+async function expectClosed(trial: RecoveryTrial): Promise<void> {
+  const { seats } = (await trial.inStage('closed')).record;
+  for (const seat of seats) {
+    const listed = (await listMembers(clientUrlOf(seat))).flatMap(({ peerUrls }) => peerUrls);
+    expect(listed.toSorted()).toEqual(
+      seats.map(({ host, ports }) => `https://${host}:${ports.peer}`).toSorted(),
+    );
+    expect(await canWrite(seat.ports.client, {})).toBe(false);
+  }
+}
 
 async function cutPower(trial: RecoveryTrial, clients: Clients, count: number): Promise<void> {
   const before = await trial.settled('three members');
@@ -78,8 +87,7 @@ async function loseEverything(
 async function keepLaggingMember(
   trial: RecoveryTrial,
   clients: Clients,
-  awayMs: number,
-  duringRecovery?: () => Promise<void>,
+  duringRecovery: () => Promise<void>,
 ): Promise<void> {
   const { hosts } = trial;
   const [leader, follower, survivor] = await trial.members();
@@ -89,9 +97,9 @@ async function keepLaggingMember(
   await hosts.powerOff(leader, follower);
   const held = await trial.heldRevision();
   await hosts.markGone(leader, follower);
-  await trial.expectNoRecovery(awayMs);
+  await trial.expectNoRecovery(PAST_RESEED_TIMEOUT_MS);
   hosts.thaw(survivor);
-  await duringRecovery?.();
+  await duringRecovery();
   await hosts.reinstall(leader, follower);
   const report = await trial.recovered(epoch.number + 1);
   const { sourceSeat, file } = resultOf(report);

@@ -4,7 +4,7 @@ import { formatBytes } from '../../src/base/quantities.ts';
 import type { BuildSource } from '../../src/protocol/recovery/jobs.ts';
 import { freeBytesAt } from '../../src/runtime/machine/free-space.ts';
 import { READ_LOG } from '../member/recovery/job-orders.ts';
-import { etcdBinaries } from '../real-etcd/binaries.ts';
+import { scenarioEtcd, seedOfTestFile } from '../real-etcd/binaries.ts';
 import type { SupervisedMember } from '../real-etcd/supervised-member.ts';
 import {
   finishJob,
@@ -68,18 +68,15 @@ const SOURCES = {
 /** By default, the log grows to half of the quota before the scheduler takes the next full backup. */
 const ARCHIVE_LOG_BYTES = QUOTA_BYTES / 2;
 
-/** Each case takes a minute. etcd plays no part in adding the archive, so those cases use only one version. */
-const cases = etcdBinaries().flatMap(({ version, path }, index) =>
-  Object.entries(SOURCES)
-    .filter(([name]) => index === 0 || name === 'its disk')
-    .flatMap(([name, source]) =>
-      [false, true].map((hasWal) => [name, version.text, hasWal, path, source] as const),
-    ),
+/** Each case takes a minute, so each source is tried with one of the two layouts. The next commit may take the other. */
+const cases = Object.entries(SOURCES).map(
+  ([name, source], at) => [name, (seedOfTestFile() + at) % 2 === 0, source] as const,
 );
 
 test.for(cases)(
-  'a store at its quota is recovered from %s on the smallest volumes (etcd %s, WAL volume: %s)',
-  async ([name, , hasWal, path, source], context) => {
+  'a store at its quota is recovered from %s on the smallest volumes (WAL volume: %s)',
+  async ([name, hasWal, source], context) => {
+    const { path } = scenarioEtcd();
     const member = await memberFor(context, path, 0, hasWal ? WAL_VOLUME : {});
     const dataBytes = 3 * QUOTA_BYTES + (hasWal ? 64 * MIB : LOG_BYTES) - PROGRAM_BYTES;
     const checks = [watchVolume(context, 'data volume', member.volumePath, dataBytes)];

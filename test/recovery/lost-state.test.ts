@@ -7,7 +7,10 @@ import { until } from '../wait.ts';
 import { keysOf } from './clients.ts';
 import { type RecoveryTrial, startRecoveryTrial } from './trial.ts';
 
-/* The scheduler's disk is lost with the cluster record and the order key. The tests do what the messages say. */
+/*
+ * The scheduler's disk is lost with the cluster record and the order key. The tests do what the messages say.
+ * A closed cluster would lose the key of its CA too, which test/tls/lost-ca-key.test.ts covers.
+ */
 
 async function refusalOf(trial: RecoveryTrial, ...args: readonly string[]): Promise<string> {
   const { code, stderr } = await trial.start(...args).ended;
@@ -23,7 +26,7 @@ async function followTeardown(message: string, cluster: string): Promise<void> {
 
 test.for(['alone', 'together with two members'])('the scheduler’s disk is lost %s', async (how, context) => {
   skipWithout(context, 'curl');
-  const trial = await startRecoveryTrial(context);
+  const trial = await startRecoveryTrial(context, { isOpen: true });
   trial.start();
   await (await trial.startClients()).stop();
   const before = await trial.settled('three members');

@@ -16,7 +16,7 @@ async function answerRecover(
   trial: RecoveryTrial,
   answer: string,
 ): Promise<{ code: number | null; output: string }> {
-  const args = [PROGRAM, 'recover', '--scheduler', trial.scheduler().apiUrl() ?? ''];
+  const args = [PROGRAM, 'recover', '--scheduler', trial.apiUrl, '--token-file', trial.tokenFile];
   return await new Promise((resolve) => {
     const child = execFile(process.execPath, args, { timeout: PHASE_MS_MAX }, (_, stdout, stderr) =>
       resolve({ code: child.exitCode, output: stdout + stderr }),

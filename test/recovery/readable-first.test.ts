@@ -4,13 +4,13 @@ import { expect, test } from 'vitest';
 import { runCli } from '../cli/run-cli.ts';
 import { PREVIOUS, releasedProgram } from '../compatibility/released-program.ts';
 import { releaseOf } from '../operations/releases.ts';
-import { PHASE_MS_MAX } from '../production/trial.ts';
+import { outputOf, PHASE_MS_MAX } from '../production/trial.ts';
 import { statusOf } from './clients.ts';
-import { loseMajority, outputOf, startRecoveryTrial } from './trial.ts';
+import { loseMajority, startRecoveryTrial } from './trial.ts';
 
 test('a restore from a damaged backup stops no member, and works from a verified one', async (context) => {
   const trial = await startRecoveryTrial(context);
-  trial.start('--etcd-binary', releaseOf(context, 7).path, '--archive', trial.archive);
+  trial.start('--archive', trial.archive);
   const clients = await trial.startClients();
   const target = await clients.awaitWrites(20);
   await trial.awaitArchived(await clients.awaitWrites(20));
@@ -37,7 +37,7 @@ test('a restore from a damaged backup stops no member, and works from a verified
 test('members of the previous release, which cannot read the data of etcd 3.7, recover from a disk', async (context) => {
   const args = ['--artifact=serve', '--etcd-binary', releaseOf(context, 7).path];
   const released = await releasedProgram(context, PREVIOUS);
-  const trial = await startRecoveryTrial(context);
+  const trial = await startRecoveryTrial(context, { isOpen: true });
   trial.startBuilt(released, ...args, '--archive', trial.archive);
   const clients = await trial.startClients();
   await trial.scheduler().stop();

@@ -9,7 +9,7 @@ test('members of the first release recover with their own etcd version, and can 
   const [older, newer] = [releaseOf(context, 4), releaseOf(context, 5)];
   const released = await releasedProgram(context, FIRST);
   // The release can subscribe only to its own local Mesos.
-  const trial = await startRecoveryTrial(context, { program: [process.execPath, released] });
+  const trial = await startRecoveryTrial(context, { program: [process.execPath, released], isOpen: true });
   const versions = async (): Promise<readonly string[]> =>
     (await Promise.all(trial.record().seats.map(statusOf))).map(({ version }) => version);
   const args = ['--artifact=serve', '--archive', trial.archive];

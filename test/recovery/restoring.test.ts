@@ -9,12 +9,13 @@ import { withRestored } from '../archive/checks.ts';
 import { startLoneEtcd } from '../archive/lone-etcd.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { releaseOf } from '../operations/releases.ts';
-import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
+import { expectSameMembers, outputOf, PHASE_MS_MAX } from '../production/trial.ts';
 import type { EtcdBinary } from '../real-etcd/binaries.ts';
+import { scenarioEtcd } from '../real-etcd/binaries.ts';
 import { listening } from '../runtime/surroundings.ts';
 import { until } from '../wait.ts';
 import { keysOf, resultOf, TRIAL_NAME, withClient } from './clients.ts';
-import { loseMajority, outputOf, type RecoveryTrial, startRecoveryTrial } from './trial.ts';
+import { loseMajority, type RecoveryTrial, startRecoveryTrial } from './trial.ts';
 
 /* An operator chooses the data of a new epoch. */
 
@@ -37,9 +38,9 @@ async function archivedKeys(
 }
 
 test('restore --into-cluster goes back to a revision, and the archive keeps every epoch', async (context) => {
-  const binary = releaseOf(context, 5);
+  const binary = scenarioEtcd();
   const trial = await startRecoveryTrial(context);
-  trial.start('--etcd-binary', binary.path, '--archive', trial.archive);
+  trial.start('--archive', trial.archive);
   const clients = await trial.startClients();
   const target = await clients.awaitWrites(1);
   await trial.awaitArchived(await clients.awaitWrites(100));
@@ -128,7 +129,7 @@ async function saveSnapshot(binary: EtcdBinary, directory: string): Promise<stri
 }
 
 test('--initial-snapshot loads a member’s db file in gzip, but not a file that changes after the check', async (context) => {
-  const binary = releaseOf(context, 6);
+  const binary = scenarioEtcd();
   const trial = await startRecoveryTrial(context);
   const other = readFileSync(await saveSnapshot(binary, trial.directory));
   const [db = ''] = globSync(join(trial.directory, 'source-*/**/member/snap/db'));
@@ -138,7 +139,7 @@ test('--initial-snapshot loads a member’s db file in gzip, but not a file that
     response.end(next);
     next = isRepaired ? checked : other;
   });
-  trial.start('--etcd-binary', binary.path, '--initial-snapshot', `http://${host}/db.gz`);
+  trial.start('--initial-snapshot', `http://${host}/db.gz`);
   await until('the change to be reported', PHASE_MS_MAX, async () =>
     (await trial.scheduler().view()).blocked.find(({ message }) => message.includes('has changed since')),
   );
@@ -150,32 +151,27 @@ test('--initial-snapshot loads a member’s db file in gzip, but not a file that
   );
 });
 
-test.for([4, 5, 6, 7])(
-  '--initial-snapshot loads a file or URL of etcd 3.%i, but only at the first start',
-  async (minor, context) => {
-    const binary = releaseOf(context, minor);
-    const trial = await startRecoveryTrial(context);
-    const file = await saveSnapshot(binary, trial.directory);
-    const { host } = await listening((_, response) => response.end(readFileSync(file)));
-    const url = `http://${host}/snapshot.db`;
-    const args = ['--etcd-binary', binary.path, '--initial-snapshot', minor === 5 ? url : file];
-    trial.start(...args);
-    expect((await trial.recovered(1)).kind).toBe('initial-snapshot');
-    const before = await trial.settled('three members');
-    for (const seat of before.record.seats) expect([...(await keysOf(seat))]).toEqual([SNAPSHOT_PAIR]);
+test('--initial-snapshot loads a file, but only at the first start', async (context) => {
+  const binary = scenarioEtcd();
+  const trial = await startRecoveryTrial(context);
+  const file = await saveSnapshot(binary, trial.directory);
+  const args = ['--initial-snapshot', file];
+  trial.start(...args);
+  expect((await trial.recovered(1)).kind).toBe('initial-snapshot');
+  const before = await trial.settled('three members');
+  for (const seat of before.record.seats) expect([...(await keysOf(seat))]).toEqual([SNAPSHOT_PAIR]);
 
-    const clients = await trial.startClients();
-    await trial.scheduler().stop();
-    rmSync(file);
-    trial.start(...args);
-    await trial.members();
-    expectSameMembers(before, await trial.settled('the same members'));
-    expect(readFileSync(join(trial.directory, 'scheduler.log'), 'utf8')).toContain(
-      'ignoring --initial-snapshot',
-    );
-    expect(await clients.lostWrites()).toEqual([]);
-  },
-);
+  const clients = await trial.startClients();
+  await trial.scheduler().stop();
+  rmSync(file);
+  trial.start(...args);
+  await trial.members();
+  expectSameMembers(before, await trial.settled('the same members'));
+  expect(readFileSync(join(trial.directory, 'scheduler.log'), 'utf8')).toContain(
+    'ignoring --initial-snapshot',
+  );
+  expect(await clients.lostWrites()).toEqual([]);
+});
 
 test('a snapshot that is too new for the members’ etcd is loaded once a newer etcd is configured', async (context) => {
   const [older, newer] = [releaseOf(context, 5), releaseOf(context, 6)];

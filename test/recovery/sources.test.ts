@@ -5,7 +5,6 @@ import { openBackend } from '../../src/backup/backend/backend.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
-import { releaseOf } from '../operations/releases.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { disableAuthentication, enableAuthentication, reenableAuthentication } from '../real-etcd/users.ts';
 import { until } from '../wait.ts';
@@ -97,7 +96,7 @@ test('five members recover from the more advanced of two disks, without an archi
   const [, lagging, current] = await trial.members();
   const lost = trial.record().seats.filter(({ id }) => id !== lagging.id && id !== current.id);
   hosts.signalEtcd('SIGSTOP', lagging);
-  await clients.awaitWrites(200);
+  await clients.awaitWrites(100);
   await hosts.powerOff(...lost);
   const held = await trial.heldRevision(current);
   hosts.signalEtcd('SIGKILL', lagging);
@@ -114,48 +113,44 @@ test('with --storage=sandbox, the survivor’s sandbox is the source', async (co
   await loseMajority(trial, await trial.startClients());
 });
 
-test.for([4, 6, 7])(
-  'etcd 3.%i keeps its authentication, unless an operator agrees to lose it',
-  async (minor, context) => {
-    const { path } = releaseOf(context, minor);
-    const trial = await startRecoveryTrial(context);
-    const { hosts } = trial;
-    trial.start('--etcd-binary', path, '--archive', trial.archive);
-    const clients = await trial.startClients();
-    const [survivor, ...lost] = await trial.members();
-    const held = await clients.awaitWrites(1);
-    const protect = async (enable: (url: string) => Promise<void>): Promise<void> => {
-      await enable(clientUrlOf(survivor));
-      await until('the scheduler to notice authentication', PHASE_MS_MAX, async () =>
-        (await trial.scheduler().view()).blocked.some(({ code }) => code === 'needs-user'),
-      );
-    };
-    await trial.awaitArchived(held);
-    await protect(enableAuthentication);
-    await hosts.powerOff(...lost);
-    await hosts.replace(...lost);
-    const report = await until('the new epoch to serve', PHASE_MS_MAX, () =>
-      trial.record().recoveries.find(({ state }) => state !== 'starting'),
+test('an open cluster keeps its authentication, unless an operator agrees to lose it', async (context) => {
+  const trial = await startRecoveryTrial(context, { isOpen: true });
+  const { hosts } = trial;
+  trial.start('--archive', trial.archive);
+  const clients = await trial.startClients();
+  const [survivor, ...lost] = await trial.members();
+  const held = await clients.awaitWrites(1);
+  const protect = async (enable: (url: string) => Promise<void>): Promise<void> => {
+    await enable(clientUrlOf(survivor));
+    await until('the scheduler to notice authentication', PHASE_MS_MAX, async () =>
+      (await trial.scheduler().view()).blocked.some(({ code }) => code === 'needs-user'),
     );
-    expect(resultOf(report).file.authentication).toBe(true);
-    for (const seat of trial.record().seats) {
-      await until(`${seat.slot} to ask for a user`, PHASE_MS_MAX, async () => {
-        await expect(keysOf(seat)).rejects.toMatchObject({ code: 'needs-user' });
-        return true;
-      });
-    }
-    await disableAuthentication(clientUrlOf(survivor));
-    expect(await clients.expectReportedLoss(await trial.recovered(2), held)).toEqual([]);
+  };
+  await trial.awaitArchived(held);
+  await protect(enableAuthentication);
+  await hosts.powerOff(...lost);
+  await hosts.replace(...lost);
+  const report = await until('the new epoch to serve', PHASE_MS_MAX, () =>
+    trial.record().recoveries.find(({ state }) => state !== 'starting'),
+  );
+  expect(resultOf(report).file.authentication).toBe(true);
+  for (const seat of trial.record().seats) {
+    await until(`${seat.slot} to ask for a user`, PHASE_MS_MAX, async () => {
+      await expect(keysOf(seat)).rejects.toMatchObject({ code: 'needs-user' });
+      return true;
+    });
+  }
+  await disableAuthentication(clientUrlOf(survivor));
+  expect(await clients.expectReportedLoss(await trial.recovered(2), held)).toEqual([]);
 
-    // The archive cannot be extended while authentication is on, so its data is open to everybody.
-    const seats = await trial.members();
-    await protect(reenableAuthentication);
-    await hosts.powerOff(...seats);
-    await hosts.replace(...seats);
-    expect(await trial.awaitOutlook('asking')).toMatchObject({ authentication: true });
-    expect((await trial.cli('recover', '--yes')).code).toBe(1);
-    expect(trial.record().epoch.number).toBe(2);
-    await trial.command('recover', '--yes', '--allow-no-authentication');
-    await clients.expectReportedLoss(await trial.recovered(3), held);
-  },
-);
+  // The archive cannot be extended while authentication is on, so its data is open to everybody.
+  const seats = await trial.members();
+  await protect(reenableAuthentication);
+  await hosts.powerOff(...seats);
+  await hosts.replace(...seats);
+  expect(await trial.awaitOutlook('asking')).toMatchObject({ authentication: true });
+  expect((await trial.cli('recover', '--yes')).code).toBe(1);
+  expect(trial.record().epoch.number).toBe(2);
+  await trial.command('recover', '--yes', '--allow-no-authentication');
+  await clients.expectReportedLoss(await trial.recovered(3), held);
+});

@@ -7,9 +7,10 @@ import { runCli } from '../cli/run-cli.ts';
 import { s3ServerProgram, startS3Server } from '../contract/archive-store/s3-server.ts';
 import { lacks, lacksZooKeeper } from '../needs.ts';
 import { SETTLE_MS, startSeveral } from '../production/several-schedulers.ts';
+import { outputOf } from '../production/trial.ts';
+import { expectAllWrites } from '../production/writer.ts';
 import { until } from '../wait.ts';
 import { statusOf } from './clients.ts';
-import { outputOf } from './trial.ts';
 
 const s3Program = s3ServerProgram();
 
@@ -51,9 +52,9 @@ test.skipIf(s3Program === null || lacks('etcd', 'setpriv') || lacksZooKeeper())(
     const { seats } = (await world.settled('three members')).record;
     const oldEndpoints = await awaitEndpoints(seats);
     await until('a full backup', SETTLE_MS, async () => (await standby.view()).archive?.lastFull);
-    world.startWriting();
-    await until('50 writes', SETTLE_MS, () => world.ledger.acknowledged() >= 50);
-    await world.stopWriting();
+    const writer = await world.startWriter();
+    await until('50 writes', SETTLE_MS, () => writer.ledger.acknowledged() >= 50);
+    await writer.stop();
     await until('all writes to be archived', SETTLE_MS, async () => {
       const { archive } = await standby.view();
       const statuses = await Promise.all(seats.map(statusOf));
@@ -82,7 +83,7 @@ test.skipIf(s3Program === null || lacks('etcd', 'setpriv') || lacksZooKeeper())(
       'epoch 2',
       ({ recoveries }) => recoveries[0]?.state === 'finished',
     );
-    expect(await world.missingWrites(record)).toEqual({});
+    await expectAllWrites(record, writer.ledger);
     expect(await awaitEndpoints(record.seats)).not.toEqual(oldEndpoints);
     outputOf(await cli('backup', 'verify', ...archiveOptions('--')));
     expect(outputOf(await cli('recovery', 'list', ...archiveOptions('--')))).toContain(report.id);

@@ -3,12 +3,19 @@ import { expect, type TestContext } from 'vitest';
 import { type RecoveryReport, type RecoveryStep, reportSchema } from '../../src/protocol/record/recovery.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import type { RecoveryOutlook } from '../../src/protocol/recovery/outlook.ts';
+import { stageOf, type TlsStage } from '../../src/protocol/tls/member-tls.ts';
 import { PROGRAM } from '../built-program.ts';
-import { type CliResult, runCli } from '../cli/run-cli.ts';
-import type { SchedulerProcess } from '../e2e/scheduler-process.ts';
+import { runCli } from '../cli/run-cli.ts';
 import type { MesosOptions } from '../mesos-under-test.ts';
 import { skipWithout } from '../needs.ts';
-import { PHASE_MS_MAX, startTrial, type Trial } from '../production/trial.ts';
+import {
+  PHASE_MS_MAX,
+  type SettledCluster,
+  startTrial,
+  type Trial,
+  type TrialOptions,
+} from '../production/trial.ts';
+import { type IssuedFiles, issueCertificate } from '../tls/issued-files.ts';
 import { clock, until } from '../wait.ts';
 import { type Clients, startClients, statusOf, TRIAL_NAME } from './clients.ts';
 import { type Hosts, hostsOf } from './hosts.ts';
@@ -34,11 +41,10 @@ export interface RecoveryTrial extends Trial {
   readonly hosts: Hosts;
   /** A directory for `--archive`. */
   readonly archive: string;
-  /** The scheduler that was started last. */
-  scheduler(): SchedulerProcess;
-  cli(...args: readonly string[]): Promise<CliResult>;
-  /** Like `cli`, but returns stdout, and fails if the exit code is not 0. */
-  command(...args: readonly string[]): Promise<string>;
+  /** Runs `tls issue NAME`. */
+  issue(name: string, ...flags: readonly string[]): Promise<IssuedFiles>;
+  /** Waits until the cluster is settled, with all members in this stage. */
+  inStage(stage: TlsStage): Promise<SettledCluster>;
   /** Waits for the cluster and for its first full backup, if there is an archive. Then starts the clients. */
   startClients(): Promise<Clients>;
   /** Waits until the scheduler sees a healthy cluster, and returns the seats. */
@@ -59,24 +65,20 @@ export async function startRecoveryTrial(
     agents = 3,
     environment,
     ...mesos
-  }: Pick<MesosOptions, 'program'> & {
-    readonly agents?: number | MesosOptions['agents'];
-    readonly environment?: Readonly<Record<string, string>>;
-  } = {},
+  }: TrialOptions & { readonly agents?: number | MesosOptions['agents'] } = {},
 ): Promise<RecoveryTrial> {
   skipWithout(context, 'etcd', 'setpriv');
   const base = await startTrial(TRIAL_NAME, agents, {
     ...mesos,
     environment: { ...ENVIRONMENT, ...environment },
   });
-  let scheduler: SchedulerProcess;
+
   let clients: Clients | undefined;
   context.onTestFinished(async ({ task }) => {
     const hasFailed = task.result?.state === 'fail';
     try {
       await clients?.stop();
-      const url = scheduler?.apiUrl();
-      if (hasFailed && url) console.log((await runCli(['status', '--scheduler', url])).stdout);
+      if (hasFailed) console.log((await runCli(['status', '--scheduler', base.apiUrl])).stdout);
     } finally {
       await base.end(hasFailed);
     }
@@ -85,27 +87,20 @@ export async function startRecoveryTrial(
     ...base,
     hosts: hostsOf(base),
     archive: join(base.directory, 'archive'),
-    scheduler: () => scheduler,
-    start: (...args) => trial.startBuilt(PROGRAM, ...args),
-    startBuilt: (...args) => {
-      scheduler = base.startBuilt(...args);
-      return scheduler;
-    },
-    cli: async (...args) => {
-      const url = await until('the scheduler to listen', PHASE_MS_MAX, () => scheduler.apiUrl());
-      return await runCli([...args, '--scheduler', url], {}, null, PHASE_MS_MAX);
-    },
-    command: async (...args) => outputOf(await trial.cli(...args)),
+    start: (...args) => base.startBuilt(PROGRAM, ...args),
+    issue: async (name, ...flags) => await issueCertificate(base, name, flags),
+    inStage: async (stage) =>
+      await base.settled(`the stage ${stage}`, ({ seats }) => seats.every((seat) => stageOf(seat) === stage)),
     startClients: async () => {
       await trial.settled('three members');
       await trial.awaitArchived(1n);
       clients = await startClients(base);
-      await clients.awaitWrites(50);
+      await clients.awaitWrites(20);
       return clients;
     },
     members: async () =>
       await until('a healthy cluster', PHASE_MS_MAX, async () => {
-        const { health, members } = await scheduler.view();
+        const { health, members } = await base.scheduler().view();
         const seats = base.record().seats;
         const leader = seats.find(({ id }) => members.some((member) => member.leader && member.seat === id));
         const [one, other] = seats.filter((seat) => seat !== leader);
@@ -113,12 +108,12 @@ export async function startRecoveryTrial(
       }),
     heldRevision: async (...survivors) => {
       const statuses = await Promise.all(survivors.map(statusOf));
-      const archived = BigInt((await scheduler.view()).archive?.archivedRevision ?? 0);
+      const archived = BigInt((await base.scheduler().view()).archive?.archivedRevision ?? 0);
       return statuses.map(({ revision }) => BigInt(revision)).reduce((a, b) => (a > b ? a : b), archived);
     },
     awaitArchived: async (revision) => {
       await until(`revision ${revision} to be archived`, PHASE_MS_MAX, async () => {
-        const { archive } = await scheduler.view();
+        const { archive } = await base.scheduler().view();
         return (
           archive === null || (archive.lastFull !== null && BigInt(archive.archivedRevision) >= revision)
         );
@@ -126,7 +121,7 @@ export async function startRecoveryTrial(
     },
     awaitOutlook: async (state) =>
       await until(`the outlook "${state}"`, PHASE_MS_MAX, async () => {
-        const outlook = (await scheduler.view()).recovery?.outlook;
+        const outlook = (await base.scheduler().view()).recovery?.outlook;
         return outlook?.state === state && outlook;
       }),
     awaitStep: async (step) => {
@@ -148,10 +143,15 @@ export async function startRecoveryTrial(
   return trial;
 }
 
-/** Returns stdout, and fails if the exit code is not 0. */
-export function outputOf({ code, stdout, stderr }: CliResult): string {
-  expect(code, stdout + stderr).toBe(0);
-  return stdout;
+/** Deploys three members with further scheduler options. */
+export async function startClosedCluster(
+  context: TestContext,
+  ...args: readonly string[]
+): Promise<RecoveryTrial> {
+  const trial = await startRecoveryTrial(context);
+  trial.start(...args);
+  await trial.inStage('closed');
+  return trial;
 }
 
 /** Destroys the hosts of the leader and one follower, and checks the automatic recovery. */

@@ -4,8 +4,7 @@ import { createEtcdClient } from '../../src/etcd/client.ts';
 import { EtcdError } from '../../src/etcd/port.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { endpointAt } from '../member-access.ts';
-import { runUntilStopped } from '../production/trial.ts';
-import { clock } from '../wait.ts';
+import { clock, runUntilStopped } from '../wait.ts';
 
 /** The state of a client that caches keys and resumes its watch after every interruption, as Kubernetes does. */
 interface Watched {

@@ -5,16 +5,20 @@ import { beforeEach, expect, test } from 'vitest';
 import { stateOf } from '../e2e/scheduler-process.ts';
 import { skipWithout } from '../needs.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
+import { type RecoveryTrial, startClosedCluster, startRecoveryTrial } from '../recovery/trial.ts';
 import { until } from '../wait.ts';
-import { startClosedCluster, startTlsTrial, type TlsTrial } from './closed-cluster.ts';
 import { expectAccepted, expectRefused } from './etcdctl.ts';
 
 beforeEach((context) => skipWithout(context, 'etcdctl'));
 
-const keyFilesOf = (trial: TlsTrial): readonly string[] =>
+const keyFilesOf = (trial: RecoveryTrial): readonly string[] =>
   globSync('ca-*', { cwd: stateOf(trial.directory) });
 
-async function expectFailure(trial: TlsTrial, message: string, ...args: readonly string[]): Promise<void> {
+async function expectFailure(
+  trial: RecoveryTrial,
+  message: string,
+  ...args: readonly string[]
+): Promise<void> {
   const { code, stderr } = await trial.cli('tls', ...args);
   expect(stderr).toContain(message);
   expect(code).not.toBe(0);
@@ -55,8 +59,8 @@ test('an issued certificate works as printed, until it is revoked', async (conte
 });
 
 test('the CA is replaced without locking out a client', async (context) => {
-  const trial = await startTlsTrial(context);
-  trial.start('--tls=required', '--archive', trial.archive);
+  const trial = await startRecoveryTrial(context);
+  trial.start('--archive', trial.archive);
   await trial.inStage('closed');
   let revision = 0n;
   const writer = await trial.startWriter((_, written) => {

@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { until } from '../wait.ts';
-import type { IssuedFiles } from './closed-cluster.ts';
+import type { IssuedFiles } from './issued-files.ts';
 
 type Client = Pick<IssuedFiles, 'flags'>;
 

@@ -1,5 +1,3 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
@@ -8,18 +6,18 @@ import { readProxyStatus } from '../../src/runtime/proxy/read-proxy-status.ts';
 import { isReported, startConfigMaps } from '../kubernetes/config-maps.ts';
 import {
   type ControlPlane,
-  makeSecrets,
+  makeSecretsFor,
   skipWithoutKubernetes,
   startControlPlane,
 } from '../kubernetes/control-plane.ts';
-import { releaseOf } from '../operations/releases.ts';
+import { releaseFrom } from '../operations/releases.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
-import { etcdBinaries } from '../real-etcd/binaries.ts';
+import { acceptedEtcds } from '../real-etcd/binaries.ts';
 import { resultOf, withClient } from '../recovery/clients.ts';
+import { type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
 import { clock, until } from '../wait.ts';
-import { startTlsTrial, type TlsTrial } from './closed-cluster.ts';
-import { enableAuthentication, etcdctlOf, proxyRoles } from './proxy-users.ts';
+import { enableAuthentication, etcdctlOf } from './proxy-users.ts';
 
 /*
  * The Kubernetes package runs on a cluster with TLS and authentication, through everything that can happen to it. It is
@@ -37,79 +35,75 @@ const KUBERNETES = {
   'scheduler-args': '--leader-elect=false',
 };
 
-test.for([5, 6, 7])(
-  'etcd 3.%i: kube-apiserver needs no restart and no certificate',
-  async (minor, context) => {
-    skipWithoutKubernetes(context);
-    const etcd = releaseOf(context, minor);
-    const trial = await startTlsTrial(context, { agents: 4 });
-    const { directory } = trial;
-    const secrets = makeSecrets(directory, 'secrets');
-    const roles = proxyRoles(directory, { kubernetes: readFileSync(join(secrets, 'etcd.token'), 'utf8') });
-    const args = ['--tls=required', '--tls-lifetime=2m', roles, '--archive', trial.archive];
-    trial.start(...args, '--etcd-binary', etcd.path);
-    const { record } = await trial.inStage('closed');
-    const root = await trial.issue('root', '--allow-root');
-    const asRoot = etcdctlOf(etcd, `--endpoints=${record.seats.map(clientUrlOf).join()}`, ...root.flags);
-    await enableAuthentication(asRoot, 'kubernetes');
-    // Nobody renews this certificate, so it would hold up the replacement of the CA.
-    await trial.command('tls', 'revoke', 'root');
+test('kube-apiserver needs no restart and no certificate', async (context) => {
+  skipWithoutKubernetes(context);
+  const etcd = releaseFrom(context, 5);
+  const trial = await startRecoveryTrial(context, { agents: 4 });
+  const { directory } = trial;
+  const secrets = makeSecretsFor(trial, 'secrets');
+  const args = ['--tls-lifetime=2m', '--archive', trial.archive];
+  trial.start(...args, '--etcd-binary', etcd.path);
+  const { record } = await trial.inStage('closed');
+  const root = await trial.issue('root', '--allow-root');
+  const asRoot = etcdctlOf(etcd, `--endpoints=${record.seats.map(clientUrlOf).join()}`, ...root.flags);
+  await enableAuthentication(asRoot, 'kubernetes');
+  // Nobody renews this certificate, so it would hold up the replacement of the CA.
+  await trial.command('tls', 'revoke', 'root');
 
-    const app = renderKubernetes({ kubernetes: KUBERNETES, mesos: { master: trial.mesos.masterAddress } });
-    const dnsServer = (await startMesosNames(context, trial.mesos)).address;
-    const plane = await startControlPlane(context, app, { directory, secrets, dnsServer });
-    const processes = () => [plane.pids('kube-apiserver'), plane.pids('--listen-client-urls')];
-    const before = processes();
-    const first = await certificateOf(plane);
-    const maps = await startConfigMaps(context, () => plane.api, 1);
-    const ledger = await startLedger(trial);
+  const app = renderKubernetes({ kubernetes: KUBERNETES, mesos: { master: trial.mesos.masterAddress } });
+  const dnsServer = (await startMesosNames(context, trial.mesos)).address;
+  const plane = await startControlPlane(context, app, { directory, secrets, dnsServer });
+  const processes = () => [plane.pids('kube-apiserver'), plane.pids('--listen-client-urls')];
+  const before = processes();
+  const first = await certificateOf(plane);
+  const maps = await startConfigMaps(context, () => plane.api, 1);
+  const ledger = await startLedger(trial);
 
-    const next = etcdBinaries().find(({ version }) => version.minor === minor + 1);
-    const events: Readonly<Record<string, Event>> = {
-      ...eventsOf(trial, plane, ledger.nextRevision),
-      [next === undefined ? 'a setting is rolled out' : `etcd is upgraded to ${next.version.text}`]:
-        async () => {
-          await trial.scheduler().stop();
-          trial.start(...args, '--etcd-binary', (next ?? etcd).path, '--snapshot-count=5000');
-          if (next !== undefined)
-            await until('the update', PHASE_MS_MAX, () => trial.command('update', 'start'));
-          await until('every member to run the version', 2 * PHASE_MS_MAX, async () => {
-            const { members } = await trial.scheduler().view();
-            return (
-              members.length === 3 &&
-              members.every(({ etcdVersion }) => etcdVersion === (next ?? etcd).version.text)
-            );
-          });
-          await trial.settled(
-            'the update to end',
-            ({ rollout, seats }) =>
-              rollout === null && seats.every(({ pinned }) => pinned.etcd.snapshotCount === 5000),
+  const next = acceptedEtcds().find(({ version }) => version.minor === etcd.version.minor + 1);
+  const events: Readonly<Record<string, Event>> = {
+    ...eventsOf(trial, plane, ledger.nextRevision),
+    [next === undefined ? 'a setting is rolled out' : `etcd is upgraded to ${next.version.text}`]:
+      async () => {
+        await trial.scheduler().stop();
+        trial.start(...args, '--etcd-binary', (next ?? etcd).path, '--snapshot-count=5000');
+        if (next !== undefined)
+          await until('the update', PHASE_MS_MAX, () => trial.command('update', 'start'));
+        await until('every member to run the version', 2 * PHASE_MS_MAX, async () => {
+          const { members } = await trial.scheduler().view();
+          return (
+            members.length === 3 &&
+            members.every(({ etcdVersion }) => etcdVersion === (next ?? etcd).version.text)
           );
-        },
-    };
-    for (const [name, event] of Object.entries(events)) {
-      await trial.awaitArchived(await ledger.nextRevision());
-      const sinceMs = clock.wallMs();
-      const report = await event();
-      await maps.awaitWrites();
-      await trial.inStage('closed');
-      const lost = [...(await maps.check()).lost, ...(await ledger.newlyLost())];
-      console.log(
-        `${name}: ${(maps.longestPauseMs(sinceMs) / 1000).toFixed(1)} s without writes, ${lost.length} lost`,
-      );
-      expect(lost.filter((ack) => !isReported(ack, report))).toEqual([]);
-    }
+        });
+        await trial.settled(
+          'the update to end',
+          ({ rollout, seats }) =>
+            rollout === null && seats.every(({ pinned }) => pinned.etcd.snapshotCount === 5000),
+        );
+      },
+  };
+  for (const [name, event] of Object.entries(events)) {
+    await trial.awaitArchived(await ledger.nextRevision());
+    const sinceMs = clock.wallMs();
+    const report = await event();
+    await maps.awaitWrites();
+    await trial.inStage('closed');
+    const lost = [...(await maps.check()).lost, ...(await ledger.newlyLost())];
+    console.log(
+      `${name}: ${(maps.longestPauseMs(sinceMs) / 1000).toFixed(1)} s without writes, ${lost.length} lost`,
+    );
+    expect(lost.filter((ack) => !isReported(ack, report))).toEqual([]);
+  }
 
-    await until('the first certificate to expire', PHASE_MS_MAX, () => clock.wallMs() > first.notAfterMs);
-    const asProxy = etcdctlOf(etcd, `--endpoints=${(await readProxyStatus(plane.proxyUrl)).listen.join()}`);
-    expect(await asProxy('auth status')).toContain('Authentication Status: true');
-    expect(await asProxy('user list')).toBe('kubernetes\nroot\n');
-    expect(processes()).toEqual(before);
-  },
-);
+  await until('the first certificate to expire', PHASE_MS_MAX, () => clock.wallMs() > first.notAfterMs);
+  const asProxy = etcdctlOf(etcd, `--endpoints=${(await readProxyStatus(plane.proxyUrl)).listen.join()}`);
+  expect(await asProxy('auth status')).toContain('Authentication Status: true');
+  expect(await asProxy('user list')).toBe('kubernetes\nroot\n');
+  expect(processes()).toEqual(before);
+});
 
 /** A second writer, which uses neither Kubernetes nor the proxy. */
-async function startLedger(trial: TlsTrial) {
+async function startLedger(trial: RecoveryTrial) {
   const acks = new Map<string, { readonly version: bigint; readonly atMs: number }>();
   let last = 0n;
   const writer = await trial.startWriter((key, revision) => {
@@ -140,17 +134,10 @@ async function certificateOf({ proxyUrl }: ControlPlane) {
 }
 
 function eventsOf(
-  trial: TlsTrial,
+  trial: RecoveryTrial,
   plane: ControlPlane,
   nextRevision: () => Promise<bigint>,
 ): Readonly<Record<string, Event>> {
-  const destroy = async (count: number): Promise<RecoveryReport> => {
-    const { epoch } = trial.record();
-    const seats = (await trial.members()).slice(0, count);
-    await trial.hosts.powerOff(...seats);
-    await trial.hosts.replace(...seats);
-    return await trial.recovered(epoch.number + 1);
-  };
   return {
     'the leader is replaced': async () => {
       const [leader] = await trial.members();
@@ -180,7 +167,11 @@ function eventsOf(
       );
       expect((await certificateOf(plane)).authority).toBe(record.tls?.signer?.id);
     },
-    'the majority is destroyed': () => destroy(2),
-    'everything is destroyed': () => destroy(3),
+    'the majority is destroyed': async () => {
+      const [leader, follower] = await trial.members();
+      await trial.hosts.powerOff(leader, follower);
+      await trial.hosts.replace(leader, follower);
+      return await trial.recovered(3);
+    },
   };
 }

@@ -7,17 +7,18 @@ import { stateOf } from '../e2e/scheduler-process.ts';
 import { skipWithout } from '../needs.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
 import { keysOf } from '../recovery/clients.ts';
+import { type RecoveryTrial, startClosedCluster } from '../recovery/trial.ts';
 import { until } from '../wait.ts';
-import { startClosedCluster, type TlsTrial } from './closed-cluster.ts';
 import { expectAccepted, expectRefused } from './etcdctl.ts';
 
 /* The CA's key is lost. The tests do what the messages say. */
 
 beforeEach((context) => skipWithout(context, 'etcdctl', 'curl'));
 
-const keyFilesOf = (trial: TlsTrial): readonly string[] => globSync(join(stateOf(trial.directory), 'ca-*'));
+const keyFilesOf = (trial: RecoveryTrial): readonly string[] =>
+  globSync(join(stateOf(trial.directory), 'ca-*'));
 
-async function warningOf(trial: TlsTrial): Promise<string | undefined> {
+async function warningOf(trial: RecoveryTrial): Promise<string | undefined> {
   return (await trial.scheduler().view()).warnings.find(({ code }) => code === 'ca-cannot-sign')?.message;
 }
 
@@ -27,7 +28,7 @@ test('a damaged key is not replaced, and a copy of it helps without a restart', 
   const copy = readFileSync(file, 'utf8');
   await trial.scheduler().kill();
   writeFileSync(file, copy.slice(0, 100));
-  trial.start('--tls=required');
+  trial.start();
   const warning = await until('a warning', PHASE_MS_MAX, async () => await warningOf(trial));
   expect(warning).toContain(`${file} is damaged`);
   expect(warning).toContain(`Put a copy of ${basename(file)} into --state-dir`);
@@ -56,7 +57,7 @@ test.for(['alone', 'with the record', 'with the record and the order key'])(
     if (how !== 'alone') rmSync(join(stateOf(trial.directory), 'record'));
     if (how.endsWith('order key')) {
       trial.deleteState();
-      const { stderr } = await trial.start('--tls=required').ended;
+      const { stderr } = await trial.start().ended;
       execSync(/`(curl .*)`/.exec(stderr)?.[1] ?? 'false');
       await until(
         'every etcd to exit',
@@ -64,7 +65,7 @@ test.for(['alone', 'with the record', 'with the record and the order key'])(
         () => etcdProcesses(before.record.cluster).length === 0,
       );
     }
-    trial.start('--tls=required');
+    trial.start();
     const warning = await until('a warning', PHASE_MS_MAX, async () => await warningOf(trial));
     expect(warning).toContain('run etcd-mesos tls rotate-ca');
     const { seats } = (await trial.inStage('closed')).record;

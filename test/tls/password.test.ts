@@ -10,18 +10,17 @@ import { createMemoryFile } from '../backup/memory-file.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { useRootPassword } from '../member-access.ts';
 import { releaseOf } from '../operations/releases.ts';
-import { PHASE_MS_MAX } from '../production/trial.ts';
-import { type EtcdBinary, restoreProgram } from '../real-etcd/binaries.ts';
+import { outputOf, PHASE_MS_MAX } from '../production/trial.ts';
+import { type EtcdBinary, restoreProgram, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { enableAuthentication, ROOT } from '../real-etcd/users.ts';
 import { resultOf } from '../recovery/clients.ts';
-import { loseMajority, outputOf, type RecoveryTrial } from '../recovery/trial.ts';
+import { loseMajority, type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
 import { until } from '../wait.ts';
-import { startTlsTrial } from './closed-cluster.ts';
 
 /* etcd's authentication without TLS: the framework logs in as root with a password. */
 
 async function startWithPassword(context: TestContext, binary: EtcdBinary, password: string) {
-  const trial = await startTlsTrial(context, { agents: 4 });
+  const trial = await startRecoveryTrial(context, { agents: 4, isOpen: true });
   const passwordFile = join(mkdtempSync(join(trial.directory, 'secret-')), 'root-password');
   writeFileSync(passwordFile, `${password}\r\n`);
   useRootPassword(ROOT.password);
@@ -90,57 +89,54 @@ function placesWith(secret: string, { directory }: RecoveryTrial): readonly stri
   return [...inProcesses, ...files.trim().split('\n')];
 }
 
-test.for([4, 5, 6, 7])(
-  'etcd 3.%i with a password is repaired, backed up, restored and recovered',
-  async (minor, context) => {
-    const binary = releaseOf(context, minor);
-    const { trial, clients, etcdctl, passwordFile } = await startWithPassword(context, binary, ROOT.password);
-    const [first] = await trial.members();
-    await enableAuthentication(clientUrlOf(first));
-    await until('the record to show authentication', PHASE_MS_MAX, () => trial.record().authentication);
-    const enabled = await until('the archive to have authentication', PHASE_MS_MAX, async () => {
-      const auth = await archivedAuth(trial);
-      return auth.isAuthEnabled && auth;
-    });
-    await etcdctl(ROOT.password, 'user', 'add', 'alice:her-password');
-    await until(
-      'the archive to have the new user',
+test('a cluster with a password is repaired, backed up, restored and recovered', async (context) => {
+  const binary = scenarioEtcd();
+  const { trial, clients, etcdctl, passwordFile } = await startWithPassword(context, binary, ROOT.password);
+  const [first] = await trial.members();
+  await enableAuthentication(clientUrlOf(first));
+  await until('the record to show authentication', PHASE_MS_MAX, () => trial.record().authentication);
+  const enabled = await until('the archive to have authentication', PHASE_MS_MAX, async () => {
+    const auth = await archivedAuth(trial);
+    return auth.isAuthEnabled && auth;
+  });
+  await etcdctl(ROOT.password, 'user', 'add', 'alice:her-password');
+  await until(
+    'the archive to have the new user',
+    PHASE_MS_MAX,
+    async () => (await archivedAuth(trial)).authRevision > enabled.authRevision,
+  );
+
+  await trial.command('pod', 'replace', first.slot);
+  await trial.settled('the replacement', ({ seats }) => seats.every(({ id }) => id !== first.id));
+  await trial.command('pod', 'restart', first.slot, '--wait');
+  await trial.command('defragment', '--wait');
+  await trial.command('backup', 'now');
+  expect(await trial.command('space')).toContain('recovery/');
+  expect(await clients.lostWrites()).toEqual([]);
+
+  const target = await clients.awaitWrites(20);
+  await trial.awaitArchived(await clients.awaitWrites(20));
+  const programs = ['--etcd', binary.path, '--etcdutl', restoreProgram(binary) ?? ''];
+  expect(await archivedAuth(trial, '--method=replay', ...programs)).toMatchObject({ isAuthEnabled: true });
+  outputOf(
+    await runCli(
+      ['backup', 'verify', '--archive', trial.archive, '--start', ...programs],
+      {},
+      null,
       PHASE_MS_MAX,
-      async () => (await archivedAuth(trial)).authRevision > enabled.authRevision,
-    );
+    ),
+  );
+  await trial.command('restore', '--into-cluster', `--to=${target}`, '--yes');
+  expect((await clients.expectReportedLoss(await trial.recovered(2), target)).length).toBeGreaterThanOrEqual(
+    20,
+  );
 
-    await trial.command('pod', 'replace', first.slot);
-    await trial.settled('the replacement', ({ seats }) => seats.every(({ id }) => id !== first.id));
-    await trial.command('pod', 'restart', first.slot, '--wait');
-    await trial.command('defragment', '--wait');
-    await trial.command('backup', 'now');
-    expect(await trial.command('space')).toContain('recovery/');
-    expect(await clients.lostWrites()).toEqual([]);
-
-    const target = await clients.awaitWrites(20);
-    await trial.awaitArchived(await clients.awaitWrites(20));
-    const programs = ['--etcd', binary.path, '--etcdutl', restoreProgram(binary) ?? ''];
-    expect(await archivedAuth(trial, '--method=replay', ...programs)).toMatchObject({ isAuthEnabled: true });
-    outputOf(
-      await runCli(
-        ['backup', 'verify', '--archive', trial.archive, '--start', ...programs],
-        {},
-        null,
-        PHASE_MS_MAX,
-      ),
-    );
-    await trial.command('restore', '--into-cluster', `--to=${target}`, '--yes');
-    expect(
-      (await clients.expectReportedLoss(await trial.recovered(2), target)).length,
-    ).toBeGreaterThanOrEqual(20);
-
-    expect(resultOf(await loseMajority(trial, clients)).file.authentication).toBe(true);
-    expect(await etcdctl(ROOT.password, 'user', 'list')).toBe('alice\nroot\n');
-    expect(await trial.scheduler().view()).toMatchObject({ blocked: [], archive: { problem: null } });
-    expect(JSON.stringify(await trial.scheduler().view())).not.toContain(ROOT.password);
-    expect(placesWith(ROOT.password, trial)).toEqual([passwordFile]);
-  },
-);
+  expect(resultOf(await loseMajority(trial, clients)).file.authentication).toBe(true);
+  expect(await etcdctl(ROOT.password, 'user', 'list')).toBe('alice\nroot\n');
+  expect(await trial.scheduler().view()).toMatchObject({ blocked: [], archive: { problem: null } });
+  expect(JSON.stringify(await trial.scheduler().view())).not.toContain(ROOT.password);
+  expect(placesWith(ROOT.password, trial)).toEqual([passwordFile]);
+});
 
 test('a wrong or outdated password stops nothing but repairs, until the file is corrected', async (context) => {
   const { trial, clients, etcdctl, passwordFile, start } = await startWithPassword(

@@ -1,15 +1,16 @@
 import { X509Certificate } from 'node:crypto';
-import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { readProcessTable } from '../../src/local/containers/process-table.ts';
 import { createKeyPair } from '../../src/protocol/api/tls.ts';
 import { listeningUrls } from '../../src/runtime/machine/listening-urls.ts';
 import { etcdProcesses, taskProcesses } from '../e2e/etcd-on-mesos.ts';
+import { stateOf } from '../e2e/scheduler-process.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startProxy } from '../proxy/proxy-process.ts';
+import { type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
 import { until } from '../wait.ts';
-import { API_TOKEN, startTlsTrial, type TlsTrial } from './closed-cluster.ts';
 import { ask, type Caller, call, canWrite } from './requests.ts';
 import { createTestAuthority } from './test-authority.ts';
 
@@ -31,17 +32,13 @@ const REQUESTS: readonly (readonly [path: string, body?: unknown])[] = [
 
 test('no port of a closed deployment gives keys or certificates to a caller without a valid certificate', async (context) => {
   const ofOtherCluster = await certificateOfAnotherCluster(context);
-  const trial = await startTlsTrial(context);
-  const tokens = join(trial.directory, 'tokens');
-  const proxyToken = join(trial.directory, 'proxy-token');
-  writeFileSync(proxyToken, `${API_TOKEN}-not`, { mode: 0o600 });
-  writeFileSync(tokens, `${API_TOKEN}-not kubernetes proxy\n`, { mode: 0o600 });
-  trial.start('--tls=required', '--archive', trial.archive, '--api-roles-file', tokens);
+  const trial = await startRecoveryTrial(context);
+  trial.start('--archive', trial.archive);
   const { seats } = (await trial.inStage('closed')).record;
-  const apiUrl = trial.scheduler().apiUrl() ?? '';
+  const { apiUrl } = trial;
   const socket = join(trial.directory, 'etcd.sock');
   const proxy = await startProxy(context, [
-    ...['--scheduler', apiUrl, '--proxy-token-file', proxyToken],
+    ...['--scheduler', apiUrl, '--proxy-token-file', trial.proxyTokenFile],
     ...['--listen-client-urls', `unix://${socket}`, '--listen-metrics-urls', '127.0.0.1:0'],
   ]);
   await until('the proxy to serve', PHASE_MS_MAX, async () => (await fetch(`${proxy.statusUrl}/readyz`)).ok);
@@ -106,8 +103,8 @@ async function successesAt(port: number, caller: Caller): Promise<readonly strin
 }
 
 async function certificateOfAnotherCluster(context: TestContext): Promise<Caller> {
-  const other = await startTlsTrial(context, { agents: 1 });
-  other.start('--tls=required', '--cluster-size', '1');
+  const other = await startRecoveryTrial(context, { agents: 1 });
+  other.start('--cluster-size', '1');
   const [seat] = (await other.inStage('closed')).record.seats;
   const { identity } = await other.issue('root', '--allow-root');
   expect(await canWrite(seat?.ports.client ?? 0, identity)).toBe(true);
@@ -116,11 +113,12 @@ async function certificateOfAnotherCluster(context: TestContext): Promise<Caller
 }
 
 /** Lists the TCP ports of the scheduler, the tasks, the etcd processes and the proxy. */
-async function listeningPorts(trial: TlsTrial, proxyPid: number): Promise<ReadonlySet<number>> {
+async function listeningPorts(trial: RecoveryTrial, proxyPid: number): Promise<ReadonlySet<number>> {
   const { cluster } = trial.record();
   const schedulers = [...readProcessTable().values()].filter(
     ({ pid, parentPid }) =>
-      parentPid === process.pid && readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(trial.tokenFile),
+      parentPid === process.pid &&
+      readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(stateOf(trial.directory)),
   );
   const pids = [proxyPid, ...[...schedulers, ...etcdProcesses(cluster)].map(({ pid }) => pid)];
   const urls = await Promise.all(

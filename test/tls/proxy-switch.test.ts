@@ -3,22 +3,23 @@ import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import { PREVIOUS, releasedProgram } from '../compatibility/released-program.ts';
-import { releaseOf } from '../operations/releases.ts';
+import { releaseFrom } from '../operations/releases.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startLoad } from '../proxy/cluster/load.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
 import { startProxy, temporaryDirectory } from '../proxy/proxy-process.ts';
+import { startRecoveryTrial } from '../recovery/trial.ts';
 import { clock, until } from '../wait.ts';
-import { startTlsTrial } from './closed-cluster.ts';
-import { enableAuthentication, etcdctlOf, proxyRoles } from './proxy-users.ts';
+import { addProxyToken, enableAuthentication, etcdctlOf } from './proxy-users.ts';
 
-const TOKENS = { app: 'the-token-of-the-application', admin: 'the-token-of-the-administrator' };
+const TOKENS = { app: 'the-token-of-the-application', owner: 'the-token-of-the-owner' };
 
 async function world(context: TestContext) {
-  const etcd = releaseOf(context, 6);
-  const trial = await startTlsTrial(context);
+  const etcd = releaseFrom(context, 5);
+  const trial = await startRecoveryTrial(context);
   const names = await startMesosNames(context, trial.mesos);
-  const common = [proxyRoles(trial.directory, TOKENS), '--etcd-binary', etcd.path];
+  for (const [name, token] of Object.entries(TOKENS)) addProxyToken(trial, name, token);
+  const common = ['--etcd-binary', etcd.path];
   const byName = [`--master=${trial.mesos.masterAddress}`, `--dns-servers=${names.address}`];
   const proxyOf = (name: keyof typeof TOKENS, directory: string, ...more: readonly string[]) => {
     writeFileSync(join(directory, 'token'), TOKENS[name]);
@@ -44,7 +45,7 @@ async function world(context: TestContext) {
 test('a proxy follows a switch to TLS and back, and each address has the right scheme', async (context) => {
   const released = await releasedProgram(context, PREVIOUS);
   const { etcd, trial, names, byName, proxyOf, start } = await world(context);
-  start();
+  start('--tls=off');
   await trial.inStage('open');
   const directory = temporaryDirectory(context);
   const old = await startProxy(context, [...byName, `--data-dir=${directory}`], {}, [], released);
@@ -114,10 +115,10 @@ test('a proxy is its token’s etcd user, renews an expired certificate, and can
   start(...args, '--tls-lifetime=20s');
   const urls = (await trial.inStage('closed')).record.seats.map(clientUrlOf);
   const [appDirectory, adminDirectory] = [temporaryDirectory(context), temporaryDirectory(context)];
-  const [app] = await Promise.all([proxyOf('app', appDirectory), proxyOf('admin', adminDirectory)]);
+  const [app] = await Promise.all([proxyOf('app', appDirectory), proxyOf('owner', adminDirectory)]);
   const asApp = etcdctlOf(etcd, `--endpoints=unix://${appDirectory}/etcd.sock`);
   const asAdmin = etcdctlOf(etcd, `--endpoints=unix://${adminDirectory}/etcd.sock`);
-  await enableAuthentication(asAdmin, 'admin');
+  await enableAuthentication(asAdmin, 'owner');
   for (const line of [
     'role add app',
     'role grant-permission app --prefix readwrite app/',

@@ -1,16 +1,14 @@
 import { execFile } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { PHASE_MS_MAX } from '../production/trial.ts';
+import type { TokenFiles } from '../readme-set-up.ts';
 import type { EtcdBinary } from '../real-etcd/binaries.ts';
 
-/** Gives each token the role `proxy`, and returns the scheduler's option. The names are etcd users. */
-export function proxyRoles(directory: string, tokens: Readonly<Record<string, string>>): string {
-  const file = join(directory, 'roles');
-  const lines = Object.entries(tokens).map(([name, token]) => `${token.trim()} ${name} proxy\n`);
-  writeFileSync(file, lines.join(''), { mode: 0o600 });
-  return `--api-roles-file=${file}`;
+/** Gives a token the role `proxy`. The name is an etcd user. */
+export function addProxyToken({ rolesFile }: TokenFiles, name: string, token: string): void {
+  appendFileSync(rolesFile, `${token.trim()} ${name} proxy\n`);
 }
 
 export type Etcdctl = (line: string) => Promise<string>;

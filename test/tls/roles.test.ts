@@ -6,8 +6,8 @@ import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.t
 import { runCli } from '../cli/run-cli.ts';
 import { lacks, lacksZooKeeper } from '../needs.ts';
 import { SETTLE_MS, startSeveral } from '../production/several-schedulers.ts';
-import { PHASE_MS_MAX } from '../production/trial.ts';
-import { outputOf, startRecoveryTrial } from '../recovery/trial.ts';
+import { outputOf, PHASE_MS_MAX } from '../production/trial.ts';
+import { startRecoveryTrial } from '../recovery/trial.ts';
 import { until } from '../wait.ts';
 
 /* The API's tokens and roles, with real schedulers and commands. */
@@ -21,16 +21,16 @@ test.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())(
     const world = await startSeveral();
     onTestFinished(({ task }) => world.close(task.result?.state === 'fail'));
     const directory = dirname(world.tokenFile);
-    const rolesFile = join(directory, 'roles');
+    const { rolesFile } = world;
     const writeRoles = (roles: Record<string, string>, more = ''): void => {
       const lines = Object.entries(roles).map(([name, role]) => `${tokenOf(name)} ${name} ${role}\n`);
       writeFileSync(`${rolesFile}.new`, lines.join('') + more);
       renameSync(`${rolesFile}.new`, rolesFile);
     };
     writeRoles(ROLES);
-    const args = ['--tls=required', '--api-roles-file', rolesFile];
-    const first = await world.awaitLeader([world.start('first', { args })]);
-    const standby = world.start('second', { args });
+
+    const first = await world.awaitLeader([world.start('first')]);
+    const standby = world.start('second');
     await until(
       'a healthy cluster',
       SETTLE_MS,
@@ -78,7 +78,7 @@ test.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())(
 );
 
 test('with --tls=required alone, the scheduler’s user can issue a certificate, but loopback cannot', async (context) => {
-  const trial = await startRecoveryTrial(context, { agents: 1 });
+  const trial = await startRecoveryTrial(context, { agents: 1, isOpen: true });
   const scheduler = trial.start('--tls=required', '--cluster-size=1');
   await until(
     'a healthy member',

@@ -9,19 +9,19 @@ import { createKeyPair, TLS_PATHS } from '../../src/protocol/api/tls.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import { createSchedulerClient } from '../../src/runtime/http/scheduler-client.ts';
 import { skipWithout } from '../needs.ts';
-import { releaseOf } from '../operations/releases.ts';
-import { loseMajority } from '../recovery/trial.ts';
-import { API_TOKEN, startTlsTrial, type TlsTrial } from './closed-cluster.ts';
+import { releaseFrom } from '../operations/releases.ts';
+import { ADMIN_TOKEN, PROXY_TOKEN } from '../readme-set-up.ts';
+import { loseMajority, type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
 
 /* Secrets are given as files, and the cluster makes more of them. None may show up anywhere else. */
 
 /** The only files that may hold a secret: those of the operator, the scheduler's keys, and the members' volumes. */
 const SECRET_FILES =
-  /^(given-|api-token$|issued\/.*\.key$|state\/(ca-\w+|order-key)\.pem$|.*\/(volumes\/.*|etcd-volume)\/tls\/)/;
+  /^(given-|roles$|\w+\.token$|issued\/.*\.key$|state\/(ca-\w+|order-key)\.pem$|.*\/(volumes\/.*|etcd-volume)\/tls\/)/;
 const ZEROS = Buffer.alloc(65_536);
 const PRIVATE_KEY = /-----BEGIN PRIVATE KEY-----([^-]+)-----END PRIVATE KEY-----/g;
 
-function readFiles({ directory }: TlsTrial): ReadonlyMap<string, string> {
+function readFiles({ directory }: RecoveryTrial): ReadonlyMap<string, string> {
   const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((one) =>
     one.isFile(),
   );
@@ -55,7 +55,7 @@ function formsOfKeysIn(text: string): readonly (readonly string[])[] {
 }
 
 /** The command lines and environments of the scheduler, the tasks and etcd, which all work in the trial's directory. */
-function readProcesses({ directory }: TlsTrial): ReadonlyMap<string, string> {
+function readProcesses({ directory }: RecoveryTrial): ReadonlyMap<string, string> {
   const table = readProcessTable();
   const isOurs = (pid: number): boolean => {
     const parent = table.get(pid)?.parentPid;
@@ -68,8 +68,8 @@ function readProcesses({ directory }: TlsTrial): ReadonlyMap<string, string> {
   );
 }
 
-async function readAnswers(trial: TlsTrial): Promise<ReadonlyMap<string, string>> {
-  const client = createSchedulerClient(trial.scheduler().apiUrl() ?? '', { token: API_TOKEN });
+async function readAnswers(trial: RecoveryTrial): Promise<ReadonlyMap<string, string>> {
+  const client = createSchedulerClient(trial.scheduler().apiUrl() ?? '', { token: ADMIN_TOKEN });
   const answers = new Map<string, string>();
   for (const type of ['GET_TASKS', 'GET_FRAMEWORKS', 'GET_AGENTS']) {
     answers.set(type, JSON.stringify(await trial.callMaster({ type })));
@@ -80,27 +80,25 @@ async function readAnswers(trial: TlsTrial): Promise<ReadonlyMap<string, string>
   return answers;
 }
 
-function fileOption({ directory }: TlsTrial, name: string, content: string): string {
+function fileOption({ directory }: RecoveryTrial, name: string, content: string): string {
   const file = join(directory, `given-${name}`);
   writeFileSync(file, `${content}\n`, { mode: 0o600 });
   return `--${name}-file=${file}`;
 }
 
 test('no key, password or token appears outside its file', async (context) => {
-  const trial = await startTlsTrial(context);
+  const trial = await startRecoveryTrial(context);
   const given = {
-    proxy: randomBytes(16).toString('hex'),
+    proxy: PROXY_TOKEN,
     wrong: randomBytes(16).toString('hex'),
     'archive-key': randomBytes(32).toString('hex'),
     secret: randomBytes(16).toString('hex'),
   };
   trial.start(
-    '--tls=required',
     '--log-level=debug',
     `--archive=${trial.archive}`,
     fileOption(trial, 'archive-key', given['archive-key']),
     fileOption(trial, 'secret', given.secret),
-    fileOption(trial, 'api-roles', `${given.proxy} kubernetes proxy`),
   );
   const clients = await trial.startClients();
   await trial.issue('alice');
@@ -136,17 +134,18 @@ test('no key, password or token appears outside its file', async (context) => {
   expect(placesWith('etcd-0__')).toContain('GET_TASKS');
 
   // The scheduler's own keys are in no file, so only the marker can give them away.
-  const secrets = [API_TOKEN, ...Object.values(given), ...keys.flat(), 'PRIVATE KEY-----'];
+  const secrets = [ADMIN_TOKEN, ...Object.values(given), ...keys.flat(), 'PRIVATE KEY-----'];
   expect(secrets.flatMap(placesWith)).toEqual([]);
 });
 
 test('the password of etcd’s user root appears nowhere, not even on the volumes', async (context) => {
   skipWithout(context, 'etcdctl');
   // etcd 3.4 itself writes the password of `user add` to its log.
-  const etcd = releaseOf(context, 6).path;
-  const trial = await startTlsTrial(context);
+  const etcd = releaseFrom(context, 5).path;
+  const trial = await startRecoveryTrial(context);
   const password = randomBytes(16).toString('hex');
   trial.start(
+    '--tls=off',
     `--etcd-binary=${etcd}`,
     '--log-level=debug',
     `--archive=${trial.archive}`,

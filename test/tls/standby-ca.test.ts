@@ -7,7 +7,7 @@ import { runCli } from '../cli/run-cli.ts';
 import { lacksZooKeeper, skipUnless, skipWithout } from '../needs.ts';
 import type { PausableScheduler } from '../production/pausable-scheduler.ts';
 import { SETTLE_MS, startSeveral } from '../production/several-schedulers.ts';
-import { outputOf } from '../recovery/trial.ts';
+import { outputOf } from '../production/trial.ts';
 import { until } from '../wait.ts';
 import { expectAccepted } from './etcdctl.ts';
 
@@ -19,9 +19,9 @@ test('a standby has the CA’s key, serves with it, and gives it back to ZooKeep
   skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
   const world = await startSeveral();
   context.onTestFinished(async ({ task }) => await world.close(task.result?.state === 'fail'));
-  const args = ['--tls=required'];
-  const first = await world.awaitLeader([world.start('a', { args })]);
-  const standby = world.start('b', { args });
+
+  const first = await world.awaitLeader([world.start('a')]);
+  const standby = world.start('b');
   const { record } = await world.settled('three members');
   await until('the standby to copy the key', SETTLE_MS, () => keyFilesOf(standby).length === 1);
   const out = dirname(world.tokenFile);

@@ -11,7 +11,7 @@ import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import type { TlsStage } from '../../src/protocol/tls/member-tls.ts';
 import { createConnector } from '../../src/runtime/http/connector.ts';
 import { probePort } from '../../src/runtime/scheduler/port-probe.ts';
-import { etcdBinaries } from '../real-etcd/binaries.ts';
+import { etcdBinaries, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { createSupervisedMember, resume, type SupervisedMember } from '../real-etcd/supervised-member.ts';
 import { clock, until } from '../wait.ts';
 import { ask, canWrite } from './requests.ts';
@@ -20,6 +20,8 @@ import { createTestAuthority, EXPIRED_MS, type TestAuthority } from './test-auth
 const PLAIN = {};
 const TLS_HANDSHAKE = Buffer.of(0x16, 0x03);
 const within = (): AbortSignal => AbortSignal.timeout(10_000);
+
+const chosen = scenarioEtcd();
 
 describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as const))(
   'etcd %s',
@@ -158,6 +160,9 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       expect((await serving('closed')).etcd?.pid).toBe(etcd?.pid);
       expect(await canWrite(member.launch.ports.client, valid)).toBe(true);
     });
+
+    // The remaining tests are about the supervisor alone.
+    if (binary !== chosen) return;
 
     test('files that are lost are restored, and a damaged key is replaced', async () => {
       await deliver('closed');

@@ -6,77 +6,78 @@ import { PROGRAM } from '../built-program.ts';
 import { PREVIOUS, releasedProgram } from '../compatibility/released-program.ts';
 import { listMembers } from '../e2e/etcd-on-mesos.ts';
 import { endpointAt } from '../member-access.ts';
-import { releaseOf } from '../operations/releases.ts';
+import { releaseFrom } from '../operations/releases.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
+import { type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
 import { clock, until } from '../wait.ts';
-import { startTlsTrial, type TlsTrial } from './closed-cluster.ts';
 
 /** Eighteen restarts of etcd, and two or three of the scheduler for each. */
 const TEST_MS_MAX = 1_800_000;
 
-test.for([5, 6, 7])(
-  'etcd 3.%i is switched to TLS and back under a writer, with the scheduler killed at each step',
-  {
-    timeout: TEST_MS_MAX,
-  },
-  async (minor, context) => {
-    const off = ['--etcd-binary', releaseOf(context, minor).path];
-    const on = [...off, '--tls=required'];
-    // The last release creates the cluster, unless it does not support this etcd.
-    const creator = minor < 7 ? await releasedProgram(context, PREVIOUS) : PROGRAM;
-    const trial = await startTlsTrial(context);
-    trial.startBuilt(creator, ...off);
-    const before = await trial.settled('three members are deployed');
-    const writer = await trial.startWriter();
+test('a cluster is switched to TLS and back under a writer, with the scheduler killed at each step', {
+  timeout: TEST_MS_MAX,
+}, async (context) => {
+  const { path, version } = releaseFrom(context, 5);
+  const off = ['--etcd-binary', path];
+  const on = [...off, '--tls=required'];
+  // The last release creates the cluster, unless it does not support this etcd.
+  const creator = version.minor < 7 ? await releasedProgram(context, PREVIOUS) : PROGRAM;
+  const trial = await startRecoveryTrial(context, { isOpen: true });
+  trial.startBuilt(creator, ...off);
+  const before = await trial.settled('three members are deployed');
+  const writer = await trial.startWriter();
 
-    await restart(trial, ...on);
-    if (creator !== PROGRAM) {
-      await until('the plan to ask for an update', PHASE_MS_MAX, async () =>
-        (await trial.command('plan', 'show', 'tls')).includes('run etcd-mesos update start'),
-      );
-      expect(await servedBy(trial)).toEqual({ clients: ['http'], peers: ['http'] });
-      await trial.command('update', 'start');
-    }
-
-    let kills = await crashUntil(trial, 'peers', ...on);
-    expect(await servedBy(trial)).toEqual({ clients: ['http', 'https'], peers: ['https'] });
-    expect(await trial.command('plan', 'show', 'tls')).toContain('etcd-mesos tls close');
-    await trial.command('tls', 'close');
-    kills += await crashUntil(trial, 'closed', ...on);
-    expect(await servedBy(trial)).toEqual({ clients: ['https'], peers: ['https'] });
-    expect((await trial.cli('tls', 'disable')).stderr).toContain('--tls=off');
-
-    await restart(trial, ...off);
-    expect(trial.record().tls, 'a forgotten option').toMatchObject({ wanted: 'required', change: null });
-    await trial.command('tls', 'disable');
-    kills += await crashUntil(trial, 'clients', ...off);
-    expect(await servedBy(trial)).toEqual({ clients: ['http', 'https'], peers: ['http'] });
-    await trial.command('tls', 'close');
-    kills += await crashUntil(trial, 'open', ...off);
+  await restart(trial, ...on);
+  if (creator !== PROGRAM) {
+    await until('the plan to ask for an update', PHASE_MS_MAX, async () =>
+      (await trial.command('plan', 'show', 'tls')).includes('run etcd-mesos update start'),
+    );
     expect(await servedBy(trial)).toEqual({ clients: ['http'], peers: ['http'] });
-    expect(kills).toBeGreaterThanOrEqual(18);
+    await trial.command('update', 'start');
+  }
 
-    await trial.settled('the record has no TLS state', ({ tls }) => tls === undefined);
-    await trial.scheduler().stop();
-    trial.startBuilt(creator, ...off);
-    await trial.members();
-    await writer.awaitWrite();
-    await writer.stop();
-    const after = await trial.settled('the first program has taken over again');
-    expectSameMembers(before, after);
-    await trial.expectAllWrites(after, writer.ledger);
-  },
-);
+  let kills = await crashUntil(trial, 'peers', ...on);
+  expect(await servedBy(trial)).toEqual({ clients: ['http', 'https'], peers: ['https'] });
+  expect(await trial.command('plan', 'show', 'tls')).toContain('etcd-mesos tls close');
+  await trial.command('tls', 'close');
+  kills += await crashUntil(trial, 'closed', ...on);
+  expect(await servedBy(trial)).toEqual({ clients: ['https'], peers: ['https'] });
+  expect((await trial.cli('tls', 'disable')).stderr).toContain('--tls=off');
 
-async function restart(trial: TlsTrial, ...args: readonly string[]): Promise<void> {
+  await restart(trial, ...off);
+  expect(trial.record().tls, 'a forgotten option').toMatchObject({ wanted: 'required', change: null });
+  await trial.command('tls', 'disable');
+  kills += await crashUntil(trial, 'clients', ...off);
+  expect(await servedBy(trial)).toEqual({ clients: ['http', 'https'], peers: ['http'] });
+  await trial.command('tls', 'close');
+  kills += await crashUntil(trial, 'open', ...off);
+  expect(await servedBy(trial)).toEqual({ clients: ['http'], peers: ['http'] });
+  expect(kills).toBeGreaterThanOrEqual(18);
+
+  await trial.settled('the record has no TLS state', ({ tls }) => tls === undefined);
+  await trial.scheduler().stop();
+  trial.startBuilt(creator, ...off);
+  await trial.members();
+  await writer.awaitWrite();
+  await writer.stop();
+  const after = await trial.settled('the first program has taken over again');
+  expectSameMembers(before, after);
+  await trial.expectAllWrites(after, writer.ledger);
+});
+
+async function restart(trial: RecoveryTrial, ...args: readonly string[]): Promise<void> {
   await trial.scheduler().kill();
   trial.start(...args);
   await trial.members();
 }
 
 /** Kills the scheduler whenever it has stored another step, until all members rest in the stage. Counts the kills. */
-async function crashUntil(trial: TlsTrial, stage: TlsStage, ...args: readonly string[]): Promise<number> {
+async function crashUntil(
+  trial: RecoveryTrial,
+  stage: TlsStage,
+  ...args: readonly string[]
+): Promise<number> {
   const stepOf = ({ seats, disruption }: ClusterRecord): string =>
     JSON.stringify([seats.map(stageOf), disruption?.kind === 'reconfigure' && disruption.slot]);
   const isReached = ({ seats, disruption, tls }: ClusterRecord): boolean =>
@@ -97,7 +98,7 @@ async function crashUntil(trial: TlsTrial, stage: TlsStage, ...args: readonly st
 }
 
 /** Asks the members themselves. Fails unless they all agree. */
-async function servedBy(trial: TlsTrial): Promise<{ clients: string[]; peers: string[] }> {
+async function servedBy(trial: RecoveryTrial): Promise<{ clients: string[]; peers: string[] }> {
   const urlsAt = (scheme: 'http' | 'https'): string[] =>
     trial.record().seats.map(({ host, ports }) => urlOf({ scheme, host, port: ports.client }));
   const clients: ('http' | 'https')[] = [];

@@ -8,11 +8,10 @@ import { clientUrlOf } from '../../src/protocol/launch.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { s3ServerProgram, startS3Server } from '../contract/archive-store/s3-server.ts';
 import { skipUnless } from '../needs.ts';
-import { PHASE_MS_MAX } from '../production/trial.ts';
+import { outputOf, PHASE_MS_MAX } from '../production/trial.ts';
 import { enableAuthentication } from '../real-etcd/users.ts';
-import { outputOf, type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
+import { type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
 import { clock } from '../wait.ts';
-import { startTlsTrial } from './closed-cluster.ts';
 
 /** Runs etcdctl, and waits until its write is archived. */
 async function etcdctl(trial: RecoveryTrial, flags: readonly string[], ...args: readonly string[]) {
@@ -40,12 +39,11 @@ test('a closed cluster gets back a key that a restore discarded, from an encrypt
   context.onTestFinished(() => server.close());
   const { accessKeyId, secretAccessKey } = server.credentials;
   const environment = { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey };
-  const trial = await startTlsTrial(context, { environment });
+  const trial = await startRecoveryTrial(context, { environment });
   const [keyFile, endpoint] = [join(trial.directory, 'key'), `http://127.0.0.1:${server.port}`];
   writeFileSync(keyFile, randomBytes(32).toString('hex'));
   const place = ['--archive', 's3://bucket/etcd'];
   trial.start(
-    '--tls=required',
     ...place,
     '--archive-s3-endpoint',
     endpoint,
@@ -87,7 +85,7 @@ test('a closed cluster gets back a key that a restore discarded, from an encrypt
 });
 
 test('with etcd’s authentication and no TLS, undo needs the password', async (context) => {
-  const trial = await startRecoveryTrial(context);
+  const trial = await startRecoveryTrial(context, { isOpen: true });
   const passwordFile = join(trial.directory, 'password');
   writeFileSync(passwordFile, 'a-password\n');
   trial.start('--archive', trial.archive, '--etcd-password-file', passwordFile);

@@ -54,7 +54,7 @@ test.skipIf(missing !== null).for(homes)(
       '--containerizer=docker',
       '--user=nobody',
     ];
-    const scheduler = startScheduler({ masterUrl: mesos.masterUrl, directory, args });
+    const scheduler = startScheduler({ isOpen: true, masterUrl: mesos.masterUrl, directory, args });
     cleanups.defer(() => scheduler.kill());
     const service = watchService(() => scheduler.view(), cleanups);
 

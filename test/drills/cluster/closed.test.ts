@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { skipWithout } from '../../needs.ts';
 import { PHASE_MS_MAX } from '../../production/trial.ts';
+import { acceptedEtcds } from '../../real-etcd/binaries.ts';
 import { until } from '../../wait.ts';
 import { expectRefusal, leftoversIn, newWorkDirectory } from './drill-process.ts';
 import { type RealCluster, startRealCluster } from './real-cluster.ts';
@@ -34,7 +35,7 @@ async function enableAuthentication(cluster: RealCluster, flags: readonly string
 
 test('drills run on a closed cluster with etcd’s authentication, and on its copy', async (context) => {
   skipWithout(context, 'etcdctl');
-  const cluster = await startRealCluster(context, ...OPTIONS, '--tls=required');
+  const cluster = await startRealCluster(context, ...OPTIONS);
   await enableAuthentication(cluster, (await cluster.issue('root', '--allow-root')).flags);
   const live = await cluster.drill(['kill-leader', 'replace-member', '--live', '--yes']).reports(0);
   expect(live).toMatchObject([{ writes: { missing: 0 } }, { writes: { missing: 0 } }]);
@@ -49,14 +50,16 @@ test('with authentication but no TLS, a live drill needs the password, and a cop
   skipWithout(context, 'etcdctl');
   const password = `--etcd-password-file=${join(newWorkDirectory(), 'password')}`;
   writeFileSync(password.replace(/^[^=]*=/, ''), `${PASSWORD}\r\n`);
-  const cluster = await startRealCluster(context, ...OPTIONS, password);
+  // The newest releases check the login also when a lease is renewed.
+  const etcd = `--etcd-binary=${acceptedEtcds().at(-1)?.path}`;
+  const cluster = await startRealCluster(context, ...OPTIONS, '--tls=off', etcd, password);
   const etcdctl = await enableAuthentication(cluster, []);
   const words = ['kill-leader', '--live', '--yes'];
   await expectRefusal(cluster.drill(words), /password of root is needed.*--etcd-password-file/, 2);
   expect(await cluster.drill([...words, password]).reports(0)).toMatchObject([{ writes: { missing: 0 } }]);
   expect(await etcdctl(`--user=root:${PASSWORD}`, 'get', '--prefix', '/etcd-mesos/')).toBe('');
   const copied = await cluster
-    .drill(['kill-supervisor', '--size=1', `--work-dir=${newWorkDirectory()}`])
+    .drill(['kill-supervisor', '--size=1', etcd, `--work-dir=${newWorkDirectory()}`])
     .reports(0);
   expect(copied).toMatchObject([{ data: { keys: KEYS, intact: true } }]);
 });

@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import {
   cpSync,
   globSync,
@@ -10,6 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { expect, onTestFinished, type TestContext, test, vi } from 'vitest';
 import { createSchedulerClient } from '../../../src/runtime/http/scheduler-client.ts';
@@ -151,20 +152,22 @@ const TROUBLES: readonly (readonly [
   ],
 ];
 
-test.for(TROUBLES)('nothing of a copy is left after %s', async ([, disturb], context) => {
+test('nothing of a copy is left after an abort, or after SIGKILL', async (context) => {
   const cluster = await clusterWithData(context, ...ARCHIVED);
   const [before, expectSameArchive, work] = [
     await cluster.atRest(),
     await rememberArchive(cluster),
     newWorkDirectory(),
   ];
-  const command = cluster.drill([SLOW, `--work-dir=${work}`]);
-  await command.says(STARTED);
-  await until('a frozen member', PHASE_MS_MAX, () =>
-    pidsIn(work).some((pid) => /^State:\s+T/m.test(orNothing(readFileSync)(`/proc/${pid}/status`))),
-  );
-  await disturb(command, cluster, work);
-  expect(leftoversIn(work)).toEqual([]);
+  for (const [trouble, disturb] of TROUBLES) {
+    const command = cluster.drill([SLOW, `--work-dir=${work}`]);
+    await command.says(STARTED);
+    await until('a frozen member', PHASE_MS_MAX, () =>
+      pidsIn(work).some((pid) => /^State:\s+T/m.test(orNothing(readFileSync)(`/proc/${pid}/status`))),
+    );
+    await disturb(command, cluster, work);
+    expect(leftoversIn(work), trouble).toEqual([]);
+  }
   await expectSameArchive();
   expectSameMembers(before, await cluster.atRest());
 });
@@ -253,8 +256,15 @@ test('a copy is made from the cluster’s encrypted archive in S3, and from a co
   expect(await cluster.drill([...words, `--key-file=${keyFile}`], aws).reports(0)).toMatchObject(passed);
 
   const snapshot = join(dirname(keyFile), 'snapshot');
-  const [endpoint = ''] = (await cluster.scheduler().view()).endpoints.client;
-  execFileSync('etcdctl', ['--endpoints', endpoint, 'snapshot', 'save', snapshot], { stdio: 'ignore' });
+  const { url: endpoint } = await cluster.startProxy();
+  await promisify(execFile)('etcdctl', [
+    '--endpoints',
+    endpoint,
+    '--dial-timeout=1m',
+    'snapshot',
+    'save',
+    snapshot,
+  ]);
   const whole = readFileSync(snapshot);
   const fromSnapshot = (): DrillCommand => startDrill([...words, '--no-scheduler', `--snapshot=${snapshot}`]);
   writeFileSync(snapshot, whole.subarray(0, -5000));

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { LIVE_DRILLS } from '../../../src/protocol/live-drill.ts';
 import { PREVIOUS, releasedProgram } from '../../compatibility/released-program.ts';
 import { expectSameMembers, PHASE_MS_MAX, type SettledCluster } from '../../production/trial.ts';
+import { startRecoveryTrial } from '../../recovery/trial.ts';
 import { until } from '../../wait.ts';
 import { type DrillCommand, expectRefusal, startDrill } from './drill-process.ts';
 import { type RealCluster, startRealCluster } from './real-cluster.ts';
@@ -35,7 +36,7 @@ test('a live drill is refused until it is allowed, has the token, a verified bac
   await cluster.replaceScheduler(ALLOWED, '--archive=ARCHIVE');
   await cluster.atRest();
   await expectRefusal(
-    startDrill(['kill-leader', ...LIVE, `--scheduler=${cluster.url}`]),
+    startDrill(['kill-leader', ...LIVE, `--scheduler=${cluster.apiUrl}`]),
     /API token is needed/,
   );
   await expectRefusal(drill(), /no backup has been verified.*backup now/);
@@ -53,7 +54,7 @@ test('a live drill is refused until it is allowed, has the token, a verified bac
   expect(await drill().reports(0)).toMatchObject([{ outcome: 'passed' }]);
 });
 
-test('every live drill passes, loses no other client’s write, and lets the cluster go back a release', async (context) => {
+test('every live drill passes, and loses no other client’s write', async (context) => {
   const cluster = await startRealCluster(context, ALLOWED);
   const before = await cluster.atRest();
   const writer = await cluster.startWriter();
@@ -71,13 +72,26 @@ test('every live drill passes, loses no other client’s write, and lets the clu
 
   await cluster.replaceScheduler();
   expect((await cluster.history()).map(({ id }) => id)).toEqual(reports.map(({ id }) => id));
-  const metrics = await (await fetch(`${cluster.url}/v1/metrics/prometheus`)).text();
+  const metrics = await (await fetch(`${cluster.apiUrl}/v1/metrics/prometheus`)).text();
   expect(metrics).toContain('etcd_mesos_drill_failed{drill="kill-leader",place="live"} 0');
+});
 
-  await cluster.scheduler().stop();
-  cluster.startBuilt(await releasedProgram(context, PREVIOUS));
-  await cluster.members();
-  expectSameMembers(after, await cluster.atRest());
+test('an open cluster can go back a release after a live drill', async (context) => {
+  const trial = await startRecoveryTrial(context, { isOpen: true });
+  trial.start(ALLOWED, '--api-token-file', trial.tokenFile);
+  const before = await trial.settled('three members');
+  await trial.members();
+  await startDrill([
+    'kill-follower',
+    ...LIVE,
+    `--scheduler=${trial.apiUrl}`,
+    `--token-file=${trial.tokenFile}`,
+  ]).reports(0);
+  await trial.settled('the drill to be wound up', ({ drill }) => drill === undefined);
+  await trial.scheduler().stop();
+  trial.startBuilt(await releasedProgram(context, PREVIOUS));
+  await trial.members();
+  expectSameMembers(before, await trial.settled('the same members'));
 });
 
 test('an aborted drill takes its replacement back', async (context) => {

@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'vitest';
 import { startLoneEtcd } from '../../archive/lone-etcd.ts';
-import { etcdBinaries } from '../../real-etcd/binaries.ts';
+import { skipWithout } from '../../needs.ts';
+import { scenarioEtcd } from '../../real-etcd/binaries.ts';
 
 const SMALL_KEYS = 300;
 const LARGE_KEYS = 5;
@@ -12,7 +13,8 @@ export const OPERATOR_KEYS = SMALL_KEYS + LARGE_KEYS + 2;
 
 /** Writes a snapshot with small, large, binary and expiring keys. Returns the arguments of a drill that uses it. */
 export async function operatorData(context: TestContext): Promise<readonly string[]> {
-  const [binary = context.skip('no etcd')] = etcdBinaries();
+  skipWithout(context, 'etcd');
+  const binary = scenarioEtcd();
   const directory = await mkdtemp(join(tmpdir(), 'drill-data-'));
   context.onTestFinished(() => rm(directory, { recursive: true, force: true }));
   const { etcd3, snapshot, stop } = await startLoneEtcd(binary, directory);

@@ -4,13 +4,12 @@ import { DRILL_PREFIX, type DrillReport } from '../../../src/protocol/api/drill-
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { PHASE_MS_MAX, type SettledCluster } from '../../production/trial.ts';
 import { withClient } from '../../recovery/clients.ts';
-import { startTlsTrial, type TlsTrial } from '../../tls/closed-cluster.ts';
-import { freePorts, until } from '../../wait.ts';
+import { type RecoveryTrial, startRecoveryTrial } from '../../recovery/trial.ts';
+import { until } from '../../wait.ts';
 import { type DrillCommand, startDrill } from './drill-process.ts';
 
 /** The operator's cluster, with three members, a spare agent and an API token. */
-export interface RealCluster extends TlsTrial {
-  readonly url: string;
+export interface RealCluster extends RecoveryTrial {
   /** Kills the scheduler, if there is one, and starts another at the same address. Waits for its first status. */
   replaceScheduler(...args: readonly string[]): Promise<void>;
   /** Starts `drill run` against this cluster, with the token. */
@@ -27,22 +26,23 @@ export async function startRealCluster(
   context: TestContext,
   ...args: readonly string[]
 ): Promise<RealCluster> {
-  const trial = await startTlsTrial(context, { agents: 4 });
-  const [port] = await freePorts(1);
-  const url = `http://127.0.0.1:${port}`;
+  const trial = await startRecoveryTrial(context, { agents: 4 });
+
   const seat = (): Seat => trial.record().seats.find(({ lost, taskEnd }) => !lost && !taskEnd) as Seat;
   let written = 0;
+  const start = async (options: readonly string[]): Promise<void> => {
+    const expanded = options.map((option) => option.replace('ARCHIVE', trial.archive));
+    const scheduler = trial.start(...expanded);
+    await until('the scheduler’s status', PHASE_MS_MAX, async () => (await scheduler.view()).members[0]);
+  };
   const cluster: RealCluster = {
     ...trial,
-    url,
     replaceScheduler: async (...options) => {
-      await trial.scheduler()?.kill();
-      const expanded = options.map((option) => option.replace('ARCHIVE', trial.archive));
-      const scheduler = trial.start('--port', String(port), ...expanded);
-      await until('the scheduler’s status', PHASE_MS_MAX, async () => (await scheduler.view()).members[0]);
+      await trial.scheduler().kill();
+      await start(options);
     },
     drill: (words, environment) =>
-      startDrill([...words, `--scheduler=${url}`, `--token-file=${trial.tokenFile}`], environment),
+      startDrill([...words, `--scheduler=${trial.apiUrl}`, `--token-file=${trial.tokenFile}`], environment),
     history: async () =>
       (JSON.parse(await trial.command('drill', 'history', '--json')) as { reports: DrillReport[] }).reports,
     drillKeys: async () =>
@@ -67,7 +67,7 @@ export async function startRealCluster(
       return settled;
     },
   };
-  await cluster.replaceScheduler(...args);
+  await start(args);
   await cluster.atRest();
   return cluster;
 }

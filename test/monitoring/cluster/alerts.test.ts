@@ -7,9 +7,10 @@ import { NOT_MEASURED } from '../../../src/protocol/api/drill-report.ts';
 import { createSchedulerClient } from '../../../src/runtime/http/scheduler-client.ts';
 import { skipWithout } from '../../needs.ts';
 import { PHASE_MS_MAX } from '../../production/trial.ts';
-import { API_TOKEN, startTlsTrial, type TlsTrial } from '../../tls/closed-cluster.ts';
+import { ADMIN_TOKEN } from '../../readme-set-up.ts';
+import { type RecoveryTrial, startRecoveryTrial } from '../../recovery/trial.ts';
 import { ask } from '../../tls/requests.ts';
-import { clock, freePorts, until } from '../../wait.ts';
+import { clock, until } from '../../wait.ts';
 import { DASHBOARD, PANEL_QUERIES, RULES } from '../shipped-files.ts';
 import { ALERTS, nameOf, startPrometheus } from './prometheus.ts';
 
@@ -17,28 +18,21 @@ import { ALERTS, nameOf, startPrometheus } from './prometheus.ts';
 
 async function startWatched(context: TestContext, scheme: 'http' | 'https' = 'http') {
   skipWithout(context, 'prometheus');
-  const trial = await startTlsTrial(context, { agents: 4 });
-  const [port] = await freePorts(1);
-  const args = [
-    '--tls=required',
-    '--auto-reseed=false',
-    `--archive=${trial.archive}`,
-    '--port',
-    String(port),
-  ];
+  const trial = await startRecoveryTrial(context, { agents: 4 });
+  const args = ['--auto-reseed=false', `--archive=${trial.archive}`];
   trial.start(...args);
   await trial.inStage('closed');
   await trial.awaitArchived(1n);
   const caFile = join(trial.directory, 'ca.pem');
   writeFileSync(caFile, await trial.command('tls', 'ca'));
   const job = scheme === 'http' ? {} : { scheme, tls_config: { ca_file: caFile } };
-  const prometheus = await startPrometheus([`http://127.0.0.1:${port}`], job);
+  const prometheus = await startPrometheus([trial.apiUrl], job);
   await prometheus.awaitTargets(supervisorsOf(trial));
   await prometheus.awaitAlerts();
   return { trial, prometheus, args };
 }
 
-const supervisorsOf = (trial: TlsTrial): string[] =>
+const supervisorsOf = (trial: RecoveryTrial): string[] =>
   trial.record().seats.map(({ host, ports }) => `${host}:${ports.supervisor}`);
 
 test('the dashboard has data, and no alert fires during a rolling update', async (context) => {
@@ -170,7 +164,7 @@ test('status warns about a member whose fsync is slow, and old drills are notice
     outcome: 'failed',
     size: 3,
   };
-  const api = createSchedulerClient(trial.scheduler().apiUrl() ?? '', { token: API_TOKEN });
+  const api = createSchedulerClient(trial.scheduler().apiUrl() ?? '', { token: ADMIN_TOKEN });
   await api.post('/v1/drills', {
     ...report,
     startedAtMs: clock.wallMs() - 31 * 86_400_000,

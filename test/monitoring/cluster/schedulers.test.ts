@@ -11,8 +11,8 @@ import { clock, until } from '../../wait.ts';
 import { startPrometheus } from './prometheus.ts';
 
 const MEMBER_DOWN = 'ALERTS{alertname="EtcdMesosMemberDown",slot="etcd-1"}';
-const clientPortsOf = ({ seats }: ClusterRecord): string[] =>
-  seats.map(({ host, ports }) => `${host}:${ports.client}`);
+const targetsOf = ({ seats }: ClusterRecord, port: 'client' | 'supervisor'): string[] =>
+  seats.map(({ host, ports }) => `${host}:${ports[port]}`);
 
 test.skipIf(lacks('etcd', 'setpriv', 'prometheus') || lacksZooKeeper())(
   'a standby doubles no alert and no target, and a failover does not interrupt an alert',
@@ -25,7 +25,7 @@ test.skipIf(lacks('etcd', 'setpriv', 'prometheus') || lacksZooKeeper())(
     await until('the standby', SETTLE_MS, async () => (await standby.view()).health.state === 'healthy');
     const prometheus = await startPrometheus([first.url(), standby.url()]);
     await prometheus.awaitResult('count(etcd_mesos_cluster_installed) == 2');
-    await prometheus.awaitTargets(clientPortsOf(record));
+    await prometheus.awaitTargets(targetsOf(record, 'supervisor'));
     await prometheus.awaitAlerts('Warning no-archive');
 
     const paused = await runCli([
@@ -57,7 +57,7 @@ test.skipIf(lacks('etcd', 'setpriv', 'prometheus'))(
   'members of the previous release are scraped, and the diagnostics say what they lack',
   async (context) => {
     const program = await releasedProgram(context, PREVIOUS);
-    const trial = await startTrial('monitoring', 3);
+    const trial = await startTrial('monitoring', 3, { isOpen: true });
     onTestFinished(({ task }) => trial.end(task.result?.state === 'fail'));
     const released = trial.startBuilt(program);
     const { record } = await trial.settled('three members');
@@ -70,7 +70,7 @@ test.skipIf(lacks('etcd', 'setpriv', 'prometheus'))(
     );
     const url = scheduler.apiUrl() ?? '';
     const prometheus = await startPrometheus([url]);
-    await prometheus.awaitTargets(clientPortsOf(record));
+    await prometheus.awaitTargets(targetsOf(record, 'client'));
     await prometheus.awaitResult('count(etcd_server_has_leader{framework="etcd"} == 1) == 3');
 
     const out = join(trial.directory, 'report.json');

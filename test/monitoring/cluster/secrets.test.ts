@@ -9,10 +9,9 @@ import { OPTION_KEYS, optionSpec } from '../../../src/protocol/options/options.t
 import { createSchedulerClient } from '../../../src/runtime/http/scheduler-client.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { lacksZooKeeper, skipWithout } from '../../needs.ts';
-
 import { PHASE_MS_MAX } from '../../production/trial.ts';
+import { ADMIN_TOKEN } from '../../readme-set-up.ts';
 import { type RecoveryTrial, startRecoveryTrial } from '../../recovery/trial.ts';
-import { API_TOKEN, startTlsTrial } from '../../tls/closed-cluster.ts';
 import { freePorts, until } from '../../wait.ts';
 import { startZooKeeper } from '../../zookeeper-server.ts';
 
@@ -51,7 +50,7 @@ function privateKeys({ directory }: RecoveryTrial): readonly string[] {
 function expectNoSecret(trial: RecoveryTrial, text: string): void {
   const planted = [
     ...SECRETS,
-    ['api-token-file', API_TOKEN],
+    ['api-roles-file', ADMIN_TOKEN],
     ['marker', 'PRIVATE KEY'],
     ...privateKeys(trial).map((key) => ['a private key', key]),
   ];
@@ -113,17 +112,22 @@ test('every option that can hold a secret is planted', () => {
 
 test('a closed cluster, its data and an outage leak nothing', async (context) => {
   skipWithout(context, 'etcdctl');
-  const trial = await startTlsTrial(context);
+  const trial = await startRecoveryTrial(context);
   const failing = (option: string): string =>
     fileOption(trial, option, `#!/bin/sh\necho ${secret(option)} >&2\nexit 7`);
   trial.start(
-    '--tls=required',
     '--log-level=debug',
     `--archive=${trial.archive}`,
     `--webui-url=${urlWith('webui-url', 'ui.example')}`,
     `--order-key-file=${join(trial.directory, 'given-order-key')}`,
-    ...['archive-key-file', 'secret-file', 'etcd-password-file'].map((option) => fileOption(trial, option)),
-    fileOption(trial, 'api-roles-file', `${secret('api-roles-file')} reader read`),
+    ...['api-token-file', 'archive-key-file', 'secret-file', 'etcd-password-file'].map((option) =>
+      fileOption(trial, option),
+    ),
+    fileOption(
+      trial,
+      'api-roles-file',
+      `${secret('api-roles-file')} reader read\n${ADMIN_TOKEN} admin destroy`,
+    ),
     failing('fence-command'),
     failing('power-check-command'),
   );
@@ -141,7 +145,7 @@ test('a closed cluster, its data and an outage leak nothing', async (context) =>
   await expect(etcdctl('put', secret('key'), secret('value'), '--lease=1234')).rejects.toThrow(
     'lease not found',
   );
-  const api = createSchedulerClient(trial.scheduler().apiUrl() ?? '', { token: API_TOKEN });
+  const api = createSchedulerClient(trial.scheduler().apiUrl() ?? '', { token: ADMIN_TOKEN });
   await api.post('/v1/undo', { stage: 'preview', command: `--prefix ${secret('key')}` });
   expect(await api.text('/v1/space')).toContain('prefixes');
   const logs = (pattern: string): string =>
@@ -180,7 +184,7 @@ test('a closed cluster, its data and an outage leak nothing', async (context) =>
   await until('the output of a command', PHASE_MS_MAX, async () =>
     (await api.text('/v1/view')).includes(secret('power-check-command')),
   );
-  const outage = await check(trial, API_TOKEN);
+  const outage = await check(trial, ADMIN_TOKEN);
   const silent = [leader, follower].flatMap(({ slot, hostname }) =>
     ['status', 'logs'].map((what) => `${what} of ${slot} on ${hostname}`),
   );
@@ -222,6 +226,7 @@ test.skipIf(lacksZooKeeper())('a scheduler that S3 refuses leaks nothing', async
     login_endpoint: `http://user:${secret('service-account-file')}@${address}/login`,
   };
   const trial = await startRecoveryTrial(context, {
+    isOpen: true,
     environment: {
       DCOS_SERVICE_ACCOUNT_CREDENTIAL: JSON.stringify(account),
       ETCD_MESOS_API_TOKEN: secret('api-token'),
@@ -302,5 +307,7 @@ test('downloads that fail leak nothing', async (context) => {
     PHASE_MS_MAX,
     async () => (await trial.scheduler().view()).counters.tasksFailed > 0,
   );
-  expect(await check(trial, '')).toMatchObject({ scheduler: { options: { 'artifact-uri': '(omitted)' } } });
+  expect(await check(trial, ADMIN_TOKEN)).toMatchObject({
+    scheduler: { options: { 'artifact-uri': '(omitted)' } },
+  });
 });

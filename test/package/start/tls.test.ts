@@ -7,7 +7,7 @@ import { LOGIN, startAdminRouter } from '../../cli/admin-router.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import type { SchedulerProcess } from '../../e2e/scheduler-process.ts';
 import { skipWithout } from '../../needs.ts';
-import { outputOf } from '../../recovery/trial.ts';
+import { outputOf } from '../../production/trial.ts';
 import { makeCertificates } from '../../runtime/certificates.ts';
 import { until } from '../../wait.ts';
 import { type MarathonApp, renderApp } from '../cosmos.ts';

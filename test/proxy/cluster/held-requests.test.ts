@@ -3,7 +3,7 @@ import { clientUrlOf } from '../../../src/protocol/launch.ts';
 import { createKvClient } from '../../real-etcd/kv-client.ts';
 import { startRecoveryTrial } from '../../recovery/trial.ts';
 import { clock } from '../../wait.ts';
-import { STEP_MS_MAX, startProxy } from '../proxy-process.ts';
+import { STEP_MS_MAX } from '../proxy-process.ts';
 
 test.for(['etcd', 'supervisor'] as const)(
   'once the leader’s %s is known to be dead, new writes wait and succeed',
@@ -11,7 +11,7 @@ test.for(['etcd', 'supervisor'] as const)(
     const trial = await startRecoveryTrial(context);
     trial.start();
     const urls = (await trial.settled('three members')).record.seats.map(clientUrlOf);
-    const proxy = await startProxy(context, [`--scheduler=${trial.scheduler().apiUrl()}`]);
+    const proxy = await trial.startProxy();
     await proxy.awaitServing(urls);
     const [leader] = await trial.members();
     // One connection for each member. These clients never repeat a request.

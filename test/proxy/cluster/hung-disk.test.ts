@@ -8,7 +8,6 @@ import { skipUnless, skipWithout } from '../../needs.ts';
 import { PHASE_MS_MAX } from '../../production/trial.ts';
 import { type RecoveryTrial, startRecoveryTrial } from '../../recovery/trial.ts';
 import { until } from '../../wait.ts';
-import { startProxy } from '../proxy-process.ts';
 import { startLoad } from './load.ts';
 
 /** Delays each sync of the member's write-ahead log, until the returned function is called. */
@@ -37,12 +36,12 @@ async function delayLog(context: TestContext, trial: RecoveryTrial, seat: Seat, 
 async function world(context: TestContext, ...schedulerArgs: readonly string[]) {
   skipWithout(context, 'strace');
   const trial = await startRecoveryTrial(context, { agents: 4 });
-  const scheduler = trial.start('--archive', trial.archive, ...schedulerArgs);
+  trial.start('--archive', trial.archive, ...schedulerArgs);
   await trial.settled('three members');
   await trial.awaitArchived(1n);
-  const proxy = await startProxy(context, ['--scheduler', scheduler.apiUrl() ?? '']);
+  const proxy = await trial.startProxy();
   await proxy.awaitServing(trial.record().seats.map(clientUrlOf));
-  const load = startLoad(context, proxy.url);
+  const load = startLoad(context, proxy.url, 6, 20);
   await load.awaitWrites();
   return { trial, proxy, load };
 }

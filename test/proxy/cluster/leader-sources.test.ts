@@ -3,6 +3,7 @@ import { clientUrlOf } from '../../../src/protocol/launch.ts';
 import { PREVIOUS, releasedProgram } from '../../compatibility/released-program.ts';
 import { releaseOf } from '../../operations/releases.ts';
 import { startDnsServer } from '../../production/dns-server.ts';
+import { scenarioEtcd } from '../../real-etcd/binaries.ts';
 import { startRecoveryTrial } from '../../recovery/trial.ts';
 import { freePorts } from '../../wait.ts';
 import { startProxy } from '../proxy-process.ts';
@@ -10,16 +11,12 @@ import { DROPPED_WRITE_MS } from './go-clients.ts';
 import { startLoad } from './load.ts';
 import { startMesosNames } from './mesos-names.ts';
 
-test.for([
-  ['current', 4],
-  ['current', 5],
-  ['current', 7],
-  ['released', 6],
-] as const)(
-  'with %s supervisors, etcd 3.%i and no scheduler, every kind of proxy notices a frozen leader',
-  async ([supervisors, minor], context) => {
-    const etcd = `--etcd-binary=${releaseOf(context, minor).path}`;
-    const trial = await startRecoveryTrial(context);
+test.for(['current', 'released'] as const)(
+  'with %s supervisors and no scheduler, every kind of proxy notices a frozen leader',
+  async (supervisors, context) => {
+    const etcd = `--etcd-binary=${(supervisors === 'current' ? scenarioEtcd() : releaseOf(context, 6)).path}`;
+    // Without a scheduler, a new proxy would get no certificate.
+    const trial = await startRecoveryTrial(context, { isOpen: true });
     if (supervisors === 'current') trial.start(etcd);
     else trial.startBuilt(await releasedProgram(context, PREVIOUS), '--artifact=serve', etcd);
     const { seats } = (await trial.settled('three members')).record;

@@ -1,9 +1,8 @@
 import { Client, credentials } from '@grpc/grpc-js';
 import type { TestContext } from 'vitest';
 import { describeError } from '../../../src/base/errors.ts';
-import { runUntilStopped } from '../../production/trial.ts';
 import { putMethod } from '../../real-etcd/kv-client.ts';
-import { clock, until } from '../../wait.ts';
+import { clock, runUntilStopped, until } from '../../wait.ts';
 import { STEP_MS_MAX } from '../proxy-process.ts';
 
 /**

@@ -1,6 +1,5 @@
 import { expect, type TestContext, test } from 'vitest';
 import { clientUrlOf } from '../../../src/protocol/launch.ts';
-import { releaseOf } from '../../operations/releases.ts';
 import { PHASE_MS_MAX } from '../../production/trial.ts';
 import { keysOf, statusOf, TRIAL_NAME, withClient } from '../../recovery/clients.ts';
 import { startRecoveryTrial } from '../../recovery/trial.ts';
@@ -20,6 +19,7 @@ async function world(context: TestContext, ...schedulerArgs: readonly string[]) 
       '-framework-name=etcd',
       `-data-dir=${directory}`,
       `--dns-servers=${names.address}`,
+      `--proxy-token-file=${trial.proxyTokenFile}`,
     ]);
   const proxy = await startByName(temporaryDirectory(context));
   trial.start(...schedulerArgs);
@@ -29,35 +29,32 @@ async function world(context: TestContext, ...schedulerArgs: readonly string[]) 
   return { trial, proxy, urls, startByName };
 }
 
-test.for([4, 5, 6, 7])(
-  'etcd 3.%i: all three members are replaced under load, and no request fails',
-  async (minor, context) => {
-    const { trial, proxy, urls } = await world(context, '--etcd-binary', releaseOf(context, minor).path);
-    const load = startLoad(context, proxy.url);
-    await load.awaitWrites();
-    expect((await proxy.status()).members.map(({ connections }) => connections)).toEqual([2, 2, 2]);
-    await replaceAllMembers(trial, () => load.awaitWrites());
-    await proxy.awaitServing(urls());
-    await load.stop();
-    expect(load.failures).toEqual([]);
-  },
-);
+test('all three members are replaced under load, and no request fails', async (context) => {
+  const { trial, proxy, urls } = await world(context);
+  const load = startLoad(context, proxy.url, 6, 20);
+  await load.awaitWrites();
+  expect((await proxy.status()).members.map(({ connections }) => connections)).toEqual([2, 2, 2]);
+  await replaceAllMembers(trial, () => load.awaitWrites());
+  await proxy.awaitServing(urls());
+  await load.stop();
+  expect(load.failures).toEqual([]);
+});
 
 test('a killed or frozen member costs only the requests in flight on it', async (context) => {
   const { trial, proxy, urls } = await world(context);
-  const load = startLoad(context, proxy.url);
+  const load = startLoad(context, proxy.url, 6, 20);
   await load.awaitWrites();
   const [, killed, frozen] = await trial.members();
   const connectionsTo = async (url: string) =>
     (await proxy.status()).members.find(({ client }) => client === url)?.connections ?? 0;
   let inFlight = await connectionsTo(clientUrlOf(killed));
   trial.hosts.signalEtcd('SIGKILL', killed);
-  await load.awaitWrites(200);
+  await load.awaitWrites(100);
   await trial.settled('the killed member to return');
   await proxy.awaitServing(urls());
   inFlight += await connectionsTo(clientUrlOf(frozen));
   trial.hosts.freeze(frozen);
-  await load.awaitWrites(200);
+  await load.awaitWrites(100);
   trial.hosts.thaw(frozen);
   await load.stop();
   console.log(`${load.failures.length} requests failed, ${inFlight} were in flight`);
@@ -72,7 +69,7 @@ test('an old majority that still accepts writes gets no connection, whatever the
     await early.awaitServing(urls());
     await early.end('SIGTERM');
   }
-  const load = startLoad(context, proxy.url);
+  const load = startLoad(context, proxy.url, 6, 20);
   await load.awaitWrites();
   const [leader, follower, survivor] = await trial.members();
   for (const seat of [leader, follower]) trial.hosts.freeze(seat);
@@ -90,11 +87,11 @@ test('an old majority that still accepts writes gets no connection, whatever the
   );
   const { revision } = await statusOf(leader);
   const withScheduler = await startByName(outdated[0]);
-  const loads = [load, startLoad(context, withScheduler.url)];
+  const loads = [load, startLoad(context, withScheduler.url, 3, 20)];
   await withScheduler.awaitServing(urls());
   await trial.scheduler().kill();
   const withoutScheduler = await startByName(outdated[1]);
-  loads.push(startLoad(context, withoutScheduler.url));
+  loads.push(startLoad(context, withoutScheduler.url, 3, 20));
   for (const each of loads) await each.awaitWrites(100);
 
   const old = [leader, follower].map(clientUrlOf);

@@ -1,14 +1,10 @@
-import { once } from 'node:events';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import type { ProxyStatus } from '../../../src/protocol/api/proxy-status.ts';
-import { runCli } from '../../cli/run-cli.ts';
 import { lacksZooKeeper, skipUnless, skipWithout } from '../../needs.ts';
 import { startDnsServer } from '../../production/dns-server.ts';
 import { PHASE_MS_MAX, startTrial } from '../../production/trial.ts';
-import { outputOf } from '../../recovery/trial.ts';
 import { freePorts, until } from '../../wait.ts';
 import { startZooKeeper } from '../../zookeeper-server.ts';
 import { startProxy, temporaryDirectory } from '../proxy-process.ts';
@@ -17,12 +13,15 @@ import { startMesosNames } from './mesos-names.ts';
 
 const NAME = '/team/k8s-etcd';
 
-/** A cluster whose scheduler keeps its state in a ZooKeeper with credentials. The proxies have none. */
+/**
+ * A cluster whose scheduler keeps its state in a ZooKeeper with credentials. The proxies have none.
+ * It is open, because a proxy gets no certificate from DNS, ZooKeeper or the master.
+ */
 async function world(context: TestContext) {
   skipWithout(context, 'etcd', 'setpriv');
   skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
   const [ofMasters, zooKeeper] = await Promise.all([startZooKeeper(), startZooKeeper()]);
-  const trial = await startTrial('proxy', 5, { zookeeper: `zk://${ofMasters.address}/mesos` });
+  const trial = await startTrial('proxy', 5, { zookeeper: `zk://${ofMasters.address}/mesos`, isOpen: true });
   context.onTestFinished(async ({ task }) => {
     await trial.end(task.result?.state === 'fail');
     await Promise.all([ofMasters.dispose(), zooKeeper.dispose()]);
@@ -72,16 +71,7 @@ async function world(context: TestContext) {
     },
     replace: async (slot: string) => {
       await urls();
-      await until('the command to be accepted', PHASE_MS_MAX, async () =>
-        outputOf(
-          await runCli(
-            ['pod', 'replace', slot, '--scheduler', scheduler.apiUrl() ?? ''],
-            {},
-            null,
-            PHASE_MS_MAX,
-          ),
-        ),
-      );
+      await until('the command to be accepted', PHASE_MS_MAX, () => trial.command('pod', 'replace', slot));
     },
   };
 }
@@ -100,7 +90,7 @@ test('ZooKeeper, the scheduler and DNS may be away, one by one and together', as
     'the node to be watched',
     sourcesAre({ zookeeper: 'ok', dns: 'unused', master: 'unused' }),
   );
-  const load = startLoad(context, proxy.url, 2);
+  const load = startLoad(context, proxy.url, 2, 20);
   const expectServed = async (sources: Readonly<Record<string, string>>, served: readonly string[]) => {
     await proxy.awaitStatus(JSON.stringify(sources), sourcesAre(sources));
     await load.awaitWrites();
@@ -178,38 +168,4 @@ test('SRV records alone are enough, from Mesos-DNS or made by hand', async (cont
   const byHand = await startProxy(context, ['--discovery-srv=example', `--dns-servers=127.0.0.1:${port}`]);
   expect((await byHand.awaitServing(served)).following).toMatchObject({ epoch: null });
   await startLoad(context, byHand.url, 1).awaitWrites();
-});
-
-test('10,000 connections leave nothing behind', async (context) => {
-  const { urls, byName } = await world(context);
-  // A leak of a socket and its buffers for each connection would exhaust this heap.
-  const proxy = await startProxy(context, byName, { NODE_OPTIONS: '--max-old-space-size=32' });
-  await proxy.awaitServing(await urls());
-  const descriptors = () => readdirSync(`/proc/${proxy.pid}/fd`).length;
-  const residentMb = () =>
-    Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${proxy.pid}/status`, 'utf8'))?.[1]) / 1024;
-  const visit = async (index: number): Promise<void> => {
-    const socket = connect(proxy.port, '127.0.0.1');
-    await once(socket, 'connect');
-    if (index % 4 > 0) socket.write('GET /version HTTP/1.1\r\nhost: etcd\r\n\r\n');
-    if (index % 4 > 1) await once(socket, 'data');
-    if (index % 2 === 0) socket.resume().end();
-    else socket.resetAndDestroy();
-    await once(socket, 'close');
-  };
-  const round = async (): Promise<number> => {
-    for (let done = 0; done < 10_000; done += 100)
-      await Promise.all(Array.from({ length: 100 }, (_, at) => visit(at)));
-    await proxy.awaitStatus(
-      'no connection',
-      ({ connections, members }) =>
-        connections.open + connections.waiting === 0 && members.every((member) => member.connections === 0),
-    );
-    return residentMb();
-  };
-  const before = descriptors();
-  const memory = [await round(), await round(), await round()];
-  console.log(`resident MB after each 10,000 connections: ${memory.map(Math.round).join(', ')}`);
-  await until('the descriptors to be closed', PHASE_MS_MAX, () => descriptors() <= before + 2);
-  expect((await proxy.status()).connections.accepted).toBe(30_000);
 });

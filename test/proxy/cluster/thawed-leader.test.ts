@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { releaseOf } from '../../operations/releases.ts';
+import { releaseFrom } from '../../operations/releases.ts';
 import { PHASE_MS_MAX } from '../../production/trial.ts';
 import { statusOf, withClient } from '../../recovery/clients.ts';
 import { startRecoveryTrial } from '../../recovery/trial.ts';
@@ -11,33 +11,30 @@ import { until } from '../../wait.ts';
 const WRITES = 6_400;
 const WRITERS = 64;
 
-test.for([5, 6, 7])(
-  'etcd 3.%i: a member that has installed a snapshot accepts writes, although nobody else writes',
-  async (minor, context) => {
-    const etcd = releaseOf(context, minor);
-    const trial = await startRecoveryTrial(context);
-    trial.start(`--etcd-binary=${etcd.path}`, '--snapshot-count=100');
-    await trial.settled('three members');
-    const [leader, follower] = await trial.members();
-    const { leaderId } = await statusOf(leader);
-    trial.hosts.freeze(leader);
-    await until(
-      'a new leader',
-      PHASE_MS_MAX,
-      async () => ![leaderId, null].includes((await statusOf(follower)).leaderId),
-    );
-    await withClient(follower, async (client) => {
-      const signal = () => AbortSignal.timeout(PHASE_MS_MAX);
-      for (let count = 0; count < WRITES; count += WRITERS)
-        await Promise.all(Array.from({ length: WRITERS }, () => client.put('key', '', signal())));
-    });
-    const { revision } = await statusOf(follower);
-    trial.hosts.thaw(leader);
-    await until('the snapshot', PHASE_MS_MAX, async () => (await statusOf(leader)).revision === revision);
-    await until('a write', PHASE_MS_MAX, () =>
-      withClient(leader, (client, signal) => client.put('key', '', signal)),
-    );
-    const logs = globSync(join(trial.mesos.directory, 'agents', leader.hostname, '**/std{out,err}'));
-    expect(logs.map((file) => readFileSync(file, 'utf8')).join()).toContain('the applied index is stale');
-  },
-);
+test('a member that has installed a snapshot accepts writes, although nobody else writes', async (context) => {
+  const etcd = releaseFrom(context, 5);
+  const trial = await startRecoveryTrial(context);
+  trial.start(`--etcd-binary=${etcd.path}`, '--snapshot-count=100');
+  await trial.settled('three members');
+  const [leader, follower] = await trial.members();
+  const { leaderId } = await statusOf(leader);
+  trial.hosts.freeze(leader);
+  await until(
+    'a new leader',
+    PHASE_MS_MAX,
+    async () => ![leaderId, null].includes((await statusOf(follower)).leaderId),
+  );
+  await withClient(follower, async (client) => {
+    const signal = () => AbortSignal.timeout(PHASE_MS_MAX);
+    for (let count = 0; count < WRITES; count += WRITERS)
+      await Promise.all(Array.from({ length: WRITERS }, () => client.put('key', '', signal())));
+  });
+  const { revision } = await statusOf(follower);
+  trial.hosts.thaw(leader);
+  await until('the snapshot', PHASE_MS_MAX, async () => (await statusOf(leader)).revision === revision);
+  await until('a write', PHASE_MS_MAX, () =>
+    withClient(leader, (client, signal) => client.put('key', '', signal)),
+  );
+  const logs = globSync(join(trial.mesos.directory, 'agents', leader.hostname, '**/std{out,err}'));
+  expect(logs.map((file) => readFileSync(file, 'utf8')).join()).toContain('the applied index is stale');
+});

@@ -1,13 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { clientUrlOf } from '../../../src/protocol/launch.ts';
-import { etcd3For } from '../../../src/runtime/drills/etcd3-client.ts';
-import { runCli } from '../../cli/run-cli.ts';
-import { outputOf } from '../../recovery/trial.ts';
-import { clock, until } from '../../wait.ts';
-import { leftoversIn, newWorkDirectory, startDrill } from './drill-process.ts';
-import { startRealCluster } from './real-cluster.ts';
+import { etcd3For } from '../../src/runtime/drills/etcd3-client.ts';
+import { runCli } from '../../test/cli/run-cli.ts';
+import { leftoversIn, newWorkDirectory, startDrill } from '../../test/drills/cluster/drill-process.ts';
+import { startRealCluster } from '../../test/drills/cluster/real-cluster.ts';
+import { outputOf } from '../../test/production/trial.ts';
+import { clock, until } from '../../test/wait.ts';
 
 /** The size of the data. The default is large enough to show a command that holds the data in memory. */
 const DATA_MIB = Number(process.env['DRILL_ARCHIVE_MIB'] ?? 256);
@@ -30,9 +29,9 @@ test(`a drill on a copy of ${DATA_MIB} MiB needs less than 300 MB`, {
   ];
   const cluster = await startRealCluster(context, '--archive=ARCHIVE', '--cluster-size=1', ...resources);
   await cluster.awaitArchived(1n);
-  const [url = ''] = cluster.record().seats.map(clientUrlOf);
+  const { url } = await cluster.startProxy();
   const etcd = etcd3For({ url, tls: null, user: null });
-  const backup = ['backup', 'now', `--scheduler=${cluster.url}`];
+  const backup = ['backup', 'now', `--scheduler=${cluster.apiUrl}`, `--token-file=${cluster.tokenFile}`];
   for (let mib = 0; mib < DATA_MIB; mib += 1) {
     const puts = Array.from({ length: KEYS_PER_MIB }, (_, at) => ({
       request_put: { key: Buffer.from(`/registry/${mib}/${at}`), value: randomBytes(VALUE_BYTES) },

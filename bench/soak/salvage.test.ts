@@ -1,0 +1,3 @@
+import { testSalvage } from '../../test/recovery/salvage-trials.ts';
+
+testSalvage(50);

@@ -1,0 +1,35 @@
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/* The set-up that the README recommends: --tls=required, tokens with roles, and clients behind a proxy. */
+
+export const ADMIN_TOKEN = 'the-token-of-the-administrator';
+export const PROXY_TOKEN = 'the-token-of-the-proxy';
+
+export interface TokenFiles {
+  /** Holds {@link ADMIN_TOKEN}, which has the role `destroy`. */
+  readonly tokenFile: string;
+  /** Holds {@link PROXY_TOKEN}, whose etcd user is `kubernetes`. */
+  readonly proxyTokenFile: string;
+  readonly rolesFile: string;
+}
+
+/** Writes the README's three files. Those that exist already are kept. */
+export function writeTokens(directory: string): TokenFiles {
+  const write = (name: string, text: string): string => {
+    const file = join(directory, name);
+    if (!existsSync(file)) writeFileSync(file, `${text}\n`, { mode: 0o600 });
+    return file;
+  };
+  return {
+    tokenFile: write('admin.token', ADMIN_TOKEN),
+    proxyTokenFile: write('proxy.token', PROXY_TOKEN),
+    rolesFile: write('roles', `${ADMIN_TOKEN} admin destroy\n${PROXY_TOKEN} kubernetes proxy`),
+  };
+}
+
+/** The scheduler's options as environment variables, so that a test's flags override them. */
+export const closedWith = ({ rolesFile }: TokenFiles): Readonly<Record<string, string>> => ({
+  ETCD_MESOS_TLS: 'required',
+  ETCD_MESOS_API_ROLES_FILE: rolesFile,
+});
