@@ -3,24 +3,28 @@ import { mkdir, open, readFile, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { hasControlGroups } from '../test/real-mesos/agent-leftovers.ts';
+import { SET_UP_REPEATED } from '../test/wait.ts';
 
 /*
- * ./scripts/check [--all | --changed] [--require] [STAGE...]
+ * ./scripts/check [--all | --changed] [--matrix] [--require] [STAGE...]
  *
  *     STAGE       names of stages below; default: all except those marked `onlyNamed`
- *     --all       every stage, which takes hours
+ *     --all       every stage
  *     --changed   only lint, types, and the unit tests that uncommitted changes affect
+ *     --matrix    runs each stage with scenarios once for every etcd version, not only with the commit's choice
  *     --require   skipped tests count as failed
  *
  * MESOS_DIR is an Apache Mesos installation with sbin/, libexec/mesos and lib/. Separate several installations with
  * colons. All real-Mesos tests run on the first installation, and one short test runs on the others. Without
  * MESOS_DIR, those tests are skipped.
  *
- * Two stages run at a time. A stage's output is printed when it ends, and can be followed in .cache/check/STAGE.log.
+ * Two stages with real processes run at a time, and a third that only computes. A stage's output is printed when it
+ * ends, and can be followed in .cache/check/STAGE.log.
  *
- * With CI=true, a failed test with real processes is repeated once. If it then passes, it is listed as unstable.
+ * A failed test is never repeated. Only a Mesos that does not start in time is started once more.
  *
  * The last line is `N passed, N failed, N skipped`. It counts tests; a failed static check counts as one failure.
+ * If a start was repeated, `, N set-ups repeated` follows.
  * Exit codes: 0 if nothing failed, 1 if something failed, 2 for an unknown stage.
  */
 
@@ -32,15 +36,18 @@ interface Stage {
   readonly command: readonly string[];
   /** Minutes after which the stage is stopped and counts as failed. */
   readonly limitMin: number;
-  /** The file to which vitest writes its results. Static checks have no such file. */
-  readonly resultsFile?: string;
+  /** Marks a run of vitest, whose results are counted. */
+  readonly hasTests?: true;
+  /** Whether its tests choose one etcd version. */
+  readonly hasScenarios?: boolean;
+  readonly environment?: Readonly<Record<string, string>>;
   /** Returns the reason to skip the stage on this machine, or `null` to run it. */
   readonly obstacle?: () => string | null;
   /** Marks a slow stage that runs only if it is named on the command line, or with `--all`. */
   readonly onlyNamed?: true;
   /**
-   * Two `computing` stages never run together, because each keeps the processors busy. Nor do two `exclusive` stages,
-   * because they use fixed ports, control groups or Docker. A `waiting` stage runs beside any other.
+   * The `computing` stages use the time that the `waiting` ones leave. Two `exclusive` stages
+   * never run together, because they use fixed ports, control groups or Docker.
    */
   readonly kind: 'computing' | 'exclusive' | 'waiting';
 }
@@ -50,11 +57,10 @@ interface Counts {
   readonly failed: number;
   /** Full names of the tests that were skipped. */
   readonly skipped: readonly string[];
-  /** Full names of the tests that failed first and passed when repeated. */
-  readonly unstable: readonly string[];
+  readonly repeatedSetUps: number;
   readonly files: readonly { readonly name: string; readonly seconds: number }[];
 }
-const NOTHING: Counts = { passed: 0, failed: 0, skipped: [], unstable: [], files: [] };
+const NOTHING: Counts = { passed: 0, failed: 0, skipped: [], repeatedSetUps: 0, files: [] };
 const SLOWEST_SHOWN = 10;
 
 /** The part of vitest's JSON results that is used here. */
@@ -69,8 +75,6 @@ interface VitestResults {
     readonly assertionResults: readonly {
       readonly status: string;
       readonly fullName: string;
-      /** If the test passed on a retry, these are the failures of the first attempt. */
-      readonly failureMessages: readonly string[];
     }[];
   }[];
 }
@@ -81,37 +85,37 @@ const STAGES: readonly Stage[] = [
   { name: 'biome', command: ['biome', 'ci', '--error-on-warnings', '.'], limitMin: 5, kind: 'computing' },
   { name: 'oxlint', command: ['oxlint', '--deny-warnings'], limitMin: 5, kind: 'computing' },
   { name: 'types', command: ['tsc', '--noEmit'], limitMin: 5, kind: 'computing' },
-  tests('unit', 12, 3),
-  tests('replay', 5),
-  tests('package', 5),
-  tests('sim', 12),
-  tests('mutants', 12),
-  tests('lives', 15),
-  { ...tests('wal-fuzz', 30, 1), onlyNamed: true },
-  withProcesses('e2e', 20, 4),
-  withProcesses('contract', 10, 4),
-  withProcesses('etcd', 10, 4),
-  withProcesses('compatibility', 15),
+  tests('unit', 25),
+  tests('mutants', 25),
+  tests('sim', 20),
+  tests('lives', 20),
+  tests('package', 10),
+  tests('replay', 10),
+  { ...tests('fuzz', 15), onlyNamed: true },
   onMesos(withProcesses('real-mesos', 10)),
-  onMesos(long('real-mesos-posix', 90, 4)),
-  { ...onMesos(long('real-mesos-linux', 90, 4)), obstacle: whyNoLinuxIsolation },
+  onMesos(long('real-mesos-posix', 240)),
+  { ...onMesos(long('real-mesos-linux', 240)), obstacle: whyNoLinuxIsolation },
   onMesos(long('recovery-real-mesos', 60)),
   onMesos(long('proxy-real-mesos', 60)),
-  onMesos(long('k8s-real-mesos', 45, 1)),
-  { ...long('docker', 60, 1), kind: 'exclusive' },
-  { ...long('manual', 60, 1), kind: 'exclusive' },
-  long('proxy', 60),
-  long('tls', 60),
-  long('k8s', 45, 1),
-  long('recovery', 90),
+  onMesos(long('k8s-real-mesos', 60)),
+  { ...long('docker', 60), kind: 'exclusive', hasScenarios: false },
+  long('recovery', 70),
+  long('mesos', 60),
   long('drills', 60),
-  long('mesos', 40),
-  long('operations', 40),
-  long('archive', 40),
-  { ...long('package-start', 30), kind: 'exclusive' },
-  long('monitoring', 30, 1),
+  long('tls', 60),
+  long('k8s', 45),
+  long('operations', 45),
+  long('proxy', 45),
+  withProcesses('e2e', 25),
+  { ...long('manual', 30), kind: 'exclusive' },
+  long('archive', 30),
+  long('monitoring', 30),
+  withProcesses('compatibility', 20),
+  { ...long('package-start', 20), kind: 'exclusive' },
+  withProcesses('etcd', 20),
   long('crash', 15),
-  long('page', 30, 1),
+  { ...withProcesses('contract', 15), hasScenarios: false },
+  long('page', 15),
 ];
 
 /** Functions that kill a running stage with all its processes. */
@@ -129,6 +133,7 @@ async function main(): Promise<number> {
     options: {
       all: { type: 'boolean', default: false },
       changed: { type: 'boolean', default: false },
+      matrix: { type: 'boolean', default: false },
       require: { type: 'boolean', default: false },
     },
     allowPositionals: true,
@@ -146,14 +151,7 @@ async function main(): Promise<number> {
         positionals.length === 0 ? values.all || stage.onlyNamed !== true : positionals.includes(stage.name),
       );
   await mkdir(resultsDirectory, { recursive: true });
-  const pending = new Set(chosen);
-  // Tests with real processes run the built program.
-  const results = await runPending(pending, ({ name }) => name === 'build');
-  const lanes = await Promise.all([
-    runPending(pending, ({ kind }) => kind !== 'exclusive'),
-    runPending(pending, ({ kind }) => kind !== 'computing'),
-  ]);
-  results.push(...lanes.flat());
+  const results = await runStages(values.matrix ? await forEveryEtcd(chosen) : chosen);
   const total = results.map(({ counts }) => counts).reduce(add, NOTHING);
   report(results, total, values.require);
   return total.failed === 0 && !(values.require && total.skipped.length > 0) ? 0 : 1;
@@ -165,17 +163,33 @@ interface Result {
   readonly seconds: number;
 }
 
-/** Takes the stages that it accepts out of `pending`, and runs them one after another. */
-async function runPending(pending: Set<Stage>, accepts: (stage: Stage) => boolean): Promise<Result[]> {
+async function runStages(stages: readonly Stage[]): Promise<readonly Result[]> {
+  const pending = new Set(stages);
   const results: Result[] = [];
-  for (const stage of pending) {
-    if (!accepts(stage)) continue;
-    pending.delete(stage);
-    const startedMs = performance.now();
-    process.stdout.write(`${stage.name} starts\n`);
-    const counts = await runStage(stage);
-    results.push({ stage, counts, seconds: (performance.now() - startedMs) / 1000 });
-  }
+  const withTests = stages.filter(({ hasTests, obstacle }) => hasTests && (obstacle?.() ?? null) === null);
+  // A cluster at rest takes half a processor, so a third one would slow the other two down by more than it adds.
+  const workers = withTests.length === 1 ? 2 : 1;
+  const runEach = async (accepts: (stage: Stage) => boolean): Promise<void> => {
+    for (const stage of pending) {
+      if (!accepts(stage)) continue;
+      pending.delete(stage);
+      const startedMs = performance.now();
+      process.stdout.write(`${stage.name} starts\n`);
+      const counts = await runStage(stage, workers);
+      results.push({ stage, counts, seconds: (performance.now() - startedMs) / 1000 });
+    }
+  };
+  const thenCompute = async (accepts: (stage: Stage) => boolean): Promise<void> => {
+    await runEach(accepts);
+    await runEach(({ kind }) => kind === 'computing');
+  };
+  // Tests with real processes run the built program.
+  await runEach(({ name }) => name === 'build');
+  await Promise.all([
+    runEach(({ kind }) => kind === 'computing'),
+    thenCompute(({ kind }) => kind !== 'computing'),
+    thenCompute(({ kind }) => kind === 'waiting'),
+  ]);
   return results;
 }
 
@@ -187,32 +201,40 @@ function stagesOfChanges(): readonly Stage[] {
   ];
 }
 
-/** @param workers the number of test files to run in parallel. Use more than two if the tests mostly wait. */
-function tests(project: string, limitMin: number, workers = 2): Stage {
-  const resultsFile = path.join(resultsDirectory, `${project}.json`);
-  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${resultsFile}`];
+function tests(project: string, limitMin: number): Stage {
+  const reporters = ['--reporter=default', '--reporter=json'];
   return {
     name: project,
-    command: [
-      ...['vitest', 'run', '--project', project, '--passWithNoTests', `--maxWorkers=${workers}`],
-      ...reporters,
-    ],
+    command: ['vitest', 'run', '--project', project, '--passWithNoTests', ...reporters],
     limitMin,
-    resultsFile,
+    hasTests: true,
     kind: 'computing',
   };
 }
 
-/** Creates a stage for tests with real processes. CI retries them once, because the machine may be busy. */
-function withProcesses(project: string, limitMin: number, workers?: number): Stage {
-  const stage = tests(project, limitMin, workers);
-  const retry = process.env['CI'] === 'true' ? ['--retry=1'] : [];
-  return { ...stage, command: [...stage.command, ...retry], kind: 'waiting' };
+/** Creates a stage for tests with real processes. */
+function withProcesses(project: string, limitMin: number): Stage {
+  return { ...tests(project, limitMin), kind: 'waiting', hasScenarios: true };
+}
+
+/** Returns one stage for each installed etcd version, in place of each stage that has scenarios. */
+async function forEveryEtcd(stages: readonly Stage[]): Promise<readonly Stage[]> {
+  const { acceptedEtcds } = await import('../test/real-etcd/binaries.ts');
+  const versions = acceptedEtcds().map(({ version }) => `3.${version.minor}`);
+  return stages.flatMap((stage) =>
+    stage.hasScenarios === true
+      ? versions.map((etcd) => ({
+          ...stage,
+          name: `${stage.name}-${etcd}`,
+          environment: { TEST_ETCD: etcd },
+        }))
+      : [stage],
+  );
 }
 
 /** Creates a long suite. It reports each test and its error at once, so that a stage that is stopped has told them. */
-function long(project: string, limitMin: number, workers?: number): Stage {
-  const stage = withProcesses(project, limitMin, workers);
+function long(project: string, limitMin: number): Stage {
+  const stage = withProcesses(project, limitMin);
   const command = stage.command.map((word) => (word === '--reporter=default' ? '--reporter=verbose' : word));
   return { ...stage, command, onlyNamed: true };
 }
@@ -230,27 +252,41 @@ function whyNoLinuxIsolation(): string | null {
   return whyNoMesos() ?? (isPossible ? null : 'linux isolation needs root and control groups of version 1');
 }
 
-async function runStage(stage: Stage): Promise<Counts> {
+/** @param workers how many test files run at once */
+async function runStage(stage: Stage, workers: number): Promise<Counts> {
   const obstacle = stage.obstacle?.() ?? null;
   if (obstacle !== null) return { ...NOTHING, skipped: [`${stage.name}: ${obstacle}`] };
-  if (stage.resultsFile === undefined) return { ...NOTHING, failed: (await run(stage)) ? 0 : 1 };
-  await rm(stage.resultsFile, { force: true });
-  const succeeded = await run(stage);
-  const counts = await readCounts(stage.resultsFile);
+  if (stage.hasTests !== true) return { ...NOTHING, failed: (await run(stage)) ? 0 : 1 };
+  const resultsFile = path.join(resultsDirectory, `${stage.name}.json`);
+  await rm(resultsFile, { force: true });
+  const succeeded = await run({
+    ...stage,
+    command: [...stage.command, `--maxWorkers=${workers}`, `--outputFile.json=${resultsFile}`],
+  });
+  const counts = await readCounts(resultsFile);
+  const repeatedSetUps = (await readFile(logFileOf(stage), 'utf8')).split(`\n${SET_UP_REPEATED}`).length - 1;
   // Count one failure if vitest failed even though no individual test did.
-  return { ...counts, failed: Math.max(counts.failed, succeeded ? 0 : 1) };
+  return { ...counts, repeatedSetUps, failed: Math.max(counts.failed, succeeded ? 0 : 1) };
+}
+
+function logFileOf({ name }: Stage): string {
+  return path.join(resultsDirectory, `${name}.log`);
 }
 
 /** Runs the stage and returns whether it exited with code 0 within its time limit. */
 async function run(stage: Stage): Promise<boolean> {
   const [program = '', ...args] = stage.command;
-  const logFile = path.join(resultsDirectory, `${stage.name}.log`);
+  const logFile = logFileOf(stage);
   const log = await open(logFile, 'w');
   let remark = '';
   const child = spawn(program, args, {
     cwd: root,
     stdio: ['ignore', log.fd, log.fd],
-    env: { ...process.env, PATH: `${path.join(root, 'node_modules/.bin')}:${process.env['PATH'] ?? ''}` },
+    env: {
+      ...process.env,
+      ...stage.environment,
+      PATH: `${path.join(root, 'node_modules/.bin')}:${process.env['PATH'] ?? ''}`,
+    },
     // Use a separate process group, so that a timeout can kill all of the stage's processes.
     detached: true,
   });
@@ -293,9 +329,7 @@ async function readCounts(resultsFile: string): Promise<Counts> {
     passed: results.numPassedTests,
     failed: results.numFailedTests + filesWithErrors.length,
     skipped: namesOf(all.filter(({ status }) => status !== 'passed' && status !== 'failed')),
-    unstable: namesOf(
-      all.filter(({ status, failureMessages }) => status === 'passed' && failureMessages.length > 0),
-    ),
+    repeatedSetUps: 0,
     files: results.testResults.map(({ name, startTime, endTime }) => ({
       name: path.relative(root, name),
       seconds: (endTime - startTime) / 1000,
@@ -308,13 +342,13 @@ function add(left: Counts, right: Counts): Counts {
     passed: left.passed + right.passed,
     failed: left.failed + right.failed,
     skipped: [...left.skipped, ...right.skipped],
-    unstable: [...left.unstable, ...right.unstable],
+    repeatedSetUps: left.repeatedSetUps + right.repeatedSetUps,
     files: [...left.files, ...right.files],
   };
 }
 
 function describe(stage: Stage, counts: Counts): string {
-  if (stage.resultsFile === undefined) return counts.failed === 0 ? 'ok' : 'FAILED';
+  if (stage.hasTests !== true) return counts.failed === 0 ? 'ok' : 'FAILED';
   const parts = [`${counts.passed} passed`];
   if (counts.failed > 0) parts.push(`${counts.failed} FAILED`);
   if (counts.skipped.length > 0) parts.push(`${counts.skipped.length} skipped`);
@@ -333,6 +367,6 @@ function report(results: readonly Result[], total: Counts, isSkipFailure: boolea
     process.stdout.write(`${seconds.toFixed(1).padStart(7)} s   ${name}\n`);
   process.stdout.write(`\n${lines.join('\n')}\n\n`);
   for (const name of total.skipped) process.stdout.write(`skipped: ${name}\n`);
-  for (const name of total.unstable) process.stdout.write(`unstable, passed when repeated: ${name}\n`);
-  process.stdout.write(`${total.passed} passed, ${failed} failed, ${skipped} skipped\n`);
+  const repeats = total.repeatedSetUps === 0 ? '' : `, ${total.repeatedSetUps} set-ups repeated`;
+  process.stdout.write(`${total.passed} passed, ${failed} failed, ${skipped} skipped${repeats}\n`);
 }
