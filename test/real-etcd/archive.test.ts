@@ -13,6 +13,7 @@ import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { createArchiveTarget } from '../archive/archiving.ts';
 import { contentOf, never, sampleQueue, shown } from '../backup/sample-log.ts';
+import { SEED } from '../fuzz.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
 import { createChance } from '../sim/prng.ts';
