@@ -13,7 +13,8 @@ const WRITERS = 64;
 
 test('a member that has installed a snapshot accepts writes, although nobody else writes', async (context) => {
   const etcd = releaseFrom(context, 5);
-  const trial = await startRecoveryTrial(context);
+  // In a closed cluster, the leader's supervisor adds an entry every two seconds.
+  const trial = await startRecoveryTrial(context, { isOpen: true });
   trial.start(`--etcd-binary=${etcd.path}`, '--snapshot-count=100');
   await trial.settled('three members');
   const [leader, follower] = await trial.members();
