@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createEtcdClient } from '../../src/etcd/client.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
-import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
+import { createConnector } from '../../src/runtime/http/connector.ts';
 import { endpointAt } from '../member-access.ts';
 import { skipWithout } from '../needs.ts';
 import { clock, until } from '../wait.ts';
@@ -39,23 +39,21 @@ async function restartWith(trial: OperationsTrial, ...args: readonly string[]): 
 
 /** Returns the cluster version and the downgrade target that each member reports. */
 async function clusterVersionsOf(trial: OperationsTrial): Promise<readonly string[]> {
-  const transport = createHttpTransport();
-  try {
-    return await Promise.all(
-      trial.record().seats.map(async (seat) => {
-        const client = createEtcdClient(endpointAt(clientUrlOf(seat)), clock, transport);
-        try {
-          const signal = AbortSignal.timeout(5_000);
-          const { downgradeTo } = await client.status(signal);
-          return `${await client.clusterVersion(signal)}, ${downgradeTo === null ? 'stays' : `to ${downgradeTo}`}`;
-        } finally {
-          client.close();
-        }
-      }),
-    );
-  } finally {
-    await transport.close();
-  }
+  return await Promise.all(
+    trial.record().seats.map(async (seat) => {
+      const endpoint = endpointAt(clientUrlOf(seat));
+      const connector = createConnector({ identity: () => endpoint.identity?.() ?? null });
+      const client = createEtcdClient(endpoint, clock, connector.http);
+      try {
+        const signal = AbortSignal.timeout(5_000);
+        const { downgradeTo } = await client.status(signal);
+        return `${await client.clusterVersion(signal)}, ${downgradeTo === null ? 'stays' : `to ${downgradeTo}`}`;
+      } finally {
+        client.close();
+        await connector.close();
+      }
+    }),
+  );
 }
 
 test('etcd is downgraded member by member without losing a write, while schedulers are killed', async (context) => {

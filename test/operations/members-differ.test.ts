@@ -5,6 +5,7 @@ import { endpointAt } from '../member-access.ts';
 import { skipWithout } from '../needs.ts';
 import { ask } from '../tls/requests.ts';
 import { until } from '../wait.ts';
+import { releaseOf } from './releases.ts';
 import { type OperationsTrial, seatOf, startTrial } from './trial.ts';
 
 /* A single transaction can make the members' data diverge without etcd noticing (etcd-io/etcd#18667). */
@@ -28,8 +29,10 @@ async function call(seat: Seat, path: string, body: unknown): Promise<string> {
   return (await ask(seat.ports.client, identity, `/v3/kv/${path}`, body)).text;
 }
 
-test('a member whose data differs from the others is reported until it is replaced', async () => {
-  const trial = await startTrial('members-differ', { agents: 4 });
+test('a member whose data differs from the others is reported until it is replaced', async (context) => {
+  // etcd 3.7 no longer has the defect.
+  const schedulerArgs = ['--etcd-binary', releaseOf(context, 4).path];
+  const trial = await startTrial('members-differ', { agents: 4, schedulerArgs });
   openTrial = trial;
   const member = seatOf(trial.initial, 'etcd-0');
   const put = { key: base64('a'), value: base64('1') };

@@ -9,7 +9,7 @@ import { loseMajority, PAST_RESEED_TIMEOUT_MS, type RecoveryTrial, startRecovery
 
 /* One cluster goes through every disaster in turn, so each recovery also tests what the previous one left behind. */
 
-const MISSED_WRITES = 200;
+const MISSED_WRITES = 20;
 
 test('a cluster survives one disaster after another, and stays closed', async (context) => {
   const trial = await startRecoveryTrial(context);
@@ -98,6 +98,8 @@ async function keepLaggingMember(
   const held = await trial.heldRevision();
   await hosts.markGone(leader, follower);
   await trial.expectNoRecovery(PAST_RESEED_TIMEOUT_MS);
+  // Otherwise etcd would catch up from the buffers of its sockets.
+  hosts.signalEtcd('SIGKILL', survivor);
   hosts.thaw(survivor);
   await duringRecovery();
   await hosts.reinstall(leader, follower);

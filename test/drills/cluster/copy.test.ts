@@ -192,7 +192,7 @@ test('a disk that is too small is refused, and one that fills up ends the drill'
   expect(leftoversIn(smallPath)).toEqual([]);
 
   const command = cluster.drill([SLOW, '--size=3', `--work-dir=${largerPath}`]);
-  await command.says(/breaks/);
+  await command.says(/sent SIGSTOP/);
   execFileSync('fallocate', ['--length=350M', join(largerPath, 'filler')]);
   const [report] = await command.reports(1);
   expect(report).toMatchObject({

@@ -1,4 +1,6 @@
 import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
@@ -19,7 +21,9 @@ async function newSpaceBytesOf(first: string): Promise<number> {
 }
 
 test('the heap space for new objects does not grow', async () => {
-  const small = await newSpaceBytesOf(`(await import(${JSON.stringify(MODULE)})).keepNewSpaceSmall();`);
+  // Stripping the types in that process would let the space grow before the call.
+  const source = stripTypeScriptTypes(readFileSync(MODULE, 'utf8'));
+  const small = await newSpaceBytesOf(`${source}\nkeepNewSpaceSmall();`);
   const grown = await newSpaceBytesOf('');
   expect(small).toBeLessThanOrEqual(4 * 2 ** 20);
   expect(grown).toBeGreaterThan(2 * small);
