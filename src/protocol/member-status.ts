@@ -192,6 +192,8 @@ export const memberStatusSchema = z.object({
     .optional(),
   /** Absent if the supervisor is too old for TLS. */
   tls: tlsStatusSchema.optional(),
+  /** The time on the member's host. The client takes it from the response's date, which every release sends. */
+  wallMs: z.number().optional(),
 });
 export type MemberStatus = z.infer<typeof memberStatusSchema>;
 export type SupervisorPhase = MemberStatus['phase'];

@@ -248,11 +248,11 @@ const REQUEST_MS_MAX = 2 * 60_000;
 export async function retain(
   archive: Archive,
   policy: RetentionPolicy,
-  options: { readonly clock: Clock; readonly signal: AbortSignal },
+  options: { readonly clock: Clock; readonly confirmedMs?: number; readonly signal: AbortSignal },
 ): Promise<number> {
-  const { clock, signal } = options;
+  const { clock, confirmedMs = Number.POSITIVE_INFINITY, signal } = options;
   const bounded = { ...archive, store: boundedStore(archive.store, clock, REQUEST_MS_MAX) };
-  const plan = await planRemovals(bounded, policy, clock.wallMs(), signal);
+  const plan = await planRemovals(bounded, policy, Math.min(clock.wallMs(), confirmedMs), signal);
   const removed = await removePlanned(bounded, plan, { signal });
   if (plan.damagedEpochs.length === 0) return removed;
   throw new ArchiveError('corrupt', plan.damagedEpochs.map(describeDamagedEpoch).join('; '));

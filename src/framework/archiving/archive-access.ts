@@ -25,8 +25,8 @@ export interface ArchiveAccess {
   readonly limits: Partial<ArchiverLimits>;
   /** The full backup schedule. If `null`, full backups are taken only when needed or requested. */
   readonly fullSchedule: Schedule | null;
-  /** Removes old backups. If `null`, all backups are kept. */
-  readonly retain: ((archive: Archive, signal: AbortSignal) => Promise<void>) | null;
+  /** Removes the backups that are old at `confirmedMs`. If `null`, all backups are kept. */
+  readonly retain: ((archive: Archive, confirmedMs: number, signal: AbortSignal) => Promise<void>) | null;
   /** Verifies a new full backup. */
   readonly testRestore: ArchiverOptions['testRestore'];
   /** Test-restores the archive and checks the data against the recorded hashes. `null` disables verification. */

@@ -6,7 +6,7 @@ import type { Observation } from '../../reconcile/observation.ts';
 /** The results of a scheduler pass that are relevant to archiving. */
 export interface ArchivePass {
   readonly record: ClusterRecord;
-  readonly seen: Pick<Observation, 'archive'>;
+  readonly seen: Pick<Observation, 'archive' | 'wallMs' | 'members'>;
   readonly decision: Pick<Decision, 'members' | 'fullWanted'>;
 }
 

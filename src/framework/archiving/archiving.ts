@@ -11,6 +11,7 @@ import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import { highestUint64 } from '../../protocol/identifiers.ts';
 import { securestClientUrlOf } from '../../protocol/launch.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { timesOf } from '../../reconcile/clocks.ts';
 import { hidesStatus } from '../../reconcile/members/etcd-authentication.ts';
 import type { ObservedArchive } from '../../reconcile/observation.ts';
 import { votersToRead } from '../members/voters-to-read.ts';
@@ -279,6 +280,8 @@ class ClusterArchiving implements ConfiguredArchiving {
       {
         ...this.#options,
         writer: this.#writer,
+        confirmedMs: async (within) =>
+          await claims.firstPass(({ seen }) => timesOf(seen).confirmedMs, within),
         members: this.#sources,
         onFirstFull: fulls.add,
         headStart: this.#headStart,

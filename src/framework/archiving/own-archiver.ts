@@ -63,6 +63,8 @@ export function startOwnArchiver(
   options: WatchOptions & {
     readonly ids: Ids;
     readonly writer: string;
+    /** Waits for a time that a second clock confirms. */
+    readonly confirmedMs: (signal: AbortSignal) => Promise<number>;
     readonly onFirstFull: (full: Full) => void;
     readonly headStart: HeadStart | undefined;
   },
@@ -84,7 +86,10 @@ export function startOwnArchiver(
       logger: log,
       spool: access.openSpool,
       fullSchedule: access.fullSchedule,
-      retain: retain === null ? null : async (within) => await retain(archive, within),
+      retain:
+        retain === null
+          ? null
+          : async (within) => await retain(archive, await options.confirmedMs(within), within),
       testRestore: access.testRestore,
       verification:
         verification === null

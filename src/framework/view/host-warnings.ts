@@ -1,6 +1,8 @@
+import { formatAge } from '../../base/duration.ts';
 import { isLoopback } from '../../base/http-address.ts';
 import type { PublishedMember, ViewWarning } from '../../protocol/api/view.ts';
 import { ETCD_OWN_FILES, OPEN_FILES_ADVICE } from '../../protocol/open-files.ts';
+import { clockOffsetsOf } from '../../reconcile/clocks.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
 /* Warnings about how the members' hosts are set up. */
@@ -54,4 +56,32 @@ export function openFilesWarningsOf({ record, observation }: SchedulerSnapshot):
       `${limit} open files. ${OPEN_FILES_ADVICE}`;
     return [{ code: 'few-open-files', message, slot }];
   });
+}
+
+/** Names the members' hosts whose clock differs, or the scheduler's host if they all do. */
+export function clockWarningsOf({
+  record,
+  observation,
+}: Pick<SchedulerSnapshot, 'record' | 'observation'>): readonly ViewWarning[] {
+  if (record === null || observation === null) return [];
+  const offsets = clockOffsetsOf(observation);
+  const members = record.seats.flatMap(({ id, slot, hostname }) => {
+    const offsetMs = offsets.get(id);
+    const isCurrent = offsetMs !== undefined && observation.members.get(id)?.failingMs === 0;
+    return isCurrent ? [{ slot, hostname, offsetMs }] : [];
+  });
+  const differing = members.filter(({ offsetMs }) => offsetMs !== 0);
+  const relation = (aheadMs: number): string =>
+    `${formatAge(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead of' : 'behind'}`;
+  const [first] = differing;
+  if (first !== undefined && differing.length === members.length) {
+    const hosts = members.map(({ hostname }) => hostname).join(', ');
+    const message = `the clock of the scheduler’s host is ${relation(-first.offsetMs)} that of ${hosts}`;
+    return [{ code: 'clock-differs', message }];
+  }
+  return differing.map(({ slot, hostname, offsetMs }) => ({
+    code: 'clock-differs',
+    message: `the clock of ${hostname} is ${relation(offsetMs)} that of the scheduler’s host`,
+    slot,
+  }));
 }

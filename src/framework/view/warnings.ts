@@ -8,7 +8,12 @@ import { QUOTA_WARNING_RATIO } from '../../reconcile/space/space.ts';
 import { describeDifference } from '../members/data-comparison.ts';
 import { archiveWarningsOf } from './archive-warnings.ts';
 import { formatWarningsOf } from './format-warnings.ts';
-import { type ControlUrls, loopbackWarningsOf, openFilesWarningsOf } from './host-warnings.ts';
+import {
+  type ControlUrls,
+  clockWarningsOf,
+  loopbackWarningsOf,
+  openFilesWarningsOf,
+} from './host-warnings.ts';
 import { recoveryWarningsOf } from './published-recovery.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 import { tlsWarningsOf } from './tls-warnings.ts';
@@ -26,6 +31,7 @@ export function warningsOf(
     ...(record === null ? [] : [...concentrationsOf(record), ...unusedImagesOf(record)]),
     ...loopbackWarningsOf(members, urls),
     ...openFilesWarningsOf(snapshot),
+    ...clockWarningsOf(snapshot),
     ...quotaWarningsOf(members, snapshot.uncompactedMs),
     ...defectiveMembersOf(members),
     ...formatWarningsOf(members, snapshot.archive),

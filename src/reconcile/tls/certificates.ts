@@ -5,6 +5,7 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import type { SeatTls, TlsRecord } from '../../protocol/record/tls-record.ts';
 import { revokedSerials } from '../../protocol/tls/issued.ts';
 import { type Grant, type MemberTls, servesTls } from '../../protocol/tls/member-tls.ts';
+import { type Times, timesOf } from '../clocks.ts';
 import type { Action } from '../decision.ts';
 import {
   BUSY_WAKE_MS,
@@ -35,7 +36,7 @@ function supervisedSeats({ record }: Pass): DraftSeat[] {
 
 /** Pins the members' keys, and decides on first and renewed certificates. */
 export function grantCertificates(pass: Pass, { signer }: TlsRecord): void {
-  const { wallMs } = pass.seen;
+  const times = timesOf(pass.seen);
   const lifetimeMs = pass.spec.tls?.lifetimeMs ?? YEAR_MS;
   for (const seat of supervisedSeats(pass)) {
     const { tls } = seat;
@@ -43,9 +44,14 @@ export function grantCertificates(pass: Pass, { signer }: TlsRecord): void {
     if (tls === undefined || publicKey === null) continue;
     if (!servesTls(seat) || tls.grant?.publicKey !== publicKey) tls.grant = null;
     if (signer === null || !canSign(pass, signer.id) || !tls.trusted.includes(signer.id)) continue;
-    if (tls.grant?.authority !== signer.id || dueInMs(tls.grant, wallMs, lifetimeMs) <= 0)
-      tls.grant = { authority: signer.id, publicKey, issuedAtMs: wallMs, notAfterMs: wallMs + lifetimeMs };
-    wakeWithin(pass, Math.ceil(dueInMs(tls.grant, wallMs, lifetimeMs)));
+    if (tls.grant?.authority !== signer.id || dueInMs(tls.grant, times, lifetimeMs) <= 0)
+      tls.grant = {
+        authority: signer.id,
+        publicKey,
+        issuedAtMs: times.earliestMs,
+        notAfterMs: times.latestMs + lifetimeMs,
+      };
+    wakeWithin(pass, Math.ceil(dueInMs(tls.grant, times, lifetimeMs)));
   }
 }
 
@@ -71,9 +77,14 @@ function pinKey(pass: Pass, seat: DraftSeat, tls: Draft<SeatTls>): string | null
   return shown;
 }
 
-function dueInMs({ issuedAtMs, notAfterMs }: Grant, nowMs: number, lifetimeMs: number): number {
-  if (nowMs < issuedAtMs - CLOCK_SLACK_MS) return 0;
-  return issuedAtMs + Math.min(lifetimeMs, notAfterMs - issuedAtMs) / 3 - nowMs;
+function dueInMs(
+  { issuedAtMs, notAfterMs }: Grant,
+  { earliestMs, latestMs }: Times,
+  lifetimeMs: number,
+): number {
+  if (earliestMs < issuedAtMs - CLOCK_SLACK_MS) return 0;
+  const thirdMs = Math.min(lifetimeMs, notAfterMs - issuedAtMs) / 3;
+  return Math.min(issuedAtMs + thirdMs - earliestMs, notAfterMs - 2 * thirdMs - latestMs);
 }
 
 /** Returns the state that the seat's volume should hold, or `null` if it cannot be put together yet. */

@@ -8,6 +8,7 @@ import {
   type TlsSetup,
   type TlsStage,
 } from '../../protocol/tls/member-tls.ts';
+import { timesOf } from '../clocks.ts';
 import type { MemberList } from '../decision.ts';
 import { type Facts, freshStatus } from '../pass.ts';
 
@@ -111,5 +112,6 @@ export function storedOn(facts: Facts, seat: Seat): MemberTls | null {
 }
 
 export function hasExpired(facts: Facts, seat: Seat): boolean {
-  return (storedOn(facts, seat)?.grant?.notAfterMs ?? Number.POSITIVE_INFINITY) <= facts.seen.wallMs;
+  const grant = storedOn(facts, seat)?.grant;
+  return grant != null && grant.notAfterMs <= timesOf(facts.seen).commonMs;
 }

@@ -79,9 +79,9 @@ export async function archiveAccessOf(
       logBytesPerFull: logBytesPerFullOf(options),
     },
     fullSchedule: scheduleOf(options.archiveFullSchedule),
-    retain: async (archive, signal) => {
+    retain: async (archive, confirmedMs, signal) => {
       const policy = { keepFulls: options.archiveKeepFulls, keepMs: options.archiveKeepMs };
-      await retain(archive, policy, { clock: ageClock, signal });
+      await retain(archive, policy, { clock: ageClock, confirmedMs, signal });
     },
     verification: {
       schedule: scheduleOf(options.archiveVerifySchedule),

@@ -28,7 +28,9 @@ export function createMembersHttp(http: HttpTransport, protocolVersion = PROTOCO
       const proxyQuery = wait?.proxy === undefined ? '' : `&proxy=${wait.proxy}`;
       const query = `protocol=${protocolVersion}${waitQuery}${proxyQuery}`;
       const request = { method: 'GET', url: `${url}/v1/status?${query}`, headers: {}, signal } as const;
-      return await send(http, request, memberStatusSchema);
+      const { value, date } = await send(http, request, memberStatusSchema);
+      const wallMs = Date.parse(date ?? '');
+      return Number.isNaN(wallMs) ? value : { ...value, wallMs };
     },
     async order(url, order, signal) {
       const request = {
@@ -38,7 +40,7 @@ export function createMembersHttp(http: HttpTransport, protocolVersion = PROTOCO
         body: JSON.stringify(order),
         signal,
       } as const;
-      return await send(http, request, receiptSchema);
+      return (await send(http, request, receiptSchema)).value;
     },
     async *dataFile(url, { sha256, ticket }, signal) {
       const headers = { [TICKET_HEADER]: ticket };
@@ -59,12 +61,18 @@ export function createMembersHttp(http: HttpTransport, protocolVersion = PROTOCO
   };
 }
 
-async function send<T>(http: HttpTransport, request: HttpRequest, schema: z.ZodType<T>): Promise<T> {
+async function send<T>(
+  http: HttpTransport,
+  request: HttpRequest,
+  schema: z.ZodType<T>,
+): Promise<{ readonly value: T; readonly date: string | undefined }> {
   let status: number;
+  let date: string | undefined;
   let body: BodyText;
   try {
     const response = await http.request(request);
     status = response.status;
+    date = response.headers['date'];
     body = await readBody(response.body, BODY_BYTES_MAX);
   } catch (error) {
     throw membersErrorOf(request, error);
@@ -74,7 +82,7 @@ async function send<T>(http: HttpTransport, request: HttpRequest, schema: z.ZodT
   if (!isComplete)
     throw new MembersError('malformed', `${request.url} responded with more than ${BODY_BYTES_MAX} bytes`);
   const parsed = schema.safeParse(jsonOf(text));
-  if (parsed.success) return parsed.data;
+  if (parsed.success) return { value: parsed.data, date };
   throw new MembersError('malformed', `${request.url}: ${z.prettifyError(parsed.error)}`);
 }
 

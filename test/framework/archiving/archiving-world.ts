@@ -93,7 +93,7 @@ export function world(store: MemoryArchiveStore = createMemoryArchiveStore()) {
         const next = archiving.claimed(kept.record);
         if (next !== kept.record) kept.stored.push({ record: next, objects: store.objects.size });
         kept.record = next;
-        const seen = { archive: archiving.observe() };
+        const seen = { archive: archiving.observe(), wallMs: clock.wallMs(), members: new Map() };
         const decision = { members: kept.members(), fullWanted: kept.fullWanted };
         archiving.passed({ record: next, seen, decision });
         await clock.sleep(PASS_MS, stop.signal);

@@ -92,6 +92,7 @@ describe('the supervisor’s HTTP API', () => {
       ...base,
       sequence: 2,
       problem: 'none',
+      wallMs: expect.closeTo(Date.now(), -5),
     });
   });
 
