@@ -11,11 +11,12 @@ import { join } from 'node:path';
 import * as z from 'zod';
 import { jsonOf } from '../base/body.ts';
 import { hasCode } from '../base/errors.ts';
-import type { Logger } from '../base/ports.ts';
+import type { Clock, Logger } from '../base/ports.ts';
 import { createWorkQueue } from '../base/work-queue.ts';
 import type { EtcdTlsFiles } from '../etcd/arguments.ts';
 import type { ClientIdentity } from '../etcd/port.ts';
 import { memberCertificatesSchema } from '../protocol/orders.ts';
+import { certificateProblem } from '../protocol/tls/certificate-check.ts';
 import { memberTlsSchema } from '../protocol/tls/member-tls.ts';
 import { keyPem, publicKeyText, selfSignedCertificate } from '../protocol/tls/self-signed.ts';
 import { DeliveryError, type MemberCredentials, type TlsDelivery } from './credentials.ts';
@@ -48,7 +49,11 @@ export interface FileCredentials extends MemberCredentials {
  * Keeps a member's credentials in the directory `tls` of its volume. Nothing is written before the first delivery.
  * @param root returns the path of the data volume
  */
-export function createFileCredentials(root: () => string, log: Logger): FileCredentials {
+export function createFileCredentials(
+  root: () => string,
+  log: Logger,
+  clock: Pick<Clock, 'wallMs'>,
+): FileCredentials {
   const inTurn = createWorkQueue();
   const directory = (): string => join(root(), DIRECTORY);
   let isLoaded = false;
@@ -78,6 +83,7 @@ export function createFileCredentials(root: () => string, log: Logger): FileCred
     store: async (delivery) =>
       await inTurn(async () => {
         const next = withDelivery(held, delivery, key());
+        if (held !== null && next !== null) assertNoWorse(held, next, clock.wallMs());
         if (next !== null) await io(directory(), () => writeFiles(directory(), next));
         hold(next);
       }),
@@ -122,6 +128,17 @@ function withDelivery(held: Held | null, delivery: TlsDelivery, key: KeyObject):
       throw new DeliveryError(`the ${use} certificate is not for this member’s key`);
   }
   return { key: keyPem(key), state, certificates, revocationList, ca };
+}
+
+/** A member never gives up certificates that work for ones that do not (rule H1). */
+function assertNoWorse(held: Held, next: Held, nowMs: number): void {
+  const problemOf = ({ key, certificates, ca }: Held): string | undefined =>
+    Object.values(certificates).flatMap((cert) => certificateProblem({ key, cert, ca }, nowMs) ?? [])[0];
+  const problem = problemOf(next);
+  if (problem !== undefined && problemOf(held) === undefined)
+    throw new DeliveryError(
+      `the member keeps its certificate, because the new one would not work: ${problem}`,
+    );
 }
 
 function certifies(chain: string, key: KeyObject): boolean {

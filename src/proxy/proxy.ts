@@ -3,6 +3,7 @@ import type { Clock, HttpTransport, Logger } from '../base/ports.ts';
 import { compareViews } from '../protocol/api/endpoint-view.ts';
 import { type ProxyMember, type ProxyStatus, SOURCE_NAMES } from '../protocol/api/proxy-status.ts';
 import type { CertificateKeeper } from './certificate/certificate-keeper.ts';
+import { type ProofPorts, proofByMembers } from './certificate/member-proof.ts';
 import { pollDns, pollMaster } from './discovery/fallback-sources.ts';
 import { pollScheduler } from './discovery/from-scheduler.ts';
 import { watchZooKeeper } from './discovery/from-zookeeper.ts';
@@ -32,6 +33,7 @@ export interface EtcdProxy {
 export interface ProxyOptions
   extends Pick<MemberTableOptions, 'saved' | 'localHosts' | 'zone'>,
     Pick<AskPorts, 'members' | 'openEtcd'>,
+    Pick<ProofPorts, 'greet'>,
     Pick<GatewayOptions, 'writeNow' | 'connectionsMax' | 'allowedOrigins'> {
   readonly clock: Clock;
   readonly log: Logger;
@@ -107,7 +109,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
       await Promise.all([
         ...[watchZooKeeper, pollScheduler, pollDns, pollMaster].map((loop) => loop(discovery, ended.signal)),
         awaitSources(),
-        keeper?.run(schedulersToAsk, ended.signal),
+        keeper?.run(schedulersToAsk, proofByMembers(options, table), ended.signal),
         forward(signal).finally(() => ended.abort()),
       ]);
     },

@@ -80,7 +80,7 @@ export async function runMember(options: {
   const hosts = listenHosts(launch.host, localAddresses());
   const connectionsMax = fitConnections(CONNECTIONS_MAX, openFilesMax, log);
   const volume = createFileVolume(volumePath, volumeOptions(launch, workDirectory));
-  const credentials = createFileCredentials(() => volume.roots().data, log);
+  const credentials = createFileCredentials(() => volume.roots().data, log, clock);
   const password = createPasswordHolder();
   const loadClients = createClientLoader(clock, credentials, createLogin(password.secret, clock));
   let jobs: JobWork | null = null;

@@ -14,10 +14,19 @@ const CLOSED: Trust = { framework: 'etcd', ca: first.ca, signer: first.id, allow
 /** @param trust what the scheduler says, or `null` while it is away */
 function start(context: TestContext, trust: Trust | null, saved: Held | null = null) {
   const clock = createVirtualClock();
-  const world = { trust, saved, token: 'one', isRevoked: false, issued: 0 };
+  const world = {
+    trust,
+    saved,
+    token: 'one',
+    isRevoked: false,
+    issued: 0,
+    areMembersWith: true,
+    problem: '',
+  };
   const keeper = new CertificateKeeper({
     ...{ clock, log: silentLogger, saved },
     save: (held) => Object.assign(world, { saved: held }),
+    problemOf: ({ ca }) => (ca === first.ca ? null : world.problem || null),
     readToken: async () => world.token,
     readTrust: async (url) => (url === 'real' ? world.trust : null) ?? Promise.reject(new Error('no proof')),
     certify: async () => {
@@ -29,7 +38,11 @@ function start(context: TestContext, trust: Trust | null, saved: Held | null = n
   });
   const ended = new AbortController();
   context.onTestFinished(() => ended.abort());
-  void keeper.run(() => ({ schedulers: ['spoofed', 'real'], framework: 'etcd' }), ended.signal);
+  void keeper.run(
+    () => ({ schedulers: ['spoofed', 'real'], framework: 'etcd' }),
+    async () => world.areMembersWith,
+    ended.signal,
+  );
   return {
     world,
     keeper,
@@ -95,6 +108,39 @@ test.for([
     expect(access()).toEqual(['tls', 'tls']);
   },
 );
+
+test.for([
+  ['names another CA', { ...CLOSED, ca: second.ca, signer: second.id }],
+  ['takes the cluster to be open', OPEN],
+] as const)(
+  'if the scheduler %s, the proxy keeps what it has until a member agrees',
+  async ([, trust], context) => {
+    const { world, keeper, pass } = start(context, CLOSED);
+    await pass();
+    const before = keeper.identity();
+    Object.assign(world, { trust, areMembersWith: false });
+    await pass();
+    expect([keeper.identity(), keeper.accessTo(true).kind, world.saved?.trust.ca]).toEqual([
+      before,
+      'tls',
+      first.ca,
+    ]);
+    world.areMembersWith = true;
+    await pass();
+    expect(world.saved?.trust.ca).toBe(trust.ca);
+  },
+);
+
+test('a certificate that fails on this host does not replace one that passes', async (context) => {
+  const { world, keeper, pass } = start(context, CLOSED);
+  await pass();
+  Object.assign(world, { trust: { ...CLOSED, ca: second.ca, signer: second.id }, problem: 'not valid yet' });
+  await pass();
+  expect(keeper.status()).toMatchObject({
+    tls: { certificate: { authority: first.id } },
+    warnings: [expect.stringContaining('not valid yet')],
+  });
+});
 
 test('a saved permission for plain connections counts only after the scheduler was asked', async (context) => {
   const { pass, access } = start(context, null, { trust: OPEN, own: null });

@@ -59,6 +59,7 @@ function world(savedView: EndpointView | null = null, changes: Partial<Sources> 
       connectionsMax: 1,
       writeNow: () => 0,
       keeper: null,
+      greet: () => Promise.resolve(),
       openEtcd: () => expect.unreachable(),
     },
     sources,

@@ -20,7 +20,7 @@ export interface FakeAuthority {
 export async function createFakeAuthority(): Promise<FakeAuthority> {
   const forget = async (): Promise<void> => undefined;
   const authorities = createAuthorities(
-    { read: async () => '', write: forget, keepOnly: forget, isExposed: false },
+    { read: async () => '', write: forget, keepOnly: forget, exposure: () => null },
     clock,
   );
   const { id, certificate } = await authorities.create(null);

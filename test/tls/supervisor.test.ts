@@ -23,6 +23,9 @@ const within = (): AbortSignal => AbortSignal.timeout(10_000);
 
 const chosen = scenarioEtcd();
 
+/** Long enough for the certificate to arrive before it expires. */
+const SHORT_MS = 5_000;
+
 describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as const))(
   'etcd %s',
   ([, binary]) => {
@@ -146,7 +149,10 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       await deliver('closed');
       await member.bootstrap();
       const before = await publicKey();
-      await deliver('closed', { lifetimeMs: EXPIRED_MS });
+      const expired = await member.order(await authority.order(before, 'closed', { lifetimeMs: EXPIRED_MS }));
+      expect(expired.message).toContain('keeps its certificate');
+      await deliver('closed', { lifetimeMs: SHORT_MS });
+      await clock.sleep(SHORT_MS + 1_000);
       await relaunch();
       expect(await publicKey()).toBe(before);
       await member.order(resume());

@@ -21,6 +21,7 @@ interface IssueFlags extends QueryFlags {
   readonly lifetime?: number;
   readonly allowRoot?: true;
   readonly overwrite?: true;
+  readonly user: boolean;
 }
 
 export function registerIssue(command: Command): void {
@@ -34,6 +35,7 @@ export function registerIssue(command: Command): void {
       parserOf(durationKind(1000, DURATION_MS_MAX)),
     )
     .option('--allow-root', 'Allow the name root, which has every right in etcd')
+    .option('--no-user', 'For a client of etcd’s JSON API, which must log in with a password')
     .option('--overwrite', 'Replace existing files')
     .option('--json', 'Print the paths and the certificate’s data as JSON')
     .addOption(schedulerOption())
@@ -54,7 +56,13 @@ async function issue(name: string, flags: IssueFlags): Promise<void> {
   await prepareClientFiles(files, (await client.read(TLS_PATHS.ca, caAnswerSchema)).ca, overwrites);
   const endpoints = endpointsOf(await client.view());
   const { key, publicKey } = createKeyPair();
-  const body = { name, publicKey, lifetimeMs: flags.lifetime, allowRoot: flags.allowRoot };
+  const body = {
+    name,
+    publicKey,
+    lifetimeMs: flags.lifetime,
+    allowRoot: flags.allowRoot,
+    ...(!flags.user && { user: false }),
+  };
   const answer = certificateAnswerSchema.parse(JSON.parse(await client.post(TLS_PATHS.issue, body)));
   await writeClientFiles(files, { ...answer, key }, overwrites);
   const { serial, authority, notAfterMs } = answer;

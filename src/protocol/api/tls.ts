@@ -24,6 +24,8 @@ export const certificateAnswerSchema = z.object({
   name: z.string(),
   /** The certificate and its chain, in PEM format. */
   certificate: z.string().min(1),
+  /** Only for a proxy: a second certificate with the same key and serial number, which names no etcd user. */
+  withoutUser: z.string().optional(),
   ca: z.string().min(1),
   /** The ID of the CA that has signed. */
   authority: z.string(),

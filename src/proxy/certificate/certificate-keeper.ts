@@ -6,11 +6,14 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type Trust, trustSchema } from '../../protocol/api/api-trust.ts';
 import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import type { Protocol } from '../gateway/member-socket.ts';
 import { ProxyError } from '../proxy-error.ts';
 
 const ownCertificateSchema = z.object({
   key: z.string(),
   certificate: z.string(),
+  /** For clients of the JSON API. An earlier release of the scheduler gives none. */
+  withoutUser: z.string().optional(),
   /** The etcd user. */
   name: z.string(),
   authority: z.string(),
@@ -35,6 +38,8 @@ export interface CertificatePorts {
     access: { readonly token: string; readonly ca: string },
     signal: AbortSignal,
   ) => Promise<OwnCertificate>;
+  /** Checks the key, the chain and the dates. */
+  readonly problemOf: (identity: Identity) => string | null;
   readonly saved: Held | null;
   readonly save: (held: Held) => void;
 }
@@ -48,11 +53,14 @@ export interface Identity {
 /** How the proxy may connect to a member. */
 export type Access =
   | { readonly kind: 'plain' }
-  | { readonly kind: 'tls'; readonly context: SecureContext }
+  | { readonly kind: 'tls'; readonly contextFor: (protocol: Protocol) => SecureContext }
   | { readonly kind: 'none'; readonly why: string };
 
 /** Where to ask, and whose answer to accept. If `framework` is `null`, the proxy stays with the first one. */
 type Wanted = () => { readonly schedulers: readonly string[]; readonly framework: string | null };
+
+/** Whether a member serves the holder of this identity, or with `null`, whether the members need none. */
+export type Accepts = (identity: Identity | null, signal: AbortSignal) => Promise<boolean>;
 
 const TICK_MS = 250;
 const ASK_EVERY_MS = 5_000;
@@ -64,12 +72,14 @@ const REFUSAL_MS = 30_000;
 
 /**
  * Holds the proxy's certificate, renews it, and decides whether a connection may be plain. It believes
- * only a scheduler that has proven that it knows the proxy's token.
+ * only a scheduler that has proven that it knows the proxy's token. Even that scheduler may be wrong, so the proxy keeps
+ * what works until a member has accepted something else (rule H1).
  */
 export class CertificateKeeper {
   readonly #ports: CertificatePorts;
   #held: Held | null = null;
-  #secure: { readonly identity: Identity; readonly context: SecureContext } | null = null;
+  #secure: { readonly identity: Identity; readonly access: Access } | null = null;
+  #accepts: Accepts = () => Promise.resolve(false);
   /** Until a scheduler has been asked, a saved permission for plain connections may be out of date. */
   #hasAsked = false;
   /** The token that this process got its certificate with. Another token may stand for another etcd user. */
@@ -94,7 +104,7 @@ export class CertificateKeeper {
     const isValid = own !== null && this.#ports.clock.wallMs() < own.notAfterMs;
     const allowsPlain = this.#hasAsked && this.#held?.trust.allowsPlain === true;
     if (isValid && this.#secure !== null && (servesTls || this.#held?.trust.allowsPlain === false))
-      return { kind: 'tls', context: this.#secure.context };
+      return this.#secure.access;
     if (allowsPlain) return { kind: 'plain' };
     const why = own === null || isValid ? 'has no certificate yet' : 'has an expired certificate';
     return { kind: 'none', why: `the proxy ${why}` };
@@ -128,7 +138,8 @@ export class CertificateKeeper {
   }
 
   /** Keeps the certificate current until `signal` aborts. */
-  async run(wanted: Wanted, signal: AbortSignal): Promise<void> {
+  async run(wanted: Wanted, accepts: Accepts, signal: AbortSignal): Promise<void> {
+    this.#accepts = accepts;
     let askedAtMs = Number.NEGATIVE_INFINITY;
     let failures = 0;
     while (!signal.aborted) {
@@ -180,17 +191,43 @@ export class CertificateKeeper {
     const { ca, allowsPlain } = trust;
     // The scheduler knows no members yet, as while it rebuilds a lost record. What it said before still holds.
     if (allowsPlain === null) return;
-    const before = ca === null && allowsPlain ? null : this.#held;
-    // A scheduler that has lost the CA's key names no CA. The members still use the one that the proxy has.
-    this.#keep({ trust: { ...trust, ca: ca ?? before?.trust.ca ?? null }, own: before?.own ?? null });
-    if (ca === null && !allowsPlain)
-      throw new ProxyError('not-found', `${url} has no usable CA; see etcd-mesos tls status`);
-    if (ca === null || (token === this.#certifiedWith && !this.#isDue())) return;
-    const own = await timed((within) => this.#ports.certify(url, { token, ca }, within));
-    this.#keep({ trust, own });
+    const old = this.#held?.own ?? null;
+    this.#keep({ trust: { ...trust, ca: this.identity()?.ca ?? ca }, own: old });
+    if (ca === null) {
+      if (!allowsPlain)
+        throw new ProxyError('not-found', `${url} has no usable CA; see etcd-mesos tls status`);
+      if (old !== null && (await this.#accepts(null, signal))) this.#keep({ trust, own: null });
+      return;
+    }
+    let problem = await this.#offer({ trust, own: old }, signal);
+    const own =
+      token === this.#certifiedWith && !this.#isDue()
+        ? null
+        : await timed((within) => this.#ports.certify(url, { token, ca }, within));
+    if (own !== null) problem = await this.#offer({ trust, own }, signal);
+    if (problem !== null)
+      throw new ProxyError(
+        'no-certificate',
+        `the proxy keeps its certificate and CA, and not those of ${url}: ${problem}`,
+      );
+    if (own === null) return;
     this.#certifiedWith = token;
     const until = new Date(own.notAfterMs).toISOString();
     this.#ports.log.info('new certificate', { user: own.name, authority: own.authority, until });
+  }
+
+  /** Takes `next` unless that would give up something that works. Returns the reason if it does not. */
+  async #offer(next: Held, signal: AbortSignal): Promise<string | null> {
+    const [present, offered] = [this.identity(), identityOf(next)];
+    const isChange = JSON.stringify(present) !== JSON.stringify(offered);
+    if (isChange && present !== null && offered !== null && this.#ports.problemOf(present) === null) {
+      const problem = this.#ports.problemOf(offered);
+      if (problem !== null) return problem;
+      const isProven = offered.ca.includes(present.ca) && next.own?.authority === this.#held?.own?.authority;
+      if (!isProven && !(await this.#accepts(offered, signal))) return 'no member accepts them';
+    }
+    this.#keep(next);
+    return null;
   }
 
   #isDue(): boolean {
@@ -206,9 +243,8 @@ export class CertificateKeeper {
   }
 
   #hold(held: Held): void {
-    const { trust, own } = held;
-    const identity = own && trust.ca !== null ? { key: own.key, cert: own.certificate, ca: trust.ca } : null;
-    this.#secure = identity && { identity, context: createSecureContext(identity) };
+    const identity = identityOf(held);
+    this.#secure = identity && { identity, access: accessWith(identity, held.own?.withoutUser) };
     this.#held = held;
   }
 
@@ -218,4 +254,18 @@ export class CertificateKeeper {
       ? refusal.message
       : null;
   }
+}
+
+function identityOf({ trust, own }: Held): Identity | null {
+  return own && trust.ca !== null ? { key: own.key, cert: own.certificate, ca: trust.ca } : null;
+}
+
+/** With authentication, etcd's JSON API refuses a certificate that names a user. Only that API uses HTTP/1.1. */
+function accessWith(identity: Identity, withoutUser: string = identity.cert): Access {
+  const contexts: Partial<Record<Protocol, SecureContext>> = {};
+  const contextFor = (protocol: Protocol): SecureContext =>
+    (contexts[protocol] ??= createSecureContext(
+      protocol === 'h2' ? identity : { ...identity, cert: withoutUser },
+    ));
+  return { kind: 'tls', contextFor };
 }

@@ -208,7 +208,8 @@ export class Gateway {
       this.#waiting.add(client);
     else {
       const isAsIs = protocol === 'as-is';
-      const tls = !isAsIs && access?.kind === 'tls' ? { context: access.context, protocol } : undefined;
+      const tls =
+        !isAsIs && access?.kind === 'tls' ? { context: access.contextFor(protocol), protocol } : undefined;
       const route = this.#routeTo(member, routing.followed?.clusterId ?? null, !isAsIs && tls === undefined);
       this.#connect(socket, route, tls, () => this.#dispatch(client, new Set([...tried, member])));
     }

@@ -1,5 +1,6 @@
 import { networkInterfaces } from 'node:os';
 import type { Logger } from '../../base/ports.ts';
+import { certificateProblem } from '../../protocol/tls/certificate-check.ts';
 import { CertificateKeeper, type CertificatePorts } from '../../proxy/certificate/certificate-keeper.ts';
 import type { ProxyOptions } from '../../proxy/proxy.ts';
 import { readTrust } from '../http/api-trust.ts';
@@ -12,7 +13,7 @@ import { writeNow } from './write-now.ts';
 
 type Machine = Pick<
   ProxyOptions,
-  'id' | 'clock' | 'transport' | 'members' | 'openEtcd' | 'keeper' | 'localHosts' | 'writeNow'
+  'id' | 'clock' | 'transport' | 'members' | 'openEtcd' | 'greet' | 'keeper' | 'localHosts' | 'writeNow'
 >;
 
 /** What a proxy needs to hold a certificate. Without `saved` and `save`, the certificate is kept only in memory. */
@@ -36,6 +37,7 @@ export function openProxyMachine(
       clock,
       readTrust: (...request) => readTrust(transport, ...request),
       certify: requestCertificate,
+      problemOf: (identity) => certificateProblem(identity, clock.wallMs()),
     });
   const connector = createConnector({ identity: () => keeper?.identity() ?? null });
   return {
@@ -47,6 +49,12 @@ export function openProxyMachine(
       // Most proxies never need the gRPC client, which takes time and memory to load.
       const { createEtcdClient } = await import('../../etcd/client.ts');
       return createEtcdClient(connector.etcd(url), clock);
+    },
+    greet: async (url, identity, signal) => {
+      const trial = createConnector({ identity: () => identity });
+      await trial.http
+        .request({ method: 'GET', url: `${url}/version`, headers: {}, signal })
+        .finally(trial.close);
     },
     keeper,
     localHosts: Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address)),

@@ -18,8 +18,8 @@ export const requestCertificate: CertificatePorts['certify'] = async (scheduler,
   } as const;
   try {
     const answer = await readJson(transport, request, certificateAnswerSchema);
-    const { certificate, name, authority, notAfterMs, renewAtMs } = answer;
-    return { key, certificate, name, authority, notAfterMs, renewAtMs };
+    const { certificate, withoutUser, name, authority, notAfterMs, renewAtMs } = answer;
+    return { key, certificate, withoutUser, name, authority, notAfterMs, renewAtMs };
   } finally {
     await transport.close();
   }

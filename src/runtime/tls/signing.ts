@@ -52,7 +52,7 @@ export async function signCertificate(request: CertificateRequest, signer: Signe
     .map((value): x509.JsonGeneralName => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }));
   return await signed(signer.privateKey, {
     ...request,
-    subject: nameOf(request.commonName),
+    subject: nameOf(request.commonName, request.hidesName === true ? 'O' : 'CN'),
     issuer: subjectOf(signer),
     publicKey: new Uint8Array(Buffer.from(request.publicKey, 'base64')),
     extensions: [
@@ -121,8 +121,8 @@ function isWellFormed(host: string): boolean {
 }
 
 /** The explicit string type keeps the library from reading signs in the name as syntax. */
-function nameOf(commonName: string): x509.Name {
-  return new x509.Name([{ CN: [{ utf8String: commonName }] }]);
+function nameOf(name: string, attribute = 'CN'): x509.Name {
+  return new x509.Name([{ [attribute]: [{ utf8String: name }] }]);
 }
 
 function subjectOf({ certificate }: Signer): x509.Name {
