@@ -3,6 +3,7 @@ import { isLoopback } from '../../base/http-address.ts';
 import type { ApiToken, Role } from '../../protocol/api/api-tokens.ts';
 import { isSame } from '../../protocol/api/api-trust.ts';
 import { isDcosLogin, TOKEN_HEADER } from '../../protocol/api/token-header.ts';
+import type { Closure } from '../view/published-tls.ts';
 import { type Audit, auditEntryOf } from './api-audit.ts';
 import { type Access, type ApiContext, type ApiEnvironment, type ApiRoute, problem } from './api-routes.ts';
 
@@ -17,7 +18,9 @@ export interface AccessPolicy {
   /** The token that a closed scheduler makes if none is configured. It is valid only on this machine. */
   readonly generated: { readonly token: ApiToken; readonly file: string } | null;
   /** `closed`: the cluster has TLS although the option is off, as it is while TLS is switched off. */
-  readonly tls: 'off' | 'closed' | 'required';
+  readonly tls: Closure | 'required';
+  /** Set while the roles file cannot be read, so that `tokens` is incomplete. */
+  readonly isUnread?: true;
 }
 
 export interface Gate {
@@ -71,7 +74,8 @@ function refusalOf(
   const trustsLoopback = isLoopbackTrusted(policy) && !issuesCertificate && needsToken !== true;
   if (trustsLoopback && isLocal(context)) return null;
   const token = context.get('token');
-  if (token === undefined) return withoutValidToken(context, policy, { trustsLoopback, ownUrl });
+  if (token === undefined)
+    return undecided(context, policy) ?? withoutValidToken(context, policy, { trustsLoopback, ownUrl });
   const roles = ROLES_FOR[access];
   if (!roles.includes(token.role)) {
     const message = `the token ${token.name} has the role ${token.role}, but this request needs the role ${roles[0]}`;
@@ -89,6 +93,17 @@ function refusalOf(
     'Use https:// with the same port, and replace the token if others can read this network. ' +
     'Behind the Admin Router, set the label DCOS_SERVICE_SCHEME to https.';
   return problem(context, 403, 'this request needs HTTPS, but it and its token came over plain HTTP', hint);
+}
+
+/** The answer to a caller without a known token, if the scheduler cannot tell whether it should be let in. */
+export function undecided(context: ApiContext, { tls, configured, isUnread }: AccessPolicy): Response | null {
+  if (isUnread === true)
+    return problem(context, 503, 'the scheduler cannot read --api-roles-file', 'Try again in a moment.');
+  if (tls !== 'unknown' || configured === 'roles' || !isLocal(context) || givenToken(context) !== undefined)
+    return null;
+  const message =
+    'the scheduler does not know yet whether the cluster is closed, so this request needs a token';
+  return problem(context, 503, message, 'Use --token-file, or try again in a moment.');
 }
 
 function withoutValidToken(
@@ -120,12 +135,12 @@ function withoutValidToken(
 
 /** Every task on the scheduler's host can use loopback, so it grants nothing once TLS or roles separate the users. */
 const isLoopbackTrusted = ({ tls, configured }: AccessPolicy): boolean =>
-  tls === 'off' && configured !== 'roles';
+  tls === 'open' && configured !== 'roles';
 
 /** Passwords for other systems are also kept from the other tasks on this machine, once there is a token. */
 export function mayReadSecrets(context: ApiContext, policy: AccessPolicy): boolean {
-  if (policy.configured === 'none' && policy.tls === 'off') return isLocal(context);
-  return tokenOf(context, policy)?.role === 'destroy' && (policy.tls === 'off' || isPrivate(context));
+  if (policy.configured === 'none' && policy.tls === 'open') return isLocal(context);
+  return tokenOf(context, policy)?.role === 'destroy' && (policy.tls === 'open' || isPrivate(context));
 }
 
 /** The tokens that are valid for this request. */

@@ -36,6 +36,7 @@ const issueBody = z.strictObject({
   lifetimeMs: z.number().int().min(1000).max(DURATION_MS_MAX).default(CLIENT_LIFETIME_MS),
   allowRoot: z.boolean().default(false),
   transient: z.boolean().default(false),
+  user: z.boolean().default(true),
 });
 
 export function tlsRoutes(source: TlsSource): readonly ApiRoute[] {
@@ -85,10 +86,11 @@ export function tlsRoutes(source: TlsSource): readonly ApiRoute[] {
             kind: 'tls',
             verb,
             force,
+            ...(context.req.query('interrupt') === 'true' && { interrupt: true }),
             by: operatorOf(context),
           });
         },
-        ['force'],
+        verb === 'rotate-ca' ? ['force', 'interrupt'] : ['force'],
       ),
     ),
   ];
@@ -111,9 +113,10 @@ function issuingRoutes(source: TlsSource): readonly ApiRoute[] {
   const forClient = withBody(
     issueBody,
     '{"name": "alice", "publicKey": "…"}',
-    async (context, { allowRoot, transient, ...body }) => {
+    async (context, { allowRoot, transient, user, ...body }) => {
       const kind = transient ? 'transient' : 'client';
-      if (body.name !== ROOT_USER || allowRoot) return await issue(context, { ...body, kind });
+      if (body.name !== ROOT_USER || allowRoot)
+        return await issue(context, { ...body, kind, hidesName: !user });
       const hint = 'If you mean that, add --allow-root, or "allowRoot": true in the body.';
       return problem(context, 400, 'a certificate for root has every right in etcd', hint);
     },
@@ -126,7 +129,7 @@ function issuingRoutes(source: TlsSource): readonly ApiRoute[] {
     {
       ...change(
         TLS_PATHS.issue,
-        'sign a client certificate, with a body of name, publicKey, and optionally lifetimeMs, allowRoot and transient (no warning at its end)',
+        'sign a client certificate, with a body of name, publicKey, and optionally lifetimeMs, allowRoot, transient (no warning at its end) and user (false for etcd’s JSON API)',
         forClient,
       ),
       access: 'certificate',

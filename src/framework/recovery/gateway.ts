@@ -1,3 +1,4 @@
+import { TLS_KEY } from '../../backup/format/object-keys.ts';
 import {
   framed,
   type GatewayCall,
@@ -12,6 +13,7 @@ import { describeError } from '../../base/errors.ts';
 import type { HttpRequest, HttpResponse } from '../../base/ports.ts';
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import { TICKET_HEADER, TicketError } from '../../protocol/recovery/ticket.ts';
+import { servesPlain } from '../../protocol/tls/member-tls.ts';
 import type { Archiving } from '../archiving/archiving.ts';
 import { requireArchive } from './archive-queries.ts';
 import type { RecoveryPorts, RecoverySource } from './recovery-ports.ts';
@@ -21,7 +23,9 @@ import type { Tickets } from './tickets.ts';
  * Lets a member read the archive or the initial snapshot during a recovery. Only a ticket grants access: the API token
  * is neither needed nor accepted. Never rejects. See `gateway-wire.ts` for the format.
  */
-export type Gateway = (request: Pick<HttpRequest, 'url' | 'headers' | 'signal'>) => Promise<HttpResponse>;
+export type Gateway = (
+  request: Pick<HttpRequest, 'url' | 'headers' | 'signal'> & { readonly isPlain?: boolean },
+) => Promise<HttpResponse>;
 
 export interface GatewayParts {
   /** Returns `null` while the scheduler is starting. */
@@ -35,20 +39,22 @@ export function createGateway(parts: GatewayParts): Gateway {
   /** The source opened for the latest ticket. It is cached because a `build` job sends thousands of requests. */
   let opened: { readonly ticket: string; readonly source: RecoverySource } | null = null;
 
-  return async ({ url, headers, signal }) => {
+  return async ({ url, headers, isPlain, signal }) => {
     const query = new URL(url).searchParams;
     const file = gatewayFileSchema.safeParse(query.get('file')).data;
     const call = gatewayCallSchema.safeParse(jsonOf(query.get('call') ?? '')).data;
     if (file === undefined || call === undefined)
       return refusal(400, 'the query parameter file or call is invalid');
+    if ('key' in call && call.key === TLS_KEY) return refusal(403, 'members do not get the keys of the CAs');
     const record = parts.record();
     if (record === null) return refusal(503, 'the scheduler is starting');
     const ticket = headers[TICKET_HEADER] ?? '';
     try {
       const { recipient } = parts.tickets.open(ticket, { cluster: record.cluster, file });
-      if (record.recovery === null || !seatsOf(record).some(({ task }) => task === recipient)) {
+      const seat = seatsOf(record).find(({ task }) => task === recipient);
+      if (record.recovery === null || seat === undefined)
         return refusal(403, `${recipient} is not taking part in a recovery`);
-      }
+      if (isPlain === true && !servesPlain(seat)) return refusal(403, 'this request needs HTTPS');
       if (opened?.ticket !== ticket) opened = { ticket, source: await openSource(parts, file, signal) };
       const body = framed(answer(opened.source, call, signal));
       return {

@@ -60,5 +60,15 @@ function tokenOf(words: readonly string[]): ApiToken | string {
   if (secretProblem(secret, 'header') !== null)
     return 'its token has a character that HTTP headers do not allow';
   if (!NAME.test(name)) return 'its name is not 1 to 64 letters, digits and the characters . _ @ : -';
+  if (/^(["'`]).*\1$/.test(secret)) return 'its token is in quotation marks';
+  if (looksGenerated(name) && !looksGenerated(secret))
+    return 'its second word looks like the token, which must come first';
   return { secret, name, role };
+}
+
+/** Whether the word is a long hexadecimal number, or changes between digits and cases far more often than a name. */
+function looksGenerated(word: string): boolean {
+  if (word.length < SECRET_CHARACTERS_MIN) return false;
+  const changes = word.match(/\d(?=[A-Za-z])|[A-Za-z](?=\d)|[a-z](?=[A-Z])/g)?.length ?? 0;
+  return /^[\da-f-]+$/i.test(word) || changes >= word.length / 5;
 }

@@ -15,9 +15,11 @@ import type { SchedulerConfig } from '../../framework/config.ts';
 import { historyOf } from '../../framework/page/page-data.ts';
 import { SchedulerError } from '../../framework/scheduler-error.ts';
 import { createMetrics } from '../../framework/view/metrics.ts';
+import { type Closure, closureOf } from '../../framework/view/published-tls.ts';
 import { publishedViewOf } from '../../framework/view/published-view.ts';
 import { DIAGNOSTICS_PATH } from '../../protocol/api/diagnostics.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
 import { sharedRead } from '../machine/shared-read.ts';
 import type { ActiveScheduler } from './active-scheduler.ts';
@@ -36,6 +38,8 @@ export interface ApiFront {
   setAddress(baseUrl: string, leadership: Leadership | null): void;
   /** Connects the API to the scheduler's data. Before this call, the API cannot report on the cluster. */
   setSource(source: ApiSource): void;
+  /** Passes on each newer cluster record, also on a standby. */
+  noteRecord(record: ClusterRecord): void;
   /** @param term `null` when a term has ended */
   readonly setTerm: (term: LeadershipTerm | null) => void;
   /** Stops forwarding API requests to the active scheduler. This process then handles all requests itself. */
@@ -67,6 +71,7 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
   const metrics = createMetrics();
   collectDefaultMetrics({ register: metrics.registry });
   let source: ApiSource | null = null;
+  let record: ClusterRecord | null = null;
   let baseUrl: string | null = null;
   let leadership: Leadership | null = null;
   let term: LeadershipTerm | null = null;
@@ -111,8 +116,14 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
     view,
     setSource(newSource) {
       source = newSource;
-      security.followRecord(() => newSource.scheduler()?.snapshot().record?.tls !== undefined);
+      security.followRecord(() => {
+        const snapshot = newSource.scheduler()?.snapshot();
+        return closureOf({ record: snapshot?.record ?? record, observation: snapshot?.observation ?? null });
+      });
       api = withGateway(apiOf(), () => newSource.scheduler()?.serveSource ?? null);
+    },
+    noteRecord(newest) {
+      record = newest;
     },
     endElection() {
       hasElection = false;
@@ -189,15 +200,15 @@ function gateOf(source: ApiSource | null, { security, store, clock, log }: ApiFr
     if (source?.scheduler()?.snapshot().uninstalled === false) await store.append('audit', entry);
   };
   const load = sharedRead(clock, async () => await store.load());
-  const isStoredClosed = async (): Promise<boolean> => {
+  const storedClosure = async (): Promise<Closure> => {
     const stored = await load();
-    return stored !== null && parseRecord(stored.bytes).tls !== undefined;
+    return stored === null ? 'open' : closureOf({ record: parseRecord(stored.bytes), observation: null });
   };
   // A command can be queued before the first pass. If --tls was forgotten, only the stored record then shows the TLS.
   const policy = async (): Promise<AccessPolicy> => {
     const known = await security.policy();
-    if (known.tls !== 'off' || source?.scheduler()?.snapshot().record !== null) return known;
-    return (await isStoredClosed().catch(() => false)) ? { ...known, tls: 'closed' } : known;
+    if (known.tls !== 'unknown' || source?.scheduler()?.snapshot().record != null) return known;
+    return { ...known, tls: await storedClosure().catch(() => known.tls) };
   };
   return { policy, audit: createAudit({ clock, log, append }) };
 }

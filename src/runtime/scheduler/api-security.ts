@@ -3,6 +3,7 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { AccessPolicy } from '../../framework/api/api-guard.ts';
 import type { Relay } from '../../framework/api/api-standby.ts';
 import { apiWarningsOf } from '../../framework/view/api-warnings.ts';
+import type { Closure } from '../../framework/view/published-tls.ts';
 import type { ViewWarning } from '../../protocol/api/view.ts';
 import { type ClosableHttpTransport, createHttpTransport } from '../http/http-transport.ts';
 import { type ApiCertificates, type ClusterIdentity, openApiCertificates } from './api-certificates.ts';
@@ -12,7 +13,7 @@ import { openApiTokens } from './api-tokens.ts';
 export interface ApiSecurity extends Pick<ApiCertificates, 'tlsOptions' | 'trust'> {
   readonly policy: () => Promise<AccessPolicy>;
   /** A cluster keeps its TLS if the option is forgotten, so the cluster record counts too. */
-  followRecord(hasTls: () => boolean): void;
+  followRecord(closure: () => Closure): void;
   readonly secureRelay: () => Relay | 'unverifiable' | null;
   warnings(): readonly ViewWarning[];
   /** Begins to follow the files. Call it once the API's port is bound. */
@@ -35,21 +36,18 @@ export async function openApiSecurity(
   const certificates = await openApiCertificates(options, identity, clock);
   const stop = new AbortController();
   let following = Promise.resolve();
-  let recordHasTls = (): boolean => false;
+  let closure = (): Closure => 'open';
   let logged: readonly string[] = [];
   let peer: { readonly trust: string; readonly transport: ClosableHttpTransport } | null = null;
 
   const tlsState = (): AccessPolicy['tls'] => {
     if (options.tls === 'required') return 'required';
-    return recordHasTls() || certificates.isClosed() ? 'closed' : 'off';
+    return certificates.isClosed() ? 'closed' : closure();
   };
+  const isClosed = (): boolean => ['closed', 'required'].includes(tlsState());
   const warnings = (): readonly ViewWarning[] => apiWarningsOf(tokens.problems(), certificates.problems());
   const refresh = async (port: number): Promise<void> => {
-    await Promise.all([
-      tokens.current(),
-      certificates.refresh(),
-      tlsState() !== 'off' && tokens.generate(port),
-    ]);
+    await Promise.all([tokens.current(), certificates.refresh(), isClosed() && tokens.generate(port)]);
     const messages = warnings().map(({ message }) => message);
     for (const warning of messages) if (!logged.includes(warning)) log.warn('api', { warning });
     logged = messages;
@@ -63,12 +61,12 @@ export async function openApiSecurity(
     trust: certificates.trust,
     warnings,
     policy: async () => ({ tls: tlsState(), ...(await tokens.current()) }),
-    followRecord(hasTls) {
-      recordHasTls = hasTls;
+    followRecord(known) {
+      closure = known;
     },
     secureRelay() {
       const options = certificates.peerTrust();
-      if (options === null) return tlsState() === 'off' ? null : 'unverifiable';
+      if (options === null) return isClosed() ? 'unverifiable' : null;
       // Requests may still use the previous transport. Its connections close by themselves once they are idle.
       const trust = JSON.stringify(options);
       if (peer?.trust !== trust) peer = { trust, transport: createHttpTransport(options) };

@@ -42,18 +42,21 @@ export async function openApiTokens(
   const own = singleToken(randomBytes(32).toString('base64url'));
   let generated: AccessPolicy['generated'] = null;
   let problems: readonly string[] = [];
+  let parsed = { text: '', file: parseRolesFile('') };
 
   return {
     async current() {
       if (configured !== 'roles') return { tokens: single, configured, generated };
       try {
-        const file = parseRolesFile(await read());
+        const text = await read();
+        if (text !== parsed.text) parsed = { text, file: parseRolesFile(text) };
+        const { file } = parsed;
         problems = file.problems.slice(0, PROBLEMS_MAX).map((problem) => `${apiRolesFile}: ${problem}`);
         // The file comes first, so that a token that is also the single token gets the narrower rights.
         return { tokens: [...file.tokens, ...single], configured, generated };
       } catch (error) {
         problems = [`no token of --api-roles-file is accepted: ${describeError(error)}`];
-        return { tokens: single, configured, generated };
+        return { tokens: single, configured, generated, isUnread: true };
       }
     },
     async generate(port) {

@@ -232,7 +232,10 @@ async function serve(
     const active = createActiveScheduler({
       config,
       state: { ...state, orderKey: async () => tls.useOrderKey(await state.orderKey()) },
-      onRecord: tls.follow,
+      onRecord: (record) => {
+        tls.follow(record);
+        front.noteRecord(record);
+      },
       endpointsNode: state.endpointsNode,
       view: front.view,
       wrapPorts: parts.wrapPorts,

@@ -43,7 +43,7 @@ export function gateOf(
     token === null
       ? ({ tokens: [], configured: 'none' } as const)
       : ({ tokens: [singleToken(token)], configured: 'single' } as const);
-  return { policy: () => Promise.resolve({ ...single, generated: null, tls: 'off', ...policy }), audit };
+  return { policy: () => Promise.resolve({ ...single, generated: null, tls: 'open', ...policy }), audit };
 }
 
 export function apiOf(

@@ -4,9 +4,11 @@ import { createClientCertificates } from '../../../src/framework/tls/client-cert
 import { tlsWarningsOf } from '../../../src/framework/view/tls-warnings.ts';
 import { createKeyPair } from '../../../src/protocol/api/tls.ts';
 import { recordSchema } from '../../../src/protocol/record/cluster-record.ts';
-import { ISSUED_MAX, revokedSerials } from '../../../src/protocol/tls/issued.ts';
+import { CLIENTS_MAX, revokedSerials } from '../../../src/protocol/tls/issued.ts';
+import { timesOf } from '../../../src/reconcile/clocks.ts';
 import { applyCertificateCommand } from '../../../src/reconcile/commands/certificate-commands.ts';
 import type { OperatorCommand } from '../../../src/reconcile/commands.ts';
+import { seenWithClocks } from '../../reconcile/seen-clocks.ts';
 import { createMemoryAuthorities, readMemoryCertificate } from '../../sim/memory-authorities.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { CONFIG, record } from '../fixtures.ts';
@@ -24,9 +26,12 @@ async function closedApi() {
   const authorities = createMemoryAuthorities(clock);
   const authority = await authorities.create(null);
   let stored = record({ tls: tlsRecordOf([authority]) });
+  /** How far the only member's clock is ahead, or `null` if it has not answered. */
+  const member: { aheadMs: number | null } = { aheadMs: 0 };
+  const seen = () => seenWithClocks(clock.wallMs(), ...(member.aheadMs === null ? [] : [member.aheadMs]));
   const submit = (command: OperatorCommand) => {
     if (command.kind !== 'certificate') throw new Error(`unexpected ${command.kind}`);
-    const applied = applyCertificateCommand(stored, command, clock.wallMs());
+    const applied = applyCertificateCommand(stored, command, seen());
     stored = applied.record;
     return Promise.resolve(applied.answer);
   };
@@ -36,7 +41,7 @@ async function closedApi() {
     tls: () => stored.tls,
     commands: { submit },
     config: CONFIG,
-    clock,
+    times: () => timesOf(seen()),
     ids,
   });
   const api = apiOf(sampleView(), {
@@ -59,7 +64,7 @@ async function closedApi() {
   const issued = () => recordSchema.parse(stored).tls?.issued ?? [];
   const warnings = () =>
     tlsWarningsOf({ record: stored, observation: null, atMs: clock.wallMs() }).map(({ message }) => message);
-  return { clock, authorities, post, issued, warnings };
+  return { member, clock, authorities, post, issued, warnings };
 }
 
 const rsaKey = generateKeyPairSync('rsa', { modulusLength: 512 }).publicKey.export({
@@ -128,16 +133,26 @@ test('revoking a client spares the proxies of the same name, however often it is
   expect(revokedSerials(issued())).toHaveLength(2);
 });
 
-test('a full list refuses new certificates, but not revocations, and forgets only those that have long ended', async () => {
-  const { clock, post, issued } = await closedApi();
-  await post('proxy', { publicKey });
-  for (let count = 1; count < ISSUED_MAX; count += 1) await post('issue', { name: 'a', publicKey });
+test('a full list refuses only clients, and forgets only what has long ended by two clocks', async () => {
+  const { clock, member, post, issued, warnings } = await closedApi();
+  for (let count = 0; count < CLIENTS_MAX; count += 1) {
+    // A year of daily certificates is no reason for a warning.
+    if (count === 400) expect(warnings()).toEqual([]);
+    await post('issue', { name: 'a', publicKey });
+  }
+  expect(warnings()).toEqual([expect.stringContaining(`${CLIENTS_MAX} of at most`)]);
   expect(await post('issue', { name: 'b', publicKey })).toMatchObject({ status: 409 });
   expect(await post('proxy', { publicKey })).toMatchObject({ status: 200 });
+  expect(await post('issue', { name: 'a', publicKey, transient: true })).toMatchObject({ status: 200 });
   for (const name of ['a', 'root']) await post('revoke', { name });
   clock.jumpWall(366 * DAY_MS);
   expect(await post('issue', { name: 'b', publicKey })).toMatchObject({ status: 409 });
   clock.jumpWall(7 * DAY_MS);
+  for (const aheadMs of [null, -7 * DAY_MS]) {
+    member.aheadMs = aheadMs;
+    expect(await post('issue', { name: 'b', publicKey })).toMatchObject({ status: 409 });
+  }
+  member.aheadMs = 0;
   await post('issue', { name: 'b', publicKey });
   expect(issued().map(({ name }) => name)).toEqual(['root', 'b']);
 });

@@ -38,7 +38,7 @@ const CLOSED = { tls: 'required', apiToken: TOKEN } as const;
 
 async function newIdentity(hosts = [API_SERVER_NAME]): Promise<ClusterIdentity> {
   const nothing = async () => undefined;
-  const keys = { isExposed: false, read: async () => '', write: nothing, keepOnly: nothing };
+  const keys = { exposure: () => null, read: async () => '', write: nothing, keepOnly: nothing };
   const authorities = createAuthorities(keys, clock);
   const { id, certificate: ca } = await authorities.create(null);
   const { key, publicKey } = createKeyPair();
@@ -113,8 +113,8 @@ describe('the roles file', () => {
     expect(security.warnings()).toEqual([{ code: 'api-tokens', message: expect.stringContaining('line 2') }]);
 
     await rm(file);
-    await expect(move(url, BOB)).rejects.toThrow('the API token is wrong');
-    await expect(move(url, null)).rejects.toThrow('the API token is needed');
+    await expect(move(url, BOB)).rejects.toThrow('cannot read --api-roles-file');
+    expect((await fetch(`${url}/v1/trust`)).status).toBe(503);
     await move(url, TOKEN);
     expect(security.warnings()).toEqual([
       { code: 'api-tokens', message: expect.stringContaining('cannot be read') },
