@@ -17,6 +17,8 @@ export interface Pass {
   readonly actions: Action[];
   readonly deliveries: Delivery[];
   readonly blocked: Blocked[];
+  /** The job that this pass wants of each seat, by seat ID. */
+  readonly jobs: Map<string, string>;
   fullWanted: Decision['fullWanted'];
   requests: Decision['requests'];
   outlook: Decision['outlook'];
@@ -54,6 +56,7 @@ export function startPass(spec: Spec, record: ClusterRecord, seen: Observation):
     actions: [],
     deliveries: [],
     blocked: [],
+    jobs: new Map(),
     fullWanted: null,
     requests: NO_REQUESTS,
     outlook: null,

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Disruption } from '../../src/protocol/record/open-changes.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { objectionToDisruption, openDisruption } from '../../src/reconcile/cluster/disruption.ts';
+import { decide } from '../../src/reconcile/decide.ts';
 import { readMembership } from '../../src/reconcile/members/membership.ts';
 import { startPass } from '../../src/reconcile/pass.ts';
 import { SmallWorld } from './small-world.ts';
@@ -72,6 +73,23 @@ describe('a restart', () => {
     expect(world.story[0]).toBe(`move-leader etcd-2 ${heir}`);
     expect(world.story[1]).toMatch(/^kill etcd-2/);
   });
+
+  it.each([
+    { silentMs: 8_000, killed: 0 },
+    { silentMs: 31_000, killed: 1 },
+  ])(
+    'a leader whose supervisor is silent for $silentMs ms is stopped $killed times',
+    ({ silentMs, killed }) => {
+      const world = wholeWorld();
+      world.leader = world.member('etcd-2').memberId;
+      open(world, 'etcd-2');
+      const seen = world.observe(0);
+      const silent = { status: null, ageMs: silentMs, failingMs: silentMs, notServingMs: 0 };
+      const members = new Map(seen.members).set(world.seat('etcd-2').id, silent);
+      const { actions } = decide(world.spec, world.record, { ...seen, members });
+      expect(actions.filter(({ kind }) => kind === 'kill')).toHaveLength(killed);
+    },
+  );
 
   it('a restart continues if the leadership transfer times out', () => {
     const world = wholeWorld();

@@ -2,7 +2,7 @@ import { formatAge } from '../../base/duration.ts';
 import { peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus } from '../../protocol/member-status.ts';
 import type { Intent } from '../../protocol/record/open-changes.ts';
-import { handOver, nextLeaderOf } from '../members/handover.ts';
+import { stepDown } from '../members/handover.ts';
 import { LEARNER_LAG_MS, laggingLearnerOf } from '../members/lagging-learner.ts';
 import { hasCaughtUp, isServing, type Membership, mayServeSoon } from '../members/membership.ts';
 import {
@@ -178,11 +178,11 @@ function remove(
   }
   if (waitsForName(pass, membership, intent)) return;
   const isWithinTimeout = pass.seen.wallMs - intent.openedAtMs <= LEADER_REMOVAL_WAIT_MS;
-  const heir = isWithinTimeout ? nextLeaderOf(pass, membership, member.id) : undefined;
-  if (heir !== undefined) {
-    handOver(pass, membership, heir, `the leader is about to be removed: ${reason}`);
+  if (
+    isWithinTimeout &&
+    stepDown(pass, membership, member.id, `the leader is about to be removed: ${reason}`) !== null
+  )
     return;
-  }
   const contact =
     membership.contact.probe.memberId === member.id ? otherContact(membership, member) : membership.contact;
   if (contact === undefined) return;

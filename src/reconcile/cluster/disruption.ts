@@ -2,7 +2,7 @@ import { DEFRAGMENT_MS_MAX } from '../../protocol/orders.ts';
 import type { Disruption } from '../../protocol/record/open-changes.ts';
 import { whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
-import { handOver, nextLeaderOf } from '../members/handover.ts';
+import { handOver, stepDown } from '../members/handover.ts';
 import { hasCaughtUp, isDefragmented, type Membership, memberOf } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,
@@ -277,11 +277,14 @@ function waitsForHandover(
 ): boolean {
   const member = membership === null ? undefined : memberOf(membership, seat);
   if (membership === null || member === undefined || disruption.handoverMs >= HANDOVER_MS_MAX) return false;
-  const heir = nextLeaderOf(pass, membership, member.id);
-  if (heir === undefined) return false;
-  disruption.handoverMs += pass.seen.elapsedMs;
-  handOver(pass, membership, heir, `before ${describeDisruption(disruption)}: ${disruption.reason}`);
-  return true;
+  const step = stepDown(
+    pass,
+    membership,
+    member.id,
+    `before ${describeDisruption(disruption)}: ${disruption.reason}`,
+  );
+  if (step === 'ordered') disruption.handoverMs += pass.seen.elapsedMs;
+  return step !== null;
 }
 
 /** The total timeout for a leadership transfer. It allows one retry, because an attempt takes at most 10 s. */

@@ -1,16 +1,33 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
-import { isSurplus, order, type Pass } from '../pass.ts';
+import { isSurplus, order, type Pass, viewOf } from '../pass.ts';
 import type { Membership, Witness } from './membership.ts';
+import { memberOf } from './membership.ts';
+
+/** How long a leader that the others still name is waited for, if its supervisor or its etcd does not respond. */
+const SILENT_LEADER_MS = 30_000;
 
 /**
- * Picks the most up-to-date healthy voter as the next leader, so that stopping the current leader does not force an
- * election. Returns `undefined` if `memberId` is not the leader or there is no candidate.
+ * Moves the leadership to the most up-to-date healthy voter, so that stopping the member does not force an election.
+ * Returns `null` if the member may be stopped now.
  */
-export function nextLeaderOf(pass: Pass, membership: Membership, memberId: string): string | undefined {
-  const { healthy } = membership.set;
-  const leads = membership.leaderId === memberId && membership.contact.probe.memberId === memberId;
-  if (!leads || !healthy.has(memberId)) return undefined;
-  return candidatesOf(pass, membership).find((id) => id !== memberId);
+export function stepDown(
+  pass: Pass,
+  membership: Membership,
+  memberId: string,
+  reason: string,
+): 'ordered' | 'awaited' | null {
+  const heir = candidatesOf(pass, membership).find((id) => id !== memberId);
+  if (membership.leaderId !== memberId || heir === undefined) return null;
+  const isHealthy = membership.set.healthy.has(memberId);
+  if (isHealthy && membership.contact.probe.memberId === memberId) {
+    handOver(pass, membership, heir, reason);
+    return 'ordered';
+  }
+  const seat = pass.record.seats.find((one) => memberOf(membership, one)?.id === memberId);
+  const view = seat && viewOf(pass, seat);
+  const isFaulty = !isHealthy && membership.witnesses.some((one) => one.seat === seat);
+  if (view === undefined || seat?.taskEnd !== null || isFaulty) return null;
+  return Math.max(view.failingMs, view.notServingMs) < SILENT_LEADER_MS ? 'awaited' : null;
 }
 
 /** Returns the healthy voters, most up-to-date first. Voters that are about to be removed come last. */

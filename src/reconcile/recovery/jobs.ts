@@ -24,7 +24,12 @@ export function runJob<J extends Job>(pass: Pass, seat: DraftSeat, id: string, j
   if (known?.state === 'done' && known.result?.kind === job.kind) {
     return { state: 'done', result: known.result as Extract<JobResult, { kind: J['kind'] }> };
   }
-  if (known?.state === 'running' && known.problem === null) return { state: 'running' };
+  // A new job aborts the one before it. So of two that are wanted at once, the second waits.
+  const wanted = pass.jobs.get(seat.id) ?? id;
+  pass.jobs.set(seat.id, wanted);
+  const current = status.recovery.job?.id === wanted ? status.recovery.job : null;
+  if (current?.state === 'running' && current.problem === null) return { state: 'running' };
+  if (wanted !== id) return { state: 'stalled', problem: `${nameOf(seat)}: another job comes first` };
   const problem = `${nameOf(seat)}: ${known?.problem ?? 'the job has not started yet'}`.slice(
     0,
     PROBLEM_LENGTH_MAX,
