@@ -1,3 +1,4 @@
+import { DAY_MS } from '../../src/base/duration.ts';
 import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import type { MemberTls, TlsSetup, TlsStage, TrustedAuthority } from '../../src/protocol/tls/member-tls.ts';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
@@ -7,7 +8,7 @@ import type { Observation } from '../../src/reconcile/observation.ts';
 import { type SmallMember, SmallWorld } from './small-world.ts';
 
 export const LIFETIME_MS = 3_600_000;
-export const AUTHORITY_LIFETIME_MS = 100 * LIFETIME_MS;
+export const AUTHORITY_LIFETIME_MS = 3650 * DAY_MS;
 const OPEN: TlsSetup = { stage: 'open', trusted: [] };
 
 /** A small world whose supervisors store their TLS state, and whose scheduler creates authorities. */
@@ -75,7 +76,7 @@ export class TlsWorld extends SmallWorld {
       stored: this.stored.get(id) ?? null,
       running: member.phase === 'running' ? (this.running.get(id) ?? OPEN) : null,
     };
-    return { ...super.status(member), ...(this.knowsTls ? { tls } : {}) };
+    return { ...super.status(member), wallMs: this.nowMs, ...(this.knowsTls ? { tls } : {}) };
   }
 
   protected override act(action: Action): void {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { clockWarningsOf } from '../../src/framework/view/host-warnings.ts';
 import { plansOf } from '../../src/framework/view/plans.ts';
 import { parseRecord, serializeRecord } from '../../src/protocol/record/stored-record.ts';
 import type { Issued } from '../../src/protocol/tls/issued.ts';
@@ -354,6 +355,34 @@ describe('the certificate authority', () => {
     world.command('rotate-ca');
     world.reach('closed');
     expect(trustedBy(world)).toEqual(Array(3).fill('ca-2'));
+  });
+
+  it('locks a client out only with the --force of rotate-ca', () => {
+    const world = worldThatIs('closed');
+    issue(world, {});
+    world.tell({ kind: 'tls', verb: 'rotate-ca', force: false, interrupt: true, by: 'alice' });
+    for (const verb of ['close', 'enable'] as const)
+      expect(world.command(verb, true).outcome).toBe('already');
+    world.wait(120);
+    expect(world.waits()).toContain('waiting for bob');
+    expect(JSON.parse(Buffer.from(serializeRecord(world.record)).toString())).toMatchObject({
+      schemaVersion: 6,
+    });
+    expect(world.command('rotate-ca', true).message).toContain('locked out');
+    expect(parseRecord(serializeRecord(world.record))).toEqual(world.record);
+    world.reach('closed');
+    expect(trustedBy(world)).toEqual(Array(3).fill('ca-2'));
+  });
+
+  it('is not replaced, and gives certificates that are valid now, if the scheduler’s clock is years ahead', () => {
+    const world = worldThatIs('closed');
+    world.wallJumpMs = 0.9 * AUTHORITY_LIFETIME_MS;
+    world.wait(10);
+    expect(world.record.tls).toMatchObject({ wantsAuthority: false, authorities: [{ id: 'ca-1' }] });
+    for (const grant of grantsOf(world)) expect(grant?.issuedAtMs).toBeLessThanOrEqual(world.nowMs + 10);
+    expect(clockWarningsOf({ record: world.record, observation: world.observe(0) })).toMatchObject([
+      { code: 'clock-differs', message: expect.stringContaining('the clock of the scheduler’s host is') },
+    ]);
   });
 
   it('is replaced unasked before it ends', () => {

@@ -47,13 +47,15 @@ export function register(command: Command): void {
     .addOption(tokenFileOption())
     .action(async (name: string, flags: QueryFlags) => await send(flags, TLS_PATHS.readmit, { name }, null));
   for (const [verb, description, force] of PLANS) {
-    addOperationOptions(command.command(verb), { waits: false })
+    const plan = addOperationOptions(command.command(verb), { waits: false })
       .description(description)
-      .option('--force', force)
-      .action(async (flags: OperationFlags & { readonly force?: true }) => {
-        const query = flags.force === true ? '?force=true' : '';
-        await send(flags, `${TLS_PATHS.status}/${verb}${query}`, {}, changeIn);
-      });
+      .option('--force', force);
+    if (verb === 'rotate-ca') plan.option('--interrupt', `${INTERRUPTS}, but wait for those clients`);
+    plan.action(async (flags: OperationFlags & { readonly force?: true; readonly interrupt?: true }) => {
+      const consent = (['force', 'interrupt'] as const).find((name) => flags[name] === true);
+      const query = consent === undefined ? '' : `?${consent}=true`;
+      await send(flags, `${TLS_PATHS.status}/${verb}${query}`, {}, changeIn);
+    });
   }
 }
 

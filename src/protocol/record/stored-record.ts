@@ -9,7 +9,7 @@ import {
 import { seatsFromSchema5, seatsToSchema5 } from './schema-5-seats.ts';
 
 /** The maximum size of a serialized cluster record. */
-export const RECORD_BYTES_MAX = 256 * 1024;
+export const RECORD_BYTES_MAX = 512 * 1024;
 
 /** The cluster record cannot be read or stored. */
 export class RecordError extends CodedError<'corrupt' | 'newer-schema' | 'too-large'> {}
@@ -44,16 +44,17 @@ export function parseRecord(bytes: Uint8Array): ClusterRecord {
       { hint: CORRUPT_HINT },
     );
   }
-  return version === RECORD_SCHEMA_VERSION ? parsed.data : seatsFromSchema5(parsed.data);
+  return Number(version) > 5 ? parsed.data : seatsFromSchema5(parsed.data);
 }
 
 /**
- * Serializes the record in the previous release's schema if possible. This allows a rollback as long as no newer
+ * Serializes the record in the oldest schema that can hold it. This allows a rollback as long as no newer
  * feature is in use. Throws a {@link RecordError} if the record is too large.
  */
 export function serializeRecord(record: ClusterRecord): Uint8Array {
   const checked = recordSchema.parse(record);
-  const stored = needsSchema6(checked) ? checked : inSchema5(checked);
+  const schemaVersion = needsSchema7(checked) ? 7 : 6;
+  const stored = needsSchema6(checked) ? { ...checked, schemaVersion } : inSchema5(checked);
   const bytes = new TextEncoder().encode(`${JSON.stringify(stored)}\n`);
   if (bytes.byteLength > RECORD_BYTES_MAX) {
     throw new RecordError(
@@ -66,7 +67,7 @@ export function serializeRecord(record: ClusterRecord): Uint8Array {
 
 /** Upgrades a record from an older schema to the current schema. Any other input is returned unchanged. */
 function migrated(json: unknown, version: unknown): unknown {
-  const upgrades = [from1, from2, from3, from4, from5];
+  const upgrades = [from1, from2, from3, from4, from5, from6];
   if (!isObject(json) || typeof version !== 'number' || upgrades[version - 1] === undefined) return json;
   return upgrades.slice(version - 1).reduce((record, upgrade) => upgrade(record), json);
 }
@@ -127,6 +128,20 @@ function from5(old: Fields): Fields {
   if (!isObject(old['outage'])) return { ...old, schemaVersion: 6 };
   const { generation: _, ...outage } = old['outage'];
   return { ...old, schemaVersion: 6, outage };
+}
+
+/** Upgrades a record from schema 6 to schema 7, which adds optional fields and has room for more certificates. */
+function from6(old: Fields): Fields {
+  return { ...old, schemaVersion: 7 };
+}
+
+const SCHEMA_6_ISSUED_MAX = 256;
+
+function needsSchema7({ tls }: ClusterRecord): boolean {
+  if (tls === undefined) return false;
+  return (
+    tls.change?.locksOut === true || tls.archivedAtMs !== undefined || tls.issued.length > SCHEMA_6_ISSUED_MAX
+  );
 }
 
 /** Whether the record holds something that schema 5 has no room for, and that a scheduler cannot find out again. */

@@ -34,16 +34,27 @@ export const tlsRecordSchema = z.strictObject({
   issued: issuedListSchema,
   /** The serial numbers that the members had as revoked when a lost record was rebuilt. */
   inheritedRevocations: z.array(z.string().min(1)).max(1024),
+  /** Set until an operator confirms a state that only the archive knew. It is the time at which it was archived. */
+  archivedAtMs: wallMs.optional(),
   /** The switch or the replacement of the authority that is in progress. */
   change: z
     .strictObject({
       by: operatorName,
       openedAtMs: wallMs,
-      /** Whether an operator allowed restarts that interrupt the quorum, and locking out clients of an old authority. */
+      /** Whether an operator allowed restarts that interrupt the quorum. */
       forced: z.boolean(),
+      /** Whether an operator allowed locking out the clients and members that need an old authority. */
+      locksOut: z.literal(true).optional(),
       /** How long nothing has stood in the way of the next restart. */
       steadyMs: z.number().min(0),
     })
     .nullable(),
 });
 export type TlsRecord = z.infer<typeof tlsRecordSchema>;
+
+/** The part of the TLS state that the archive keeps, and the time at which it was stored there. */
+export const archivedTlsSchema = tlsRecordSchema
+  .pick({ revision: true, authorities: true, signer: true, issued: true, inheritedRevocations: true })
+  .extend({ atMs: wallMs })
+  .strip();
+export type ArchivedTls = z.infer<typeof archivedTlsSchema>;

@@ -4,7 +4,10 @@ import { operatorName, wallMs } from '../identifiers.ts';
 import { RESERVED_PREFIX } from './authority.ts';
 import { authorityId } from './member-tls.ts';
 
-export const ISSUED_MAX = 256;
+/** As many as a member's revocation list can hold. */
+export const ISSUED_MAX = 1024;
+/** The clients' share of the list for one CA. The rest is left for proxies, for commands and for the next CA. */
+export const CLIENTS_MAX = 640;
 export const CLIENT_LIFETIME_MS: number = 365 * DAY_MS;
 /** A certificate stays listed, and revoked, this long after its end, because clocks differ. */
 export const EXPIRED_KEPT_MS: number = 7 * DAY_MS;
@@ -39,6 +42,10 @@ export function revokedSerials(issued: readonly Issued[]): string[] {
     .filter(({ revokedAtMs }) => revokedAtMs !== null)
     .map(({ serial }) => serial)
     .sort();
+}
+
+export function clientCountOf(issued: readonly Issued[], authority: string | undefined): number {
+  return issued.filter((one) => one.kind === 'client' && one.authority === authority).length;
 }
 
 /** Whether the entry keeps proxies from getting a certificate. */

@@ -12,6 +12,7 @@ import {
   refused,
 } from '../command-answers.ts';
 import { type Draft, freshStatus, type Pass } from '../pass.ts';
+import { dropArchivedAuthorities } from '../tls/archived-state.ts';
 import { canSign, isRotating } from '../tls/authorities.ts';
 import { boundSeats, hasSetup } from '../tls/setups.ts';
 import { followTlsOption, want } from '../tls/wanted-state.ts';
@@ -27,6 +28,8 @@ export interface TlsCommand {
    * `rotate-ca`, also whether to lock out the clients that still have a certificate of the old authority.
    */
   readonly force: boolean;
+  /** Allows only those restarts. */
+  readonly interrupt?: boolean;
   readonly by: string;
 }
 
@@ -38,15 +41,33 @@ export function applyTlsCommand(
   return answerCommand(record, context, (pass) => {
     followTlsOption(pass);
     const { tls } = pass.record;
-    const { verb, force, by } = command;
+    const { verb, by } = command;
     if (tls === undefined) return answerWithoutTls(pass, command);
     const answer = ANSWERS[verb](pass, tls);
     if (answer.outcome === 'refused') return answer;
-    if (answer.outcome === 'done') tls.change = { ...newChange(pass, by), forced: force };
-    else if (force && tls.change?.forced === false) tls.change.forced = true;
-    else return answer;
-    return done(`${answer.message}${force ? '; members restart even if that interrupts the cluster' : ''}`);
+    if (answer.outcome === 'done') tls.change = newChange(pass, by);
+    // Consent is for the command's own change (rule H3).
+    else if (isRotating(tls) && verb !== 'rotate-ca') return answer;
+    const allowed = tls.change === null ? [] : allow(tls.change, command);
+    return allowed.length === 0 ? answer : done([answer.message, ...allowed].join('; '));
   });
+}
+
+/** Notes the operator's consent, and describes what is new about it. */
+function allow(
+  change: NonNullable<Draft<TlsRecord>['change']>,
+  { verb, force, interrupt }: TlsCommand,
+): string[] {
+  const allowed: string[] = [];
+  if ((force || interrupt === true) && !change.forced) {
+    change.forced = true;
+    allowed.push('members restart even if that interrupts the cluster');
+  }
+  if (force && verb === 'rotate-ca' && change.locksOut !== true) {
+    change.locksOut = true;
+    allowed.push('clients of the old authority will be locked out');
+  }
+  return allowed;
 }
 
 function answerWithoutTls({ spec }: Pass, { verb }: TlsCommand): CommandAnswer {
@@ -107,6 +128,10 @@ function close(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
 const AUTHORITIES_MAX = 8;
 
 function rotate(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
+  if (tls.archivedAtMs !== undefined) {
+    dropArchivedAuthorities(tls);
+    return done('the archived certificate authority is not used; every client needs a new certificate');
+  }
   const canFinish = tls.wantsAuthority || canSign(pass, tls.authorities.at(-1)?.id);
   if (tls.signer === null) return refused('the first certificate authority is still being created');
   if (isRotating(tls) && canFinish) return already('the certificate authority is being replaced');

@@ -1,7 +1,9 @@
+import { DAY_MS } from '../../base/duration.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { holdersOf } from '../../protocol/tls/issued.ts';
 import { servesTls, type TrustedAuthority } from '../../protocol/tls/member-tls.ts';
+import { timesOf } from '../clocks.ts';
 import { type Draft, type Facts, freshStatus, type Pass, wakeWithin } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { boundSeats, hasSetup, storedOn } from './setups.ts';
@@ -24,8 +26,8 @@ export function isRotating({ authorities, wantsAuthority }: TlsRecord): boolean 
   return authorities.length + (wantsAuthority ? 1 : 0) > 1;
 }
 
-/** An authority is replaced unasked once only this share of its lifetime is left. */
-const LAST_SHARE = 0.2;
+/** An authority is replaced unasked this long before its end. */
+const LAST_MS = 730 * DAY_MS;
 
 export function tendAuthorities(pass: Pass, tls: Draft<TlsRecord>): void {
   const { wallMs, authorities: held = [] } = pass.seen;
@@ -43,8 +45,8 @@ export function tendAuthorities(pass: Pass, tls: Draft<TlsRecord>): void {
   } else if (tls.authorities.length > 1) {
     if (!isPaused(pass.record, 'tls')) continueRotation(pass, tls, newest);
   } else if (canSign(pass, newest.id)) {
-    const { notBeforeMs, notAfterMs } = newest;
-    tls.wantsAuthority = notAfterMs - wallMs < (notAfterMs - notBeforeMs) * LAST_SHARE;
+    const { confirmedMs } = timesOf(pass.seen);
+    tls.wantsAuthority = confirmedMs !== null && newest.notAfterMs - confirmedMs < LAST_MS;
   }
 }
 
@@ -69,10 +71,10 @@ function leavingMember(facts: Facts): Seat | undefined {
   );
 }
 
-/** The members that a step waits for. A forced change waits only for those that respond and will stay. */
+/** The members that a step waits for. After `rotate-ca --force`, it waits only for those that respond and will stay. */
 function awaitedSeats(facts: Facts, { change }: TlsRecord): readonly Seat[] {
   const staying = boundSeats<Seat>(facts);
-  if (change?.forced === true) return staying.filter((seat) => freshStatus(facts, seat) !== null);
+  if (change?.locksOut === true) return staying.filter((seat) => freshStatus(facts, seat) !== null);
   return staying.concat(leavingMember(facts) ?? []);
 }
 
@@ -108,8 +110,11 @@ function whoNeedsOld(facts: Facts, tls: TlsRecord): string | null {
   if (member !== undefined) return `waiting for ${member.slot} to get its new certificates`;
   if (Math.abs(wallMs - (signer?.sinceMs ?? wallMs)) < PROXIES_MS)
     return 'waiting for the proxies to renew their certificates';
-  const holders = authorities.flatMap(({ id }) => (id === signer?.id ? [] : holdersOf(issued, id, wallMs)));
-  if (holders.length === 0 || change?.forced === true) return null;
+  const { earliestMs } = timesOf(facts.seen);
+  const holders = authorities.flatMap(({ id }) =>
+    id === signer?.id ? [] : holdersOf(issued, id, earliestMs),
+  );
+  if (holders.length === 0 || change?.locksOut === true) return null;
   return (
     `waiting for ${holders.join(', ')} to get a certificate of the new authority. For each name, run etcd-mesos tls ` +
     'issue or etcd-mesos tls revoke. To lock them all out, run etcd-mesos tls rotate-ca --force'

@@ -39,6 +39,8 @@ export function tendTls(pass: Pass): void {
   followTlsOption(pass);
   const { tls } = pass.record;
   if (tls === undefined) return;
+  // A member that has returned knows better than the archive.
+  if (boundSeats(pass).length > 0) delete tls.archivedAtMs;
   tendAuthorities(pass, tls);
   assignSetups(pass, tls);
   grantCertificates(pass, tls);
@@ -175,7 +177,9 @@ function objectionToRestart(pass: Pass, membership: Membership | null, seat: Dra
   if (risk === null) return null;
   const { tls, size } = pass.record;
   if (tls === undefined || (membership !== null && size > 1 && canSign(pass, tls.signer?.id))) return risk;
-  return `${risk}. To accept an interruption, run etcd-mesos tls ${verbOf(tls)} --force`;
+  // Without a quorum, a rotation must also leave the missing members behind.
+  const option = isRotating(tls) && membership !== null ? '--interrupt' : '--force';
+  return `${risk}. To accept an interruption, run etcd-mesos tls ${verbOf(tls)} ${option}`;
 }
 
 function verbOf(tls: TlsRecord): string {

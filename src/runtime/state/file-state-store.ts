@@ -39,7 +39,7 @@ const LOG_SLACK_ENTRIES = 50;
  * The disk space set aside for saving the record on a full disk. The amount has a margin, because other processes may
  * take some of the freed space.
  */
-const RESERVE_BYTES = 4 * RECORD_BYTES_MAX;
+const RESERVE_BYTES = 2 * RECORD_BYTES_MAX;
 
 /**
  * Opens or creates a state directory and locks it. Rejects with a {@link StateStoreError} (`unavailable`) if the
