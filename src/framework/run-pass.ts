@@ -2,7 +2,7 @@ import { isNameTaskId, slotOfTask } from '../protocol/identifiers.ts';
 import { supervisorUrlOf } from '../protocol/launch.ts';
 import { pinOf } from '../protocol/members-port.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
-import { isProxyRenewal } from '../reconcile/commands/certificate-commands.ts';
+import { isRoutine } from '../reconcile/commands/certificate-commands.ts';
 import { decide } from '../reconcile/decide.ts';
 import type { Decision } from '../reconcile/decision.ts';
 import type { Observation } from '../reconcile/observation.ts';
@@ -25,6 +25,7 @@ import type { RecoveryWork } from './recovery/recovery-work.ts';
 import type { ReportKeeper } from './recovery/report-keeper.ts';
 import type { AuthorityKeeper } from './tls/authority-keeper.ts';
 import type { Deliveries } from './tls/deliveries.ts';
+import type { TlsArchiver } from './tls/tls-archiver.ts';
 import type { Monitor } from './view/monitor.ts';
 
 export interface PassParts extends ObserverParts, OfferMatcherOptions {
@@ -40,6 +41,7 @@ export interface PassParts extends ObserverParts, OfferMatcherOptions {
   readonly drills: DrillKeeper;
   readonly firstStartCheck: FirstStartCheck;
   readonly authorityKeeper: AuthorityKeeper;
+  readonly tlsArchiver: TlsArchiver;
   readonly deliveries: Deliveries;
   readonly deliverPassword: DeliverPassword;
   readonly monitor: Monitor;
@@ -100,6 +102,7 @@ export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<n
       decision.wakeMs,
       checkMs,
       parts.authorityKeeper.passed(record, seen),
+      parts.tlsArchiver.passed(record, seen, signal),
       settleOffers(observed, match),
       mesos.answerInverseOffers(record, seen),
       mesos.reconcileTasks(record),
@@ -127,7 +130,7 @@ async function store(
   });
   taken.stored();
   // The audit log is short, and the renewals of proxies would push everything else out of it.
-  for (const command of taken.commands) if (!isProxyRenewal(command)) void audit(command);
+  for (const command of taken.commands) if (!isRoutine(command)) void audit(command);
   return kept;
 }
 

@@ -19,6 +19,7 @@ import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-r
 import type { RecoveryReport } from '../protocol/record/recovery.ts';
 import type { OrderKey } from '../protocol/signature.ts';
 import type { Authorities } from '../protocol/tls/authority.ts';
+import { timesOf } from '../reconcile/clocks.ts';
 import type { CommandAnswer } from '../reconcile/command-answers.ts';
 import type { OperatorCommand } from '../reconcile/commands.ts';
 import { createFirstStartCheck } from './adoption/first-start-check.ts';
@@ -49,6 +50,7 @@ import { takeOver } from './take-over.ts';
 import { createAuthorityKeeper } from './tls/authority-keeper.ts';
 import { type ClientCertificates, createClientCertificates } from './tls/client-certificates.ts';
 import { createDeliveries } from './tls/deliveries.ts';
+import { createTlsArchiver } from './tls/tls-archiver.ts';
 import { createMonitor, type Monitor } from './view/monitor.ts';
 import type { SchedulerSnapshot } from './view/snapshot.ts';
 
@@ -190,6 +192,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     drills: createDrillKeeper({ ...ports, onChange }),
     firstStartCheck,
     authorityKeeper: createAuthorityKeeper({ ...common, authorities }),
+    tlsArchiver: createTlsArchiver({ ...common, authorities, commands, archiving: access && archiving }),
     deliverPassword: createPasswordDelivery({ ...ports, orders }),
     deliveries: createDeliveries({ ...common, authorities, orders }),
   };
@@ -215,13 +218,22 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
     archiveWindow: createArchiveWindow(archiving, ports.clock),
     drills: parts.drills,
     serveSource: createGateway({ ...ports, archiving, tickets, record: () => monitor.snapshot().record }),
-    certificates: createClientCertificates({ ...parts, authorities, tls: () => keeper.current.tls }),
+    certificates: createClientCertificates({
+      ...parts,
+      authorities,
+      tls: () => keeper.current.tls,
+      times: () => timesOf({ wallMs: ports.clock.wallMs(), members: parts.watch.views() }),
+    }),
     snapshot: () => ({
       ...monitor.snapshot(),
       archive: archiving.view(),
       comparison: comparison.newest(),
       uncompactedMs: config.spec.autoCompactionRetentionMs > 0 ? 0 : comparison.uncompactedMs(),
-      authority: { problem: parts.authorityKeeper.problem(), isExposed: authorities?.isExposed === true },
+      authority: {
+        problem: parts.authorityKeeper.problem(),
+        exposure: authorities?.exposure() ?? null,
+        copyProblem: authorities?.hasCopies === true ? null : parts.tlsArchiver.problem(),
+      },
       uninstalled: end === 'uninstalled',
     }),
   };

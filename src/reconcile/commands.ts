@@ -49,7 +49,7 @@ export function applyCommand(
       : refuseWhileUninstalling(record);
   }
   if (command.kind === 'tls') return applyTlsCommand(record, command, context);
-  if (command.kind === 'certificate') return applyCertificateCommand(record, command, wallMs);
+  if (command.kind === 'certificate') return applyCertificateCommand(record, command, context.seen);
   if (command.kind === 'discard-disk') return applyDiscardCommand(record, command, context);
   if (command.kind === 'recover' || command.kind === 'restore')
     return applyRecoveryCommand(record, command, context);

@@ -10,8 +10,9 @@ import {
   serialOf,
   validityOf,
 } from '../../src/protocol/tls/authority.ts';
+import { certificatesIn } from '../../src/protocol/tls/certificate-check.ts';
 import { authorityKeysIn, keyFilesIn } from '../../src/runtime/state/authority-keys.ts';
-import { certificatesIn, createAuthorities } from '../../src/runtime/tls/authorities.ts';
+import { createAuthorities } from '../../src/runtime/tls/authorities.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { createMemoryAuthorities } from '../sim/memory-authorities.ts';
 import { clock } from '../wait.ts';

@@ -1,13 +1,16 @@
 import { loadEpoch } from '../../backup/log/archive.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
+import type { Authorities } from '../../protocol/tls/authority.ts';
 import { newRecovery } from '../../reconcile/recovery/new-recovery.ts';
+import { tlsFromArchive } from '../../reconcile/tls/archived-state.ts';
 import type { ArchiveAccess } from '../archiving/archive-access.ts';
 import { archiveIn, openToRead } from '../archiving/archive-opening.ts';
 import type { SchedulerConfig } from '../config.ts';
 import { findArchiveEnd } from '../recovery/archive-queries.ts';
 import type { RecoveryPorts } from '../recovery/recovery-ports.ts';
 import { SchedulerError } from '../scheduler-error.ts';
+import { readArchivedTls } from '../tls/tls-archiver.ts';
 import type { FirstStart } from './first-start.ts';
 import { BY_BOOTSTRAP_RESTORE, isUnconfirmed } from './seats-found-in-offers.ts';
 
@@ -18,6 +21,7 @@ export interface InitialDataPorts {
   readonly ids: Ids;
   readonly log: Logger;
   readonly archive: ArchiveAccess | null;
+  readonly authorities?: Authorities | undefined;
   readonly recovery: Pick<RecoveryPorts, 'initialSnapshot'>;
 }
 
@@ -60,7 +64,7 @@ export async function withInitialSnapshot(
 /** Applies `--bootstrap=restore`. The returned record describes the archived cluster, with all its members lost. */
 export async function startFromArchive(
   fresh: ClusterRecord,
-  { archive: access, clock, ids }: InitialDataPorts,
+  { archive: access, authorities, clock, ids }: InitialDataPorts,
   signal: AbortSignal,
 ): Promise<FirstStart> {
   if (access === null) throw nothingToRestore('--archive is not set');
@@ -80,8 +84,11 @@ export async function startFromArchive(
     wallMs: clock.wallMs(),
   });
   const { clusterId } = newest.document;
+  const packing = authorities?.packing;
+  const archived = packing && (await readArchivedTls(archive.store, packing, [], signal));
   const record: ClusterRecord = {
     ...fresh,
+    ...(archived && { tls: tlsFromArchive(archived) }),
     cluster,
     epoch: { ...fresh.epoch, number, source: { kind: 'adopted' }, phase: 'formed', clusterId },
     archive: { id, place, made: true },

@@ -104,7 +104,10 @@ function basisOf(tls: TlsRecord | undefined, isComplete: boolean): string {
 }
 
 /** Whether the record is known to name every CA that a member trusts. A rebuilt or an old record may not. */
-function namesAll({ tls, seats, epoch }: ClusterRecord, { members }: Pick<Observation, 'members'>): boolean {
+export function namesAll(
+  { tls, seats, epoch }: ClusterRecord,
+  { members }: Pick<Observation, 'members'>,
+): boolean {
   const named = idsOf(tls);
   const isNamed = ({ id }: Seat): boolean => {
     const status = members.get(id)?.status;

@@ -1,4 +1,4 @@
-import type { Clock, Ids } from '../../base/ports.ts';
+import type { Ids } from '../../base/ports.ts';
 import type { CaAnswer, CertificateAnswer } from '../../protocol/api/tls.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import {
@@ -9,6 +9,7 @@ import {
   validityOf,
 } from '../../protocol/tls/authority.ts';
 import { CLIENT_LIFETIME_MS, type Issued } from '../../protocol/tls/issued.ts';
+import type { Times } from '../../reconcile/clocks.ts';
 import { type CommandAnswer, refused } from '../../reconcile/command-answers.ts';
 import { NO_TLS } from '../../reconcile/commands/certificate-commands.ts';
 import type { CommandQueue } from '../command-queue.ts';
@@ -30,6 +31,7 @@ export interface ClientRequest extends Pick<Issued, 'name' | 'by'> {
   readonly publicKey: string;
   /** `null` for the lifetime that the members' certificates have. */
   readonly lifetimeMs: number | null;
+  readonly hidesName?: boolean;
 }
 
 export interface ClientCertificatesOptions {
@@ -38,12 +40,12 @@ export interface ClientCertificatesOptions {
   readonly tls: () => TlsRecord | undefined;
   readonly commands: Pick<CommandQueue, 'submit'>;
   readonly config: Pick<SchedulerConfig, 'spec'>;
-  readonly clock: Clock;
+  readonly times: () => Times;
   readonly ids: Ids;
 }
 
 export function createClientCertificates(options: ClientCertificatesOptions): ClientCertificates {
-  const { authorities, clock, ids } = options;
+  const { authorities, ids } = options;
   const trusted = (): CaAnswer | CommandAnswer => {
     const tls = options.tls();
     if (tls === undefined) return NO_TLS;
@@ -52,17 +54,17 @@ export function createClientCertificates(options: ClientCertificatesOptions): Cl
   };
   return {
     trusted,
-    async issue({ name, kind, by, publicKey, lifetimeMs }) {
+    async issue({ name, kind, by, publicKey, lifetimeMs, hidesName }) {
       const trust = trusted();
       if ('outcome' in trust) return trust;
       if (authorities === undefined) return NO_TLS;
       const { ca, signer: authority } = trust;
       // List nothing that cannot be signed.
       if (!authorities.held().some(({ id }) => id === authority)) await authorities.load(authority);
-      const validity = validityOf(
-        clock.wallMs(),
-        lifetimeMs ?? options.config.spec.tls?.lifetimeMs ?? CLIENT_LIFETIME_MS,
-      );
+      const { earliestMs, latestMs } = options.times();
+      const lastingMs = lifetimeMs ?? options.config.spec.tls?.lifetimeMs ?? CLIENT_LIFETIME_MS;
+      const fromLatest = validityOf(latestMs, lastingMs);
+      const validity = { ...fromLatest, notBeforeMs: validityOf(earliestMs, lastingMs).notBeforeMs };
       const entry = {
         name,
         kind,
@@ -77,10 +79,21 @@ export function createClientCertificates(options: ClientCertificatesOptions): Cl
       const shared = options.tls()?.issued.find((one) => one.kind === 'proxy' && one.name === name);
       const serial = kind === 'proxy' ? shared?.serial : entry.serial;
       if (serial === undefined) return refused(`the proxies of ${name} were revoked just now`, 'Try again.');
-      const request = { authority, commonName: name, hosts: [], publicKey, serial, ...validity };
-      const certificate = await authorities.sign({ ...request, use: 'client' });
-      const { notAfterMs } = validity;
-      return { name, certificate, ca, authority, serial, notAfterMs, renewAtMs: renewalAtMs(validity) };
+      const request = {
+        use: 'client',
+        authority,
+        commonName: name,
+        hosts: [],
+        publicKey,
+        serial,
+        ...validity,
+      } as const;
+      const certificate = await authorities.sign({ ...request, hidesName });
+      const second = kind === 'proxy' && {
+        withoutUser: await authorities.sign({ ...request, hidesName: true }),
+      };
+      const dates = { notAfterMs: validity.notAfterMs, renewAtMs: renewalAtMs(fromLatest) };
+      return { name, certificate, ...second, ca, authority, serial, ...dates };
     },
   };
 }

@@ -5,6 +5,9 @@ import { revokedSerials } from '../../protocol/tls/issued.ts';
 import { type Grant, type Staged, servesPlain, servesTls } from '../../protocol/tls/member-tls.ts';
 import type { Spec } from '../../reconcile/observation.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
+import { exposureWarnings } from './tls-warnings.ts';
+
+export type Closure = 'open' | 'closed' | 'unknown';
 
 type Source = Pick<SchedulerSnapshot, 'record' | 'observation' | 'authority'>;
 
@@ -29,7 +32,8 @@ export function tlsViewOf({ record, observation, authority }: Source, spec: Pick
     notices: [
       ...(record?.epoch.phase === 'formed' ? openNotices(state) : []),
       ...(tls?.wanted === 'required' && spec.tls?.isRequired === false ? [FORGOTTEN] : []),
-      ...(tls !== undefined && authority?.isExposed === true ? [EXPOSED] : []),
+      ...(tls === undefined ? [] : exposureWarnings(authority)),
+      ...(tls?.signer != null && authority?.problem === null ? copyNotices(authority) : []),
     ],
     authorities: (tls?.authorities ?? []).map(({ id, notAfterMs }) => ({
       id,
@@ -59,10 +63,20 @@ const FORGOTTEN = {
   code: 'tls-option-off',
   message: 'the cluster keeps TLS although --tls is off; set --tls=required, or run etcd-mesos tls disable',
 };
-const EXPOSED = {
-  code: 'ca-key-exposed',
-  message: 'anyone who can reach ZooKeeper can read the CA’s key; set --zk-auth-file',
-};
+
+function copyNotices({ copyProblem = null }: NonNullable<Source['authority']>): TlsView['notices'] {
+  if (copyProblem === null) return [];
+  return [
+    { code: 'ca-key-single', message: `the only copy of the CA’s key is in --state-dir; ${copyProblem}` },
+  ];
+}
+
+/** Whether the cluster uses TLS. A record that is being rebuilt knows that only once a member has answered. */
+export function closureOf({ record, observation }: Pick<Source, 'record' | 'observation'>): Closure {
+  if (record?.tls !== undefined) return 'closed';
+  const isHeard = [...(observation?.members.values() ?? [])].some(({ status }) => status !== null);
+  return record === null || (record.epoch.phase === 'adopting' && !isHeard) ? 'unknown' : 'open';
+}
 
 function openNotices(
   state: Pick<TlsView, 'wanted' | 'isChanging' | 'servesPlain' | 'servesTls'>,

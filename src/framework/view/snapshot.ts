@@ -24,8 +24,14 @@ export interface SchedulerSnapshot {
   readonly comparison: ComparedData | null;
   /** The time since etcd's history was last compacted, or 0 if auto-compaction is enabled. */
   readonly uncompactedMs: number;
-  /** Why no certificate can be signed, and whether others can read the CA's key. */
-  readonly authority?: { readonly problem: string | null; readonly isExposed: boolean };
+  readonly authority?: {
+    /** Why no certificate can be signed. */
+    readonly problem: string | null;
+    /** How strangers can read the CA's key. */
+    readonly exposure: string | null;
+    /** Why the key has no second copy. */
+    readonly copyProblem?: string | null;
+  };
   /** The reasons why pending work cannot proceed. */
   readonly blocked: readonly Blocked[];
   readonly mesos: MesosState;

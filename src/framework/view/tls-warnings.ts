@@ -2,7 +2,7 @@ import { DAY_MS, formatAge } from '../../base/duration.ts';
 import type { ViewWarning } from '../../protocol/api/view.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { grantValidity, lifetimeAtMs } from '../../protocol/tls/authority.ts';
-import { EXPIRED_KEPT_MS, newestIssued } from '../../protocol/tls/issued.ts';
+import { CLIENTS_MAX, clientCountOf, EXPIRED_KEPT_MS, newestIssued } from '../../protocol/tls/issued.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
 /** The scheduler replaces the CA long before this. So something has stopped it, and operators need time for that. */
@@ -18,10 +18,25 @@ export function tlsWarningsOf(snapshot: Source): readonly ViewWarning[] {
   if (record?.tls === undefined) return [];
   return [
     ...(authority?.problem == null ? [] : [{ code: 'ca-cannot-sign', message: authority.problem }]),
+    ...exposureWarnings(authority),
+    ...listWarnings(record.tls),
     ...authorityWarnings(record.tls, atMs),
     ...renewalWarnings(snapshot),
     ...clientWarnings(record.tls, atMs),
   ];
+}
+
+export function exposureWarnings(authority: Source['authority']): readonly ViewWarning[] {
+  return authority?.exposure == null ? [] : [{ code: 'ca-key-exposed', message: authority.exposure }];
+}
+
+const FULL_SHARE = 0.8;
+
+function listWarnings({ issued, signer }: TlsRecord): readonly ViewWarning[] {
+  const count = clientCountOf(issued, signer?.id);
+  if (count < CLIENTS_MAX * FULL_SHARE) return [];
+  const message = `${count} of at most ${CLIENTS_MAX} client certificates are listed; issue them with a shorter --lifetime, or run etcd-mesos tls rotate-ca`;
+  return [{ code: 'certificate-list-full', message }];
 }
 
 function authorityWarnings({ authorities, signer }: TlsRecord, nowMs: number): readonly ViewWarning[] {

@@ -34,6 +34,8 @@ export const outlookSchema = z.object({
   authentication: z.boolean(),
   /** Whether the recovery waits for `--allow-no-authentication`, because its data has authentication disabled. */
   dropsAuthentication: z.literal(true).optional(),
+  /** Set if the CA's key is lost, and no recovery can start without a new CA. */
+  needsNewAuthority: z.literal(true).optional(),
   /** Whether the archive has been read, so that `choices` includes what it offers. */
   archiveRead: z.boolean().default(false),
   /** Whether the archive is being read, and no attempt has failed yet. */

@@ -10,10 +10,10 @@ import { describeLoss } from './recovery-status.ts';
 export const REPEATED_IN_OUTAGE = /^(no-quorum|recover|supervisor-silent)/;
 
 /** Completes a sentence that begins with `this scheduler`. */
-export function outageHeadline({ recovery }: PublishedView, { members }: RecoveryOutlook): string {
+export function outageHeadline({ recovery, size }: PublishedView, { members }: RecoveryOutlook): string {
   const responding = members.filter(({ fate }) => fate === 'present' || fate === 'broken');
   const state = recovery.running?.kind === 'restore' ? 'is restoring the cluster' : 'sees no quorum';
-  return `${state}, and has ${responding.length} of ${members.length} members within reach`;
+  return `${state}, and has ${responding.length} of ${Math.max(size, members.length)} members within reach`;
 }
 
 /** What a recovery would lose now. Returns no line if none can start. */
@@ -41,6 +41,11 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
   const paused = view.members.find((member) => member.paused !== null);
   if (paused !== undefined && outlook.state === 'waiting')
     return { advice: 'The quorum may need a paused member:', command: `pod resume ${paused.slot}` };
+  if (outlook.needsNewAuthority === true && outlook.state === 'stuck')
+    return {
+      advice: 'Clients without a proxy will need new certificates. To replace the CA:',
+      command: 'tls rotate-ca --force',
+    };
   const hasSource = outlook.choices.length > 0 || outlook.isReadingArchive;
   if (!outlook.mayRecover || !hasSource) {
     const master = view.mesos.master === null ? '' : ` --master ${quote(view.mesos.master)}`;

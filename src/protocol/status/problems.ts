@@ -76,7 +76,13 @@ const REMEDIES: readonly Remedy[] = [
   ],
   [['tls-waits', 'ca-ending'], 'To see what it waits for:', 'plan show tls'],
   [
-    ['ca-cannot-sign', 'renewal-overdue', 'certificate-ending', 'certificate-expired'],
+    [
+      'ca-cannot-sign',
+      'renewal-overdue',
+      'certificate-ending',
+      'certificate-expired',
+      'certificate-list-full',
+    ],
     'To see the certificates:',
     'tls status',
   ],

@@ -25,6 +25,8 @@ export interface CertificateRequest {
   /** A `client` certificate cannot serve, and an `api` certificate can only serve. etcd needs both of the others. */
   readonly use: 'server' | 'peer' | 'client' | 'api';
   readonly commonName: string;
+  /** Whether to put the name where etcd does not take it for a user. Its JSON API refuses other certificates. */
+  readonly hidesName?: boolean | undefined;
   /** DNS names and IP addresses. */
   readonly hosts: readonly string[];
   /** Base64-encoded SPKI DER of a P-256 key. */
@@ -39,8 +41,12 @@ export interface CertificateRequest {
  * {@link AuthorityError}.
  */
 export interface Authorities {
-  /** Whether others can read the keys where they are stored. */
-  readonly isExposed: boolean;
+  /** How strangers can read the keys where they are stored, or `null`. */
+  readonly exposure: () => string | null;
+  /** Whether the keys are stored in more than one place. */
+  readonly hasCopies?: boolean | undefined;
+  /** Absent unless the order key is in a file. */
+  readonly packing?: KeyPacking | undefined;
   /** The CAs that were created or loaded, oldest first. */
   held(): readonly Authority[];
   /**
@@ -61,6 +67,16 @@ export interface Authorities {
    * signature. So this also works if the CA's key is lost.
    */
   revocationList(authority: string, serials: readonly string[]): Promise<string>;
+}
+
+/** Encrypts CA keys with the order key, together with a note. */
+export interface KeyPacking {
+  /** Whether the order key is outside the state directory, and so can outlast it. */
+  readonly isKeyApart: boolean;
+  /** Leaves out the keys that are not held. */
+  pack(ids: readonly string[], note: string): Uint8Array;
+  /** Stores the keys among `ids`, and returns the note. Returns `null` if the bytes are damaged or of another order key. */
+  unpack(bytes: Uint8Array, ids: readonly string[]): Promise<string | null>;
 }
 
 /** The key of a CA is not at hand. */
@@ -114,6 +130,14 @@ export interface Validity {
 export function validityOf(nowMs: number, lifetimeMs: number): Validity {
   const wholeMs = Math.floor(nowMs / 1000) * 1000;
   return { notBeforeMs: wholeMs - BACKDATE_MS, notAfterMs: wholeMs + Math.ceil(lifetimeMs / 1000) * 1000 };
+}
+
+/**
+ * The dates of a CA, or of a certificate whose key never leaves the scheduler's memory. They are signed before a second
+ * clock is known, so they begin before any time that a clock may show.
+ */
+export function validityUntil(nowMs: number, lifetimeMs: number): Validity {
+  return { ...validityOf(nowMs, lifetimeMs), notBeforeMs: 0 };
 }
 
 export function grantValidity({ issuedAtMs, notAfterMs }: Grant): Validity {

@@ -1,12 +1,24 @@
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import type { TlsRecord } from '../../protocol/record/tls-record.ts';
-import { EXPIRED_KEPT_MS, ISSUED_MAX, type Issued, isBarred } from '../../protocol/tls/issued.ts';
+import type { ArchivedTls, TlsRecord } from '../../protocol/record/tls-record.ts';
+import {
+  CLIENTS_MAX,
+  clientCountOf,
+  EXPIRED_KEPT_MS,
+  ISSUED_MAX,
+  type Issued,
+  isBarred,
+} from '../../protocol/tls/issued.ts';
+import { type Times, timesOf } from '../clocks.ts';
 import { type AppliedCommand, already, type CommandAnswer, done, refused } from '../command-answers.ts';
 import type { OperatorCommand } from '../commands.ts';
+import type { Observation } from '../observation.ts';
+import { withRecalled } from '../tls/archived-state.ts';
 
 /** Changes the list of client certificates. A certificate is listed before it is signed, so each can be revoked. */
 export type CertificateCommand = { readonly kind: 'certificate' } & (
   | { readonly verb: 'issue'; readonly entry: Issued }
+  /** Adds what the archive knows, and the record has lost. */
+  | { readonly verb: 'recall'; readonly archived: ArchivedTls }
   /** `name` may also be a serial number. */
   | { readonly verb: 'revoke'; readonly name: string; readonly proxies: boolean; readonly by: string }
   | { readonly verb: 'readmit'; readonly name: string; readonly by: string }
@@ -17,9 +29,14 @@ export const NO_TLS: CommandAnswer = refused(
   'Start the scheduler with --tls=required.',
 );
 
-export function isProxyRenewal(command: OperatorCommand): boolean {
-  return command.kind === 'certificate' && command.verb === 'issue' && command.entry.kind === 'proxy';
+/** Whether no person has given the command. */
+export function isRoutine(command: OperatorCommand): boolean {
+  if (command.kind !== 'certificate') return false;
+  return command.verb === 'recall' || (command.verb === 'issue' && command.entry.kind === 'proxy');
 }
+
+/** The entries that clients never get, not even while two CAs are in use. */
+const RESERVED = 64;
 
 interface Outcome {
   readonly answer: CommandAnswer;
@@ -29,20 +46,24 @@ interface Outcome {
 export function applyCertificateCommand(
   record: ClusterRecord,
   command: CertificateCommand,
-  nowMs: number,
+  seen: Pick<Observation, 'wallMs' | 'members'>,
 ): AppliedCommand {
   const { tls } = record;
   if (tls === undefined) return { record, answer: NO_TLS };
+  if (command.verb === 'recall') {
+    const recalled = withRecalled(tls, command.archived, timesOf(seen).earliestMs);
+    return { record: { ...record, tls: recalled }, answer: done('the archived certificates are listed') };
+  }
   const { answer, issued } =
     command.verb === 'issue'
-      ? issue(tls, command.entry, nowMs)
+      ? issue(tls, command.entry, timesOf(seen))
       : command.verb === 'revoke'
-        ? revoke(tls.issued, command, nowMs)
+        ? revoke(tls.issued, command, seen.wallMs)
         : readmit(tls.issued, command.name);
   return { answer, record: issued === undefined ? record : { ...record, tls: { ...tls, issued } } };
 }
 
-function issue({ issued, authorities }: TlsRecord, entry: Issued, nowMs: number): Outcome {
+function issue({ issued, authorities }: TlsRecord, entry: Issued, { confirmedMs }: Times): Outcome {
   const { name } = entry;
   const shared =
     entry.kind === 'proxy' ? issued.find((one) => one.kind === 'proxy' && one.name === name) : undefined;
@@ -51,12 +72,14 @@ function issue({ issued, authorities }: TlsRecord, entry: Issued, nowMs: number)
     return { answer: refused(`the proxies of ${name} were revoked`, hint) };
   }
   const matters = (one: Issued): boolean =>
-    one.notAfterMs + (one.kind === 'transient' && one.revokedAtMs === null ? 0 : EXPIRED_KEPT_MS) > nowMs &&
-    authorities.some(({ id }) => id === one.authority);
+    one.notAfterMs + (one.kind === 'transient' && one.revokedAtMs === null ? 0 : EXPIRED_KEPT_MS) >
+      (confirmedMs ?? 0) && authorities.some(({ id }) => id === one.authority);
   const kept = issued.filter((one) => one !== shared && (isBarred(one) || matters(one)));
-  if (kept.length >= ISSUED_MAX) {
+  const isClient = entry.kind === 'client';
+  const isFull = kept.length >= ISSUED_MAX - (isClient ? RESERVED : 0);
+  if (isFull || (isClient && clientCountOf(kept, entry.authority) >= CLIENTS_MAX)) {
     const hint = 'A certificate is forgotten a week after its end, or after etcd-mesos tls rotate-ca.';
-    return { answer: refused(`the cluster already keeps track of ${ISSUED_MAX} certificates`, hint) };
+    return { answer: refused(`the cluster already keeps track of ${kept.length} certificates`, hint) };
   }
   const listed =
     shared === undefined

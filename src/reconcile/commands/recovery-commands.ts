@@ -25,6 +25,7 @@ import { describePoint } from '../recovery/report-text.ts';
 import { archiveProblemOf, isArchiveUnread } from '../recovery/sources.ts';
 import { noteApproval } from '../recovery/stops.ts';
 import { choicesOf } from '../recovery/write-loss.ts';
+import { tlsObstacle } from '../tls/archived-state.ts';
 
 interface Approval {
   readonly by: string;
@@ -63,6 +64,9 @@ export function applyRecoveryCommand(
     if (isPaused(record, 'recovery')) return refused(PAUSED, 'Run etcd-mesos plan resume recovery first.');
     const contradiction = contradictionOf(pass);
     if (contradiction !== null) return refused(contradiction);
+    if (command.kind === 'recover') delete pass.record.tls?.archivedAtMs;
+    const obstacle = tlsObstacle(pass);
+    if (obstacle !== null) return refused(obstacle.message);
     return command.kind === 'restore' ? restore(pass, command) : approveRecovery(pass, membership, command);
   });
 }

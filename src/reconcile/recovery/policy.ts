@@ -1,6 +1,7 @@
 import { formatAge } from '../../base/duration.ts';
 import { untestedOf } from '../../protocol/etcd-versions.ts';
 import type { Outage, WriteLoss } from '../../protocol/record/recovery.ts';
+import { timesOf } from '../clocks.ts';
 import { hasUnstartedDraft } from '../members/drafts.ts';
 import { isDisabled } from '../members/failing-launches.ts';
 import { contradictionOf, staleness } from '../members/staleness.ts';
@@ -8,6 +9,7 @@ import type { RecoverySpec } from '../observation.ts';
 import { nameOf, type Pass, slotsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
+import { tlsObstacle } from '../tls/archived-state.ts';
 import { type MemberFate, seatIdsOf } from './fates.ts';
 import { FENCING_MS, fenceHosts, isDueForFencing, killFrozen, killSilent } from './fencing.ts';
 import { openRecovery } from './lifecycle.ts';
@@ -39,6 +41,8 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
   }
   const contradiction = contradictionOf(pass);
   if (contradiction !== null) return { state: 'stuck', message: contradiction };
+  const obstacle = tlsObstacle(pass);
+  if (obstacle !== null) return obstacle;
   if (pass.spec.recovery.isAutomatic) killSilent(pass, fates);
   const running = whoMayStillRun(
     pass,
@@ -130,7 +134,10 @@ export function unknownMemberOf(pass: Pass, fates: readonly MemberFate[]): Objec
 function brakeOf(pass: Pass, fates: readonly MemberFate[]): Objection {
   const { record, spec, seen } = pass;
   const { intervalMs } = spec.recovery;
-  const recent = record.automaticAtMs.filter((atMs) => intervalMs > 0 && seen.wallMs - atMs < intervalMs);
+  const { commonMs } = timesOf(seen);
+  const recent = record.automaticAtMs.filter(
+    (atMs) => intervalMs > 0 && Math.min(seen.wallMs, commonMs) - atMs < intervalMs,
+  );
   if (recent.length < (hasNeverServed(pass, fates) ? 2 : 1)) return null;
   return `the cluster was already recovered automatically in the last ${formatAge(intervalMs)} (--auto-reseed-interval)`;
 }

@@ -4,6 +4,7 @@ import { contradictionOf } from '../members/staleness.ts';
 import { BUSY_WAKE_MS, nameOf, type Pass, wakeWithin } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { rulesOf, type StepOutcome, stalled } from '../recovery-kinds.ts';
+import { tlsObstacle } from '../tls/archived-state.ts';
 import { fatesOf, type MemberFate } from './fates.ts';
 import { cancelRecovery, countStall, enterStep } from './lifecycle.ts';
 import { buildFile, fetchFile, writeDrafts } from './new-data.ts';
@@ -60,7 +61,8 @@ function continueRecovery(
     replaceUnusableSeats(pass, recovery, fates);
   }
   replaceOutdatedSeats(pass, recovery);
-  const outcome = archiveObstacle(pass, recovery) ?? STEPS[recovery.step](pass, recovery, fates);
+  const outcome =
+    tlsObstacle(pass) ?? archiveObstacle(pass, recovery) ?? STEPS[recovery.step](pass, recovery, fates);
   const next = steps[steps.indexOf(recovery.step) + 1];
   if (outcome === 'done' && next !== undefined) enterStep(pass, recovery, next);
   if (typeof outcome === 'string') return recovering(`starting the step ${recovery.step}`);

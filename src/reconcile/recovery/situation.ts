@@ -6,6 +6,7 @@ import {
 import { contradictionOf } from '../members/staleness.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import { block, type DraftSeat, evidenceOf, type Pass } from '../pass.ts';
+import { lacksAuthority, needsNewAuthority } from '../tls/archived-state.ts';
 import type { MemberFate } from './fates.ts';
 import { mayBeApproved } from './lost-quorum.ts';
 import { archiveEndOf, archiveProblemOf, isArchiveUnread } from './sources.ts';
@@ -72,9 +73,10 @@ export function publishSituation(
     knownRevision: knownRevisionOf(pass),
     authentication,
     ...(dropsAuthentication(pass) ? { dropsAuthentication: true } : {}),
+    ...(needsNewAuthority(pass) ? { needsNewAuthority: true } : {}),
     archiveRead: archiveEndOf(pass) !== null,
     isReadingArchive: isArchiveUnread(pass) && archiveProblemOf(pass) === null,
-    mayRecover: contradictionOf(pass) === null && mayBeApproved(pass, fates),
+    mayRecover: contradictionOf(pass) === null && !lacksAuthority(pass) && mayBeApproved(pass, fates),
     members: fates.map(({ seat, fate, evidence }) => ({
       slot: seat.slot,
       hostname: seat.hostname,

@@ -5,7 +5,7 @@ import { awaitsStart, baseStageOf, isBound, rankOf, setupAt, storedOn } from './
 
 /* Decides whether the cluster uses TLS, and gives every seat a setup that needs no restart. */
 
-function newTlsRecord(keepsOldScheme: boolean): Draft<TlsRecord> {
+export function newTlsRecord(keepsOldScheme: boolean): Draft<TlsRecord> {
   return {
     wanted: 'required',
     keepsOldScheme,

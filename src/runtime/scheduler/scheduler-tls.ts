@@ -1,3 +1,5 @@
+import { relative } from 'node:path';
+import { assert } from '../../base/assert.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Login } from '../../etcd/login.ts';
 import { API_SERVER_NAME } from '../../protocol/api/api-trust.ts';
@@ -23,7 +25,7 @@ export interface SchedulerTls {
 }
 
 export function createSchedulerTls(
-  options: Pick<SchedulerOptions, 'tls' | 'tlsLifetimeMs' | 'frameworkName'>,
+  options: Pick<SchedulerOptions, 'tls' | 'tlsLifetimeMs' | 'frameworkName' | 'orderKeyFile' | 'stateDir'>,
   clock: Clock,
   log: Logger,
   login?: Login,
@@ -40,7 +42,17 @@ export function createSchedulerTls(
     connector,
     apiIdentity: () => identities?.api() ?? null,
     async start(keys, host) {
-      const authorities = createAuthorities(keys, clock);
+      const keptKey = (): OrderKey => {
+        assert(orderKey !== null, 'only the active scheduler packs keys');
+        return orderKey;
+      };
+      const { orderKeyFile, stateDir } = options;
+      const isKeyApart = orderKeyFile !== null && relative(stateDir, orderKeyFile).startsWith('..');
+      const authorities = createAuthorities(
+        keys,
+        clock,
+        orderKeyFile === null ? undefined : { orderKey: keptKey, isKeyApart },
+      );
       const isRequired = options.tls === 'required';
       identities = createOwnIdentities({
         authorities,

@@ -1,23 +1,25 @@
 import { createHash, createPrivateKey } from 'node:crypto';
-import { readdir, rm } from 'node:fs/promises';
+import { constants, readdir, realpath, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { describeError, hasCode } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { DRAFT_SUFFIX, replaceFile } from '../../member/durable-file.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
 import { AuthorityError, missingKeyError } from '../../protocol/tls/authority.ts';
+import { certificatesIn } from '../../protocol/tls/certificate-check.ts';
 import { TextError } from '../../text/decoded-text.ts';
 import { isCode } from '../../zookeeper/errors.ts';
 import { childPath } from '../../zookeeper/nodes.ts';
 import { removeTree } from '../../zookeeper/tree.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { readTextFile } from '../machine/text-file.ts';
-import { type AuthorityKeys, certificatesIn, parseAuthorityKey } from '../tls/authorities.ts';
+import { type AuthorityKeys, parseAuthorityKey } from '../tls/authorities.ts';
 import { readSecretNode, type SecretNodes, writeSecretNode } from './secret-node.ts';
 
 /** A directory or a ZooKeeper node that holds one entry for each CA. */
 export interface KeyPlace {
-  readonly isExposed: boolean;
+  /** How strangers could read a key here when it was last read, or `null`. */
+  exposure(): string | null;
   nameOf(id: string): string;
   /** `null` if there is no such entry. */
   read(id: string): Promise<string | null>;
@@ -36,7 +38,8 @@ export function authorityKeysIn(main: KeyPlace, copies: readonly KeyPlace[], log
     );
   };
   return {
-    isExposed: main.isExposed,
+    exposure: () => places.map((place) => place.exposure()).find((how) => how !== null) ?? null,
+    hasCopies: copies.length > 0,
     async read(id, known) {
       const found = await Promise.all(places.map(async (place) => await lookIn(place, id)));
       const text = known ?? found.find(({ kind }) => kind === 'intact')?.text;
@@ -104,16 +107,35 @@ function isUnwanted(entry: string, ids: readonly string[]): boolean {
   return id !== undefined && !ids.includes(id);
 }
 
-export function keyFilesIn(directory: string): KeyPlace {
+async function isPublic(file: string, bit: number = constants.S_IROTH): Promise<boolean> {
+  const parent = path.dirname(file);
+  if (((await stat(file)).mode & bit) === 0) return false;
+  return parent === file || (await isPublic(parent, constants.S_IXOTH));
+}
+
+/** @param orderKeyFile opens the encrypted copies of the keys, so it is checked with them */
+export function keyFilesIn(directory: string, orderKeyFile: string | null = null): KeyPlace {
+  let exposed: string | null = null;
   const nameOf = (id: string): string => path.join(directory, `ca-${id}.pem`);
   const unlessMissing = (error: unknown): null => {
     if (hasCode(error, 'ENOENT')) return null;
     throw error;
   };
   return {
-    isExposed: false,
+    exposure: () => exposed && `every user of the scheduler’s host can read ${exposed}; give it the mode 600`,
     nameOf,
-    read: async (id) => await readTextFile(nameOf(id)).catch(unlessMissing),
+    async read(id) {
+      const files = [nameOf(id), orderKeyFile ?? []].flat();
+      const found = await Promise.all(
+        files.map((file) =>
+          realpath(file)
+            .then(isPublic)
+            .catch(() => false),
+        ),
+      );
+      exposed = files[found.indexOf(true)] ?? null;
+      return await readTextFile(nameOf(id)).catch(unlessMissing);
+    },
     async write(id, text) {
       await makeDirectory(directory, { mode: 0o700 });
       await replaceFile(nameOf(id), text);
@@ -134,7 +156,10 @@ export function keyNodesIn(secrets: SecretNodes, orderKey: (() => Promise<OrderK
   const { zooKeeper, nodes } = secrets;
   const nameOf = (id: string): string => childPath(nodes.base, `ca-${id}`);
   return {
-    isExposed: !nodes.isProtected && orderKey === null,
+    exposure: () =>
+      nodes.isProtected || orderKey !== null
+        ? null
+        : 'anyone who can reach ZooKeeper can read the CA’s key; set --zk-auth-file or --order-key-file',
     nameOf,
     async read(id) {
       const text = await readSecretNode(secrets, nameOf(id));

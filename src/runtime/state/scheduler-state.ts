@@ -145,7 +145,7 @@ async function openStateInFiles(
 ): Promise<StoredState> {
   const store = await openFileStateStore(stateDir);
   if (store.warning !== null) log.warn('state directory', { warning: store.warning });
-  const authorityKeys = authorityKeysIn(keyFilesIn(stateDir), [], log);
+  const authorityKeys = authorityKeysIn(keyFilesIn(stateDir, orderKeyFile), [], log);
   return {
     store,
     authorityKeys,
@@ -178,7 +178,11 @@ async function openStateInZooKeeper(
   const keyNode = createOrderKeyNode({ ...shared, copyFile: orderKeyFileIn(stateDir) });
   const fromFile = orderKeyFile !== null;
   const sealingKey = fromFile ? async () => await openOrderKey(orderKeyFile, { mayCreate: false }) : null;
-  const authorityKeys = authorityKeysIn(keyNodesIn(shared, sealingKey), [keyFilesIn(stateDir)], log);
+  const authorityKeys = authorityKeysIn(
+    keyNodesIn(shared, sealingKey),
+    [keyFilesIn(stateDir, orderKeyFile)],
+    log,
+  );
   return {
     authorityKeys,
     store: {

@@ -1,14 +1,19 @@
-import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createPrivateKey } from 'node:crypto';
 import type { Clock } from '../../base/ports.ts';
 import { createKeyPair } from '../../protocol/api/tls.ts';
+import type { OrderKey } from '../../protocol/signature.ts';
 import {
   type Authorities,
   type Authority,
   authorityOf,
+  type KeyPacking,
   missingKeyError,
   type Validity,
   validityOf,
+  validityUntil,
 } from '../../protocol/tls/authority.ts';
+import { certificatesIn } from '../../protocol/tls/certificate-check.ts';
+import { openPack, sealPack } from './key-pack.ts';
 import type { Signer } from './signing.ts';
 
 /**
@@ -16,7 +21,8 @@ import type { Signer } from './signing.ts';
  * PEM format. A text never changes. Methods reject with an `AuthorityError`.
  */
 export interface AuthorityKeys {
-  readonly isExposed: boolean;
+  readonly exposure: () => string | null;
+  readonly hasCopies?: boolean;
   /** Returns an intact text, and writes it to each place that has lost it. `known` is the copy in memory. */
   read(id: string, known: string | null): Promise<string>;
   write(id: string, text: string): Promise<void>;
@@ -33,7 +39,16 @@ const AUTHORITY_LIFETIME_MS = 3650 * 86_400_000;
 /** A client that has missed this many replacements of the CA still recognizes the servers. */
 const CHAIN_MAX = 3;
 
-export function createAuthorities(keys: AuthorityKeys, clock: Pick<Clock, 'wallMs'>): Authorities {
+/** The order key, if it is in a file. */
+interface Sealing extends Pick<KeyPacking, 'isKeyApart'> {
+  readonly orderKey: () => OrderKey;
+}
+
+export function createAuthorities(
+  keys: AuthorityKeys,
+  clock: Pick<Clock, 'wallMs'>,
+  sealing?: Sealing,
+): Authorities {
   const held = new Map<string, Held>();
   const signerOf = (id: string): Held => {
     const found = held.get(id);
@@ -41,9 +56,11 @@ export function createAuthorities(keys: AuthorityKeys, clock: Pick<Clock, 'wallM
     return found;
   };
   return {
-    isExposed: keys.isExposed,
+    exposure: keys.exposure,
+    hasCopies: keys.hasCopies,
+    packing: sealing && packingOf(held, keys, sealing),
     held: () =>
-      [...held.values()].map(({ authority }) => authority).sort((a, b) => a.notBeforeMs - b.notBeforeMs),
+      [...held.values()].map(({ authority }) => authority).sort((a, b) => a.notAfterMs - b.notAfterMs),
     async load(id) {
       const text = await keys.read(id, held.get(id)?.text ?? null);
       if (!held.has(id)) held.set(id, parseAuthorityKey(id, text));
@@ -52,7 +69,7 @@ export function createAuthorities(keys: AuthorityKeys, clock: Pick<Clock, 'wallM
       const { signAuthority } = await import('./signing.ts');
       const { key } = createKeyPair();
       const privateKey = createPrivateKey(key);
-      const validity = validityOf(clock.wallMs(), AUTHORITY_LIFETIME_MS);
+      const validity = validityUntil(clock.wallMs(), AUTHORITY_LIFETIME_MS);
       const authority = authorityOf(await signAuthority(privateKey, validity, null));
       const parent = previous === null ? undefined : held.get(previous);
       const chain =
@@ -79,6 +96,29 @@ export function createAuthorities(keys: AuthorityKeys, clock: Pick<Clock, 'wallM
   };
 }
 
+function packingOf(
+  held: Map<string, Held>,
+  keys: AuthorityKeys,
+  { orderKey, isKeyApart }: Sealing,
+): KeyPacking {
+  return {
+    isKeyApart,
+    pack(ids, note) {
+      const texts = [...held].flatMap(([id, { text }]) => (ids.includes(id) ? [[id, text]] : []));
+      return sealPack({ keys: Object.fromEntries(texts), note }, orderKey());
+    },
+    async unpack(bytes, ids) {
+      const pack = openPack(bytes, orderKey());
+      for (const [id, text] of Object.entries(pack?.keys ?? {})) {
+        if (!ids.includes(id) || held.has(id)) continue;
+        held.set(id, parseAuthorityKey(id, text));
+        await keys.write(id, text);
+      }
+      return pack?.note ?? null;
+    },
+  };
+}
+
 /** A CA that nobody trusts, for signatures that nobody checks. */
 export async function throwawaySigner(validity: Validity): Promise<Signer> {
   const { signAuthority } = await import('./signing.ts');
@@ -96,9 +136,4 @@ export function parseAuthorityKey(id: string, text: string): Held {
   if (!own.checkPrivateKey(privateKey)) throw new Error('the key does not match the certificate');
   if (!own.verify(own.publicKey)) throw new Error('the certificate is damaged');
   return { privateKey, certificate: authority.certificate, authority, chain: chain.map(String), text };
-}
-
-export function certificatesIn(text: string): readonly X509Certificate[] {
-  const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-  return blocks.map((block) => new X509Certificate(block));
 }

@@ -15,6 +15,7 @@ import {
   serialOf,
   type Validity,
   validityOf,
+  validityUntil,
 } from '../../protocol/tls/authority.ts';
 import { throwawaySigner } from './authorities.ts';
 
@@ -127,7 +128,8 @@ async function signBoth(
 ): Promise<Omit<Signed, 'basis'>> {
   const { key, publicKey } = createKeyPair();
   const validity = validityOf(clock.wallMs(), lifetimeMs);
-  const common = { authority: authority ?? '', publicKey, ...validity };
+  const dates = validityUntil(clock.wallMs(), lifetimeMs);
+  const common = { authority: authority ?? '', publicKey, ...dates };
   const serial = serialOf(randomUUID());
   const server: CertificateRequest = { ...common, serial, use: 'api', commonName: MEMBER_NAME, hosts };
   if (authority === null || tls === undefined) {

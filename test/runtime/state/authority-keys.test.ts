@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -54,6 +54,25 @@ test('a key is private, and comes back from memory if its file is deleted', asyn
   expect(next.held()).toEqual(authorities.held());
 });
 
+test('a key file is exposed if every user can reach and read it, and so is the order key’s', async () => {
+  const directory = newDirectory();
+  const orderKeyFile = join(directory, 'order-key.pem');
+  writeFileSync(orderKeyFile, '', { mode: 0o600 });
+  const keys = authorityKeysIn(keyFilesIn(directory, orderKeyFile), [], silentLogger);
+  const authorities = createAuthorities(keys, clock);
+  const { id } = await authorities.create(null);
+  const exposureWith = async (path: string, mode: number): Promise<string | null> => {
+    chmodSync(path, mode);
+    await authorities.load(id);
+    return authorities.exposure();
+  };
+  const file = join(directory, `ca-${id}.pem`);
+  expect(await exposureWith(file, 0o644)).toBeNull();
+  expect(await exposureWith(directory, 0o755)).toContain(file);
+  expect(await exposureWith(file, 0o600)).toBeNull();
+  expect(await exposureWith(orderKeyFile, 0o644)).toContain(orderKeyFile);
+});
+
 test('a damaged or foreign key is refused, and left as it is', async () => {
   const directory = newDirectory();
   const [own, other] = [await inFiles(directory).create(null), await inFiles(directory).create(null)];
@@ -89,7 +108,7 @@ test('a standby’s copy restores the key after ZooKeeper has lost it', async ()
   const restarted = schedulerIn(standby);
   await restarted.load(id);
   expect(nodeOf(id)).toBe(stored);
-  expect(restarted.isExposed).toBe(true);
+  expect(restarted.exposure()).toContain('anyone who can reach ZooKeeper');
   await restarted.keepOnly([]);
   expect([nodeOf(id), readdirSync(standby)]).toEqual(['', []]);
 });
@@ -106,7 +125,7 @@ test('with an order key in a file, ZooKeeper alone does not give the key away', 
   }
   const standby = schedulerIn(newDirectory(), key);
   await standby.load(id);
-  expect([standby.held().length, standby.isExposed]).toEqual([1, false]);
+  expect([standby.held().length, standby.exposure()]).toEqual([1, null]);
 });
 
 test('an unreachable ZooKeeper is not taken for a lost key, and gets no new CA', async () => {
