@@ -4,7 +4,7 @@ import {
   type Authority,
   type CertificateRequest,
   missingKeyError,
-  validityOf,
+  validityUntil,
 } from '../../src/protocol/tls/authority.ts';
 
 /** CAs without cryptography. Certificates and revocation lists are JSON. The keys outlive a simulated scheduler. */
@@ -22,12 +22,15 @@ export function createMemoryAuthorities(clock: Pick<Clock, 'wallMs'>): MemoryAut
       ? Promise.resolve(value)
       : Promise.reject(missingKeyError(id, 'the simulation has lost it'));
   return {
-    isExposed: false,
+    exposure: () => null,
     held: () => held,
     load: (id) => withKey(id, undefined),
     create: () => {
       count += 1;
-      const facts = { id: count.toString(16).padStart(16, '0'), ...validityOf(clock.wallMs(), TEN_YEARS_MS) };
+      const facts = {
+        id: count.toString(16).padStart(16, '0'),
+        ...validityUntil(clock.wallMs(), TEN_YEARS_MS),
+      };
       const authority = { ...facts, certificate: `${JSON.stringify(facts)}\n` };
       held = [...held, authority];
       return Promise.resolve(authority);

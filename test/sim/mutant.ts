@@ -35,6 +35,7 @@ export interface Modules {
   };
   'src/backup/recovery/overlap.ts': { containsAll(): boolean };
   'src/framework/adoption/first-start.ts': typeof import('../../src/framework/adoption/first-start.ts');
+  'src/framework/api/api-trust.ts': typeof import('../../src/framework/api/api-trust.ts');
   'src/framework/archiving/archive-opening.ts': typeof import('../../src/framework/archiving/archive-opening.ts');
   'src/framework/mesos/offer-interest.ts': typeof import('../../src/framework/mesos/offer-interest.ts');
   'src/framework/mesos/task-states.ts': typeof import('../../src/framework/mesos/task-states.ts');
@@ -50,6 +51,7 @@ export interface Modules {
   'src/protocol/orders.ts': typeof import('../../src/protocol/orders.ts');
   'src/protocol/record/stored-record.ts': typeof import('../../src/protocol/record/stored-record.ts');
   'src/protocol/recovery/download.ts': typeof import('../../src/protocol/recovery/download.ts');
+  'src/reconcile/clocks.ts': typeof import('../../src/reconcile/clocks.ts');
   'src/reconcile/cluster/disruption.ts': typeof import('../../src/reconcile/cluster/disruption.ts');
   'src/reconcile/cluster/formation.ts': typeof import('../../src/reconcile/cluster/formation.ts');
   'src/reconcile/cluster/next-intent.ts': {
@@ -66,6 +68,7 @@ export interface Modules {
   };
   'src/reconcile/cluster/running-members.ts': typeof import('../../src/reconcile/cluster/running-members.ts');
   'src/reconcile/cluster/scaling.ts': { applySizeOption(pass: Pass, membership: Membership | null): void };
+  'src/reconcile/commands/tls-commands.ts': typeof import('../../src/reconcile/commands/tls-commands.ts');
   'src/reconcile/decision-checks.ts': typeof import('../../src/reconcile/decision-checks.ts');
   'src/reconcile/destruction.ts': {
     objectionToOldData(facts: Pass, listed: unknown, seat: DraftSeat): unknown;
@@ -108,6 +111,8 @@ export interface Modules {
   'src/reconcile/tls/setups.ts': typeof import('../../src/reconcile/tls/setups.ts');
   'src/reconcile/tls/wanted-state.ts': typeof import('../../src/reconcile/tls/wanted-state.ts');
   'src/reconcile/versions/upgrade-backup.ts': typeof import('../../src/reconcile/versions/upgrade-backup.ts');
+  /** The model of the proxy's check of a certificate. */
+  'test/sim/sim-proxy.ts': { localProblemOf(): string };
   /** The model of the name task's shell command. */
   'test/sim/sim-name.ts': typeof import('./sim-name.ts');
 }

@@ -35,4 +35,31 @@ export const TLS_MUTANTS: readonly Mutant[] = [
     scenario: 'tls',
     replace: { 'src/reconcile/tls/certificates.ts': { excuseExpired: () => () => {} } },
   },
+  {
+    name: 'proxy-obeys',
+    about:
+      'a proxy gives up the members’ CA for the self-signed certificate of a scheduler that has lost the key',
+    scenario: 'harm',
+    replace: {
+      'src/framework/api/api-trust.ts': { trustOf: (original) => (view, own) => original(view, own) },
+      'test/sim/sim-proxy.ts': { localProblemOf: () => () => 'nothing is worth keeping' },
+    },
+  },
+  {
+    name: 'one-clock',
+    about: 'certificates are dated by the scheduler’s clock alone',
+    scenario: 'harm',
+    replace: { 'src/reconcile/clocks.ts': { clockOffsetsOf: () => () => new Map([['own', 0]]) } },
+  },
+  {
+    name: 'force-means-everything',
+    about: '--force of any tls command locks out the clients that a rotation waits for',
+    scenario: 'harm',
+    replace: {
+      'src/reconcile/commands/tls-commands.ts': {
+        applyTlsCommand: (original) => (record, command, context) =>
+          original(record, command.force ? { ...command, verb: 'rotate-ca' } : command, context),
+      },
+    },
+  },
 ];

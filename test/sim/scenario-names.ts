@@ -51,13 +51,15 @@ export type DisasterName = (typeof DISASTER_NAMES)[number];
 
 /**
  * `faults` injects random faults, and `disasters` a random disaster with random complications. `tls` switches, renews and
- * replaces certificates under random faults. Every other name stands for one fixed
+ * replaces certificates under random faults. `harm` makes the scheduler's host sick while clients are watched.
+ * Every other name stands for one fixed
  * course of events, in which the seed only varies the cluster and the timing.
  */
 export const SCENARIO_NAMES = [
   'faults',
   'disasters',
   'tls',
+  'harm',
   'stray-reservation',
   'recovery-forgotten',
   ...DISASTER_NAMES,

@@ -3,6 +3,7 @@ import { describeCrash } from './crash-point.ts';
 import { FAULTS, faultsIn, losesData } from './faults.ts';
 import { ARCHIVE_THEME, startWithUnusableArchive } from './faults-of-archives.ts';
 import { startMessageFaults } from './faults-of-network.ts';
+import { harmScriptOf } from './harm-run.ts';
 import { type Chance, createChance, type RandomStream } from './prng.ts';
 import {
   endWithDisaster,
@@ -167,6 +168,7 @@ function scriptOf({ scenario = 'faults', seed, storage, fault }: ScenarioOptions
         play({ ...run, disturb: () => inject(run, { lost: 0 }), strike: () => endWithDisaster(run) }),
     };
   }
+  if (scenario === 'harm') return harmScriptOf(seed, chance);
   if (scenario === 'stray-reservation')
     return { world: { size: 3, hosts: 4, latencyMs: 1 }, play: leaveStrayReservation };
   if (scenario === 'recovery-forgotten')

@@ -204,7 +204,8 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
       openSpool: () => Promise.resolve(isSpooled ? { store: spoolOn(host), bytesMax: spoolBytesMax } : null),
       limits,
       fullSchedule: scheduleOf('0 * * * *'),
-      retain: async (archive, signal) => void (await retain(archive, RETENTION, { clock: own, signal })),
+      retain: async (archive, confirmedMs, signal) =>
+        void (await retain(archive, RETENTION, { clock: own, confirmedMs, signal })),
       verification: null,
       testRestore: testRestoreInMemory,
     }),

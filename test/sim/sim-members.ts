@@ -96,7 +96,7 @@ export function createSimMembers(options: SimMembersOptions): Members {
         throw new MembersError('malformed', `${url}: invalid long poll (waitMs=${waitMs}, after=${after})`);
       }
       return await request(url, signal, async (member) => {
-        const status = await member.status(wait, signal);
+        const status = { ...(await member.status(wait, signal)), wallMs: clock.wallMs() };
         // This is a hot path, so re-parse the status only when it must be converted to an older protocol version.
         return understood < PROTOCOL_VERSION
           ? memberStatusSchema.parse(toProtocolVersion(status, understood))

@@ -28,7 +28,7 @@ export interface SimScheduler {
   readonly alive: boolean;
   readonly paused: boolean;
   /** Returns the active scheduler instance, or `null` while the process is on standby. */
-  acting(): Pick<Scheduler, 'snapshot' | 'submit' | 'fullNow' | 'serveSource'> | null;
+  acting(): Pick<Scheduler, 'snapshot' | 'submit' | 'fullNow' | 'serveSource' | 'certificates'> | null;
   readonly crash: CrashPoint;
   /** Simulates SIGKILL. */
   kill(): void;
@@ -47,6 +47,8 @@ export interface SimSchedulerOptions {
   readonly config: SchedulerConfig;
   readonly state: SimState;
   readonly clock: VirtualClock;
+  /** How far the clock of the scheduler's host is ahead. */
+  readonly skewMs: () => number;
   readonly random: Random;
   readonly ids: Ids;
   readonly story: Story;
@@ -81,7 +83,8 @@ export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
   });
   crash.plan(options.plan);
   killable.killed.addEventListener('abort', options.link.end);
-  const clock = killable.port(options.clock, ['wallMs', 'monotonicMs']);
+  const hostClock = { ...options.clock, wallMs: () => options.clock.wallMs() + options.skewMs() };
+  const clock = killable.port(hostClock, ['wallMs', 'monotonicMs']);
   const transport = killable.port(crash.transport(pausableTransport(options.link.transport, killable)));
   const members: Members = {
     ...withStatusListener(killable.port(crash.members(options.members)), options.onStatus),

@@ -40,7 +40,8 @@ export interface SimSchedulers {
 /** A crash plan, plus how long the scheduler stays down or paused. */
 export type DownPlan = CrashPlan & { readonly downMs: number };
 
-export interface SimSchedulersOptions extends Pick<SimSchedulerOptions, 'state' | 'clock' | 'story'> {
+export interface SimSchedulersOptions
+  extends Pick<SimSchedulerOptions, 'state' | 'clock' | 'skewMs' | 'story'> {
   readonly hosts: readonly string[];
   /** Returns the configuration and dependencies for the scheduler on this host. */
   readonly given: (

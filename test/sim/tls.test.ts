@@ -13,3 +13,14 @@ test.each([
   const { failure } = await runScenario({ seed, scenario: 'tls' });
   expect(failure, `npm run sim -- --scenario tls --seed ${seed} --story`).toBeNull();
 });
+
+test.each([
+  { seed: 5, ailment: 'a wrong clock' },
+  { seed: 1, ailment: 'a lost key' },
+  { seed: 2, ailment: 'a failing store' },
+  { seed: 3, ailment: 'a lost record' },
+  { seed: 4, ailment: 'a --force that was meant for something else' },
+])('a scheduler with $ailment turns no client away', async ({ seed }) => {
+  const { failure } = await runScenario({ seed, scenario: 'harm' });
+  expect(failure, `npm run sim -- --scenario harm --seed ${seed} --story`).toBeNull();
+});

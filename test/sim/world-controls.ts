@@ -6,8 +6,11 @@ import type { ModelEtcd, ModelEtcdClient, RequiresUser } from './model-etcd.ts';
 import type { Network } from './network.ts';
 import type { EpochChecks } from './recovery/epoch-checks.ts';
 import type { RecoveryFaults } from './recovery/sim-recovery.ts';
+import type { SickHost } from './sick-host.ts';
 import type { SimArchive } from './sim-archive.ts';
 import type { SimOptions } from './sim-config.ts';
+import type { SimClient } from './sim-proxy.ts';
+import type { SimScheduler } from './sim-scheduler.ts';
 import type { DownPlan } from './sim-schedulers.ts';
 import type { SimTls } from './sim-tls.ts';
 import type { Story } from './story.ts';
@@ -163,6 +166,10 @@ export interface World {
   /** Absent unless the world has TLS. */
   readonly tls: SimTls | undefined;
   readonly tlsChecks: TlsChecks;
+  readonly sickHost: SickHost;
+  /** The active scheduler, or `null`. */
+  scheduler(): ReturnType<SimScheduler['acting']>;
+  startProxy(): SimClient;
   readonly epochs: EpochChecks;
   readonly recoveryFaults: RecoveryFaults;
   /** What the active scheduler tells operators about a lost quorum. */

@@ -26,7 +26,9 @@ import { createChance } from './prng.ts';
 import { EpochChecks } from './recovery/epoch-checks.ts';
 import { recoveryLeftovers } from './recovery/leftovers.ts';
 import { createSimRecovery } from './recovery/sim-recovery.ts';
+import { createRepeatCheck } from './repeat-check.ts';
 import { createServingChecks } from './serving-checks.ts';
+import { onSickHost, type SickHost } from './sick-host.ts';
 import { createSimArchive, type SimArchive } from './sim-archive.ts';
 import {
   configOf,
@@ -43,6 +45,7 @@ import { type SimMember, startSimMember } from './sim-member.ts';
 import { createSimMembers } from './sim-members.ts';
 import { createSimMesos, MASTER_HOST, workDirectoryOf } from './sim-mesos.ts';
 import { type SimName, startSimName } from './sim-name.ts';
+import { startSimProxy } from './sim-proxy.ts';
 import { createSimSchedulers, type SimSchedulers } from './sim-schedulers.ts';
 import { createStateInFile, createStateInZooKeeper, ZOOKEEPER_HOST } from './sim-state.ts';
 import { createSimTls } from './sim-tls.ts';
@@ -124,6 +127,7 @@ export function createWorld(options: WorldOptions): World {
   const names = new Set<SimName>();
   const failures: string[] = [];
   const fences = createFenceCheck();
+  const repeats = createRepeatCheck(clock);
   const slowDisks = new Map<string, number>();
   /** Members that are still running after their agent lost its state. */
   const abandoned = new Set<SimMember>();
@@ -140,8 +144,12 @@ export function createWorld(options: WorldOptions): World {
   let openSizeRequest: number | null = null;
   let wasSizeRequested = false;
 
-  const state =
-    options.isElected === true ? createStateInZooKeeper(clock, network) : createStateInFile(clock);
+  const sickHost: SickHost = { skewMs: 0, store: 'works' };
+  const state = onSickHost(
+    options.isElected === true ? createStateInZooKeeper(clock, network) : createStateInFile(clock),
+    sickHost,
+    clock,
+  );
   let isRecordRolledBack = false;
   /** The time of the last network change, or of the last scheduler start, kill or pause. */
   let disturbedAtMs = 0;
@@ -365,15 +373,16 @@ export function createWorld(options: WorldOptions): World {
   });
   const schedulers: SimSchedulers = createSimSchedulers({
     clock,
+    skewMs: () => sickHost.skewMs,
     story,
     state,
     hosts: options.isElected === true ? [SCHEDULER_HOST, STANDBY_HOST] : [SCHEDULER_HOST],
     given: (host) => {
       const onDone = (task: string, order: SignedOrder) => {
-        for (const problem of [fences.done(task, order), databases.done(order)]) {
+        const done = orderSchema.parse(JSON.parse(order.order));
+        for (const problem of [fences.done(task, order), databases.done(order), repeats(done)]) {
           if (problem !== null) failures.push(problem);
         }
-        const done = orderSchema.parse(JSON.parse(order.order));
         if (done.kind === 'compact') {
           archiveChecks.published(schedulers.snapshot()?.archive ?? null);
           archiveChecks.compacted(BigInt(done.args.revision));
@@ -590,8 +599,16 @@ export function createWorld(options: WorldOptions): World {
   };
 
   for (const host of hosts) startAgent(host);
-
-  return {
+  const scheduler = () => schedulers.acting()?.acting() ?? null;
+  const world: World = {
+    sickHost,
+    scheduler,
+    startProxy: () =>
+      startSimProxy(world, {
+        scheduler,
+        config: currentConfig,
+        members: createSimMembers({ clock, network, members, fromHost: CLIENT_HOST }),
+      }),
     clock,
     network,
     story,
@@ -872,6 +889,7 @@ export function createWorld(options: WorldOptions): World {
       schedulers.end();
     },
   };
+  return world;
 }
 
 /** Wraps the observer so that notable etcd events are also written to the event log. */

@@ -1,0 +1,28 @@
+import { type Clock, type StateStore, StateStoreError } from '../../src/base/ports.ts';
+import type { SimState } from './sim-state.ts';
+
+/** What is wrong with the schedulers' hosts. A scenario changes the fields. */
+export interface SickHost {
+  /** How far their clocks are ahead. */
+  skewMs: number;
+  store: 'works' | 'refuses' | 'hangs';
+}
+
+/** Lets `host` decide whether the record can be saved. */
+export function onSickHost(state: SimState, host: SickHost, clock: Clock): SimState {
+  const sick = (store: StateStore): StateStore => ({
+    ...store,
+    save: async (bytes, version) => {
+      while (host.store === 'hangs') await clock.sleep(1_000);
+      if (host.store === 'refuses') throw new StateStoreError('unavailable', 'the simulated disk is full');
+      return await store.save(bytes, version);
+    },
+  });
+  return {
+    ...state,
+    open: async (by) => {
+      const opened = await state.open(by);
+      return { ...opened, store: sick(opened.store) };
+    },
+  };
+}
