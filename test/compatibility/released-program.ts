@@ -18,6 +18,8 @@ export interface Release {
 export const FIRST: Release = { name: '8230d15', optionTable: 'src/protocol/options.ts' };
 /** The only release that a cluster can be rolled back to. */
 export const PREVIOUS: Release = { name: '8c785a3a', optionTable: 'src/protocol/options/options.ts' };
+/** The first release that can close a cluster. */
+export const WITH_TLS: Release = { name: 'c6a646a7', optionTable: PREVIOUS.optionTable };
 export const RELEASES: readonly Release[] = [FIRST, PREVIOUS];
 
 /** Builds a release and returns its entry script. */

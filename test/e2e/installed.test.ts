@@ -67,7 +67,12 @@ test('the npm package contains no extra files, and runs as the Marathon app in d
     allocationIntervalMs: 100,
   });
   // The test has no ZooKeeper, and its agents do not switch users.
-  const { ETCD_MESOS_ZK_FRAMEWORK_PERSIST: _state, ETCD_MESOS_USER: _user, ...environment } = app.env;
+  const {
+    ETCD_MESOS_ZK_FRAMEWORK_PERSIST: _state,
+    ETCD_MESOS_ZK_AUTH_FILE: _auth,
+    ETCD_MESOS_USER: _user,
+    ...environment
+  } = app.env;
   const [port = 0] = await freePorts(1);
   scheduler = spawn('/bin/sh', ['-c', app.cmd], {
     cwd: sandbox,

@@ -27,6 +27,9 @@ export interface SchedulerProcess {
   cli(...args: readonly string[]): Promise<CliResult>;
   /** Resolves when the process has exited. */
   readonly ended: Promise<{ readonly code: number | null; readonly stderr: string }>;
+  readonly pid: number | undefined;
+  hasEnded(): boolean;
+  signal(signal: NodeJS.Signals): void;
   /** Sends SIGKILL and waits for the process to exit. */
   kill(): Promise<void>;
   /** Sends SIGTERM if the process is still running, and returns the exit code. */
@@ -87,6 +90,9 @@ export function watchScheduler(
     return { code: child.exitCode, stderr };
   });
   return {
+    pid: child.pid,
+    hasEnded: () => child.exitCode !== null || child.signalCode !== null,
+    signal: (signal) => void child.kill(signal),
     apiUrl: () => url,
     ended,
     view: async () => {

@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import { readAll } from '../../src/drills/ledger.ts';
 import { createEtcdClient } from '../../src/etcd/client.ts';
@@ -6,6 +8,7 @@ import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { REVISION_BUMP } from '../../src/protocol/recovery/jobs.ts';
+import { stateOf } from '../e2e/scheduler-process.ts';
 import { endpointAt } from '../member-access.ts';
 import { PHASE_MS_MAX, type Trial } from '../production/trial.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
@@ -45,7 +48,12 @@ export async function startClients(trial: Trial): Promise<Clients> {
     (key, revision) => acks.push({ key, revision: BigInt(revision), atMs: clock.wallMs() }),
     WRITE_EVERY_MS,
   );
-  const watcher = startWatcher(() => trial.record().seats.map(clientUrlOf));
+  let urls: readonly string[] = [];
+  const watcher = startWatcher(() => {
+    // The scheduler's disk may be lost for a while.
+    if (existsSync(join(stateOf(trial.directory), 'record'))) urls = trial.record().seats.map(clientUrlOf);
+    return urls;
+  });
 
   const awaitWrites = async (count: number): Promise<bigint> => {
     const last = acks.length + count - 1;
@@ -56,7 +64,7 @@ export async function startClients(trial: Trial): Promise<Clients> {
     await until('the watcher to catch up', PHASE_MS_MAX, () => watcher.seen.revision >= revision);
     expect(watcher.seen.problems).toEqual([]);
     expect(acks.filter((ack, at) => ack.revision <= (acks[at - 1]?.revision ?? 0n))).toEqual([]);
-    const cached = [...watcher.seen.cache];
+    const cached = [...watcher.seen.cache].filter((key) => key.startsWith(`${TRIAL_NAME}/`));
     const [missing = [], ...others] = await Promise.all(
       trial.record().seats.map((seat) => withClient(seat, writer.ledger.missingFrom)),
     );

@@ -1,5 +1,9 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { etcdProcesses } from '../e2e/etcd-on-mesos.ts';
+import { stateOf } from '../e2e/scheduler-process.ts';
 import type { Trial } from '../production/trial.ts';
 
 type Action = (...seats: readonly Seat[]) => Promise<void>;
@@ -22,12 +26,14 @@ export interface Hosts {
   signalSupervisor(signal: NodeJS.Signals, seat: Seat): void;
 }
 
-export function hostsOf({ mesos, agentOf, record }: Trial): Hosts {
+export function hostsOf({ mesos, agentOf, record, directory }: Trial): Hosts {
   const onEach =
     (act: (agent: number) => Promise<void>): Action =>
     async (...seats) => {
       await Promise.all(seats.map((seat) => act(agentOf(seat))));
     };
+  // The record may be lost while a host is frozen.
+  let cluster: ClusterRecord['cluster'] | undefined;
   const hosts: Hosts = {
     powerOff: async (...seats) => {
       // Killing a host takes a moment. Pause first, so that its agent cannot report the death of a task.
@@ -52,10 +58,12 @@ export function hostsOf({ mesos, agentOf, record }: Trial): Hosts {
       hosts.signalSupervisor('SIGCONT', seat);
       mesos.resumeAgent(agentOf(seat));
     },
-    etcdPids: (...seats) =>
-      etcdProcesses(record().cluster)
+    etcdPids: (...seats) => {
+      if (existsSync(join(stateOf(directory), 'record'))) cluster = record().cluster;
+      return etcdProcesses(cluster ?? record().cluster)
         .filter(({ seat }) => seats.some(({ id }) => id === seat))
-        .map(({ pid }) => pid),
+        .map(({ pid }) => pid);
+    },
     signalEtcd: (signal, ...seats) => {
       for (const pid of hosts.etcdPids(...seats)) process.kill(pid, signal);
     },
