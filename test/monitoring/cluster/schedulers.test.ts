@@ -26,7 +26,9 @@ test.skipIf(lacks('etcd', 'setpriv', 'prometheus') || lacksZooKeeper())(
     const prometheus = await startPrometheus([first.url(), standby.url()]);
     await prometheus.awaitResult('count(etcd_mesos_cluster_installed) == 2');
     await prometheus.awaitTargets(targetsOf(record, 'supervisor'));
-    await prometheus.awaitAlerts('Warning no-archive');
+    // This ZooKeeper is open to everybody, and no order key encrypts the CA's key in it.
+    const warnings = ['Warning ca-key-exposed', 'Warning no-archive'];
+    await prometheus.awaitAlerts(...warnings);
 
     const paused = await runCli([
       'pod',
@@ -36,7 +38,7 @@ test.skipIf(lacks('etcd', 'setpriv', 'prometheus') || lacksZooKeeper())(
       `--token-file=${world.tokenFile}`,
     ]);
     expect(paused.code, paused.stderr).toBe(0);
-    const lasting = ['Blocked member-paused', 'MemberDown etcd-1', 'Warning no-archive'];
+    const lasting = ['Blocked member-paused', 'MemberDown etcd-1', ...warnings];
     await prometheus.awaitAlerts(...lasting);
     await prometheus.awaitResult(`${MEMBER_DOWN} offset 3s`);
 
