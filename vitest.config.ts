@@ -48,9 +48,7 @@ const CRASH = 'test/e2e/crash.test.ts';
 const MUTANTS = 'test/sim/mutants.test.ts';
 
 /** The test files that simulate dozens of clusters per scenario. */
-const LIVES = ['crashes', 'interrupted-move', 'scaling', 'tls', 'users'].map(
-  (name) => `test/sim/${name}.test.ts`,
-);
+const LIVES = ['crashes', 'interrupted-move', 'scaling'].map((name) => `test/sim/${name}.test.ts`);
 
 /** The quota tests. They need Apache Mesos, because the local Mesos does not support quotas. */
 const QUOTA = 'test/production/quota.test.ts';

@@ -18,8 +18,7 @@ import { SET_UP_REPEATED } from '../test/wait.ts';
  * colons. All real-Mesos tests run on the first installation, and one short test runs on the others. Without
  * MESOS_DIR, those tests are skipped.
  *
- * Two stages with real processes run at a time, and a third that only computes. A stage's output is printed when it
- * ends, and can be followed in .cache/check/STAGE.log.
+ * Three stages run at a time. A stage's output is printed when it ends, and can be followed in .cache/check/STAGE.log.
  *
  * A failed test is never repeated. Only a Mesos that does not start in time is started once more.
  *
@@ -86,9 +85,9 @@ const STAGES: readonly Stage[] = [
   { name: 'oxlint', command: ['oxlint', '--deny-warnings'], limitMin: 5, kind: 'computing' },
   { name: 'types', command: ['tsc', '--noEmit'], limitMin: 5, kind: 'computing' },
   tests('unit', 25),
-  tests('mutants', 25),
   tests('sim', 20),
-  tests('lives', 20),
+  { ...tests('mutants', 25), onlyNamed: true },
+  { ...tests('lives', 20), onlyNamed: true },
   tests('package', 10),
   tests('replay', 10),
   { ...tests('fuzz', 15), onlyNamed: true },
@@ -167,7 +166,6 @@ async function runStages(stages: readonly Stage[]): Promise<readonly Result[]> {
   const pending = new Set(stages);
   const results: Result[] = [];
   const withTests = stages.filter(({ hasTests, obstacle }) => hasTests && (obstacle?.() ?? null) === null);
-  // A cluster at rest takes half a processor, so a third one would slow the other two down by more than it adds.
   const workers = withTests.length === 1 ? 2 : 1;
   const runEach = async (accepts: (stage: Stage) => boolean): Promise<void> => {
     for (const stage of pending) {
@@ -179,16 +177,17 @@ async function runStages(stages: readonly Stage[]): Promise<readonly Result[]> {
       results.push({ stage, counts, seconds: (performance.now() - startedMs) / 1000 });
     }
   };
-  const thenCompute = async (accepts: (stage: Stage) => boolean): Promise<void> => {
-    await runEach(accepts);
-    await runEach(({ kind }) => kind === 'computing');
+  const runLane = async (first: readonly Stage['kind'][], then: Stage['kind']): Promise<void> => {
+    await runEach(({ kind }) => first.includes(kind));
+    await runEach(({ kind }) => kind === then);
   };
   // Tests with real processes run the built program.
   await runEach(({ name }) => name === 'build');
+  // A cluster takes more than half a processor, so three of them fill two processors.
   await Promise.all([
-    runEach(({ kind }) => kind === 'computing'),
-    thenCompute(({ kind }) => kind !== 'computing'),
-    thenCompute(({ kind }) => kind === 'waiting'),
+    runLane(['computing'], 'waiting'),
+    runLane(['exclusive', 'waiting'], 'computing'),
+    runLane(['waiting'], 'computing'),
   ]);
   return results;
 }

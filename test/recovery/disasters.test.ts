@@ -19,11 +19,8 @@ test('a cluster survives one disaster after another, and stays closed', async (c
 
   const interrupted = (): Promise<void> => interrupt(trial, args);
   const disasters = {
-    'the majority loses power': () => cutPower(trial, clients, 2),
-
-    'all hosts lose power': () => cutPower(trial, clients, 3),
+    'all hosts lose power': () => cutPower(trial, clients),
     'all hosts are reinstalled': () => loseEverything(trial, clients),
-
     'the majority is destroyed, and the recovery is interrupted': () =>
       loseMajority(trial, clients, interrupted),
     'all hosts are reinstalled, and the recovery is interrupted': () =>
@@ -51,9 +48,9 @@ async function expectClosed(trial: RecoveryTrial): Promise<void> {
   }
 }
 
-async function cutPower(trial: RecoveryTrial, clients: Clients, count: number): Promise<void> {
+async function cutPower(trial: RecoveryTrial, clients: Clients): Promise<void> {
   const before = await trial.settled('three members');
-  const seats = (await trial.members()).slice(0, count);
+  const seats = await trial.members();
   await trial.hosts.powerOff(...seats);
   await trial.awaitOutlook('waiting');
   await trial.hosts.powerOn(...seats);

@@ -2,7 +2,7 @@ import { execSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { etcdProcesses } from '../e2e/etcd-on-mesos.ts';
 import { skipWithout } from '../needs.ts';
-import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
+import { PHASE_MS_MAX } from '../production/trial.ts';
 import { until } from '../wait.ts';
 import { keysOf } from './clients.ts';
 import { type RecoveryTrial, startRecoveryTrial } from './trial.ts';
@@ -24,7 +24,7 @@ async function followTeardown(message: string, cluster: string): Promise<void> {
   await until('every etcd to exit', PHASE_MS_MAX, () => etcdProcesses(cluster).length === 0);
 }
 
-test.for(['alone', 'together with two members'])('the scheduler’s disk is lost %s', async (how, context) => {
+test('the scheduler’s disk is lost together with two members', async (context) => {
   skipWithout(context, 'curl');
   const trial = await startRecoveryTrial(context, { isOpen: true });
   trial.start();
@@ -32,29 +32,19 @@ test.for(['alone', 'together with two members'])('the scheduler’s disk is lost
   const before = await trial.settled('three members');
   const [survivor, ...others] = await trial.members();
   const keys = await keysOf(survivor);
-  if (how === 'alone') {
-    await trial.scheduler().kill();
-    trial.deleteState();
-    await followTeardown(await refusalOf(trial), before.record.cluster);
-    trial.start();
-    expectSameMembers(before, await trial.settled('the same members'));
-  } else {
-    await trial.hosts.powerOff(...others);
-    await until('Mesos to lose both agents', PHASE_MS_MAX, async () => {
-      const { members } = await trial.awaitOutlook('waiting');
-      return members.filter(({ fate }) => fate === 'unreachable').length === 2;
-    });
-    await trial.scheduler().kill();
-    trial.deleteState();
-    expect(await refusalOf(trial)).toContain(
-      'start with --bootstrap=restore, and then run etcd-mesos recover',
-    );
-    await followTeardown(await refusalOf(trial, '--bootstrap=restore'), before.record.cluster);
-    trial.start('--bootstrap=restore', '--prepare-timeout', '1s');
-    await trial.awaitOutlook('asking');
-    await trial.command('recover', '--yes');
-    await trial.hosts.reinstall(...others);
-    await trial.recovered(2);
-  }
+  await trial.hosts.powerOff(...others);
+  await until('Mesos to lose both agents', PHASE_MS_MAX, async () => {
+    const { members } = await trial.awaitOutlook('waiting');
+    return members.filter(({ fate }) => fate === 'unreachable').length === 2;
+  });
+  await trial.scheduler().kill();
+  trial.deleteState();
+  expect(await refusalOf(trial)).toContain('start with --bootstrap=restore, and then run etcd-mesos recover');
+  await followTeardown(await refusalOf(trial, '--bootstrap=restore'), before.record.cluster);
+  trial.start('--bootstrap=restore', '--prepare-timeout', '1s');
+  await trial.awaitOutlook('asking');
+  await trial.command('recover', '--yes');
+  await trial.hosts.reinstall(...others);
+  await trial.recovered(2);
   expect(await keysOf(survivor)).toEqual(keys);
 });

@@ -3,9 +3,9 @@ import { expect, type TestContext, test } from 'vitest';
 import { formatBytes } from '../../src/base/quantities.ts';
 import type { BuildSource } from '../../src/protocol/recovery/jobs.ts';
 import { freeBytesAt } from '../../src/runtime/machine/free-space.ts';
-import { READ_LOG } from '../member/recovery/job-orders.ts';
-import { scenarioEtcd, seedOfTestFile } from '../real-etcd/binaries.ts';
-import type { SupervisedMember } from '../real-etcd/supervised-member.ts';
+import { READ_LOG } from '../../test/member/recovery/job-orders.ts';
+import { scenarioEtcd } from '../../test/real-etcd/binaries.ts';
+import type { SupervisedMember } from '../../test/real-etcd/supervised-member.ts';
 import {
   finishJob,
   limitVolume,
@@ -14,9 +14,9 @@ import {
   WAL_VOLUME,
   withKeys,
   writeDrafts,
-} from '../real-etcd/supervised-recovery.ts';
-import { until } from '../wait.ts';
-import { archiveAheadOf, serveArchive } from './served-archive.ts';
+} from '../../test/real-etcd/supervised-recovery.ts';
+import { archiveAheadOf, serveArchive } from '../../test/recovery/served-archive.ts';
+import { until } from '../../test/wait.ts';
 
 const MIB = 2 ** 20;
 /** The volumes are kept in memory, so the test needs about five times the quota plus 512 MiB. */
@@ -68,9 +68,8 @@ const SOURCES = {
 /** By default, the log grows to half of the quota before the scheduler takes the next full backup. */
 const ARCHIVE_LOG_BYTES = QUOTA_BYTES / 2;
 
-/** Each case takes a minute, so each source is tried with one of the two layouts. The next commit may take the other. */
-const cases = Object.entries(SOURCES).map(
-  ([name, source], at) => [name, (seedOfTestFile() + at) % 2 === 0, source] as const,
+const cases = Object.entries(SOURCES).flatMap(([name, source]) =>
+  [false, true].map((hasWal) => [name, hasWal, source] as const),
 );
 
 test.for(cases)(
