@@ -171,7 +171,8 @@ async function startCluster(context: TestContext): Promise<Pick<Stage, 'trial' |
   const setClock = (aheadMs: number): void =>
     writeFileSync(clockFile, `const now = Date.now; Date.now = () => now() + ${aheadMs};`);
   setClock(0);
-  const environment = { NODE_OPTIONS: `--import=${clockFile}` };
+  // A member that is away while the scheduler's disk is lost is replaced after this timeout, even if it returns.
+  const environment = { NODE_OPTIONS: `--import=${clockFile}`, ETCD_MESOS_UNREACHABLE_TIMEOUT: '90s' };
   const trial = await startRecoveryTrial(context, { agents: 4, environment });
   const args = [`--archive=${trial.archive}`, `--order-key-file=${join(trial.directory, 'order-key.pem')}`];
   const restart = async (meanwhile?: () => void): Promise<void> => {
