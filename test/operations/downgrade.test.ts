@@ -119,12 +119,15 @@ test('a downgrade can be cancelled midway by restarting the scheduler with the p
       await until('the update to be accepted', PHASE_MS_MAX, async () =>
         (await trial.command('update', 'start')).includes('one at a time'),
       );
-      await until('the update of the first member', PHASE_MS_MAX, () => trial.record().disruption !== null);
+      // A pause takes back a step that is only planned.
+      await until('the update of the first member', PHASE_MS_MAX, () => trial.record().disruption?.begun);
       await trial.command('update', 'pause');
     },
     ({ rollout }) => rollout !== null && rollout.step === null,
   );
-  expect((await versionsOf(trial)).filter((version) => version === older.version.text)).toHaveLength(1);
+  await until('one member with the older etcd', PHASE_MS_MAX, async () => {
+    return (await versionsOf(trial)).filter((version) => version === older.version.text).length === 1;
+  });
 
   await trial.observe(
     'upgrade back to 3.6',
