@@ -85,7 +85,7 @@ interface VitestResults {
   }[];
 }
 
-/** Stages start in this order. The longest suites come before the shorter ones, so that none runs alone at the end. */
+/** Stages start in this order: the basics, and then the longest suites first, so that none runs alone at the end. */
 const STAGES: readonly Stage[] = [
   { name: 'build', command: ['node', 'scripts/build.ts'], limitMin: 2, kind: 'computing' },
   { name: 'biome', command: ['biome', 'ci', '--error-on-warnings', '.'], limitMin: 5, kind: 'computing' },
@@ -105,6 +105,8 @@ const STAGES: readonly Stage[] = [
   onMesos(long('proxy-real-mesos', 60)),
   onMesos(long('k8s-real-mesos', 60)),
   { ...long('docker', 60), kind: 'exclusive', hasScenarios: false },
+  withProcesses('e2e', 25),
+  withProcesses('compatibility', 20),
   long('recovery', 70),
   long('mesos', 60),
   long('drills', 60),
@@ -112,11 +114,9 @@ const STAGES: readonly Stage[] = [
   long('k8s', 45),
   long('operations', 45),
   long('proxy', 45),
-  withProcesses('e2e', 25),
   { ...long('manual', 30), kind: 'exclusive' },
   long('archive', 30),
   long('monitoring', 30),
-  withProcesses('compatibility', 20),
   { ...long('package-start', 20), kind: 'exclusive' },
   withProcesses('etcd', 20),
   long('crash', 15),
