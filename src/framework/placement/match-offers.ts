@@ -312,10 +312,10 @@ function releaseSeat(matching: Matching, { seat: id }: Want & { kind: 'release' 
     const operationId = { value: destroyId(id, freshId) };
     agent.operations.push({ type: 'DESTROY', id: operationId, destroy: { volumes: destroy } });
   }
-  // Mesos may offer the name task's resources separately from the rest of the seat. Unreserve them without an operation
-  // ID, so that the scheduler does not conclude that the entire seat has been released.
-  const isPartial = leaving !== undefined && isNameShareAlone(offer, leaving);
-  agent.operations.push(...unreserveOperations(unreserve, isPartial ? undefined : unreserveId(id, freshId)));
+  // The operation ID later proves that the entire seat is released. Mesos may offer the name task's resources
+  // separately, and only a recorded seat tells whether it has.
+  const isWhole = leaving !== undefined && !isNameShareAlone(offer, leaving);
+  agent.operations.push(...unreserveOperations(unreserve, isWhole ? unreserveId(id, freshId) : undefined));
   return true;
 }
 

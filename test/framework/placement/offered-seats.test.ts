@@ -123,16 +123,19 @@ describe('a recorded seat', () => {
     expect(back.every((one) => one.disk === undefined)).toBe(true);
   });
 
-  it('does not count as released when only the share of its name task is unreserved', () => {
-    const share = reservedBy(placed)
-      .filter(({ name }) => name === 'cpus')
-      .map((one) => ({ ...one, scalar: { value: NAME_SHARE.cpus } }));
-    const leaving = placed.record.seats.map((one) => ({ seat: one, reason: 'r', sinceMs: 0 }));
-    const result = match([{ kind: 'release', seat: seatId, reason: 'r' }], [offer({ more: share })], {
-      record: { ...placed.record, seats: [], leaving },
-    });
-    expect(operationsOf(result)).toEqual([{ type: 'UNRESERVE', unreserve: { resources: share } }]);
-  });
+  it.each([1, 0])(
+    'does not count as released when only its name share is unreserved (%i leaving)',
+    (count) => {
+      const share = reservedBy(placed)
+        .filter(({ name }) => name === 'cpus')
+        .map((one) => ({ ...one, scalar: { value: NAME_SHARE.cpus } }));
+      const leaving = placed.record.seats.map((one) => ({ seat: one, reason: 'r', sinceMs: 0 }));
+      const result = match([{ kind: 'release', seat: seatId, reason: 'r' }], [offer({ more: share })], {
+        record: { ...placed.record, seats: [], leaving: leaving.slice(0, count) },
+      });
+      expect(operationsOf(result)).toEqual([{ type: 'UNRESERVE', unreserve: { resources: share } }]);
+    },
+  );
 
   it('is released as a stray if the record does not list it', () => {
     const result = match([{ kind: 'release', seat: seatId, reason: 'stray' }], [again]);
