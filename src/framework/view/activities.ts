@@ -72,7 +72,8 @@ function epochChanges(before: ClusterRecord, after: ClusterRecord): readonly Act
   const { epoch } = after;
   // If a recovery started the epoch, leave the report to `recoveryChanges`.
   if (after.recoveries.at(-1)?.id !== before.recoveries.at(-1)?.id) return [];
-  if (before.epoch.attempt !== epoch.attempt || before.epoch.number !== epoch.number) {
+  const isAnother = before.epoch.attempt !== epoch.attempt || before.epoch.number !== epoch.number;
+  if (isAnother && epoch.phase === 'preparing') {
     return [
       {
         slot: null,

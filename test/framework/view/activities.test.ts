@@ -42,3 +42,12 @@ describe('the activity log', () => {
     expect(linesOf(down, rests)).toEqual(['etcd-0: etcd is being started (the member is no longer paused)']);
   });
 });
+
+test('says that a cluster is created only if it is, and not when a takeover learns the epoch', () => {
+  const { epoch } = record();
+  const before = record({ epoch: { ...epoch, phase: 'adopting' } });
+  const textsOf = (changes: Partial<typeof epoch>): readonly string[] =>
+    recordChanges(before, record({ epoch: { ...epoch, ...changes } })).map(({ text }) => text);
+  expect(textsOf({ phase: 'formed', number: 9 })).toEqual([expect.stringContaining('has formed')]);
+  expect(textsOf({ phase: 'preparing', attempt: 2 })).toEqual(['creating the cluster (epoch 1, attempt 2)']);
+});
