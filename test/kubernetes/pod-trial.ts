@@ -115,7 +115,8 @@ export async function startPodTrial(context: TestContext, members: number): Prom
     create: async (...items) => {
       const file = join(directory, 'objects.json');
       writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
-      await kubectl('create', '-f', file);
+      // To validate a list, kubectl would download the whole API schema, which times out on a busy machine.
+      await kubectl('create', '--validate=false', '-f', file);
     },
     startControlPlane: async (hostname) => {
       const kubernetes = { name: 'team/kubernetes', 'etcd-mesos-framework-name': 'etcd', 'etcd-tls': true };
