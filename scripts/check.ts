@@ -1,8 +1,6 @@
 import { spawn } from 'node:child_process';
 import { mkdir, open, readFile, rm } from 'node:fs/promises';
-import { availableParallelism, cpus } from 'node:os';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { hasControlGroups } from '../test/real-mesos/agent-leftovers.ts';
 import { SET_UP_REPEATED } from '../test/wait.ts';
@@ -20,8 +18,7 @@ import { SET_UP_REPEATED } from '../test/wait.ts';
  * colons. All real-Mesos tests run on the first installation, and one short test runs on the others. Without
  * MESOS_DIR, those tests are skipped.
  *
- * Three stages run at a time, and up to five if the processors have time to spare. A stage's output is printed when it
- * ends, and can be followed in .cache/check/STAGE.log.
+ * Three stages run at a time. A stage's output is printed when it ends, and can be followed in .cache/check/STAGE.log.
  *
  * A failed test is never repeated. Only a Mesos that does not start in time is started once more.
  *
@@ -64,10 +61,6 @@ interface Counts {
 }
 const NOTHING: Counts = { passed: 0, failed: 0, skipped: [], repeatedSetUps: 0, files: [] };
 const SLOWEST_SHOWN = 10;
-/** What a stage with a cluster takes on average, on a slow machine. */
-const CLUSTER_PROCESSORS = 0.6;
-const STAGES_MAX = 5;
-const WATCH_MS = 30_000;
 
 /** The part of vitest's JSON results that is used here. */
 interface VitestResults {
@@ -184,34 +177,15 @@ async function runStages(stages: readonly Stage[]): Promise<readonly Result[]> {
   const runLane = async (...turns: readonly (readonly Stage['kind'][])[]): Promise<void> => {
     for (const kinds of turns) for (const stage of pending) if (kinds.includes(stage.kind)) await take(stage);
   };
-  // It takes the shortest stages, so that a quiet moment does not overload the machine for long.
-  const useSpareTime = async (): Promise<void> => {
-    const started: Promise<void>[] = [];
-    const shortest = (): Stage | undefined => [...pending].findLast(({ kind }) => kind === 'waiting');
-    while (shortest() !== undefined) {
-      const hasRoom = (await spareProcessors()) >= CLUSTER_PROCESSORS && running.size < STAGES_MAX;
-      const stage = shortest();
-      if (hasRoom && stage !== undefined) started.push(take(stage));
-    }
-    await Promise.all(started);
-  };
   // Tests with real processes run the built program.
   for (const stage of pending) if (stage.name === 'build') await take(stage);
+  // Three clusters fill two processors.
   await Promise.all([
     runLane(['computing'], ['waiting']),
     runLane(['exclusive', 'waiting'], ['computing']),
     runLane(['waiting'], ['computing']),
-    useSpareTime(),
   ]);
   return results;
-}
-
-/** Watches the machine for a while, and returns how many of the processors that we may use were idle. */
-async function spareProcessors(): Promise<number> {
-  const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0);
-  const before = idleMs();
-  await sleep(WATCH_MS);
-  return (idleMs() - before) / WATCH_MS - (cpus().length - availableParallelism());
 }
 
 function stagesOfChanges(): readonly Stage[] {
