@@ -107,7 +107,7 @@ export function membersContract(create: () => Promise<MembersFixture>): void {
     const plain = await settle(previous.status(url, null, never()));
     expect(plain.protocol).toBe(PREVIOUS_PROTOCOL_VERSION);
     const changed = await settle(previous.status(url, { after: plain.sequence - 1, waitMs: 0 }, never()));
-    expect(changed).toEqual(plain);
+    expect(changed).toEqual({ ...plain, wallMs: changed.wallMs });
   });
 
   test('executes and acknowledges orders from a scheduler running the previous release', async () => {
