@@ -31,3 +31,18 @@ test('a voter whose disk is rolled back to before its first start is replaced, e
   await world.runUntil('the cluster is healthy again', () => isHealthy(world), HEALTHY_WITHIN_MS);
   expect(world.record()?.seats.map(({ id }) => id)).not.toContain(added);
 });
+
+test('a member that waits for room for its replacement is restarted when it dies', async () => {
+  const spec = { resources: { cpus: 3, memMb: 512, diskMb: 2048 } };
+  const world = createWorld({ seed: 1, size: 3, hosts: 3, latencyMs: 1, spec, debug: false });
+  onTestFinished(world.end);
+  await formCluster(world, 6_000);
+  world.send({ kind: 'pod', verb: 'replace', slot: 'etcd-2', by: 'an operator', force: false });
+  const seat = () => world.record()?.seats.find(({ slot }) => slot === 'etcd-2');
+  await world.runUntil('the request', () => seat()?.lost != null, HEALTHY_WITHIN_MS);
+  const { host, task } = seat() ?? expect.unreachable();
+  world.killSupervisor(host, { orphan: false });
+  const isBack = () => seat()?.task !== task && world.health()?.healthyVoters === 3;
+  await world.runUntil('the member serves again', isBack, 60_000);
+  expect(seat()).toMatchObject({ host, lost: { cause: 'moved' } });
+});

@@ -39,7 +39,7 @@ export async function settle(
     }
     if (approves) operator.attend();
     // The operator may have switched hosts off for a recovery, which is over or was refused.
-    if (world.record()?.outage === null) startAgents(world);
+    if ((world.record()?.outage ?? null) === null) startAgents(world);
     operator.tidyUp();
     requestFittingSize(world);
     forceDefragmentation(world);

@@ -84,9 +84,8 @@ function isStillNeeded(pass: Pass, membership: Membership | null, seat: DraftSea
 }
 
 function isWithoutSuccessor({ record }: Pass, membership: Membership, seat: DraftSeat): boolean {
-  const on = consequencesOf(seat)?.takenBackOn ?? null;
-  if (on !== 'return' && on !== 'sound-data') return false;
-  const isAlone = !record.seats.some(({ id, slot }) => id !== seat.id && slot === seat.slot);
+  if (consequencesOf(seat)?.takenBackOn === null) return false;
+  const isAlone = !record.seats.some(({ lost, slot }) => lost === null && slot === seat.slot);
   return isAlone && record.intent?.remove?.seat !== seat.id && memberOf(membership, seat) !== undefined;
 }
 

@@ -21,8 +21,8 @@ export function correctOlderCopy(pass: Pass): void {
 
 /**
  * Updates a seat's task ID if the recorded task has terminated but the agent is running another task for that slot.
- * This happens if the cluster record missed a launch, or if a task was wrongly reported as lost. Picking the wrong task
- * is harmless, because a supervisor rejects requests that are meant for another seat.
+ * This happens if the cluster record missed a launch, or if a task was wrongly reported as lost. If the task belongs to
+ * another seat, it stays silent, because a supervisor rejects requests that are not meant for its seat.
  */
 function correctTasks(pass: Pass): void {
   for (const { task, agentId } of staleness(pass).running) {

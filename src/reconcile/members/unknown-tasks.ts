@@ -68,7 +68,7 @@ export interface UnknownTask {
 }
 
 /** Whether every member in etcd's member list has a seat in the cluster record. */
-function isRecordCurrent(pass: Pass, membership: Membership | null): boolean {
+export function isRecordCurrent(pass: Pass, membership: Membership | null): boolean {
   // Before the cluster has formed, an unknown volume may hold an existing cluster's data that must be preserved.
   if (pass.record.epoch.phase !== 'formed') return false;
   if (membership === null) return false;

@@ -7,6 +7,7 @@ import { abandonSeat, reinstateSeat } from '../losses.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { relaunchWaitMs } from '../members/timeouts.ts';
+import { isRecordCurrent } from '../members/unknown-tasks.ts';
 import {
   block,
   type Draft,
@@ -52,7 +53,7 @@ function tend(pass: Pass, membership: Membership | null, disk: Draft<OldDisk>, i
   if (disk.state === 'unread' && isUnreadable(pass, seat, status)) {
     // Try once more, but tell the operator and give up the room if a member needs it.
     disk.state = 'kept';
-    if (status === null) runSupervisor(pass, seat);
+    if (status === null) runSupervisor(pass, membership, seat);
     return;
   }
   if (status !== null && disk.state === 'unread') {
@@ -63,7 +64,7 @@ function tend(pass: Pass, membership: Membership | null, disk: Draft<OldDisk>, i
   if (objectionToDestroying(pass, membership, { kind: 'volume', seat }) === null) {
     retire(pass, seat, 'the volume holds nothing that the cluster lacks');
   } else if (status === null) {
-    if (disk.state === 'unread' || isSource) runSupervisor(pass, seat);
+    if (disk.state === 'unread' || isSource) runSupervisor(pass, membership, seat);
   } else if (mayReuse(pass, disk, status)) {
     putInService(pass, seat, null);
     reinstateSeat(seat);
@@ -157,9 +158,10 @@ function putInService(pass: Pass, seat: DraftSeat, data: DraftSeat['data']): voi
   pass.record.seats.push(seat);
 }
 
-function runSupervisor(pass: Pass, seat: DraftSeat): void {
+function runSupervisor(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
   if (seat.storage === 'sandbox') return;
-  killIfSilent(pass, seat);
+  // While etcd lists a member that has no seat, the silent task may be that member's.
+  if (membership === null || isRecordCurrent(pass, membership)) killIfSilent(pass, seat);
   const isOffered = pass.seen.mesos.offered.get(seat.id)?.volume === true;
   if (!isOffered || seat.taskEnd === null || relaunchWaitMs(pass, seat, true) > 0) return;
   const next = relaunchOf(pass, seat, seat.pinned);

@@ -342,3 +342,15 @@ test('an old disk gives up its room when a slot waits, and keeps its data', () =
   expect(world.story).toEqual(expect.arrayContaining(['vacate seat-2', 'vacate seat-3']));
   expect(destructions(world)).toEqual([]);
 });
+
+test('a voter’s task is not killed because a restored record takes it for the supervisor of an old disk', () => {
+  const world = new RecoveryWorld({ hasArchive: true });
+  const [voter = expect.unreachable(), ...seats] = world.record.seats.toReversed();
+  const seat = { ...voter, id: 'earlier-seat', data: null };
+  world.record = { ...world.record, seats, oldDisks: [{ seat, state: 'unread', recovery: null }] };
+  world.members.set(seat.id, { ...(world.members.get(voter.id) ?? expect.unreachable()), up: false });
+  world.silentMs = 3_600_000;
+  world.run(200);
+  expect(world.last?.listed?.members).toHaveLength(3);
+  expect(world.story.filter((line) => line.startsWith('kill'))).toEqual([]);
+});
