@@ -3,15 +3,16 @@ import { mkdir, open, readFile, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { hasControlGroups } from '../test/real-mesos/agent-leftovers.ts';
+import { commitOf, commitSeeds, rotated } from '../test/sim/commit.ts';
 import { SET_UP_REPEATED } from '../test/wait.ts';
 
 /*
  * ./scripts/check [--all | --changed] [--matrix] [--require] [STAGE...]
  *
  *     STAGE       names of stages below; default: all except those marked `onlyNamed`
- *     --all       every stage
+ *     --all       every stage; of slow scenarios that overlap, the commit chooses some
  *     --changed   only lint, types, and the unit tests that uncommitted changes affect
- *     --matrix    runs each stage with scenarios once for every etcd version, not only with the commit's choice
+ *     --matrix    leaves nothing to the commit's choice: every scenario runs with every etcd version
  *     --require   skipped tests count as failed
  *
  * MESOS_DIR is an Apache Mesos installation with sbin/, libexec/mesos and lib/. Separate several installations with
@@ -117,6 +118,16 @@ const STAGES: readonly Stage[] = [
   long('page', 15),
 ];
 
+/** Slow files that take much the same way through the product. `--all` runs one of each line. */
+const OVERLAPPING: readonly (readonly string[])[] = [
+  ['kubernetes/failures', 'kubernetes/serving'],
+  ['kubernetes/nodes', 'kubernetes/up'],
+  ['tls/switch', 'tls/proxy-switch'],
+  ['recovery/released-members', 'recovery/readable-first'],
+  ['production/held-port', 'production/unusual-hosts'],
+  ['drills/cluster/closed', 'drills/cluster/planted-faults'],
+];
+
 /** Functions that kill a running stage with all its processes. */
 const running = new Set<() => void>();
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
@@ -150,7 +161,8 @@ async function main(): Promise<number> {
         positionals.length === 0 ? values.all || stage.onlyNamed !== true : positionals.includes(stage.name),
       );
   await mkdir(resultsDirectory, { recursive: true });
-  const results = await runStages(values.matrix ? await forEveryEtcd(chosen) : chosen);
+  const once = values.all && !values.matrix ? sampled(chosen) : chosen;
+  const results = await runStages(values.matrix ? await forEveryEtcd(chosen) : once);
   const total = results.map(({ counts }) => counts).reduce(add, NOTHING);
   report(results, total, values.require);
   return total.failed === 0 && !(values.require && total.skipped.length > 0) ? 0 : 1;
@@ -210,6 +222,19 @@ function tests(project: string, limitMin: number): Stage {
 /** Creates a stage for tests with real processes. */
 function withProcesses(project: string, limitMin: number): Stage {
   return { ...tests(project, limitMin), kind: 'waiting', hasScenarios: true };
+}
+
+/** Lets the commit choose among the overlapping files, and among the variants within a file (test/sample.ts). */
+function sampled(stages: readonly Stage[]): readonly Stage[] {
+  const { seeds } = commitSeeds(commitOf(root), OVERLAPPING.length);
+  const others = OVERLAPPING.flatMap((files, at) => rotated(files, seeds[at] ?? 0).slice(1));
+  process.stdout.write(`left to other commits: ${others.join(', ')}\n`);
+  const exclusions = others.map((name) => `--exclude=test/${name}.test.ts`);
+  return stages.map((stage) =>
+    stage.hasTests === true
+      ? { ...stage, command: [...stage.command, ...exclusions], environment: { TEST_SAMPLE: 'true' } }
+      : stage,
+  );
 }
 
 /** Returns one stage for each installed etcd version, in place of each stage that has scenarios. */

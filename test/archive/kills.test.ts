@@ -11,6 +11,7 @@ import { contentOf, never, shown } from '../backup/sample-log.ts';
 import { SEED } from '../fuzz.ts';
 import { type ArchiverProcess, startArchiver } from '../real-etcd/archiving-process.ts';
 import { scenarioEtcd } from '../real-etcd/binaries.ts';
+import { sampleOf } from '../sample.ts';
 import { createChance, type RandomStream } from '../sim/prng.ts';
 import { clock, until } from '../wait.ts';
 import { type ArchiveTarget, createArchiveTarget } from './archiving.ts';
@@ -26,10 +27,12 @@ import { runWorkload } from './workload.ts';
 const KILLS = scaled(10);
 const AFTER_START_MS_MAX = 700;
 
-describe.for([
-  ['without compactions', false],
-  ['with compactions', true],
-] as const)('archivers that are killed repeatedly, %s,', ([, compacts]) => {
+describe.for(
+  sampleOf([
+    ['without compactions', false],
+    ['with compactions', true],
+  ]),
+)('archivers that are killed repeatedly, %s,', ([, compacts]) => {
   const binary = scenarioEtcd();
   let directory: string;
   beforeEach(async () => {

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { agentNames } from '../e2e/small-agents.ts';
 import { startMesos } from '../mesos-under-test.ts';
 import { findProgram, skipWithout } from '../needs.ts';
-import { seedOfTestFile } from '../real-etcd/binaries.ts';
+import { sampleOf, seedOfTestFile } from '../sample.ts';
 import { GiveUp, until } from '../wait.ts';
 import { commandBlocks, PAGES } from './command-blocks.ts';
 
@@ -115,34 +115,44 @@ const CASES = PARTS.map((part, at) => ({
   toolchain: TOOLCHAINS[(seedOfTestFile() + at) % TOOLCHAINS.length] ?? expect.unreachable(),
 }));
 
-test.for(CASES)('$name, with Node.js $toolchain.node', async ({ page, isTrial, toolchain }, context) => {
-  skipWithout(context, 'git', 'npm', 'etcd', 'etcdctl');
-  const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-manual-'));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const user = await newUser(directory, toolchain);
-  expect(await shell('node --version; npm --version', user)).toBe(`v${toolchain.node}\n${toolchain.npm}\n`);
-  const agents = agentNames(3).map((hostname) => ({ hostname, cpus: 4, memMb: 8192, diskMb: 20_480 }));
-  const mesos = await startMesos({ directory: join(directory, 'mesos'), agents }, { PATH: '/usr/bin:/bin' });
-  onTestFinished(mesos.close);
+test.for(sampleOf(CASES))(
+  '$name, with Node.js $toolchain.node',
+  async ({ page, isTrial, toolchain }, context) => {
+    skipWithout(context, 'git', 'npm', 'etcd', 'etcdctl');
+    const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-manual-'));
+    onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+    const user = await newUser(directory, toolchain);
+    expect(await shell('node --version; npm --version', user)).toBe(`v${toolchain.node}\n${toolchain.npm}\n`);
+    const agents = agentNames(3).map((hostname) => ({ hostname, cpus: 4, memMb: 8192, diskMb: 20_480 }));
+    const mesos = await startMesos(
+      { directory: join(directory, 'mesos'), agents },
+      { PATH: '/usr/bin:/bin' },
+    );
+    onTestFinished(mesos.close);
 
-  const blocks = commandBlocks(page, user.cwd).filter(
-    ({ mark, commands }) => mark !== 'not tested' && commands.startsWith('./scripts/') === isTrial,
-  );
-  expect(blocks.length).toBeGreaterThan(1);
-  const local = (commands: string): string =>
-    commands
-      .replaceAll('http://10.0.0.1:5050', mesos.masterUrl)
-      .replaceAll(/\/(mnt|run|var\/lib)\//g, `${directory}/`);
-  for (const block of blocks) {
-    const commands = local(block.commands)
-      // The whole check is what runs in CI. Two stages show that it finds its tools.
-      .replace('./scripts/check', './scripts/check build replay');
-    if (block.mark === 'run') {
-      await shell(commands, user);
-      continue;
+    const blocks = commandBlocks(page, user.cwd).filter(
+      ({ mark, commands }) => mark !== 'not tested' && commands.startsWith('./scripts/') === isTrial,
+    );
+    expect(blocks.length).toBeGreaterThan(1);
+    const local = (commands: string): string =>
+      commands
+        .replaceAll('http://10.0.0.1:5050', mesos.masterUrl)
+        .replaceAll(/\/(mnt|run|var\/lib)\//g, `${directory}/`);
+    for (const block of blocks) {
+      const commands = local(block.commands)
+        // The whole check is what runs in CI. Two stages show that it finds its tools.
+        .replace('./scripts/check', './scripts/check build replay');
+      if (block.mark === 'run') {
+        await shell(commands, user);
+        continue;
+      }
+      const [, proof] = Object.entries(PROOFS).find(([command]) => commands.startsWith(command)) ?? [];
+      const stop = await start(
+        commands,
+        local(proof ?? expect.unreachable(`no proof for ${commands}`)),
+        user,
+      );
+      if (isTrial) await stop();
     }
-    const [, proof] = Object.entries(PROOFS).find(([command]) => commands.startsWith(command)) ?? [];
-    const stop = await start(commands, local(proof ?? expect.unreachable(`no proof for ${commands}`)), user);
-    if (isTrial) await stop();
-  }
-});
+  },
+);

@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
-import { expect, test } from 'vitest';
+import { dirname, join } from 'node:path';
+import { test } from 'vitest';
 import { type EtcdVersion, judgeVersion, parseEtcdVersion } from '../../src/protocol/etcd-versions.ts';
-import { commitOf, commitSeeds } from '../sim/commit.ts';
+import { seedOfTestFile } from '../sample.ts';
 
 export interface EtcdBinary {
   readonly path: string;
@@ -49,12 +49,6 @@ export function etcdBinaries(): readonly EtcdBinary[] {
   // Callers define their tests per binary. If there is no binary, a skipped test explains why nothing ran.
   if (binaries.length === 0) test.skip('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
   return binaries;
-}
-
-/** A number that depends only on the commit and the test file, so that each commit tries other combinations. */
-export function seedOfTestFile(): number {
-  const file = relative(ROOT, expect.getState().testPath ?? ROOT);
-  return commitSeeds(`${commitOf(ROOT)} ${file}`, 1).seeds[0] ?? 0;
 }
 
 /**

@@ -31,3 +31,9 @@ export function commitOf(directory: string): string {
     return NO_COMMIT;
   }
 }
+
+/** Returns the items in their cyclic order, beginning with the one that the seed chooses. */
+export function rotated<T>(items: readonly T[], seed: number): readonly T[] {
+  const first = seed % items.length;
+  return [...items.slice(first), ...items.slice(0, first)];
+}
