@@ -347,7 +347,8 @@ test('a voter’s task is not killed because a restored record takes it for the 
   const world = new RecoveryWorld({ hasArchive: true });
   const [voter = expect.unreachable(), ...seats] = world.record.seats.toReversed();
   const seat = { ...voter, id: 'earlier-seat', data: null };
-  world.record = { ...world.record, seats, oldDisks: [{ seat, state: 'unread', recovery: null }] };
+  const oldDisks = [{ seat, state: 'unread' as const, recovery: null, sinceMs: 0 }];
+  world.record = { ...world.record, seats, oldDisks };
   world.members.set(seat.id, { ...(world.members.get(voter.id) ?? expect.unreachable()), up: false });
   world.silentMs = 3_600_000;
   world.run(200);
