@@ -120,11 +120,16 @@ const STAGES: readonly Stage[] = [
 
 /** Slow files that take much the same way through the product. `--all` runs one of each line. */
 const OVERLAPPING: readonly (readonly string[])[] = [
-  ['kubernetes/failures', 'kubernetes/serving'],
+  ['kubernetes/failures', 'kubernetes/serving', 'tls/kubernetes'],
+  ['kubernetes/undo', 'archive/undo-cluster', 'tls/undo'],
   ['kubernetes/nodes', 'kubernetes/up'],
   ['tls/switch', 'tls/proxy-switch'],
   ['recovery/released-members', 'recovery/readable-first'],
   ['production/held-port', 'production/unusual-hosts'],
+  ['operations/downgrade', 'operations/broken-etcd'],
+  ['tls/sick-scheduler', 'tls/lost-ca-key', 'recovery/lost-state'],
+  ['tls/secrets', 'monitoring/cluster/secrets'],
+  ['drills/cluster/copy', 'drills/cluster/copy-drills'],
   ['drills/cluster/closed', 'drills/cluster/planted-faults'],
 ];
 

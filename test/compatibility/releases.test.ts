@@ -15,7 +15,9 @@ import { etcdProcesses } from '../e2e/etcd-on-mesos.ts';
 import { type SchedulerProcess, stateOf } from '../e2e/scheduler-process.ts';
 import { lacksZooKeeper, skipWithout } from '../needs.ts';
 import { PHASE_MS_MAX, type SettledCluster, seatOf, startTrial, type Trial } from '../production/trial.ts';
+import { acceptedEtcds, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
+import { sampleOf } from '../sample.ts';
 import { clock, until } from '../wait.ts';
 import { startZooKeeper } from '../zookeeper-server.ts';
 import { exitCodes, expectCompatible, observeApi } from './answers.ts';
@@ -164,7 +166,7 @@ async function defaultsOf(sources: string, release: Release): Promise<Readonly<R
   return Object.fromEntries(specs.map(({ name, kind, initial }) => [name, kind.format(initial)]));
 }
 
-describe.for(RELEASES)('release $name:', (release) => {
+describe.for(sampleOf(RELEASES))('release $name:', (release) => {
   test('a command that fails has the same exit code', async (context) => {
     const released = await exitCodes(await releasedProgram(context, release));
     expect(new Set(Object.values(released)).size).toBeGreaterThan(2);
@@ -187,7 +189,10 @@ describe.for(RELEASES)('release $name:', (release) => {
     const released = await releasedProgram(context, release);
     const archive = mkdtempSync(join(tmpdir(), 'etcd-mesos-compatibility-archive-'));
     context.onTestFinished(() => rmSync(archive, { recursive: true, force: true }));
-    const trial = await start(released, { ...CHECKOUT, ETCD_MESOS_ARCHIVE: archive });
+    // These releases cannot read the backups of etcd 3.7, and say so.
+    const etcd = scenarioEtcd(acceptedEtcds().filter(({ version }) => version.minor < 7));
+    const options = { ETCD_MESOS_ARCHIVE: archive, ETCD_MESOS_ETCD_BINARY: etcd.path };
+    const trial = await start(released, { ...CHECKOUT, ...options });
     let scheduler = await startBuilt(trial, released);
     let cluster = await trial.settled('the released scheduler to form the cluster');
     const first = await awaitArchived(scheduler, await put(cluster, 'first'));

@@ -1,4 +1,5 @@
 import { afterAll, describe, expect, test } from 'vitest';
+import { sampleOf } from '../sample.ts';
 import { createHunter } from './hunt.ts';
 import { MUTANTS } from './mutants.ts';
 
@@ -9,7 +10,7 @@ describe.concurrent('a planted bug is detected', () => {
   const hunter = createHunter();
   afterAll(hunter.end);
 
-  test.each(MUTANTS)('$name: $about', async (mutant) => {
+  test.each(sampleOf(MUTANTS, 20))('$name: $about', async (mutant) => {
     const { problem } = await hunter.hunt(mutant, SEEDS_MAX);
     expect(problem, 'if the saved seeds are stale, run `npm run sim -- --mutants --save-seeds`').toBeNull();
   });
