@@ -134,6 +134,9 @@ export function releaseUnusedSeats(pass: Pass, membership: Membership | null): v
   }
 }
 
-function isPartOfIntent({ record: { intent } }: Pass, { id }: DraftSeat): boolean {
-  return intent?.add?.seat === id || (intent?.remove?.seat === id && intent.add !== null);
+/** The member to be replaced is also known by its ID, because its seat may have been found after the change began. */
+function isPartOfIntent({ record: { intent } }: Pass, { id, data }: DraftSeat): boolean {
+  if (intent?.add == null) return false;
+  const { add, remove } = intent;
+  return add.seat === id || (remove !== null && (remove.seat === id || remove.memberId === data?.memberId));
 }
