@@ -227,3 +227,22 @@ describe('with a quorum', () => {
     expect(lostSlots(world)).toEqual(['etcd-1']);
   });
 });
+
+it('keeps the seat of a member that is being replaced, even if the record has it in another slot', () => {
+  const world = wholeWorld();
+  const { id } = world.seat('etcd-2');
+  world.refuse.add('member-promote');
+  world.loseAgent('etcd-2');
+  world.until(() => world.record.intent?.add?.memberId != null);
+  const { seats, intent } = world.record;
+  if (intent?.remove == null) expect.unreachable();
+  world.record = {
+    ...world.record,
+    seats: seats.map((seat) => (seat.id === id ? { ...seat, slot: 'etcd-0' } : seat)),
+    intent: { ...intent, remove: { ...intent.remove, seat: null } },
+  };
+  world.step();
+  expect(world.record.seats.map((seat) => seat.id)).toContain(id);
+  world.refuse.clear();
+  world.until(() => world.isWhole());
+});
