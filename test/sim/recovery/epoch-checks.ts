@@ -72,6 +72,7 @@ export class EpochChecks {
   #hasArchiveChanged = false;
   /** When the latest outage was stored. The scheduler can have archived no later write. */
   #outageAtMs = 0;
+  #archivedAtBuild = 0;
 
   constructor(options: EpochChecksOptions) {
     this.#options = options;
@@ -216,6 +217,8 @@ export class EpochChecks {
     this.founding.recordStored(record);
     this.#withdrawals.recordStored(record);
     if (record.outage?.id !== this.#record?.outage?.id) this.#outageAtMs = this.#options.clock.monotonicMs();
+    if (previous !== null && record.recovery?.file != null && this.#record?.recovery?.file == null)
+      this.#archivedAtBuild = (await this.#options.archivedRevision(previous.clusterId)) ?? 0;
     // An approval ends with its outage.
     if (this.#record?.outage != null && record.outage === null && clusterId === previous?.clusterId)
       this.#request = null;
@@ -267,6 +270,7 @@ export class EpochChecks {
       vouchedHosts: this.vouchedHosts,
       disks: disks.map((data) => storeAt(data, data.log.length)),
       archivedRevision: archivedRevision ?? 0,
+      archivedAtBuild: this.#archivedAtBuild,
       request: this.#request,
       spec: this.#options.spec(),
       isPaused: this.#record?.plans.paused.some(({ plan }) => plan === 'recovery') === true,

@@ -21,6 +21,7 @@ const FACTS: EpochFacts = {
   vouchedHosts: new Set(),
   disks: [storeWith('a')],
   archivedRevision: 2,
+  archivedAtBuild: 3,
   request: null,
   spec: RECOVERY_SPEC,
   isPaused: false,
@@ -33,6 +34,7 @@ const VOUCHED = new Set(['one']);
 
 test.for<[string, Partial<EpochFacts>]>([
   ['a loss within the bound', {}],
+  ['a loss that was archived only after the build', { archivedRevision: 3, archivedAtBuild: 2 }],
   ['a voter on a host that was vouched for', { runningHosts: ['one'], vouchedHosts: VOUCHED }],
   ['an approved loss without a bound', { request: APPROVAL, loss: { kind: 'possible', boundMs: null } }],
   ['complete data with its old revision', { after: FACTS.before, loss: { kind: 'complete' } }],

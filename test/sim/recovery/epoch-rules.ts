@@ -28,6 +28,8 @@ export interface EpochFacts {
   readonly disks: readonly KeyStore[];
   /** The last revision of the old cluster that the archive can restore, or 0. */
   readonly archivedRevision: number;
+  /** How far the archive reached when the data file was finished. What is archived later cannot be in that file. */
+  readonly archivedAtBuild: number;
   /** `null` if no operator asked for this epoch. */
   readonly request: EpochRequest | null;
   readonly spec: RecoverySpec;
@@ -88,7 +90,7 @@ function* sourceViolations(facts: EpochFacts): Generator<string> {
     if (source !== 'archive' && facts.disks.some(({ values }) => values.has(key))) {
       yield `S6 violated: the acknowledged write ${key} is lost, but a disk that was read holds it`;
     }
-    if (source !== 'disks' && revision <= facts.archivedRevision) {
+    if (source !== 'disks' && revision <= Math.min(facts.archivedRevision, facts.archivedAtBuild)) {
       yield `S6 violated: the acknowledged write ${key} is lost, but the archive holds it`;
     }
   }
