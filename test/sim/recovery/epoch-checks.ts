@@ -72,7 +72,7 @@ export class EpochChecks {
   #hasArchiveChanged = false;
   /** When the latest outage was stored. The scheduler can have archived no later write. */
   #outageAtMs = 0;
-  #archivedAtBuild = 0;
+  #archivedAtBuild = Infinity;
 
   constructor(options: EpochChecksOptions) {
     this.#options = options;

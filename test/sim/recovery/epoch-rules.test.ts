@@ -34,7 +34,10 @@ const VOUCHED = new Set(['one']);
 
 test.for<[string, Partial<EpochFacts>]>([
   ['a loss within the bound', {}],
-  ['a loss that was archived only after the build', { archivedRevision: 3, archivedAtBuild: 2 }],
+  [
+    'an approved loss that was archived after the build',
+    { request: APPROVAL, archivedRevision: 3, archivedAtBuild: 2 },
+  ],
   ['a voter on a host that was vouched for', { runningHosts: ['one'], vouchedHosts: VOUCHED }],
   ['an approved loss without a bound', { request: APPROVAL, loss: { kind: 'possible', boundMs: null } }],
   ['complete data with its old revision', { after: FACTS.before, loss: { kind: 'complete' } }],
@@ -49,7 +52,8 @@ test.for<[string, Partial<EpochFacts>]>([
   ['begins at revision 2', { after: storeWith('a') }],
   ['begins at revision 4', { after: storeWith('a', 'x', 'y') }],
   ['a disk that was read holds it', { disks: [FACTS.before] }],
-  ['the archive holds it', { archivedRevision: 3 }],
+  ['the archive holds it', { archivedRevision: 3, archivedAtBuild: 2 }],
+  ['the archive holds it', { request: APPROVAL, archivedRevision: 3 }],
   ['the report says "complete"', { loss: { kind: 'complete' } }],
   ['1500 ms before 4000 ms', { servedUntilMs: 4_000 }],
   ['1500 ms before 1500 ms', { servedUntilMs: 1_500, vouchedHosts: VOUCHED }],

@@ -85,12 +85,17 @@ function* safetyViolations(facts: EpochFacts): Generator<string> {
 }
 
 function* sourceViolations(facts: EpochFacts): Generator<string> {
+  // Only an operator can give up revisions that were still buffered during the build.
+  const archived = Math.min(
+    facts.archivedRevision,
+    facts.request === null ? Infinity : facts.archivedAtBuild,
+  );
   const source = facts.request?.source ?? 'all';
   for (const { key, revision } of lostWrites(facts)) {
     if (source !== 'archive' && facts.disks.some(({ values }) => values.has(key))) {
       yield `S6 violated: the acknowledged write ${key} is lost, but a disk that was read holds it`;
     }
-    if (source !== 'disks' && revision <= Math.min(facts.archivedRevision, facts.archivedAtBuild)) {
+    if (source !== 'disks' && revision <= archived) {
       yield `S6 violated: the acknowledged write ${key} is lost, but the archive holds it`;
     }
   }
