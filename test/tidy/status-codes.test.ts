@@ -7,7 +7,7 @@ const CODE = /(?:\bblock\(\s*pass,\s*|\bcode: )'([a-z]+(?:-[a-z]+)*)'/g;
 test('docs/troubleshoot.md explains every code that status shows, and no other', () => {
   const files = readProject();
   const sources = files.filter(({ path }) =>
-    /^src\/(reconcile\/|framework\/|protocol\/status\/cluster-status)/.test(path),
+    /^src\/(reconcile\/|framework\/|assessment\/cluster-status)/.test(path),
   );
   const shown = sources.flatMap(({ text }) => [...text.matchAll(CODE)].map(([, code = '']) => code));
   const page = files.find(({ path }) => path === 'docs/troubleshoot.md')?.text ?? '';

@@ -1,6 +1,6 @@
+import type { StatusLine } from '../../assessment/phrase.ts';
 import { printable } from '../../base/printable-text.ts';
 import { wrap } from '../../protocol/options/option-help.ts';
-import type { StatusLine } from '../../protocol/status/phrase.ts';
 import { paintPhrase } from '../status/paint-phrase.ts';
 import { type Paint, plain } from './colours.ts';
 import { withOwnCommands } from './dcos-mode.ts';

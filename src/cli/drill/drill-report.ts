@@ -1,3 +1,4 @@
+import { highlight, type Phrase, type StatusLine, statusLine } from '../../assessment/phrase.ts';
 import { formatAge, formatDuration } from '../../base/duration.ts';
 import { printable } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
@@ -8,7 +9,6 @@ import type {
   DrillWatcher,
   DrillWrites,
 } from '../../protocol/api/drill-report.ts';
-import { highlight, type Phrase, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
 import type { Colour, Paint } from '../common/colours.ts';
 import { labelledLines, paragraph } from '../common/text-layout.ts';
 

@@ -1,7 +1,7 @@
+import { statusLine } from '../../assessment/phrase.ts';
 import { printable } from '../../base/printable-text.ts';
 import { DRILLS } from '../../drills/catalog.ts';
 import type { DrillPlace } from '../../protocol/api/drill-report.ts';
-import { statusLine } from '../../protocol/status/phrase.ts';
 import type { DrillListener } from '../../runtime/drills/run-drills.ts';
 import type { ProgressStream } from '../backup/progress.ts';
 import { paintFor } from '../common/colours.ts';

@@ -1,8 +1,8 @@
+import { statusLine } from '../../assessment/phrase.ts';
 import { formatAge } from '../../base/duration.ts';
 import { printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { DrillReport } from '../../protocol/api/drill-report.ts';
-import { statusLine } from '../../protocol/status/phrase.ts';
 import { type Paint, plain } from '../common/colours.ts';
 import { alignColumns } from '../common/output.ts';
 import { labelledSection, paragraph } from '../common/text-layout.ts';

@@ -1,6 +1,6 @@
+import { statusLine } from '../../assessment/phrase.ts';
 import { bytesText } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
-import { statusLine } from '../../protocol/status/phrase.ts';
 import type { KeyCount, Outcome, PreparedUndo, Treatment } from '../../runtime/history/undo.ts';
 import { plain } from '../common/colours.ts';
 import { labelledLines, paragraph } from '../common/text-layout.ts';

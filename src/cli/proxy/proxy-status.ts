@@ -1,9 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { statusLine } from '../../assessment/phrase.ts';
 import { baseOf, parseHttpAddress } from '../../base/http-address.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
-import { statusLine } from '../../protocol/status/phrase.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
 import { alignColumns, prettyJson } from '../common/output.ts';
 import { labelledSection, paragraph, textOf } from '../common/text-layout.ts';

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
+import { hostOffOption, unreachableHostsOf } from '../../assessment/outage-status.ts';
+import { describeJob } from '../../assessment/recovery-status.ts';
 import { recoveryReceiptSchema, WHOLE_REPORTS } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { reportSchema } from '../../protocol/record/recovery.ts';
-import { hostOffOption, unreachableHostsOf } from '../../protocol/status/outage-status.ts';
-import { describeJob } from '../../protocol/status/recovery-status.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { parseNonEmpty } from '../common/option-values.ts';
 import { printLine } from '../common/output.ts';

@@ -1,4 +1,7 @@
 import { type Command, Option } from 'commander';
+import { fateLines, MESOS_IS_SLOW, unreachableHostsOf } from '../../assessment/outage-status.ts';
+import { statusLine } from '../../assessment/phrase.ts';
+import { describeLoss, verdictOf } from '../../assessment/recovery-status.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { SOURCE_CHOICES, type SourceChoice } from '../../protocol/record/recovery.ts';
 import {
@@ -6,9 +9,6 @@ import {
   type RecoveryChoice,
   type RecoveryOutlook,
 } from '../../protocol/recovery/outlook.ts';
-import { fateLines, MESOS_IS_SLOW, unreachableHostsOf } from '../../protocol/status/outage-status.ts';
-import { statusLine } from '../../protocol/status/phrase.ts';
-import { describeLoss, verdictOf } from '../../protocol/status/recovery-status.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { type Paint, paintFor } from '../common/colours.ts';

@@ -1,11 +1,5 @@
-import { formatAge } from '../../base/duration.ts';
-import { printable } from '../../base/printable-text.ts';
-import { countOf, formatBytes } from '../../base/quantities.ts';
-import type { RecoveriesAnswer } from '../../protocol/api/recoveries.ts';
-import type { MemberEvidence, OldDisk, RecoveryReport } from '../../protocol/record/recovery.ts';
-import type { DataFile } from '../../protocol/recovery/jobs.ts';
-import { timeOf } from '../../protocol/status/archive-status.ts';
-import { type Highlight, highlight, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
+import { timeOf } from '../../assessment/archive-status.ts';
+import { type Highlight, highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
 import {
   describeKind,
   describeOutcome,
@@ -14,7 +8,13 @@ import {
   diskWithLostChanges,
   totalMsOf,
   verdictOf,
-} from '../../protocol/status/recovery-status.ts';
+} from '../../assessment/recovery-status.ts';
+import { formatAge } from '../../base/duration.ts';
+import { printable } from '../../base/printable-text.ts';
+import { countOf, formatBytes } from '../../base/quantities.ts';
+import type { RecoveriesAnswer } from '../../protocol/api/recoveries.ts';
+import type { MemberEvidence, OldDisk, RecoveryReport } from '../../protocol/record/recovery.ts';
+import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import type { Paint } from '../common/colours.ts';
 import { alignColumns } from '../common/output.ts';
 import { labelledLines, labelledSection, paragraph, textOf } from '../common/text-layout.ts';

@@ -1,6 +1,6 @@
+import { highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
 import { type RestorePreview, restorePreviewSchema } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import { highlight, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
 import { distanceText, parseTarget, timeText } from '../../runtime/restore/run-restore.ts';
 import { paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';

@@ -1,5 +1,5 @@
+import { archiveDetails, archiveSummary } from '../../assessment/archive-status.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
-import { archiveDetails, archiveSummary } from '../../protocol/status/archive-status.ts';
 import type { Paint } from '../common/colours.ts';
 import { paintLine, paintPhrase } from './paint-phrase.ts';
 

@@ -1,6 +1,6 @@
+import { timeOf } from '../../assessment/archive-status.ts';
+import { type Highlight, highlight, statusLine } from '../../assessment/phrase.ts';
 import { printableAll } from '../../base/printable-text.ts';
-import { timeOf } from '../../protocol/status/archive-status.ts';
-import { type Highlight, highlight, statusLine } from '../../protocol/status/phrase.ts';
 import type { DirectMember, DirectStatus } from '../../runtime/direct/direct-status.ts';
 import type { Paint } from '../common/colours.ts';
 import { alignColumns } from '../common/output.ts';

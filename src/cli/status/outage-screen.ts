@@ -1,14 +1,9 @@
+import { warningCodes } from '../../assessment/cluster-status.ts';
+import { nextStepOf, outageHeadline, REPEATED_IN_OUTAGE, riskLines } from '../../assessment/outage-status.ts';
+import { highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
+import { describeJob } from '../../assessment/recovery-status.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
-import { warningCodes } from '../../protocol/status/cluster-status.ts';
-import {
-  nextStepOf,
-  outageHeadline,
-  REPEATED_IN_OUTAGE,
-  riskLines,
-} from '../../protocol/status/outage-status.ts';
-import { highlight, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
-import { describeJob } from '../../protocol/status/recovery-status.ts';
 import type { Paint } from '../common/colours.ts';
 import { withOwnCommands } from '../common/dcos-mode.ts';
 import { COLUMNS, labelledLines, paragraph, textOf } from '../common/text-layout.ts';

@@ -1,4 +1,4 @@
-import type { Phrase, StatusLine, Tone } from '../../protocol/status/phrase.ts';
+import type { Phrase, StatusLine, Tone } from '../../assessment/phrase.ts';
 import type { Colour, Paint } from '../common/colours.ts';
 
 const COLOURS: Readonly<Record<Tone, Colour>> = { good: 'green', warning: 'yellow', bad: 'red' };

@@ -1,6 +1,4 @@
-import { printableAll } from '../../base/printable-text.ts';
-import type { ActivityLine, PublishedView } from '../../protocol/api/view.ts';
-import { archiveSummary } from '../../protocol/status/archive-status.ts';
+import { archiveSummary } from '../../assessment/archive-status.ts';
 import {
   AFTER_UNINSTALL,
   defectLines,
@@ -15,8 +13,10 @@ import {
   warningCodes,
   warningLines,
   workSections,
-} from '../../protocol/status/cluster-status.ts';
-import { statusLine } from '../../protocol/status/phrase.ts';
+} from '../../assessment/cluster-status.ts';
+import { statusLine } from '../../assessment/phrase.ts';
+import { printableAll } from '../../base/printable-text.ts';
+import type { ActivityLine, PublishedView } from '../../protocol/api/view.ts';
 import type { Paint } from '../common/colours.ts';
 import { dcosMode, howToRemoveService, withOwnCommands } from '../common/dcos-mode.ts';
 import { archiveLines } from './archive-lines.ts';

@@ -1,5 +1,5 @@
+import { tlsLines } from '../../assessment/tls-status.ts';
 import type { TlsView } from '../../protocol/api/tls-view.ts';
-import { tlsLines } from '../../protocol/status/tls-status.ts';
 import { plain } from '../common/colours.ts';
 import { alignColumns } from '../common/output.ts';
 import { paintPhrase } from '../status/paint-phrase.ts';

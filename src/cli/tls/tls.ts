@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
+import { TLS_WARNING_CODES } from '../../assessment/tls-status.ts';
 import { isLoopback } from '../../base/http-address.ts';
 import { caAnswerSchema, TLS_PATHS } from '../../protocol/api/tls.ts';
 import { tlsViewSchema } from '../../protocol/api/tls-view.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import { TLS_WARNING_CODES } from '../../protocol/status/tls-status.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import { parseNonEmpty } from '../common/option-values.ts';
 import { printLine } from '../common/output.ts';

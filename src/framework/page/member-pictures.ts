@@ -1,7 +1,7 @@
 import { html } from 'hono/html';
+import { memberRow } from '../../assessment/cluster-status.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { PublishedMember } from '../../protocol/api/view.ts';
-import { memberRow } from '../../protocol/status/cluster-status.ts';
 import { QUOTA_WARNING_RATIO } from '../../reconcile/space/space.ts';
 import { bar, chartRow, type Html, legend, mark, note, panel, tick } from './page-parts.ts';
 

@@ -1,8 +1,8 @@
 import { html } from 'hono/html';
+import { timeOf } from '../../assessment/archive-status.ts';
+import type { NextStep, Phrase, StatusLine } from '../../assessment/phrase.ts';
 import { quote } from '../../base/shell-quote.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import { timeOf } from '../../protocol/status/archive-status.ts';
-import type { NextStep, Phrase, StatusLine } from '../../protocol/status/phrase.ts';
 import type { Standing } from './safety.ts';
 
 /** Markup from the `html` template tag, which escapes every string that is inserted into it. */

@@ -1,9 +1,4 @@
 import { html } from 'hono/html';
-import { formatAge } from '../../base/duration.ts';
-import { countOf } from '../../base/quantities.ts';
-import { type DrillReport, describePlace } from '../../protocol/api/drill-report.ts';
-import type { PublishedView } from '../../protocol/api/view.ts';
-import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 import {
   describeKind,
   describeOutcome,
@@ -12,7 +7,12 @@ import {
   diskWithLostChanges,
   totalMsOf,
   verdictOf,
-} from '../../protocol/status/recovery-status.ts';
+} from '../../assessment/recovery-status.ts';
+import { formatAge } from '../../base/duration.ts';
+import { countOf } from '../../base/quantities.ts';
+import { type DrillReport, describePlace } from '../../protocol/api/drill-report.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 import type { PageData } from './page-data.ts';
 import { bar, chartRow, type Html, legend, mark, momentOf, note, panel, percent } from './page-parts.ts';
 import { agoOf } from './safety.ts';

@@ -1,10 +1,10 @@
+import { archiveSummary } from '../../assessment/archive-status.ts';
+import { type NextStep, plainText, type Tone } from '../../assessment/phrase.ts';
+import { TEST_NOW, toneOfCode } from '../../assessment/problems.ts';
 import { DAY_MS, formatAge } from '../../base/duration.ts';
 import { countOf } from '../../base/quantities.ts';
 import { describePlace, previousOf } from '../../protocol/api/drill-report.ts';
 import { isArchiveWarning } from '../../protocol/api/view.ts';
-import { archiveSummary } from '../../protocol/status/archive-status.ts';
-import { type NextStep, plainText, type Tone } from '../../protocol/status/phrase.ts';
-import { TEST_NOW, toneOfCode } from '../../protocol/status/problems.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { restoreTestsOf } from '../timeline/view-events.ts';
 import { damageIn, reachesPresent } from './archive-window.ts';

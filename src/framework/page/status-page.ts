@@ -1,8 +1,5 @@
 import { html } from 'hono/html';
-import { printable, printableAll } from '../../base/printable-text.ts';
-import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
-import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
-import { archiveDetails, archiveSummary } from '../../protocol/status/archive-status.ts';
+import { archiveDetails, archiveSummary } from '../../assessment/archive-status.ts';
 import {
   AFTER_UNINSTALL,
   defectLines,
@@ -12,9 +9,12 @@ import {
   NO_ENDPOINTS,
   progressLines,
   summaryLines,
-} from '../../protocol/status/cluster-status.ts';
-import { fateLines, nextStepOf, outageHeadline, riskLines } from '../../protocol/status/outage-status.ts';
-import { type Phrase, plainText, statusLine } from '../../protocol/status/phrase.ts';
+} from '../../assessment/cluster-status.ts';
+import { fateLines, nextStepOf, outageHeadline, riskLines } from '../../assessment/outage-status.ts';
+import { type Phrase, plainText, statusLine } from '../../assessment/phrase.ts';
+import { printable, printableAll } from '../../base/printable-text.ts';
+import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
+import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import { membersPanel, spacePanel } from './member-pictures.ts';
 import type { PageData } from './page-data.ts';
 import { framePage } from './page-frame.ts';

@@ -1,10 +1,10 @@
 import { html } from 'hono/html';
+import { problemLines } from '../../assessment/cluster-status.ts';
+import { nextStepOf } from '../../assessment/outage-status.ts';
+import { plainText, type StatusLine, statusLine } from '../../assessment/phrase.ts';
+import { lookAt } from '../../assessment/problems.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import { problemLines } from '../../protocol/status/cluster-status.ts';
-import { nextStepOf } from '../../protocol/status/outage-status.ts';
-import { plainText, type StatusLine, statusLine } from '../../protocol/status/phrase.ts';
-import { lookAt } from '../../protocol/status/problems.ts';
 import { type Html, mark, nextHtml } from './page-parts.ts';
 import { type Answer, type Standing, worstOf } from './safety.ts';
 

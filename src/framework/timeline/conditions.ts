@@ -1,7 +1,7 @@
+import { HEALTH_TONES } from '../../assessment/cluster-status.ts';
+import { toneOfCode } from '../../assessment/problems.ts';
 import type { TimelineEvent } from '../../protocol/api/timeline.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import { HEALTH_TONES } from '../../protocol/status/cluster-status.ts';
-import { toneOfCode } from '../../protocol/status/problems.ts';
 
 /** Something that holds for a while, such as a warning. It has changed when the text of its event has changed. */
 interface Condition {

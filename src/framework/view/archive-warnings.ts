@@ -1,7 +1,7 @@
+import { isClosedGap, LAG_MS_MAX } from '../../assessment/archive-status.ts';
 import { formatAge } from '../../base/duration.ts';
 import { gapsAfterFirstBackup, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { ViewWarning } from '../../protocol/api/view.ts';
-import { isClosedGap, LAG_MS_MAX } from '../../protocol/status/archive-status.ts';
 
 /** How long a full backup may be overdue before a warning is raised. */
 const LATE_MS = 3_600_000;

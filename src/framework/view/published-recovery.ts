@@ -1,9 +1,9 @@
+import { describeOutcome, diskWithLostChanges, totalMsOf } from '../../assessment/recovery-status.ts';
 import { formatAge } from '../../base/duration.ts';
 import { NO_RECOVERY, type PublishedRecovery, type RunningRecovery } from '../../protocol/api/recoveries.ts';
 import type { ViewWarning } from '../../protocol/api/view.ts';
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
-import { describeOutcome, diskWithLostChanges, totalMsOf } from '../../protocol/status/recovery-status.ts';
 import type { Observation, Spec } from '../../reconcile/observation.ts';
 import { whyNeverAutomatic } from '../../reconcile/recovery/policy.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';

@@ -1,13 +1,13 @@
-import type { Activity } from '../../protocol/api/view.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 import {
   describeKind,
   describeLoss,
   describeRequester,
   describeStep,
   verdictOf,
-} from '../../protocol/status/recovery-status.ts';
+} from '../../assessment/recovery-status.ts';
+import type { Activity } from '../../protocol/api/view.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 
 /** Compares two versions of the cluster record, and returns activity log entries for the recovery's progress. */
 export function recoveryChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {

@@ -1,9 +1,9 @@
+import { describeJob, describeStep } from '../../assessment/recovery-status.ts';
 import type { PlanStatus } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { RECOVERY_STEPS } from '../../protocol/record/recovery.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
-import { describeJob, describeStep } from '../../protocol/status/recovery-status.ts';
 import { slotsOf } from '../../reconcile/pass.ts';
 import { isPaused } from '../../reconcile/paused-plans.ts';
 import { type Phase, phaseOf, type Step, step } from './plan-parts.ts';

@@ -1,3 +1,4 @@
+import { describeKind } from '../../assessment/recovery-status.ts';
 import { describeError } from '../../base/errors.ts';
 import { countOf } from '../../base/quantities.ts';
 import { findOurs, isVisible, portsOf, readMasterFacts } from '../../framework/adoption/found-seats.ts';
@@ -6,7 +7,6 @@ import { supervisorUrlOf } from '../../protocol/launch.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
-import { describeKind } from '../../protocol/status/recovery-status.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
 import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';

@@ -1,12 +1,12 @@
 import { Command } from 'commander';
 import { expect, test, vi } from 'vitest';
+import { codeLine } from '../../../src/assessment/problems.ts';
 import { COMMANDS } from '../../../src/cli/commands.ts';
 import type { PageData } from '../../../src/framework/page/page-data.ts';
 import { answersOf } from '../../../src/framework/page/safety.ts';
 import { statusPage } from '../../../src/framework/page/status-page.ts';
 import { overallOf, tasksOf } from '../../../src/framework/page/tasks.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
-import { codeLine } from '../../../src/protocol/status/problems.ts';
 import { readProject } from '../../tidy/project-files.ts';
 import { sampleArchive, sampleMember } from '../sample-view.ts';
 import { HOUR_MS, NOW_MS, provenPage, sampleDrill, troubledPage, windowOf } from './sample-page.ts';

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
+import { tlsLines } from '../../../src/assessment/tls-status.ts';
 import { createMetrics } from '../../../src/framework/view/metrics.ts';
 import { tlsViewOf } from '../../../src/framework/view/published-tls.ts';
 import { tlsWarningsOf } from '../../../src/framework/view/tls-warnings.ts';
 import type { TlsRecord } from '../../../src/protocol/record/tls-record.ts';
-import { tlsLines } from '../../../src/protocol/status/tls-status.ts';
 import type { TlsStage } from '../../../src/protocol/tls/member-tls.ts';
 import type { Observation } from '../../../src/reconcile/observation.ts';
 import { record, seat } from '../fixtures.ts';

@@ -1,6 +1,6 @@
-import { formatDuration } from '../../base/duration.ts';
-import { countOf, formatBytes } from '../../base/quantities.ts';
-import type { PublishedMember, PublishedPlan, PublishedView } from '../api/view.ts';
+import { formatDuration } from '../base/duration.ts';
+import { countOf, formatBytes } from '../base/quantities.ts';
+import type { PublishedMember, PublishedPlan, PublishedView } from '../protocol/api/view.ts';
 import { outageLines, REPEATED_IN_OUTAGE } from './outage-status.ts';
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
 import { codeLine, lookAt } from './problems.ts';

@@ -1,9 +1,9 @@
-import { formatAge, formatDuration } from '../../base/duration.ts';
-import { countOf, formatBytes } from '../../base/quantities.ts';
-import type { RunningRecovery } from '../api/recoveries.ts';
-import type { PublishedView } from '../api/view.ts';
-import type { RecoveryReport, WriteLoss } from '../record/recovery.ts';
-import type { RecoveryChoice } from '../recovery/outlook.ts';
+import { formatAge, formatDuration } from '../base/duration.ts';
+import { countOf, formatBytes } from '../base/quantities.ts';
+import type { RunningRecovery } from '../protocol/api/recoveries.ts';
+import type { PublishedView } from '../protocol/api/view.ts';
+import type { RecoveryReport, WriteLoss } from '../protocol/record/recovery.ts';
+import type { RecoveryChoice } from '../protocol/recovery/outlook.ts';
 import { timeOf } from './archive-status.ts';
 import { type Highlight, highlight, type StatusLine, statusLine } from './phrase.ts';
 

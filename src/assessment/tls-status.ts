@@ -1,4 +1,4 @@
-import type { TlsView } from '../api/tls-view.ts';
+import type { TlsView } from '../protocol/api/tls-view.ts';
 import { highlight, type StatusLine, statusLine } from './phrase.ts';
 
 export const TLS_WARNING_CODES: readonly string[] = [

@@ -1,6 +1,6 @@
-import { quote } from '../../base/shell-quote.ts';
-import type { PublishedView } from '../api/view.ts';
-import type { RecoveryOutlook } from '../recovery/outlook.ts';
+import { quote } from '../base/shell-quote.ts';
+import type { PublishedView } from '../protocol/api/view.ts';
+import type { RecoveryOutlook } from '../protocol/recovery/outlook.ts';
 import { highlight, type NextStep, type StatusLine, statusLine } from './phrase.ts';
 import { describeLoss } from './recovery-status.ts';
 

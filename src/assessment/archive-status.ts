@@ -1,6 +1,6 @@
-import { formatAge } from '../../base/duration.ts';
-import { countOf, formatBytes } from '../../base/quantities.ts';
-import { gapsAfterFirstBackup, type PublishedArchive } from '../api/archive-view.ts';
+import { formatAge } from '../base/duration.ts';
+import { countOf, formatBytes } from '../base/quantities.ts';
+import { gapsAfterFirstBackup, type PublishedArchive } from '../protocol/api/archive-view.ts';
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
 
 const PROBLEM_STATES: Readonly<Record<Exclude<PublishedArchive['state'], 'following'>, Highlight>> = {
