@@ -13,6 +13,11 @@ import {
 
 /** The public Universe has revisions 0 to 2 of the package. */
 export const REVISION = 3;
+/**
+ * The package's version in releases 0.2 and 0.3. Revisions 0 to 2 are different frameworks, whose clusters cannot be
+ * updated in place.
+ */
+const RELEASED_VERSIONS = ['0.1.0-3.6.17'];
 export const REPOSITORY = 'repo.json';
 export const ICONS = ['icon-small', 'icon-medium', 'icon-large'] as const;
 export const CLI_ZIP = `dcos-etcd-${VERSION}-linux-x86-64.zip`;
@@ -96,9 +101,8 @@ function metadata(): object {
     packagingVersion: '4.0',
     name: 'etcd',
     version: `${VERSION}-${etcdVersion()}`,
-    // Revisions 0 to 2 are different frameworks, whose clusters cannot be updated in place.
-    upgradesFrom: [],
-    downgradesTo: [],
+    upgradesFrom: RELEASED_VERSIONS,
+    downgradesTo: RELEASED_VERSIONS,
     // This is the first release with Mesos 1.9.
     minDcosReleaseVersion: '2.0',
     maintainer: 'The etcd-mesos project',

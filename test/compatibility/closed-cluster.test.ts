@@ -11,7 +11,7 @@ import { canWrite } from '../tls/requests.ts';
 import { until } from '../wait.ts';
 import { releasedProgram, WITH_TLS } from './released-program.ts';
 
-test('a cluster that c6a646a7 has closed is taken over and given back, and its proxy fails no request', async (context) => {
+test('a cluster that 0.3 has closed is taken over and given back, and its proxy fails no request', async (context) => {
   const released = await releasedProgram(context, WITH_TLS);
   const trial = await startRecoveryTrial(context);
   const args = [`--archive=${trial.archive}`, `--order-key-file=${join(trial.directory, 'order-key.pem')}`];

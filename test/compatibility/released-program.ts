@@ -9,17 +9,22 @@ const run = promisify(execFile);
 const ROOT = resolve(import.meta.dirname, '../..');
 
 export interface Release {
-  /** The name in docs/update.md: the release's last commit. */
+  /** The number in CHANGELOG.md. */
   readonly name: string;
+  readonly commit: string;
   /** The path of the table of scheduler options. */
   readonly optionTable: string;
 }
 
-export const FIRST: Release = { name: '8230d15', optionTable: 'src/protocol/options.ts' };
-/** The only release that a cluster can be rolled back to. */
-export const PREVIOUS: Release = { name: '8c785a3a', optionTable: 'src/protocol/options/options.ts' };
+export const FIRST: Release = { name: '0.1', commit: '8230d15', optionTable: 'src/protocol/options.ts' };
+/** The oldest release that a cluster can be rolled back to. */
+export const PREVIOUS: Release = {
+  name: '0.2',
+  commit: '8c785a3a',
+  optionTable: 'src/protocol/options/options.ts',
+};
 /** The first release that can close a cluster. */
-export const WITH_TLS: Release = { name: 'c6a646a7', optionTable: PREVIOUS.optionTable };
+export const WITH_TLS: Release = { name: '0.3', commit: 'c6a646a7', optionTable: PREVIOUS.optionTable };
 export const RELEASES: readonly Release[] = [FIRST, PREVIOUS];
 
 /** Builds a release and returns its entry script. */
@@ -31,12 +36,12 @@ export async function releasedProgram(context: TestContext, release: Release): P
 }
 
 /** Extracts a release from the Git history into `.cache/`. Skips the test without it, as in a shallow clone. */
-export async function releasedSources(context: TestContext, { name }: Release): Promise<string> {
-  const directory = join(ROOT, `.cache/release-${name}`);
+export async function releasedSources(context: TestContext, { name, commit }: Release): Promise<string> {
+  const directory = join(ROOT, `.cache/release-${commit}`);
   if (existsSync(directory)) return directory;
   skipWithout(context, 'git', 'tar');
   const git = async (...args: readonly string[]) => await run('git', ['-C', ROOT, ...args]);
-  const isKnown = await git('cat-file', '-e', `${name}^{commit}`).then(
+  const isKnown = await git('cat-file', '-e', `${commit}^{commit}`).then(
     () => true,
     () => false,
   );
@@ -46,7 +51,7 @@ export async function releasedSources(context: TestContext, { name }: Release): 
   const draft = mkdtempSync(`${directory}-`);
   try {
     const archive = join(draft, 'sources.tar');
-    await git('archive', '--output', archive, name);
+    await git('archive', '--output', archive, commit);
     await run('tar', ['-x', '-f', archive, '-C', draft]);
     rmSync(archive);
     symlinkSync(join(ROOT, 'node_modules'), join(draft, 'node_modules'));

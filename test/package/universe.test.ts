@@ -52,12 +52,12 @@ test('all files are ASCII without Unicode escapes, as the Universe requires', ()
   for (const text of Object.values(FILES)) expect(text).not.toMatch(/[^\n -~]|\\u/);
 });
 
-test('the package offers no update from or to an older revision', () => {
+test('the package offers an update from our releases, and none from revisions 0 to 2', () => {
   expect(json('package.json')).toMatchObject({
     name: 'etcd',
     packagingVersion: '4.0',
-    upgradesFrom: [],
-    downgradesTo: [],
+    upgradesFrom: ['0.1.0-3.6.17'],
+    downgradesTo: ['0.1.0-3.6.17'],
   });
 });
 

@@ -91,6 +91,13 @@ describe('the project', () => {
 
   it('has one version', () => {
     expect(VERSION).toBe(packageJson.version);
+    expect(/^## (.*)$/m.exec(textOf('CHANGELOG.md'))?.[1]).toBe(VERSION.replace(/\.0$/, ''));
+    const named = files
+      .filter((file) => /^(README|docker\/Dockerfile|docs|package)/.test(file.path))
+      .flatMap(
+        ({ text }) => text.match(/(?<=etcd-mesos[:-]|dcos-\w+-|image\.version=")\d+\.\d+\.\d+/g) ?? [],
+      );
+    expect(new Set(named)).toEqual(new Set([VERSION]));
   });
 
   it('contains every script that package.json refers to', () => {

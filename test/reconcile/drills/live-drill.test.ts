@@ -109,7 +109,7 @@ describe('a live drill', () => {
     ['kill-leader', ['etcd of etcd-0']],
     ['kill-supervisor', ['supervisor of etcd-1']],
     ['replace-member', []],
-  ] as const)('%s breaks one member, and leaves a record that 8c785a3a reads', async (name, kills) => {
+  ] as const)('%s breaks one member, and leaves a record that 0.2 reads', async (name, kills) => {
     const world = await struck(name);
     const seat = world.record.drill?.victim?.seat;
     await world.run(1_000);
