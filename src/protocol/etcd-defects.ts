@@ -1,7 +1,7 @@
-/** A known etcd bug that affects clusters run by this framework. Security advisories are not listed here. */
+/** A known etcd bug that affects clusters run by this framework. */
 export interface EtcdDefect {
-  /** The number of the issue or pull request in etcd-io/etcd. */
-  readonly issue: number;
+  /** The number of the issue or pull request in etcd-io/etcd, or the ID of its security advisory. */
+  readonly issue: number | `GHSA-${string}`;
   /** Describes the bug. The text is embedded in messages, so it has no trailing full stop. */
   readonly effect: string;
   /** The affected patch releases, keyed by minor version (5 for etcd 3.5). Unlisted versions are unaffected. */
@@ -195,6 +195,33 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     issue: 21694,
     effect: 'updating a learner’s peer URLs turns it into a voter',
     affected: { 4: {}, 5: { fixedIn: 31 }, 6: { fixedIn: 12 } },
+    answer: 'warn',
+  },
+  {
+    issue: 'GHSA-q8m4-xhhv-38mg',
+    effect:
+      'with authentication enabled, a client needs no permission for the member list, alarms, leases and compaction, known as CVE-2026-33413',
+    affected: { 4: { fixedIn: 42 }, 5: { fixedIn: 28 }, 6: { fixedIn: 9 } },
+    answer: 'warn',
+  },
+  {
+    issue: 'GHSA-rfx7-8w68-q57q',
+    effect:
+      'with authentication enabled, any user can read and write every key in a nested transaction, known as CVE-2026-33343',
+    affected: { 4: { fixedIn: 42 }, 5: { fixedIn: 28 }, 6: { fixedIn: 9 } },
+    answer: 'warn',
+  },
+  {
+    issue: 'GHSA-x35m-3gp4-4fh5',
+    effect:
+      'with authentication enabled, a put in a transaction can read the old value or attach a lease without permission, known as CVE-2026-44283',
+    affected: { 4: { fixedIn: 44 }, 5: { fixedIn: 30 }, 6: { fixedIn: 11 } },
+    answer: 'warn',
+  },
+  {
+    issue: 'GHSA-xg4h-6gfc-h4m8',
+    effect: 'with authentication enabled, a user who may read one key can watch all keys after it',
+    affected: { 4: {}, 5: { fixedIn: 33 }, 6: { fixedIn: 14 }, 7: { fixedIn: 1 } },
     answer: 'warn',
   },
 ];

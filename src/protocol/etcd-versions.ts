@@ -99,7 +99,7 @@ function affects(defect: EtcdDefect, version: EtcdVersion): boolean {
 }
 
 function describeDefect({ effect, issue }: EtcdDefect): string {
-  return `${effect} (etcd-io/etcd#${issue})`;
+  return `${effect} (${typeof issue === 'number' ? `etcd-io/etcd#${issue}` : issue})`;
 }
 
 function fixOf({ affected }: EtcdDefect, { minor }: EtcdVersion): string {

@@ -13,14 +13,17 @@ const ANSWERS: Readonly<Record<EtcdDefect['answer'], string>> = {
 
 function renderDefects(): string {
   const rows = ETCD_DEFECTS.map(({ affected, effect, issue, answer }) => {
-    const link = `[#${issue}](https://github.com/etcd-io/etcd/issues/${issue})`;
+    const [name, folder] =
+      typeof issue === 'number' ? [`#${issue}`, 'issues'] : [issue, 'security/advisories'];
+    const link = `[${name}](https://github.com/etcd-io/etcd/${folder}/${issue})`;
     return `| ${describeAffected(affected)} | ${effect} (${link}) | ${ANSWERS[answer]} |`;
   });
   return [
     '# Defects of etcd releases',
     '',
     'Generated from `src/protocol/etcd-defects.ts` by `npm run docs`. It lists defects that affect what etcd-mesos does with',
-    'etcd: replacing members, updates, backups, watches. Security advisories are not listed: follow',
+    'etcd: replacing members, updates, backups, watches. Of the security advisories, it has only the bypasses of',
+    'etcd’s authorization from 2026: follow',
     '[etcd’s advisories](https://github.com/etcd-io/etcd/security/advisories), and use the newest patch release.',
     '',
     '| versions | what happens | what etcd-mesos does |',

@@ -62,6 +62,25 @@ test.for([
   expect(found.toSorted()).toEqual(issues);
 });
 
+test.for([
+  ['3.4.41', ['q8m4', 'rfx7', 'x35m', 'xg4h']],
+  ['3.4.45', ['xg4h']],
+  ['3.5.27', ['q8m4', 'rfx7', 'x35m', 'xg4h']],
+  ['3.5.28', ['x35m', 'xg4h']],
+  ['3.5.30', ['xg4h']],
+  ['3.5.33', []],
+  ['3.6.8', ['q8m4', 'rfx7', 'x35m', 'xg4h']],
+  ['3.6.9', ['x35m', 'xg4h']],
+  ['3.6.11', ['xg4h']],
+  ['3.6.14', []],
+  ['3.7.0', ['xg4h']],
+  ['3.7.1', []],
+] as const)('etcd %s has warnings for the bypasses of its authorization', ([text, advisories]) => {
+  const { refusal, warnings } = judgeVersion(version(text));
+  expect(refusal).toBeNull();
+  expect(warnings.flatMap((warning) => /\(GHSA-(\w+)/.exec(warning)?.[1] ?? [])).toEqual(advisories);
+});
+
 test('for every refused version there is a fixed one with the same minor version', () => {
   for (const { answer, affected } of ETCD_DEFECTS.filter((defect) => defect.answer === 'refuse')) {
     for (const range of Object.values(affected))
