@@ -41,10 +41,11 @@ export function vipHostOf(frameworkName: string): string {
   return `${VIP.name}.${domainOf(frameworkName)}.${VIP_DOMAIN}`;
 }
 
-/** The names of the scheduler if it is the Marathon app that is named like the framework. */
+/** The names of the scheduler if it is the Marathon app that is named like the framework. The package gives it the VIP. */
 export function schedulerNamesOf(frameworkName: string): readonly string[] {
   const app = frameworkName.split('/').map(labelOf).filter(Boolean).reverse().join('-');
-  return [discoveryDomainOf(frameworkName), `${app}.marathon.${MESOS_DOMAIN}`];
+  const vip = `api.${domainOf(frameworkName)}.marathon.${VIP_DOMAIN}`;
+  return [discoveryDomainOf(frameworkName), `${app}.marathon.${MESOS_DOMAIN}`, vip];
 }
 
 /** Converts a framework name to a domain. Dots separate DNS labels, and slashes are dropped. */

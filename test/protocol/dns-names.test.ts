@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { discoveryDomainOf, VIP_LABEL, vipOf } from '../../src/protocol/dns-names.ts';
+import { discoveryDomainOf, schedulerNamesOf, VIP_LABEL, vipOf } from '../../src/protocol/dns-names.ts';
 
 /** Framework names, and their domains in Mesos-DNS and DC/OS. */
 const NAMES = [
@@ -16,6 +16,7 @@ describe('the domain of a framework', () => {
   it.each(NAMES)('of %s is %s', (name, domain) => {
     expect(discoveryDomainOf(name)).toBe(`${domain}.mesos`);
     expect(vipOf(name)).toBe(`client.${domain}.l4lb.thisdcos.directory:2379`);
+    expect(schedulerNamesOf(name)).toContain(`api.${domain}.marathon.l4lb.thisdcos.directory`);
   });
 
   it('has the VIP that the label specifies', () => {
