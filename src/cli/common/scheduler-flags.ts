@@ -1,11 +1,12 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { baseOf, parseHttpAddress } from '../../base/http-address.ts';
-import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import type { SchedulerClient, SchedulerClientOptions } from '../../runtime/http/scheduler-client.ts';
 import { dcosMode } from './dcos-mode.ts';
 import { parsePath } from './option-values.ts';
 
 /** The scheduler's default port. */
 export const API_PORT = 23_400;
+const TOKEN_FILE_VARIABLE = 'ETCD_MESOS_TOKEN_FILE';
 
 /**
  * Returns the URL of the scheduler on this machine. Inside the scheduler's Marathon task, uses the port that Marathon
@@ -33,10 +34,15 @@ export interface QueryFlags extends ConnectionFlags {
 }
 
 export function addQueryOptions(command: Command): Command {
-  return command.option('--json', 'Print the API response as JSON').addOption(schedulerOption());
+  return addConnectionOptions(command.option('--json', 'Print the API response as JSON'));
 }
 
-export function schedulerOption(): Option {
+/** Adds the options of {@link ConnectionFlags}. Every command that talks to the scheduler has them. */
+export function addConnectionOptions(command: Command): Command {
+  return command.addOption(schedulerOption()).addOption(tokenFileOption());
+}
+
+function schedulerOption(): Option {
   const option = new Option('--scheduler <url>', 'Address of the scheduler’s API').default(
     defaultSchedulerUrl(process.env),
   );
@@ -54,13 +60,11 @@ export function schedulerOption(): Option {
   });
 }
 
-/** The `--token-file` option, for commands that need the API token when run from another machine. */
-export function tokenFileOption(): Option {
-  const exception = dcosMode() === null ? ', or on the machine of a scheduler without TLS and roles' : '';
+function tokenFileOption(): Option {
   return new Option(
     '--token-file <path>',
-    `File with the API token; not needed if ETCD_MESOS_API_TOKEN is set${exception}`,
-  ).env('ETCD_MESOS_TOKEN_FILE');
+    'File with the API token; default: the token in ETCD_MESOS_API_TOKEN',
+  ).env(TOKEN_FILE_VARIABLE);
 }
 
 /** The `--etcd-password-file` option, for commands that write to the running cluster. */
@@ -71,11 +75,24 @@ export function etcdPasswordOption(): Option {
   ).argParser(parsePath);
 }
 
+/** Call this once in a command, because the token file may be a pipe. */
 export async function connect({ scheduler, tokenFile }: ConnectionFlags): Promise<SchedulerClient> {
-  const { createSchedulerClient, readToken, tokenIn } = await import(
-    '../../runtime/http/scheduler-client.ts'
-  );
-  const token = tokenFile === undefined ? tokenIn(process.env) : await readToken(tokenFile);
+  const { createSchedulerClient } = await import('../../runtime/http/scheduler-client.ts');
+  const token = await tokenOf(tokenFile);
   const target = (await dcosMode()?.route()) ?? scheduler;
-  return createSchedulerClient(target, { retryDuringRestart: true, token });
+  return createSchedulerClient(target, { retryDuringRestart: true, ...token });
+}
+
+async function tokenOf(
+  file: string | undefined,
+): Promise<Pick<SchedulerClientOptions, 'token' | 'tokenError'>> {
+  const { readToken, tokenIn } = await import('../../runtime/http/scheduler-client.ts');
+  if (file === undefined) return { token: tokenIn(process.env) };
+  try {
+    return { token: await readToken(file) };
+  } catch (tokenError) {
+    // The environment may name a file that this user cannot read. Most queries do not need it.
+    if (file !== process.env[TOKEN_FILE_VARIABLE] || !(tokenError instanceof Error)) throw tokenError;
+    return { token: tokenIn(process.env), ...(file !== '' && { tokenError }) };
+  }
 }

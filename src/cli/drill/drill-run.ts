@@ -14,7 +14,7 @@ import { confirm } from '../common/confirm.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import { parseClusterSize, parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
-import { connect, etcdPasswordOption, schedulerOption, tokenFileOption } from '../common/scheduler-flags.ts';
+import { addConnectionOptions, connect, etcdPasswordOption } from '../common/scheduler-flags.ts';
 import { textOf } from '../common/text-layout.ts';
 import { INTERRUPTED } from '../operations/operation.ts';
 import { renderDrillReport } from './drill-report.ts';
@@ -65,10 +65,9 @@ export function registerRun(command: Command): void {
       parseClusterSize,
     )
     .option('--etcd-binary <path>', 'etcd program for the copy; default: the one in PATH', parsePath)
-    .option('--work-dir <path>', 'Where to keep the copy; default: the temporary directory', parsePath)
-    .addOption(schedulerOption())
+    .option('--work-dir <path>', 'Where to keep the copy; default: the temporary directory', parsePath);
+  addConnectionOptions(command)
     .addOption(new Option('--no-scheduler', 'Ask no scheduler for settings, and keep no history'))
-    .addOption(tokenFileOption())
     .addHelpText('after', EXIT_CODES)
     .action(run);
 }

@@ -10,12 +10,11 @@ import { paintFor } from '../common/colours.ts';
 import { parseNonEmpty, parsePath } from '../common/option-values.ts';
 import { prettyJson, printLine } from '../common/output.ts';
 import {
+  addConnectionOptions,
   addQueryOptions,
   type ConnectionFlags,
   connect,
   type QueryFlags,
-  schedulerOption,
-  tokenFileOption,
 } from '../common/scheduler-flags.ts';
 import { textOf } from '../common/text-layout.ts';
 import { renderDrillReport } from './drill-report.ts';
@@ -32,19 +31,14 @@ export function register(command: Command): void {
   addQueryOptions(command.command('history'))
     .description('List the results of past drills')
     .argument('[name]', 'Only the results of this drill', parseNonEmpty)
-    .addOption(tokenFileOption())
     .action(history);
   addQueryOptions(command.command('show'))
     .description('Show the report of a past drill')
     .argument('[id]', 'The ID from `drill history`, or a drill’s name; default: the newest', parseNonEmpty)
-    .addOption(tokenFileOption())
     .action(show);
-  command
-    .command('abort')
+  addConnectionOptions(command.command('abort'))
     .description('End the drill on the running cluster, and your drills on copies on this machine')
     .option('--work-dir <path>', 'The directory that was given to `drill run`', parsePath)
-    .addOption(schedulerOption())
-    .addOption(tokenFileOption())
     .action(abort);
 }
 

@@ -10,12 +10,7 @@ import {
   WORK_DIR,
 } from '../backup/archive-flags.ts';
 import { parseNonEmpty, parsePath } from '../common/option-values.ts';
-import {
-  type ConnectionFlags,
-  etcdPasswordOption,
-  schedulerOption,
-  tokenFileOption,
-} from '../common/scheduler-flags.ts';
+import { addConnectionOptions, type ConnectionFlags, etcdPasswordOption } from '../common/scheduler-flags.ts';
 
 export interface HistoryFlags extends ArchiveFlags {
   readonly prefix?: Buffer | true;
@@ -115,9 +110,8 @@ function registerUndo(undo: Command): void {
     .option('--include-expired', 'Also put back keys whose lease has ended. They get no lease')
     .option('--until <moment>', 'Take back only the changes up to this moment', parseMoment)
     .addOption(new Option('--dry-run', 'Show the preview, and change nothing').conflicts('yes'))
-    .option('--yes', 'Do not ask for confirmation')
-    .addOption(schedulerOption())
-    .addOption(tokenFileOption())
+    .option('--yes', 'Do not ask for confirmation');
+  addConnectionOptions(undo)
     .addOption(etcdPasswordOption())
     .addHelpText(
       'after',

@@ -1,6 +1,6 @@
 import { Argument, type Command } from 'commander';
 import { alarmsAnswerSchema } from '../../protocol/api/answers.ts';
-import { addQueryOptions, connect, type QueryFlags, tokenFileOption } from '../common/scheduler-flags.ts';
+import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { operate } from './operation.ts';
 
 /** Registers `etcd-mesos alarm`. An active alarm makes etcd reject writes (NOSPACE) or all requests (CORRUPT). */
@@ -22,7 +22,6 @@ export function register(command: Command): void {
   addQueryOptions(command.command('disarm'))
     .description('Disarm an alarm; etcd raises NOSPACE again if the database is still full')
     .addArgument(new Argument('<alarm>', 'The alarm type').choices(['NOSPACE', 'CORRUPT']))
-    .addOption(tokenFileOption())
     .action(async (alarm: string, flags: QueryFlags) => {
       await operate(flags, {
         path: `/v1/alarms/${alarm}/disarm`,

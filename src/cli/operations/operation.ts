@@ -4,7 +4,7 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { withOwnCommands } from '../common/dcos-mode.ts';
 import { printLine } from '../common/output.ts';
-import { connect, type QueryFlags, schedulerOption, tokenFileOption } from '../common/scheduler-flags.ts';
+import { addConnectionOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { createObstacleWatch } from './obstacles.ts';
 import { progressView } from './scheduler-restart.ts';
 
@@ -19,10 +19,9 @@ const POLL_MS = 500;
 
 /** Adds the options of {@link OperationFlags}. @param options.waits whether `--wait` is the default */
 export function addOperationOptions(command: Command, options: { readonly waits: boolean }): Command {
-  return addWaitOptions(command, options)
-    .option('--json', 'Print only the API response, as JSON')
-    .addOption(schedulerOption())
-    .addOption(tokenFileOption());
+  return addConnectionOptions(
+    addWaitOptions(command, options).option('--json', 'Print only the API response, as JSON'),
+  );
 }
 
 /** Adds `--wait` and `--no-wait`. Only the non-default flag appears in the help. */

@@ -2,7 +2,12 @@ import type { Command } from 'commander';
 import { printableAll } from '../../base/printable-text.ts';
 import { commandReceiptSchema, type PodInstance, podStatusSchema } from '../../protocol/api/answers.ts';
 import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
-import { addQueryOptions, connect, type QueryFlags, schedulerOption } from '../common/scheduler-flags.ts';
+import {
+  addConnectionOptions,
+  addQueryOptions,
+  connect,
+  type QueryFlags,
+} from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from './operation.ts';
 
 const MEMBER = 'The member, such as etcd-0';
@@ -23,11 +28,9 @@ export function register(command: Command): void {
       const text = await client.text(slot === undefined ? '/v1/pod/status' : pathOf(slot, 'status'));
       process.stdout.write(flags.json === true ? text : treeOf(JSON.parse(text)));
     });
-  command
-    .command('info')
+  addConnectionOptions(command.command('info'))
     .description('Print the agents and Mesos tasks of a member as JSON')
     .argument('<member>', MEMBER)
-    .addOption(schedulerOption())
     .action(async (slot: string, flags: QueryFlags) => {
       process.stdout.write(await (await connect(flags)).text(pathOf(slot, 'info')));
     });

@@ -2,12 +2,7 @@ import { type Command, Option } from 'commander';
 import type { PublishedPlan } from '../../protocol/api/view.ts';
 import { dcosMode, howToRemoveService } from '../common/dcos-mode.ts';
 import { printLine } from '../common/output.ts';
-import {
-  type ConnectionFlags,
-  connect,
-  schedulerOption,
-  tokenFileOption,
-} from '../common/scheduler-flags.ts';
+import { addConnectionOptions, type ConnectionFlags, connect } from '../common/scheduler-flags.ts';
 import { addWaitOptions } from './operation.ts';
 import { progressView } from './scheduler-restart.ts';
 
@@ -36,9 +31,7 @@ export function register(command: Command): void {
         'destroyData',
       ),
     );
-  addWaitOptions(command, { waits: true })
-    .addOption(schedulerOption())
-    .addOption(tokenFileOption())
+  addConnectionOptions(addWaitOptions(command, { waits: true }))
     .addHelpText('after', dcosMode() === null ? HELP : DCOS_HELP)
     .action(uninstall);
 }

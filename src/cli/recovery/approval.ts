@@ -7,7 +7,7 @@ import { reportSchema } from '../../protocol/record/recovery.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { parseNonEmpty } from '../common/option-values.ts';
 import { printLine } from '../common/output.ts';
-import { schedulerOption, tokenFileOption } from '../common/scheduler-flags.ts';
+import { addConnectionOptions } from '../common/scheduler-flags.ts';
 import { paragraph, textOf } from '../common/text-layout.ts';
 import { addWaitOptions, type OperationFlags, type Result, waitFor } from '../operations/operation.ts';
 import { acrossRestart } from '../operations/scheduler-restart.ts';
@@ -31,7 +31,7 @@ export function addApprovalOptions(command: Command): Command {
     )
     .option('--allow-no-authentication', 'Accept data in which etcd authentication is disabled')
     .option('--yes', 'Do not ask for confirmation');
-  return addWaitOptions(command, { waits: true }).addOption(schedulerOption()).addOption(tokenFileOption());
+  return addConnectionOptions(addWaitOptions(command, { waits: true }));
 }
 
 /** With `--json`, stdout is reserved for the result. */

@@ -13,11 +13,10 @@ import { confirm } from '../common/confirm.ts';
 import { parseNonEmpty } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import {
+  addConnectionOptions,
   addQueryOptions,
   connect,
   type QueryFlags,
-  schedulerOption,
-  tokenFileOption,
 } from '../common/scheduler-flags.ts';
 import { paragraph, textOf } from '../common/text-layout.ts';
 import { operate } from '../operations/operation.ts';
@@ -30,7 +29,7 @@ const ARCHIVE_HELP = '\nWith --archive, the reports are read from the archive, w
 
 export function register(command: Command): void {
   const reader = (name: string): Command =>
-    addArchiveOptions(command.command(name).addOption(schedulerOption()), { isOptional: true }).addHelpText(
+    addArchiveOptions(addConnectionOptions(command.command(name)), { isOptional: true }).addHelpText(
       'after',
       ARCHIVE_HELP,
     );
@@ -44,7 +43,6 @@ export function register(command: Command): void {
   reader('show')
     .description('Show what a recovery has kept, and what may be lost')
     .argument('[id]', 'The ID from `recovery list`; default: the newest', parseNonEmpty)
-    .addOption(tokenFileOption())
     .action(async (id: string | undefined, flags: ReadFlags, show: Command) => {
       const report = findReport((await readRecoveries(flags, show)).reports, id);
       printReport(usesArchive(show) ? report : await withKeyNames(report, flags), flags);
@@ -53,7 +51,6 @@ export function register(command: Command): void {
     .description('Delete old data that a recovery has left behind')
     .argument('<seat>', 'The seat from `recovery list`', parseNonEmpty)
     .option('--yes', 'Do not ask for confirmation')
-    .addOption(tokenFileOption())
     .action(discard);
 }
 

@@ -1,11 +1,6 @@
 import { type Command, Option } from 'commander';
 import { printLine } from '../common/output.ts';
-import {
-  type ConnectionFlags,
-  connect,
-  schedulerOption,
-  tokenFileOption,
-} from '../common/scheduler-flags.ts';
+import { addConnectionOptions, type ConnectionFlags, connect } from '../common/scheduler-flags.ts';
 
 interface Flags extends ConnectionFlags {
   readonly out?: string;
@@ -26,9 +21,8 @@ Exit code: 0 if the file was written, even if parts are missing.`;
 export function register(command: Command): void {
   command
     .option('--out <file>', 'The file to write; must not exist (default: etcd-mesos-diagnostics-TIME.json)')
-    .option('--log <file>', 'Also include the end of this scheduler log')
-    .addOption(schedulerOption())
-    .addOption(tokenFileOption())
+    .option('--log <file>', 'Also include the end of this scheduler log');
+  addConnectionOptions(command)
     .addOption(new Option('--direct', 'Ask the members instead of the scheduler'))
     .on('option:direct', () => command.allowUnknownOption().allowExcessArguments())
     .addHelpText('after', HELP)

@@ -3,11 +3,10 @@ import { printableAll } from '../../base/printable-text.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { type SpaceAnswer, spaceAnswerSchema } from '../../protocol/api/answers.ts';
 import { alignColumns } from '../common/output.ts';
-import { addQueryOptions, connect, type QueryFlags, tokenFileOption } from '../common/scheduler-flags.ts';
+import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 
 export function register(command: Command): void {
   addQueryOptions(command)
-    .addOption(tokenFileOption())
     .addHelpText(
       'after',
       `

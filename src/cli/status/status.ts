@@ -3,7 +3,7 @@ import { baseOf, hasPort, parseHttpAddress } from '../../base/http-address.ts';
 import { paintFor } from '../common/colours.ts';
 import { prettyJson } from '../common/output.ts';
 import { commandLineFor } from '../common/own-command.ts';
-import { addQueryOptions, connect, type QueryFlags, tokenFileOption } from '../common/scheduler-flags.ts';
+import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 
 interface Flags extends QueryFlags {
   readonly warnings?: true;
@@ -25,7 +25,6 @@ Exit code: 0 if the cluster is healthy (with --direct: if it has a quorum),
 
 export function register(command: Command): void {
   addQueryOptions(command)
-    .addOption(tokenFileOption())
     .option('--warnings', 'Explain the warnings')
     .addOption(
       new Option('--direct', 'Ask the members and the archive instead of the scheduler').conflicts(
@@ -42,11 +41,7 @@ export function register(command: Command): void {
     .action(async (flags: Flags) => {
       if (flags.direct === true) return await printDirectStatus(command, flags);
       if (flags.member !== undefined) command.error('error: --member needs --direct');
-      const client = await connect(flags).catch(async (error: unknown) => {
-        // The environment may name a token file that this user cannot read. The status does not need it.
-        if (command.getOptionValueSource('tokenFile') !== 'env') throw error;
-        return await connect({ scheduler: flags.scheduler });
-      });
+      const client = await connect(flags);
       const view = await client.view();
       const { renderStatus } = await import('./status-table.ts');
       const text =

@@ -14,7 +14,7 @@ import {
 } from '../../runtime/tls/client-files.ts';
 import { parsePath, parserOf } from '../common/option-values.ts';
 import { prettyJson, printLine } from '../common/output.ts';
-import { connect, type QueryFlags, schedulerOption, tokenFileOption } from '../common/scheduler-flags.ts';
+import { addConnectionOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 
 interface IssueFlags extends QueryFlags {
   readonly out: string;
@@ -37,9 +37,8 @@ export function registerIssue(command: Command): void {
     .option('--allow-root', 'Allow the name root, which has every right in etcd')
     .option('--no-user', 'For a client of etcd’s JSON API, which must log in with a password')
     .option('--overwrite', 'Replace existing files')
-    .option('--json', 'Print the paths and the certificate’s data as JSON')
-    .addOption(schedulerOption())
-    .addOption(tokenFileOption())
+    .option('--json', 'Print the paths and the certificate’s data as JSON');
+  addConnectionOptions(command)
     .addHelpText(
       'after',
       `

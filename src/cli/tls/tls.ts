@@ -7,7 +7,7 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import { parseNonEmpty } from '../common/option-values.ts';
 import { printLine } from '../common/output.ts';
-import { addQueryOptions, connect, type QueryFlags, tokenFileOption } from '../common/scheduler-flags.ts';
+import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from '../operations/operation.ts';
 import { registerIssue } from './tls-issue.ts';
 import { tlsTable } from './tls-table.ts';
@@ -31,7 +31,6 @@ export function register(command: Command): void {
     .action(printStatus);
   addQueryOptions(command.command('ca'))
     .description('Print ca.pem, the certificates of the trusted CAs')
-    .addOption(tokenFileOption())
     .action(printCa);
   registerIssue(command.command('issue'));
   addOperationOptions(command.command('revoke'), { waits: true })
@@ -44,7 +43,6 @@ export function register(command: Command): void {
   addQueryOptions(command.command('readmit'))
     .description('Let revoked proxies get certificates again')
     .argument('<name>', 'The name of their token', parseNonEmpty)
-    .addOption(tokenFileOption())
     .action(async (name: string, flags: QueryFlags) => await send(flags, TLS_PATHS.readmit, { name }, null));
   for (const [verb, description, force] of PLANS) {
     const plan = addOperationOptions(command.command(verb), { waits: false })

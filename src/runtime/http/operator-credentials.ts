@@ -3,7 +3,7 @@ import type { ClientIdentity } from '../../etcd/port.ts';
 import { certificateAnswerSchema, createKeyPair, TLS_PATHS } from '../../protocol/api/tls.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { ROOT_USER } from '../../protocol/tls/authority.ts';
-import { readSecret } from '../machine/secret-file.ts';
+import { readPassword } from '../machine/secret-file.ts';
 import { StartError } from '../start-error.ts';
 import type { SchedulerClient } from './scheduler-client.ts';
 
@@ -37,8 +37,7 @@ export async function operatorCredentials(
   }
   // etcd refuses a login while its authentication is off.
   if (authentication !== true) return { identity: null, password: null };
-  if (passwordFile !== undefined)
-    return { identity: null, password: await readSecret('--etcd-password-file', passwordFile) };
+  if (passwordFile !== undefined) return { identity: null, password: await readPassword(passwordFile) };
   throw new StartError(
     'secret-unreadable',
     'etcd’s authentication is enabled, so the password of root is needed',

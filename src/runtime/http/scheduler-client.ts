@@ -90,6 +90,8 @@ export interface SchedulerClientOptions {
   readonly retryDuringRestart?: boolean;
   /** The API token. Default: the token that a closed scheduler on this machine has generated, if there is one. */
   readonly token?: string | null;
+  /** Why the user's token could not be read. Every change rejects with it, and so does a query that needs a token. */
+  readonly tokenError?: Error;
 }
 
 /** @param target the scheduler's own URL, or a route through a proxy */
@@ -100,13 +102,19 @@ export function createSchedulerClient(
   const route = typeof target === 'string' ? directRoute(target) : target;
   const { base } = route;
   const retries = options.retryDuringRestart === true ? RESTART_RETRIES : 0;
-  const { token = null } = options;
+  const { token = null, tokenError } = options;
   // Avoid the built-in fetch, because it blocks some ports that a scheduler may use, such as 10080.
   const given: ApiChannel = { http: createHttpTransport(route.tls), base, token, problem: null };
   const channel = typeof target === 'string' ? directChannel(given) : async () => given;
   const send = async (request: ApiRequest): Promise<string> => {
-    const { status, body, problem } = await sendWithRetries(channel, route, request, retries);
+    if (tokenError !== undefined && request.method !== 'GET') throw tokenError;
+    const { status, body, problem } = await sendWithRetries(channel, route, request, retries).catch(
+      (error: unknown) => {
+        throw error instanceof Error && isUntrusted(error.cause) ? (tokenError ?? error) : error;
+      },
+    );
     if (status === 200 || status === 202 || status === 208) return body;
+    if (tokenError !== undefined && (status === 401 || status === 403)) throw tokenError;
     if (problem !== null && status === 401)
       throw new SchedulerClientError('refused', problem.message, {
         hint: hintOf(problem, 'Check the token.'),
@@ -172,7 +180,7 @@ export function tokenIn(environment: Readonly<Record<string, string | undefined>
 function unreadable(file: string, reason: string, cause: unknown): SchedulerClientError {
   return new SchedulerClientError('token-unreadable', `the token file ${file} cannot be used: ${reason}`, {
     cause,
-    hint: 'The file must contain only the token from the scheduler’s --api-token-file.',
+    hint: 'The file must contain only one token from the scheduler’s --api-token-file or --api-roles-file.',
   });
 }
 
@@ -199,17 +207,19 @@ async function sendWithRetries(
         hint: 'Check the address and the scheduler’s log. The command may still be executed despite the timeout.',
       });
     }
-    const isUntrusted = cause instanceof HttpTransportError && cause.code === 'untrusted';
     throw new SchedulerClientError(
       'unreachable',
       `cannot reach a scheduler at ${base}: ${reasonOf(cause instanceof HttpTransportError ? cause.cause : cause)}`,
       {
         cause,
-        hint: isUntrusted ? (hints.untrusted ?? hints.unreachable) : hints.unreachable,
+        hint: isUntrusted(cause) ? (hints.untrusted ?? hints.unreachable) : hints.unreachable,
       },
     );
   }
 }
+
+const isUntrusted = (error: unknown): boolean =>
+  error instanceof HttpTransportError && error.code === 'untrusted';
 
 const timeoutMsOf = (path: string): number =>
   path.startsWith('/v1/restore') ? RESTORE_TIMEOUT_MS : RESPONSE_TIMEOUT_MS;

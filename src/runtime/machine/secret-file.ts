@@ -3,6 +3,9 @@ import { secretProblem } from '../../text/secret-text.ts';
 import { StartError } from '../start-error.ts';
 import { readTextFile } from './text-file.ts';
 
+const PASSWORD_OPTION = '--etcd-password-file';
+const PASSWORD_CHARACTERS_MAX = 1024;
+
 /**
  * Reads a secret from a file. On failure, rejects with a {@link StartError} (`secret-unreadable`). The error never
  * contains the secret.
@@ -19,6 +22,20 @@ export async function readSecret(
   throw new StartError('secret-unreadable', `${file} (${option}) ${problem}`, {
     hint: 'The file must contain only the secret, without spaces.',
   });
+}
+
+/** Reads the password of etcd's user root. It may contain spaces, so only the line breaks after it are removed. */
+export async function readPassword(file: string): Promise<string> {
+  const password = (await readSecretText(PASSWORD_OPTION, file)).replace(/[\r\n]+$/, '');
+  if (password !== '' && password.length <= PASSWORD_CHARACTERS_MAX && !/[\r\n]/.test(password))
+    return password;
+  throw new StartError(
+    'secret-unreadable',
+    `${file} (${PASSWORD_OPTION}) is empty, is too long or has several lines`,
+    {
+      hint: 'The file must contain only the password of etcd’s user root.',
+    },
+  );
 }
 
 /** Reads a text file that contains a secret. Rejects with a {@link StartError} (`secret-unreadable`) on failure. */

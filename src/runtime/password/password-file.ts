@@ -3,9 +3,8 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { createLogin, type Login } from '../../etcd/login.ts';
 import type { EtcdPassword } from '../../framework/members/password-delivery.ts';
-import { readSecretText } from '../machine/secret-file.ts';
+import { readPassword } from '../machine/secret-file.ts';
 import { sharedRead } from '../machine/shared-read.ts';
-import { StartError } from '../start-error.ts';
 import { seal } from './sealed-password.ts';
 
 export interface PasswordFile extends EtcdPassword {
@@ -13,13 +12,11 @@ export interface PasswordFile extends EtcdPassword {
   readonly login: Login;
 }
 
-const OPTION = '--etcd-password-file';
 const REFRESH_MS = 1_000;
-const CHARACTERS_MAX = 1024;
 
 /**
  * Reads the password of etcd's user root, and keeps reading it while it is asked for. If the file becomes unusable, the
- * last password stays in use. Rejects with a {@link StartError}.
+ * last password stays in use. Rejects with a `StartError`.
  */
 export async function openPasswordFile(
   file: string | null,
@@ -57,17 +54,4 @@ export async function openPasswordFile(
     forgetTokens: login.forget,
     login,
   };
-}
-
-/** A password may contain spaces, so only the line breaks after it are removed. */
-async function readPassword(file: string): Promise<string> {
-  const password = (await readSecretText(OPTION, file)).replace(/[\r\n]+$/, '');
-  if (password !== '' && password.length <= CHARACTERS_MAX && !/[\r\n]/.test(password)) return password;
-  throw new StartError(
-    'secret-unreadable',
-    `${file} (${OPTION}) is empty, is too long or has several lines`,
-    {
-      hint: 'The file must contain only the password of etcd’s user root.',
-    },
-  );
 }
