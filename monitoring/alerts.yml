@@ -24,6 +24,14 @@ groups:
           or ignoring (framework, cluster_uuid) group without (instance) (up{job=~"etcd-mesos-scheduler.*"})
           or on () vector(1)
 
+      # What `status` shows, by code. `npm run docs` writes the patterns of codes below, from the table of problems.
+      - record: etcd_mesos:problems
+        expr: |
+          max without (instance) (
+            (etcd_mesos_warnings or etcd_mesos_blocked or etcd_mesos_notices)
+            * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+
       # The alerts that are firing, with only the labels of their conditions.
       - record: etcd_mesos:firing
         expr: |
@@ -58,6 +66,18 @@ groups:
           summary: 'The scheduler of {{ $labels.framework }} has been replaced five times in 30 minutes.'
           description: Other alerts may be late or missing. Read the last lines of its log.
           runbook_url: docs/troubleshoot.md#etcdmesosschedulerrestarting
+
+      - alert: EtcdMesosSchedulerStuck
+        expr: |
+          etcd_mesos:problems{code=~"decision-refused|scheduler-stuck|state-not-stored"}
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosSchedulerStuck"}
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The scheduler of {{ $labels.framework }} is stuck: {{ $labels.code }}.'
+          description: Nothing is repaired, and the health of the cluster is unknown. Run etcd-mesos status.
+          runbook_url: docs/troubleshoot.md#etcdmesosschedulerstuck
 
       - alert: EtcdMesosNoQuorum
         expr: |
@@ -182,10 +202,7 @@ groups:
 
       - alert: EtcdMesosNoUsableBackup
         expr: |
-          max without (instance) (
-            etcd_mesos_warnings{code=~"archive-(full-old|full-unverified|format-unknown)"}
-            * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
-          ) > 0
+          etcd_mesos:problems{code=~"archive-format-unknown|archive-full-old|archive-full-unverified"}
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosNoUsableBackup"}
         for: 30m
         labels:
@@ -197,10 +214,7 @@ groups:
 
       - alert: EtcdMesosWritesMayBeLost
         expr: |
-          max without (instance) (
-            etcd_mesos_warnings{code="loss-possible"}
-            * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
-          ) > 0
+          etcd_mesos:problems{code=~"loss-possible"}
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosWritesMayBeLost"}
         for: 1m
         labels:
@@ -212,10 +226,7 @@ groups:
 
       - alert: EtcdMesosSlowDisk
         expr: |
-          max without (instance) (
-            etcd_mesos_warnings{code="slow-disk"}
-            * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
-          ) > 0
+          etcd_mesos:problems{code=~"slow-disk"}
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosSlowDisk"}
         for: 10m
         labels:
@@ -272,13 +283,7 @@ groups:
 
       - alert: EtcdMesosWarning
         expr: |
-          max without (instance) (
-            etcd_mesos_warnings{
-              code!~"archive-(away|behind|refused|verification-failed|full-old|full-unverified|format-unknown)",
-              code!~"members-differ|loss-possible|slow-disk"
-            }
-            * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
-          ) > 0
+          etcd_mesos:problems{code!~"adopting|adoption-contradiction|adoption-incomplete|agent-draining|archive-away|archive-behind|archive-format-unknown|archive-full-old|archive-full-unverified|archive-refused|archive-verification-failed|artifact-missing|ca-key-single|certificate-expired|cluster-open|corrupt|decision-refused|decommission-waits|defragment-given-up|defragment-waits|deploy-paused|disruption-given-up|disruption-waits|downgrade-enabled|etcd-defects|etcd-refused|foreign-member|foreign-reservations|foreign-volume|forming|launch-backs-off|learner-lags|loss-possible|member-failed|member-in-doubt|member-paused|member-without-place|members-differ|name-backs-off|needs-user|no-free-host|no-quorum|no-space|not-authorized|offers-never-fit|old-data-kept|old-disk-unread|old-scheme-open|older-supervisor|order-failed|order-refused|order-unanswered|place-incomplete|quota-reached|record-in-doubt|recovering|recovery-impossible|recovery-needs-approval|recovery-paused|recovery-waits|restart-loses-data|scheduler-stuck|size-waits|slow-disk|state-not-stored|supervisor-silent|surplus-kept|taking-over|tls-option-off|tls-waits|uninstall-cancelled|uninstall-stops-members|uninstall-waits|unknown-reservations|unknown-tasks|unsafe|update-failed|update-refused|update-waits|volume-blank|volume-may-be-needed|waits-for-full|waits-for-name|waits-for-offers|waits-for-successor|waits-for-volume"}
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosWarning"}
         for: 15m
         labels:
@@ -290,10 +295,7 @@ groups:
 
       - alert: EtcdMesosBlocked
         expr: |
-          max without (instance) (
-            etcd_mesos_blocked
-            * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
-          ) > 0
+          etcd_mesos:problems{code=~"adopting|adoption-contradiction|adoption-incomplete|agent-draining|artifact-missing|certificate-expired|decommission-waits|defragment-given-up|defragment-waits|deploy-paused|disruption-given-up|disruption-waits|downgrade-enabled|etcd-refused|foreign-member|foreign-reservations|foreign-volume|forming|launch-backs-off|learner-lags|member-failed|member-in-doubt|member-paused|member-without-place|name-backs-off|needs-user|no-free-host|not-authorized|offers-never-fit|old-data-kept|old-disk-unread|older-supervisor|order-failed|order-refused|order-unanswered|place-incomplete|quota-reached|record-in-doubt|recovering|recovery-paused|recovery-waits|restart-loses-data|size-waits|supervisor-silent|surplus-kept|taking-over|tls-waits|uninstall-cancelled|uninstall-stops-members|uninstall-waits|unknown-reservations|unknown-tasks|unsafe|update-failed|update-refused|update-waits|volume-blank|volume-may-be-needed|waits-for-full|waits-for-name|waits-for-offers|waits-for-successor|waits-for-volume"}
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosBlocked"}
         for: 15m
         labels:
@@ -302,3 +304,15 @@ groups:
           summary: 'The scheduler of {{ $labels.framework }} is waiting: {{ $labels.code }}.'
           description: Run etcd-mesos status.
           runbook_url: docs/troubleshoot.md#etcdmesosblocked
+
+      - alert: EtcdMesosNotice
+        expr: |
+          etcd_mesos:problems{code=~"ca-key-single|cluster-open|old-scheme-open|tls-option-off"}
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosNotice"}
+        for: 1h
+        labels:
+          severity: info
+        annotations:
+          summary: '{{ $labels.framework }} has the notice {{ $labels.code }}.'
+          description: Run etcd-mesos tls status.
+          runbook_url: docs/troubleshoot.md#etcdmesosnotice

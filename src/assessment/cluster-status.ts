@@ -1,9 +1,10 @@
 import { formatDuration } from '../base/duration.ts';
 import { countOf, formatBytes } from '../base/quantities.ts';
 import type { PublishedMember, PublishedPlan, PublishedView } from '../protocol/api/view.ts';
-import { outageLines, REPEATED_IN_OUTAGE } from './outage-status.ts';
+import { assess, lookAt, problemsAt } from './assess.ts';
+import { outageLines } from './outage-status.ts';
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
-import { codeLine, lookAt } from './problems.ts';
+import { problemLine } from './problem-lines.ts';
 import { lastRecoveryLines, runningRecoveryLines } from './recovery-status.ts';
 import { tlsLines } from './tls-status.ts';
 
@@ -31,7 +32,9 @@ const PHASES: Readonly<Record<NonNullable<PublishedView['epoch']>['phase'], stri
 /** Completes a sentence that begins with the framework name, such as `is healthy: 3 of 3 voters healthy`. */
 export function healthPhrase(view: PublishedView): Phrase {
   if (view.uninstall?.done === true) return ['is uninstalled'];
-  const { health, size } = view;
+  const { size } = view;
+  const { health, blindness } = assess(view);
+  if (blindness !== null) return ['is in an ', highlight('unknown', 'bad'), ' state: the scheduler is stuck'];
   const state =
     view.uninstall?.confirmed === true
       ? highlight('being uninstalled', 'warning')
@@ -106,6 +109,7 @@ export function memberRow(member: PublishedMember): MemberRow {
 
 function stateOf(member: PublishedMember): string {
   if (member.seat === null) return 'waiting for an offer';
+  if (member.wasHealthy !== undefined) return 'unknown';
   if (member.healthy) return 'healthy';
   // `phase` comes from the supervisor's last report. The task may have been lost since then.
   const isLost = /GONE|UNREACHABLE|LOST|UNKNOWN|DROPPED|FAILED|KILLED|FINISHED/.test(member.mesosState ?? '');
@@ -122,12 +126,16 @@ export interface StatusSection {
 
 /** What is wrong, what the scheduler is doing, and what it is waiting for. A section may have no lines. */
 export function workSections(view: PublishedView): readonly StatusSection[] {
+  const graveWarnings = problemsAt(view, 'warnings').filter(({ level }) => level === 'grave');
   return [
     { title: 'no quorum', lines: outageLines(view) },
-    { title: 'problems', lines: view.members.flatMap(memberProblemLines) },
+    {
+      title: 'problems',
+      lines: [...graveWarnings.map(problemLine), ...view.members.flatMap(memberProblemLines)],
+    },
     { title: 'in progress', lines: progressLines(view) },
     { title: 'plans', lines: view.plans.filter(needsAttention).map(planLine) },
-    { title: 'blocked', lines: view.blocked.map(({ slot, code, message }) => codeLine(code, slot, message)) },
+    { title: 'blocked', lines: problemsAt(view, 'blocked').map(problemLine) },
   ];
 }
 
@@ -143,11 +151,9 @@ export function problemLines(view: PublishedView): readonly StatusLine[] {
     ...(view.mesos.subscribed ? [] : [unsubscribed]),
     ...(hasQuorum ? view.members.flatMap(memberProblemLines) : []),
     ...view.plans.filter(needsAttention).map(planLine),
-    ...view.blocked
-      .filter(({ code }) => hasQuorum || !REPEATED_IN_OUTAGE.test(code))
-      .map(({ slot, code, message }) => codeLine(code, slot, message)),
-    ...warningLines(view),
-    ...defectWarnings(view).map(({ code, message }) => codeLine(code, null, message)),
+    ...assess(view)
+      .problems.filter(({ isPartOfOutage }) => hasQuorum || !isPartOfOutage)
+      .map(problemLine),
   ].filter(({ next }) => next !== undefined);
 }
 
@@ -199,19 +205,13 @@ function planLine({ name, status, phases, paused, errors }: PublishedPlan): Stat
   };
 }
 
-/** Sums up {@link defectLines}. */
-function defectWarnings({ members }: PublishedView): PublishedView['warnings'] {
-  const slots = members.filter(({ warnings }) => warnings.length > 0).map(({ slot }) => slot);
-  const message = `the etcd of ${slots.join(', ')} has known defects, or is untested`;
-  return slots.length === 0 ? [] : [{ code: 'etcd-defects', message }];
-}
-
 export function warningCodes(view: PublishedView): readonly string[] {
-  return [...new Set([...view.warnings, ...defectWarnings(view)].map(({ code }) => code))];
+  const warnings = [...problemsAt(view, 'warnings'), ...problemsAt(view, 'defects')];
+  return [...new Set(warnings.map(({ code }) => code))];
 }
 
-export function warningLines({ warnings }: PublishedView): readonly StatusLine[] {
-  return warnings.map(({ code, message }) => codeLine(code, null, message));
+export function warningLines(view: PublishedView): readonly StatusLine[] {
+  return problemsAt(view, 'warnings').map(problemLine);
 }
 
 /** Lists each known etcd defect once, together with the members that it affects. */

@@ -6,9 +6,6 @@ import { describeLoss } from './recovery-status.ts';
 
 /* Describes an outage for `status`, `recover` and the status page, and decides what the operator should do next. */
 
-/** These codes only repeat that there is no quorum, or what the outlook says. */
-export const REPEATED_IN_OUTAGE = /^(no-quorum|recover|supervisor-silent)/;
-
 /** Completes a sentence that begins with `this scheduler`. */
 export function outageHeadline({ recovery, size }: PublishedView, { members }: RecoveryOutlook): string {
   const responding = members.filter(({ fate }) => fate === 'present' || fate === 'broken');

@@ -25,6 +25,8 @@ export interface StatusLine {
   readonly next?: NextStep;
   /** The entry in docs/troubleshoot.md. */
   readonly code?: string;
+  /** Default: `data`. */
+  readonly bearsOn?: 'data' | 'service';
 }
 
 export const highlight = (text: string, tone: Tone): Highlight => ({ text, tone });

@@ -1,21 +1,11 @@
 import type { TlsView } from '../protocol/api/tls-view.ts';
+import { noticesOf } from './assess.ts';
 import { highlight, type StatusLine, statusLine } from './phrase.ts';
-
-export const TLS_WARNING_CODES: readonly string[] = [
-  'ca-cannot-sign',
-  'ca-ending',
-  'ca-key-exposed',
-  'certificate-list-full',
-  'renewal-overdue',
-  'certificate-ending',
-];
 
 /** The state of TLS in one line, and a further line for each notice. An older scheduler reports no state. */
 export function tlsLines(tls: TlsView | undefined): readonly StatusLine[] {
   if (tls === undefined) return [];
-  const notices = tls.notices
-    .filter(({ code }) => !TLS_WARNING_CODES.includes(code))
-    .map(({ code, message }) => [highlight(code, 'warning'), `: ${message}`]);
+  const notices = noticesOf(tls).map(({ code, message }) => [highlight(code, 'warning'), `: ${message}`]);
   // An open cluster has a notice. One that is being formed or adopted may yet turn out to be closed.
   const isPlain = tls.wanted === 'off' && !tls.servesTls && !tls.isChanging;
   const phrases = isPlain ? notices : [[stateOf(tls)], ...notices];

@@ -79,6 +79,7 @@ export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<n
   };
 
   return async (signal) => {
+    monitor.onPassStart();
     const observed = observer.observe();
     const { seen, view } = observed;
 

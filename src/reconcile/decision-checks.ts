@@ -56,7 +56,7 @@ function firstOf<T>(values: readonly T[], problemOf: (value: T) => string | null
 const missingReason: Check = ({ decision: { actions, wants, blocked, record } }) => {
   const withoutReason = [...actions, ...wants].find(({ reason }) => reason.trim() === '');
   if (withoutReason !== undefined) return `the ${withoutReason.kind} action has an empty reason field`;
-  const unexplained = blocked.find(({ code, message }) => code === '' || message.trim() === '');
+  const unexplained = blocked.find(({ message }) => message.trim() === '');
   if (unexplained !== undefined) return `${JSON.stringify(unexplained)} has no message`;
   return record.intent?.reason.trim() === '' ? `intent ${record.intent.id} has an empty reason field` : null;
 };

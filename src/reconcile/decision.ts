@@ -1,3 +1,4 @@
+import type { ProblemCode } from '../assessment/problems.ts';
 import type { EtcdMember, MemberStatus } from '../protocol/member-status.ts';
 import type { OrderBody } from '../protocol/orders.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
@@ -68,7 +69,7 @@ export interface Delivery {
 /** Explains to operators why work is blocked. The scheduler never acts on this information. */
 export interface Blocked {
   /** A stable kebab-case identifier, such as `waits-for-offers` or `no-quorum`. */
-  readonly code: string;
+  readonly code: ProblemCode;
   readonly slot: string | null;
   readonly message: string;
 }

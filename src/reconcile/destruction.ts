@@ -1,3 +1,4 @@
+import type { ProblemCode } from '../assessment/problems.ts';
 import { compareUint64 } from '../protocol/identifiers.ts';
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
 import type { RecoveryReport } from '../protocol/record/recovery.ts';
@@ -25,7 +26,7 @@ export type Target =
 
 /** Why data is kept, in the words of `status`. `why` continues a sentence that ends with "is kept". */
 export interface Refusal {
-  readonly code: string;
+  readonly code: ProblemCode;
   readonly why: string;
 }
 

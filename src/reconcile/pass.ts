@@ -77,7 +77,7 @@ export function wakeWithin(pass: Pass, durationMs: number): void {
   pass.wakeMs = Math.min(pass.wakeMs, durationMs);
 }
 
-export function block(pass: Pass, code: string, slot: string | null, message: string): void {
+export function block(pass: Pass, code: Blocked['code'], slot: string | null, message: string): void {
   pass.blocked.push({ code, slot, message });
 }
 

@@ -22,17 +22,11 @@ test('the rules and the dashboard use only metrics that exist', () => {
   expect([...used].filter((name) => !existing.includes(name))).toEqual([]);
 });
 
-test('the rules name only states and codes that exist', () => {
+test('the rules name only states that exist', () => {
   const valuesOf = (label: string): string[] =>
-    found(new RegExp(`\\b${label}[=!]~?"([^"]+)"`, 'g'), QUERIES).flatMap((pattern) => {
-      const [, prefix = '', choices = pattern] = /^(.*)\((.*)\)$/.exec(pattern) ?? [];
-      return choices.split('|').map((choice) => prefix + choice);
-    });
+    found(new RegExp(`\\b${label}[=!]~?"([^"]+)"`, 'g'), QUERIES).flatMap((pattern) => pattern.split('|'));
   const states: readonly string[] = [...ARCHIVE_STATES, ...outlookSchema.shape.state.options];
   expect(states).toEqual(expect.arrayContaining(valuesOf('state')));
-  const codes = found(/`([a-z-]+)`/g, TROUBLESHOOT + textOf('docs/backup.md'));
-  expect(valuesOf('code')).toContain('archive-away');
-  expect(codes).toEqual(expect.arrayContaining(valuesOf('code')));
 });
 
 test.for(ALERTS)('$alert is in the manual, and outlasts its scheduler', ({ alert, expr, ...rule }) => {

@@ -82,7 +82,8 @@ describe('the project', () => {
         .filter(({ target, anchor }) =>
           anchor === ''
             ? !existsSync(path.join(projectRoot, target))
-            : !anchorsOf(pages.get(target) ?? '').includes(anchor),
+            : !anchorsOf(pages.get(target) ?? '').includes(anchor) &&
+              !pages.get(target)?.includes(`<a id="${anchor}">`),
         )
         .map(({ target, anchor }) => `${page}: ${target}#${anchor}`),
     );

@@ -1,9 +1,10 @@
 import { type Command, InvalidArgumentError } from 'commander';
+import { problemsAt } from '../../assessment/assess.ts';
 import { formatAge } from '../../base/duration.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { type BackupAnswer, backupAnswerSchema } from '../../protocol/api/answers.ts';
-import { isArchiveWarning, type PublishedView } from '../../protocol/api/view.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
 import { withOwnCommands } from '../common/dcos-mode.ts';
 import { printLine } from '../common/output.ts';
@@ -69,16 +70,19 @@ async function showStatus(flags: QueryFlags): Promise<void> {
       ? await client.text('/v1/backup')
       : renderArchive(view, paintFor(process.stdout, process.env));
   process.stdout.write(text);
-  process.exitCode = view.warnings.some(isArchiveWarning) ? 1 : 0;
+  process.exitCode = problemsAt(view, 'warnings', 'archive').length > 0 ? 1 : 0;
 }
 
 /** The output of `etcd-mesos backup status`. */
-export function renderArchive(view: PublishedView, paint: Paint): string {
-  const { archive, atMs, warnings } = printableAll(view);
+export function renderArchive(published: PublishedView, paint: Paint): string {
+  const view = printableAll(published);
+  const { archive, atMs } = view;
   const lines = [
     `archive  ${archiveLine(archive, paint)}`,
     ...(archive === null ? [] : archiveLines(archive, atMs, paint)),
-    ...warnings.filter(isArchiveWarning).map(({ code, message }) => `${paint(code, 'yellow')}: ${message}`),
+    ...problemsAt(view, 'warnings', 'archive').map(
+      ({ code, message }) => `${paint(code, 'yellow')}: ${message}`,
+    ),
   ];
   return lines.map((line) => `${withOwnCommands(line)}\n`).join('');
 }

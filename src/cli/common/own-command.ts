@@ -6,7 +6,8 @@ import { defaultSchedulerUrl } from './scheduler-flags.ts';
 /** Builds an etcd-mesos command line that the user can paste into a shell in the current directory. */
 export function commandLineFor(scheduler: string, command: string): string {
   if (dcosMode() !== null) return withOwnCommands(`etcd-mesos ${command}`);
-  return `${ownProgram()} ${command}${scheduler === defaultSchedulerUrl(process.env) ? '' : ` --scheduler ${scheduler}`}`;
+  const isImplied = command.startsWith('status --direct') || scheduler === defaultSchedulerUrl(process.env);
+  return `${ownProgram()} ${command}${isImplied ? '' : ` --scheduler ${scheduler}`}`;
 }
 
 /** Returns a command that starts etcd-mesos from the current directory, even if etcd-mesos is not in PATH. */

@@ -1,5 +1,6 @@
+import { problemsAt } from '../../assessment/assess.ts';
 import { warningCodes } from '../../assessment/cluster-status.ts';
-import { nextStepOf, outageHeadline, REPEATED_IN_OUTAGE, riskLines } from '../../assessment/outage-status.ts';
+import { nextStepOf, outageHeadline, riskLines } from '../../assessment/outage-status.ts';
 import { highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
 import { describeJob } from '../../assessment/recovery-status.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -23,9 +24,7 @@ export function renderOutage(
 ): string {
   const headline = paragraph(`${view.framework.name}: this scheduler ${outageHeadline(view, outlook)}`);
   const { advice, command } = nextStepOf(view, outlook);
-  const isDirect = command.startsWith('status --direct');
-  const next = isDirect ? withOwnCommands(`etcd-mesos ${command}`) : commandLine(command);
-  const ending = ['', ...paragraph(advice), ...shellLines(next)];
+  const ending = ['', ...paragraph(advice), ...shellLines(commandLine(command))];
   const details = labelledLines(
     [...situationLines(view, outlook), ...memberLines(outlook), ...moreLines(view)],
     paint,
@@ -56,15 +55,15 @@ function memberLines({ members }: RecoveryOutlook): readonly StatusLine[] {
 }
 
 function moreLines(view: PublishedView): readonly StatusLine[] {
-  const { recovery, blocked, programOutputs = [] } = view;
+  const { recovery, programOutputs = [] } = view;
   const warnings = warningCodes(view).join(', ');
   return [
     ...(recovery.running?.jobs ?? []).map((job) => statusLine(job.slot, describeJob(job))),
     ...programOutputs.map(({ option, hostname, output }) =>
       statusLine('output', `${option} for ${hostname}: ${output}`),
     ),
-    ...blocked
-      .filter(({ code }) => !REPEATED_IN_OUTAGE.test(code))
+    ...problemsAt(view, 'blocked')
+      .filter(({ isPartOfOutage }) => !isPartOfOutage)
       .map(({ slot, code, message }) => statusLine(slot ?? 'blocked', `${code}: ${message}`)),
     ...(warnings === '' ? [] : [statusLine('warnings', `${warnings}; see etcd-mesos status --warnings`)]),
   ];

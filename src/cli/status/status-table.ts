@@ -72,16 +72,18 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
       ? paintSection({ title: 'warnings', lines: [...warningLines(view), ...defectLines(view)] }, paint)
       : warningCodeLines(view, commandLine('status --warnings'))),
     ...(view.archive === null ? [] : section('archive', archiveLines(view.archive, view.atMs, paint))),
-    ...(explainsWarnings ? section('next', nextLines(view, commandLine)) : []),
+    ...section('next', nextLines(view, explainsWarnings, commandLine)),
   ]);
 }
 
-function nextLines(view: PublishedView, commandLine: (command: string) => string): readonly string[] {
-  const steps = problemLines(view).flatMap(({ next }) =>
-    // This is the output of `status --warnings`, so do not suggest it.
-    next === undefined || next.command.startsWith('status')
-      ? []
-      : `  ${next.advice} ${commandLine(next.command)}`,
+/** The short form has only the steps that cannot wait. */
+function nextLines(
+  view: PublishedView,
+  isLong: boolean,
+  commandLine: (command: string) => string,
+): readonly string[] {
+  const steps = problemLines(view).flatMap(({ next, tone }) =>
+    next !== undefined && (isLong || tone === 'bad') ? `  ${next.advice} ${commandLine(next.command)}` : [],
   );
   return [...new Set(steps)];
 }

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { assessed } from '../../assessment/assess.ts';
 import { baseOf, hasPort, parseHttpAddress } from '../../base/http-address.ts';
 import { paintFor } from '../common/colours.ts';
 import { prettyJson } from '../common/output.ts';
@@ -42,7 +43,8 @@ export function register(command: Command): void {
       if (flags.direct === true) return await printDirectStatus(command, flags);
       if (flags.member !== undefined) command.error('error: --member needs --direct');
       const client = await connect(flags);
-      const view = await client.view();
+      // Up to release 0.3, a scheduler that is stuck publishes what it saw last.
+      const view = assessed(await client.view());
       const { renderStatus } = await import('./status-table.ts');
       const text =
         flags.json === true

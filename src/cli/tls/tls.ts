@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { TLS_WARNING_CODES } from '../../assessment/tls-status.ts';
+import { problemsAt } from '../../assessment/assess.ts';
 import { isLoopback } from '../../base/http-address.ts';
 import { caAnswerSchema, TLS_PATHS } from '../../protocol/api/tls.ts';
 import { tlsViewSchema } from '../../protocol/api/tls-view.ts';
@@ -64,10 +64,10 @@ async function printStatus(flags: QueryFlags): Promise<void> {
     return;
   }
   const tls = await client.read(TLS_PATHS.status, tlsViewSchema);
-  const { atMs, warnings } = await client.view();
-  const own = warnings.filter(({ code }) => TLS_WARNING_CODES.includes(code));
+  const view = await client.view();
+  const own = problemsAt(view, 'warnings', 'tls');
   const lines = own.map(({ code, message }) => `  ${code}: ${message}`);
-  for (const line of [...tlsTable(tls, atMs), ...(own.length === 0 ? [] : ['', 'warnings:', ...lines])])
+  for (const line of [...tlsTable(tls, view.atMs), ...(own.length === 0 ? [] : ['', 'warnings:', ...lines])])
     printLine(line);
 }
 

@@ -1,5 +1,6 @@
+import { assess, problemsAt } from '../../assessment/assess.ts';
 import { unreachable } from '../../base/assert.ts';
-import { isArchiveWarning, type PublishedView } from '../../protocol/api/view.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
 import { type ApiRoute, json, status, withMembers } from './api-routes.ts';
 
 /** The service health in DC/OS format: an SDK health code and a list of reasons. */
@@ -45,26 +46,26 @@ function healthOf(view: PublishedView | null): ServiceHealth {
     const why = view?.mesos.problem ?? 'the scheduler has just started';
     return { serving: false, value: 318, reasons: [`not registered with Mesos yet: ${why}`] };
   }
-  const { state, voters, healthyVoters } = view.health;
+  const { health, isServing: serving, blindness } = assess(view);
+  const { state, voters, healthyVoters } = health;
   const reasons = reasonsOf(view);
   const count = `${healthyVoters} of ${voters} voters are healthy`;
   switch (state) {
     case 'healthy':
-      return { serving: true, value: view.intent === null ? 200 : 203, reasons };
+      return { serving, value: view.intent === null ? 200 : 203, reasons };
     case 'forming':
-      return { serving: false, value: 202, reasons: ['the cluster has not formed yet', ...reasons] };
+      return { serving, value: 202, reasons: ['the cluster has not formed yet', ...reasons] };
     case 'quorum-lost':
-      return { serving: false, value: 500, reasons: [`the quorum is lost: ${count}`, ...reasons] };
+      return { serving, value: 500, reasons: [`the quorum is lost: ${count}`, ...reasons] };
     case 'degraded':
     case 'needs-user':
-      // Members whose disks hang still name a leader, so the quorum does not count as lost although none of them serves.
-      return {
-        serving: healthyVoters > 0,
-        value: healthyVoters > 0 ? 203 : 500,
-        reasons: [count, ...reasons],
-      };
+      return { serving, value: serving ? 203 : 500, reasons: [count, ...reasons] };
     case 'unknown':
-      return { serving: false, value: 500, reasons: ['no member answers', ...reasons] };
+      return {
+        serving,
+        value: 500,
+        reasons: [...new Set([blindness?.message ?? 'no member answers', ...reasons])],
+      };
     default:
       return unreachable(state);
   }
@@ -76,7 +77,7 @@ function reasonsOf(view: PublishedView): readonly string[] {
     ...(view.intent === null ? [] : [`${view.intent.slot}: ${view.intent.step} (${view.intent.reason})`]),
     ...view.blocked.map((entry) => (entry.slot === null ? '' : `${entry.slot}: `) + entry.message),
     // Archive warnings are listed but do not change the health code, because clients are unaffected.
-    ...view.warnings.filter(isArchiveWarning).map(({ message }) => message),
+    ...problemsAt(view, 'warnings', 'archive').map(({ message }) => message),
   ];
 }
 

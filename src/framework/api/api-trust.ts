@@ -65,7 +65,8 @@ export function trustOf(
  */
 function needsPlain({ endpoints: { client, secure }, members, tls }: PublishedView): boolean | null {
   const wantsTls = tls?.wanted === 'required';
-  if (client.length === 0 || (!wantsTls && !members.some(({ healthy }) => healthy))) return null;
+  if (client.length === 0 || (!wantsTls && !members.some((one) => one.wasHealthy ?? one.healthy)))
+    return null;
   const isPlain = (url: string): boolean => url.startsWith('http:');
   return wantsTls ? secure === undefined && client.every(isPlain) : client.some(isPlain);
 }

@@ -5,15 +5,14 @@ import type { PublishedMember } from '../../protocol/api/view.ts';
 import { QUOTA_WARNING_RATIO } from '../../reconcile/space/space.ts';
 import { bar, chartRow, type Html, legend, mark, note, panel, tick } from './page-parts.ts';
 
-/** @param isCurrent whether the members' states are current. If not, none of them is shown as healthy. */
-export function membersPanel(members: readonly PublishedMember[], isCurrent: boolean): Html {
+export function membersPanel(members: readonly PublishedMember[]): Html {
   const placeOf = ({ seat, zone }: PublishedMember): string =>
     seat === null ? 'Not placed' : zone === null ? 'No zone' : `Zone ${zone}`;
   const tile = (member: PublishedMember): Html => {
     const { slot, leader, role, hostname, restarts } = member;
     const { text, tone } = memberRow(member).state;
     const part = leader ? 'leader' : role === 'learner' ? 'learner' : null;
-    return html`<li>${mark(isCurrent ? tone : 'unknown')}<div><b>${slot}</b>${part && html` <span class="tag">${part}</span>`}<br>${isCurrent ? text : `was ${text}`}<br><span class="dim">${hostname}${restarts > 0 && html`<br>${countOf(restarts, 'restart')}`}</span></div></li>`;
+    return html`<li>${mark(member.wasHealthy === undefined ? tone : 'unknown')}<div><b>${slot}</b>${part && html` <span class="tag">${part}</span>`}<br>${text}<br><span class="dim">${hostname}${restarts > 0 && html`<br>${countOf(restarts, 'restart')}`}</span></div></li>`;
   };
   const zones = [...Map.groupBy(members, placeOf)]
     .toSorted(([left], [right]) => left.localeCompare(right, 'en'))

@@ -10,8 +10,6 @@ export interface PageHistory {
   readonly window: ArchiveWindow | null;
   readonly recoveries: readonly RecoveryReport[];
   readonly drills: readonly DrillReport[] | null;
-  /** When the scheduler last finished looking at the cluster. The status describes that moment. */
-  readonly observedAtMs: number | null;
 }
 
 export interface PageData extends PageHistory {
@@ -25,8 +23,8 @@ export async function historyOf(
   const window = await scheduler.archiveWindow();
   // Only the first read of the drills needs the store, and the page must not wait for that.
   const drills = scheduler.drills.view().latest && (await scheduler.drills.history());
-  const { record, observation } = scheduler.snapshot();
-  return { window, drills, recoveries: record?.recoveries ?? [], observedAtMs: observation?.wallMs ?? null };
+  const { record } = scheduler.snapshot();
+  return { window, drills, recoveries: record?.recoveries ?? [] };
 }
 
 export const NO_TIMELINE: Timeline = { entries: [], problem: 'earlier events have not been read yet' };
@@ -34,5 +32,4 @@ export const NO_HISTORY: PageHistory = {
   window: null,
   recoveries: [],
   drills: null,
-  observedAtMs: null,
 };

@@ -1,10 +1,11 @@
 import { archiveSummary } from '../../assessment/archive-status.ts';
+import { assess, problemsAt } from '../../assessment/assess.ts';
 import { type NextStep, plainText, type Tone } from '../../assessment/phrase.ts';
-import { TEST_NOW, toneOfCode } from '../../assessment/problems.ts';
+import { toneOf } from '../../assessment/problem-lines.ts';
+import { TEST_NOW } from '../../assessment/problems/archive.ts';
 import { DAY_MS, formatAge } from '../../base/duration.ts';
 import { countOf } from '../../base/quantities.ts';
 import { describePlace, previousOf } from '../../protocol/api/drill-report.ts';
-import { isArchiveWarning } from '../../protocol/api/view.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { restoreTestsOf } from '../timeline/view-events.ts';
 import { damageIn, reachesPresent } from './archive-window.ts';
@@ -25,23 +26,10 @@ export interface Answer {
 
 /** An older test says little about today's data. The alert for drills uses the same age. */
 const PROOF_MS_MAX = 30 * DAY_MS;
-/** The scheduler looks at the cluster at least once a minute. */
-const OBSERVATION_MS_MAX = 90_000;
 const WORST_FIRST: readonly Standing[] = ['bad', 'warning', 'unknown', 'good'];
 
 export function worstOf(standings: readonly (Standing | undefined)[]): Standing {
   return WORST_FIRST.find((standing) => standings.includes(standing)) ?? 'unknown';
-}
-
-/** Why the status of the members is not current, or `null` if it is. A pass that fails does not update it. */
-export function whyBlind({ view, observedAtMs }: PageData): string | null {
-  if (observedAtMs === null) return 'The scheduler has not looked at the cluster yet.';
-  const hasStopped = [...view.warnings, ...view.blocked].some(({ code }) =>
-    ['state-not-stored', 'decision-refused'].includes(code),
-  );
-  const ageMs = view.atMs - observedAtMs;
-  if (!hasStopped && ageMs < OBSERVATION_MS_MAX) return null;
-  return `The scheduler is stuck. It last updated the state of the members ${formatAge(ageMs)} ago.`;
 }
 
 export function answersOf(data: PageData): readonly Answer[] {
@@ -56,17 +44,16 @@ export function answersOf(data: PageData): readonly Answer[] {
 type Finding = Omit<Answer, 'question'>;
 const unknown = (detail: string, value = 'Unknown'): Finding => ({ standing: 'unknown', value, detail });
 
-function toleranceOf(data: PageData): Finding {
-  const { view } = data;
-  const { state, voters, healthyVoters } = view.health;
+function toleranceOf({ view }: PageData): Finding {
+  const { health, blindness } = assess(view);
+  const { state, voters, healthyVoters } = health;
   if (view.uninstall?.confirmed === true)
     return {
       standing: 'bad',
       value: 'Uninstalling',
       detail: 'The members and their data are being removed.',
     };
-  const blind = whyBlind(data);
-  if (blind !== null) return unknown(blind);
+  if (blindness !== null) return unknown('The scheduler is stuck, so what it knows is out of date.');
   if (view.recovery.outlook !== null)
     return {
       standing: 'bad',
@@ -86,7 +73,7 @@ function toleranceOf(data: PageData): Finding {
 const NO_ARCHIVE = 'There are no backups.';
 
 function lagOf(data: PageData): Finding {
-  const { archive, warnings, health } = data.view;
+  const { archive } = data.view;
   if (archive === null) return { standing: 'warning', value: 'Not configured', detail: NO_ARCHIVE };
   // Unless archiving goes on, its problem is a warning, and is explained with the others.
   const summary = archiveSummary(
@@ -94,7 +81,7 @@ function lagOf(data: PageData): Finding {
   ).slice(1);
   const text = plainText(summary);
   // The lag is measured against the members' revision, so it says nothing while they are out of sight.
-  const isMeasured = archive.state === 'following' && health.leader !== null && whyBlind(data) === null;
+  const isMeasured = archive.state === 'following' && assess(data.view).health.leader !== null;
   const isDamaged = damageIn(data.window).length > 0;
   const isUnread = data.window !== null && 'problem' in data.window;
   const isWhole = reachesPresent(data.window, data.view);
@@ -102,7 +89,7 @@ function lagOf(data: PageData): Finding {
     isWhole === false ? 'bad' : undefined,
     isDamaged || isUnread ? 'warning' : undefined,
     ...summary.map((part) => (typeof part === 'string' ? undefined : part.tone)),
-    ...warnings.filter(isArchiveWarning).map(({ code }) => toneOfCode(code)),
+    ...problemsAt(data.view, 'warnings', 'archive').map(toneOf),
     isMeasured && archive.lastFull !== null && isWhole ? 'good' : 'unknown',
   ]);
   const behind = `${isMeasured ? '' : 'At least '}${formatAge(archive.lagMs)} behind`;

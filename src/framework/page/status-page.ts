@@ -20,7 +20,7 @@ import type { PageData } from './page-data.ts';
 import { framePage } from './page-frame.ts';
 import { type Html, linesHtml, mark, momentOf, nextHtml, note, panel, phraseHtml } from './page-parts.ts';
 import { drillsPanel, recoveriesPanel, runningSteps } from './recovery-pictures.ts';
-import { answersOf, whyBlind } from './safety.ts';
+import { answersOf } from './safety.ts';
 import { overallOf, tasksHtml, tasksLink, tasksOf } from './tasks.ts';
 import { timelineHtml } from './timeline-list.ts';
 import { windowPanel } from './window-picture.ts';
@@ -42,7 +42,7 @@ const API_LINKS = [
 export function statusPage(given: PageData): Html {
   const data = printableAll(given);
   const { view } = data;
-  const headline = headlineOf(data);
+  const headline = headlineOf(view);
   const links = API_LINKS.map((path) => html`<a href="${path}">/${path}</a>`);
   return framePage(
     plainText(headline),
@@ -52,11 +52,8 @@ ${view.uninstall?.done === true ? uninstalledHtml(view.uninstall.skipped) : clus
   );
 }
 
-function headlineOf(data: PageData): Phrase {
-  const { view } = data;
+function headlineOf(view: PublishedView): Phrase {
   const { framework, recovery, uninstall } = view;
-  if (uninstall?.done !== true && whyBlind(data) !== null)
-    return [`${framework.name} is in an unknown state`];
   if (recovery.outlook === null || uninstall?.confirmed === true)
     return [`${framework.name} `, ...healthPhrase(view)];
   return [`${framework.name}: this scheduler ${outageHeadline(view, recovery.outlook)}`];
@@ -89,7 +86,7 @@ function clusterHtml(data: PageData): Html {
   return html`<div id="outage">${outlook && outageHtml(view, outlook)}</div>
 <section id="safety"><h2>Is the data safe?</h2>
 <p class="verdict">${mark(overall.standing)}<span>${overall.text} ${tasksLink(tasks)}</span></p>
-<div class="grid">${cards}${work}${membersPanel(view.members, whyBlind(data) === null)}${spacePanel(view.members)}${windowPanel(data)}${recoveriesPanel(data)}${drillsPanel(data)}</div></section>
+<div class="grid">${cards}${work}${membersPanel(view.members)}${spacePanel(view.members)}${windowPanel(data)}${recoveriesPanel(data)}${drillsPanel(data)}</div></section>
 <section id="timeline"><h2>What happened?</h2>${timelineHtml(data)}</section>
 <section id="to-do"><h2>What do I have to do?</h2><div class="panel">${tasksHtml(view, tasks)}</div></section>
 <section id="details"><h2>Details</h2><div class="grid">${detailPanels(view)}</div></section>`;

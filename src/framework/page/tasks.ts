@@ -1,8 +1,8 @@
 import { html } from 'hono/html';
+import { lookAt } from '../../assessment/assess.ts';
 import { problemLines } from '../../assessment/cluster-status.ts';
 import { nextStepOf } from '../../assessment/outage-status.ts';
 import { plainText, type StatusLine, statusLine } from '../../assessment/phrase.ts';
-import { lookAt } from '../../assessment/problems.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { type Html, mark, nextHtml } from './page-parts.ts';
@@ -40,7 +40,8 @@ export function tasksOf(view: PublishedView, answers: readonly Answer[]): readon
 }
 
 function standingOf(tasks: readonly Task[]): Standing {
-  return worstOf(['good', ...tasks.map(({ standing }) => (standing === 'notice' ? undefined : standing))]);
+  const standings = tasks.filter(({ bearsOn }) => bearsOn !== 'service').map(({ standing }) => standing);
+  return worstOf(['good', ...standings.filter((standing) => standing !== 'notice')]);
 }
 
 const VERDICTS: Readonly<Record<Standing, string>> = {

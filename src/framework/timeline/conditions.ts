@@ -1,5 +1,6 @@
+import { problemsAt } from '../../assessment/assess.ts';
 import { HEALTH_TONES } from '../../assessment/cluster-status.ts';
-import { toneOfCode } from '../../assessment/problems.ts';
+import { toneOf } from '../../assessment/problem-lines.ts';
 import type { TimelineEvent } from '../../protocol/api/timeline.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 
@@ -53,13 +54,9 @@ const OUTAGES = {
   stuck: 'the scheduler cannot recover the cluster',
 };
 
-function conditionsOf({
-  health,
-  recovery: { outlook },
-  members,
-  warnings,
-  blocked,
-}: PublishedView): ReadonlyMap<string, Condition> {
+function conditionsOf(view: PublishedView): ReadonlyMap<string, Condition> {
+  const { health, members } = view;
+  const { outlook } = view.recovery;
   const found = new Map<string, Condition>();
   for (const { slot, seat, problem, mesosState } of members) {
     // The activity log has the problems that Mesos reports.
@@ -83,15 +80,16 @@ function conditionsOf({
     } as const;
     found.set('outage', { event, isUrgent: outlook.state !== 'waiting' });
   }
-  for (const { code, message, slot = null } of warnings) {
-    const event = { slot, text: `warning ${code}`, reason: message, level: toneOfCode(code) };
+  for (const problem of problemsAt(view, 'warnings')) {
+    const { code, message, slot } = problem;
+    const event = { slot, text: `warning ${code}`, reason: message, level: toneOf(problem) };
     found.set(`warning ${code} ${slot}`, { event, ending: `the warning ${code} has ended` });
   }
-  for (const { code, slot, message } of blocked) {
+  for (const { code, slot, message, level } of problemsAt(view, 'blocked')) {
     const event = { slot, text: `blocked by ${code}`, reason: message };
     // Most of what blocks the scheduler passes by itself, so it is only a step unless it endangers the data.
     const grave = { event: { ...event, level: 'bad' }, ending: `no longer blocked by ${code}` } as const;
-    found.set(`${code} ${slot}`, toneOfCode(code) === 'bad' ? grave : { event });
+    found.set(`${code} ${slot}`, level === 'grave' ? grave : { event });
   }
   return found;
 }

@@ -1,12 +1,12 @@
-import type { ViewWarning } from '../../protocol/api/view.ts';
+import type { Finding } from '../../assessment/problems.ts';
 
 /** Turns problems with the API's files into warnings. */
 export function apiWarningsOf(
   tokens: readonly string[],
   certificates: readonly string[],
-): readonly ViewWarning[] {
+): readonly Finding[] {
   return [
-    ...tokens.map((message) => ({ code: 'api-tokens', message })),
-    ...certificates.map((message) => ({ code: 'api-certificate', message })),
+    ...tokens.map((message): Finding => ({ code: 'api-tokens', message })),
+    ...certificates.map((message): Finding => ({ code: 'api-certificate', message })),
   ];
 }

@@ -1,13 +1,13 @@
 import { isClosedGap, LAG_MS_MAX } from '../../assessment/archive-status.ts';
+import type { Finding } from '../../assessment/problems.ts';
 import { formatAge } from '../../base/duration.ts';
 import { gapsAfterFirstBackup, type PublishedArchive } from '../../protocol/api/archive-view.ts';
-import type { ViewWarning } from '../../protocol/api/view.ts';
 
 /** How long a full backup may be overdue before a warning is raised. */
 const LATE_MS = 3_600_000;
 
 /** Returns warnings about archive problems that could cause data loss or prevent a restore. */
-export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: number): readonly ViewWarning[] {
+export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: number): readonly Finding[] {
   if (archive === null) {
     const message =
       'no archive is configured (--archive), so there are no backups to restore if data is lost or deleted';
@@ -19,17 +19,21 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
     ...gapsAfterFirstBackup(archive)
       .filter((gap) => !isClosedGap(archive, gap))
       .slice(-1)
-      .map(({ reason, from, to }) => ({
-        code: 'archive-gap',
-        message: `revisions ${from} to ${to} are missing from the archive's log (${reason}). You cannot restore to any point from revision ${from} until the next full backup`,
-      })),
+      .map(
+        ({ reason, from, to }): Finding => ({
+          code: 'archive-gap',
+          message: `revisions ${from} to ${to} are missing from the archive's log (${reason}). You cannot restore to any point from revision ${from} until the next full backup`,
+        }),
+      ),
     ...verificationWarnings(archive),
-    ...(failedTest === undefined ? [] : [{ code: 'archive-full-unverified', message: failedTest.problem }]),
+    ...(failedTest === undefined
+      ? []
+      : [{ code: 'archive-full-unverified', message: failedTest.problem } as const]),
     ...fullWarnings(archive, nowMs),
   ];
 }
 
-function stateWarnings({ state, place, problem, lagMs }: PublishedArchive): readonly ViewWarning[] {
+function stateWarnings({ state, place, problem, lagMs }: PublishedArchive): readonly Finding[] {
   const why = problem === null ? '' : `: ${problem}`;
   if (state === 'refused') {
     const message = `writes to the archive ${place} are suspended until an operator fixes this problem${why}`;
@@ -47,7 +51,7 @@ function stateWarnings({ state, place, problem, lagMs }: PublishedArchive): read
   return [{ code: 'archive-behind', message: `the archive is ${formatAge(lagMs)} behind the cluster${why}` }];
 }
 
-function verificationWarnings({ lastVerification }: PublishedArchive): readonly ViewWarning[] {
+function verificationWarnings({ lastVerification }: PublishedArchive): readonly Finding[] {
   const [first, ...others] = lastVerification?.problems ?? [];
   if (lastVerification === null || first === undefined) return [];
   const more = others.length === 0 ? '' : `, and ${others.length} more`;
@@ -56,7 +60,7 @@ function verificationWarnings({ lastVerification }: PublishedArchive): readonly 
   return [{ code: 'archive-verification-failed', message }];
 }
 
-function fullWarnings(archive: PublishedArchive, nowMs: number): readonly ViewWarning[] {
+function fullWarnings(archive: PublishedArchive, nowMs: number): readonly Finding[] {
   const { lastFull, nextFullAtMs, fullWanted } = archive;
   if (lastFull === null) {
     if (fullWanted === null) return [];

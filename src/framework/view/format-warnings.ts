@@ -1,5 +1,6 @@
+import type { Finding } from '../../assessment/problems.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
-import type { PublishedMember, ViewWarning } from '../../protocol/api/view.ts';
+import type { PublishedMember } from '../../protocol/api/view.ts';
 import { untestedOf } from '../../protocol/etcd-versions.ts';
 
 const REMEDY = 'Update etcd-mesos, or downgrade etcd';
@@ -8,8 +9,8 @@ const REMEDY = 'Update etcd-mesos, or downgrade etcd';
 export function formatWarningsOf(
   members: readonly Pick<PublishedMember, 'slot' | 'etcdVersion'>[],
   archive: Pick<PublishedArchive, 'lastFull'> | null,
-): readonly ViewWarning[] {
-  const warnings: ViewWarning[] = [];
+): readonly Finding[] {
+  const warnings: Finding[] = [];
   const untested = members.filter(({ etcdVersion }) => untestedOf(etcdVersion) !== null);
   const [first] = untested;
   if (first !== undefined) {

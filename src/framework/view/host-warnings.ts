@@ -1,6 +1,7 @@
+import type { Finding } from '../../assessment/problems.ts';
 import { formatAge } from '../../base/duration.ts';
 import { isLoopback } from '../../base/http-address.ts';
-import type { PublishedMember, ViewWarning } from '../../protocol/api/view.ts';
+import type { PublishedMember } from '../../protocol/api/view.ts';
 import { ETCD_OWN_FILES, OPEN_FILES_ADVICE } from '../../protocol/open-files.ts';
 import { clockOffsetsOf } from '../../reconcile/clocks.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
@@ -20,7 +21,7 @@ export interface ControlUrls {
 export function loopbackWarningsOf(
   members: readonly PublishedMember[],
   { scheduler, master }: ControlUrls,
-): readonly ViewWarning[] {
+): readonly Finding[] {
   const placed = members.flatMap(({ host, ...member }) => (host === null ? [] : [{ ...member, host }]));
   if (placed.every(({ healthy }) => healthy)) return [];
   const hasRemoteMember = placed.some(({ host }) => !isLoopback(host));
@@ -47,7 +48,7 @@ const isLoopbackUrl = (url: string): boolean => isLoopback(URL.parse(url)?.hostn
 const FEW_OPEN_FILES = 1024;
 
 /** Warns about a low limit of open files. At the limit, etcd leaves new clients waiting and logs nothing. */
-export function openFilesWarningsOf({ record, observation }: SchedulerSnapshot): readonly ViewWarning[] {
+export function openFilesWarningsOf({ record, observation }: SchedulerSnapshot): readonly Finding[] {
   return (record?.seats ?? []).flatMap(({ id, slot, hostname }) => {
     const limit = observation?.members.get(id)?.status?.openFilesMax;
     if (limit === undefined || limit > FEW_OPEN_FILES) return [];
@@ -62,7 +63,7 @@ export function openFilesWarningsOf({ record, observation }: SchedulerSnapshot):
 export function clockWarningsOf({
   record,
   observation,
-}: Pick<SchedulerSnapshot, 'record' | 'observation'>): readonly ViewWarning[] {
+}: Pick<SchedulerSnapshot, 'record' | 'observation'>): readonly Finding[] {
   if (record === null || observation === null) return [];
   const offsets = clockOffsetsOf(observation);
   const members = record.seats.flatMap(({ id, slot, hostname }) => {

@@ -1,3 +1,4 @@
+import { type Problem, problemsAt } from '../../assessment/assess.ts';
 import {
   ARCHIVE_STATES,
   gapsAfterFirstBackup,
@@ -240,18 +241,9 @@ export const SERIES: readonly Series[] = [
     'Members paused by an operator.',
     (view) => view.members.filter(({ paused }) => paused !== null).length,
   ),
-  labelled('gauge', 'blocked', 'Scheduler actions that are currently blocked, by reason.', ['code'], (view) =>
-    [...Map.groupBy(view.blocked, (entry) => entry.code)].map(([code, entries]) => [
-      { code },
-      entries.length,
-    ]),
-  ),
-  labelled('gauge', 'warnings', 'Active warnings, by code.', ['code'], (view) =>
-    [...Map.groupBy(view.warnings, (entry) => entry.code)].map(([code, entries]) => [
-      { code },
-      entries.length,
-    ]),
-  ),
+  byCode('blocked', 'Scheduler actions that are currently blocked, by reason.'),
+  byCode('warnings', 'Active warnings, by code.'),
+  byCode('notices', 'Notices about TLS, by code.'),
   one(
     'gauge',
     'members_compared_timestamp_seconds',
@@ -350,6 +342,15 @@ export const SERIES: readonly Series[] = [
 export const createMetrics = (): Metrics => createRegistry(SERIES);
 
 /** Whether the cluster has ever formed and is not being uninstalled. */
+function byCode(place: Problem['place'], help: string): Series {
+  return labelled('gauge', place, help, ['code'], (view) =>
+    [...Map.groupBy(problemsAt(view, place), ({ code }) => code)].map(([code, all]) => [
+      { code },
+      all.length,
+    ]),
+  );
+}
+
 function shouldServe({ epoch, uninstall }: PublishedView): boolean {
   if (epoch === null || uninstall?.confirmed === true) return false;
   return epoch.number > 1 || epoch.phase === 'formed' || epoch.phase === 'adopting';

@@ -1,7 +1,12 @@
 import type { Clock } from '../../base/ports.ts';
 import type { ConnectionEvent } from '../../mesos/scheduler-connection.ts';
 import type { EndpointView } from '../../protocol/api/endpoint-view.ts';
-import { ACTIVITY_LINES_MAX, type Activity, type ActivityLine } from '../../protocol/api/view.ts';
+import {
+  ACTIVITY_LINES_MAX,
+  type Activity,
+  type ActivityLine,
+  type SchedulerCounters,
+} from '../../protocol/api/view.ts';
 import { isNameTaskId } from '../../protocol/identifiers.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Blocked } from '../../reconcile/decision.ts';
@@ -26,6 +31,7 @@ export interface Monitor {
   report(activity: Activity): void;
   onMesosEvent(event: ConnectionEvent): void;
   onLaunch(tasks: readonly LaunchedTask[]): void;
+  onPassStart(): void;
   onPass(pass: PassReport): void;
   /** Called when a pass is aborted because the cluster record could not be stored. */
   onStoreFailure(problem: string): void;
@@ -76,6 +82,7 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
   let foreign: readonly Ownership[] = [];
   let isMasterLost = false;
   let storeProblem: string | null = null;
+  let busySinceMs: number | null = null;
 
   const report = (activity: Activity): void => {
     const sequence = (lines.at(-1)?.sequence ?? -1) + 1;
@@ -113,6 +120,9 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
         report({ slot, text, reason });
       }
     },
+    onPassStart: () => {
+      busySinceMs ??= clock.monotonicMs();
+    },
     onPass: (pass) => {
       const { match, seen, decision } = pass;
       if (pass.foreign.length > 0) foreign = pass.foreign;
@@ -125,6 +135,7 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
       ];
       noteRecord(match.record);
       storeProblem = null;
+      busySinceMs = null;
       last = { seen, decision };
     },
     onStoreFailure: (problem) => {
@@ -137,31 +148,36 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
       blocked = [{ code: DECISION_REFUSED, slot: null, message: problem }, ...others];
     },
     snapshot: () => {
-      const { mesos, saves, orders } = counted();
-      const { view } = mesos;
+      const counts = counted();
       const atMs = clock.wallMs();
+      const nowMs = clock.monotonicMs();
       return {
         atMs,
         record,
         endpointView,
         storeProblem,
+        pace: { busyMs: nowMs - (busySinceMs ?? nowMs), ageMs: nowMs - (last?.seen.monotonicMs ?? nowMs) },
         observation: last?.seen ?? null,
         decision: last?.decision ?? null,
         blocked,
-        mesos: mesosStateOf(mesos, record, masterUrl),
+        mesos: mesosStateOf(counts.mesos, record, masterUrl),
         offers: { summaries: offers.summaries(atMs), explanations: offers.explanations(atMs) },
         story: lines,
-        counters: {
-          ...counters,
-          ...view.counts,
-          subscriptions: view.subscriptions,
-          offersRejected: offers.rejections(),
-          recordSaves: saves,
-          orders,
-        },
+        counters: { ...counters, ...countsOf(counts), offersRejected: offers.rejections() },
       };
     },
   };
+}
+
+function countsOf({
+  mesos: { view },
+  saves,
+  orders,
+}: ReturnType<MonitorOptions['counted']>): Omit<
+  SchedulerCounters,
+  keyof typeof ZERO_COUNTERS | 'offersRejected'
+> {
+  return { ...view.counts, subscriptions: view.subscriptions, recordSaves: saves, orders };
 }
 
 function mesosStateOf(

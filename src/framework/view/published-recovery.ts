@@ -1,7 +1,7 @@
+import type { Finding } from '../../assessment/problems.ts';
 import { describeOutcome, diskWithLostChanges, totalMsOf } from '../../assessment/recovery-status.ts';
 import { formatAge } from '../../base/duration.ts';
 import { NO_RECOVERY, type PublishedRecovery, type RunningRecovery } from '../../protocol/api/recoveries.ts';
-import type { ViewWarning } from '../../protocol/api/view.ts';
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 import type { Observation, Spec } from '../../reconcile/observation.ts';
@@ -64,8 +64,8 @@ function summaryOf(report: RecoveryReport): PublishedRecovery['last'] {
 /** How long to warn about lost data. A loss on Friday evening must still be shown on Monday morning. */
 const LOSS_WARNING_MS = 3 * 86_400_000;
 
-export function recoveryWarningsOf(record: ClusterRecord, atMs: number): readonly ViewWarning[] {
-  const losses = record.recoveries.flatMap((report) => {
+export function recoveryWarningsOf(record: ClusterRecord, atMs: number): readonly Finding[] {
+  const losses = record.recoveries.flatMap((report): Finding[] => {
     const { id, decidedAtMs, result } = report;
     const learnedAtMs = diskWithLostChanges(report)?.atMs ?? decidedAtMs;
     if (result?.loss.kind !== 'possible' || atMs - learnedAtMs >= LOSS_WARNING_MS) return [];
@@ -75,9 +75,11 @@ export function recoveryWarningsOf(record: ClusterRecord, atMs: number): readonl
   const disks = record.oldDisks
     .filter(({ state }) => state === 'kept')
     .map(({ seat }) => ({ ...seat, seat: seat.id }));
-  const kept = [...disks, ...keptOldDataOf(record)].map(({ seat, slot, hostname }) => ({
-    code: 'old-disk-kept',
-    message: `the old data of ${slot} on ${hostname} may hold writes that were not recovered. Copy what you need, then run etcd-mesos recovery discard ${seat}`,
-  }));
+  const kept = [...disks, ...keptOldDataOf(record)].map(
+    ({ seat, slot, hostname }): Finding => ({
+      code: 'old-disk-kept',
+      message: `the old data of ${slot} on ${hostname} may hold writes that were not recovered. Copy what you need, then run etcd-mesos recovery discard ${seat}`,
+    }),
+  );
   return [...losses, ...kept];
 }

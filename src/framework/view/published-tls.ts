@@ -1,3 +1,4 @@
+import type { Finding } from '../../assessment/problems.ts';
 import type { TlsView } from '../../protocol/api/tls-view.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { grantValidity, renewalAtMs } from '../../protocol/tls/authority.ts';
@@ -59,12 +60,12 @@ function certificateOf(grant: Grant): TlsView['members'][number]['certificate'] 
   return { authority, renewAtMs: renewalAtMs(grantValidity(grant)), notAfterMs };
 }
 
-const FORGOTTEN = {
+const FORGOTTEN: Finding = {
   code: 'tls-option-off',
   message: 'the cluster keeps TLS although --tls is off; set --tls=required, or run etcd-mesos tls disable',
 };
 
-function copyNotices({ copyProblem = null }: NonNullable<Source['authority']>): TlsView['notices'] {
+function copyNotices({ copyProblem = null }: NonNullable<Source['authority']>): readonly Finding[] {
   if (copyProblem === null) return [];
   return [
     { code: 'ca-key-single', message: `the only copy of the CA’s key is in --state-dir; ${copyProblem}` },
@@ -80,7 +81,7 @@ export function closureOf({ record, observation }: Pick<Source, 'record' | 'obse
 
 function openNotices(
   state: Pick<TlsView, 'wanted' | 'isChanging' | 'servesPlain' | 'servesTls'>,
-): TlsView['notices'] {
+): readonly Finding[] {
   if (!state.servesTls) {
     const advice = state.wanted === 'off' ? '; set --tls=required' : '';
     return [{ code: 'cluster-open', message: `clients and peers need no certificate${advice}` }];

@@ -1,3 +1,5 @@
+import { assessed } from '../../assessment/assess.ts';
+import type { Finding } from '../../assessment/problems.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import { urlOf } from '../../protocol/launch.ts';
@@ -19,6 +21,8 @@ import type { NodeEndpoints } from './zookeeper-publisher.ts';
 export interface Publisher {
   readonly build: string;
   readonly scheduler: PublishedView['scheduler'];
+  /** The problems that the process has found outside the scheduler's loop. */
+  readonly findings?: readonly Finding[];
 }
 
 /** Converts a scheduler snapshot into the cluster status that the API, the metrics and the CLI report. */
@@ -29,7 +33,8 @@ export function publishedViewOf(
 ): PublishedView {
   const { record, decision, mesos } = snapshot;
   const members = record === null ? [] : membersOf(record, snapshot);
-  return {
+  const urls = { scheduler: by.scheduler.url, master: masterUrlOf(mesos) };
+  return assessed({
     atMs: snapshot.atMs,
     build: by.build,
     scheduler: by.scheduler,
@@ -55,11 +60,11 @@ export function publishedViewOf(
     tls: tlsViewOf(snapshot, config.spec),
     authentication: record?.authentication ?? false,
     blocked: [...snapshot.blocked],
-    warnings: warningsOf(snapshot, members, { scheduler: by.scheduler.url, master: masterUrlOf(mesos) }),
+    warnings: [...warningsOf(snapshot, members, urls), ...(by.findings ?? [])],
     plans: plansOf(snapshot, config.spec),
     uninstall: uninstallOf(snapshot),
     mesos: {
-      master: masterUrlOf(mesos),
+      master: urls.master,
       subscribed: mesos.subscribed,
       frameworkId: mesos.frameworkId,
       failoverTimeoutMs: config.framework.failoverTimeoutMs,
@@ -69,7 +74,7 @@ export function publishedViewOf(
     },
     story: [...snapshot.story],
     counters: snapshot.counters,
-  };
+  });
 }
 
 function uninstallOf({ record, uninstalled }: SchedulerSnapshot): PublishedView['uninstall'] {

@@ -1,6 +1,6 @@
+import type { Finding } from '../../assessment/problems.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { ViewWarning } from '../../protocol/api/view.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 
 /* Warns about disks that are too slow for etcd. The scheduler's decisions never see this. */
@@ -33,7 +33,7 @@ interface Disk {
 export interface DiskWatch {
   /** Reads the members' metrics until `signal` aborts. Never rejects. */
   run(signal: AbortSignal): Promise<void>;
-  readonly warnings: () => readonly ViewWarning[];
+  readonly warnings: () => readonly Finding[];
 }
 
 export function createDiskWatch(parts: {

@@ -16,6 +16,8 @@ export interface SchedulerSnapshot {
   readonly endpointView: EndpointView | null;
   /** Why the latest cluster record could not be stored, or `null` if it was stored. */
   readonly storeProblem: string | null;
+  /** How long the scheduler has been at a pass without finishing one, and the age of `observation`. */
+  readonly pace: { readonly busyMs: number; readonly ageMs: number };
   readonly observation: Observation | null;
   readonly decision: Decision | null;
   /** The state of the archive, or `null` if no archive is configured. */

@@ -1,5 +1,5 @@
+import type { Finding } from '../../assessment/problems.ts';
 import { DAY_MS, formatAge } from '../../base/duration.ts';
-import type { ViewWarning } from '../../protocol/api/view.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { grantValidity, lifetimeAtMs } from '../../protocol/tls/authority.ts';
 import { CLIENTS_MAX, clientCountOf, EXPIRED_KEPT_MS, newestIssued } from '../../protocol/tls/issued.ts';
@@ -13,11 +13,11 @@ const OVERDUE_SHARE = 2 / 3;
 
 type Source = Pick<SchedulerSnapshot, 'record' | 'observation' | 'atMs' | 'authority'>;
 
-export function tlsWarningsOf(snapshot: Source): readonly ViewWarning[] {
+export function tlsWarningsOf(snapshot: Source): readonly Finding[] {
   const { record, atMs, authority } = snapshot;
   if (record?.tls === undefined) return [];
   return [
-    ...(authority?.problem == null ? [] : [{ code: 'ca-cannot-sign', message: authority.problem }]),
+    ...(authority?.problem == null ? [] : [{ code: 'ca-cannot-sign', message: authority.problem } as const]),
     ...exposureWarnings(authority),
     ...listWarnings(record.tls),
     ...authorityWarnings(record.tls, atMs),
@@ -26,20 +26,20 @@ export function tlsWarningsOf(snapshot: Source): readonly ViewWarning[] {
   ];
 }
 
-export function exposureWarnings(authority: Source['authority']): readonly ViewWarning[] {
+export function exposureWarnings(authority: Source['authority']): readonly Finding[] {
   return authority?.exposure == null ? [] : [{ code: 'ca-key-exposed', message: authority.exposure }];
 }
 
 const FULL_SHARE = 0.8;
 
-function listWarnings({ issued, signer }: TlsRecord): readonly ViewWarning[] {
+function listWarnings({ issued, signer }: TlsRecord): readonly Finding[] {
   const count = clientCountOf(issued, signer?.id);
   if (count < CLIENTS_MAX * FULL_SHARE) return [];
   const message = `${count} of at most ${CLIENTS_MAX} client certificates are listed; issue them with a shorter --lifetime, or run etcd-mesos tls rotate-ca`;
   return [{ code: 'certificate-list-full', message }];
 }
 
-function authorityWarnings({ authorities, signer }: TlsRecord, nowMs: number): readonly ViewWarning[] {
+function authorityWarnings({ authorities, signer }: TlsRecord, nowMs: number): readonly Finding[] {
   return authorities
     .filter(({ id, notAfterMs }) => id === signer?.id && notAfterMs - nowMs < AUTHORITY_NOTICE_MS)
     .map(({ notAfterMs }) => ({
@@ -48,8 +48,8 @@ function authorityWarnings({ authorities, signer }: TlsRecord, nowMs: number): r
     }));
 }
 
-function renewalWarnings({ record, observation, atMs }: Source): readonly ViewWarning[] {
-  return (record?.seats ?? []).flatMap((seat): ViewWarning[] => {
+function renewalWarnings({ record, observation, atMs }: Source): readonly Finding[] {
+  return (record?.seats ?? []).flatMap((seat): Finding[] => {
     const grant = observation?.members.get(seat.id)?.status?.tls?.stored?.grant;
     if (grant == null || seat.lost !== null) return [];
     if (atMs < lifetimeAtMs(grantValidity(grant), OVERDUE_SHARE)) return [];
@@ -59,7 +59,7 @@ function renewalWarnings({ record, observation, atMs }: Source): readonly ViewWa
 }
 
 /** Proxies are left out. They renew their own, and the scheduler cannot tell a late proxy from a removed one. */
-function clientWarnings({ issued }: TlsRecord, nowMs: number): readonly ViewWarning[] {
+function clientWarnings({ issued }: TlsRecord, nowMs: number): readonly Finding[] {
   return newestIssued(issued)
     .filter((entry) => entry.kind === 'client' && nowMs < entry.notAfterMs + EXPIRED_KEPT_MS)
     .filter(

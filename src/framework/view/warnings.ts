@@ -1,5 +1,6 @@
-import { DAY_MS } from '../../base/duration.ts';
-import type { PublishedMember, ViewWarning } from '../../protocol/api/view.ts';
+import { type Finding, kindOf } from '../../assessment/problems.ts';
+import { DAY_MS, formatAge } from '../../base/duration.ts';
+import type { PublishedMember } from '../../protocol/api/view.ts';
 import { readPin } from '../../protocol/artifact-pin.ts';
 import { refusalOf } from '../../protocol/etcd-versions.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
@@ -23,10 +24,10 @@ export function warningsOf(
   snapshot: SchedulerSnapshot,
   members: readonly PublishedMember[],
   urls: ControlUrls,
-): ViewWarning[] {
+): Finding[] {
   const { record } = snapshot;
   return [
-    ...storeWarnings(snapshot),
+    ...stallWarnings(snapshot),
     ...(record === null ? [] : recoveryWarningsOf(record, snapshot.atMs)),
     ...(record === null ? [] : [...concentrationsOf(record), ...unusedImagesOf(record)]),
     ...loopbackWarningsOf(members, urls),
@@ -41,13 +42,23 @@ export function warningsOf(
   ];
 }
 
-function storeWarnings({ storeProblem }: SchedulerSnapshot): readonly ViewWarning[] {
-  if (storeProblem === null) return [];
-  const message = `the scheduler cannot store its state, so all changes and repairs are suspended: ${storeProblem}`;
-  return [{ code: 'state-not-stored', message }];
+/** A pass takes milliseconds, unless the store hangs. */
+const PASS_MS_MAX = 10_000;
+/** The scheduler looks at the cluster at least once a minute. */
+const OBSERVATION_MS_MAX = 90_000;
+
+function stallWarnings({ storeProblem, pace, blocked }: SchedulerSnapshot): readonly Finding[] {
+  if (storeProblem !== null) {
+    const message = `the scheduler cannot store its state, so all changes and repairs are suspended: ${storeProblem}`;
+    return [{ code: 'state-not-stored', message }];
+  }
+  const isExplained = blocked.some(({ code }) => kindOf(code).blinds);
+  if (isExplained || (pace.busyMs < PASS_MS_MAX && pace.ageMs < OBSERVATION_MS_MAX)) return [];
+  const message = `the scheduler has not finished a look at the cluster for ${formatAge(Math.max(pace.busyMs, pace.ageMs))}, and repairs nothing`;
+  return [{ code: 'scheduler-stuck', message }];
 }
 
-function unusedImagesOf({ seats }: ClusterRecord): readonly ViewWarning[] {
+function unusedImagesOf({ seats }: ClusterRecord): readonly Finding[] {
   return seats.flatMap(({ slot, hostname, pinned, lost }) => {
     const { imageFailure } = readPin(pinned.artifact);
     if (imageFailure === undefined || lost !== null) return [];
@@ -56,7 +67,7 @@ function unusedImagesOf({ seats }: ClusterRecord): readonly ViewWarning[] {
   });
 }
 
-function differenceWarnings({ comparison }: SchedulerSnapshot): readonly ViewWarning[] {
+function differenceWarnings({ comparison }: SchedulerSnapshot): readonly Finding[] {
   if (comparison === null || comparison.differing.length === 0) return [];
   return [
     {
@@ -67,7 +78,7 @@ function differenceWarnings({ comparison }: SchedulerSnapshot): readonly ViewWar
 }
 
 /** Warns if a majority of the members share one zone or host, because a single failure would then break the quorum. */
-export function concentrationsOf(record: ClusterRecord): readonly ViewWarning[] {
+export function concentrationsOf(record: ClusterRecord): readonly Finding[] {
   if (record.size === 1) return [];
   const majority = quorumOf(record.size);
   const kept = record.seats.filter((seat) => seat.lost === null);
@@ -96,7 +107,7 @@ function crowded(
     .filter(([, count]) => count >= majority);
 }
 
-function concentration(kind: 'zone' | 'host', name: string, count: number, size: number): ViewWarning {
+function concentration(kind: 'zone' | 'host', name: string, count: number, size: number): Finding {
   return {
     code: `${kind}-holds-majority`,
     message: `${kind} ${name} has ${count} of ${size} members, so its failure would break the quorum`,
@@ -114,8 +125,8 @@ const UNCOMPACTED_WARN_SHARE = 0.5;
 export function quotaWarningsOf(
   members: readonly PublishedMember[],
   uncompactedMs: number,
-): readonly ViewWarning[] {
-  return members.flatMap(({ slot, dbSizeInUseBytes, quotaBytes }): ViewWarning[] => {
+): readonly Finding[] {
+  return members.flatMap(({ slot, dbSizeInUseBytes, quotaBytes }): Finding[] => {
     if (dbSizeInUseBytes === null || quotaBytes === null) return [];
     const share = dbSizeInUseBytes / quotaBytes;
     const used = `${slot} uses ${Math.round(100 * share)} % of its quota`;
@@ -131,7 +142,7 @@ export function quotaWarningsOf(
 }
 
 /** Warns if a member runs an etcd version with a serious defect. New clusters cannot use such a version. */
-export function defectiveMembersOf(members: readonly PublishedMember[]): readonly ViewWarning[] {
+export function defectiveMembersOf(members: readonly PublishedMember[]): readonly Finding[] {
   const refused = members.flatMap(({ slot, etcdVersion }) => {
     const refusal = refusalOf(etcdVersion);
     return refusal === null ? [] : [{ slot, refusal }];

@@ -53,6 +53,8 @@ const memberViewSchema = z.object({
   leader: z.boolean(),
   /** Whether the member is serving: it has a leader and intact data, and completes linearizable reads. */
   healthy: z.boolean(),
+  /** Present only while the scheduler is stuck: what `healthy` was when it last looked. */
+  wasHealthy: z.boolean().optional(),
   /** etcd's revision, or `null` if etcd is not responding. This is a string because JSON numbers lose precision. */
   revision: z.string().nullable(),
   raftTerm: z.string().nullable(),
@@ -99,10 +101,6 @@ const comparedDataSchema = z.object({
   differing: z.array(z.string()),
 });
 export type ComparedData = z.infer<typeof comparedDataSchema>;
-
-export function isArchiveWarning({ code }: ViewWarning): boolean {
-  return code === 'no-archive' || code.startsWith('archive-');
-}
 
 /** A line of the activity log. `/v1/view` returns these lines in the `story` field. */
 const activityLineSchema = z.object({

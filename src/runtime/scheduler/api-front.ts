@@ -91,9 +91,9 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
     const published = publishedViewOf(scheduler.snapshot(), source.config, {
       build: options.build,
       scheduler: { url: baseUrl ?? '', elected: isElected, terms },
+      findings: [...options.monitoring.warnings(), ...security.warnings()],
     });
-    const warnings = [...published.warnings, ...options.monitoring.warnings(), ...security.warnings()];
-    return { ...published, drills: scheduler.drills.view(), warnings };
+    return { ...published, drills: scheduler.drills.view() };
   };
   const apiOf = (): Hono<ApiEnvironment> => activeApiOf(source, options, { metrics, liveness, view });
   const forwarding = withUnavailablePage(

@@ -1,10 +1,10 @@
 import { setInterval } from 'node:timers/promises';
+import type { Finding } from '../../assessment/problems.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AccessPolicy } from '../../framework/api/api-guard.ts';
 import type { Relay } from '../../framework/api/api-standby.ts';
 import { apiWarningsOf } from '../../framework/view/api-warnings.ts';
 import type { Closure } from '../../framework/view/published-tls.ts';
-import type { ViewWarning } from '../../protocol/api/view.ts';
 import { type ClosableHttpTransport, createHttpTransport } from '../http/http-transport.ts';
 import { type ApiCertificates, type ClusterIdentity, openApiCertificates } from './api-certificates.ts';
 import { openApiTokens } from './api-tokens.ts';
@@ -15,7 +15,7 @@ export interface ApiSecurity extends Pick<ApiCertificates, 'tlsOptions' | 'trust
   /** A cluster keeps its TLS if the option is forgotten, so the cluster record counts too. */
   followRecord(closure: () => Closure): void;
   readonly secureRelay: () => Relay | 'unverifiable' | null;
-  warnings(): readonly ViewWarning[];
+  warnings(): readonly Finding[];
   /** Begins to follow the files. Call it once the API's port is bound. */
   start(port: number): Promise<void>;
   close(): Promise<void>;
@@ -45,7 +45,7 @@ export async function openApiSecurity(
     return certificates.isClosed() ? 'closed' : closure();
   };
   const isClosed = (): boolean => ['closed', 'required'].includes(tlsState());
-  const warnings = (): readonly ViewWarning[] => apiWarningsOf(tokens.problems(), certificates.problems());
+  const warnings = (): readonly Finding[] => apiWarningsOf(tokens.problems(), certificates.problems());
   const refresh = async (port: number): Promise<void> => {
     await Promise.all([tokens.current(), certificates.refresh(), isClosed() && tokens.generate(port)]);
     const messages = warnings().map(({ message }) => message);

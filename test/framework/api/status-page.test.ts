@@ -9,7 +9,7 @@ import { apiOf, FAR, FORMING, get } from './api-fixture.ts';
 
 const BROWSER = { headers: { accept: 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8' } };
 async function pageOf(view: PublishedView): Promise<string> {
-  const history = () => Promise.resolve({ ...NO_HISTORY, observedAtMs: view.atMs });
+  const history = () => Promise.resolve(NO_HISTORY);
   return await (await apiOf(view, { history }).request('/', BROWSER, FAR)).text();
 }
 

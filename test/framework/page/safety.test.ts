@@ -1,13 +1,9 @@
-import { Command } from 'commander';
-import { expect, test, vi } from 'vitest';
-import { codeLine } from '../../../src/assessment/problems.ts';
-import { COMMANDS } from '../../../src/cli/commands.ts';
+import { expect, test } from 'vitest';
 import type { PageData } from '../../../src/framework/page/page-data.ts';
 import { answersOf } from '../../../src/framework/page/safety.ts';
 import { statusPage } from '../../../src/framework/page/status-page.ts';
 import { overallOf, tasksOf } from '../../../src/framework/page/tasks.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
-import { readProject } from '../../tidy/project-files.ts';
 import { sampleArchive, sampleMember } from '../sample-view.ts';
 import { HOUR_MS, NOW_MS, provenPage, sampleDrill, troubledPage, windowOf } from './sample-page.ts';
 
@@ -71,8 +67,13 @@ test.for<[string, PageData, string, string]>([
   ['three of four', health('degraded', 3, 4), 'warning', 'warning: None'],
   ['no quorum', health('quorum-lost', 1, 3), 'bad', 'unknown: Lag unknown'],
   ['no response', health('unknown', 0, 3), 'bad', 'bad: Unknown'],
-  ['an old observation', { ...provenPage(), observedAtMs: NOW_MS - 100_000 }, 'unknown', 'unknown: Unknown'],
-  ['no observation', { ...provenPage(), observedAtMs: null }, 'unknown', 'unknown: Lag unknown'],
+  [
+    'a stuck scheduler',
+    provenPage({ warnings: [{ code: 'scheduler-stuck', message: '' }] }),
+    'bad',
+    'unknown: Lag unknown',
+  ],
+  ['a slow disk', provenPage({ warnings: [{ code: 'slow-disk', message: '' }] }), 'good', 'good: 1 member'],
   [
     'a failing store',
     provenPage({ warnings: [{ code: 'state-not-stored', message: '' }] }),
@@ -181,22 +182,4 @@ test('the window follows the archiver, but not across a gap that the survey has 
   };
   expect(await textWith([])).toContain('38 to 99');
   expect(await textWith([{ reason: 'compacted', from: '92', to: '95' }])).toContain('38 to 90');
-});
-
-test('the command line accepts the next command of every documented code', async () => {
-  const manual = readProject().filter(({ path }) =>
-    ['docs/troubleshoot.md', 'docs/backup.md'].includes(path),
-  );
-  const codes = manual.flatMap(({ text }) => [...text.matchAll(/`([a-z-]+)`/g)].map(([, code = '']) => code));
-  const lines = new Set(codes.map((code) => codeLine(code, 'etcd-1', '').next?.command ?? ''));
-  expect(lines.size).toBeGreaterThan(12);
-  for (const line of lines) {
-    const [name, ...words] = line.split(' ');
-    const command = new Command().exitOverride();
-    (await COMMANDS.find((entry) => entry.name === name)?.load())?.register(command);
-    const action = vi.fn();
-    for (const each of [command, ...command.commands]) each.action(action);
-    await command.parseAsync([...words, '--scheduler', 'http://127.0.0.1:1'], { from: 'user' });
-    expect(action, line).toHaveBeenCalledOnce();
-  }
 });

@@ -15,7 +15,6 @@ export function provenPage(changes: Partial<PublishedView> = {}): PageData {
     window: windowOf([[5, 90]]),
     recoveries: [],
     drills: [sampleDrill()],
-    observedAtMs: NOW_MS,
   };
 }
 

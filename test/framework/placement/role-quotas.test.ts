@@ -4,7 +4,11 @@ import { type QuotaView, withQuotas } from '../../../src/framework/placement/rol
 import type { MasterRole } from '../../../src/mesos/operator-types.ts';
 import { CONFIG, ROLE } from '../fixtures.ts';
 
-const byOffers = { code: 'waits-for-offers', slot: 'etcd-0', message: 'no agent has offered anything yet' };
+const byOffers = {
+  code: 'waits-for-offers' as const,
+  slot: 'etcd-0',
+  message: 'no agent has offered anything yet',
+};
 const why = (quotas: QuotaView) => withQuotas(byOffers, quotas, { role: ROLE, need: needOf(CONFIG) });
 const shown = (...roles: readonly MasterRole[]): QuotaView => ({ kind: 'shown', roles });
 

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
+import { kindOf } from '../../../src/assessment/problems.ts';
 import { archiveWarningsOf } from '../../../src/framework/view/archive-warnings.ts';
 import type { PublishedArchive } from '../../../src/protocol/api/archive-view.ts';
-import { isArchiveWarning } from '../../../src/protocol/api/view.ts';
 import { sampleArchive, sampleView } from '../sample-view.ts';
 
 const NOW_MS = sampleView().atMs;
 const warningsFor = (archive: PublishedArchive | null): readonly string[] => {
   const warnings = archiveWarningsOf(archive, NOW_MS);
-  expect(warnings.every(isArchiveWarning)).toBe(true);
+  expect(warnings.every(({ code }) => kindOf(code).topic === 'archive')).toBe(true);
   return warnings.map(({ code, message }) => `${code}: ${message}`);
 };
 

@@ -92,6 +92,7 @@ function snapshot(
     record: ours,
     endpointView: null,
     storeProblem: null,
+    pace: { busyMs: 0, ageMs: 0 },
     observation,
     decision: ours === null ? null : decide(CONFIG.spec, ours, observation),
     archive: null,

@@ -1,0 +1,50 @@
+import type { NextStep } from './phrase.ts';
+
+/** A `notice` passes by itself, or is an operator's choice. If it is `grave`, the data or the service is in danger now. */
+type Level = 'notice' | 'warning' | 'grave';
+
+/** The alerts in monitoring/alerts.yml that stand for problems, without the prefix `EtcdMesos`. */
+type Alert =
+  | 'ArchiveStalled'
+  | 'Blocked'
+  | 'EtcdAlarm'
+  | 'MembersDiffer'
+  | 'NoQuorum'
+  | 'NoUsableBackup'
+  | 'Notice'
+  | 'RecoveryNeedsOperator'
+  | 'SchedulerStuck'
+  | 'SlowDisk'
+  | 'TestRestoreFailed'
+  | 'Warning'
+  | 'WritesMayBeLost';
+
+interface Description {
+  /** For docs/troubleshoot.md, in Markdown. */
+  readonly meaning: string;
+  /** What to do. `status` and the page show it too, so it has no links. */
+  readonly remedy?: string;
+  /** It never destroys data, because an operator may paste it unread. `SLOT` and `--master URL` are filled in. */
+  readonly next?: NextStep;
+  /** It keeps the scheduler from looking at the cluster, so the cluster's health is unknown. */
+  readonly blinds?: true;
+  /** During an outage, it only repeats what the outlook says. */
+  readonly isPartOfOutage?: true;
+}
+
+/** Everything that is known about one kind of problem. */
+export interface ProblemRow extends Description {
+  readonly level: Level;
+  /** Only a problem of the `data` changes the answer to whether the data is safe. */
+  readonly bearsOn: 'data' | 'service';
+  readonly alert: Alert | null;
+}
+
+export function row(
+  level: Level,
+  bearsOn: ProblemRow['bearsOn'],
+  alert: Alert | null,
+  description: Description,
+): ProblemRow {
+  return { level, bearsOn, alert, ...description };
+}

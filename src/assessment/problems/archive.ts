@@ -1,0 +1,59 @@
+import { row } from '../problem-row.ts';
+
+export const TEST_NOW = { advice: 'To take a full backup and test it:', command: 'backup now' };
+const CHECK = { advice: 'To check the archive:', command: 'backup status' };
+
+export const ARCHIVE_PROBLEMS = {
+  'archive-away': row('grave', 'data', 'ArchiveStalled', {
+    meaning:
+      'The storage accepts no writes. New revisions wait in memory, and on the scheduler’s disk up to `--archive-spool-size`.',
+    remedy: 'Repair the storage.',
+    next: CHECK,
+  }),
+  'archive-behind': row('warning', 'data', 'ArchiveStalled', {
+    meaning: 'A revision that a member reported over a minute ago is not archived yet.',
+    remedy: 'Check the speed of the storage, and the scheduler’s connection to the members.',
+    next: CHECK,
+  }),
+  'archive-format-unknown': row('grave', 'data', 'NoUsableBackup', {
+    meaning:
+      'The last full backup has a format that this release does not know. It may be intact, but only [replay](backup.md#restore) can restore it.',
+    next: CHECK,
+  }),
+  'archive-full-old': row('warning', 'data', 'NoUsableBackup', {
+    meaning: 'There is no full backup, or a scheduled one is an hour overdue. `backup status` shows why.',
+    next: TEST_NOW,
+  }),
+  'archive-full-unverified': row('grave', 'data', 'NoUsableBackup', {
+    meaning:
+      'The last full backup failed its test restore. It is kept, because the fault may lie with the scheduler’s disk.',
+    remedy: 'Fix the cause in the message.',
+    next: TEST_NOW,
+  }),
+  'archive-gap': row('warning', 'data', 'Warning', {
+    meaning:
+      'etcd compacted or skipped revisions before they were read. They cannot be restored. A new full backup starts by itself, and ends the warning.',
+    next: TEST_NOW,
+  }),
+  'archive-refused': row('grave', 'data', 'ArchiveStalled', {
+    meaning: 'The archive belongs to another cluster, is missing, is damaged, or has another writer.',
+    remedy: 'Nothing is archived until you fix the cause in the message.',
+    next: CHECK,
+  }),
+  'archive-unfollowed': row('warning', 'data', 'Warning', {
+    meaning:
+      'No member is healthy, the members are behind the archive, or the scheduler [cannot log in](authentication.md#etcd). Revisions are lost if etcd compacts them meanwhile.',
+    next: CHECK,
+  }),
+  'archive-verification-failed': row('grave', 'data', 'TestRestoreFailed', {
+    meaning:
+      'A scheduled test restore failed, or did not match the members’ hashes. A new full backup starts by itself.',
+    remedy: 'Locate the damage with `backup verify`.',
+    next: CHECK,
+  }),
+  'no-archive': row('warning', 'data', 'Warning', {
+    meaning: 'There are no backups.',
+    remedy: 'Start the scheduler with `--archive`.',
+    next: CHECK,
+  }),
+};

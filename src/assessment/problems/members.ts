@@ -1,0 +1,142 @@
+import { row } from '../problem-row.ts';
+
+const OFFERS = { advice: 'To see why no offer fits:', command: 'debug offers' };
+const REPAIR = { advice: 'To follow the repair:', command: 'plan show recovery' };
+const DEPLOYMENT = { advice: 'To see the deployment:', command: 'plan show deploy' };
+const CROWDED = {
+  remedy: 'Add agents elsewhere, and move a member with `pod replace`.',
+  next: { advice: 'To choose one:', command: 'pod status' },
+};
+const BACKS_OFF = { remedy: 'See the message, and the task’s `stderr`.' };
+
+export const MEMBER_PROBLEMS = {
+  'agent-draining': row('warning', 'data', 'Blocked', {
+    meaning: 'The member’s agent is [drained](#maintenance-and-drains).',
+    remedy: 'Reactivate it, or wait for the replacement.',
+    next: REPAIR,
+  }),
+  'artifact-missing': row('warning', 'data', 'Blocked', {
+    meaning: 'This scheduler lacks the member’s tarball. A copy on the volume is tried every minute.',
+    remedy: 'Copy `artifacts` from the state directory of the scheduler that built it, and restart this one.',
+  }),
+  'few-open-files': row('warning', 'service', 'Warning', {
+    meaning:
+      'The agent allows at most 1024 open files. etcd keeps 150, and clients wait once the rest are used.',
+    remedy: 'Raise `LimitNOFILE` for the agent, restart it, then run `pod restart`.',
+  }),
+  'foreign-member': row('warning', 'data', 'Blocked', {
+    meaning: 'etcd lists a member that the scheduler has not added.',
+    remedy: 'If you do not need it, remove it with `etcdctl member remove`.',
+  }),
+  'foreign-volume': row('warning', 'service', 'Blocked', {
+    meaning: 'The volume has another cluster’s data, and is kept.',
+    remedy: 'Inspect it, then release it with Mesos’s `DESTROY_VOLUMES` and `UNRESERVE_RESOURCES`.',
+  }),
+  forming: row('notice', 'service', 'Blocked', { meaning: 'The cluster is starting.', next: DEPLOYMENT }),
+  'host-holds-majority': row('warning', 'data', 'Warning', {
+    meaning: 'One host has a majority of the members.',
+    ...CROWDED,
+  }),
+  'image-not-used': row('warning', 'service', 'Warning', {
+    meaning: 'The agent could not start the image, so the member runs from the tarball.',
+    remedy: 'If you need the image, fix the cause and run `pod restart`.',
+  }),
+  'launch-backs-off': row('warning', 'data', 'Blocked', {
+    meaning: 'The task fails soon after each launch.',
+    ...BACKS_OFF,
+  }),
+  'learner-lags': row('warning', 'data', 'Blocked', {
+    meaning: 'A new member has not caught up after 10 minutes. Other membership changes wait.',
+    remedy: 'Check its disk, and its connection to the leader. `pod replace` starts over.',
+  }),
+  'loopback-address': row('warning', 'service', 'Warning', {
+    meaning:
+      'An agent or the scheduler has an address such as Debian’s 127.0.1.1, which others cannot reach.',
+    remedy: 'Start the agent with `--ip`, or the scheduler with `--hostname` and `--listen`.',
+  }),
+  'member-failed': row('warning', 'data', 'Blocked', {
+    meaning: 'The supervisor runs, but etcd cannot start.',
+  }),
+  'member-in-doubt': row('warning', 'data', 'Blocked', {
+    meaning: 'Starting this member is not safe now.',
+    remedy: 'Bring the other members back.',
+  }),
+  'member-without-place': row('warning', 'data', 'Blocked', {
+    meaning: 'etcd lists a member that has no reservation, for example one that was away during a takeover.',
+    remedy: 'It is replaced after `--unreachable-timeout`, even if it runs again.',
+  }),
+  'members-differ': row('grave', 'data', 'MembersDiffer', {
+    meaning: '[Members have different data.](#members-have-different-data)',
+    next: { advice: 'Take a backup before you change anything:', command: 'backup now' },
+  }),
+  'name-backs-off': row('warning', 'service', 'Blocked', {
+    meaning: 'The task for the member’s DNS name keeps failing.',
+    ...BACKS_OFF,
+  }),
+  'no-free-host': row('warning', 'data', 'Blocked', {
+    meaning: 'Every suitable host has a member.',
+    remedy: 'Add an agent, or relax `--placement`.',
+    next: OFFERS,
+  }),
+  'offers-never-fit': row('warning', 'data', 'Blocked', {
+    meaning: 'No agent is large enough.',
+    next: OFFERS,
+  }),
+  'order-failed': row('warning', 'data', 'Blocked', { meaning: 'A request to a supervisor keeps failing.' }),
+  'order-refused': row('warning', 'data', 'Blocked', { meaning: 'A supervisor refuses a request.' }),
+  'order-unanswered': row('warning', 'data', 'Blocked', {
+    meaning: 'A supervisor does not answer a request.',
+  }),
+  'place-incomplete': row('warning', 'data', 'Blocked', {
+    meaning: 'The agent offers the member’s volume, but not its other resources.',
+    remedy: 'Release resources there.',
+    next: OFFERS,
+  }),
+  'quota-reached': row('warning', 'data', 'Blocked', {
+    meaning: 'The role’s quota has no room for a member.',
+    remedy: 'Raise the quota.',
+    next: OFFERS,
+  }),
+  'slow-disk': row('warning', 'service', 'SlowDisk', {
+    meaning: 'A member’s disk [is too slow for etcd](monitoring.md#slow-disks).',
+    remedy: 'Stop what else uses the disk, or move the member to a faster one.',
+  }),
+  'supervisor-silent': row('warning', 'data', 'Blocked', {
+    meaning: 'The member’s supervisor does not respond.',
+    remedy: 'Check the network between scheduler and agent.',
+    isPartOfOutage: true,
+  }),
+  unsafe: row('warning', 'data', 'Blocked', {
+    meaning: 'Changing the membership is not safe now.',
+    remedy: 'Bring the other members back.',
+  }),
+  'volume-blank': row('warning', 'data', 'Blocked', {
+    meaning: 'The volume is empty or unusable. Without a quorum, the member cannot be replaced.',
+    remedy: 'Mount the disk. If the member does not recover, run `pod restart` with `--force`.',
+  }),
+  'volume-may-be-needed': row('warning', 'service', 'Blocked', {
+    meaning: 'An unused volume is kept, because it may hold the last copy of some writes.',
+    next: { advice: 'To list the old disks:', command: 'recovery list' },
+  }),
+  'waits-for-name': row('notice', 'service', 'Blocked', {
+    meaning: 'The member’s DNS name is being set up.',
+  }),
+  'waits-for-offers': row('warning', 'data', 'Blocked', {
+    meaning: 'No offer fits the member.',
+    remedy: 'Add resources, or relax `--placement`.',
+    next: OFFERS,
+  }),
+  'waits-for-successor': row('notice', 'data', 'Blocked', {
+    meaning: 'A replacement is being prepared.',
+    next: REPAIR,
+  }),
+  'waits-for-volume': row('warning', 'data', 'Blocked', {
+    meaning: 'The agent does not offer the member’s volume.',
+    remedy: 'Bring the agent back.',
+    next: REPAIR,
+  }),
+  'zone-holds-majority': row('warning', 'data', 'Warning', {
+    meaning: 'One zone has a majority of the members.',
+    ...CROWDED,
+  }),
+};

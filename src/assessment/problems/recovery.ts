@@ -1,0 +1,61 @@
+import { row } from '../problem-row.ts';
+
+const OLD_DISKS = { advice: 'To list the old disks:', command: 'recovery list' };
+
+export const RECOVERY_PROBLEMS = {
+  'loss-possible': row('warning', 'data', 'WritesMayBeLost', {
+    meaning: 'A recovery in the last three days [may have lost writes](recovery.md#what-may-be-lost).',
+    next: { advice: 'To see which writes were at risk:', command: 'recovery show' },
+  }),
+  'no-quorum': row('grave', 'data', 'NoQuorum', {
+    meaning: '[The quorum is lost.](#the-quorum-is-lost)',
+    remedy: 'Bring the other members back.',
+    isPartOfOutage: true,
+  }),
+  'old-data-kept': row('notice', 'service', 'Blocked', {
+    meaning: 'Old data is kept until the recovered cluster is complete and archived.',
+    next: OLD_DISKS,
+  }),
+  'old-disk-kept': row('warning', 'data', 'Warning', {
+    meaning: 'An [old disk](recovery.md#old-disks) may hold writes that were not recovered.',
+    remedy: 'Copy what you need, then discard it.',
+    next: OLD_DISKS,
+  }),
+  'old-disk-unread': row('notice', 'data', 'Blocked', {
+    meaning: 'A disk that has returned is being examined.',
+    next: OLD_DISKS,
+  }),
+  recovering: row('warning', 'data', 'Blocked', {
+    meaning: 'A [recovery](recovery.md) or restore is in progress.',
+    isPartOfOutage: true,
+  }),
+  'recovery-impossible': row('grave', 'data', 'RecoveryNeedsOperator', {
+    meaning:
+      'There is no usable data, or the cluster record is older than the cluster. If only the end of the archive is damaged, [restore an earlier revision](recovery.md#take-the-cluster-back-in-time).',
+    remedy:
+      'Bring back a disk, the archive or the current state. Repair a source that the message calls damaged.',
+    isPartOfOutage: true,
+  }),
+  'recovery-needs-approval': row('grave', 'data', 'RecoveryNeedsOperator', {
+    meaning:
+      'The scheduler [does not recover by itself](recovery.md#when-the-scheduler-acts-and-when-it-asks).',
+    next: { advice: 'It shows a preview and asks:', command: 'recover' },
+    isPartOfOutage: true,
+  }),
+  'recovery-paused': row('warning', 'data', 'Blocked', {
+    meaning: 'An operator has paused the repairs.',
+    next: { advice: 'Nothing is repaired until you resume the plan:', command: 'plan resume recovery' },
+    isPartOfOutage: true,
+  }),
+  'recovery-waits': row('warning', 'data', 'Blocked', {
+    meaning:
+      'There is no quorum, but [a missing member](recovery.md#dead-hosts) may return or may still run.',
+    remedy: 'Bring its host back, or confirm that it is off.',
+    isPartOfOutage: true,
+  }),
+  'restart-loses-data': row('warning', 'data', 'Blocked', {
+    meaning:
+      'Without a quorum, a silent member with `--storage=sandbox` is not restarted: it would lose its data.',
+    remedy: 'Get it to respond. `recover --source archive` does without its data.',
+  }),
+};

@@ -1,0 +1,79 @@
+import { row } from '../problem-row.ts';
+
+const DIRECT = { advice: 'To ask the members directly:', command: 'status --direct --master URL' };
+const UNKNOWN = {
+  remedy: 'Wait. They are removed once the record has every member, and the cluster is healthy.',
+};
+
+export const SCHEDULER_PROBLEMS = {
+  adopting: row('warning', 'data', 'Blocked', {
+    meaning:
+      'The scheduler has [lost its state](#the-scheduler-has-lost-its-state), and is taking over the cluster.',
+  }),
+  'adoption-contradiction': row('warning', 'data', 'Blocked', {
+    meaning: 'What the scheduler finds during a takeover does not belong to one cluster.',
+  }),
+  'adoption-incomplete': row('warning', 'data', 'Blocked', {
+    meaning: 'The scheduler has found too few members to take over.',
+    remedy: 'Bring back the missing agents.',
+  }),
+  'api-certificate': row('warning', 'service', 'Warning', {
+    meaning: 'Your own [certificate for the API](authentication.md#https) expires soon, or cannot be used.',
+    remedy: 'Replace the files. No restart is needed.',
+  }),
+  'api-tokens': row('warning', 'service', 'Warning', {
+    meaning: 'The [roles file](authentication.md#the-schedulers-api) is unreadable, or has an invalid line.',
+    remedy: 'Correct the file. No restart is needed.',
+  }),
+  'clock-differs': row('warning', 'service', 'Warning', {
+    meaning: 'Two hosts’ [clocks](security.md#clocks) differ by more than a minute.',
+    remedy: 'Correct the clock. Nothing needs a restart.',
+  }),
+  'decision-refused': row('grave', 'data', 'SchedulerStuck', {
+    meaning: 'The scheduler’s next step has failed a safety check, so it changes nothing.',
+    remedy: 'This is a bug. Report it, and roll back to the previous release.',
+    next: { advice: 'To collect what a report needs:', command: 'diagnostics' },
+    blinds: true,
+  }),
+  'foreign-reservations': row('warning', 'service', 'Blocked', {
+    meaning: 'Another cluster’s reservations carry this framework’s name. They are left alone.',
+    remedy: 'If you no longer need that cluster, release them with the Mesos operator API.',
+  }),
+  'needs-user': row('warning', 'data', 'Blocked', {
+    meaning:
+      '[etcd’s authentication](authentication.md#etcd) is on, and the scheduler cannot log in as `root`.',
+    remedy: 'Put the password in `--etcd-password-file`.',
+  }),
+  'not-authorized': row('warning', 'data', 'Blocked', {
+    meaning: 'Mesos has denied an operation that a member needs.',
+    remedy: 'Grant the permissions that the command `permissions` prints.',
+  }),
+  'record-in-doubt': row('warning', 'data', 'Blocked', {
+    meaning: 'All recorded members are stopped, but an unknown one runs. A recovery may have started it.',
+    remedy:
+      'If you restored an old copy of the state, delete the cluster record and restart the scheduler. Otherwise stop that task.',
+  }),
+  'scheduler-stuck': row('grave', 'data', 'SchedulerStuck', {
+    meaning: 'A step of the scheduler has not ended after 10 seconds, or none has ended for 90.',
+    remedy: 'Check the scheduler’s disk and ZooKeeper. If they work, restart the scheduler.',
+    next: DIRECT,
+    blinds: true,
+  }),
+  'state-not-stored': row('grave', 'data', 'SchedulerStuck', {
+    meaning: 'The scheduler cannot store its state, so it changes nothing.',
+    remedy: 'Repair the disk of `--state-dir`, or ZooKeeper.',
+    next: DIRECT,
+    blinds: true,
+  }),
+  'taking-over': row('notice', 'service', 'Blocked', {
+    meaning: 'The scheduler is taking over the members.',
+  }),
+  'unknown-reservations': row('warning', 'service', 'Blocked', {
+    meaning: 'Some reservations of this cluster are not in the cluster record.',
+    ...UNKNOWN,
+  }),
+  'unknown-tasks': row('warning', 'data', 'Blocked', {
+    meaning: 'Some tasks of this cluster are not in the cluster record.',
+    ...UNKNOWN,
+  }),
+};

@@ -1,0 +1,61 @@
+import { row } from '../problem-row.ts';
+
+const PLAN = { advice: 'To see what it waits for:', command: 'plan show tls' };
+const CERTIFICATES = { advice: 'To see the certificates:', command: 'tls status' };
+
+export const TLS_PROBLEMS = {
+  'ca-cannot-sign': row('warning', 'data', 'Warning', {
+    meaning: '[The CA’s key is lost](security.md#if-the-cas-key-is-lost), or cannot be read.',
+    remedy: 'Restore the key, or replace the CA.',
+    next: CERTIFICATES,
+  }),
+  'ca-ending': row('warning', 'service', 'Warning', {
+    meaning: 'The CA ends within 180 days, and its replacement has not come far enough.',
+    next: PLAN,
+  }),
+  'ca-key-exposed': row('warning', 'data', 'Warning', {
+    meaning: 'Strangers can read the CA’s key in ZooKeeper, its file, or the order key’s file.',
+    remedy: 'Set `--zk-auth-file`, or give the file the mode 600. Then run `tls rotate-ca`.',
+  }),
+  'ca-key-single': row('notice', 'service', 'Notice', {
+    meaning:
+      'The CA’s key exists only in `--state-dir`. [The archive can keep a copy.](security.md#if-the-cas-key-is-lost)',
+    next: CERTIFICATES,
+  }),
+  'certificate-ending': row('warning', 'service', 'Warning', {
+    meaning: 'A certificate from `tls issue` ends soon, or has ended.',
+    remedy: 'Issue another, or revoke it.',
+    next: CERTIFICATES,
+  }),
+  'certificate-expired': row('warning', 'data', 'Blocked', {
+    meaning: 'A member’s certificates have expired. It is not replaced for that.',
+    remedy: 'Wait for the renewal, unless the CA’s key is lost.',
+    next: CERTIFICATES,
+  }),
+  'certificate-list-full': row('warning', 'service', 'Warning', {
+    meaning:
+      '`tls issue` will soon be refused, unless you shorten `--lifetime` or [replace the CA](security.md#replace-the-ca).',
+    next: CERTIFICATES,
+  }),
+  'cluster-open': row('notice', 'service', 'Notice', {
+    meaning: 'Clients need no certificate until you [close the cluster](security.md#close-an-open-cluster).',
+    next: CERTIFICATES,
+  }),
+  'old-scheme-open': row('notice', 'service', 'Notice', {
+    meaning: 'A [switch to or from TLS](security.md#close-an-open-cluster) is unfinished.',
+    next: CERTIFICATES,
+  }),
+  'renewal-overdue': row('warning', 'service', 'Warning', {
+    meaning: 'Two thirds of a member’s certificate lifetime have passed.',
+    remedy: 'Bring its supervisor back, or restore the CA’s key.',
+    next: CERTIFICATES,
+  }),
+  'tls-option-off': row('notice', 'service', 'Notice', {
+    meaning: 'The cluster has TLS, but the scheduler runs without `--tls=required`.',
+    next: CERTIFICATES,
+  }),
+  'tls-waits': row('warning', 'service', 'Blocked', {
+    meaning: 'A member’s certificates, a switch or [a new CA](security.md#replace-the-ca) must wait.',
+    next: PLAN,
+  }),
+};
