@@ -46,3 +46,14 @@ test('a member that waits for room for its replacement is restarted when it dies
   await world.runUntil('the member serves again', isBack, 60_000);
   expect(seat()).toMatchObject({ host, lost: { cause: 'moved' } });
 });
+
+test('nothing waits for the volume of a member whose agent is marked gone during its replacement', async () => {
+  const world = createWorld({ seed: 1, size: 1, hosts: 1, latencyMs: 1, debug: false });
+  onTestFinished(world.end);
+  await formCluster(world, 0);
+  world.send({ kind: 'pod', verb: 'replace', slot: 'etcd-0', by: 'an operator', force: false });
+  await world.runUntil('the request', () => world.record()?.seats[0]?.lost != null, HEALTHY_WITHIN_MS);
+  await world.markGone(world.loseHost(world.seatHosts()[0] ?? ''));
+  await world.runUntil('the verdict', () => world.outlook()?.state === 'stuck', HEALTHY_WITHIN_MS);
+  expect(world.blocked().map(({ code }) => code)).not.toContain('waits-for-volume');
+});

@@ -77,6 +77,8 @@ function withSubstitute(reason: string, { instead }: Launchable): string {
  */
 function isStillNeeded(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
   const isFormed = pass.record.epoch.phase === 'formed';
+  // The seat keeps the reason for which it was first abandoned, even if its agent is lost afterwards.
+  if (seat.taskEnd !== null && pass.seen.mesos.agentsGone.has(seat.agentId)) return false;
   // A scale-down has made this learner unnecessary. The learner has no vote and may already have been removed.
   if (seat.lost?.cause === 'surplus' && pass.record.intent?.add?.seat === seat.id) return false;
   if (!isFormed || seat.data?.started !== true || consequencesOf(seat)?.mayStartAgain !== true) return false;
