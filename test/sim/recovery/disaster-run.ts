@@ -122,15 +122,17 @@ async function strike(run: DisasterRun, name: DisasterName): Promise<Ending> {
   note(run, name);
   await DISASTERS[name].strike(sceneOf(run));
   const operator = createOperator(world, run.random.pick(['all', 'all', 'disks', 'archive']));
-  const struckAtMs = world.clock.monotonicMs();
-  let troubleAtMs = struckAtMs;
+  let repairedAtMs = world.clock.monotonicMs();
+  let troubleAtMs = repairedAtMs;
   let isStuck = false;
   let hasSpares = false;
   const isOver = () => {
     const nowMs = world.clock.monotonicMs();
     operator.attend();
-    if (!hasSpares && nowMs - struckAtMs > 3 * PATIENCE_MS) {
+    // A complication may destroy hosts after they were replaced.
+    if ((!hasSpares || world.hosts.some(world.isGone)) && nowMs - repairedAtMs > 3 * PATIENCE_MS) {
       hasSpares = true;
+      repairedAtMs = nowMs;
       replaceHardware(run);
     }
     isStuck = world.outlook()?.state === 'stuck' && !hasDisk(world) && (hasSpares || world.archive === null);

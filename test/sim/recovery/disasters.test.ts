@@ -16,3 +16,7 @@ test.for(DISASTER_NAMES)('the disaster %s ends as expected', async (name) => {
 test('the same seed produces the same disaster', async () => {
   expect(await hashOfPassingRun('disasters', 1)).toBe(await hashOfPassingRun('disasters', 1));
 });
+
+test('a recovery ends although every host is lost again after its repair', async () => {
+  await hashOfPassingRun('disasters', 881_901_500);
+});
