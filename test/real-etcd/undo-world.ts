@@ -6,12 +6,7 @@ import { onTestFinished } from 'vitest';
 import { createUndoClient } from '../../src/etcd/undo-client.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { withHistory } from '../../src/runtime/history/history.ts';
-import {
-  type UndoRequest,
-  type UndoResult,
-  withPreparedUndo,
-  writeUndo,
-} from '../../src/runtime/history/undo.ts';
+import { runUndo, type UndoRequest } from '../../src/runtime/history/undo.ts';
 import { archiveEtcd, createArchiveTarget } from '../archive/archiving.ts';
 import { startLoneEtcd } from '../archive/lone-etcd.ts';
 import type { RandomStream } from '../sim/prng.ts';
@@ -90,19 +85,22 @@ export async function startUndoWorld(binary: EtcdBinary, more: readonly string[]
         ...given,
       };
       const ignore = () => undefined;
-      return await withHistory({ archive }, ignore, (history) =>
-        withPreparedUndo(history, writer, request, async ({ plan }) => {
-          await afterPreview?.();
-          const result: UndoResult = { outcomes: new Map(), lastRevision: null };
-          await writeUndo(plan, result, {
-            client: writer,
-            clock,
-            onProgress: ignore,
-            signal: history.signal,
-          });
-          return { preview: numbers(plan.treatments), result: numbers(result.outcomes) };
+      const { plan, done } = await withHistory({ archive }, ignore, (history) =>
+        runUndo(request, {
+          ...{ history, client: writer, clock, preview: ignore, remark: ignore, onProgress: ignore },
+          view: async () => ({
+            archive: { id: history.archive.id, state: 'following', archivedRevision: '0' },
+            members: [{ dbSizeBytes: 0, dbSizeInUseBytes: 0, quotaBytes: 2 ** 30 }],
+          }),
+          audit: async () => undefined,
+          confirm: async () => {
+            await afterPreview?.();
+            return true;
+          },
         }),
       );
+      if (done?.failure != null) throw done.failure.cause;
+      return { preview: numbers(plan.treatments), result: numbers(done?.outcomes ?? new Map()) };
     },
   };
 }

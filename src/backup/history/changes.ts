@@ -9,7 +9,7 @@ import { changesAfter } from '../restore/archive-source.ts';
 import { raisedFrom } from '../restore/gap-at-time.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import { createProofCollection } from '../restore/restore-proofs.ts';
-import type { RestoreTarget } from '../restore/restore-target.ts';
+import { type RestoreTarget, timeText } from '../restore/restore-target.ts';
 import { bufferOf, type Change, type Entry } from './entry.ts';
 import { etcdPrefixIn } from './kubernetes-keys.ts';
 import { type Selection, selectionOf } from './selection.ts';
@@ -72,6 +72,18 @@ export async function periodOf(
   const epoch = options.epoch ?? (to.kind === 'time' ? await epochAtTime(archive, to.atMs, signal) : null);
   let ancestry = await findAncestry(archive, epoch, signal);
   const end = laterOf(ancestry.head, ancestry.branches.at(-1)?.end?.lastRevision ?? 0n);
+  if (from?.kind === 'time' && from.atMs > nowMs)
+    throw new RestoreError('bad-target', `--from is in the future. The current time is ${timeText(nowMs)}`);
+  // A script that follows the log asks for the revision after the last.
+  if (from?.kind === 'revision' && from.revision > end + 1n) {
+    throw new RestoreError(
+      'unreachable',
+      `the archive ends at revision ${end}, before revision ${from.revision}`,
+      {
+        hint: 'A number means a revision. Give a time as 2026-03-01T09:30:00Z or "10m ago".',
+      },
+    );
+  }
   const candidatesAt = async (atMs: number): Promise<readonly bigint[]> => {
     const doubted: bigint[] = [];
     const found = await revisionAtTime(archive, ancestry, atMs, {

@@ -1,11 +1,10 @@
 import { formatBytes } from '../../base/quantities.ts';
-import type { EtcdStatus } from '../../etcd/port.ts';
 import type { UndoClient } from '../../etcd/undo-port.ts';
 import { bufferOf, type Entry } from '../history/entry.ts';
 import { namespaceKeyOf } from '../history/kubernetes-keys.ts';
 import { metaOf } from '../history/kubernetes-objects.ts';
 import type { Scope } from '../history/selection.ts';
-import { UndoError } from './undo-error.ts';
+import { notServing, UndoError } from './undo-error.ts';
 import type { UndoPlan } from './undo-plan.ts';
 
 type NamespaceScope = Scope & { readonly kind: 'namespace' };
@@ -48,6 +47,8 @@ export async function checkPresentNamespace(
   );
 }
 
+export type MemberSpace = Readonly<Record<'dbSizeBytes' | 'dbSizeInUseBytes' | 'quotaBytes', number | null>>;
+
 /** A record can fill as little as half of its pages, and takes about this much more than its key and value. */
 const PAGE_FACTOR = 2;
 const RECORD_BYTES = 64;
@@ -55,10 +56,14 @@ const RECORD_BYTES = 64;
 /** Refuses writes that could take a database over its quota, which would make the whole cluster refuse writes. */
 export function checkQuota(
   plan: Pick<UndoPlan, 'count' | 'sizeBytes'>,
-  databases: readonly (Pick<EtcdStatus, 'dbSizeBytes' | 'dbSizeInUseBytes'> & {
-    readonly quotaBytes: number;
-  })[],
+  members: readonly MemberSpace[],
 ): void {
+  const databases = members.flatMap(({ dbSizeBytes, dbSizeInUseBytes, quotaBytes }) =>
+    dbSizeBytes === null || quotaBytes === null
+      ? []
+      : [{ dbSizeBytes, dbSizeInUseBytes: dbSizeInUseBytes ?? dbSizeBytes, quotaBytes }],
+  );
+  if (databases.length === 0) throw notServing();
   const neededBytes = PAGE_FACTOR * (plan.sizeBytes + plan.count * RECORD_BYTES);
   // etcd fills free pages first, but compares the size of the whole file and of each request with the quota.
   const tight = databases.find(

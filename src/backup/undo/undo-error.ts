@@ -6,6 +6,8 @@ export class UndoError extends CodedError<
   | 'no-namespace'
   /** Kubernetes is still deleting the namespace, and would delete its objects again. */
   | 'namespace-terminating'
+  /** The archive does not hold the chosen moment yet, or the values that would be overwritten or deleted. */
+  | 'not-archived'
   /** The keys might not fit within etcd's quota. */
   | 'over-quota'
   /** The cluster is not serving, or the scheduler does not know how full its databases are. */
@@ -13,3 +15,8 @@ export class UndoError extends CodedError<
   /** The undo has stopped after it began to write. Running the command again continues the work. */
   | 'unfinished'
 > {}
+
+export const notServing = (): UndoError =>
+  new UndoError('not-serving', 'the cluster is not serving, so no key can be put back', {
+    hint: 'Nothing was changed. See etcd-mesos status.',
+  });

@@ -24,7 +24,7 @@ export interface UndoResult {
 export interface WriteOptions {
   readonly client: UndoClient;
   readonly clock: Clock;
-  readonly onProgress: (done: number) => void;
+  readonly onProgress: (done: number, total: number) => void;
   readonly signal: AbortSignal;
 }
 
@@ -43,7 +43,7 @@ export async function writeUndo(plan: UndoPlan, result: UndoResult, options: Wri
   const send = async (writes: readonly PlannedWrite[]): Promise<void> => {
     await writeTogether(writes, result, options);
     done += writes.length;
-    onProgress(done);
+    onProgress(done, plan.count);
   };
   for (const stage of plan.stages) {
     if (done > 0) await clock.sleep(STAGE_PAUSE_MS, signal);

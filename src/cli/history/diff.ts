@@ -11,7 +11,7 @@ import {
 } from '../../runtime/history/history.ts';
 import type { HistoryFlags } from './history.ts';
 import { pointText } from './history-text.ts';
-import { bytesField, jsonArray, printAll, reading } from './stream-output.ts';
+import { bytesField, jsonArray, printAll, reading, remarkOnEnd } from './stream-output.ts';
 
 interface Difference {
   readonly change: Change;
@@ -34,6 +34,7 @@ export async function printDiff(
     const found = differences(await history.keysAt(from, selection), await history.keysAt(to, selection));
     const heading = `from  ${pointText(from)}\nto    ${pointText(to)}\n`;
     await printAll(flags.json === true ? jsonArray(jsonOf(found, flags)) : linesOf(heading, found, flags));
+    await remarkOnEnd(history, from.revision > to.revision ? from : to);
   });
 }
 

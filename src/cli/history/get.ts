@@ -11,7 +11,7 @@ import {
 } from '../../runtime/history/history.ts';
 import type { GetFlags } from './history.ts';
 import { pointText } from './history-text.ts';
-import { printAll, reading, remark } from './stream-output.ts';
+import { printAll, reading, remark, remarkOnEnd } from './stream-output.ts';
 
 /** The parts of one of etcdctl's formats for a RangeResponse. The archive does not know a member ID or a Raft term. */
 interface Format {
@@ -27,6 +27,7 @@ export async function printKeys(given: GivenScope, flags: GetFlags): Promise<voi
     const { selection } = await findScope(given, history, { ...plan, needsPrefixes: false });
     const keys = await history.keysAt(plan, selection);
     await printAll(partsOf(keys, plan, flags));
+    await remarkOnEnd(history, plan);
     if (!process.stdout.isTTY) return;
     const hidden = flags.values === true || keys.count === 0 ? '' : ' To see the values, add --values.';
     remark(`${countOf(keys.count, 'key')} at ${pointText(plan)}.${hidden}`);

@@ -5,7 +5,11 @@ import type { HistoryItem, RestorePlan } from '../../runtime/history/history.ts'
 import { timeText } from '../../runtime/history/moments.ts';
 import type { HistoryFlags } from './history.ts';
 
-export function pointText({ ancestry, revision, atMs }: RestorePlan): string {
+export function pointText({
+  ancestry,
+  revision,
+  atMs,
+}: Pick<RestorePlan, 'ancestry' | 'revision' | 'atMs'>): string {
   return `revision ${revision} of epoch ${ancestry.epoch.document.epoch}${atMs === null ? '' : ` (${timeText(atMs)})`}`;
 }
 

@@ -12,7 +12,7 @@ import { createSystemClock } from '../../runtime/machine/clock.ts';
 import type { LogFlags } from './history.ts';
 import { breakJson, breakText } from './history-text.ts';
 import { summaryOf } from './log-summary.ts';
-import { bytesField, jsonArray, printAll } from './stream-output.ts';
+import { bytesField, jsonArray, printAll, remarkOnEnd } from './stream-output.ts';
 
 /** Runs `etcd-mesos backup log`. It needs no temporary files, so a signal may simply end it. */
 export async function printLog(given: GivenScope, flags: LogFlags): Promise<void> {
@@ -35,6 +35,7 @@ export async function printLog(given: GivenScope, flags: LogFlags): Promise<void
   const items = historyOf(period, found.selection, reading);
   if (flags.summary === true) await printAll(summaryOf(items, { ...reading, ...found, period, flags }));
   else await printAll(flags.json === true ? jsonArray(jsonOf(items, flags)) : linesOf(items, flags));
+  await remarkOnEnd(reading, { ancestry: period.ancestry, revision: period.last });
 }
 
 async function* jsonOf(items: AsyncIterable<HistoryItem>, { values }: LogFlags): AsyncGenerator<object> {

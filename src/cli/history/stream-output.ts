@@ -1,9 +1,16 @@
 import { isUtf8 } from 'node:buffer';
 import { printableJson } from '../../base/printable-text.ts';
-import { type History, type PastKeys, withHistory } from '../../runtime/history/history.ts';
+import {
+  type History,
+  type PastKeys,
+  type RestorePlan,
+  timeOfRevision,
+  withHistory,
+} from '../../runtime/history/history.ts';
 import { progressOn } from '../backup/progress.ts';
 import { paragraph, textOf } from '../common/text-layout.ts';
 import type { HistoryFlags } from './history.ts';
+import { pointText } from './history-text.ts';
 
 const CHUNK_BYTES = 64 * 1024;
 
@@ -44,6 +51,16 @@ export function bytesField(name: string, bytes: Buffer): Record<string, string> 
 /** Tells the person something without changing the output that a program reads. */
 export function remark(text: string): void {
   process.stderr.write(textOf(paragraph(text)));
+}
+
+/** Says where the archive ends, if a moment reaches that far. The cluster may have gone on. */
+export async function remarkOnEnd(
+  { archive, signal }: Pick<History, 'archive' | 'signal'>,
+  { ancestry, revision }: Pick<RestorePlan, 'ancestry' | 'revision'>,
+): Promise<void> {
+  if (revision < ancestry.head) return;
+  const atMs = await timeOfRevision(archive, ancestry, ancestry.head, signal);
+  remark(`The archive ends at ${pointText({ ancestry, revision: ancestry.head, atMs })}.`);
 }
 
 /** Opens the archive. On a terminal, shows progress while a full backup is read. */

@@ -36,8 +36,8 @@ const NAMESPACE_LIMITS =
   'their bindings), the contents of volumes, or anything that a finalizer removed, such as a load balancer.';
 
 export function previewLines(
-  { scope, point, plan }: PreparedUndo,
-  cluster: { readonly framework: string; readonly isOwnArchive: boolean },
+  { scope, point, plan, isOwnArchive }: PreparedUndo,
+  framework: string,
 ): readonly string[] {
   const shown = bytesText(Buffer.from(scope.text));
   const keys =
@@ -53,14 +53,10 @@ export function previewLines(
   };
   return [
     ...labelledLines(
-      [
-        statusLine('cluster', cluster.framework),
-        statusLine('keys', keys),
-        statusLine('back to', pointText(point)),
-      ],
+      [statusLine('cluster', framework), statusLine('keys', keys), statusLine('back to', pointText(point))],
       plain,
     ),
-    ...(cluster.isOwnArchive ? [] : ['', ...paragraph(FOREIGN_ARCHIVE)]),
+    ...(isOwnArchive ? [] : ['', ...paragraph(FOREIGN_ARCHIVE)]),
     '',
     ...(plan.treatments.size === 0
       ? ['No such keys existed then, and none exist now.']

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { historyOf, periodOf } from '../../../src/backup/history/changes.ts';
+import { mayDiffer } from '../../../src/backup/history/history.ts';
 import { keysAt } from '../../../src/backup/history/keys-at.ts';
 import { selectionOf } from '../../../src/backup/history/selection.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../../src/backup/restore/restore-target.ts';
-import { mayDiffer } from '../../../src/runtime/history/history.ts';
 import { createMemoryWorkDirectory } from '../memory-work-directory.ts';
 import { ModelArchive, puts, snapshotOf } from '../recovery/model-archive.ts';
 import { never } from '../sample-log.ts';
@@ -50,13 +50,23 @@ test.for([
   { from: revision(2), to: revision(5), expected: 'gap(2-4) 5' },
   { from: revision(10), to: revision(12), expected: 'gap(10-12)' },
   { from: revision(21), to: revision(99), expected: '21 22' },
-  { from: revision(99), to: HEAD, expected: '' },
+  { from: revision(23), to: HEAD, expected: '' },
   { from: time(6), to: time(6), expected: '6' },
   { from: time(10), to: time(12), expected: 'gap(8-19)' },
   { from: time(21), to: HEAD, expected: '21 22' },
 ])('the log says when a gap hides something: $expected', async ({ from, to, expected }) => {
   expect(await story(await withGap(), from, to)).toBe(expected);
 });
+
+test.for([
+  [revision(1_772_357_400), 'the archive ends at revision 22'],
+  [time(1e6 + 1), '--from is in the future'],
+] as const)(
+  'a period that begins after the archive is not called free of changes',
+  async ([from, message]) => {
+    await expect(story(await withGap(), from, HEAD)).rejects.toThrow(message);
+  },
+);
 
 test('a period that ends before it begins is refused', async () => {
   await expect(story(await withGap(), revision(21), revision(6))).rejects.toThrow(
