@@ -33,6 +33,7 @@ import { createWake, type LoopParts, runPasses } from './loop.ts';
 import { createDataComparison } from './members/data-comparison.ts';
 import { createOrderSender, describeOrder, type OrderResult } from './members/order-sender.ts';
 import { createPasswordDelivery, type EtcdPassword } from './members/password-delivery.ts';
+import { rememberDifferences } from './members/remembered-differences.ts';
 import { measureSpace, type SpaceMeasurement } from './members/space-measurement.ts';
 import { createStatusWatch } from './members/status-watch.ts';
 import { MesosDriver } from './mesos/driver.ts';
@@ -145,7 +146,11 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
       onChange();
     },
   });
-  const comparison = createDataComparison({ clock, orders, onFound: report });
+  const comparison = rememberDifferences(
+    createDataComparison({ clock, orders, onFound: report }),
+    ports.store,
+    clock,
+  );
 
   const mesos = new MesosDriver({
     ports,

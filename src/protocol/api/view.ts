@@ -93,7 +93,7 @@ const viewWarningSchema = z.object({
 export type ViewWarning = z.infer<typeof viewWarningSchema>;
 
 /** The result of the last comparison of the members' data. */
-const comparedDataSchema = z.object({
+export const comparedDataSchema = z.object({
   atMs: wallMs,
   /** The revision at which the members' hashes were compared. */
   revision: z.string(),

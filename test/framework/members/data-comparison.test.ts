@@ -1,9 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { createDataComparison } from '../../../src/framework/members/data-comparison.ts';
 import type { OrderAction } from '../../../src/framework/members/order-sender.ts';
+import { rememberDifferences } from '../../../src/framework/members/remembered-differences.ts';
 import type { MemberStatus } from '../../../src/protocol/member-status.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import type { MemberState } from '../../../src/reconcile/decision.ts';
+import { createMemoryStore } from '../../sim/memory-store.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { done, probe, status } from '../fake-master.ts';
 import { record, seat } from '../fixtures.ts';
@@ -23,14 +25,14 @@ interface Data {
 }
 
 /** Simulates an idle cluster with one scheduler pass per second. Tests can modify one of the members. */
-function world() {
+function world(store = createMemoryStore()) {
   const clock = createVirtualClock({ settleTurns: 3 });
   const data = SLOTS.map((): Data => ({ revision: '7', applied: '20', hash: 1, compactRevision: '3' }));
   const [changed = data.at(-1) as Data] = data;
   const asked: string[] = [];
   const told: string[] = [];
   const statuses: Partial<MemberStatus>[] = SLOTS.map(() => ({}));
-  const comparison = createDataComparison({
+  const own = createDataComparison({
     clock,
     orders: {
       ask: async ({ seat: { slot }, body }: OrderAction) => {
@@ -44,11 +46,12 @@ function world() {
     },
     onFound: (text, reason) => void told.push(`${text}: ${reason}`),
   });
+  const comparison = rememberDifferences(own, store, clock);
   const members = (): readonly MemberState[] =>
     seats.map(({ id, task }, at) => {
       const { revision, applied: raftAppliedIndex } = data[at] ?? changed;
-      const own = probe({ revision, raftAppliedIndex, memberId: `m${at}`, leaderId: 'm1' });
-      const reported = status({ seat: id, task, phase: 'running', probe: own, ...statuses[at] });
+      const probed = probe({ revision, raftAppliedIndex, memberId: `m${at}`, leaderId: 'm1' });
+      const reported = status({ seat: id, task, phase: 'running', probe: probed, ...statuses[at] });
       return {
         seat: id,
         memberId: `m${at}`,
@@ -123,6 +126,28 @@ describe('a member that differs from the others', () => {
       'members differ: etcd-0 differs from the others at revision 7',
       'member data is consistent again: compared at revision 7',
     ]);
+  });
+
+  it('is still reported after a restart, until a comparison agrees or a new epoch begins', async () => {
+    const store = createMemoryStore();
+    const first = world(store);
+    first.changed.hash = 2;
+    await first.live(3);
+    const recovered = world(store);
+    recovered.changeRecord({ epoch: { ...formed.epoch, number: 2 } });
+    await recovered.live(0.1);
+    expect(recovered.comparison.newest()).toBeNull();
+
+    const second = world(store);
+    second.statuses[2] = { probe: null };
+    await second.live(10);
+    expect(second.comparison.newest()?.differing).toEqual(['etcd-0']);
+    second.statuses[2] = {};
+    await second.live(1);
+    expect(second.comparison.newest()?.differing).toEqual([]);
+    const third = world(store);
+    await third.live(0.1);
+    expect(third.comparison.newest()).toBeNull();
   });
 
   it('is found if it lacks a revision although it has applied the same entries as the others', async () => {
