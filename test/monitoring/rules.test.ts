@@ -184,6 +184,13 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
     await expectFiring({ [A]: phases }, { ...during(5, 14, 'TestRestoreFailed', 'MembersDiffer'), 15: [] });
   });
 
+  test('fire for a notice after an hour', async () => {
+    const notices = [{ code: 'cluster-open', message: '' }];
+    const state = { wanted: 'off', isChanging: false, servesPlain: true, servesTls: false } as const;
+    const tls = { ...state, notices, authorities: [], members: [], issued: [] };
+    await expectFiring({ [A]: [[62, { tls }]] }, { 59: [], 61: ['Notice'] });
+  });
+
   test('fire the other alerts for their causes', async () => {
     const drill = { name: 'kill-leader', place: 'copy', outcome: 'failed', startedAtMs: 1 } as const;
     const causes: Record<string, Partial<PublishedView>> = {
@@ -194,6 +201,7 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
       NoUsableBackup: warning('archive-full-old'),
       WritesMayBeLost: warning('loss-possible'),
       SlowDisk: warning('slow-disk'),
+      SchedulerStuck: warning('state-not-stored'),
       MesosUnreachable: { mesos: { ...BASE.mesos, subscribed: false } },
       DrillFailed: { drills: { running: null, latest: [drill] } },
       Warning: warning('a-code-of-a-later-release'),

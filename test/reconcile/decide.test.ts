@@ -438,6 +438,22 @@ describe('a member on an unreachable agent', () => {
     expect(world.story).toEqual([]);
   });
 
+  it('says when it will be replaced, and how to skip the wait', () => {
+    const world = wholeWorld();
+    const told = (elapsedMs: number): string[] =>
+      world.step(elapsedMs).blocked.flatMap(({ code, message }) => (code === 'member-away' ? message : []));
+    world.member('etcd-2').up = false;
+    world.nowMs += 3_600_000;
+    world.silentMs = 1_000;
+    expect(told(0)).toEqual([]);
+    world.silentMs = 6_000;
+    expect(told(0).join()).toMatch(/replaced 1m after Mesos reports .* etcd-mesos pod replace etcd-2$/);
+    unreachable(world, 'etcd-2');
+    expect(told(20_000).join()).toContain('replaced in 40s, after 1m in all');
+    expect(told(40_000)).toEqual([]);
+    expect(world.record.seats.flatMap(({ lost }) => lost?.cause ?? [])).toEqual(['unreachable']);
+  });
+
   it('a timed-out member that still serves votes until its successor catches up', () => {
     const world = wholeWorld();
     const old = world.member('etcd-2');

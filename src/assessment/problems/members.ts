@@ -54,6 +54,12 @@ export const MEMBER_PROBLEMS = {
       'An agent or the scheduler has an address such as Debian’s 127.0.1.1, which others cannot reach.',
     remedy: 'Start the agent with `--ip`, or the scheduler with `--hostname` and `--listen`.',
   }),
+  'member-away': row('warning', 'data', 'Blocked', {
+    meaning:
+      'The member’s host may be dead. The message says when [it will be replaced](#members-agents-and-disks).',
+    remedy: 'Bring the host back, or wait.',
+    next: REPAIR,
+  }),
   'member-failed': row('warning', 'data', 'Blocked', {
     meaning: 'The supervisor runs, but etcd cannot start.',
   }),

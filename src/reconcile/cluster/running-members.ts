@@ -1,3 +1,4 @@
+import { formatAge } from '../../base/duration.ts';
 import { taskIdOf } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { consequencesOf } from '../losses.ts';
@@ -5,7 +6,7 @@ import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
 import { outlookOf } from '../members/failing-launches.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { mayResume, resumptionOf } from '../members/safe-to-start.ts';
-import { isLaunching, relaunchWaitMs } from '../members/timeouts.ts';
+import { isLaunching, relaunchWaitMs, timeoutMsOf } from '../members/timeouts.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -40,10 +41,31 @@ export function keepMembersRunning(pass: Pass, membership: Membership | null): v
   for (const slot of isKnown ? slotsOf(pass.record.size) : []) requestSeat(pass, slot);
   for (const seat of pass.record.seats) {
     if (seat.lost !== null && !isStillNeeded(pass, membership, seat)) continue;
+    if (membership !== null) explainAbsence(pass, seat);
     if (seat.taskEnd !== null) requestRelaunch(pass, membership, seat);
     else if (pass.record.recovery === null || !isKnown) startEtcd(pass, membership, seat);
   }
   releaseLeavingSeats(pass, membership);
+}
+
+/** A restart takes less time than this, and needs no explanation. */
+const ABSENCE_MS_MIN = 5_000;
+
+/** Says what will happen to a member whose host may be dead, and when. */
+function explainAbsence(pass: Pass, seat: DraftSeat): void {
+  if (seat.lost !== null || seat.data?.started !== true || isLaunching(pass, seat)) return;
+  const kind = evidenceOf(pass, seat.task)?.kind;
+  const isReported = kind === 'unreachable' || kind === 'over';
+  const silentMs = viewOf(pass, seat)?.failingMs ?? 0;
+  if (kind !== 'unreachable' && (isReported ? seat.absentMs : silentMs) < ABSENCE_MS_MIN) return;
+  const timeoutMs = timeoutMsOf(pass, seat);
+  const when = isReported
+    ? `in ${formatAge(Math.max(0, timeoutMs - seat.absentMs))}, after ${formatAge(timeoutMs)} in all`
+    : `${formatAge(timeoutMs)} after Mesos reports the agent as unreachable`;
+  const message = isReplacementPaused(pass, seat.slot)
+    ? `the member on ${seat.hostname} is away, and is not replaced while the recovery plan is paused`
+    : `unless the member on ${seat.hostname} comes back, it will be replaced ${when}. To skip the wait, run etcd-mesos pod replace ${seat.slot}`;
+  block(pass, 'member-away', seat.slot, message);
 }
 
 function requestSeat(pass: Pass, slot: string): void {

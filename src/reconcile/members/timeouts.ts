@@ -2,11 +2,13 @@ import { backoffMs } from '../../base/backoff.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
 import { needsDownload } from './failing-launches.ts';
 
-/** Whether the seat has been unavailable for longer than `--unreachable-timeout` or `--volume-timeout`. */
-export function hasTimedOut({ spec }: Pass, { taskEnd, absentMs }: DraftSeat): boolean {
+/** `--volume-timeout` if the seat's task has terminated, otherwise `--unreachable-timeout`. */
+export function timeoutMsOf({ spec }: Pass, { taskEnd }: DraftSeat): number {
   const hasTerminated = taskEnd?.standing === 'ended' || taskEnd?.standing === 'never-ran';
-  return absentMs >= (hasTerminated ? spec.volumeTimeoutMs : spec.unreachableTimeoutMs);
+  return hasTerminated ? spec.volumeTimeoutMs : spec.unreachableTimeoutMs;
 }
+
+export const hasTimedOut = (pass: Pass, seat: DraftSeat): boolean => seat.absentMs >= timeoutMsOf(pass, seat);
 
 /**
  * Whether the supervisor responds or may still return. The scheduler stops expecting it once the seat is abandoned or

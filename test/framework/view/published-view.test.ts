@@ -159,6 +159,32 @@ describe('the published view', () => {
     });
   });
 
+  it.each([
+    ['state-not-stored', { storeProblem: 'read-only' }],
+    [
+      'decision-refused',
+      {
+        blocked: [{ code: 'decision-refused', slot: null, message: 'S1' }],
+        pace: { busyMs: 60_000, ageMs: 0 },
+      },
+    ],
+    ['scheduler-stuck', { pace: { busyMs: 10_000, ageMs: 0 } }],
+    ['scheduler-stuck', { pace: { busyMs: 0, ageMs: 90_000 } }],
+  ] as const)('calls nothing healthy with %s, and keeps the endpoints', async (code, trouble) => {
+    const before = published({ ...snapshot(formed, all), pace: { busyMs: 9_000, ageMs: 69_000 } });
+    expect(before.health.healthyVoters).toBeGreaterThan(1);
+    const view = published({ ...snapshot(formed, all), ...trouble });
+    expect(view.health).toMatchObject({ state: 'unknown', healthyVoters: 0, leader: null });
+    expect(view.members.filter(({ healthy }) => healthy)).toEqual([]);
+    expect(view.endpoints).toEqual(before.endpoints);
+    const text = renderStatus(view, (plain) => plain);
+    expect(text).not.toContain('healthy');
+    expect(text).toMatch(new RegExp(`^  -  ${code}: [^]*^next:`, 'm'));
+    const metrics = await createMetrics().render(view);
+    expect(metrics).toMatch(/^etcd_mesos_cluster_spare_voters -2$/m);
+    expect(metrics.match(/(?<=code=")(state-not-stored|decision-refused|scheduler-stuck)/g)).toEqual([code]);
+  });
+
   it('has voters as endpoints, not learners', () => {
     const { endpoints, members: shown } = published(snapshot(formed, all));
     expect(endpoints.client).toEqual(['http://10.0.0.1:31001', 'http://10.0.0.2:31001']);
