@@ -49,7 +49,7 @@ export interface HttpTransport {
   request(request: HttpRequest): Promise<HttpResponse>;
 }
 export interface HttpRequest {
-  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE' | 'OPTIONS';
   /** An absolute URL, including the scheme. */
   readonly url: string;
   /** Header names are in lower case. */

@@ -3,6 +3,7 @@ import { BUILD_ID, VERSION } from '../base/build.ts';
 import { printable } from '../base/printable-text.ts';
 import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 import { COMMANDS, DCOS_COMMANDS } from './commands.ts';
+import { noteCircumstances } from './common/advised-options.ts';
 import { fail, surviveLostOutput } from './fatal-errors.ts';
 import { normalizeBooleanFlags } from './switches.ts';
 
@@ -26,6 +27,7 @@ async function main(args: readonly string[]): Promise<void> {
     .helpOption('-h, --help', 'Show this help')
     .helpCommand('help [command]', 'Show help for a command')
     .exitOverride()
+    .hook('preAction', (_, command) => noteCircumstances({ location: command.opts() }))
     // Replace control characters, because error messages echo user input.
     .configureOutput({
       writeErr: (text) => void process.stderr.write(text.split('\n').map(printable).join('\n')),

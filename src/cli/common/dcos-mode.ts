@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import type { DcosService } from '../../runtime/http/cosmos.ts';
 import type { SchedulerRoute } from '../../runtime/http/scheduler-client.ts';
+import { completeCommands, knownCircumstances } from './advised-options.ts';
 
 /** What the commands do differently when the program runs as `dcos etcd`. */
 export interface DcosMode {
@@ -29,9 +30,16 @@ export async function selectedService(): Promise<DcosService> {
   return await current.service();
 }
 
-/** In DC/OS mode, changes the commands in a message to `dcos etcd …`. Do not use this on JSON or other data. */
-export function withOwnCommands(message: string): string {
-  return current?.reword(message) ?? message;
+/**
+ * Makes the commands in a message run as printed: with the options that they need, and in DC/OS mode as `dcos etcd …`.
+ * Do not use this on JSON or other data.
+ * @param space replaces the spaces within a command
+ */
+export function withOwnCommands(message: string, space = ' '): string {
+  const reword = (text: string): string => current?.reword(text) ?? text;
+  return reword(
+    completeCommands(message, knownCircumstances(), (line) => reword(line).replaceAll(' ', space)),
+  );
 }
 
 /** Describes the last step of an uninstall on DC/OS. Marathon would restart a scheduler that was only stopped. */

@@ -1,13 +1,14 @@
 import { realpathSync } from 'node:fs';
 import path from 'node:path';
+import { knownCircumstances, missingOptions } from './advised-options.ts';
 import { dcosMode, withOwnCommands } from './dcos-mode.ts';
-import { defaultSchedulerUrl } from './scheduler-flags.ts';
+import { unlessFoundAnyway } from './scheduler-flags.ts';
 
 /** Builds an etcd-mesos command line that the user can paste into a shell in the current directory. */
 export function commandLineFor(scheduler: string, command: string): string {
   if (dcosMode() !== null) return withOwnCommands(`etcd-mesos ${command}`);
-  const isImplied = command.startsWith('status --direct') || scheduler === defaultSchedulerUrl(process.env);
-  return `${ownProgram()} ${command}${isImplied ? '' : ` --scheduler ${scheduler}`}`;
+  const circumstances = { ...knownCircumstances(), scheduler: unlessFoundAnyway(scheduler) };
+  return `${ownProgram()} ${command}${missingOptions(command, circumstances)}`;
 }
 
 /** Returns a command that starts etcd-mesos from the current directory, even if etcd-mesos is not in PATH. */

@@ -1,11 +1,13 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { baseOf, parseHttpAddress } from '../../base/http-address.ts';
 import type { SchedulerClient, SchedulerClientOptions } from '../../runtime/http/scheduler-client.ts';
+import { noteCircumstances } from './advised-options.ts';
 import { dcosMode } from './dcos-mode.ts';
 import { parsePath } from './option-values.ts';
 
 /** The scheduler's default port. */
 export const API_PORT = 23_400;
+const SCHEDULER_VARIABLE = 'ETCD_MESOS_SCHEDULER';
 const TOKEN_FILE_VARIABLE = 'ETCD_MESOS_TOKEN_FILE';
 
 /**
@@ -21,6 +23,13 @@ export function defaultSchedulerUrl(environment: Readonly<Record<string, string 
     ? ['ETCD_MESOS_PORT', 'PORT_API', 'PORT0'].map((name) => environment[name])
     : [];
   return `http://127.0.0.1:${ports.find((port) => /^[1-9]\d*$/.test(port ?? '')) ?? API_PORT}`;
+}
+
+/** Returns the URL unless a command without `--scheduler` is sure to use it, with or without this environment. */
+export function unlessFoundAnyway(scheduler: string): string | undefined {
+  const isOverridden = process.env[SCHEDULER_VARIABLE] !== undefined;
+  const isDefault = scheduler === defaultSchedulerUrl(process.env) && !isOverridden;
+  return isDefault || dcosMode() !== null ? undefined : scheduler;
 }
 
 export interface ConnectionFlags {
@@ -53,7 +62,7 @@ function schedulerOption(): Option {
       );
     });
   }
-  return option.env('ETCD_MESOS_SCHEDULER').argParser((text) => {
+  return option.env(SCHEDULER_VARIABLE).argParser((text) => {
     const url = parseHttpAddress(text, API_PORT);
     if (url !== null) return baseOf(url);
     throw new InvalidArgumentError('It must be an address, such as http://127.0.0.1:23400.');
@@ -78,9 +87,10 @@ export function etcdPasswordOption(): Option {
 /** Call this once in a command, because the token file may be a pipe. */
 export async function connect({ scheduler, tokenFile }: ConnectionFlags): Promise<SchedulerClient> {
   const { createSchedulerClient } = await import('../../runtime/http/scheduler-client.ts');
+  noteCircumstances({ scheduler: unlessFoundAnyway(scheduler), tokenFile: tokenFile || undefined });
   const token = await tokenOf(tokenFile);
   const target = (await dcosMode()?.route()) ?? scheduler;
-  return createSchedulerClient(target, { retryDuringRestart: true, ...token });
+  return createSchedulerClient(target, { retryDuringRestart: true, onLearned: noteCircumstances, ...token });
 }
 
 async function tokenOf(

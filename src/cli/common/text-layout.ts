@@ -7,9 +7,14 @@ import { withOwnCommands } from './dcos-mode.ts';
 
 export const COLUMNS = 80;
 
-/** Wraps untrusted text so that it fits a standard terminal when indented by `indent` columns. */
+/** Stands for a space at which no line may break. Printable text never contains it. */
+const GLUE = '\0';
+
+/** Wraps untrusted text so that it fits a standard terminal when indented by `indent` columns. Commands stay whole. */
 export function paragraph(text: string, indent = 0): readonly string[] {
-  return wrap(printable(withOwnCommands(text)), COLUMNS - indent);
+  return wrap(withOwnCommands(printable(text), GLUE), COLUMNS - indent).map((line) =>
+    printable(line.replaceAll(GLUE, ' ')),
+  );
 }
 
 /**

@@ -7,6 +7,7 @@ import type { Drill } from '../../drills/drill.ts';
 import type { Faults } from '../../drills/drill-site.ts';
 import { SAFE_DRILLS } from '../../drills/member-drills.ts';
 import type { DrillReport } from '../../protocol/api/drill-report.ts';
+import { TLS_PATHS } from '../../protocol/api/tls.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { type ArchiveFlags, addArchiveOptions } from '../backup/archive-flags.ts';
 import { paintFor } from '../common/colours.ts';
@@ -120,7 +121,9 @@ async function runLive(invocation: Invocation): Promise<void> {
   const { flags, screen } = invocation;
   const drills = choose(invocation, SAFE_DRILLS);
   const api = await connect({ ...flags, scheduler: String(flags.scheduler) });
-  const { framework } = await api.view();
+  const { framework, tls } = await api.view();
+  const { needsCertificate } = await import('../../runtime/http/operator-credentials.ts');
+  await api.assertAllowed(needsCertificate(tls) ? TLS_PATHS.issue : '/v1/live-drill/open');
   if (flags.yes !== true) for (const { name } of drills) screen.begins(name);
   if (!(await confirm(`\nBreak the running cluster ${printable(framework.name)} now?`, flags))) return;
   const { runLiveDrills } = await import('../../runtime/drills/run-drills.ts');

@@ -62,8 +62,9 @@ interface Followed {
 export async function operate<R extends ApiResponse>(
   flags: OperationFlags,
   operation: Operation<R>,
+  connected?: SchedulerClient,
 ): Promise<void> {
-  const client = await connect(flags);
+  const client = connected ?? (await connect(flags));
   const before = flags.wait === true ? await client.view() : null;
   const text = await client.post(operation.path, operation.body);
   const response = operation.parse(text);

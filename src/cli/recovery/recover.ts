@@ -29,6 +29,8 @@ interface Flags extends ApprovalFlags {
   readonly source?: SourceChoice;
 }
 
+const RECOVER_PATH = '/v1/recover';
+
 const HELP = `
 Shows the state of each member and what each choice keeps, then asks.
 Nothing changes unless you answer yes. Details: docs/recovery.md
@@ -72,6 +74,7 @@ async function recover(flags: Flags): Promise<void> {
       hint: 'Try again in a moment. To recover without the archive, add --source disks.',
     });
   }
+  await client.assertAllowed(RECOVER_PATH);
   assertHostsOff(view, flags);
   const hasBound = loss.kind === 'possible' && loss.boundMs !== null;
   printConsequences(flags, [
@@ -82,7 +85,7 @@ async function recover(flags: Flags): Promise<void> {
   if (!(await confirm('Recover now?', flags))) return;
   const later = await client.view();
   assertUnchanged(choice, outlookIn(later), later.atMs - view.atMs);
-  await approve(client, flags, { path: '/v1/recover', body: { outage: outlook.outage, source } });
+  await approve(client, flags, { path: RECOVER_PATH, body: { outage: outlook.outage, source } });
 }
 
 const ARCHIVE_POLL_MS = 500;

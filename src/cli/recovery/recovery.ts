@@ -103,7 +103,10 @@ export function printReport(report: RecoveryReport, { json }: QueryFlags): void 
 }
 
 async function discard(seat: string, flags: QueryFlags & { readonly yes?: true }): Promise<void> {
-  const { recovery } = await (await connect(flags)).view();
+  const client = await connect(flags);
+  const path = `/v1/old-disks/${encodeURIComponent(seat)}/discard`;
+  await client.assertAllowed(path);
+  const { recovery } = await client.view();
   const inUse = recovery.keptOldData.find((one) => one.seat === seat);
   const disk = inUse ?? recovery.oldDisks.find((one) => one.seat === seat);
   // Ask for confirmation only if the seat has old data. Otherwise, the scheduler's response explains why there is
@@ -115,10 +118,14 @@ async function discard(seat: string, flags: QueryFlags & { readonly yes?: true }
       inUse === undefined ? 'Destroy the volume?' : 'The member keeps running. Delete its old data?';
     if (!(await confirm(question, flags))) return;
   }
-  await operate(flags, {
-    path: `/v1/old-disks/${encodeURIComponent(seat)}/discard`,
-    body: {},
-    parse: (text) => recoveryReceiptSchema.parse(JSON.parse(text)),
-    follow: () => null,
-  });
+  await operate(
+    flags,
+    {
+      path,
+      body: {},
+      parse: (text) => recoveryReceiptSchema.parse(JSON.parse(text)),
+      follow: () => null,
+    },
+    client,
+  );
 }

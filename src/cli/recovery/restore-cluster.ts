@@ -36,6 +36,7 @@ export async function restoreIntoCluster(
   const replaces = view.epoch.number;
   const stream = previewStream(flags);
   stream.write(textOf(labelledLines(previewLines(view, replaces, preview), paintFor(stream, process.env))));
+  await client.assertAllowed('/v1/restore');
   assertHostsOff(view, flags);
   const hasAuthentication =
     view.recovery.outlook?.authentication ??

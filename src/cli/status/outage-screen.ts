@@ -72,7 +72,7 @@ function moreLines(view: PublishedView): readonly StatusLine[] {
 /** Breaks a long command before its options, so that it can still be pasted into a shell. */
 function shellLines(command: string): readonly string[] {
   const lines: string[] = [];
-  for (const part of command.split(/ (?=--(?:host-off|master|scheduler) )/)) {
+  for (const part of command.split(/ (?=--(?:host-off|master|scheduler|token-file|order-key-file) )/)) {
     const joined = `${lines.at(-1)} ${part}`;
     if (lines.length > 0 && joined.length <= COLUMNS - ' \\'.length) lines[lines.length - 1] = joined;
     else lines.push(lines.length === 0 ? part : `  ${part}`);

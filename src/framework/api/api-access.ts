@@ -2,8 +2,8 @@ import type { Handler, Hono, MiddlewareHandler } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { jsonOf } from '../../base/body.ts';
 import { excerpt } from '../../base/printable-text.ts';
-import { type Gate, guardOf } from './api-guard.ts';
-import { type ApiEnvironment, type ApiRoute, problem } from './api-routes.ts';
+import { type Gate, guardOf, roleTeller } from './api-guard.ts';
+import { type ApiEnvironment, type ApiRoute, json, problem } from './api-routes.ts';
 
 export const BODY_BYTES_MAX = 1024 * 1024;
 
@@ -29,6 +29,7 @@ export function mountRoutes(
         ),
     }),
   );
+  app.use(roleTeller(gate));
   for (const route of routes) {
     const isOpen = route.method === 'get' && route.access === 'status';
     const guard = [
@@ -36,6 +37,11 @@ export function mountRoutes(
       ...(route.method === 'get' ? [] : [knownQuery(route.query ?? []), wellFormedBody]),
     ];
     app.on(route.method.toUpperCase(), [route.path], ...guard, route.handler);
+    // OPTIONS asks whether the caller may send a POST. It changes nothing, so the audit log treats it like a read.
+    if (route.method === 'post')
+      app.options(route.path, guardOf({ ...route, isRoutine: true }, gate, ownUrl), (context) =>
+        json(context, { allowed: true }),
+      );
   }
   for (const path of new Set(routes.map((route) => route.path)))
     app.all(path, methodNotAllowed(path, routes));

@@ -2,7 +2,7 @@ import type { MiddlewareHandler } from 'hono';
 import { isLoopback } from '../../base/http-address.ts';
 import type { ApiToken, Role } from '../../protocol/api/api-tokens.ts';
 import { isSame } from '../../protocol/api/api-trust.ts';
-import { isDcosLogin, TOKEN_HEADER } from '../../protocol/api/token-header.ts';
+import { isDcosLogin, ROLE_HEADER, TOKEN_HEADER } from '../../protocol/api/token-header.ts';
 import type { Closure } from '../view/published-tls.ts';
 import { type Audit, auditEntryOf } from './api-audit.ts';
 import { type Access, type ApiContext, type ApiEnvironment, type ApiRoute, problem } from './api-routes.ts';
@@ -61,6 +61,19 @@ export function guardOf(
       auditEntryOf(context, context.res.status, route.query),
       isKnown ? (refusal === null && isChange ? 'change' : 'routine') : 'stranger',
     );
+  };
+}
+
+/** Tells a caller who asks which role it has, so that a command can say whether its advice needs another token. */
+export function roleTeller(gate: Gate): MiddlewareHandler<ApiEnvironment> {
+  return async (context, next) => {
+    await next();
+    if (context.req.header(ROLE_HEADER) === undefined) return;
+    const policy = await gate.policy();
+    const isTrusted = isLoopbackTrusted(policy) && isLocal(context);
+    const role = isTrusted ? 'destroy' : tokenOf(context, policy)?.role;
+    if (role !== undefined || undecided(context, policy) === null)
+      context.header(ROLE_HEADER, role ?? 'none');
   };
 }
 

@@ -16,6 +16,11 @@ export interface OperatorCredentials {
 
 const LIFETIME_MS = 6 * 3_600_000;
 
+/** While a switch restarts the members, only the plain scheme is sure to reach all of them. */
+export function needsCertificate(tls: PublishedView['tls']): boolean {
+  return tls?.servesTls === true && !(tls.servesPlain && tls.isChanging);
+}
+
 /**
  * Gets what a command needs to reach etcd itself. A certificate takes a token with the role `destroy`. Rejects with a
  * `SchedulerClientError` or a {@link StartError}.
@@ -26,8 +31,7 @@ export async function operatorCredentials(
   { tls, authentication }: Pick<PublishedView, 'tls' | 'authentication'>,
   passwordFile?: string,
 ): Promise<OperatorCredentials> {
-  // While a switch restarts the members, only the plain scheme is sure to reach all of them.
-  if (tls?.servesTls === true && !(tls.servesPlain && tls.isChanging)) {
+  if (needsCertificate(tls)) {
     const { key, publicKey } = createKeyPair();
     const request = { name: ROOT_USER, publicKey, lifetimeMs: LIFETIME_MS, allowRoot: true, transient: true };
     const { ca, certificate } = certificateAnswerSchema.parse(

@@ -7,6 +7,7 @@ import { HttpTransportError } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { OPERATOR_HEADER } from '../../protocol/api/answers.ts';
 import { type DebugOffers, debugOffersSchema } from '../../protocol/api/offer-report.ts';
+import { ROLE_HEADER } from '../../protocol/api/token-header.ts';
 import { type PublishedView, publishedViewSchema } from '../../protocol/api/view.ts';
 import { secretProblem } from '../../text/secret-text.ts';
 import { readTextFile } from '../machine/text-file.ts';
@@ -25,6 +26,8 @@ export interface SchedulerClient {
   read<T>(path: string, schema: z.ZodType<T>): Promise<T>;
   /** Sends a POST request and returns the response body. */
   post(path: string, body: unknown): Promise<string>;
+  /** Rejects if the scheduler would refuse a POST request because of the token. An older scheduler does not tell. */
+  assertAllowed(path: string): Promise<void>;
 }
 
 /** A failed request to the scheduler. If the code is `refused`, the error message comes from the scheduler. */
@@ -77,7 +80,7 @@ function directRoute(url: string): SchedulerRoute {
     hints: {
       unreachable:
         'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.\n' +
-        'If no scheduler is running, etcd-mesos status --direct asks the members instead.',
+        'If no scheduler is running, etcd-mesos status --direct asks the members instead. Give it the scheduler’s options.',
       untrusted:
         'If the certificate is from the cluster’s CA, add --token-file: the token vouches for that CA.\n' +
         'For another CA, set NODE_EXTRA_CA_CERTS to its certificate.',
@@ -92,6 +95,8 @@ export interface SchedulerClientOptions {
   readonly token?: string | null;
   /** Why the user's token could not be read. Every change rejects with it, and so does a query that needs a token. */
   readonly tokenError?: Error;
+  /** Is told each view, and the role that the scheduler grants this client. */
+  readonly onLearned?: (facts: { readonly role: string } | { readonly view: PublishedView }) => void;
 }
 
 /** @param target the scheduler's own URL, or a route through a proxy */
@@ -102,18 +107,20 @@ export function createSchedulerClient(
   const route = typeof target === 'string' ? directRoute(target) : target;
   const { base } = route;
   const retries = options.retryDuringRestart === true ? RESTART_RETRIES : 0;
-  const { token = null, tokenError } = options;
+  const { token = null, tokenError, onLearned } = options;
   // Avoid the built-in fetch, because it blocks some ports that a scheduler may use, such as 10080.
   const given: ApiChannel = { http: createHttpTransport(route.tls), base, token, problem: null };
   const channel = typeof target === 'string' ? directChannel(given) : async () => given;
   const send = async (request: ApiRequest): Promise<string> => {
     if (tokenError !== undefined && request.method !== 'GET') throw tokenError;
-    const { status, body, problem } = await sendWithRetries(channel, route, request, retries).catch(
+    const { status, body, role, problem } = await sendWithRetries(channel, route, request, retries).catch(
       (error: unknown) => {
         throw error instanceof Error && isUntrusted(error.cause) ? (tokenError ?? error) : error;
       },
     );
+    if (role !== undefined) onLearned?.({ role });
     if (status === 200 || status === 202 || status === 208) return body;
+    if (request.method === 'OPTIONS' && status !== 401 && status !== 403) return body;
     if (tokenError !== undefined && (status === 401 || status === 403)) throw tokenError;
     if (problem !== null && status === 401)
       throw new SchedulerClientError('refused', problem.message, {
@@ -137,7 +144,12 @@ export function createSchedulerClient(
     text,
     read,
     post: (path, body) => send({ method: 'POST', path, body: JSON.stringify(body) }),
-    view: async () => await read(VIEW_PATH, publishedViewSchema),
+    assertAllowed: async (path) => void (await send({ method: 'OPTIONS', path, body: null })),
+    view: async () => {
+      const view = await read(VIEW_PATH, publishedViewSchema);
+      onLearned?.({ view });
+      return view;
+    },
     offers: async () => await read('/v1/debug/offers', debugOffersSchema),
   };
 }
@@ -145,10 +157,11 @@ export function createSchedulerClient(
 interface ApiResponse {
   readonly status: number;
   readonly body: string;
+  readonly role?: string | undefined;
 }
 
 interface ApiRequest {
-  readonly method: 'GET' | 'POST';
+  readonly method: 'GET' | 'POST' | 'OPTIONS';
   readonly path: string;
   readonly body: string | null;
 }
@@ -234,6 +247,7 @@ async function sendOnce(
     url: base + path,
     headers: {
       ...route.headers(token),
+      [ROLE_HEADER]: 'ask',
       ...(method === 'GET' ? {} : { [OPERATOR_HEADER]: operatorName() }),
       ...(body === null ? {} : { 'content-type': 'application/json' }),
     },
@@ -242,7 +256,7 @@ async function sendOnce(
   });
   const { text, isComplete } = await readBody(response.body, RESPONSE_BYTES_MAX);
   if (!isComplete) throw new Error(`the response is longer than ${RESPONSE_BYTES_MAX} bytes`);
-  return { status: response.status, body: text, problem };
+  return { status: response.status, body: text, role: response.headers[ROLE_HEADER], problem };
 }
 
 /** Returns `user@host` as a valid header value. The scheduler records this name but does not verify it. */

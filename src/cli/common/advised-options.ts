@@ -1,0 +1,103 @@
+import { quote } from '../../base/shell-quote.ts';
+import { needOf, tokenPlaceholder } from '../../protocol/api/command-needs.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
+
+/* Adds to the commands that we print the options without which they would not run, or would reach another cluster. */
+
+/** What this run of the program has been told, or has found out. */
+export interface Circumstances {
+  /** The archive options of the running command. */
+  readonly location?: Partial<ArchiveLocation>;
+  /** Absent if a command finds the scheduler without an option. */
+  readonly scheduler?: string | undefined;
+  readonly tokenFile?: string | undefined;
+  /** The role that the scheduler grants this user. Absent if no scheduler has said it. */
+  readonly role?: string;
+  readonly view?: Pick<PublishedView, 'framework' | 'archive' | 'tls'>;
+}
+
+/** `null` until a command runs, so that help texts stay as they are. */
+let known: Circumstances | null = null;
+
+export function noteCircumstances(more: Circumstances): void {
+  known = { ...known, ...more };
+}
+
+export const knownCircumstances = (): Circumstances | null => known;
+
+type Options = Readonly<Record<string, string | true | undefined>>;
+
+/**
+ * Returns the options to append, each after a space.
+ * @param command the words after `etcd-mesos`. An option that it has already is not repeated.
+ */
+export function missingOptions(command: string, circumstances: Circumstances | null): string {
+  if (circumstances === null) return '';
+  return Object.entries(optionsFor(command, circumstances))
+    .filter(([name, value]) => value !== undefined && !new RegExp(` --${name}[ =]`).test(`${command} `))
+    .map(([name, value]) => ` --${name}${typeof value === 'string' ? ` ${quote(value)}` : ''}`)
+    .join('');
+}
+
+function optionsFor(command: string, circumstances: Circumstances): Options {
+  const { scheduler, tokenFile, role, view } = circumstances;
+  const need = needOf(command);
+  if (need === null) return {};
+  if (need === 'archive') return archiveOptions(circumstances);
+  if (need === 'members') {
+    const name = view?.framework.name;
+    return {
+      'framework-name': name === 'etcd' ? undefined : name,
+      'order-key-file': view?.tls?.servesTls === true ? 'ORDER_KEY_FILE' : undefined,
+    };
+  }
+  // A pipe, as in `--token-file <(…)`, cannot be read again.
+  const isPipe = /^\/(dev\/(fd\/|stdin$)|proc\/)/.test(tokenFile ?? '');
+  const placeholder = role === undefined ? null : tokenPlaceholder(command, isPipe ? 'none' : role);
+  return { scheduler, 'token-file': placeholder ?? (isPipe || role === 'none' ? undefined : tokenFile) };
+}
+
+function archiveOptions({ location = {}, view }: Circumstances): Options {
+  const { archive, s3Endpoint, s3Region, s3PathStyle, s3CaFile, keyFile } = location;
+  return {
+    archive: archive ?? view?.archive?.place ?? 'ARCHIVE',
+    's3-endpoint': s3Endpoint,
+    's3-region': s3Region,
+    's3-path-style': s3PathStyle,
+    's3-ca-file': s3CaFile,
+    'key-file': keyFile,
+  };
+}
+
+const END = String.raw`(?=\s|$|[.,;:)\`]+(?! --)(?:\s|$))`;
+const NAME = '(?:(?:pod|plan|update|tls|leader|alarm|debug|backup|recovery|drill) )?[a-z][a-z-]*';
+/** A word that cannot be prose: it is quoted, is a plan or a source, or has more than small letters. */
+const VALUE =
+  String.raw`(?:\$?'[^']*'(?:\\''[^']*')*|deploy|recovery|update|decommission|tls|etcd|disks|all|` +
+  String.raw`(?!-|etcd-mesos)[a-z]*(?:[A-Z\d/_-]|\.\w)[^\s\`]*?)${END}`;
+/** Prose may follow an option that has no value, so such an option counts only if no word follows. */
+const OPTION = String.raw`--[a-z][\w-]*(?:[ =]${VALUE}|(?= --|[.,;:)\`]|$))`;
+/** This command has users' keys in it. The code that prints it adds all its options, so it is left alone. */
+const WHOLE = 'backup undo --';
+const COMMAND = new RegExp(
+  String.raw`(?<![\w/-])etcd-mesos (${WHOLE}.*|${NAME}(?: --direct| --into-cluster| --cancel| ${OPTION}| ${VALUE})*)`,
+  'gm',
+);
+
+/**
+ * Completes each command in a message. Where it is unclear whether a word belongs to the command, the options go
+ * before that word, which is right in both cases.
+ * @param finish gets each whole command line
+ */
+export function completeCommands(
+  message: string,
+  circumstances: Circumstances | null,
+  finish = (line: string): string => line,
+): string {
+  return message.replace(COMMAND, (line, command: string, at: number) => {
+    if (needOf(command) === null || command.startsWith(WHOLE)) return line;
+    const [rest = ''] = message.slice(at + line.length).split(/[.,;:)`](?:\s|$)|\n|etcd-mesos /, 1);
+    return finish(line + missingOptions(command + rest, circumstances));
+  });
+}
