@@ -82,6 +82,8 @@ export async function startUndoWorld(binary: EtcdBinary, more: readonly string[]
         overwrite: false,
         prune: false,
         expired: false,
+        cascade: false,
+        encryptionKeys: [],
         ...given,
       };
       const ignore = () => undefined;

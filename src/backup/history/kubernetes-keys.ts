@@ -6,6 +6,7 @@
 export const ETCD_PREFIX_DEFAULT = '/registry';
 
 export interface ObjectKey {
+  readonly key: string;
   readonly etcdPrefix: string;
   readonly resource: string;
   readonly name: string;
@@ -26,7 +27,7 @@ export function objectKeyOf(key: Buffer, etcdPrefixes: readonly string[]): Objec
   const [, resource, namespace = null, name] = OBJECT.exec(text.slice(etcdPrefix?.length)) ?? [];
   if (etcdPrefix === undefined || resource === undefined || name === undefined) return null;
   const isNamespace = resource === 'namespaces' && namespace === null;
-  return { etcdPrefix, resource, name, namespace: isNamespace ? name : namespace, isNamespace };
+  return { key: text, etcdPrefix, resource, name, namespace: isNamespace ? name : namespace, isNamespace };
 }
 
 export const namespaceKeyOf = (etcdPrefix: string, name: string): Buffer =>

@@ -1,48 +1,75 @@
-import * as z from 'zod';
+import { hash } from 'node:crypto';
 import { jsonOf } from '../../base/body.ts';
 import { EtcdError } from '../../etcd/port.ts';
-import { bytesOf, decodeFields, type ProtoFields, textOf } from '../../etcd/protobuf.ts';
+import { decodeFields } from '../../etcd/protobuf.ts';
+import { bufferOf } from './entry.ts';
+import type { ObjectKey } from './kubernetes-keys.ts';
+import { type Fields, type Reference, relationsOf } from './kubernetes-types.ts';
 
-/** The part of a Kubernetes object's metadata that decides whether Kubernetes deletes the object. */
-export interface ObjectMeta {
-  readonly uid: string;
-  /** The UIDs of the owners. The garbage collector deletes an object whose owners are all gone. */
-  readonly owners: readonly string[];
+/** What a stored Kubernetes object says about its place in the cluster. */
+export interface KubeObject extends ObjectKey {
+  /** `null` if the value cannot be read. Then only its key shows what it refers to. */
+  readonly uid: string | null;
+  /** A hash of a value that cannot be read. */
+  readonly digest: string | null;
+  /** Such as `aescbc:v1:key1`, or `identity` for a plain object. `null` if Kubernetes did not write the value. */
+  readonly encryptionKey: string | null;
   readonly isTerminating: boolean;
+  readonly references: readonly Reference[];
+  /** What a reference can ask for: the UID, and a definition's versions. */
+  readonly marks: readonly string[];
+  /** The values that no other object of this resource may have. */
+  readonly holds: readonly string[];
 }
 
-const PROTOBUF = Buffer.from('k8s\0');
-const JSON_START = 0x7b;
+const PROTOBUF = 'k8s\0';
+const CBOR = '\xd9\xd9\xf7';
+const ENCRYPTED = /^k8s:enc:(\w+:v\d+:[^:]+):/;
+const HEADER_BYTES_MAX = 300;
 
-const jsonSchema = z.object({
-  metadata: z.object({
-    uid: z.string(),
-    ownerReferences: z.array(z.object({ uid: z.string() })).nullish(),
-    deletionTimestamp: z.string().nullish(),
-  }),
-});
-
-/** Reads a stored object. Returns `null` if the value is encrypted, or is in any other form than protobuf and JSON. */
-export function metaOf(value: Buffer): ObjectMeta | null {
-  if (value.subarray(0, PROTOBUF.length).equals(PROTOBUF))
-    return protobufMetaOf(value.subarray(PROTOBUF.length));
-  const metadata =
-    value[0] === JSON_START ? jsonSchema.safeParse(jsonOf(value.toString())).data?.metadata : undefined;
-  if (metadata === undefined) return null;
-  const owners = (metadata.ownerReferences ?? []).map(({ uid }) => uid);
-  return { uid: metadata.uid, owners, isTerminating: typeof metadata.deletionTimestamp === 'string' };
-}
-
-/** The field numbers are those of `runtime.Unknown`, `ObjectMeta` and `OwnerReference`. */
-function protobufMetaOf(envelope: Buffer): ObjectMeta | null {
-  const inner = (fields: ProtoFields, number: number): ProtoFields =>
-    decodeFields(bytesOf(fields, number).at(-1) ?? new Uint8Array());
+/** Reads a value in protobuf or JSON. */
+export function objectOf(key: ObjectKey, value: Buffer): KubeObject {
+  const header = value.toString('latin1', 0, HEADER_BYTES_MAX);
   try {
-    const metadata = inner(inner(decodeFields(envelope), 2), 1);
-    const owners = bytesOf(metadata, 13).map((owner) => textOf(decodeFields(owner), 4));
-    return { uid: textOf(metadata, 5), owners, isTerminating: metadata.has(9) };
+    const stored = header.startsWith(PROTOBUF)
+      ? fieldsOf(value.subarray(PROTOBUF.length)).each('raw:2')[0]
+      : fieldsOf(header.startsWith('{') ? jsonOf(value.toString()) : null);
+    const [metadata] = stored?.each('metadata:1') ?? [];
+    const [uid] = metadata?.texts('uid:5') ?? [];
+    if (
+      stored !== undefined &&
+      metadata !== undefined &&
+      (uid !== undefined || header.startsWith(PROTOBUF))
+    ) {
+      const isTerminating = metadata.each('deletionTimestamp:9').length > 0;
+      const { versions, ...relations } = relationsOf(key, stored);
+      const plain = { uid: uid ?? '', digest: null, encryptionKey: 'identity' };
+      return { ...key, ...plain, isTerminating, ...relations, marks: [plain.uid, ...versions] };
+    }
   } catch (error) {
-    if (error instanceof EtcdError) return null;
-    throw error;
+    if (!(error instanceof EtcdError)) throw error;
   }
+  const encryptionKey = header.startsWith(CBOR) ? 'identity' : (ENCRYPTED.exec(header)?.[1] ?? null);
+  const { references } = relationsOf(key, fieldsOf(null));
+  const unread = { uid: null, digest: hash('sha256', value), isTerminating: false, marks: [], holds: [] };
+  return { ...key, ...unread, encryptionKey, references };
+}
+
+/** @param message the bytes of a protobuf message, or parsed JSON */
+function fieldsOf(message: unknown): Fields {
+  const at = (path: string): unknown[] =>
+    path.split('.').reduce((nodes, step) => nodes.flatMap((node) => childrenOf(node, step)), [message]);
+  return {
+    each: (path) => at(path).map(fieldsOf),
+    texts: (path) =>
+      at(path)
+        .map((node) => String(node instanceof Uint8Array ? bufferOf(node) : node))
+        .filter((text) => text !== ''),
+  };
+}
+
+function childrenOf(node: unknown, step: string): readonly unknown[] {
+  const [name = '', number] = step.split(':');
+  if (node instanceof Uint8Array) return decodeFields(node).get(Number(number)) ?? [];
+  return typeof node === 'object' && node !== null ? [Reflect.get(node, name) ?? []].flat() : [];
 }

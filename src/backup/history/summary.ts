@@ -1,7 +1,7 @@
 import type { KeyChange, RevisionChanges } from './changes.ts';
 import type { Change } from './entry.ts';
 import { objectKeyOf } from './kubernetes-keys.ts';
-import { metaOf } from './kubernetes-objects.ts';
+import { objectOf } from './kubernetes-objects.ts';
 
 /** Keys that belong together: those of a Kubernetes namespace, or else those that start with `prefix`. */
 export type Group =
@@ -113,7 +113,9 @@ export function createSummary(intervalMs: number, etcdPrefixes: readonly string[
         else count(placed, event.change, 1);
         if (placed.isNamespace && event.change === 'changed' && open.get(placed.id)?.isTerminating !== true) {
           // An encrypted Namespace does not show why it changed, but Namespaces hardly change for another reason.
-          if (metaOf(event.value)?.isTerminating !== false)
+          const key = objectKeyOf(event.key, etcdPrefixes);
+          const object = key && objectOf(key, event.value);
+          if (object?.uid === null || object?.isTerminating === true)
             begin(placed.id, placed.group, changes).isTerminating = true;
         }
       }

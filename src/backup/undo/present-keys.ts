@@ -13,13 +13,14 @@ const GROUP_KEYS = 16;
  */
 export async function* presentKeys(
   client: UndoClient,
-  { from, to, has }: Selection,
+  { from, to, has }: Pick<Selection, 'from' | 'to'> & { has(key: Buffer, modRevision: bigint): boolean },
   signal: AbortSignal,
 ): AsyncGenerator<Entry, void, undefined> {
   let groupKeys = GROUP_KEYS;
   for (let start = from; ; ) {
-    const page = (await client.keys(start, to, PAGE_KEYS, signal)).map(({ key }) => bufferOf(key));
-    for (const left = page.filter(has); left.length > 0; ) {
+    const page = await client.keys(start, to, PAGE_KEYS, signal);
+    const left = page.flatMap(({ key, modRevision }) => (has(bufferOf(key), modRevision) ? [key] : []));
+    while (left.length > 0) {
       try {
         yield* (await client.get(left.slice(0, groupKeys), signal)).map(asEntry);
         left.splice(0, groupKeys);
@@ -31,6 +32,6 @@ export async function* presentKeys(
     }
     const last = page[PAGE_KEYS - 1];
     if (last === undefined) return;
-    start = keyAfter(last);
+    start = keyAfter(bufferOf(last.key));
   }
 }

@@ -1,9 +1,9 @@
 import { formatBytes } from '../../base/quantities.ts';
 import type { UndoClient } from '../../etcd/undo-port.ts';
-import { bufferOf, type Entry } from '../history/entry.ts';
+import { asEntry, type Entry } from '../history/entry.ts';
 import { namespaceKeyOf } from '../history/kubernetes-keys.ts';
-import { metaOf } from '../history/kubernetes-objects.ts';
 import type { Scope } from '../history/selection.ts';
+import { storedObjectOf } from './stored-objects.ts';
 import { notServing, UndoError } from './undo-error.ts';
 import type { UndoPlan } from './undo-plan.ts';
 
@@ -21,7 +21,7 @@ export async function checkPastNamespace(
     if (each.key.equals(key)) entry = each;
     if (each.key.compare(key) >= 0) break;
   }
-  if (entry === null ? mayBeAbsent : metaOf(entry.value)?.isTerminating !== true) return;
+  if (entry === null ? mayBeAbsent : storedObjectOf(entry, [etcdPrefix])?.isTerminating !== true) return;
   const what =
     entry === null
       ? `there was no namespace ${name} below ${etcdPrefix}`
@@ -37,7 +37,7 @@ export async function checkPresentNamespace(
   signal: AbortSignal,
 ): Promise<void> {
   const [entry] = await client.get([namespaceKeyOf(etcdPrefix, name)], signal);
-  if (entry === undefined || metaOf(bufferOf(entry.value))?.isTerminating !== true) return;
+  if (entry === undefined || storedObjectOf(asEntry(entry), [etcdPrefix])?.isTerminating !== true) return;
   throw new UndoError(
     'namespace-terminating',
     `namespace ${name} is still terminating, so Kubernetes would delete its objects again`,

@@ -2,13 +2,15 @@ import { bytesOf, decodeFields, encodeFields, uint64Of } from '../../etcd/protob
 import type { ConditionalWrite, UndoClient } from '../../etcd/undo-port.ts';
 import type { ChangedKeys } from '../history/changed-keys.ts';
 import { changeOf, type Entry, type Pair, pairsOf } from '../history/entry.ts';
-import { objectKeyOf } from '../history/kubernetes-keys.ts';
-import { metaOf } from '../history/kubernetes-objects.ts';
+import { CLAIMS } from '../history/kubernetes-types.ts';
 import { RecordSpool } from '../history/record-spool.ts';
 import type { Selection } from '../history/selection.ts';
 import type { WorkFile } from '../restore/work-directory.ts';
+import type { FitCheck } from './fit-check.ts';
+import type { Cause, Step } from './misfits.ts';
 import { presentKeys } from './present-keys.ts';
-import { type ObjectToWrite, stagesOf } from './write-order.ts';
+import { storedObjectOf } from './stored-objects.ts';
+import { type Stage, stagesOf } from './write-order.ts';
 
 export const WRITES = ['bringBack', 'revert', 'prune'] as const;
 export type WriteKind = (typeof WRITES)[number];
@@ -28,7 +30,9 @@ export type Treatment =
   /** Kubernetes was already deleting the object at the chosen moment. */
   | 'terminating'
   /** The key was changed after the last change that is to be taken back. */
-  | 'changedLater';
+  | 'changedLater'
+  /** The write would do harm, or Kubernetes would delete the object again. */
+  | 'unsafe';
 
 /** A number of keys, and the first of them. */
 export interface KeyCount {
@@ -37,7 +41,7 @@ export interface KeyCount {
 }
 const EXAMPLES_MAX = 10;
 
-export function countKey<K>(counts: Map<K, KeyCount>, kind: K, key: Uint8Array): void {
+export function countKey<K>(counts: Map<K, KeyCount>, kind: K, key: Uint8Array | string): void {
   const known = counts.get(kind) ?? { count: 0, keys: [] };
   known.count += 1;
   if (known.keys.length < EXAMPLES_MAX) known.keys.push(Buffer.from(key));
@@ -49,20 +53,27 @@ export interface UndoChoices {
   readonly prune: boolean;
   /** Whether keys whose lease has ended come back, without a lease. */
   readonly expired: boolean;
+  /** The encryption keys that kube-apiserver is known to have. */
+  readonly encryptionKeys: readonly string[];
   /** Limits the undo to the keys that changed up to a revision, and have not changed since. */
   readonly until: { readonly revision: bigint; readonly existed: ChangedKeys } | null;
 }
 
+/** Objects that come back, but not whole or not in a known order, and keys that come back without their lease. */
+export type Remark = 'volumeClaim' | 'nodePort' | 'encrypted' | 'withoutLease';
+
 export interface UndoPlan {
   readonly treatments: ReadonlyMap<Treatment, KeyCount>;
-  /** Objects that come back, but not whole or not in a known order, and keys that come back without their lease. */
-  readonly remarks: ReadonlyMap<'volumeClaim' | 'encrypted' | 'withoutLease', KeyCount>;
+  readonly remarks: ReadonlyMap<Remark, KeyCount>;
+  /** Every key that is `unsafe`. */
+  readonly leftOut: ReadonlyMap<Step, Cause>;
   readonly bringsBackNamespace: boolean;
   readonly count: number;
   /** The size of the keys and values that are written. */
   readonly sizeBytes: number;
-  /** The numbers of the writes, in stages. Controllers must see one stage before the next is written. */
-  readonly stages: readonly (readonly number[])[];
+  /** The numbers of the writes that are not Kubernetes objects. */
+  readonly plainWrites: readonly number[];
+  readonly stages: readonly Stage[];
   write(number: number): Promise<PlannedWrite>;
 }
 export interface PlannedWrite extends ConditionalWrite {
@@ -71,6 +82,7 @@ export interface PlannedWrite extends ConditionalWrite {
 
 export interface UndoPlanOptions {
   readonly client: UndoClient;
+  readonly fit: FitCheck;
   readonly past: AsyncIterable<Entry>;
   readonly selection: Selection;
   readonly choices: UndoChoices;
@@ -83,46 +95,55 @@ export interface UndoPlanOptions {
 
 /** Compares the past keys with the running cluster. Changes nothing. */
 export async function planUndo(options: UndoPlanOptions): Promise<UndoPlan> {
-  const { client, past, selection, choices, etcdPrefixes, signal } = options;
+  const { client, fit, past, selection, choices, etcdPrefixes, signal } = options;
   const treatments = new Map<Treatment, KeyCount>();
-  const remarks = new Map<'volumeClaim' | 'encrypted' | 'withoutLease', KeyCount>();
+  const remarks = new Map<Remark, KeyCount>();
   const writes = new RecordSpool(options.file);
-  const objects: ObjectToWrite[] = [];
-  const others: number[] = [];
-  let bringsBackNamespace = false;
+  const steps: Step[] = [];
+  const plainWrites: number[] = [];
   const isAlive = leaseCheck(client, signal);
   for await (const { key, before, after } of pairsOf(past, presentKeys(client, selection, signal))) {
     if (choices.until?.existed(key) === null) continue;
-    const object = before === null ? null : objectKeyOf(key, etcdPrefixes);
-    const meta = before === null || object === null ? null : metaOf(before.value);
     const hasEnded = before !== null && before.lease !== after?.lease && !(await isAlive(before.lease));
-    const wanted = hasEnded ? { ...before, lease: 0n } : before;
-    let treatment = treatmentOf({ key, before: wanted, after }, choices);
-    if (treatment === 'bringBack' || treatment === 'revert') {
-      if (meta?.isTerminating === true) treatment = 'terminating';
-      else if (hasEnded && !choices.expired) treatment = 'leaseEnded';
-    }
-    countKey(treatments, treatment, key);
-    if (!WRITES.some((kind) => kind === treatment)) continue;
-    const write = await writes.add(encodeWrite(key, after?.modRevision ?? 0n, wanted));
-    if (hasEnded) countKey(remarks, 'withoutLease', key);
-    if (object === null || before === null) {
-      others.push(write);
+    const put = hasEnded ? { ...before, lease: 0n } : before;
+    let treatment = treatmentOf({ key, before: put, after }, choices);
+    const wanted = isWrite(treatment) ? storedObjectOf(put, etcdPrefixes) : null;
+    if (wanted?.isTerminating === true) treatment = 'terminating';
+    else if (isWrite(treatment) && hasEnded && !choices.expired) treatment = 'leaseEnded';
+    if (!isWrite(treatment)) {
+      countKey(treatments, treatment, key);
       continue;
     }
-    objects.push({ write, meta, isNamespace: object.isNamespace, createRevision: before.createRevision });
-    bringsBackNamespace ||= object.isNamespace && after === null;
-    if (meta === null) countKey(remarks, 'encrypted', key);
-    if (object.resource === 'persistentvolumeclaims') countKey(remarks, 'volumeClaim', key);
+    const write = await writes.add(encodeWrite(key, after?.modRevision ?? 0n, put));
+    if (hasEnded) countKey(remarks, 'withoutLease', key);
+    const found = storedObjectOf(after, etcdPrefixes);
+    if ((wanted?.encryptionKey ?? found?.encryptionKey ?? null) !== null) {
+      steps.push({ key: key.toString(), write, wanted, found });
+    } else {
+      plainWrites.push(write);
+      countKey(treatments, treatment, key);
+    }
   }
-  const [first = [], ...later] = stagesOf(objects);
+  const lostKeys = await fit.lostKeys(steps, choices.encryptionKeys);
+  const leftOut = steps.length === 0 ? lostKeys : (await fit.judge(steps, lostKeys)).misfits;
+  const kept = steps.filter((step) => !leftOut.has(step));
+  for (const { key } of leftOut.keys()) countKey(treatments, 'unsafe', key);
+  for (const { key, wanted, found } of kept) {
+    countKey(treatments, wanted === null ? 'prune' : found === null ? 'bringBack' : 'revert', key);
+    if (wanted?.uid === null) countKey(remarks, 'encrypted', key);
+    if (wanted?.resource === CLAIMS) countKey(remarks, 'volumeClaim', key);
+    if (wanted?.holds.some((value) => value.startsWith('node port') && !found?.holds.includes(value)))
+      countKey(remarks, 'nodePort', key);
+  }
   return {
-    ...{ treatments, remarks, count: writes.count, sizeBytes: writes.sizeBytes },
-    bringsBackNamespace,
-    stages: [others.concat(first), ...later],
+    ...{ treatments, remarks, leftOut, plainWrites, stages: stagesOf(kept) },
+    ...{ count: plainWrites.length + kept.length, sizeBytes: writes.sizeBytes },
+    bringsBackNamespace: kept.some(({ wanted, found }) => wanted?.isNamespace === true && found === null),
     write: async (number) => decodeWrite(await writes.read(number)),
   };
 }
+
+const isWrite = (treatment: Treatment): boolean => WRITES.some((kind) => kind === treatment);
 
 function treatmentOf({ key, before, after }: Pair, { overwrite, prune, until }: UndoChoices): Treatment {
   if (changeOf({ before, after }) === null) return 'same';

@@ -4,17 +4,20 @@ import type { Clock } from '../../base/ports.ts';
 import type { UndoClient } from '../../etcd/undo-port.ts';
 import type { UndoNotice } from '../../protocol/api/undo.ts';
 import { changedKeysIn } from '../history/changed-keys.ts';
-import { type FoundScope, findScope, type GivenScope, type History } from '../history/history.ts';
-import type { Selection } from '../history/selection.ts';
+import { findScope, type GivenScope, type History } from '../history/history.ts';
+import type { Scope, Selection } from '../history/selection.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import type { RestorePlan } from '../restore/restore-plan.ts';
 import { type ArchiveGuard, type ArchiveView, awaitArchived, coveredPoint } from './archive-guard.ts';
+import { FitCheck } from './fit-check.ts';
 import { checkPastNamespace, checkPresentNamespace, checkQuota, type MemberSpace } from './undo-checks.ts';
 import { planUndo, type UndoChoices, type UndoPlan, WRITES } from './undo-plan.ts';
 import { type UndoResult, writeUndo } from './undo-writes.ts';
 
 export interface UndoRequest extends Omit<UndoChoices, 'until'> {
   readonly scope: GivenScope;
+  /** Whether the objects that depend on the selected ones are selected too. */
+  readonly cascade: boolean;
   readonly to: string;
   readonly until: string | undefined;
   readonly epoch: number | undefined;
@@ -33,7 +36,8 @@ export interface UndoPorts {
   readonly onProgress: (done: number, total: number) => void;
 }
 
-export interface PreparedUndo extends FoundScope {
+export interface PreparedUndo {
+  readonly scope: Scope;
   readonly point: RestorePlan;
   readonly plan: UndoPlan;
   /** Whether the archive will have the cluster's present keys, which are needed to take the undo back. */
@@ -66,11 +70,13 @@ export async function runUndo(request: UndoRequest, ports: UndoPorts): Promise<U
   const known = await client.revision(signal);
   const point = await coveredPoint({ moment: request.to, epoch: request.epoch }, known, guard);
   const found = await findScope(request.scope, history, { ...point, needsPrefixes: true });
-  const { scope, selection, etcdPrefixes } = found;
+  const { scope, etcdPrefixes } = found;
   const checkPresent = async (): Promise<void> => {
     if (scope.kind === 'namespace') await checkPresentNamespace(scope, client, signal);
   };
   await checkPresent();
+  const fit = new FitCheck({ history, point, client, etcdPrefixes });
+  const selection = request.cascade ? await fit.cascade(found.selection, request.prune) : found.selection;
   const until =
     request.until === undefined
       ? null
@@ -83,8 +89,8 @@ export async function runUndo(request: UndoRequest, ports: UndoPorts): Promise<U
   const file = await history.work.newFile('result');
   try {
     const choices = { ...request, until };
-    const plan = await planUndo({ client, past, selection, choices, etcdPrefixes, file, signal });
-    const prepared = { ...found, point, plan, isOwnArchive };
+    const plan = await planUndo({ client, fit, past, selection, choices, etcdPrefixes, file, signal });
+    const prepared = { scope, point, plan, isOwnArchive };
     ports.preview(prepared);
     // A write is made only if its key has not changed since the plan, so no later value can be lost.
     if (plan.treatments.has('revert') || plan.treatments.has('prune'))
@@ -96,7 +102,7 @@ export async function runUndo(request: UndoRequest, ports: UndoPorts): Promise<U
     await check();
     if (plan.count === 0 || !(await ports.confirm(prepared))) return { ...prepared, done: null };
     await check();
-    return { ...prepared, done: await write(prepared, ports) };
+    return { ...prepared, done: await write(prepared, { fit, cascade: request.cascade }, ports) };
   } finally {
     await file.remove();
   }
@@ -121,6 +127,7 @@ async function changedUntil(
 
 async function write(
   { plan, point, scope, isOwnArchive }: PreparedUndo,
+  { fit, cascade }: { readonly fit: FitCheck; readonly cascade: boolean },
   ports: UndoPorts,
 ): Promise<DoneUndo> {
   const { client, clock, remark } = ports;
@@ -129,8 +136,13 @@ async function write(
   const revisionBefore = String(before);
   await ports.audit({ stage: 'writing', revisionBefore, keys: plan.count }, point);
   remark(`The cluster is at revision ${before}.`);
-  const result: UndoResult = { outcomes: new Map(), lastRevision: null };
-  const failure = await writeUndo(plan, result, { ...ports, signal }).then(
+  const result: UndoResult = {
+    outcomes: new Map(),
+    leftOut: new Map(),
+    deletedAgain: [],
+    lastRevision: null,
+  };
+  const failure = await writeUndo(plan, { fit, startRevision: before }, result, { ...ports, signal }).then(
     () => null,
     (cause: unknown) => ({ cause }),
   );
@@ -148,8 +160,13 @@ async function write(
           client.revision(limited),
         ).catch(() => result.lastRevision);
   // What controllers have created since must not outlive a Namespace that is deleted again.
-  const isWhole = scope.kind === 'namespace' && plan.bringsBackNamespace;
+  const isWhole = (scope.kind === 'namespace' || cascade) && plan.bringsBackNamespace;
   const inverse =
     isOwnArchive && last !== null && last > before ? { to: before, until: isWhole ? undefined : last } : null;
   return { ...result, before, written, inverse, failure };
 }
+
+/** Whether a key that should be back is not, for another reason than somebody's later write or an ended lease. */
+export const fallsShort = ({ plan, done }: UndoReport): boolean =>
+  plan.leftOut.size > 0 ||
+  (['tooLarge', 'unsafe', 'deletedAgain'] as const).some((kind) => done?.outcomes.has(kind));

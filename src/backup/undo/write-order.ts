@@ -1,44 +1,123 @@
-import type { ObjectKey } from '../history/kubernetes-keys.ts';
-import type { ObjectMeta } from '../history/kubernetes-objects.ts';
+import { CLAIMS, CONTENTS, DEFINITIONS, type Reference, VOLUMES } from '../history/kubernetes-types.ts';
+import { ObjectIndex } from '../history/object-index.ts';
+import type { Step } from './misfits.ts';
+import type { StoredObject } from './stored-objects.ts';
 
-/** A Kubernetes object that is to be put back. */
-export interface ObjectToWrite extends Pick<ObjectKey, 'isNamespace'> {
-  /** The position of its write in the plan. */
-  readonly write: number;
-  readonly createRevision: bigint;
-  /** `null` if the value is encrypted. */
-  readonly meta: ObjectMeta | null;
+/** Writes that controllers may see in any order. */
+export interface Stage {
+  /** How long controllers get to see the earlier stages. Nothing shows what they have seen. */
+  readonly pauseMs: number;
+  readonly steps: readonly Step[];
 }
 
-/** Real chains of owners are far shorter. The limit also ends a cycle. */
+const PAUSE_MS = 2_000;
+/** The garbage collector looks for new resources every 30 seconds. */
+const DISCOVERY_MS = 40_000;
+
+/** The owners of an encrypted object are unknown, so it follows the readable ones, and the resources that usually own it. */
+const UNREAD_ORDER = [
+  ...[['deployments', 'statefulsets', 'daemonsets', 'cronjobs'], ['replicasets', 'jobs'], ['pods']],
+  [CLAIMS],
+];
+/** The lowest level of an object. Chains of references are far shorter than the distances. */
+const LEVELS = { unread: 100, data: 200, namespace: 300 } as const;
+/** Ends a cycle of owners. */
 const DEPTH_MAX = 16;
-const ENCRYPTED = DEPTH_MAX + 1;
 
 /**
- * Sorts objects into stages, so that the garbage collector never sees an object without its owner:
+ * Orders the steps so that no controller destroys anything, whenever the undo stops.
  *
- * 1. objects without an owner, then their dependents, and so on
- * 2. encrypted objects, whose owners are unknown, in the order in which they were created
- * 3. objects whose owner is not known to be among these, because it may be an encrypted one
- * 4. Namespaces. While its Namespace is missing, no controller can create an object in the place of an old one.
+ * Prunes come first, volumes before all others, and dependents before their owners. Then each object is written after
+ * what it refers to. Namespaces are last: while one is missing, no controller can create an object in the place of an
+ * old one.
  */
-export function stagesOf(objects: readonly ObjectToWrite[]): number[][] {
-  const byUid = new Map(objects.flatMap(({ meta }) => (meta === null ? [] : [[meta.uid, meta] as const])));
-  const depths = new Map<ObjectMeta, number>();
-  const depthOf = (meta: ObjectMeta | null | undefined, hops: number): number => {
-    if (meta === null || meta === undefined || hops > DEPTH_MAX) return ENCRYPTED;
-    const known = depths.get(meta);
-    if (known !== undefined) return known;
-    depths.set(meta, ENCRYPTED);
-    const depth = Math.max(-1, ...meta.owners.map((uid) => depthOf(byUid.get(uid), hops + 1))) + 1;
-    depths.set(meta, depth);
-    return depth;
-  };
-  const inOrder = objects.toSorted((left, right) => Number(left.createRevision - right.createRevision));
-  const stages = Map.groupBy(inOrder, ({ meta, isNamespace }) =>
-    isNamespace ? Number.MAX_SAFE_INTEGER : depthOf(meta, 0),
+export function stagesOf(steps: readonly Step[]): Stage[] {
+  const prunes = placed(
+    steps.flatMap((step) => (step.wanted === null && step.found ? [{ ...step.found, step }] : [])),
   );
-  return [...stages]
-    .sort(([left], [right]) => left - right)
-    .map(([, stage]) => stage.map(({ write }) => write));
+  const puts = placed(steps.flatMap((step) => (step.wanted ? [{ ...step.wanted, step }] : [])));
+  const { true: data = [], false: others = [] } = Object.groupBy(
+    prunes.toReversed(),
+    (each) => `${holdsData(each)}`,
+  );
+  const stages = [data, others].map((all) => ({ pauseMs: 0, all }));
+  for (const [at, all] of [...Map.groupBy(puts, ({ level }) => level).values()].entries())
+    stages.push({ pauseMs: at === 0 ? 0 : all.some(({ isSlow }) => isSlow) ? DISCOVERY_MS : PAUSE_MS, all });
+  return stages.flatMap(({ pauseMs, all }) =>
+    all.length === 0 ? [] : [{ pauseMs, steps: all.map(({ step }) => step) }],
+  );
 }
+
+type Item = StoredObject & { readonly step: Step };
+interface Position {
+  readonly level: number;
+  /** The order within a level. */
+  readonly rank: number;
+  readonly isSlow: boolean;
+}
+
+function placed(items: readonly Item[]): (Item & Position)[] {
+  const index = new ObjectIndex(items);
+  const byAge = items.toSorted((left, right) => Number(left.createRevision - right.createRevision));
+  const ages = new Map(byAge.map((item, at) => [item, at]));
+  const positions = new Map<Item, Position>();
+  const positionOf = (item: Item, depth: number): Position => {
+    const known = positions.get(item);
+    if (known !== undefined) return known;
+    let position: Position = { level: lowestLevelOf(item), rank: ages.get(item) ?? 0, isSlow: false };
+    positions.set(item, position);
+    let isSlow = false;
+    for (const reference of depth > DEPTH_MAX ? [] : item.references) {
+      const target = ['namespace', 'volume'].includes(reference.role)
+        ? undefined
+        : index.find(item, reference);
+      if (target === undefined) continue;
+      const { level, rank } = positionOf(target, depth + 1);
+      const next = goesWith(item, reference, target)
+        ? { level, rank: rank + 1 / (2 * DEPTH_MAX) }
+        : { level: level + 1, rank: 0 };
+      if (next.level > position.level || (next.level === position.level && next.rank > position.rank))
+        position = { ...position, level: next.level, rank: next.rank || (ages.get(item) ?? 0) };
+      // The collector takes an owner that it does not watch yet for unseen, and looks at the owner's own owner.
+      isSlow ||=
+        reference.role === 'owner' &&
+        hasOwner(target) &&
+        target.references.some(
+          (each) => each.role === 'definition' && index.find(target, each)?.step.found === null,
+        );
+    }
+    positions.set(item, { ...position, isSlow });
+    return { ...position, isSlow };
+  };
+  return byAge
+    .map((item) => ({ ...item, ...positionOf(item, 0) }))
+    .sort((left, right) => left.level - right.level || left.rank - right.rank);
+}
+
+function lowestLevelOf(object: StoredObject): number {
+  if (object.isNamespace) return LEVELS.namespace;
+  if (object.resource === VOLUMES) return LEVELS.data;
+  if (object.uid !== null || object.resource === DEFINITIONS) return 0;
+  if (object.resource === CONTENTS) return LEVELS.data;
+  return (
+    LEVELS.unread +
+    DEPTH_MAX * (1 + UNREAD_ORDER.findIndex((resources) => resources.includes(object.resource)))
+  );
+}
+
+/**
+ * Whether an object directly follows its target, in one transaction if they fit, so that the target's controller cannot
+ * create it anew.
+ *
+ * The garbage collector remembers the UIDs of deleted owners. If it sees a dependent before its owner, it checks that
+ * owner's own owners against this memory, and may delete it. So an owner that has one needs a stage of its own.
+ */
+function goesWith(object: StoredObject, { role }: Reference, target: StoredObject): boolean {
+  if (role !== 'owner') return role === 'snapshot';
+  return (
+    target.uid !== null && !hasOwner(target) && !target.isNamespace && target.namespace === object.namespace
+  );
+}
+
+const hasOwner = ({ references }: StoredObject): boolean => references.some(({ role }) => role === 'owner');
+const holdsData = ({ resource }: StoredObject): boolean => resource === VOLUMES || resource === CONTENTS;

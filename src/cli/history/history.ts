@@ -35,6 +35,8 @@ export interface GetFlags extends HistoryFlags {
 export interface UndoFlags extends HistoryFlags, ConnectionFlags {
   readonly to: string;
   readonly until?: string;
+  readonly cascade?: true;
+  readonly apiserverHasKey?: readonly string[];
   readonly overwrite?: true;
   readonly prune?: true;
   readonly includeExpired?: true;
@@ -105,17 +107,23 @@ function registerUndo(undo: Command): void {
       'The revision or time, such as "10m ago", whose keys come back',
       parseMoment,
     )
+    .option('--cascade', 'Also select the Kubernetes objects that depend on the selected ones')
     .option('--overwrite', 'Also revert keys that have changed since')
     .option('--prune', 'Also delete keys that were created since')
     .option('--include-expired', 'Also put back keys whose lease has ended. They get no lease')
     .option('--until <moment>', 'Take back only the changes up to this moment', parseMoment)
+    .option(
+      '--apiserver-has-key <names>',
+      'Encryption keys that kube-apiserver can read although no object uses them, such as aescbc:v1:key1',
+      parseKeyNames,
+    )
     .addOption(new Option('--dry-run', 'Show the preview, and change nothing').conflicts('yes'))
     .option('--yes', 'Do not ask for confirmation');
   addConnectionOptions(undo)
     .addOption(etcdPasswordOption())
     .addHelpText(
       'after',
-      '\nExit code: 0 on success, 1 if the undo is refused, declined or unfinished, 2 for invalid input.',
+      '\nExit code: 0 on success, 1 if the undo is refused, declined or unfinished, or if an object is left out as harmful or is deleted again, 2 for invalid input.',
     )
     .action(async (key: Buffer | undefined, flags: UndoFlags) => {
       const scope = scopeOf(undo, key, flags) ?? undo.error('error: specify a key, --prefix or --namespace');
@@ -173,6 +181,14 @@ function parseKey(text: string): Buffer {
   const bytes = bytesOfArgument(text);
   if (bytes === null) throw new InvalidArgumentError('On this system it must be UTF-8.');
   return bytes;
+}
+
+function parseKeyNames(text: string, earlier: readonly string[] = []): readonly string[] {
+  const names = text.split(',');
+  if (names.every((name) => /^(identity|\w+:v\d+:[^:]+)$/.test(name))) return [...earlier, ...names];
+  throw new InvalidArgumentError(
+    'It must name keys as the preview does, such as aescbc:v1:key1 or identity.',
+  );
 }
 
 function parseNamespace(text: string): string {

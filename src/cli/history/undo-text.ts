@@ -1,10 +1,12 @@
 import { statusLine } from '../../assessment/phrase.ts';
-import { bytesText } from '../../base/printable-text.ts';
+import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
-import type { KeyCount, Outcome, PreparedUndo, Treatment } from '../../runtime/history/undo.ts';
+import type { KeyCount, Outcome, PreparedUndo, Treatment, UndoReport } from '../../runtime/history/undo.ts';
 import { plain } from '../common/colours.ts';
 import { labelledLines, paragraph } from '../common/text-layout.ts';
+import type { UndoFlags } from './history.ts';
 import { pointText } from './history-text.ts';
+import { leftOutLines, leftOutOf } from './left-out.ts';
 
 const PLANNED: Readonly<Record<Treatment, string>> = {
   bringBack: 'missing now, and will be put back',
@@ -15,7 +17,8 @@ const PLANNED: Readonly<Record<Treatment, string>> = {
   newer: 'created since, and left as they are (see --prune)',
   changedLater: 'changed after --until, and left as they are',
   leaseEnded: 'left out, because their lease has ended (see --include-expired)',
-  terminating: 'left out, because Kubernetes was already deleting them',
+  terminating: 'left out, because Kubernetes was already deleting them (choose an earlier --to)',
+  unsafe: 'LEFT OUT, because they do not fit the cluster as it is now (see below)',
   same: 'as they were',
 };
 
@@ -26,6 +29,8 @@ const DONE: Readonly<Record<Outcome, string>> = {
   changedSince: 'left as they are, because somebody else wrote them after the preview',
   leaseEnded: 'left out, because their lease ended after the preview',
   tooLarge: 'NOT written, because they exceed etcd’s --max-request-bytes',
+  unsafe: 'LEFT OUT, because the cluster has changed since the preview (see below)',
+  deletedAgain: 'written, but Kubernetes has DELETED them AGAIN',
 };
 
 const FOREIGN_ARCHIVE =
@@ -35,10 +40,8 @@ const NAMESPACE_LIMITS =
   'This does not bring back cluster-wide objects (PersistentVolumes, CustomResourceDefinitions, ClusterRoles and ' +
   'their bindings), the contents of volumes, or anything that a finalizer removed, such as a load balancer.';
 
-export function previewLines(
-  { scope, point, plan, isOwnArchive }: PreparedUndo,
-  framework: string,
-): readonly string[] {
+export function previewLines(undo: PreparedUndo, framework: string, flags: UndoFlags): readonly string[] {
+  const { scope, point, plan, isOwnArchive } = undo;
   const shown = bytesText(Buffer.from(scope.text));
   const keys =
     scope.kind === 'namespace'
@@ -53,14 +56,18 @@ export function previewLines(
   };
   return [
     ...labelledLines(
-      [statusLine('cluster', framework), statusLine('keys', keys), statusLine('back to', pointText(point))],
+      [
+        statusLine('cluster', framework),
+        statusLine('keys', flags.cascade === true ? `${keys}, and all dependents` : keys),
+        statusLine('back to', pointText(point)),
+      ],
       plain,
     ),
     ...(isOwnArchive ? [] : ['', ...paragraph(FOREIGN_ARCHIVE)]),
     '',
     ...(plan.treatments.size === 0
       ? ['No such keys existed then, and none exist now.']
-      : countLines(PLANNED, plan.treatments, ['same'])),
+      : countLines(PLANNED, plan.treatments, ['same', 'unsafe'])),
     ...remarked(
       'withoutLease',
       (count) => `${countOf(count, 'key')} will have no lease, and will never expire:`,
@@ -69,22 +76,36 @@ export function previewLines(
       'encrypted',
       (count) =>
         `${countOf(count, 'object')} cannot be read, probably because Kubernetes encrypts them. They are copied as they ` +
-        'are, in the order of their creation, because their owners are unknown. The garbage collector may delete one ' +
-        'again if its owner was created after it:',
+        'are, and kube-apiserver must still have their key. Their owners and addresses cannot be checked:',
     ),
     ...remarked(
       'volumeClaim',
       (count) => `Check the volumes of ${countOf(count, 'claim')}. Their contents do not come back:`,
     ),
-    ...(scope.kind === 'namespace' ? ['', ...paragraph(NAMESPACE_LIMITS)] : []),
+    ...remarked(
+      'nodePort',
+      (count) =>
+        `For up to 3 minutes, Kubernetes may give the node ports of ${countOf(count, 'Service')} to a new one:`,
+    ),
+    ...(scope.kind === 'namespace' && flags.cascade !== true ? ['', ...paragraph(NAMESPACE_LIMITS)] : []),
+    ...leftOutLines(leftOutOf(plan.leftOut, undo, flags)),
     '',
   ];
 }
 
-export const resultLines = (outcomes: ReadonlyMap<Outcome, KeyCount>): readonly string[] =>
-  outcomes.size === 0
-    ? ['No write was confirmed.']
-    : countLines(DONE, outcomes, ['bringBack', 'revert', 'prune']);
+export function resultLines(
+  { plan }: PreparedUndo,
+  done: NonNullable<UndoReport['done']>,
+): readonly string[] {
+  return [
+    ...(plan.leftOut.size === 0
+      ? []
+      : [`${countOf(plan.leftOut.size, 'key')}: LEFT OUT, as the preview says`]),
+    ...(done.outcomes.size === 0 ? ['No write was confirmed.'] : []),
+    ...countLines(DONE, done.outcomes, ['bringBack', 'revert', 'prune', 'unsafe', 'deletedAgain']),
+    ...done.deletedAgain.map((key) => `    ${printable(key)}`),
+  ];
+}
 
 /** @param unlisted the kinds whose keys are only counted */
 function countLines<K extends string>(

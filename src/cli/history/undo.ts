@@ -3,6 +3,7 @@ import { COMMAND_CHARACTERS_MAX, UNDO_PATH, type UndoNotice } from '../../protoc
 import type { GivenScope, RestorePlan } from '../../runtime/history/history.ts';
 import { parseTarget } from '../../runtime/history/moments.ts';
 import {
+  fallsShort,
   reachCluster,
   runUndo,
   UndoError,
@@ -14,32 +15,43 @@ import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { progressOn } from '../backup/progress.ts';
 import { confirm } from '../common/confirm.ts';
 import { prettyJson, printLine } from '../common/output.ts';
-import { connect, defaultSchedulerUrl } from '../common/scheduler-flags.ts';
+import { connect } from '../common/scheduler-flags.ts';
 import { textOf } from '../common/text-layout.ts';
 import type { UndoFlags } from './history.ts';
-import { optionsText, undoCommand, wordOf } from './history-text.ts';
+import { leftOutLines, leftOutOf } from './left-out.ts';
 import { reading, remark } from './stream-output.ts';
+import { inverseOf, momentOf, repetitionOf } from './undo-commands.ts';
 import { countsJson, previewLines, resultLines } from './undo-text.ts';
 
 /** Runs `etcd-mesos backup undo`. */
 export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<void> {
   const { to, until, epoch, overwrite = false, prune = false, includeExpired: expired = false } = flags;
   for (const moment of [to, until ?? to]) parseTarget(moment);
-  const request: UndoRequest = { scope, to, until, epoch, overwrite, prune, expired };
+  const { cascade = false, apiserverHasKey: encryptionKeys = [] } = flags;
+  const request: UndoRequest = {
+    scope,
+    cascade,
+    to,
+    until,
+    epoch,
+    overwrite,
+    prune,
+    expired,
+    encryptionKeys,
+  };
   const scheduler = await connect(flags);
-  await notify(scheduler, { stage: 'preview', command: commandOf(scope, flags, { to, epoch }) });
+  await notify(scheduler, { stage: 'preview', command: repetitionOf(scope, flags, { to, epoch }) });
   const view = await scheduler.view();
   const client = await reachCluster(scheduler, view, flags.etcdPasswordFile);
   const progress = progressOn(process.stderr, { isWanted: process.stderr.isTTY === true });
-  const repeating = ({ revision, ancestry }: RestorePlan): string =>
-    commandOf(scope, flags, { to: revision, epoch: ancestry.epoch.document.epoch });
+  const repeating = (point: RestorePlan): string => repetitionOf(scope, flags, momentOf(point));
   const previews = flags.json === true ? process.stderr : process.stdout;
   const result = await reading(flags, (history) =>
     runUndo(request, {
       ...{ history, client, clock: createSystemClock() },
       view: () => scheduler.view(),
       audit: (notice, point) => notify(scheduler, { ...notice, command: repeating(point) }),
-      preview: (prepared) => previews.write(textOf(previewLines(prepared, view.framework.name))),
+      preview: (prepared) => previews.write(textOf(previewLines(prepared, view.framework.name, flags))),
       confirm: async ({ plan }) =>
         flags.dryRun !== true &&
         (await confirm(`Write ${plan.count} of these keys now?`, flags, history.signal)),
@@ -56,7 +68,7 @@ export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<voi
   const { plan, point, done } = result;
   const isDeclined = done === null && plan.count > 0 && flags.dryRun !== true;
   if (!isDeclined) report(result, flags);
-  if (done?.outcomes.has('tooLarge') === true) process.exitCode = 1;
+  if (fallsShort(result)) process.exitCode = 1;
   if (done?.failure == null) return;
   throw new UndoError(
     'unfinished',
@@ -71,10 +83,13 @@ export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<voi
 function report(undo: UndoReport, flags: UndoFlags): void {
   const { plan, point, done } = undo;
   const inverse = inverseOf(undo, flags);
+  const leftOut = leftOutOf(done?.leftOut ?? new Map(), undo, flags);
   if (flags.json === true) {
     const result = done && {
       revisionBefore: String(done.before),
       keys: countsJson(done.outcomes),
+      leftOut,
+      deletedAgain: done.deletedAgain,
       undoCommand: inverse,
     };
     const to = {
@@ -82,11 +97,12 @@ function report(undo: UndoReport, flags: UndoFlags): void {
       revision: String(point.revision),
       atMs: point.atMs,
     };
-    process.stdout.write(`${prettyJson({ to, preview: countsJson(plan.treatments), result })}\n`);
+    const preview = { preview: countsJson(plan.treatments), leftOut: leftOutOf(plan.leftOut, undo, flags) };
+    process.stdout.write(`${prettyJson({ to, ...preview, result })}\n`);
   } else if (done === null)
-    printLine(plan.count === 0 ? 'There is nothing to write.' : 'Nothing was changed.');
+    printLine(plan.count + plan.leftOut.size === 0 ? 'There is nothing to write.' : 'Nothing was changed.');
   else {
-    process.stdout.write(textOf(resultLines(done.outcomes)));
+    process.stdout.write(textOf([...resultLines(undo, done), ...leftOutLines(leftOut)]));
     if (inverse === null) return;
     printLine(
       done.inverse?.until === undefined
@@ -95,43 +111,6 @@ function report(undo: UndoReport, flags: UndoFlags): void {
     );
     printLine(`  ${inverse}`);
   }
-}
-
-/** The options that repeat this undo. */
-function commandOf(
-  { kind, text }: GivenScope,
-  flags: UndoFlags,
-  point: { to: string | bigint; epoch: number | undefined },
-): string {
-  const { until, overwrite, prune, includeExpired, etcdPrefix } = flags;
-  return scoped(
-    { kind, text },
-    { 'etcd-prefix': etcdPrefix, ...point, until, overwrite, prune, 'include-expired': includeExpired },
-  );
-}
-
-/** The command that takes back the writes of this undo, and leaves later writes of others alone. */
-function inverseOf({ scope, done }: UndoReport, flags: UndoFlags): string | null {
-  if (done?.inverse == null) return null;
-  const options = {
-    'etcd-prefix': scope.kind === 'namespace' ? scope.etcdPrefix || '/' : flags.etcdPrefix,
-    ...done.inverse,
-    overwrite: true,
-    prune: true,
-    scheduler: flags.scheduler === defaultSchedulerUrl(process.env) ? undefined : flags.scheduler,
-    'token-file': flags.tokenFile,
-    'etcd-password-file': flags.etcdPasswordFile,
-  } as const;
-  return scoped(scope, options, (text) => undoCommand(flags, text));
-}
-
-function scoped(
-  { kind, text }: Pick<GivenScope, 'kind' | 'text'>,
-  options: Parameters<typeof optionsText>[0],
-  complete = (text: string): string => text,
-): string {
-  if (kind !== 'key') return complete(optionsText({ [kind]: text, ...options }));
-  return `${complete(optionsText(options))}${String(text).startsWith('-') ? ' --' : ''} ${wordOf(text)}`;
 }
 
 async function notify(scheduler: SchedulerClient, notice: UndoNotice): Promise<void> {

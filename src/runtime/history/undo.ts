@@ -7,9 +7,16 @@ import { operatorCredentials } from '../http/operator-credentials.ts';
 import type { SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
 
-export { type PreparedUndo, runUndo, type UndoReport, type UndoRequest } from '../../backup/undo/undo.ts';
+export type { Cause } from '../../backup/undo/misfits.ts';
+export {
+  fallsShort,
+  type PreparedUndo,
+  runUndo,
+  type UndoReport,
+  type UndoRequest,
+} from '../../backup/undo/undo.ts';
 export { UndoError } from '../../backup/undo/undo-error.ts';
-export type { KeyCount, Treatment } from '../../backup/undo/undo-plan.ts';
+export type { KeyCount, Treatment, UndoPlan } from '../../backup/undo/undo-plan.ts';
 export type { Outcome } from '../../backup/undo/undo-writes.ts';
 
 /** Connects to the voters as etcd's user root. */

@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest';
-import { etcdPrefixIn } from '../../../src/backup/history/kubernetes-keys.ts';
-import { metaOf } from '../../../src/backup/history/kubernetes-objects.ts';
+import { etcdPrefixIn, objectKeyOf } from '../../../src/backup/history/kubernetes-keys.ts';
+import { objectOf } from '../../../src/backup/history/kubernetes-objects.ts';
 import { selectionOf } from '../../../src/backup/history/selection.ts';
-import { type ObjectToWrite, stagesOf } from '../../../src/backup/undo/write-order.ts';
 
 test.for([
   ['/k8s/a/namespaces/shop', true],
@@ -32,45 +31,22 @@ test('a control plane shows its prefix by its leases', () => {
   expect(keys.map((key) => etcdPrefixIn(Buffer.from(key)))).toEqual(['/k8s/a', '/registry', null]);
 });
 
-test.for(['k8s:enc:aescbc:v1:key:\x01\x02', 'k8s\0\xff\xff', '{"metadata":', '{"a":1}', ''])(
-  '%j has no metadata',
-  (value) => {
-    expect(metaOf(Buffer.from(value, 'latin1'))).toBeNull();
-  },
-);
-
-function stages(objects: Record<string, readonly string[] | 'encrypted' | 'namespace'>): string[][] {
-  const names = Object.keys(objects);
-  const toWrite = Object.entries(objects).map(([uid, what], write): ObjectToWrite => {
-    const meta = { uid, owners: typeof what === 'string' ? [] : what, isTerminating: false };
-    return {
-      write,
-      createRevision: BigInt(-write),
-      isNamespace: what === 'namespace',
-      meta: what === 'encrypted' ? null : meta,
-    };
-  });
-  return stagesOf(toWrite).map((stage) => stage.map((write) => names[write] ?? ''));
+function read(key: string, value: Buffer) {
+  const found = objectKeyOf(Buffer.from(key), ['/registry']);
+  return found && objectOf(found, value);
 }
 
-test('owners are written before their dependents, and the Namespace last', () => {
-  expect(
-    stages({
-      shop: 'namespace',
-      pod: ['set', 'web'],
-      set: ['web'],
-      web: [],
-      b: 'encrypted',
-      a: 'encrypted',
-      ofA: ['a'],
-    }),
-  ).toEqual([['web'], ['set'], ['pod'], ['a', 'b'], ['ofA'], ['shop']]);
-});
-
-test('objects that own each other are still written once each', () => {
-  expect(
-    stages({ a: ['b'], b: ['a'], c: ['c'] })
-      .flat()
-      .sort(),
-  ).toEqual(['a', 'b', 'c']);
+test.for([
+  ['k8s:enc:aescbc:v1:key1:\x01:\x02', 'aescbc:v1:key1'],
+  ['k8s:enc:kms:v2:vault:\x01', 'kms:v2:vault'],
+  ['\xd9\xd9\xf7\xa4', 'identity'],
+  ['k8s\0\xff\xff', null],
+  ['{"metadata":', null],
+  ['{"metadata":{"zone":"a"}}', null],
+  ['', null],
+] as const)('%j cannot be read, and has the encryption key %s', ([value, encryptionKey]) => {
+  expect(read('/registry/secrets/shop/a', Buffer.from(value, 'latin1'))).toMatchObject({
+    uid: null,
+    encryptionKey,
+  });
 });

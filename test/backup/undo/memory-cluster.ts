@@ -87,7 +87,7 @@ export class MemoryCluster {
       await this.#archive();
     };
     return await runUndo(
-      { scope, ...defaults, ...request },
+      { scope, cascade: false, encryptionKeys: [], ...defaults, ...request },
       {
         ...{
           history: this.history,
@@ -132,7 +132,7 @@ export class MemoryCluster {
       revision: async () => this.revision,
       keys: async (from, to, countMax) =>
         [...this.entries.values()]
-          .filter(({ key }) => key.compare(from) >= 0 && key.compare(to) < 0)
+          .filter(({ key }) => key.compare(from) >= 0 && (to[0] === 0 || key.compare(to) < 0))
           .sort((left, right) => left.key.compare(right.key))
           .slice(0, countMax)
           .map((entry) => ({ ...entry, value: Buffer.of() })),

@@ -1,0 +1,34 @@
+import type { ObjectKey } from './kubernetes-keys.ts';
+import type { KubeObject } from './kubernetes-objects.ts';
+import { isOfKind, type Reference } from './kubernetes-types.ts';
+
+/** What a reference and the key of its target have in common. */
+export const placeOf = ({ etcdPrefix, namespace, name, isNamespace }: ObjectKey): string =>
+  `${etcdPrefix}/${isNamespace ? '' : (namespace ?? '')}/${name}`;
+
+export const placesOf = ({ etcdPrefix }: ObjectKey, { role, namespace, name }: Reference): string[] =>
+  [namespace ?? '', ...(role === 'owner' ? [''] : [])].map((each) => `${etcdPrefix}/${each}/${name}`);
+
+/** Finds the targets of references among some objects. */
+export class ObjectIndex<T extends ObjectKey & Pick<KubeObject, 'uid'>> {
+  readonly #byPlace: Map<string, T[]>;
+
+  constructor(objects: Iterable<T>) {
+    this.#byPlace = Map.groupBy(objects, placeOf);
+  }
+
+  /** An owner is found by its UID, or by its kind if it cannot be read. Any other target is found by its key. */
+  find(from: ObjectKey, reference: Reference): T | undefined {
+    return placesOf(from, reference)
+      .flatMap((place) => this.#byPlace.get(place) ?? [])
+      .find((object) => isTarget(object, reference));
+  }
+}
+
+export function isTarget(
+  object: Pick<KubeObject, 'resource' | 'uid'>,
+  { resource, mark }: Reference,
+): boolean {
+  if (typeof resource === 'string') return object.resource === resource;
+  return object.uid === null ? isOfKind(object.resource, resource.kind) : object.uid === mark;
+}

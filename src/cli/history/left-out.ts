@@ -1,0 +1,112 @@
+import { printable } from '../../base/printable-text.ts';
+import { countOf } from '../../base/quantities.ts';
+import { quote } from '../../base/shell-quote.ts';
+import type { Cause, PreparedUndo, UndoPlan } from '../../runtime/history/undo.ts';
+import { withOwnCommands } from '../common/dcos-mode.ts';
+import { paragraph } from '../common/text-layout.ts';
+import type { UndoFlags } from './history.ts';
+import { commandForKey, commandWith } from './undo-commands.ts';
+
+/** Keys that an undo leaves out for one reason. */
+export interface LeftOut {
+  readonly keys: readonly string[];
+  readonly reason: string;
+  /** Removes the reason, or is `null` if only a person can. */
+  readonly command: string | null;
+}
+
+type Role = Extract<Cause, { readonly kind: 'needs' }>['role'];
+
+/** What the target of a reference is called, and what happens without it. */
+const ROLES: Readonly<Record<Role, readonly [name: string, harm: string]>> = {
+  owner: ['the owner', 'the garbage collector would delete what it owns'],
+  namespace: ['the namespace', 'nothing in it would work'],
+  definition: ['the definition', 'its objects could not be listed'],
+  node: ['the node', 'Kubernetes would delete its pods'],
+  claim: ['the claim', 'Kubernetes would ERASE its volume'],
+  snapshot: ['the snapshot', 'its content could be ERASED'],
+  service: ['the Service', 'Kubernetes would delete its address'],
+  volume: ['the volume', 'its claim would be lost'],
+  unread: [
+    'the object',
+    'an encrypted claim or volume may depend on it, and Kubernetes could ERASE the volume',
+  ],
+};
+const STATES = { gone: 'is gone', terminating: 'is being deleted', different: 'is not the same any more' };
+
+export function leftOutOf(causes: UndoPlan['leftOut'], undo: PreparedUndo, flags: UndoFlags): LeftOut[] {
+  const explained = [...causes].map(([{ key }, cause]) => ({ key, ...explain(cause, undo, flags) }));
+  return [...Map.groupBy(explained, ({ reason }) => reason)].map(([reason, all]) => ({
+    keys: all.map(({ key }) => key).sort(),
+    reason,
+    command: all[0]?.command ?? null,
+  }));
+}
+
+export const leftOutLines = (all: readonly LeftOut[]): string[] =>
+  all.flatMap(({ keys, reason, command }) => [
+    '',
+    `${countOf(keys.length, 'key')} LEFT OUT:`,
+    ...keys.map((key) => `    ${printable(key)}`),
+    ...paragraph(reason),
+    ...(command === null ? [] : [`  ${printable(withOwnCommands(command))}`]),
+  ]);
+
+function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftOut, 'keys'> {
+  switch (cause.kind) {
+    case 'needs': {
+      const { role, target, state, undoFirst } = cause;
+      const [name, harm] = ROLES[role];
+      const why = `They need ${name} ${target}, which ${STATES[state]}: ${harm}.`;
+      if (undoFirst === null) {
+        const reason = `${why} The chosen moment is too late for it. Find an earlier one with backup log --summary.`;
+        return { reason, command: null };
+      }
+      const advice = {
+        gone: 'Bring it back',
+        terminating: 'When it is gone, bring it back',
+        different: 'Revert it',
+      };
+      return {
+        reason: `${why} ${advice[state]}, and then repeat this undo:`,
+        command: commandForKey(
+          undoFirst,
+          undo,
+          flags,
+          state === 'different' ? { overwrite: true } : { cascade: true },
+        ),
+      };
+    }
+    case 'needed': {
+      const why = `${cause.by} stays, and without ${ROLES[cause.role][0]}, ${ROLES[cause.role][1]}.`;
+      if (cause.role === 'claim') {
+        const patch = quote('{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}');
+        const name = quote(cause.by.slice(cause.by.lastIndexOf('/') + 1));
+        return {
+          reason: `${why} Protect the volume, and then repeat this undo:`,
+          command: `kubectl patch persistentvolume ${name} --patch ${patch}`,
+        };
+      }
+      if ((flags.cascade && flags.prune) || cause.role === 'unread' || cause.role === 'volume')
+        return { reason: `${why} If it may go, delete it first.`, command: null };
+      return {
+        reason: `${why} To remove all that was created on top of these keys:`,
+        command: commandWith(undo, flags, { cascade: true, prune: true }),
+      };
+    }
+    case 'taken':
+      return {
+        reason: `The ${cause.value} now belongs to ${cause.by}. Free it and repeat this undo, or create the object anew.`,
+        command: null,
+      };
+    case 'encryptionKey':
+      return {
+        reason:
+          `No living object of their kind is stored with ${cause.name}. If kube-apiserver has lost that key or provider, ` +
+          'nobody could list this kind any more. Once every kube-apiserver has it in its encryption configuration:',
+        command: commandWith(undo, flags, {
+          'apiserver-has-key': [...(flags.apiserverHasKey ?? []), cause.name].join(','),
+        }),
+      };
+  }
+}

@@ -1,0 +1,64 @@
+import type { GivenScope, RestorePlan } from '../../runtime/history/history.ts';
+import type { PreparedUndo, UndoReport } from '../../runtime/history/undo.ts';
+import { defaultSchedulerUrl } from '../common/scheduler-flags.ts';
+import type { UndoFlags } from './history.ts';
+import { optionsText, undoCommand, wordOf } from './history-text.ts';
+
+/* The command lines that an undo prints. */
+
+type Scope = Pick<GivenScope, 'kind' | 'text'>;
+type Options = Parameters<typeof optionsText>[0];
+
+export const momentOf = ({ revision, ancestry }: RestorePlan): Options => ({
+  to: revision,
+  epoch: ancestry.epoch.document.epoch,
+});
+
+/** The options that repeat this undo. */
+export const repetitionOf = (scope: Scope, flags: UndoFlags, moment: Options): string =>
+  scoped(scope, { ...choicesOf(flags), ...moment });
+
+/** This undo once more, with further options. */
+export const commandWith = ({ scope, point }: PreparedUndo, flags: UndoFlags, more: Options): string =>
+  commandOf(scope, flags, { ...choicesOf(flags), ...momentOf(point), ...more });
+
+/** The undo of one key, to the same moment. */
+export function commandForKey(key: string, { point }: PreparedUndo, flags: UndoFlags, more: Options): string {
+  const { 'etcd-prefix': etcdPrefix, 'apiserver-has-key': keys } = choicesOf(flags);
+  const options = { 'etcd-prefix': etcdPrefix, ...momentOf(point), ...more, 'apiserver-has-key': keys };
+  return commandOf({ kind: 'key', text: key }, flags, options);
+}
+
+/** The command that takes back the writes of this undo, and leaves later writes of others alone. */
+export function inverseOf({ scope, done }: UndoReport, flags: UndoFlags): string | null {
+  if (done?.inverse == null) return null;
+  return commandOf(scope, flags, {
+    'etcd-prefix': scope.kind === 'namespace' ? scope.etcdPrefix || '/' : flags.etcdPrefix,
+    cascade: flags.cascade,
+    ...done.inverse,
+    overwrite: true,
+    prune: true,
+  });
+}
+
+function choicesOf(flags: UndoFlags): Options {
+  const { etcdPrefix, cascade, until, overwrite, prune, includeExpired, apiserverHasKey } = flags;
+  return {
+    ...{ 'etcd-prefix': etcdPrefix === '' ? '/' : etcdPrefix, cascade, until, overwrite, prune },
+    ...{ 'include-expired': includeExpired, 'apiserver-has-key': apiserverHasKey?.join(',') },
+  };
+}
+
+function commandOf(scope: Scope, flags: UndoFlags, options: Options): string {
+  const connection = {
+    scheduler: flags.scheduler === defaultSchedulerUrl(process.env) ? undefined : flags.scheduler,
+    'token-file': flags.tokenFile,
+    'etcd-password-file': flags.etcdPasswordFile,
+  };
+  return scoped(scope, { ...options, ...connection }, (text) => undoCommand(flags, text));
+}
+
+function scoped({ kind, text }: Scope, options: Options, complete = (line: string): string => line): string {
+  if (kind !== 'key') return complete(optionsText({ [kind]: text, ...options }));
+  return `${complete(optionsText(options))}${String(text).startsWith('-') ? ' --' : ''} ${wordOf(text)}`;
+}
