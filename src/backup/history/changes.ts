@@ -21,7 +21,7 @@ export interface Reading {
   readonly signal: AbortSignal;
 }
 
-export interface KeyChange extends Pick<Entry, 'key' | 'value'>, Pick<EtcdEvent, 'keyValue'> {
+export interface KeyChange extends Pick<Entry, 'key' | 'value' | 'lease'>, Pick<EtcdEvent, 'keyValue'> {
   readonly change: Change;
 }
 
@@ -179,11 +179,11 @@ export async function* revisionsIn(
 
 function* changesIn(events: readonly Uint8Array[], selection: Pick<Selection, 'has'>): Generator<KeyChange> {
   for (const event of events) {
-    const { type, key: bytes, value, version, keyValue } = readEvent(event);
+    const { type, key: bytes, value, version, lease, keyValue } = readEvent(event);
     const key = bufferOf(bytes);
     const put = version === 1n ? 'created' : 'changed';
     if (selection.has(key))
-      yield { change: type === 'put' ? put : 'deleted', key, value: bufferOf(value), keyValue };
+      yield { change: type === 'put' ? put : 'deleted', key, value: bufferOf(value), lease, keyValue };
   }
 }
 

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { printable } from '../../base/printable-text.ts';
 import { quote } from '../../base/shell-quote.ts';
-import type { HistoryItem, RestorePlan } from '../../runtime/history/history.ts';
+import type { GivenScope, HistoryItem, RestorePlan } from '../../runtime/history/history.ts';
 import { timeText } from '../../runtime/history/moments.ts';
 import type { HistoryFlags } from './history.ts';
 
@@ -13,21 +13,27 @@ export function pointText({
   return `revision ${revision} of epoch ${ancestry.epoch.document.epoch}${atMs === null ? '' : ` (${timeText(atMs)})`}`;
 }
 
+export type CommandScope = Pick<GivenScope, 'kind' | 'text'>;
+export type Options = Readonly<Record<string, string | Buffer | number | bigint | true | undefined>>;
+
 /** Returns a `backup undo` command line that opens the same archive as this command. */
-export function undoCommand(flags: HistoryFlags, options: string): string {
+export function undoCommand(flags: HistoryFlags, scope: CommandScope, options: Options): string {
   const { archive, s3Endpoint, s3Region, s3CaFile, keyFile } = flags;
-  const archiveOptions = optionsText({
+  const archiveOptions: Options = {
     archive: archive === process.env['ETCD_MESOS_ARCHIVE'] ? undefined : archive,
     ...{ 's3-endpoint': s3Endpoint, 's3-region': s3Region, 's3-path-style': flags.s3PathStyle },
     ...{ 's3-ca-file': s3CaFile, 'key-file': keyFile },
-  });
-  return `etcd-mesos backup undo ${options} ${archiveOptions}`.trimEnd();
+  };
+  return `etcd-mesos backup undo ${argumentsText(scope, { ...options, ...archiveOptions })}`;
+}
+
+export function argumentsText({ kind, text }: CommandScope, options: Options): string {
+  if (kind !== 'key') return optionsText({ [kind]: text, ...options });
+  return `${optionsText(options)}${String(text).startsWith('-') ? ' --' : ''} ${wordOf(text)}`;
 }
 
 /** Formats options for a shell. `true` is a switch, and `undefined` leaves the option out. */
-export function optionsText(
-  options: Readonly<Record<string, string | Buffer | number | bigint | true | undefined>>,
-): string {
+function optionsText(options: Options): string {
   return Object.entries(options)
     .flatMap(([name, value]) => {
       if (value === undefined) return [];
@@ -38,7 +44,7 @@ export function optionsText(
 }
 
 /** Quotes any bytes for a shell, in a form that is safe to print. */
-export function wordOf(value: string | Buffer | number | bigint): string {
+function wordOf(value: string | Buffer | number | bigint): string {
   const text = String(value);
   const bytes = value instanceof Buffer ? value : Buffer.from(text);
   if (isUtf8(bytes) && printable(text) === text) return quote(text);

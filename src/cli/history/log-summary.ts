@@ -16,7 +16,7 @@ import {
 import { timeText } from '../../runtime/history/moments.ts';
 import { withOwnCommands } from '../common/dcos-mode.ts';
 import type { LogFlags } from './history.ts';
-import { type Break, breakJson, breakText, optionsText, undoCommand } from './history-text.ts';
+import { type Break, breakJson, breakText, undoCommand } from './history-text.ts';
 import { bytesField, jsonArray } from './stream-output.ts';
 
 interface Context extends Pick<History, 'archive' | 'signal'>, Pick<FoundScope, 'etcdPrefixes'> {
@@ -27,7 +27,8 @@ interface Context extends Pick<History, 'archive' | 'signal'>, Pick<FoundScope, 
 type Row =
   | Break
   | (Interval & { readonly kind: 'interval' })
-  | (Deletion & { readonly kind: 'deletion'; readonly command: string | null });
+  | (Deletion & { readonly kind: 'deletion'; readonly command: string | null })
+  | { readonly kind: 'unlisted'; readonly deletions: number };
 
 const INTERVALS_MS = [1, 5, 15, 60, 360].map((minutes) => minutes * MINUTE_MS);
 /** The shortest interval is used that gives no more intervals than this. */
@@ -69,13 +70,15 @@ async function* rowsOf(
   }
   const last = summary.cut();
   if (last !== null) yield { kind: 'interval', ...last };
-  for (const deletion of summary.deletions())
+  const { listed, unlisted } = summary.deletions();
+  for (const deletion of listed)
     yield { kind: 'deletion', ...deletion, command: commandFor(deletion, context) };
+  if (unlisted > 0) yield { kind: 'unlisted', deletions: unlisted };
 }
 
 /** Returns `null` if no prefix that can be typed selects the keys. */
 function commandFor(
-  { group, before, last }: Deletion,
+  { group, before, last, origin, hasDependents }: Deletion,
   { flags, period, etcdPrefixes }: Context,
 ): string | null {
   // A revision alone means the newest epoch, but a time in `--to` may have selected another.
@@ -84,13 +87,17 @@ function commandFor(
     const etcdPrefix = etcdPrefixes.length > 1 ? group.etcdPrefix || '/' : flags.etcdPrefix;
     return undoCommand(
       flags,
-      optionsText({ namespace: group.name, 'etcd-prefix': etcdPrefix, to: before, epoch }),
+      { kind: 'namespace', text: group.name },
+      { 'etcd-prefix': etcdPrefix, to: before, epoch },
     );
   }
+  const etcdPrefix = flags.etcdPrefix === '' ? '/' : flags.etcdPrefix;
+  const options = { 'etcd-prefix': etcdPrefix, cascade: hasDependents || undefined, to: before };
+  if (origin !== null) return undoCommand(flags, { kind: 'key', text: origin }, { ...options, epoch });
   const prefix = prefixOf(group);
   // No argument can contain a zero byte.
   if (prefix.length === 0 || prefix.includes(0)) return null;
-  return undoCommand(flags, optionsText({ prefix, to: before, until: last, epoch }));
+  return undoCommand(flags, { kind: 'prefix', text: prefix }, { ...options, until: last, epoch });
 }
 
 async function* jsonOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGenerator<object> {
@@ -106,8 +113,17 @@ async function* jsonOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGener
     } else if (row.kind === 'deletion') {
       const { kind, fromMs, toMs, keys, command } = row;
       const revisions = { revisionBefore: String(row.before), lastRevision: String(row.last) };
-      yield { kind, fromMs, toMs, ...groupJson(row.group), deleted: keys, ...revisions, command };
-    } else yield breakJson(row);
+      yield {
+        kind,
+        fromMs,
+        toMs,
+        ...groupJson(row.group),
+        deleted: keys,
+        ...revisions,
+        routine: row.isRoutine,
+        command,
+      };
+    } else if (row.kind !== 'unlisted') yield breakJson(row);
   }
 }
 
@@ -115,6 +131,7 @@ async function* linesOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGene
   const line = (time: string, counts: readonly (string | number)[], keys: string): string =>
     `${time.padEnd(17)}${counts.map((count) => String(count).padStart(9)).join('')}  ${keys}\n`;
   yield line(`${formatDuration(intervalMs)} from`, ['created', 'changed', 'deleted'], 'keys');
+  let hasAccident = false;
   let heading = '\nThe largest deletions:\n';
   for await (const row of rows) {
     if (row.kind === 'interval') {
@@ -128,11 +145,16 @@ async function* linesOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGene
       );
       if (rest.length > 0) yield line('', sums, `in ${rest.length} other places`);
     } else if (row.kind === 'deletion') {
-      yield `${heading}\n  ${countOf(row.keys, 'key')}: ${groupText(row.group)}\n`;
+      const keys = row.origin === null ? groupText(row.group) : `${printable(row.origin)} and its dependents`;
+      yield `${heading}\n  ${countOf(row.keys, 'key')}: ${keys}${row.isRoutine ? ' (routine)' : ''}\n`;
       yield `  at ${timeText(row.fromMs)}, just after revision ${row.before}\n`;
-      if (row.command !== null) yield `  ${printable(withOwnCommands(row.command))}\n`;
+      hasAccident ||= !row.isRoutine;
+      if (row.command !== null && !(row.isRoutine && hasAccident))
+        yield `  ${printable(withOwnCommands(row.command))}\n`;
       heading = '';
-    } else yield breakText(row);
+    } else if (row.kind === 'unlisted')
+      yield `\nTo see ${countOf(row.deletions, 'more deletion')}, select fewer keys or a shorter time.\n`;
+    else yield breakText(row);
   }
   if (heading !== '') yield '\nThe archive shows no deletion of these keys in this period.\n';
 }

@@ -1,13 +1,10 @@
-import type { GivenScope, RestorePlan } from '../../runtime/history/history.ts';
+import type { RestorePlan } from '../../runtime/history/history.ts';
 import type { PreparedUndo, UndoReport } from '../../runtime/history/undo.ts';
 import { defaultSchedulerUrl } from '../common/scheduler-flags.ts';
 import type { UndoFlags } from './history.ts';
-import { optionsText, undoCommand, wordOf } from './history-text.ts';
+import { argumentsText, type CommandScope, type Options, undoCommand } from './history-text.ts';
 
 /* The command lines that an undo prints. */
-
-type Scope = Pick<GivenScope, 'kind' | 'text'>;
-type Options = Parameters<typeof optionsText>[0];
 
 export const momentOf = ({ revision, ancestry }: RestorePlan): Options => ({
   to: revision,
@@ -15,8 +12,8 @@ export const momentOf = ({ revision, ancestry }: RestorePlan): Options => ({
 });
 
 /** The options that repeat this undo. */
-export const repetitionOf = (scope: Scope, flags: UndoFlags, moment: Options): string =>
-  scoped(scope, { ...choicesOf(flags), ...moment });
+export const repetitionOf = (scope: CommandScope, flags: UndoFlags, moment: Options): string =>
+  argumentsText(scope, { ...choicesOf(flags), ...moment });
 
 /** This undo once more, with further options. */
 export const commandWith = ({ scope, point }: PreparedUndo, flags: UndoFlags, more: Options): string =>
@@ -49,16 +46,11 @@ function choicesOf(flags: UndoFlags): Options {
   };
 }
 
-function commandOf(scope: Scope, flags: UndoFlags, options: Options): string {
+function commandOf(scope: CommandScope, flags: UndoFlags, options: Options): string {
   const connection = {
     scheduler: flags.scheduler === defaultSchedulerUrl(process.env) ? undefined : flags.scheduler,
     'token-file': flags.tokenFile,
     'etcd-password-file': flags.etcdPasswordFile,
   };
-  return scoped(scope, { ...options, ...connection }, (text) => undoCommand(flags, text));
-}
-
-function scoped({ kind, text }: Scope, options: Options, complete = (line: string): string => line): string {
-  if (kind !== 'key') return complete(optionsText({ [kind]: text, ...options }));
-  return `${complete(optionsText(options))}${String(text).startsWith('-') ? ' --' : ''} ${wordOf(text)}`;
+  return undoCommand(flags, scope, { ...options, ...connection });
 }

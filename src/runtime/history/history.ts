@@ -13,6 +13,7 @@ import { withWorkDirectory } from '../machine/local-work-directory.ts';
 import { interruptible } from '../restore/interruptible.ts';
 
 export { type HistoryItem, historyOf, type Period, periodOf } from '../../backup/history/changes.ts';
+export type { Deletion } from '../../backup/history/deletions.ts';
 export { type Change, changeOf, type Entry, pairsOf } from '../../backup/history/entry.ts';
 export {
   type FoundScope,
@@ -21,14 +22,9 @@ export {
   type History,
   mayDiffer,
 } from '../../backup/history/history.ts';
+export { type Group, prefixOf } from '../../backup/history/key-groups.ts';
 export type { PastKeys } from '../../backup/history/keys-at.ts';
-export {
-  createSummary,
-  type Deletion,
-  type Group,
-  type Interval,
-  prefixOf,
-} from '../../backup/history/summary.ts';
+export { createSummary, type Interval } from '../../backup/history/summary.ts';
 export { timeOfRevision } from '../../backup/restore/ancestry.ts';
 export type { RestorePlan } from '../../backup/restore/restore-plan.ts';
 export { encodeFields } from '../../etcd/protobuf.ts';

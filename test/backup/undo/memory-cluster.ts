@@ -26,6 +26,7 @@ export class MemoryCluster {
   onPause: () => unknown = () => undefined;
   readonly #model: ModelArchive;
   readonly #unarchived: ModelRecord[] = [];
+  #archiving: Promise<unknown> = Promise.resolve();
   #elapsedMs = 0;
 
   private constructor(model: ModelArchive) {
@@ -159,6 +160,8 @@ export class MemoryCluster {
   }
 
   async #archive(): Promise<void> {
-    if (this.isArchiving && this.#unarchived.length > 0) await this.#model.log(this.#unarchived.splice(0));
+    const records = this.isArchiving ? this.#unarchived.splice(0) : [];
+    if (records.length > 0) this.#archiving = this.#archiving.then(() => this.#model.log(records));
+    await this.#archiving;
   }
 }
