@@ -2,7 +2,7 @@ import { bytesOf, decodeFields, encodeFields, uint64Of } from '../../etcd/protob
 import type { ConditionalWrite, UndoClient } from '../../etcd/undo-port.ts';
 import type { ChangedKeys } from '../history/changed-keys.ts';
 import { changeOf, type Entry, type Pair, pairsOf } from '../history/entry.ts';
-import { CLAIMS } from '../history/kubernetes-types.ts';
+import { CLAIMS, VOLUMES } from '../history/kubernetes-types.ts';
 import { RecordSpool } from '../history/record-spool.ts';
 import type { Selection } from '../history/selection.ts';
 import type { WorkFile } from '../restore/work-directory.ts';
@@ -132,6 +132,8 @@ export async function planUndo(options: UndoPlanOptions): Promise<UndoPlan> {
     countKey(treatments, wanted === null ? 'prune' : found === null ? 'bringBack' : 'revert', key);
     if (wanted?.uid === null) countKey(remarks, 'encrypted', key);
     if (wanted?.resource === CLAIMS) countKey(remarks, 'volumeClaim', key);
+    const volume = wanted?.references.find(({ role }) => role === 'volume');
+    if (wanted && volume) countKey(remarks, 'volumeClaim', `${wanted.etcdPrefix}/${VOLUMES}/${volume.name}`);
     if (wanted?.holds.some((value) => value.startsWith('node port') && !found?.holds.includes(value)))
       countKey(remarks, 'nodePort', key);
   }

@@ -3,6 +3,7 @@ import { printable } from '../../base/printable-text.ts';
 import { quote } from '../../base/shell-quote.ts';
 import type { GivenScope, HistoryItem, RestorePlan } from '../../runtime/history/history.ts';
 import { timeText } from '../../runtime/history/moments.ts';
+import { knownCircumstances, missingOptions } from '../common/advised-options.ts';
 import type { HistoryFlags } from './history.ts';
 
 export function pointText({
@@ -16,7 +17,7 @@ export function pointText({
 export type CommandScope = Pick<GivenScope, 'kind' | 'text'>;
 export type Options = Readonly<Record<string, string | Buffer | number | bigint | true | undefined>>;
 
-/** Returns a `backup undo` command line that opens the same archive as this command. */
+/** Returns a `backup undo` command line that reaches the same archive and scheduler as this command. */
 export function undoCommand(flags: HistoryFlags, scope: CommandScope, options: Options): string {
   const { archive, s3Endpoint, s3Region, s3CaFile, keyFile } = flags;
   const archiveOptions: Options = {
@@ -24,12 +25,13 @@ export function undoCommand(flags: HistoryFlags, scope: CommandScope, options: O
     ...{ 's3-endpoint': s3Endpoint, 's3-region': s3Region, 's3-path-style': flags.s3PathStyle },
     ...{ 's3-ca-file': s3CaFile, 'key-file': keyFile },
   };
-  return `etcd-mesos backup undo ${argumentsText(scope, { ...options, ...archiveOptions })}`;
+  const connection = missingOptions('backup undo', knownCircumstances());
+  return `etcd-mesos backup undo ${argumentsText(scope, { ...options, ...archiveOptions }, connection)}`;
 }
 
-export function argumentsText({ kind, text }: CommandScope, options: Options): string {
-  if (kind !== 'key') return optionsText({ [kind]: text, ...options });
-  return `${optionsText(options)}${String(text).startsWith('-') ? ' --' : ''} ${wordOf(text)}`;
+export function argumentsText({ kind, text }: CommandScope, options: Options, more = ''): string {
+  if (kind !== 'key') return optionsText({ [kind]: text, ...options }) + more;
+  return `${optionsText(options)}${more}${String(text).startsWith('-') ? ' --' : ''} ${wordOf(text)}`;
 }
 
 /** Formats options for a shell. `true` is a switch, and `undefined` leaves the option out. */

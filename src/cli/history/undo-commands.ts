@@ -1,6 +1,5 @@
 import type { RestorePlan } from '../../runtime/history/history.ts';
 import type { PreparedUndo, UndoReport } from '../../runtime/history/undo.ts';
-import { defaultSchedulerUrl } from '../common/scheduler-flags.ts';
 import type { UndoFlags } from './history.ts';
 import { argumentsText, type CommandScope, type Options, undoCommand } from './history-text.ts';
 
@@ -46,11 +45,5 @@ function choicesOf(flags: UndoFlags): Options {
   };
 }
 
-function commandOf(scope: CommandScope, flags: UndoFlags, options: Options): string {
-  const connection = {
-    scheduler: flags.scheduler === defaultSchedulerUrl(process.env) ? undefined : flags.scheduler,
-    'token-file': flags.tokenFile,
-    'etcd-password-file': flags.etcdPasswordFile,
-  };
-  return undoCommand(flags, scope, { ...options, ...connection });
-}
+const commandOf = (scope: CommandScope, flags: UndoFlags, options: Options): string =>
+  undoCommand(flags, scope, { ...options, 'etcd-password-file': flags.etcdPasswordFile });

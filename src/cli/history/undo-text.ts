@@ -80,7 +80,7 @@ export function previewLines(undo: PreparedUndo, framework: string, flags: UndoF
     ),
     ...remarked(
       'volumeClaim',
-      (count) => `Check the volumes of ${countOf(count, 'claim')}. Their contents do not come back:`,
+      () => 'Check these claims and their volumes. The contents of an erased volume do not come back:',
     ),
     ...remarked(
       'nodePort',
