@@ -42,6 +42,28 @@ test('users’ text stays text, however long, and commands quote it', async (con
   expect(await tab.page.evaluate('document.querySelector("footer a").href')).toBe(`${url}/v1/view`);
 });
 
+test('on a phone, what to do begins on the first screen, and no address is broken', async (context) => {
+  const client = [1, 2, 3].map((at) => `https://ip-10-0-0-${at}.internal:31000`);
+  const warnings = [{ code: 'archive-away', message: `there is no answer from ${client.join(' or ')}` }];
+  const { tab } = await serve(context, provenPage({ endpoints: { client, peer: [] }, warnings }));
+  await tab.page.setViewportSize({ width: 360, height: 740 });
+  const task = await tab.page.locator('#to-do .task').first().boundingBox();
+  expect(task?.y).toBeLessThan(700);
+  const lineCounts = await tab.page.evaluate<number[]>(`(() => {
+    const counts = [];
+    const walker = document.createTreeWalker(document.querySelector('main'), NodeFilter.SHOW_TEXT);
+    for (let node; (node = walker.nextNode()); )
+      for (const { index, 0: address } of node.data.matchAll(/https:[^ ,]+:31000/g)) {
+        const range = new Range();
+        range.setStart(node, index);
+        range.setEnd(node, index + address.length);
+        counts.push(range.getClientRects().length);
+      }
+    return counts;
+  })()`);
+  expect(lineCounts).toEqual([1, 1, 1, 1, 1, 1]);
+});
+
 test('a refresh keeps what the reader has opened and focused, and equals a fresh page', async (context) => {
   const before = troubledPage('text');
   const { tab, scheduler, open, url } = await serve(context, before);

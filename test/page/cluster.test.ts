@@ -39,6 +39,7 @@ test('one open page follows a closed cluster through a bad night', async (contex
   await clients.stop();
   const tab = await open(url);
 
+  expect(await tab.page.locator(answer('Archive')).getByRole('img').getAttribute('aria-label')).toBe('OK');
   await tab.shows(TOLERANCE, /1 member\n+3 of 3 voters healthy/);
   await tab.shows(RESTORE, /Not proven/);
   // Every release of etcd 3.4 has known defects.

@@ -43,7 +43,7 @@ export function reachesPresent(
 
 /** Anyone may open the page, so the archive is left alone for this long after a survey. */
 const FRESH_MS = 60_000;
-/** The same, if its backups or gaps have changed. */
+/** The same, if its backups or gaps have changed, or if the archiver has stopped following. */
 const PAUSE_MS = 5_000;
 const SURVEY_MS = 60_000;
 /**
@@ -51,11 +51,11 @@ const SURVEY_MS = 60_000;
  * the few threads that the state store needs too. So no other survey starts until the archiver has stored something.
  */
 const HUNG_MS = 10_000;
-/** How long a request waits for a survey. A later request gets the result of a slower one. */
-const WAIT_MS = 500;
+/** Requests wait for a survey until it is this old. A later request gets the result of a slower one. */
+const WAIT_MS = 3_000;
 
-const versionOf = ({ id, lastFull, gaps }: PublishedArchive): string =>
-  JSON.stringify([id, lastFull?.name, gaps.at(-1)]);
+const versionOf = ({ id, lastFull, gaps, state, archivedRevision }: PublishedArchive): string =>
+  JSON.stringify([id, lastFull?.name, gaps.at(-1), state === 'following' || archivedRevision]);
 const progressOf = (view: PublishedArchive | null): string =>
   JSON.stringify([view?.archivedRevision, view?.lastFull?.name]);
 
@@ -69,6 +69,7 @@ export function createArchiveWindow(
   let last = { version: '', endedAtMs: Number.NEGATIVE_INFINITY };
   let hungAt: string | null = null;
   let isReading = false;
+  let waiting = Promise.resolve();
 
   const read = async (before: PublishedArchive): Promise<void> => {
     const [atMs, startedAtMs] = [clock.wallMs(), clock.monotonicMs()];
@@ -88,9 +89,11 @@ export function createArchiveWindow(
 
   return async () => {
     const view = archiving.view();
-    if (view?.id == null || isReading || progressOf(view) === hungAt) return known;
-    if (clock.monotonicMs() - last.endedAtMs >= (versionOf(view) === last.version ? FRESH_MS : PAUSE_MS))
-      await withDeadline(clock, WAIT_MS, never, () => read(view)).catch(() => undefined);
+    if (view?.id == null || progressOf(view) === hungAt) return known;
+    const pauseMs = versionOf(view) === last.version ? FRESH_MS : PAUSE_MS;
+    if (!isReading && clock.monotonicMs() - last.endedAtMs >= pauseMs)
+      waiting = withDeadline(clock, WAIT_MS, never, () => read(view)).catch(() => undefined);
+    await waiting;
     return known;
   };
 }

@@ -22,9 +22,20 @@ export function mark(kind: keyof typeof MARKS): Html {
   return html`<svg class="mark ${kind}" viewBox="0 0 16 16" role="img" aria-label="${name}"><path d="${shape}"/><path d="${sign}"/></svg>`;
 }
 
-export function phraseHtml(phrase: Phrase): readonly (string | Html)[] {
+/** Part of an option, a URL, a dotted host name, an IP address or a port. */
+const UNBREAKABLE = /--\w|:\/\/|\w\.[\w-]+\.\w|[\w\]]:\d{2}/;
+
+/** A line may break between addresses or options, but within one only if it is longer than the line. */
+export function textHtml(text: string): Html {
+  const words = text.split(/(\s)|(?<=,)/).filter(Boolean);
+  return html`${words.map((word) => (UNBREAKABLE.test(word) ? html`<span class="whole">${word}</span>` : word))}`;
+}
+
+export function phraseHtml(phrase: Phrase): readonly Html[] {
   return phrase.map((part) =>
-    typeof part === 'string' ? part : html`<span class="${part.tone}">${part.text}</span>`,
+    typeof part === 'string'
+      ? textHtml(part)
+      : html`<span class="${part.tone}">${textHtml(part.text)}</span>`,
   );
 }
 
@@ -41,7 +52,7 @@ export function panel(title: string, content: Html, width: 'half' | 'wide' = 'wi
   return html`<section id="${title.toLowerCase().replaceAll(' ', '-')}" class="panel ${width}"><h3>${title}</h3>${content}</section>`;
 }
 
-export const note = (text: string): Html => html`<p class="dim">${text}</p>`;
+export const note = (text: string): Html => html`<p class="dim">${textHtml(text)}</p>`;
 
 /**
  * Has the command in both forms, because only the browser knows whether it came through the DC/OS Admin Router.

@@ -96,7 +96,7 @@ rect { fill: currentColor }
 .tasks :is(.dim, .command) { margin-left: 1.45rem }
 .command { display: flex; gap: 0.75rem; align-items: start; margin-top: 0.3rem; padding: 0.3rem 0.3rem 0.3rem 0.75rem; border-radius: 0.4rem; background: var(--track) }
 code { flex: 1; padding: 0.2rem 0; font: 0.85rem/1.5 ui-monospace, monospace; user-select: all; white-space: pre-wrap }
-code span { display: inline-block }
+code span, .whole { display: inline-block }
 code.dcos, .on-dcos code.plain, :root:not(.scripted) button { display: none }
 .on-dcos code.dcos { display: block }
 button { flex: none; width: 4.75rem; padding: 0.2rem 0; border: 1px solid var(--dim); border-radius: 0.3rem; background: var(--panel); color: inherit; font: inherit; font-size: 0.85rem; cursor: pointer }

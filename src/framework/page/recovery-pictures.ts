@@ -59,9 +59,11 @@ export function drillsPanel({ view, drills }: PageData): Html {
   const series = [...Map.groupBy(drills ?? [], ({ name, place }) => `${name} ${place}`)].toSorted(
     ([left], [right]) => left.localeCompare(right, 'en'),
   );
-  const rows = series.flatMap(([, runs]) => trendRow(runs.slice(-RUNS_MAX), view.atMs));
+  const shown = series.map(([, runs]) => runs.slice(-RUNS_MAX));
+  const highestMs = Math.max(1_000, ...shown.flat().map(({ longestPauseMs }) => longestPauseMs ?? 0));
+  const rows = shown.flatMap((runs) => trendRow(runs, highestMs, view.atMs));
   const key = legend(
-    [bar('ink', 0.3, 0.7), 'longest pause in each run, oldest first'],
+    [bar('ink', 0.3, 0.7), 'longest pause in each run, oldest first, on one logarithmic scale'],
     [cross(0.5), 'failed'],
     [bar('void', 0.3, 0.7), 'not measured'],
   );
@@ -71,14 +73,16 @@ export function drillsPanel({ view, drills }: PageData): Html {
 
 const OUTCOME_MARKS = { passed: 'good', failed: 'bad', aborted: 'unknown' } as const;
 
-function trendRow(runs: readonly DrillReport[], atMs: number): readonly Html[] {
+/** Pauses range from a tenth of a second to minutes, and the short ones must differ visibly too. */
+const magnitudeOf = (pauseMs: number): number => Math.log1p(pauseMs / 100);
+
+function trendRow(runs: readonly DrillReport[], highestMs: number, atMs: number): readonly Html[] {
   const last = runs.at(-1);
   if (last === undefined) return [];
-  const highestMs = Math.max(1, ...runs.map(({ longestPauseMs }) => longestPauseMs ?? 0));
   const shapes = runs.map(({ outcome, longestPauseMs: pauseMs }, at) => {
     const from = (RUNS_MAX - runs.length + at) / RUNS_MAX;
     if (outcome === 'failed') return cross(from + 0.35 / RUNS_MAX);
-    const height = pauseMs === null ? 1 : Math.max(0.06, pauseMs / highestMs);
+    const height = pauseMs === null ? 1 : Math.max(0.06, magnitudeOf(pauseMs) / magnitudeOf(highestMs));
     return html`<rect class="${pauseMs === null ? 'void' : 'ink'}" x="${percent(from)}" width="${percent(0.7 / RUNS_MAX)}" y="${percent(1 - height)}" height="${percent(height)}" rx="1"/>`;
   });
   const { name, place, outcome, startedAtMs, longestPauseMs } = last;

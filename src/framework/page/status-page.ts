@@ -18,7 +18,17 @@ import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import { membersPanel, spacePanel } from './member-pictures.ts';
 import type { PageData } from './page-data.ts';
 import { framePage } from './page-frame.ts';
-import { type Html, linesHtml, mark, momentOf, nextHtml, note, panel, phraseHtml } from './page-parts.ts';
+import {
+  type Html,
+  linesHtml,
+  mark,
+  momentOf,
+  nextHtml,
+  note,
+  panel,
+  phraseHtml,
+  textHtml,
+} from './page-parts.ts';
 import { drillsPanel, recoveriesPanel, runningSteps } from './recovery-pictures.ts';
 import { answersOf } from './safety.ts';
 import { overallOf, tasksHtml, tasksLink, tasksOf } from './tasks.ts';
@@ -38,7 +48,7 @@ const API_LINKS = [
   'v1/metrics/prometheus',
 ];
 
-/** Answers three questions: is the data safe, what has happened, and what has to be done. */
+/** Answers three questions: is the data safe, what has to be done, and what has happened. */
 export function statusPage(given: PageData): Html {
   const data = printableAll(given);
   const { view } = data;
@@ -86,9 +96,11 @@ function clusterHtml(data: PageData): Html {
   return html`<div id="outage">${outlook && outageHtml(view, outlook)}</div>
 <section id="safety"><h2>Is the data safe?</h2>
 <p class="verdict">${mark(overall.standing)}<span>${overall.text} ${tasksLink(tasks)}</span></p>
-<div class="grid">${cards}${work}${membersPanel(view.members)}${spacePanel(view.members)}${windowPanel(data)}${recoveriesPanel(data)}${drillsPanel(data)}</div></section>
-<section id="timeline"><h2>What happened?</h2>${timelineHtml(data)}</section>
+<div class="grid">${cards}</div></section>
 <section id="to-do"><h2>What do I have to do?</h2><div class="panel">${tasksHtml(view, tasks)}</div></section>
+<section id="present"><h2>What is there now?</h2>
+<div class="grid">${work}${membersPanel(view.members)}${spacePanel(view.members)}${windowPanel(data)}</div></section>
+<section id="history"><h2>What happened?</h2><div class="grid">${recoveriesPanel(data)}${drillsPanel(data)}${timelineHtml(data)}</div></section>
 <section id="details"><h2>Details</h2><div class="grid">${detailPanels(view)}</div></section>`;
 }
 
@@ -102,12 +114,12 @@ const OUTAGE_TITLES: Readonly<Record<RecoveryOutlook['state'], string>> = {
   stuck: 'The scheduler cannot recover the cluster',
 };
 
-/** An outage and its next command cannot wait until the end of the page. */
+/** An outage and its next command come before everything else. */
 function outageHtml(view: PublishedView, outlook: RecoveryOutlook): Html {
   const isRunning = outlook.state === 'recovering';
   const facts = isRunning
     ? progressHtml(view)
-    : html`<p class="sentence">${outlook.message}</p>${linesHtml([...riskLines(outlook), ...fateLines(outlook)])}`;
+    : html`<p class="sentence">${textHtml(outlook.message)}</p>${linesHtml([...riskLines(outlook), ...fateLines(outlook)])}`;
   return html`<section class="panel outage"><h2>${mark(isRunning ? 'warning' : 'bad')} ${OUTAGE_TITLES[outlook.state]}</h2>${facts}${nextHtml(view, nextStepOf(view, outlook))}</section>`;
 }
 

@@ -2,10 +2,10 @@ import { html } from 'hono/html';
 import { countOf } from '../../base/quantities.ts';
 import type { TimelineEntry } from '../../protocol/api/timeline.ts';
 import type { PageData } from './page-data.ts';
-import { clockOf, dayOf, type Html, mark, momentOf, note } from './page-parts.ts';
+import { clockOf, dayOf, type Html, mark, momentOf, note, textHtml } from './page-parts.ts';
 import { agoOf } from './safety.ts';
 
-/** Older events are folded away, so that the next question stays within reach. */
+/** Older events are folded away, so that the details stay within reach. */
 const EVENTS_SHOWN = 12;
 
 /** An event, and the routine steps that the scheduler took after it. */
@@ -24,7 +24,7 @@ export function timelineHtml({ timeline: { entries, problem }, view }: PageData)
   chapters.reverse();
   const earlier = chapters.slice(EVENTS_SHOWN);
   const worrying = earlier.filter(({ first }) => first.level === 'bad' || first.level === 'warning').length;
-  return html`<div class="panel">${problem !== null && html`<p>${mark('warning')} This list may be incomplete: ${problem}.</p>`}
+  return html`<div id="timeline" class="panel wide">${problem !== null && html`<p>${mark('warning')} This list may be incomplete: ${problem}.</p>`}
 ${chapters.length === 0 && note('Nothing is on record.')}${daysHtml('recent', chapters.slice(0, EVENTS_SHOWN), view.atMs)}
 ${earlier.length > 0 && html`<details id="earlier"><summary>${countOf(earlier.length, 'earlier event')}${worrying > 0 && `, ${worrying} with a warning or worse`}</summary>${daysHtml('earlier', earlier, view.atMs)}</details>`}</div>`;
 }
@@ -49,5 +49,5 @@ function chapterHtml({ first, steps }: Chapter, atMs: number): Html {
 
 function entryHtml({ slot, text, reason, count, firstAtMs }: TimelineEntry): Html {
   const repeats = count > 1 && html` <span class="tag">${count} times since ${momentOf(firstAtMs)}</span>`;
-  return html`<b>${slot !== null && `${slot}: `}${text}</b>${repeats} <span class="dim">— ${reason}</span>`;
+  return html`<b>${slot !== null && `${slot}: `}${textHtml(text)}</b>${repeats} <span class="dim">— ${textHtml(reason)}</span>`;
 }

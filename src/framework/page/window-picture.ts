@@ -1,11 +1,11 @@
 import { html } from 'hono/html';
 import type { EpochSurvey, RangeSurvey } from '../../backup/upkeep/survey.ts';
+import { formatAge } from '../../base/duration.ts';
 import { countOf } from '../../base/quantities.ts';
 import { gapsAfterFirstBackup } from '../../protocol/api/archive-view.ts';
-import { damageIn } from './archive-window.ts';
+import { damageIn, reachesPresent } from './archive-window.ts';
 import type { PageData } from './page-data.ts';
 import { bar, chartRow, type Html, legend, mark, momentOf, note, panel, percent } from './page-parts.ts';
-import { agoOf } from './safety.ts';
 
 const TITLE = 'What can be restored';
 const EPOCHS_MAX = 5;
@@ -24,17 +24,23 @@ export function windowPanel({ view, window }: PageData): Html {
     (epoch) => ownRanges(epoch).length > 0 || epoch === survey.epochs.at(-1),
   );
   const epochs = holding.slice(-EPOCHS_MAX);
-  const startMs = Math.min(atMs - 1, ...epochs.map((epoch) => startOf(epoch, ownRanges(epoch)[0])));
-  const shareOf = (ms: number): number => (ms - startMs) / (atMs - startMs);
+  const startMs = Math.min(view.atMs - 1, ...epochs.map((epoch) => startOf(epoch, ownRanges(epoch)[0])));
+  const shareOf = (ms: number): number => (ms - startMs) / (view.atMs - startMs);
   const { state, archivedRevision, lagMs } = view.archive;
   const gaps = gapsAfterFirstBackup(view.archive);
+  const isLive = state === 'following' && view.health.leader !== null;
   const rows = epochs.map((epoch) => {
-    // An idle cluster archives nothing, but its last revision is still its present state.
-    const isLive =
-      epoch.document.epoch === view.epoch?.number && state === 'following' && view.health.leader !== null;
+    // What the archiver has stored since the survey counts too, above all in an outage.
     const end = BigInt(epoch.log?.lastRevision ?? 0);
-    const isOpen = isLive && BigInt(archivedRevision) >= end && gaps.every(({ to }) => BigInt(to) <= end);
-    return epochRow(epoch, shareOf, isOpen ? { atMs: atMs - lagMs, revision: archivedRevision } : null);
+    const isOpen =
+      epoch.document.epoch === view.epoch?.number &&
+      state !== 'refused' &&
+      reachesPresent(window, view) !== false &&
+      BigInt(archivedRevision) >= end &&
+      gaps.every(({ to }) => BigInt(to) <= end);
+    // An idle cluster archives nothing, but its last revision is still its present state.
+    const headMs = isLive ? view.atMs - lagMs : BigInt(archivedRevision) > end ? atMs : 0;
+    return epochRow(epoch, shareOf, isOpen ? { atMs: headMs, revision: archivedRevision } : null);
   });
   const damaged = damageIn(window).map((problem) => html`<p>${mark('bad')} Cannot be used: ${problem}</p>`);
   const earlier = holding.length - epochs.length;
@@ -45,8 +51,8 @@ export function windowPanel({ view, window }: PageData): Html {
   );
   return panel(
     TITLE,
-    html`<ul class="chart window">${rows}<li class="axis dim"><span></span><span><span>${momentOf(startMs)}</span><span>${momentOf(atMs)}</span></span></li></ul>${key}${damaged}
-${note(`Read from the archive’s index ${agoOf(view.atMs - atMs)}. Only a test restore proves the data.${earlier > 0 ? ` Not shown: ${countOf(earlier, 'earlier epoch')}.` : ''}`)}`,
+    html`<ul class="chart window">${rows}<li class="axis dim"><span></span><span><span>${momentOf(startMs)}</span><span>${momentOf(view.atMs)}</span></span></li></ul>${key}${damaged}
+${note(`The archive’s index was read ${formatAge(view.atMs - atMs)} ago. Only a test restore proves the data.${earlier > 0 ? ` Not shown: ${countOf(earlier, 'earlier epoch')}.` : ''}`)}`,
   );
 }
 

@@ -9,6 +9,8 @@ function startWorld(takesMs: number, outcome: 'fails' | 'succeeds') {
   const world = {
     view: sampleArchive(),
     surveys: 0,
+    clock,
+    open: () => window(),
     refreshFor: async (ms: number): Promise<number> => {
       for (let passed = 0; passed < ms; passed += 3_000) {
         void window();
@@ -48,4 +50,25 @@ test('a slow survey is followed by a pause, even if the archive has changed', as
   world.view = sampleArchive({ lastFull: null });
   expect(await world.refreshFor(60_000)).toBe(2);
   expect(await world.refreshFor(6_000)).toBe(3);
+});
+
+test('the first requests wait for a survey that takes a moment, but not for a slow one', async () => {
+  const answersAfter = async (takesMs: number) => {
+    const { open, clock } = startWorld(takesMs, 'fails');
+    const answers = [open(), open()];
+    await clock.advance(3_000);
+    return (await Promise.all(answers)).map((answer) => answer !== null);
+  };
+  expect(await answersAfter(2_000)).toEqual([true, true]);
+  expect(await answersAfter(20_000)).toEqual([false, false]);
+});
+
+test('the archive is read again soon after the archiver has lost its members, and then left alone', async () => {
+  const world = startWorld(1, 'succeeds');
+  await world.refreshFor(6_000);
+  world.view = sampleArchive({ archivedRevision: '420' });
+  expect(await world.refreshFor(6_000)).toBe(1);
+  world.view = sampleArchive({ archivedRevision: '420', state: 'no-member' });
+  expect(await world.refreshFor(3_000)).toBe(2);
+  expect(await world.refreshFor(45_000)).toBe(2);
 });
