@@ -12,6 +12,7 @@ type Alert =
   | 'NoQuorum'
   | 'NoUsableBackup'
   | 'Notice'
+  | 'ProxyCutOff'
   | 'RecoveryNeedsOperator'
   | 'SchedulerStuck'
   | 'SlowDisk'

@@ -2,6 +2,7 @@ import { type ProblemRow, row } from './problem-row.ts';
 import { ARCHIVE_PROBLEMS } from './problems/archive.ts';
 import { MEMBER_PROBLEMS } from './problems/members.ts';
 import { OPERATION_PROBLEMS } from './problems/operations.ts';
+import { PROXY_PROBLEMS } from './problems/proxies.ts';
 import { RECOVERY_PROBLEMS } from './problems/recovery.ts';
 import { SCHEDULER_PROBLEMS } from './problems/scheduler.ts';
 import { TLS_PROBLEMS } from './problems/tls.ts';
@@ -17,6 +18,7 @@ export const PROBLEMS = {
   scheduler: SCHEDULER_PROBLEMS,
   operations: OPERATION_PROBLEMS,
   tls: TLS_PROBLEMS,
+  proxies: PROXY_PROBLEMS,
 };
 
 type Topic = keyof typeof PROBLEMS;

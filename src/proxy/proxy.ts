@@ -1,6 +1,7 @@
 import { withDeadline } from '../base/deadline.ts';
 import type { Clock, HttpTransport, Logger } from '../base/ports.ts';
 import { compareViews } from '../protocol/api/endpoint-view.ts';
+import { type CutOffCause, encodeProxyReport, PROXY_REPORT_HEADER } from '../protocol/api/proxy-report.ts';
 import { type ProxyMember, type ProxyStatus, SOURCE_NAMES } from '../protocol/api/proxy-status.ts';
 import type { CertificateKeeper } from './certificate/certificate-keeper.ts';
 import { type ProofPorts, proofByMembers } from './certificate/member-proof.ts';
@@ -13,7 +14,14 @@ import { Gateway, type GatewayOptions } from './gateway/gateway.ts';
 import { createMemberChecks } from './members/member-checks.ts';
 import { type AskPorts, askMember } from './members/member-report.ts';
 import { MemberTable, type MemberTableOptions, type SavedMembers } from './members/member-table.ts';
-import { isUsable, type KnownMember, latestReport, type Routing, stateOf } from './members/routing.ts';
+import {
+  areClientPortsClosed,
+  isUsable,
+  type KnownMember,
+  latestReport,
+  type Routing,
+  stateOf,
+} from './members/routing.ts';
 
 /**
  * Gives etcd clients one address that follows the cluster.
@@ -49,6 +57,7 @@ export interface ProxyOptions
 /** How long a starting proxy waits for its sources before it relies on the saved view. */
 const FIRST_ANSWER_MS_MAX = 3_000;
 const TICK_MS = 250;
+const PORTS_CLOSED = 'the connections to the client port of every usable member have failed';
 
 export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy {
   const { clock, log, transport, keeper, id } = options;
@@ -104,7 +113,8 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
   return {
     accept: (client, lendsCertificate) => gateway.accept(client, lendsCertificate),
     run: async (signal) => {
-      const discovery = { ...sources, clock, transport, table, board };
+      const report = () => ({ [PROXY_REPORT_HEADER]: encodeProxyReport(id, cutOffCauseOf(table, keeper)) });
+      const discovery = { ...sources, clock, transport, table, board, report };
       checkNewMembers();
       await Promise.all([
         ...[watchZooKeeper, pollScheduler, pollDns, pollMaster].map((loop) => loop(discovery, ended.signal)),
@@ -147,7 +157,7 @@ function describeTable(table: MemberTable): Omit<ProxyStatus, 'listen' | 'source
       from: table.viewFrom,
     },
     members,
-    warnings: warningsOf(table),
+    warnings: [...warningsOf(table), ...(areClientPortsClosed(routing) ? [PORTS_CLOSED] : [])],
   };
 }
 
@@ -165,9 +175,20 @@ function describeMember(member: KnownMember, routing: Routing): ProxyMember {
   };
 }
 
-function tokenWarnings({ known }: MemberTable): string[] {
-  const isClosed = known.view?.members.some(({ client }) => client.startsWith('https:')) === true;
-  return isClosed ? ['the members require TLS; restart the proxy with --proxy-token-file'] : [];
+/** Why the proxy's clients are not served, or `null` if nothing shows that. */
+function cutOffCauseOf(table: MemberTable, keeper: CertificateKeeper | null): CutOffCause | null {
+  const routing = table.routing();
+  if (routing.members.some((member) => isUsable(stateOf(member, routing))))
+    return areClientPortsClosed(routing) ? 'client-ports' : null;
+  if (keeper === null) return isClosed(table) ? 'no-token' : 'no-member';
+  return keeper.accessTo(isClosed(table)).kind === 'none' ? 'no-certificate' : 'no-member';
+}
+
+const isClosed = ({ known }: MemberTable): boolean =>
+  known.view?.members.some(({ client }) => client.startsWith('https:')) === true;
+
+function tokenWarnings(table: MemberTable): string[] {
+  return isClosed(table) ? ['the members require TLS; restart the proxy with --proxy-token-file'] : [];
 }
 
 function warningsOf({ ignored, known }: MemberTable): string[] {

@@ -11,8 +11,14 @@ import { pathOf, RULES, textOf } from './shipped-files.ts';
 
 /* Runs the rules with their real durations in promtool, on the metrics that the scheduler renders for a status. */
 
-/** What a scheduler shows for some minutes. `down`: the scrape fails. `removed`: the target is not configured. */
-type Phase = readonly [minutes: number, state: Partial<PublishedView> | 'down' | 'removed'];
+/**
+ * What a scheduler shows for some minutes, or else a proxy's sample. `down`: the scrape fails. `removed`: the target is
+ * not configured.
+ */
+type Phase = readonly [
+  minutes: number,
+  state: Partial<PublishedView> | `etcd_mesos_proxy_${string}` | 'down' | 'removed',
+];
 /** The keys are target labels. */
 type Targets = Readonly<Record<string, readonly Phase[]>>;
 
@@ -33,7 +39,7 @@ const verified = (problems: string[] | null) => ({
 async function seriesOf(target: string, phases: readonly Phase[]) {
   const scrapes: Map<string, string>[] = [];
   for (const [minutes, state] of phases) {
-    const text = typeof state === 'string' ? '' : await createMetrics().render({ ...BASE, ...state });
+    const text = typeof state === 'string' ? state : await createMetrics().render({ ...BASE, ...state });
     const samples = [...text.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)].map(
       ([, name, labels = '', value = '']) => [`${name}{${target},${labels}}`, value] as const,
     );
@@ -191,6 +197,17 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
     await expectFiring({ [A]: [[62, { tls }]] }, { 59: [], 61: ['Notice'] });
   });
 
+  test('notice a proxy that no scheduler hears, from its own metrics', async () => {
+    const proxy: Phase[] = [
+      [4, 'etcd_mesos_proxy_ready 0'],
+      [2, 'etcd_mesos_proxy_ready 1'],
+    ];
+    await expectFiring(
+      { [A]: [[6, {}]], 'job="proxies",instance="p"': proxy },
+      { 0: [], 2: ['ProxyCutOff/'], 5: [] },
+    );
+  });
+
   test('fire the other alerts for their causes', async () => {
     const drill = { name: 'kill-leader', place: 'copy', outcome: 'failed', startedAtMs: 1 } as const;
     const causes: Record<string, Partial<PublishedView>> = {
@@ -202,6 +219,7 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
       WritesMayBeLost: warning('loss-possible'),
       SlowDisk: warning('slow-disk'),
       SchedulerStuck: warning('state-not-stored'),
+      ProxyCutOff: warning('proxy-cut-off'),
       MesosUnreachable: { mesos: { ...BASE.mesos, subscribed: false } },
       DrillFailed: { drills: { running: null, latest: [drill] } },
       Warning: warning('a-code-of-a-later-release'),

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { SERIES } from '../../src/framework/view/metrics.ts';
 import { ARCHIVE_STATES } from '../../src/protocol/api/archive-view.ts';
 import { outlookSchema } from '../../src/protocol/recovery/outlook.ts';
+import { PROXY_SERIES } from '../../src/proxy/proxy-api.ts';
 import { DASHBOARD, PANEL_QUERIES, RULES, textOf } from './shipped-files.ts';
 
 const ALERTS = RULES.flatMap(({ alert, ...rule }) => (alert === undefined ? [] : [{ alert, ...rule }]));
@@ -16,7 +17,10 @@ const found = (pattern: RegExp, text: string): string[] =>
   [...text.matchAll(pattern)].map(([, one = '']) => one);
 
 test('the rules and the dashboard use only metrics that exist', () => {
-  const existing = [...SERIES.map(({ name }) => `etcd_mesos_${name}`), ...RULES.map(({ record }) => record)];
+  const existing = [
+    ...[...SERIES, ...PROXY_SERIES].map(({ name }) => `etcd_mesos_${name}`),
+    ...RULES.map(({ record }) => record),
+  ];
   const used = new Set(found(/\b(etcd_mesos[_:]\w+)/g, QUERIES));
   expect(used.size).toBeGreaterThan(20);
   expect([...used].filter((name) => !existing.includes(name))).toEqual([]);

@@ -22,8 +22,11 @@ function world(savedView: EndpointView | null = null, changes: Partial<Sources> 
       calls[name] += 1;
       return answer();
     };
+  /** The last request to each API, and what the proxy said about itself in it. */
+  const reports = new Map<string, string | undefined>();
   const transport: HttpTransport = {
-    request: async ({ url }) => {
+    request: async ({ url, headers }) => {
+      reports.set(new URL(url).origin, headers['x-etcd-mesos-proxy']);
       if (outside.apiDelayMs > 0) await clock.sleep(outside.apiDelayMs);
       const view = schedulers.get(new URL(url).origin);
       if (view === undefined) throw new Error('connection refused');
@@ -67,7 +70,16 @@ function world(savedView: EndpointView | null = null, changes: Partial<Sources> 
   const stop = new AbortController();
   onTestFinished(() => stop.abort());
   const usable = () => proxy.status().members.flatMap((member) => (member.usable ? [member.slot] : []));
-  return { clock, schedulers, outside, calls, proxy, usable, start: () => void proxy.run(stop.signal) };
+  return {
+    clock,
+    schedulers,
+    outside,
+    calls,
+    reports,
+    proxy,
+    usable,
+    start: () => void proxy.run(stop.signal),
+  };
 }
 
 test('while the scheduler responds, the master is asked once and DNS never', async () => {
@@ -88,6 +100,20 @@ test('a scheduler that has moved is found again, even if another framework has i
   outside.label = 'http://second';
   await clock.advance(2_000);
   expect(usable()).toEqual(['b']);
+});
+
+test('a proxy tells whether it can serve, but only to the scheduler of its own cluster', async () => {
+  const { clock, schedulers, outside, reports, start } = world();
+  schedulers.set('http://first', viewOf(['a']));
+  start();
+  await clock.advance(1_000);
+  expect(reports.get('http://first')).toBe('test');
+  outside.areSupervisorsUp = false;
+  await clock.advance(2_000);
+  expect(reports.get('http://first')).toBe('test no-member');
+  schedulers.set('http://first', viewOf(['x'], { framework: 'events', cluster: 'theirs' }));
+  await clock.advance(2_000);
+  expect(reports.get('http://first')).toBeUndefined();
 });
 
 test('without a framework name, the proxy stays with the first framework that it finds', async () => {

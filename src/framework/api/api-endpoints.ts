@@ -1,6 +1,10 @@
+import * as z from 'zod';
+import { assess } from '../../assessment/assess.ts';
 import { hostPort, withoutBrackets } from '../../base/http-address.ts';
+import { PROXY_REPORT_HEADER, parseProxyReport } from '../../protocol/api/proxy-report.ts';
 import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
 import { DISCOVERY, discoveryDomainOf, vipOf } from '../../protocol/dns-names.ts';
+import type { ProxyReports } from '../view/proxy-reports.ts';
 import {
   type ApiContext,
   type ApiRoute,
@@ -17,7 +21,13 @@ import {
  */
 const ENDPOINT_NAMES = ['client', 'etcd-servers', 'peer'] as const;
 
-export function endpointRoutes(view: () => PublishedView | null): readonly ApiRoute[] {
+export interface EndpointSource {
+  readonly view: () => PublishedView | null;
+  /** Default: what proxies report is ignored. */
+  readonly noteProxy?: ProxyReports['note'];
+}
+
+export function endpointRoutes({ view, noteProxy }: EndpointSource): readonly ApiRoute[] {
   return [
     status(
       '/v1/endpoints',
@@ -34,6 +44,9 @@ export function endpointRoutes(view: () => PublishedView | null): readonly ApiRo
         if (!ENDPOINT_NAMES.some((known) => known === name)) {
           return problem(context, 404, `Endpoint ${name} not found`, validNamesHint(ENDPOINT_NAMES));
         }
+        const report = parseProxyReport(context.req.header(PROXY_REPORT_HEADER));
+        if (report !== null)
+          noteProxy?.({ ...report, address: originOf(context), isServing: assess(current).isServing });
         if (current.endpoints.client.length === 0) return notFormed(context, current);
         if (name === 'etcd-servers') return context.text(`${current.endpoints.client.join(',')}\n`);
         const urls = name === 'peer' ? current.endpoints.peer : current.endpoints.client;
@@ -48,6 +61,14 @@ export function endpointRoutes(view: () => PublishedView | null): readonly ApiRo
       }),
     ),
   ];
+}
+
+const addressSchema = z.union([z.ipv4(), z.ipv6()]);
+
+/** The caller's IP address, also if a standby or a load balancer has forwarded the request. Not verified. */
+function originOf({ req, env }: ApiContext): string | null {
+  const address = req.header('x-forwarded-for')?.split(',')[0] ?? env.remoteAddress;
+  return addressSchema.safeParse(address?.replace(/^::ffff:/, '')).data ?? null;
 }
 
 /** Returns the endpoint's DNS names. The client VIP exists only on DC/OS. */

@@ -13,7 +13,7 @@ import { artifactRoute, type ServedArtifact } from './api-artifact.ts';
 import { auditRoute } from './api-audit.ts';
 import { type BackupSource, backupRoutes } from './api-backup.ts';
 import { type DrillSource, drillRoutes } from './api-drills.ts';
-import { endpointRoutes } from './api-endpoints.ts';
+import { type EndpointSource, endpointRoutes } from './api-endpoints.ts';
 import { type Gate, mayReadSecrets } from './api-guard.ts';
 import { healthRoutes, type Liveness, livenessRoute } from './api-health.ts';
 import { type MonitoringSource, monitoringRoutes } from './api-monitoring.ts';
@@ -32,6 +32,7 @@ export interface ApiOptions
   extends SpaceSource,
     BackupSource,
     DrillSource,
+    EndpointSource,
     MonitoringSource,
     PageSource,
     RecoverySource,
@@ -56,7 +57,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
   const app = new Hono<ApiEnvironment>();
   const routes: readonly ApiRoute[] = [
     ...pageRoutes(options, () => routes),
-    ...endpointRoutes(options.view),
+    ...endpointRoutes(options),
     ...podRoutes(options),
     ...healthRoutes(options.view),
     ...planRoutes(options),

@@ -74,10 +74,12 @@ const NO_LOOKUP = { count: 0, dueAtMs: Number.NEGATIVE_INFINITY, url: null, prob
 
 async function readView(discovery: Discovery, base: string, signal: AbortSignal): Promise<void> {
   const { clock, transport, table, board } = discovery;
+  // Any other address may belong to another cluster's scheduler by now.
+  const headers = board.placeOf('scheduler') === base ? discovery.report() : {};
   const endpoints = await withDeadline(clock, REQUEST_MS_MAX, signal, (within) =>
     readJson(
       transport,
-      { method: 'GET', url: `${base}/v1/endpoints/client`, signal: within },
+      { method: 'GET', url: `${base}/v1/endpoints/client`, headers, signal: within },
       endpointsSchema,
     ),
   );

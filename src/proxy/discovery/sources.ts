@@ -31,6 +31,8 @@ export interface Discovery extends Sources {
   readonly transport: HttpTransport;
   readonly table: MemberTable;
   readonly board: SourceBoard;
+  /** The headers that tell the cluster's scheduler whether this proxy can serve. */
+  readonly report: () => Readonly<Record<string, string>>;
 }
 
 /** The content of the ZooKeeper node and of `/v1/endpoints/client`. Earlier releases publish no view. */

@@ -45,6 +45,8 @@ export interface LeaderVerdicts {
 export const LEADERLESS_MS_MAX = 3_000;
 /** How long other members are preferred after a failed connection attempt. */
 const AVOID_MS = 5_000;
+/** Long enough for one client to try every member, if each attempt times out. */
+const CLOSED_MS = 15_000;
 
 export type MemberState =
   | 'serving'
@@ -99,6 +101,12 @@ export function pickMember(routing: Routing, tried: ReadonlySet<KnownMember>): K
     .map((member) => ({ member, rank: rank(member) }))
     .sort((a, b) => a.rank.map((value, at) => value - (b.rank[at] ?? 0)).find((gap) => gap !== 0) ?? 0);
   return ranked[0]?.member ?? null;
+}
+
+/** Whether members are usable, but none has taken a connection, as behind a firewall that lets only the checks pass. */
+export function areClientPortsClosed(routing: Routing): boolean {
+  const usable = routing.members.filter((member) => isUsable(stateOf(member, routing)));
+  return usable.length > 0 && usable.every(({ failedAtMs }) => routing.nowMs - failedAtMs < CLOSED_MS);
 }
 
 /** Why the proxy ends the connections to a member. */

@@ -61,7 +61,7 @@ export interface ApiFrontOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly security: ApiSecurity;
-  readonly monitoring: Pick<Monitoring, 'warnings' | 'diagnostics'>;
+  readonly monitoring: Pick<Monitoring, 'warnings' | 'diagnostics' | 'noteProxy'>;
   readonly store: Pick<StateStore, 'load' | 'append' | 'read'>;
   readonly build: string;
 }
@@ -190,6 +190,7 @@ function activeApiOf(
     auditLog: async () => await store.read('audit'),
     programOutputs: options.programOutputs,
     diagnostics: monitoring.diagnostics,
+    noteProxy: monitoring.noteProxy,
     logger: log,
   });
 }

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/ports.ts';
 import { fetchMetrics } from '../../etcd/metrics.ts';
+import { createProxyReports, type ProxyReports } from '../../framework/view/proxy-reports.ts';
 import { createDiskWatch, type DiskWatch } from '../../framework/view/slow-disks.ts';
 import type { Diagnostics } from '../../protocol/api/diagnostics.ts';
 import { securestClientUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
@@ -12,6 +13,7 @@ import type { RecentLines } from '../log/recent-lines.ts';
 
 /** What the scheduler's process finds out only for operators. No decision depends on it. */
 export interface Monitoring extends Pick<DiskWatch, 'warnings'> {
+  readonly noteProxy: ProxyReports['note'];
   readonly diagnostics: () => Promise<Diagnostics>;
   /** @param seats returns none while this process is a standby */
   follow(seats: () => readonly Seat[]): void;
@@ -33,8 +35,10 @@ export function createMonitoring(parts: {
     readMetrics: async (seat, signal) =>
       await fetchMetrics(connector.http, securestClientUrlOf(seat), signal),
   });
+  const proxies = createProxyReports(clock);
   return {
-    warnings: disks.warnings,
+    warnings: () => [...disks.warnings(), ...proxies.warnings()],
+    noteProxy: proxies.note,
     diagnostics: async () => {
       const members = seats().map((seat) => ({
         slot: seat.slot,

@@ -36,6 +36,7 @@ async function start(): Promise<Process> {
   const front = createApiFront({
     programOutputs: () => [],
     monitoring: {
+      noteProxy: () => undefined,
       warnings: () => [],
       diagnostics: () =>
         Promise.resolve({ versions: { url }, options: {}, log: [], members: [], missing: [] }),
