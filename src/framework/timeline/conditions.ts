@@ -11,15 +11,27 @@ interface Condition {
   readonly ending?: string;
   /** Whether it is an event however briefly it holds. */
   readonly isUrgent?: boolean;
+  /** Of the conditions with this topic, only one in {@link REPEAT_MS} is an event. The others are steps. */
+  readonly topic?: string | undefined;
 }
 
 /** Every start and every election passes through worrying states. Only one that lasts this long is an event. */
 const SETTLE_MS = 4_000;
+const REPEAT_MS = 6 * 3_600_000;
 
 /** @returns a function to call with each status, which returns the conditions that have begun or ended. */
 export function watchConditions(): (view: PublishedView, monotonicMs: number) => readonly TimelineEvent[] {
   const told = new Map<string, Condition>();
   let changedAtMs = new Map<string, number>();
+  const topicAtMs = new Map<string, number>();
+  const unlessRepeated = (condition: Condition, nowMs: number): Condition => {
+    const { topic, event } = condition;
+    if (topic === undefined) return condition;
+    if (nowMs - (topicAtMs.get(topic) ?? -REPEAT_MS) < REPEAT_MS)
+      return { ...condition, event: { ...event, level: undefined } };
+    topicAtMs.set(topic, nowMs);
+    return condition;
+  };
   return (view, nowMs) => {
     const current = conditionsOf(view);
     const events: TimelineEvent[] = [];
@@ -30,8 +42,9 @@ export function watchConditions(): (view: PublishedView, monotonicMs: number) =>
       const sinceMs = changedAtMs.get(key) ?? nowMs;
       if (nowMs - sinceMs < SETTLE_MS && is?.isUrgent !== true) unsettled.set(key, sinceMs);
       else if (is !== undefined) {
-        told.set(key, is);
-        events.push(is.event);
+        const begun = unlessRepeated(is, nowMs);
+        told.set(key, begun);
+        events.push(begun.event);
       } else {
         told.delete(key);
         if (was?.ending !== undefined)
@@ -39,7 +52,7 @@ export function watchConditions(): (view: PublishedView, monotonicMs: number) =>
             slot: was.event.slot,
             text: was.ending,
             reason: `it was: ${was.event.reason}`,
-            level: 'notice',
+            level: was.event.level && 'notice',
           });
       }
     }
@@ -83,7 +96,9 @@ function conditionsOf(view: PublishedView): ReadonlyMap<string, Condition> {
   for (const problem of problemsAt(view, 'warnings')) {
     const { code, message, slot } = problem;
     const event = { slot, text: `warning ${code}`, reason: message, level: toneOf(problem) };
-    found.set(`warning ${code} ${slot}`, { event, ending: `the warning ${code} has ended` });
+    // Such a warning, as of a slow disk, can come and go on every member all day.
+    const topic = problem.bearsOn === 'service' && problem.level !== 'grave' ? code : undefined;
+    found.set(`warning ${code} ${slot}`, { event, topic, ending: `the warning ${code} has ended` });
   }
   for (const { code, slot, message, level } of problemsAt(view, 'blocked')) {
     const event = { slot, text: `blocked by ${code}`, reason: message };

@@ -214,6 +214,19 @@ test('each member’s warning and a full backup’s failed test are events, with
   ]);
 });
 
+test('disks that are slow now and then make two events in hours, and a danger to the data one each time', async () => {
+  const world = await startWorld();
+  const slow = [0, 1, 2].map((at) => ({ code: 'slow-disk', message: 'slow', slot: `etcd-${at}` }));
+  const countOf = (code: string): number =>
+    world.read().entries.filter(({ text, level }) => text.includes(code) && level !== undefined).length;
+  for (let round = 0; round < 4; round += 1) {
+    await world.show({ warnings: [...slow, { code: 'archive-away', message: 'away' }] });
+    await world.show({ warnings: [] }, 20 * 60_000);
+  }
+  expect([countOf('slow-disk'), countOf('archive-away')]).toEqual([2, 8]);
+  expect(world.texts().filter((text) => text === 'warning slow-disk')).toHaveLength(12);
+});
+
 test('a deposed scheduler’s late write replaces nothing, but generations may start again', async () => {
   const world = await startWorld();
   const rule = async (generation: number, text: string): Promise<void> => {
