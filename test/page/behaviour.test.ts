@@ -44,8 +44,13 @@ test('users’ text stays text, however long, and commands quote it', async (con
 
 test('on a phone, what to do begins on the first screen, and no address is broken', async (context) => {
   const client = [1, 2, 3].map((at) => `https://ip-10-0-0-${at}.internal:31000`);
-  const warnings = [{ code: 'archive-away', message: `there is no answer from ${client.join(' or ')}` }];
-  const { tab } = await serve(context, provenPage({ endpoints: { client, peer: [] }, warnings }));
+  const { timeline } = troubledPage(`there is no answer from ${client.join(' or ')}`);
+  const page = provenPage({
+    endpoints: { client, peer: [] },
+    warnings: [{ code: 'archive-away', message: 'the storage does not answer' }],
+  });
+  const entries = timeline.entries.slice(1, 2).map((entry) => ({ ...entry, text: 'a warning' }));
+  const { tab } = await serve(context, { ...page, timeline: { entries, problem: null } });
   await tab.page.setViewportSize({ width: 360, height: 740 });
   const task = await tab.page.locator('#to-do .task').first().boundingBox();
   expect(task?.y).toBeLessThan(700);

@@ -1,6 +1,8 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
+import { PROGRAM } from '../built-program.ts';
 import { LOGIN, startAdminRouter } from '../cli/admin-router.ts';
-import { runCli } from '../cli/run-cli.ts';
 import { startDrill } from '../drills/cluster/drill-process.ts';
 import { agentNames, smallAgents } from '../e2e/small-agents.ts';
 import { skipWithout } from '../needs.ts';
@@ -23,16 +25,12 @@ test('one open page follows a closed cluster through a bad night', async (contex
   const url = trial.apiUrl;
   const options = [`--archive=${trial.archive}`, '--auto-reseed=false', '--allow-drills'];
   const start = () => trial.start(...options);
-  /** Runs a command as it was copied from the page. */
+  /** Runs a command as it was copied from the page, in the directory that has the README's files. */
   const run = async (line: string, ...more: readonly string[]): Promise<void> => {
-    const [program, ...words] = line.trim().split(' ');
-    const ended = await runCli(
-      [...words, ...more],
-      { ETCD_MESOS_TOKEN_FILE: trial.tokenFile },
-      null,
-      PHASE_MS_MAX,
-    );
-    expect([program, ended.code], ended.stderr).toEqual(['etcd-mesos', 0]);
+    const script = `etcd-mesos() { "$NODE" "$PROGRAM" "$@"; }; ${line.trim()} "$@"`;
+    const env = { PATH: process.env['PATH'], NODE: process.execPath, PROGRAM };
+    const options = { cwd: trial.directory, env, timeout: PHASE_MS_MAX };
+    await promisify(execFile)('bash', ['-c', script, 'bash', ...more], options);
   };
   start();
   const clients = await trial.startClients();

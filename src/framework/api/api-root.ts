@@ -6,6 +6,7 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import { NO_HISTORY, NO_TIMELINE, type PageHistory } from '../page/page-data.ts';
 import { PAGE_HEADERS } from '../page/page-frame.ts';
 import { statusPage, unavailablePage } from '../page/status-page.ts';
+import type { Gate } from './api-guard.ts';
 import {
   type ApiContext,
   type ApiEnvironment,
@@ -17,6 +18,7 @@ import {
 
 export interface PageSource {
   readonly view: () => PublishedView | null;
+  readonly gate: Gate;
   /** Default: nothing is known. */
   readonly timeline?: () => Timeline | undefined;
   readonly history?: () => Promise<PageHistory | undefined>;
@@ -30,7 +32,9 @@ export function pageRoutes(source: PageSource, routes: () => readonly ApiRoute[]
       context.header('vary', 'Accept');
       if (!prefersHtml(context)) return json(context, { routes: routes().map(describeRoute) });
       const history = (await source.history?.()) ?? NO_HISTORY;
-      const view = source.view();
+      const hasTokens = (await source.gate.policy()).configured !== 'none';
+      const published = source.view();
+      const view = published && { ...published, hasTokens };
       return view === null
         ? await context.html(unavailablePage(NOT_READY), 503, PAGE_HEADERS)
         : await context.html(statusPage({ ...history, timeline: timeline(), view }), 200, PAGE_HEADERS);

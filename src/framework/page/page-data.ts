@@ -1,9 +1,9 @@
 import type { DrillReport } from '../../protocol/api/drill-report.ts';
 import type { Timeline } from '../../protocol/api/timeline.ts';
-import type { PublishedView } from '../../protocol/api/view.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { ArchiveWindow } from './archive-window.ts';
+import type { PageView } from './command-lines.ts';
 
 /** What the page shows besides the status. Lists are sorted oldest first, and `null` means not known. */
 export interface PageHistory {
@@ -13,7 +13,7 @@ export interface PageHistory {
 }
 
 export interface PageData extends PageHistory {
-  readonly view: PublishedView;
+  readonly view: PageView;
   readonly timeline: Timeline;
 }
 

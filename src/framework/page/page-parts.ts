@@ -1,8 +1,7 @@
 import { html } from 'hono/html';
 import { timeOf } from '../../assessment/archive-status.ts';
 import type { NextStep, Phrase, StatusLine } from '../../assessment/phrase.ts';
-import { quote } from '../../base/shell-quote.ts';
-import type { PublishedView } from '../../protocol/api/view.ts';
+import { commandLinesOf, type PageView } from './command-lines.ts';
 import type { Standing } from './safety.ts';
 
 /** Markup from the `html` template tag, which escapes every string that is inserted into it. */
@@ -58,14 +57,12 @@ export const note = (text: string): Html => html`<p class="dim">${textHtml(text)
  * Has the command in both forms, because only the browser knows whether it came through the DC/OS Admin Router.
  * `data-for` makes a refresh drop the selection when another command takes this place.
  */
-export function nextHtml({ framework, scheduler }: PublishedView, { advice, command }: NextStep): Html {
-  const target = command.startsWith('status --direct') ? '' : ` --scheduler ${quote(scheduler.url)}`;
+export function nextHtml(view: PageView, next: NextStep): Html {
+  const { advice, plain, dcos } = commandLinesOf(view, next);
   // A line must not break within an option.
   const wordsOf = (line: string) =>
     line.split(' ').map((word, at) => html`${at > 0 && ' '}<span>${word}</span>`);
-  const plain = wordsOf(`etcd-mesos ${command}${target}`);
-  const dcos = wordsOf(`dcos etcd --name=${quote(framework.name)} ${command}`);
-  return html`<p class="dim">${advice}</p><div class="command" data-for="${command}"><code class="plain">${plain}</code><code class="dcos">${dcos}</code><button type="button" aria-live="polite">Copy</button></div>`;
+  return html`${note(advice)}<div class="command" data-for="${next.command}"><code class="plain">${wordsOf(plain)}</code><code class="dcos">${wordsOf(dcos)}</code><button type="button" aria-live="polite">Copy</button></div>`;
 }
 
 export const dayOf = (ms: number): string => timeOf(ms).slice(0, 10);

@@ -127,6 +127,8 @@ td:not([data-label="AGENT"]), th { white-space: nowrap }
   .panel { padding: 0.75rem }
   .tasks :is(.dim, .command) { margin-left: 0 }
   .answer .value { font-size: 1.05rem }
+  .command { flex-direction: column; align-items: stretch; gap: 0.25rem; padding-left: 0.5rem }
+  code { font-size: 0.75rem }
   .space, .stages, .trend { grid-template-columns: 1fr auto }
   :is(.space, .stages, .trend) > li > svg { grid-area: 2 / 1 / 3 / 3; height: 1rem }
   .events > li { grid-template-columns: auto 1fr auto }

@@ -5,7 +5,7 @@ import { renderStatus } from '../../../src/cli/status/status-table.ts';
 import { NO_HISTORY } from '../../../src/framework/page/page-data.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import { emptySlot, sampleArchive, sampleMember, sampleView } from '../sample-view.ts';
-import { apiOf, FAR, FORMING, get } from './api-fixture.ts';
+import { apiOf, FAR, FORMING, gateOf, get } from './api-fixture.ts';
 
 const BROWSER = { headers: { accept: 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8' } };
 async function pageOf(view: PublishedView): Promise<string> {
@@ -60,6 +60,27 @@ test.for([
   const withoutHeadings = printed.replace(/^[a-z ]+:$|^ {2}-/gm, '');
   for (const piece of withoutHeadings.split(/\n| {2,}|(?<=endpoints): | (?=etcd-mesos [a-z])/))
     expect(text).toContain(piece);
+});
+
+test.for([
+  [
+    'archive-gap',
+    'a-token',
+    /etcd-mesos backup now --scheduler http:\S+ --token-file "\S+"dcos .* --token-file/,
+  ],
+  [
+    'archive-gap',
+    null,
+    /use the scheduler’s host.*etcd-mesos backup now --scheduler http:\/\/127.0.0.1:\d+dcos/,
+  ],
+  ['archive-away', 'a-token', /etcd-mesos backup status --scheduler http:\S+dcos/],
+  ['archive-gap', 'a-token', /etcd-mesos drill run all --scheduler http:\S+ --token-file/],
+  ['proxy-cut-off', 'a-token', /etcd-mesos proxy statusetcd-mesos proxy statusCopy/],
+] as const)('the command for %s has what it needs, if the token is %s', async ([code, token, line]) => {
+  const view = sampleView({ archive: sampleArchive(), warnings: [{ code, message: '' }] });
+  const history = () => Promise.resolve({ ...NO_HISTORY, drills: [] });
+  const page = await (await apiOf(view, { gate: gateOf(token), history }).request('/', BROWSER, FAR)).text();
+  expect(page.replace(/<[^>]+>/g, '').replaceAll('&quot;', '"')).toMatch(line);
 });
 
 test('markup in names and messages is shown as text', async () => {
