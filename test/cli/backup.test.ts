@@ -106,7 +106,9 @@ describe('backup', () => {
   test('verify reports that the newest revision cannot be restored', async () => {
     const { code, stdout, stderr } = await runCli(['backup', 'verify', '--archive', directory]);
     expect(stdout).toContain('epoch 1: 54 revisions');
-    expect(stdout).toContain('missing from the log: revisions 61 to 70 (compacted)');
+    expect(stdout).toContain(
+      'the log begins after revision 11\n  missing from the log: revisions 61 to 70 (compacted)',
+    );
     expect(stdout).toContain(
       `full backup ${full} and the log cover revisions 11 to 60; no recorded hash to check them against`,
     );

@@ -12,6 +12,7 @@ import { encodeDocument, type FullDocument, fullDocumentSchema } from '../format
 import { fullDataKey, fullKey, fullName, fullOf, fullsPrefix } from '../format/object-keys.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../store/store-port.ts';
 import { type Archive, type Epoch, lineageOf, loadDocument } from './archive.ts';
+import { sizeOf } from './log-segments.ts';
 
 export interface Full {
   readonly name: string;
@@ -211,6 +212,22 @@ export async function listFulls(
       `Restore ${fullKey(epoch.document.epoch, first.name)} from a copy of the archive, ` +
       'or delete its directory to discard the backup.',
   });
+}
+
+/** Finds out, without reading the data of a full backup, whether it is missing or cut short. */
+export async function lossOfData(
+  archive: Archive,
+  { name, document }: Full,
+  signal: AbortSignal,
+): Promise<ArchiveError | null> {
+  const key = fullDataKey(document.epoch, name);
+  const sizeBytes = await sizeOf(archive, key, signal);
+  if (sizeBytes === document.sizeBytes) return null;
+  if (sizeBytes !== null)
+    return new ArchiveError('corrupt', `${key} has ${sizeBytes} bytes, expected ${document.sizeBytes}`);
+  // Pruning deletes `full.json` first.
+  const wasPruned = (await sizeOf(archive, fullKey(document.epoch, name), signal)) === null;
+  return wasPruned ? null : new ArchiveError('missing', `${key} is missing`);
 }
 
 function assertPlace(

@@ -13,9 +13,9 @@ import {
   readableSegmentOf,
   segmentFrom,
   segmentOf,
-  segmentsFrom,
+  segmentsThrough,
 } from './log-search.ts';
-import { headerOf, type LogPosition, segmentItems } from './log-segments.ts';
+import { headerOf, type LogPosition, segmentItems, sizeOf } from './log-segments.ts';
 import { type LogPart, momentsAround } from './log-times.ts';
 
 /** A contiguous range of revisions in the log. */
@@ -76,6 +76,10 @@ export interface LogHole extends LogRun {
   readonly key: string;
 }
 
+export function describeHole({ key, after, last }: LogHole): string {
+  return `${key} is missing${after < last ? `, with revisions ${after + 1n} to ${last}` : ''}`;
+}
+
 /** Finds the holes that a reader of `span` would meet, oldest first. Lists those segments, but does not read them. */
 export async function findHoles(
   archive: Archive,
@@ -89,13 +93,15 @@ export async function findHoles(
   let before = await readableSegmentOf(archive, epoch, bounds, span.after + 1n, signal);
   const stop =
     span.last < end.lastRevision ? await segmentOf(archive, epoch, bounds, span.last, signal) : bounds.last;
-  for await (const sequence of segmentsFrom(archive, epoch, before + 1, signal)) {
+  for await (const sequence of segmentsThrough(archive, epoch, { first: before + 1, last: stop }, signal)) {
     if (sequence > before + 1 && before < bounds.last) {
       const header = await headerOf(archive, epoch, sequence, signal);
       if (header === null) continue;
       const last = BigInt(header.previous.lastRevision);
       const after = earlierOf((await lastRevisionOf(archive, epoch, before, signal)) || span.after, last);
-      holes.push({ after, last, key: segmentKey(epoch.document.epoch, before + 1) });
+      // Pruning deletes the oldest segments first, so it leaves none before a hole.
+      const wasPruned = (await sizeOf(archive, segmentKey(epoch.document.epoch, before), signal)) === null;
+      if (!wasPruned) holes.push({ after, last, key: segmentKey(epoch.document.epoch, before + 1) });
     }
     before = sequence;
     if (before > stop) break;

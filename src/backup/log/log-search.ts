@@ -57,6 +57,38 @@ export async function* segmentsFrom(
   }
 }
 
+/** The number of keys that S3 lists in one request. A busy cluster leaves 600 such pages a week. */
+const PAGE_SEGMENTS = 1000;
+const PAGES_AT_ONCE = 16;
+
+/** Like {@link segmentsFrom}, but lists several pages at once until it has reached `last`. */
+export async function* segmentsThrough(
+  archive: Archive,
+  epoch: Epoch,
+  { first, last }: LogBounds,
+  signal: AbortSignal,
+): AsyncGenerator<number, void, undefined> {
+  const pageFrom = async (from: number): Promise<readonly number[]> => {
+    const found: number[] = [];
+    const end = from + PAGE_SEGMENTS;
+    for await (const sequence of segmentsFrom(archive, epoch, from, signal)) {
+      if (sequence < end) found.push(sequence);
+      if (sequence >= end - 1) break;
+    }
+    return found;
+  };
+  // On a mount that hangs, each request would block one of the process's few threads.
+  const atOnce = archive.store.growing === null ? PAGES_AT_ONCE : 1;
+  let next = first;
+  while (next + PAGE_SEGMENTS <= last) {
+    const length = Math.min(atOnce, Math.floor((last - next) / PAGE_SEGMENTS));
+    const starts = Array.from({ length }, (_, at) => next + at * PAGE_SEGMENTS);
+    yield* (await Promise.all(starts.map(pageFrom))).flat();
+    next += length * PAGE_SEGMENTS;
+  }
+  yield* segmentsFrom(archive, epoch, next, signal);
+}
+
 /** Returns `first` if that segment exists, otherwise the next one that does, or `null`. */
 export async function segmentFrom(
   archive: Archive,

@@ -1,6 +1,6 @@
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
-import { byRevision, type DamagedFull, type Full, revisionOf, scanFulls } from '../log/full.ts';
+import { byRevision, type DamagedFull, type Full, lossOfData, revisionOf, scanFulls } from '../log/full.ts';
 import { findLogEnd } from '../log/log-end.ts';
 import type { Moment } from '../log/log-moments.ts';
 import { type LogItem, readLog } from '../log/log-reader.ts';
@@ -23,7 +23,7 @@ export interface Ancestry {
   readonly holes: readonly LogHole[];
   /** The full backups, sorted by revision and then by start time. */
   readonly fulls: readonly Full[];
-  /** The full backups whose revision is unknown because their `full.json` is unreadable. */
+  /** The full backups whose `full.json` is unreadable, and those that {@link withoutLosses} has taken out of `fulls`. */
   readonly damaged: readonly DamagedFull[];
   /** The latest revision in any log or full backup, or 0 if nothing is archived. */
   readonly head: bigint;
@@ -95,6 +95,23 @@ export async function withHoles(
     }
   }
   return { ...ancestry, runs, holes };
+}
+
+/** Takes out everything that the store's index shows to be lost: the data of full backups, and segments. */
+export async function withoutLosses(
+  archive: Archive,
+  ancestry: Ancestry,
+  signal: AbortSignal,
+): Promise<Ancestry> {
+  const fulls: Full[] = [];
+  const damaged = [...ancestry.damaged];
+  for (const full of ancestry.fulls) {
+    const error = await lossOfData(archive, full, signal);
+    if (error === null) fulls.push(full);
+    else damaged.push({ name: full.name, error });
+  }
+  const span = { after: fulls.map(revisionOf)[0] ?? ancestry.head, last: ancestry.head };
+  return await withHoles(archive, { ...ancestry, fulls, damaged }, span, signal);
 }
 
 /**

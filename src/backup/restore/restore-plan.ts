@@ -4,6 +4,7 @@ import { startOfFull } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
 import type { Moment } from '../log/log-moments.ts';
+import { describeHole } from '../log/log-runs.ts';
 import {
   type Ancestry,
   epochAtTime,
@@ -12,6 +13,7 @@ import {
   revisionAtTime,
   timeOfRevision,
   withHoles,
+  withoutLosses,
 } from './ancestry.ts';
 import type { RestoreProgram } from './data-directory.ts';
 import { findGapAfter } from './gap-at-time.ts';
@@ -116,18 +118,39 @@ export function onlyReadableBy(program: RestoreProgram, plan: RestorePlan): Rest
 }
 
 /**
- * Lists the restorable revision ranges of an epoch and its ancestors, oldest first. Looks for missing segments only
- * after the newest full backup.
+ * Lists the restorable revision ranges of an epoch and its ancestors, oldest first. Checks that every object exists
+ * that they need, but does not read the data.
  */
 export async function restorableRanges(
   archive: Archive,
   ancestry: Ancestry,
   signal: AbortSignal,
 ): Promise<readonly RestorableRange[]> {
+  return await rangesIn(archive, await withoutLosses(archive, ancestry, signal), signal);
+}
+
+/** Returns the end of the last of the {@link restorableRanges}, without listing the log before the newest backup. */
+export async function lastRestorable(
+  archive: Archive,
+  ancestry: Ancestry,
+  signal: AbortSignal,
+): Promise<Pick<RestorableRange, 'to' | 'toMs'> | undefined> {
+  for (const full of ancestry.fulls.toReversed()) {
+    const [range] = await restorableRanges(archive, { ...ancestry, fulls: [full] }, signal);
+    if (range !== undefined) return range;
+  }
+  return undefined;
+}
+
+/** @param ancestry the result of {@link withoutLosses} */
+export async function rangesIn(
+  archive: Archive,
+  ancestry: Ancestry,
+  signal: AbortSignal,
+): Promise<readonly RestorableRange[]> {
   const ranges: { from: bigint; to: bigint; fulls: number; usersAtMs: number }[] = [];
   const left = new Set(ancestry.fulls);
-  const unproven = { after: ancestry.fulls.map(revisionOf).at(-1) ?? ancestry.head, last: ancestry.head };
-  for (const { after, last } of (await withHoles(archive, ancestry, unproven, signal)).runs) {
+  for (const { after, last } of ancestry.runs) {
     const within = [...left].filter((full) => revisionOf(full) >= after && revisionOf(full) <= last);
     for (const full of within) left.delete(full);
     const [first] = within;
@@ -190,9 +213,7 @@ async function refuseGap(
 }
 
 function holeText({ holes: [hole] }: Ancestry): string {
-  if (hole === undefined) return '';
-  const lost = hole.after < hole.last ? `, with revisions ${hole.after + 1n} to ${hole.last}` : '';
-  return `. ${hole.key} is missing${lost}`;
+  return hole === undefined ? '' : `. ${describeHole(hole)}`;
 }
 
 function nearestText(before: string, after: RestorableRange | undefined, where = ''): string {

@@ -2,11 +2,11 @@ import { ArchiveError, isDamage } from '../errors.ts';
 import type { EpochDocument, FullDocument } from '../format/documents.ts';
 import { epochKey, logPrefix } from '../format/object-keys.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
-import { scanFulls } from '../log/full.ts';
+import { type DamagedFull, scanFulls } from '../log/full.ts';
 import { findLogEnd, type TornTail } from '../log/log-end.ts';
-import { baseOfLog } from '../log/log-runs.ts';
-import { findAncestry } from '../restore/ancestry.ts';
-import { restorableRanges } from '../restore/restore-plan.ts';
+import { baseOfLog, describeHole } from '../log/log-runs.ts';
+import { findAncestry, withoutLosses } from '../restore/ancestry.ts';
+import { rangesIn } from '../restore/restore-plan.ts';
 
 /** An overview of an archive for text or JSON output. Building the overview does not read entire logs. */
 export interface ArchiveSurvey {
@@ -22,8 +22,10 @@ export interface EpochSurvey {
   readonly document: EpochDocument;
   /** Oldest first. */
   readonly fulls: readonly FullSurvey[];
-  /** The full backups that are unusable because their `full.json` is damaged. */
+  /** The full backups that are unusable because their `full.json` is damaged, or their data is missing or cut short. */
   readonly damaged: readonly DamageSurvey[];
+  /** The segments that are missing from this epoch's own log. */
+  readonly holes: readonly Problem[];
   /** `null` if the epoch has no readable log. */
   readonly log: LogSurvey | null;
   /** The restorable revision ranges of this epoch and its ancestors, oldest first. */
@@ -45,7 +47,7 @@ export interface DamageSurvey {
   readonly problem: string;
 }
 export interface LogSurvey {
-  /** The log contains every revision after this one, up to `lastRevision`. */
+  /** Every revision after this one, up to `lastRevision`, was logged. See {@link EpochSurvey.holes}. */
   readonly base: string;
   readonly lastRevision: string;
   readonly segments: number;
@@ -66,15 +68,16 @@ export async function surveyArchive(archive: Archive, signal: AbortSignal): Prom
   const problems = found.damaged.map(damagedEpoch);
   for (const epoch of found.sound) {
     const { sound, damaged } = await scanFulls(archive, epoch, signal);
-    const history = await surveyHistory(archive, epoch, signal).catch((error: unknown) => {
+    const { unusable, ...history } = await surveyHistory(archive, epoch, signal).catch((error: unknown) => {
       if (!isDamage(error)) throw error;
       problems.push({ object: logPrefix(epoch.document.epoch), problem: error.message });
-      return { log: null, restorable: [] };
+      return { log: null, restorable: [], holes: [], unusable: damaged };
     });
+    const lost = unusable.filter(({ name }) => sound.some((full) => full.name === name));
     epochs.push({
       document: epoch.document,
-      fulls: sound,
-      damaged: damaged.map(({ name, error }) => ({ name, problem: error.message })),
+      fulls: sound.filter((full) => lost.every(({ name }) => name !== full.name)),
+      damaged: [...damaged, ...lost].map(({ name, error }) => ({ name, problem: error.message })),
       ...history,
     });
   }
@@ -86,16 +89,22 @@ async function surveyHistory(
   archive: Archive,
   epoch: Epoch,
   signal: AbortSignal,
-): Promise<Pick<EpochSurvey, 'log' | 'restorable'>> {
+): Promise<
+  Pick<EpochSurvey, 'log' | 'restorable' | 'holes'> & { readonly unusable: readonly DamagedFull[] }
+> {
   // Read the end first. If the log grew after the ranges were read, it would seem to end in a gap.
   const log = await surveyLog(archive, epoch, signal);
-  const ancestry = await findAncestry(archive, epoch.document.epoch, signal);
-  const restorable = (await restorableRanges(archive, ancestry, signal)).map((range) => ({
+  const number = epoch.document.epoch;
+  const ancestry = await withoutLosses(archive, await findAncestry(archive, number, signal), signal);
+  const restorable = (await rangesIn(archive, ancestry, signal)).map((range) => ({
     ...range,
     from: String(range.from),
     to: String(range.to),
   }));
-  return { log, restorable };
+  const holes = ancestry.holes
+    .filter(({ key }) => key.startsWith(logPrefix(number)))
+    .map((hole) => ({ object: hole.key, problem: describeHole(hole) }));
+  return { log, restorable, holes, unusable: ancestry.damaged };
 }
 
 async function surveyLog(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<LogSurvey | null> {

@@ -13,6 +13,8 @@ import type { Paint } from '../common/colours.ts';
 type EpochSurvey = ArchiveSurvey['epochs'][number];
 type VerifiedEpoch = Verification['epochs'][number];
 
+const NOT_READ = 'the data was not read: only `etcd-mesos backup verify` finds damage inside a file';
+
 /** The output of `etcd-mesos backup list`. */
 export function renderSurvey(found: ArchiveSurvey, paint: Paint): string {
   const survey = printableAll(found);
@@ -23,13 +25,16 @@ export function renderSurvey(found: ArchiveSurvey, paint: Paint): string {
     `${object} ${paint(`cannot be used: ${problem}`, 'red')}`,
   ]);
   const lines = [...epochs, ...damaged];
-  return linesOf([head, ...(lines.length === 0 ? ['', 'the archive is empty'] : lines)]);
+  return linesOf([
+    head,
+    ...(lines.length === 0 ? ['', 'the archive is empty'] : [paint(NOT_READ, 'dim'), ...lines]),
+  ]);
 }
 
 const linesOf = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
 
 function epochLines(
-  { document, fulls, damaged, log, restorable }: EpochSurvey,
+  { document, fulls, damaged, holes, log, restorable }: EpochSurvey,
   paint: Paint,
 ): readonly string[] {
   const { epoch, clusterId, parent, createdAtMs } = document;
@@ -47,6 +52,7 @@ function epochLines(
       ({ name, problem }) => `  full backup ${name}  ${paint(`cannot be used: ${problem}`, 'red')}`,
     ),
     log === null ? `  ${paint('no log', 'yellow')}` : `  log: ${revisionsIn(log)}`,
+    ...holes.map(({ problem }) => `  ${paint(problem, 'red')}`),
     ...(restorable.length === 0 ? [`  ${paint('nothing can be restored', 'red')}`] : []),
     ...restorable.map(({ from, to, fromMs, toMs }) =>
       from === to
@@ -115,9 +121,10 @@ function verifiedLines(verified: VerifiedEpoch, paint: Paint): readonly string[]
   const { epoch, revisions, events, proofs, gaps, restorable } = verified;
   return [
     `${paint(`epoch ${epoch}`, 'bold')}: ${countOf(revisions, 'revision')}, ${countOf(events, 'event')}, ${countOf(proofs, 'hash', 'hashes')}`,
-    ...gaps.map(
-      ({ from, to, reason }) =>
-        `  ${paint(`missing from the log: revisions ${from} to ${to}`, 'yellow')} (${reason})`,
+    ...gaps.map(({ from, to, reason }) =>
+      reason === 'begin'
+        ? `  the log begins after revision ${to}`
+        : `  ${paint(`missing from the log: revisions ${from} to ${to}`, 'yellow')} (${reason})`,
     ),
     ...restorable.map(
       ({ full, fromRevision, toRevision, proofs: compared }) =>

@@ -27,6 +27,7 @@ export function renderRestore(restored: RestoreOutcome, target: string, paint: P
     ['full backup', `${full.name} at revision ${full.revision}`],
     ...passedOver.map(({ full: name, why }): Line => ['skipped', paint(`${name}: ${why}`, 'yellow')]),
     ['log', `${countOf(outcome.events, 'event')} from ${countOf(outcome.segments, 'segment')}`],
+    ['users', 'users and roles are those of the full backup, because the log does not record them'],
     ...(outcome.method === 'splice'
       ? []
       : [['method', paint('each revision was replayed through a temporary etcd', 'yellow')] as const]),

@@ -14,8 +14,9 @@ const CONSEQUENCE =
   'restore has finished. The members’ current data is archived before it is replaced. The revision is then raised, ' +
   'so watching clients must read their keys again.';
 const AUTHENTICATION =
-  'etcd authentication is enabled. If it was disabled at that point, the restore is cancelled ' +
-  'after the members have been stopped, unless you add --allow-no-authentication.';
+  'etcd authentication is enabled. Users and roles go back to those of the full backup before that point. ' +
+  'If authentication was disabled then, the restore is cancelled after the members have been stopped, ' +
+  'unless you add --allow-no-authentication.';
 
 /** Runs `etcd-mesos restore --into-cluster`. */
 export async function restoreIntoCluster(

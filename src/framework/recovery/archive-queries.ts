@@ -5,7 +5,7 @@ import { revisionOf, scanFulls } from '../../backup/log/full.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
 import { whyUnreadable } from '../../backup/recovery/readable-point.ts';
 import { findAncestry } from '../../backup/restore/ancestry.ts';
-import { planRestore, restorableRanges } from '../../backup/restore/restore-plan.ts';
+import { lastRestorable, planRestore } from '../../backup/restore/restore-plan.ts';
 import { parseTarget, withAbsoluteTime } from '../../backup/restore/restore-target.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -51,7 +51,7 @@ export async function findArchiveEnd(archive: Archive | null, signal: AbortSigna
   revisions.push(ancestry.branches.at(-1)?.end?.lastRevision ?? 0n);
   // A backup in an unknown format is no source for a recovery.
   const fulls = ancestry.fulls.filter(({ document }) => document.revision !== null);
-  const last = (await restorableRanges(archive, { ...ancestry, fulls }, signal)).at(-1);
+  const last = await lastRestorable(archive, { ...ancestry, fulls }, signal);
   return {
     newestEpoch: ancestry.epoch.document.epoch,
     highestRevision: String(revisions.reduce(laterOf)),

@@ -2,7 +2,7 @@ import type { Archive } from '../../backup/log/archive.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
 import { findAncestry } from '../../backup/restore/ancestry.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
-import { planRestore, type RestorePlan, restorableRanges } from '../../backup/restore/restore-plan.ts';
+import { lastRestorable, planRestore, type RestorePlan } from '../../backup/restore/restore-plan.ts';
 
 /** Plans a restore of everything. If the archive has a hole, rejects with a `RestoreError` that names the revisions. */
 export async function planWholeRestore(archive: Archive, signal: AbortSignal): Promise<RestorePlan> {
@@ -10,7 +10,7 @@ export async function planWholeRestore(archive: Archive, signal: AbortSignal): P
     async (cause: unknown) => {
       if (!(cause instanceof RestoreError)) throw cause;
       const ancestry = await findAncestry(archive, null, signal);
-      const reached = (await restorableRanges(archive, ancestry, signal)).at(-1)?.to;
+      const reached = (await lastRestorable(archive, ancestry, signal))?.to;
       if (reached === undefined || reached >= ancestry.head) throw cause;
       const lost = `revisions ${reached + 1n} to ${ancestry.head} cannot be reached, because the log has a hole`;
       throw new RestoreError('unreachable', lost, { cause });
