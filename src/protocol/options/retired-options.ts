@@ -15,7 +15,7 @@ const NO_JAVA = 'the scheduler uses neither Java nor libmesos';
 const CREDENTIALS = 'the scheduler authenticates directly with DCOS_SERVICE_ACCOUNT_CREDENTIAL';
 const AGENT_NETWORK = 'members always use host networking';
 const ONE_PER_HOST = '--placement decides whether members may share a host';
-const NO_TLS = 'etcd members use plain HTTP';
+const NO_TLS = 'etcd members use plain HTTP unless --tls is required';
 
 const FLAGS: readonly (readonly [name: string, why: string])[] = [
   ...['logtostderr', 'alsologtostderr', 'log_dir', 'stderrthreshold', 'vmodule', 'log_backtrace_at'].map(
@@ -78,7 +78,7 @@ const OF_2019: readonly {
     why: NO_TLS,
     rejects: {
       value: SWITCHED_ON,
-      hint: 'Remove this option. Restrict access to the members’ ports, because any client can read all data.',
+      hint: 'Remove this option, and set --tls=required instead.',
     },
   },
   { key: 'etcd.use_auto_tls', variable: 'USE_AUTO_TLS', why: NO_TLS },
