@@ -1,0 +1,107 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import { PROGRAM } from '../built-program.ts';
+import { spawnInOwnSession } from '../own-session.ts';
+import { PHASE_MS_MAX } from '../production/trial.ts';
+import { freePorts, GiveUp, until } from '../wait.ts';
+import { type CommandBlock, isAsShown } from './command-blocks.ts';
+
+/** Types the commands of a page into a shell, answers `y` to every question, and compares the output with the page's. */
+export interface Operator {
+  readonly directory: string;
+  /** The pages' example addresses and paths, and what each is on this machine. */
+  readonly places: Map<string, string>;
+  /** Fails unless the exit code is 0. Returns stdout and stderr. */
+  run(commands: string): Promise<string>;
+  follow(...blocks: readonly CommandBlock[]): Promise<void>;
+  /** Kills the running commands that begin with this text. */
+  kill(command: string): Promise<void>;
+}
+
+export async function startOperator(): Promise<Operator> {
+  const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-outage-'));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  mkdirSync(join(directory, 'bin'));
+  symlinkSync(join(dirname(PROGRAM), 'etcd-mesos'), join(directory, 'bin/etcd-mesos'));
+  const [port, metricsPort] = await freePorts(2);
+  const env = {
+    PATH: [join(directory, 'bin'), dirname(process.execPath), process.env['PATH']].join(':'),
+    HOME: directory,
+    ETCD_MESOS_ARTIFACT: 'checkout',
+    ETCD_MESOS_LISTEN: '127.0.0.1',
+    ETCD_MESOS_PORT: String(port),
+    ETCD_MESOS_STATE_DIR: join(directory, 'etcd-mesos/etcd'),
+    ETCD_MESOS_LISTEN_METRICS_URLS: `127.0.0.1:${metricsPort}`,
+  };
+  const places = new Map([
+    ...['10.0.0.5:23400', '10.1.0.5:23400'].map((address) => [address, `127.0.0.1:${port}`] as const),
+    ...['/mnt/', '/run/', '/var/lib/'].map((folder) => [folder, `${directory}/`] as const),
+  ]);
+  const local = (text: string): string =>
+    [...places].reduce((result, [example, place]) => result.replaceAll(example, place), text);
+  /** What earlier blocks have exported stays set, as in one terminal. */
+  let exported = '';
+  const script = (commands: string): string => `exec 2>&1; cd '${directory}'\n${local(exported + commands)}`;
+  const running = new Map<() => Promise<void>, string>();
+
+  const shell = async (commands: string): Promise<{ code: number | null; printed: string }> => {
+    const child = spawn('/bin/sh', ['-ec', script(commands)], { env, timeout: PHASE_MS_MAX });
+    // Most commands end without reading this.
+    child.stdin.on('error', () => undefined).end('y\n');
+    const [chunks] = await Promise.all([child.stdout.toArray(), once(child, 'close')]);
+    return { code: child.exitCode, printed: Buffer.concat(chunks).toString() };
+  };
+  const run = async (commands: string): Promise<string> => {
+    const { code, printed } = await shell(commands);
+    expect(code, `${commands}${printed}`).toBe(0);
+    return printed;
+  };
+  const start = (commands: string): (() => string) => {
+    const child = spawnInOwnSession(['/bin/sh', '-ec', script(`exec ${commands}`)], env);
+    let printed = '';
+    child.stdout.setEncoding('utf8').on('data', (text: string) => {
+      printed += text;
+    });
+    const closed = once(child, 'close');
+    const kill = async (): Promise<void> => {
+      child.kill('SIGKILL');
+      await closed;
+    };
+    running.set(kill, commands);
+    onTestFinished(kill);
+    return () => {
+      if (child.exitCode !== null) throw new GiveUp(`${commands}exited with ${child.exitCode}:\n${printed}`);
+      return printed;
+    };
+  };
+  const followBlock = async ({ mark, commands, output }: CommandBlock): Promise<void> => {
+    const check = (printed: string): true => {
+      if (!isAsShown(printed, local(output))) throw new Error(`the page shows\n${output}but got\n${printed}`);
+      return true;
+    };
+    if (mark === 'run') check(await run(commands));
+    else if (mark === 'wait')
+      await until(commands, PHASE_MS_MAX, async () => check((await shell(commands)).printed));
+    else if (mark === 'start') {
+      const printed = start(commands);
+      await until(commands, PHASE_MS_MAX, () => check(printed()));
+    } else expect.unreachable(`this block is ${mark}:\n${commands}`);
+    exported += commands.match(/^export .*\n/gm)?.join('') ?? '';
+  };
+
+  return {
+    directory,
+    places,
+    run,
+    follow: async (...blocks) => {
+      for (const block of blocks) await followBlock(block);
+    },
+    kill: async (command) => {
+      for (const [kill, commands] of running) if (commands.startsWith(command)) await kill();
+    },
+  };
+}

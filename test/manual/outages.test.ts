@@ -1,0 +1,158 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, type TestContext, test } from 'vitest';
+import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
+import { publishedViewSchema } from '../../src/protocol/api/view.ts';
+import { startMesos } from '../mesos-under-test.ts';
+import { skipWithout } from '../needs.ts';
+import { PHASE_MS_MAX } from '../production/trial.ts';
+import { freePorts, until } from '../wait.ts';
+import { type CommandBlock, commandBlocks, isAsShown } from './command-blocks.ts';
+import { type Operator, startOperator } from './operator.ts';
+
+/* Each test starts a cluster with the README's commands, causes an outage, and follows that outage's page. */
+
+const ETCDCTL = 'etcdctl --endpoints unix:///run/etcd.sock';
+const CONNECTION = '--scheduler https://10.0.0.5:23400 --token-file admin.token';
+const DIRECTLY = `etcdctl --endpoints "$(etcd-mesos endpoints etcd-servers ${CONNECTION})"`;
+const AS_ALICE = `${DIRECTLY} --cacert ca.pem --cert alice.crt --key alice.key`;
+
+const readme = (text: string): CommandBlock =>
+  commandBlocks('README.md').find(({ commands }) => commands.includes(text)) ?? expect.unreachable(text);
+
+async function startSite(operator: Operator, address: string, agentCount = 3): Promise<LocalCluster> {
+  const agents = Array.from({ length: agentCount }, (_, at) => ({
+    hostname: `agent${at + 1}`,
+    cpus: 4,
+    memMb: 8192,
+    diskMb: 20_480,
+  }));
+  const mesos = await startMesos({ directory: join(operator.directory, address), agents });
+  onTestFinished(mesos.close);
+  operator.places.set(`http://${address}:5050`, mesos.masterUrl);
+  return mesos;
+}
+
+/** Starts the README's cluster on the first three agents, with its proxy, a client certificate and one archived key. */
+async function startCluster(context: TestContext, agentCount = 3): Promise<[Operator, LocalCluster]> {
+  skipWithout(context, 'etcd', 'etcdctl', 'openssl', 'setpriv');
+  const operator = await startOperator();
+  const mesos = await startSite(operator, '10.0.0.1', agentCount);
+  const spare = mesos.agents.map((_, at) => at).slice(3);
+  for (const agent of spare) await mesos.deactivateAgent(agent);
+  await operator.run(readme('admin.token').commands.replace(/^(apt-get|npm) .*\n/gm, ''));
+  await operator.follow(readme('etcd-mesos scheduler'), readme('etcd-mesos proxy'));
+  await until('the cluster', PHASE_MS_MAX, () => operator.run(`etcd-mesos status ${CONNECTION}`));
+  for (const agent of spare) await mesos.reactivateAgent(agent);
+  await operator.run(`etcd-mesos tls issue alice ${CONNECTION}`);
+  await until('a write', PHASE_MS_MAX, () => operator.run(`${ETCDCTL} put greeting hello`));
+  await awaitArchived(operator);
+  return [operator, mesos];
+}
+
+async function awaitArchived(operator: Operator): Promise<void> {
+  await until('the archive to catch up', PHASE_MS_MAX, async () => {
+    const printed = await operator.run(`etcd-mesos status --json ${CONNECTION}`);
+    const { archive, members } = publishedViewSchema.parse(JSON.parse(printed));
+    const isCurrent = members.every(
+      ({ revision }) => revision !== '1' && revision === archive?.archivedRevision,
+    );
+    return isCurrent && archive?.lastFull;
+  });
+}
+
+async function loseScheduler(operator: Operator): Promise<void> {
+  await operator.kill('etcd-mesos scheduler');
+  rmSync(join(operator.directory, 'etcd-mesos/etcd'), { recursive: true });
+}
+
+async function loseSite(operator: Operator, mesos: LocalCluster): Promise<void> {
+  await loseScheduler(operator);
+  await operator.kill('etcd-mesos proxy');
+  await mesos.close();
+  await startSite(operator, '10.1.0.1');
+}
+
+async function expectServed(operator: Operator, etcdctl: string, value = 'hello'): Promise<void> {
+  const printed = await until('a read', PHASE_MS_MAX, () => operator.run(`${etcdctl} get greeting`));
+  expect(printed).toBe(`greeting\n${value}\n`);
+}
+
+test('docs/lost-quorum.md', async (context) => {
+  const [operator, mesos] = await startCluster(context, 5);
+  // An agent must not live to report the death of its task.
+  for (const agent of [1, 2]) mesos.stopAgent(agent);
+  await Promise.all([1, 2].map(mesos.killHost));
+  await operator.follow(...commandBlocks('docs/lost-quorum.md'));
+  for (const client of [ETCDCTL, AS_ALICE]) await expectServed(operator, client);
+});
+
+test('docs/lost-scheduler.md', async (context) => {
+  const [operator, mesos] = await startCluster(context);
+  const tasks = (): unknown => mesos.agents.map((_, at) => mesos.tasks(at).map(({ taskId }) => taskId));
+  const before = tasks();
+  await loseScheduler(operator);
+  await operator.run(`${ETCDCTL} put greeting meanwhile`);
+  await operator.follow(...commandBlocks('docs/lost-scheduler.md'));
+  for (const client of [ETCDCTL, AS_ALICE]) await expectServed(operator, client, 'meanwhile');
+  expect(tasks()).toEqual(before);
+});
+
+test('docs/lost-site.md', async (context) => {
+  const [operator, mesos] = await startCluster(context);
+  await loseSite(operator, mesos);
+  await operator.follow(...commandBlocks('docs/lost-site.md'));
+  for (const client of [ETCDCTL, AS_ALICE]) await expectServed(operator, client);
+});
+
+test('docs/bare-hosts.md, with etcd’s authentication', async (context) => {
+  const [operator, mesos] = await startCluster(context);
+  for (const user of ['root', 'kubernetes'])
+    await operator.run(`${ETCDCTL} user add ${user} --no-password; ${ETCDCTL} user grant-role ${user} root`);
+  await operator.run(`${ETCDCTL} auth enable; etcd-mesos backup now ${CONNECTION}`);
+  await operator.run(`${ETCDCTL} put greeting authenticated; etcd-mesos backup now ${CONNECTION}`);
+  await loseSite(operator, mesos);
+
+  const [list, certificates, restore, etcd, check, save, scheduler] = commandBlocks('docs/bare-hosts.md');
+  if (!list || !certificates || !restore || !etcd || !check || !save || !scheduler) expect.unreachable();
+  const [client, peer] = await freePorts(2);
+  const [, revision = ''] = /(\d+) \S+\n$/.exec(await operator.run(list.commands)) ?? [];
+  operator.places.set('10.0.0.', '127.0.0.').set(':2379', `:${client}`).set(':2380', `:${peer}`);
+  operator.places.set('REVISION=81234', `REVISION=${revision}`);
+  await operator.follow(list, certificates);
+  for (const host of [0, 1, 2]) {
+    const commands = restore.commands.replace('m0 ADDRESS=10.0.0.1', `m${host} ADDRESS=10.0.0.${host + 1}`);
+    await operator.follow({ ...restore, commands }, etcd);
+  }
+  await operator.follow(check);
+  const bare = 'etcdctl --endpoints https://10.0.0.3:2379';
+  const as = (user: string): string => `ETCDCTL_CERT=${user}.crt ETCDCTL_KEY=${user}.key ${bare}`;
+  await expectServed(operator, as('kubernetes'), 'authenticated');
+  expect(await operator.run(`${as('root')} get greeting -w fields`)).toContain(
+    `"Revision" : ${Number(revision) + 1_000_000_000}\n`,
+  );
+  await expect(operator.run(`${as('member')} get greeting`)).rejects.toThrow('permission denied');
+  await expect(
+    operator.run(`unset ETCDCTL_CERT ETCDCTL_KEY; ${bare} --command-timeout 1s get greeting`),
+  ).rejects.toThrow('deadline exceeded');
+  await operator.run(`${as('kubernetes')} put greeting bare`);
+
+  await operator.follow(save);
+  await operator.kill('etcd ');
+  const proxy = readme('etcd-mesos proxy');
+  const commands = proxy.commands.replace('name etcd', 'name etcd-2').replace('10.0.0.1', '10.1.0.1');
+  await operator.follow(scheduler, { ...proxy, commands });
+  await expectServed(operator, `unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY; ${ETCDCTL}`, 'bare');
+});
+
+test('output that differs from the page in a word, a count or its order is noticed', () => {
+  const shown = 'etcd is healthy: 3 of 3 voters\n…\nat revision 81234, 2s ago';
+  expect(isAsShown('etcd is healthy: 3 of 3\n  voters and more at revision 7, 1m3s ago\n', shown)).toBe(true);
+  for (const printed of [
+    'etcd is degraded: 3 of 3 voters at revision 7, 2s ago',
+    'etcd is healthy: 1 of 3 voters at revision 7, 2s ago',
+    'at revision 7, 2s ago etcd is healthy: 3 of 3 voters',
+    'etcd is healthy: 3 of 3 voters at revision 7, 2s ago, and an error',
+  ])
+    expect(isAsShown(printed, shown)).toBe(false);
+});
