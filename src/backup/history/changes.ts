@@ -188,7 +188,18 @@ function* changesIn(events: readonly Uint8Array[], selection: Pick<Selection, 'h
 }
 
 /** A control plane renews a lease at least every ten seconds, so even a busy one shows within this many revisions. */
-const HEARTBEAT_REVISIONS = 10_000n;
+const RECENT_REVISIONS = 10_000n;
+
+/** Yields the history of the revisions that lead up to `revision`. */
+export async function* historyUpTo(
+  { ancestry, revision }: { readonly ancestry: Ancestry; readonly revision: bigint },
+  selection: Selection,
+  reading: Reading,
+): AsyncGenerator<HistoryItem, void, undefined> {
+  const span = { after: laterOf(revision - RECENT_REVISIONS, 1n), last: revision };
+  const period = { ...span, ancestry: await withHoles(reading.archive, ancestry, span, reading.signal) };
+  yield* historyOf(period, selection, reading);
+}
 
 /** Finds the `--etcd-prefix` of each Kubernetes that was running shortly before `revision`. */
 export async function etcdPrefixesAt(
@@ -197,9 +208,8 @@ export async function etcdPrefixesAt(
   reading: Reading,
 ): Promise<string[]> {
   const found = new Set<string>();
-  const span = { after: laterOf(revision - HEARTBEAT_REVISIONS, 1n), last: revision };
-  const period = { ...span, ancestry: await withHoles(reading.archive, ancestry, span, reading.signal) };
-  for await (const item of historyOf(period, selectionOf({ kind: 'prefix', text: '' }), reading)) {
+  const all = selectionOf({ kind: 'prefix', text: '' });
+  for await (const item of historyUpTo({ ancestry, revision }, all, reading)) {
     for (const { key } of item.kind === 'changes' ? item.events : []) {
       const prefix = etcdPrefixIn(key);
       if (prefix !== null) found.add(prefix);

@@ -1,8 +1,8 @@
 import type { KeyChange, RevisionChanges } from './changes.ts';
 import { type Group, joined, type Placed } from './key-groups.ts';
 import type { ObjectKey } from './kubernetes-keys.ts';
-import { type KubeObject, objectOf } from './kubernetes-objects.ts';
-import { CLAIMS, DEFINITIONS, ROUTINE, VOLUMES } from './kubernetes-types.ts';
+import { hasOwner, type KubeObject, objectOf } from './kubernetes-objects.ts';
+import { CLAIMS, DEFINITIONS, type Reference, ROUTINE, VOLUMES } from './kubernetes-types.ts';
 import { isTarget, placeOf, placesOf } from './object-index.ts';
 
 /** Deletions in one group that followed each other closely, and those that Kubernetes made in consequence. */
@@ -58,6 +58,8 @@ export class DeletionFinder {
   /** By place, and then by resource. */
   readonly #doomed = new Map<string, Map<string, Doomed>>();
   readonly #leased = new Map<string, null>();
+  /** The references of the objects that have an owner. A deletion in the log does not show them. */
+  readonly #owned = new Map<string, readonly Reference[]>();
   #kept = new Set<Growing>();
   #count = 0;
 
@@ -67,6 +69,8 @@ export class DeletionFinder {
     else if (this.#leased.size > 0) this.#leased.delete(key.toString('latin1'));
     if (placed.object === null || placed.object.resource === 'leases') return;
     const object = objectOf(placed.object, value);
+    if (hasOwner(object) && !isReplaceable(object)) remember(this.#owned, object.key, object.references);
+    else this.#owned.delete(object.key);
     const known = this.#doomed.get(placeOf(object))?.get(object.resource);
     const isGuess = object.uid === null && change === 'changed' && FINALIZED.includes(object.resource);
     if (!object.isTerminating && !isGuess) {
@@ -92,13 +96,20 @@ export class DeletionFinder {
     return this.#leased.size > 0 && this.#leased.delete(key.toString('latin1'));
   }
 
+  /** Notes a key that was deleted before the period. */
+  forget(key: Buffer, placed: Placed): void {
+    this.forgetLease(key, placed);
+    if (placed.object !== null) this.#doomed.get(placeOf(placed.object))?.delete(placed.object.resource);
+  }
+
   /** Notes all that one revision deletes. Kubernetes itself deletes one key at a time. */
   noteDeleted(
     placed: Placed,
     { keys, hasExpired, objects }: { keys: number; hasExpired: boolean; objects: readonly ObjectKey[] },
     moment: Moment,
   ): void {
-    const object = placed.object && objectOf(placed.object, NO_VALUE);
+    const bare = placed.object && objectOf(placed.object, NO_VALUE);
+    const object = bare && { ...bare, references: this.#owned.get(bare.key) ?? bare.references };
     const marked = object && this.#doomed.get(placeOf(object))?.get(object.resource);
     const isRoutine = hasExpired || (object !== null && isReplaceable(object));
     const deletion =
@@ -116,9 +127,14 @@ export class DeletionFinder {
       this.#kept = new Set(ranked(this.#kept).slice(0, KEPT_MAX));
   }
 
+  /** From here on, a key joins an earlier deletion only through an object that is terminating or gone. */
+  endGroups(): void {
+    this.#latest.clear();
+  }
+
   /** Ends all deletions. */
   cut(): void {
-    this.#latest.clear();
+    this.endGroups();
     this.#doomed.clear();
   }
 
@@ -143,7 +159,11 @@ export class DeletionFinder {
           ? atMs - deletion.toMs <= CASCADE_MS
           : atMs - (deletedAtMs ?? atMs) <= CASCADE_MS,
       )?.deletion;
-    if (cause?.group.kind === 'prefix') cause.hasDependents = true;
+    if (
+      cause &&
+      (cause.group.kind === 'prefix' || (cause.group.name !== object.namespace && hasOwner(object)))
+    )
+      cause.hasDependents = true;
     return cause;
   }
 
@@ -184,8 +204,9 @@ function begin({ id, group, object }: Placed, isRoutine: boolean, { revision, at
 }
 
 /** Whether it is a controller's daily work to delete such an object. A CronJob's Jobs have a time in their name. */
-function isReplaceable({ resource, name, references }: KubeObject): boolean {
-  if (resource === 'pods') return references.some(({ role }) => role === 'owner');
+function isReplaceable(object: KubeObject): boolean {
+  const { resource, name } = object;
+  if (resource === 'pods') return hasOwner(object);
   return resource === 'jobs' ? /-\d{8}$/.test(name) : ROUTINE.has(resource);
 }
 

@@ -1,6 +1,7 @@
 /*
  * kube-apiserver stores an object below its `--etcd-prefix`, at RESOURCE/NAME or RESOURCE/NAMESPACE/NAME. RESOURCE has
  * two segments for Services and Endpoints, and for resources that are stored with their API group, which has a dot.
+ * An aggregated server usually adds a segment with a dot to the prefix, as Kubernetes' sample server does.
  */
 
 export const ETCD_PREFIX_DEFAULT = '/registry';
@@ -15,7 +16,8 @@ export interface ObjectKey {
   readonly isNamespace: boolean;
 }
 
-const OBJECT = /^\/((?:services|[^/.]*\.[^/]*)\/[^/]+|[^/.]+)(?:\/([^/]+))?\/([^/]+)$/;
+const OBJECT =
+  /^(?:\/[^/.]*\.[^/]*(?=\/[^/]*\.))?\/((?:services|[^/.]*\.[^/]*)\/[^/]+|[^/.]+)(?:\/([^/]+))?\/([^/]+)$/;
 
 /** Returns `null` unless this is the key of an object below one of the prefixes. */
 export function objectKeyOf(key: Buffer, etcdPrefixes: readonly string[]): ObjectKey | null {

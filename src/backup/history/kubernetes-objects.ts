@@ -22,6 +22,9 @@ export interface KubeObject extends ObjectKey {
   readonly holds: readonly string[];
 }
 
+export const hasOwner = ({ references }: KubeObject): boolean =>
+  references.some(({ role }) => role === 'owner');
+
 const PROTOBUF = 'k8s\0';
 const CBOR = '\xd9\xd9\xf7';
 const ENCRYPTED = /^k8s:enc:(\w+:v\d+:[^:]+):/;

@@ -1,4 +1,5 @@
-import type { RevisionChanges } from './changes.ts';
+import { isDataError } from '../recovery/unusable-source.ts';
+import type { HistoryItem, RevisionChanges } from './changes.ts';
 import { type Deletion, DeletionFinder } from './deletions.ts';
 import type { Change } from './entry.ts';
 import { type Group, joined, type Placed, place, together } from './key-groups.ts';
@@ -15,6 +16,8 @@ export interface Interval {
 }
 
 export interface Summary {
+  /** Learns leases, owners and terminating objects from what came before the period, as far as that can be read. */
+  recall(earlier: AsyncIterable<HistoryItem> | Iterable<HistoryItem>): Promise<void>;
   /** Returns the interval that has ended with this revision, if any. */
   add(changes: RevisionChanges): Interval | null;
   /** Returns the last interval. Call this before a gap too, because nothing is known to have continued through it. */
@@ -46,7 +49,28 @@ export function createSummary(intervalMs: number, etcdPrefixes: readonly string[
     tallies.set(id, tally);
   };
 
+  const recallOne = (item: HistoryItem): void => {
+    if (item.kind !== 'changes') {
+      finder.cut();
+      return;
+    }
+    for (const event of item.events) {
+      const placed = place(event.key, etcdPrefixes);
+      if (event.change === 'deleted') finder.forget(event.key, placed);
+      else finder.noteWrite(event, placed, item);
+    }
+  };
+
   return {
+    async recall(earlier) {
+      try {
+        for await (const item of earlier) recallOne(item);
+      } catch (error) {
+        if (!isDataError(error)) throw error;
+        finder.cut();
+      }
+      finder.endGroups();
+    },
     add(changes) {
       const startMs = changes.atMs - (changes.atMs % intervalMs);
       const ended = startMs === fromMs ? null : endInterval();

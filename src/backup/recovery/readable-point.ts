@@ -1,5 +1,6 @@
 import { describeError } from '../../base/errors.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
+import { whyBeyondArchive } from '../history/archive-end.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
 import { planRestore } from '../restore/restore-plan.ts';
@@ -28,22 +29,10 @@ export async function whyUnreadable(
   const notes: string[] = [];
   try {
     const parsed = parseTarget(target);
-    const { ancestry, fulls, revision, atMs } = await planRestore(archive, parsed, {
-      epoch,
-      nowMs,
-      signal,
-    });
-    if (
-      parsed.kind === 'time' &&
-      parsed.atMs !== atMs &&
-      revision === ancestry.head &&
-      revision < knownRevision
-    ) {
-      return (
-        `that time lies in a gap: the archive ends at revision ${revision}, but the cluster reached revision ${knownRevision}, ` +
-        `perhaps before that time. Try again once the archive has caught up, or pass --to ${revision}`
-      );
-    }
+    const plan = await planRestore(archive, parsed, { epoch, nowMs, signal });
+    const beyond = whyBeyondArchive(parsed, plan, knownRevision);
+    if (beyond !== null) return beyond;
+    const { ancestry, fulls, revision } = plan;
     const history = new ArchivedHistory(archive, ancestry, (note) => notes.push(note), signal);
     for (const full of fulls) {
       if (!(await isReadable(history, full, etcdVersions))) continue;

@@ -17,10 +17,12 @@ const REVISION_MAX = 2n ** 63n - 1n;
  */
 export function withAbsoluteTime(text: string, nowMs: number): string {
   const [, amount] = /^(\d.{0,40}[a-z]) +ago$/i.exec(text.trim()) ?? [];
+  // `1 30m` could mean an hour and a half, and `1M` a month.
+  if (amount === undefined || /[\d.] +[\d.]|^[\d. ]+M(?![a-zA-Z])/.test(amount)) return text;
   const short = amount
-    ?.toLowerCase()
+    .toLowerCase()
     .replace(/ *(?=(sec|second|min|minute|hour|day|week)s?\b)(.)[a-z]*/g, '$2');
-  const agoMs = short === undefined ? null : parseDurationMs(short.replaceAll(' ', ''));
+  const agoMs = parseDurationMs(short.replaceAll(' ', ''));
   return agoMs === null ? text : timeText(nowMs - agoMs);
 }
 

@@ -1,3 +1,4 @@
+import { hasOwner } from '../history/kubernetes-objects.ts';
 import { CLAIMS, CONTENTS, DEFINITIONS, type Reference, VOLUMES } from '../history/kubernetes-types.ts';
 import { ObjectIndex } from '../history/object-index.ts';
 import type { Step } from './misfits.ts';
@@ -119,5 +120,4 @@ function goesWith(object: StoredObject, { role }: Reference, target: StoredObjec
   );
 }
 
-const hasOwner = ({ references }: StoredObject): boolean => references.some(({ role }) => role === 'owner');
 const holdsData = ({ resource }: StoredObject): boolean => resource === VOLUMES || resource === CONTENTS;

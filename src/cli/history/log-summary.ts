@@ -8,6 +8,7 @@ import {
   type Group,
   type History,
   type HistoryItem,
+  historyUpTo,
   type Interval,
   type Period,
   prefixOf,
@@ -19,7 +20,9 @@ import type { LogFlags } from './history.ts';
 import { type Break, breakJson, breakText, undoCommand } from './history-text.ts';
 import { bytesField, jsonArray } from './stream-output.ts';
 
-interface Context extends Pick<History, 'archive' | 'signal'>, Pick<FoundScope, 'etcdPrefixes'> {
+interface Context
+  extends Pick<History, 'archive' | 'signal'>,
+    Pick<FoundScope, 'selection' | 'etcdPrefixes'> {
   readonly period: Period;
   readonly flags: LogFlags;
 }
@@ -62,7 +65,9 @@ async function* rowsOf(
   intervalMs: number,
   context: Context,
 ): AsyncGenerator<Row> {
-  const summary = createSummary(intervalMs, context.etcdPrefixes);
+  const { period, selection, etcdPrefixes } = context;
+  const summary = createSummary(intervalMs, etcdPrefixes);
+  await summary.recall(historyUpTo({ ...period, revision: period.after }, selection, context));
   for await (const item of items) {
     const ended = item.kind === 'changes' ? summary.add(item) : summary.cut();
     if (ended !== null) yield { kind: 'interval', ...ended };
@@ -88,7 +93,7 @@ function commandFor(
     return undoCommand(
       flags,
       { kind: 'namespace', text: group.name },
-      { 'etcd-prefix': etcdPrefix, to: before, epoch },
+      { 'etcd-prefix': etcdPrefix, cascade: hasDependents || undefined, to: before, epoch },
     );
   }
   const etcdPrefix = flags.etcdPrefix === '' ? '/' : flags.etcdPrefix;

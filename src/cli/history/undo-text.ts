@@ -38,7 +38,8 @@ const FOREIGN_ARCHIVE =
   'take the undo back.';
 const NAMESPACE_LIMITS =
   'This does not bring back cluster-wide objects (PersistentVolumes, CustomResourceDefinitions, ClusterRoles and ' +
-  'their bindings), the contents of volumes, or anything that a finalizer removed, such as a load balancer.';
+  'their bindings), what an aggregated API server keeps below another prefix, the contents of volumes, or anything ' +
+  'that a finalizer removed, such as a load balancer.';
 
 export function previewLines(undo: PreparedUndo, framework: string, flags: UndoFlags): readonly string[] {
   const { scope, point, plan, isOwnArchive } = undo;

@@ -12,7 +12,13 @@ import { limitDeadBuffers } from '../machine/dead-buffers.ts';
 import { withWorkDirectory } from '../machine/local-work-directory.ts';
 import { interruptible } from '../restore/interruptible.ts';
 
-export { type HistoryItem, historyOf, type Period, periodOf } from '../../backup/history/changes.ts';
+export {
+  type HistoryItem,
+  historyOf,
+  historyUpTo,
+  type Period,
+  periodOf,
+} from '../../backup/history/changes.ts';
 export type { Deletion } from '../../backup/history/deletions.ts';
 export { type Change, changeOf, type Entry, pairsOf } from '../../backup/history/entry.ts';
 export {

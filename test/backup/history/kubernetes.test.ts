@@ -10,6 +10,8 @@ test.for([
   ['/k8s/a/services/endpoints/shop/web', true],
   ['/k8s/a/example.com/widgets/shop/one', true],
   ['/k8s/a/rolebindings/shop/system:reader', true],
+  ['/k8s/a/own.example.com/example.com/flunders/shop/a.b', true],
+  ['/k8s/a/own.example.com/example.com/shop/one', false],
   ['/k8s/a/namespaces/shop-2', false],
   ['/k8s/a/pods/other/shop', false],
   ['/k8s/a/minions/shop', false],

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import type { Change } from '../../../src/backup/history/entry.ts';
 import { prefixOf } from '../../../src/backup/history/key-groups.ts';
 import { createSummary } from '../../../src/backup/history/summary.ts';
+import { RestoreError } from '../../../src/backup/restore/restore-error.ts';
 import { at, boundTo, encrypted, object, terminating } from '../undo/kube-values.ts';
 
 type Step = readonly [
@@ -12,10 +13,9 @@ type Step = readonly [
   lease?: bigint,
 ];
 
-/** The first step is revision 2. */
-function deletionsIn(steps: readonly Step[]): string[] {
-  const summary = createSummary(60_000, ['/registry']);
-  for (const [index, [second, change, keys, value = {}, lease = 0n]] of steps.entries()) {
+/** The first step is revision 2. The period begins with the step at index `from`. */
+async function deletionsIn(steps: readonly Step[], from = 0): Promise<string[]> {
+  const log = steps.map(([second, change, keys, value = {}, lease = 0n], index) => {
     const revision = BigInt(index + 2);
     const events = keys.map((key) => ({
       change,
@@ -24,8 +24,11 @@ function deletionsIn(steps: readonly Step[]): string[] {
       value: Buffer.from(typeof value === 'string' ? value : JSON.stringify(value)),
       lease,
     }));
-    summary.add({ kind: 'changes', revision, atMs: second * 1000, events });
-  }
+    return { kind: 'changes', revision, atMs: second * 1000, events } as const;
+  });
+  const summary = createSummary(60_000, ['/registry']);
+  await summary.recall(log.slice(0, from));
+  for (const changes of log.slice(from)) summary.add(changes);
   summary.cut();
   return summary.deletions().listed.map(({ group, keys, before, origin, hasDependents, isRoutine }) => {
     const what = origin ?? (group.kind === 'namespace' ? group.name : String(prefixOf(group)));
@@ -36,28 +39,30 @@ function deletionsIn(steps: readonly Step[]): string[] {
 const many = (count: number, nameOf: (index: number) => string): string[] =>
   Array.from({ length: count }, (_, index) => nameOf(index));
 
-test('a mass deletion stands out from steady deletions under the same prefix', () => {
+test('a mass deletion stands out from steady deletions under the same prefix', async () => {
   const churn = many(5, (n) => `/app/jobs/${n}`).map((key, second): Step => [second, 'deleted', [key]]);
-  expect(deletionsIn([...churn, [6, 'deleted', many(50, (n) => `/app/jobs/x${n}`)]])).toEqual([
+  expect(await deletionsIn([...churn, [6, 'deleted', many(50, (n) => `/app/jobs/x${n}`)]])).toEqual([
     '50 of /app/jobs/ after 6',
     '5 of /app/jobs/ after 1',
   ]);
 });
 
-test('one request that deletes under many prefixes is one deletion', () => {
-  expect(deletionsIn([[0, 'deleted', many(300, (n) => `/app/${n}/name`)]])).toEqual(['300 of /app/ after 1']);
+test('one request that deletes under many prefixes is one deletion', async () => {
+  expect(await deletionsIn([[0, 'deleted', many(300, (n) => `/app/${n}/name`)]])).toEqual([
+    '300 of /app/ after 1',
+  ]);
 });
 
-test('keys that are deleted one by one are one deletion, also across minutes, until a pause', () => {
+test('keys that are deleted one by one are one deletion, also across minutes, until a pause', async () => {
   const steps = [58, 59, 61, 65, 90].map((second): Step => [second, 'deleted', [`user:${second}`]]);
-  expect(deletionsIn(steps)).toEqual(['4 of user: after 1', '1 of user: after 5']);
+  expect(await deletionsIn(steps)).toEqual(['4 of user: after 1', '1 of user: after 5']);
 });
 
-test('the deletion of a namespace begins when it is marked, and lasts until it is gone', () => {
+test('the deletion of a namespace begins when it is marked, and lasts until it is gone', async () => {
   const namespace = ['/registry/namespaces/shop'];
   const marked = { metadata: { uid: 'a', deletionTimestamp: '2026-03-01T09:30:00Z' } };
   expect(
-    deletionsIn([
+    await deletionsIn([
       [0, 'changed', namespace, { metadata: { uid: 'a' } }],
       [1, 'deleted', ['/registry/pods/shop/job']],
       [2, 'changed', namespace, marked],
@@ -73,7 +78,7 @@ const put = (second: number, path: string, value: string): Step => [second, 'cha
 const gone = (second: number, path: string): Step => [second, 'deleted', [at(path)]];
 const CLAIM = 'persistentvolumeclaims/shop/data';
 
-test('the deletion of any object begins when it is marked, however long its finalizer takes', () => {
+test('the deletion of any object begins when it is marked, however long its finalizer takes', async () => {
   const steps = [
     put(0, CLAIM, object('c')),
     put(1, CLAIM, terminating('c')),
@@ -83,26 +88,26 @@ test('the deletion of any object begins when it is marked, however long its fina
     put(3601, 'persistentvolumes/v', terminating('v', [], boundTo('data'))),
     gone(3630, 'persistentvolumes/v'),
   ];
-  expect(deletionsIn([...steps, gone(3600, CLAIM), ...volume])).toEqual(['2 of shop after 2']);
+  expect(await deletionsIn([...steps, gone(3600, CLAIM), ...volume])).toEqual(['2 of shop after 2']);
 });
 
-test('the last change of an encrypted claim is taken for its mark', () => {
+test('the last change of an encrypted claim is taken for its mark', async () => {
   const steps = [put(0, CLAIM, encrypted('bound')), put(2, CLAIM, encrypted('marked')), gone(3600, CLAIM)];
-  expect(deletionsIn(steps)).toEqual(['1 of shop after 2']);
+  expect(await deletionsIn(steps)).toEqual(['1 of shop after 2']);
 });
 
-test('an encrypted Namespace is marked by the change that its deletion follows', () => {
+test('an encrypted Namespace is marked by the change that its deletion follows', async () => {
   const changes = [0, 3600, 3601].map((second) => put(second, 'namespaces/shop', encrypted(String(second))));
-  expect(deletionsIn([...changes, gone(3605, 'secrets/shop/a'), gone(3700, 'namespaces/shop')])).toEqual([
-    '2 of shop after 2',
-  ]);
+  expect(
+    await deletionsIn([...changes, gone(3605, 'secrets/shop/a'), gone(3700, 'namespaces/shop')]),
+  ).toEqual(['2 of shop after 2']);
 });
 
-test('a definition and its objects in all namespaces are one deletion', () => {
+test('a definition and its objects in all namespaces are one deletion', async () => {
   const definition = 'apiextensions.k8s.io/customresourcedefinitions/widgets.example.com';
   const widgets = ['red', 'blue'].map((namespace) => gone(1, `example.com/widgets/${namespace}/w`));
   expect(
-    deletionsIn([
+    await deletionsIn([
       put(0, definition, terminating('d')),
       ...widgets,
       gone(1, 'secrets/bank/a'),
@@ -111,9 +116,9 @@ test('a definition and its objects in all namespaces are one deletion', () => {
   ).toEqual([`3 of ${at(definition)} after 1, cascade`, '1 of bank after 4']);
 });
 
-test('an owner and the namespace that goes with it are one deletion, which ends when they are back', () => {
+test('an owner and the namespace that goes with it are one deletion, which ends when they are back', async () => {
   expect(
-    deletionsIn([
+    await deletionsIn([
       gone(0, 'clusterroles/blue'),
       put(1, 'namespaces/shop', terminating('shop', ['ClusterRole/blue'])),
       gone(6, 'secrets/shop/a'),
@@ -124,13 +129,13 @@ test('an owner and the namespace that goes with it are one deletion, which ends 
   ).toEqual([`3 of ${at('clusterroles/blue')} after 1, cascade`, '1 of shop after 6']);
 });
 
-test('several cluster-wide objects are undone by their prefix', () => {
-  expect(deletionsIn([gone(0, 'clusterroles/a'), gone(1, 'clusterroles/b')])).toEqual([
+test('several cluster-wide objects are undone by their prefix', async () => {
+  expect(await deletionsIn([gone(0, 'clusterroles/a'), gone(1, 'clusterroles/b')])).toEqual([
     '2 of /registry/clusterroles/ after 1, cascade',
   ]);
 });
 
-test('routine deletions neither hide an accident nor move its moment', () => {
+test('routine deletions neither hide an accident nor move its moment', async () => {
   const routine = many(30, String).flatMap((n): Step[] => [
     [0, 'deleted', many(9, (event) => at(`events/team-${n}/${event}`))],
     [0, 'created', many(9, (lock) => `/locks/${n}/${lock}`), '', 7n],
@@ -139,7 +144,7 @@ test('routine deletions neither hide an accident nor move its moment', () => {
     put(0, `pods/team-${n}/p`, terminating('p', ['ReplicaSet/r'])),
     gone(0, `pods/team-${n}/p`),
   ]);
-  const listed = deletionsIn([
+  const listed = await deletionsIn([
     ...routine,
     gone(1, 'secrets/team-1/a'),
     gone(2, 'jobs/team-2/mine'),
@@ -153,9 +158,48 @@ test('routine deletions neither hide an accident nor move its moment', () => {
   expect(listed).toHaveLength(5);
 });
 
-test('a prefix with many large deletions leaves room for the others', () => {
+test('a prefix with many large deletions leaves room for the others', async () => {
   const nightly = many(3000, String).map(
     (n): Step => [60 * Number(n), 'deleted', ['/app/cache/a', '/app/cache/b']],
   );
-  expect(deletionsIn([[0, 'deleted', ['/app/config/a']], ...nightly])).toContain('1 of /app/config/ after 1');
+  expect(await deletionsIn([[0, 'deleted', ['/app/config/a']], ...nightly])).toContain(
+    '1 of /app/config/ after 1',
+  );
+});
+
+test('a deletion that began before the period is proposed from its start', async () => {
+  const steps = [
+    put(0, 'namespaces/shop', terminating('shop')),
+    gone(5, 'secrets/shop/a'),
+    put(5, 'secrets/bank/a', terminating('a')),
+    gone(6, 'secrets/bank/a'),
+    gone(7, 'secrets/bank/b'),
+    gone(900, 'namespaces/shop'),
+  ];
+  expect((await deletionsIn(steps, 4)).sort()).toEqual(['1 of bank after 5', '1 of shop after 1']);
+});
+
+test('a key expires although it got its lease before the period', async () => {
+  const steps: Step[] = [
+    [0, 'created', ['/locks/a'], '', 7n],
+    [60, 'deleted', ['/locks/a']],
+  ];
+  expect(await deletionsIn(steps, 1)).toEqual(['1 of /locks/ after 2, routine']);
+});
+
+test.for([
+  ['ClusterRole/o', 'clusterroles/o', 'secrets/shop/a', at('clusterroles/o')],
+  ['Namespace/o', 'namespaces/o', 'clusterroles/a', 'o'],
+] as const)('what %s owns goes with it, even without a finalizer', async ([owner, path, dependent, what]) => {
+  const steps = [put(0, dependent, object('a', [owner])), gone(60, path), gone(60, dependent)];
+  expect(await deletionsIn(steps, 1)).toEqual([`2 of ${what} after 2, cascade`]);
+});
+
+test('a damaged log before the period does not prevent a summary', async () => {
+  const damaged = {
+    [Symbol.asyncIterator]: () => ({
+      next: () => Promise.reject(new RestoreError('unreachable', 'damaged')),
+    }),
+  };
+  await expect(createSummary(60_000, []).recall(damaged)).resolves.toBeUndefined();
 });
