@@ -40,9 +40,16 @@ export interface Reference {
 export const CLAIMS = 'persistentvolumeclaims';
 export const VOLUMES = 'persistentvolumes';
 export const CONTENTS = 'snapshot.storage.k8s.io/volumesnapshotcontents';
+const SNAPSHOTS = 'snapshot.storage.k8s.io/volumesnapshots';
 export const DEFINITIONS = 'apiextensions.k8s.io/customresourcedefinitions';
 const SERVICES = 'services/specs';
 const NODES = 'minions';
+
+/** The resources that stand for data, each with the resource without which Kubernetes erases it. */
+export const KEPT_BY: ReadonlyMap<string, string> = new Map([
+  [VOLUMES, CLAIMS],
+  [CONTENTS, SNAPSHOTS],
+]);
 
 interface Relations {
   readonly references: readonly Reference[];
@@ -64,11 +71,7 @@ const TYPES = new Map<string, (object: Fields) => Partial<Relations>>(
     [CONTENTS]: (content: Fields) => ({
       references: content.texts('spec.deletionPolicy').includes('Retain')
         ? []
-        : boundTo(
-            'snapshot',
-            'snapshot.storage.k8s.io/volumesnapshots',
-            content.each('spec.volumeSnapshotRef'),
-          ),
+        : boundTo('snapshot', SNAPSHOTS, content.each('spec.volumeSnapshotRef')),
     }),
     ipaddresses: (address: Fields) => ({
       references: address

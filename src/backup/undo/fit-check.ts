@@ -3,11 +3,11 @@ import { historyOf } from '../history/changes.ts';
 import type { History } from '../history/history.ts';
 import { type ObjectKey, objectKeyOf } from '../history/kubernetes-keys.ts';
 import { objectOf } from '../history/kubernetes-objects.ts';
-import { CLAIMS, VOLUMES } from '../history/kubernetes-types.ts';
+import { CLAIMS, KEPT_BY } from '../history/kubernetes-types.ts';
 import { ObjectIndex, placeOf, placesOf } from '../history/object-index.ts';
 import { type Selection, selectionOf } from '../history/selection.ts';
 import type { RestorePlan } from '../restore/restore-plan.ts';
-import { type Cause, findMisfits, type Step } from './misfits.ts';
+import { type Cause, findMisfits, isBlind, keeperOf, type Step } from './misfits.ts';
 import {
   canMatter,
   LivingObjects,
@@ -54,7 +54,7 @@ export class FitCheck {
 
   /**
    * One value that kube-apiserver cannot decrypt breaks every list of its resource. A key counts as present if a living
-   * value of the resource has it, or if there is no such value.
+   * value of the resource has it. If there is no such value, the other resources decide.
    */
   async lostKeys(steps: readonly Step[], vouched: readonly string[]): Promise<Map<Step, Cause>> {
     const misfits = new Map<Step, Cause>();
@@ -68,12 +68,24 @@ export class FitCheck {
         isInUse ||= encryptionKey !== null;
         if (unseen.delete(encryptionKey ?? '') && unseen.size === 0) break;
       }
-      for (const step of isInUse ? group : []) {
+      if (!isInUse) for (const name of unseen) if (!(await this.#seemsRotated(name))) unseen.delete(name);
+      for (const step of group) {
         const name = step.wanted?.encryptionKey ?? '';
         if (unseen.has(name)) misfits.set(step, { kind: 'encryptionKey', name });
       }
     }
     return misfits;
+  }
+
+  /** Whether no living object has an encryption key, while some have one that is newer than the chosen moment. */
+  async #seemsRotated(name: string): Promise<boolean> {
+    if (name === 'identity') return false;
+    const keysOf = (objects: Iterable<StoredObject>): Set<string> =>
+      new Set(['identity', ...Array.from(objects, ({ encryptionKey }) => encryptionKey ?? 'identity')]);
+    const now = keysOf((await this.#living.look(canMatter)).values());
+    if (now.has(name) || now.size === 1) return false;
+    const then = keysOf(this.#past ?? (await this.#readPast()));
+    return [...now].some((each) => !then.has(each));
   }
 
   /**
@@ -100,11 +112,9 @@ export class FitCheck {
       around,
       misfits,
     );
-    const isBlind = ({ uid, resource }: StoredObject): boolean =>
-      uid === null && [CLAIMS, VOLUMES].includes(resource);
     const needsPast =
       [...misfits.values()].some(({ kind }) => kind === 'needs') ||
-      (wanted.some(({ resource }) => resource === VOLUMES) && [...past, ...living.values()].some(isBlind));
+      (wanted.some(({ resource }) => KEPT_BY.has(resource)) && [...past, ...living.values()].some(isBlind));
     if (isPastWhole || !needsPast) return { misfits, overtaken };
     await this.#readPast();
     return await this.judge(steps, known, startRevision);
@@ -154,8 +164,8 @@ export class FitCheck {
     );
     // What refers to an object lies in its namespace or is cluster-wide. Anything can refer to a cluster-wide object.
     const namespaces = new Set(removed.map(({ namespace, isNamespace }) => (isNamespace ? null : namespace)));
-    if ([...needing].some(({ uid, resource }) => uid === null && [CLAIMS, VOLUMES].includes(resource)))
-      namespaces.add(null);
+    for (const keeper of wanted.flatMap((object) => keeperOf(object) ?? [])) namespaces.add(keeper.namespace);
+    if ([...needing].some(isBlind)) namespaces.add(null);
     const isNear = ({ namespace, isNamespace }: ObjectKey): boolean =>
       namespaces.has(null) ||
       namespaces.has(namespace) ||

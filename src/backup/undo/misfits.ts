@@ -1,10 +1,10 @@
 import {
   CLAIMS,
   DEFINITIONS,
+  KEPT_BY,
   type Reference,
   ROUTINE,
   type Role,
-  VOLUMES,
 } from '../history/kubernetes-types.ts';
 import { ObjectIndex } from '../history/object-index.ts';
 import type { StoredObject } from './stored-objects.ts';
@@ -46,12 +46,19 @@ export interface Surroundings {
   readonly startRevision: bigint;
 }
 
-/** Whether an object that cannot be read may refer to another, in a way that decides over a volume's data. */
-export function mayNeed({ uid, resource, namespace }: StoredObject, other: StoredObject): boolean {
-  if (uid !== null) return false;
-  if (resource === VOLUMES) return other.resource === CLAIMS;
+/** Whether an object cannot be read, although its references decide over data. */
+export const isBlind = ({ uid, resource }: StoredObject): boolean =>
+  uid === null && (resource === CLAIMS || KEPT_BY.has(resource));
+
+/** The claim of a volume or the snapshot of a content, if the data would be erased without it. */
+export const keeperOf = ({ references }: StoredObject): Reference | undefined =>
+  references.find(({ role }) => role === 'claim' || role === 'snapshot');
+
+/** Whether a blind object may refer to another. */
+function mayNeed({ resource, namespace }: StoredObject, other: StoredObject): boolean {
+  if (resource !== CLAIMS) return other.resource === KEPT_BY.get(resource);
   const mayOwn = !ROUTINE.has(other.resource) && other.resource !== 'pods' && other.resource !== CLAIMS;
-  return resource === CLAIMS && other.namespace === namespace && mayOwn;
+  return other.namespace === namespace && mayOwn;
 }
 
 /**
@@ -107,9 +114,13 @@ class Outlook {
     const causes = needs.map((reference) => this.#whyUnmet(object, reference));
     const hasOwner = needs.some(({ role }, at) => role === 'owner' && causes[at] === null);
     const cause = causes.find((each, at) => each !== null && !(hasOwner && needs[at]?.role === 'owner'));
-    if (cause !== undefined || object.resource !== VOLUMES) return cause ?? null;
-    const claim = needs[0] && this.#then.find(object, needs[0]);
-    return this.#whyUnreadUnmet(claim ?? object);
+    if (cause !== undefined || !KEPT_BY.has(object.resource)) return cause ?? null;
+    const keeper = keeperOf(object);
+    if (keeper === undefined) return this.#whyUnreadUnmet(object);
+    return (
+      this.#whyCollected(object, keeper, []) ??
+      this.#whyUnreadUnmet(this.#then.find(object, keeper) ?? object)
+    );
   }
 
   /** Leaves out the steps that would take away what a living object needs. */
@@ -117,10 +128,10 @@ class Outlook {
     if (object.lease !== 0n) return;
     const own = this.#active(object.key);
     // Only a prune is sure to come before the removal of a claim.
-    const isVolume = object.resource === VOLUMES;
-    if (own !== undefined && (own.wanted === null || (!isVolume && !this.#around.isSame(own.wanted, object))))
+    const isData = KEPT_BY.has(object.resource);
+    if (own !== undefined && (own.wanted === null || (!isData && !this.#around.isSame(own.wanted, object))))
       return;
-    if (!isVolume && object.createRevision > this.#around.startRevision) return;
+    if (!isData && object.createRevision > this.#around.startRevision) return;
     const leaveOut = (step: Step, role: Role | 'unread'): void => {
       const follows = this.#steps.get(object.key);
       this.#misfits.set(
@@ -136,7 +147,7 @@ class Outlook {
     });
     const keepsOwner = links.some(({ role, step }) => role === 'owner' && step === undefined);
     for (const { role, step } of links) if (step && !(keepsOwner && role === 'owner')) leaveOut(step, role);
-    if (object.uid !== null || (!isVolume && object.resource !== CLAIMS)) return;
+    if (!isBlind(object)) return;
     for (const step of this.#removals)
       if (step.found && !this.#misfits.has(step) && mayNeed(object, step.found)) leaveOut(step, 'unread');
   }
@@ -178,6 +189,17 @@ class Outlook {
     return this.#meets(after, reference, past) && !after?.isTerminating ? null : this.#lack(role, key, past);
   }
 
+  /** A target may be there only because the garbage collector is behind, or is not running. */
+  #whyCollected(object: StoredObject, reference: Reference, chain: readonly StoredObject[]): Cause | null {
+    const known = this.#then.find(object, reference) ?? this.#now.find(object, reference);
+    const target = known && this.#after(known.key);
+    if (!target || chain.includes(target)) return null;
+    const causes = target.references
+      .filter(({ role }) => role === 'owner')
+      .map((owner) => this.#whyUnmet(target, owner) ?? this.#whyCollected(target, owner, [...chain, target]));
+    return causes.includes(null) ? null : (causes[0] ?? null);
+  }
+
   /** Whether a target that was absent then as well may belong to an aggregated server, or is not needed at all. */
   #isElsewhere({ role, resource }: Reference): boolean {
     if (typeof resource === 'string') return role === 'definition' || role === 'namespace';
@@ -193,8 +215,8 @@ class Outlook {
     const { living, past, isSame } = this.#around;
     const hasStayed =
       object.resource === CLAIMS && living.get(object.key)?.createRevision === object.createRevision;
-    if (object.uid !== null || hasStayed) return null;
-    const id = `${object.etcdPrefix}/${object.namespace ?? ''}`;
+    if (!isBlind(object) || hasStayed) return null;
+    const id = `${object.etcdPrefix}/${object.resource}/${object.namespace ?? ''}`;
     if (this.unreadNeeds.has(id)) return this.unreadNeeds.get(id) ?? null;
     let cause: Cause | null = null;
     for (const other of past) {

@@ -1,5 +1,12 @@
 import { hasOwner } from '../history/kubernetes-objects.ts';
-import { CLAIMS, CONTENTS, DEFINITIONS, type Reference, VOLUMES } from '../history/kubernetes-types.ts';
+import {
+  CLAIMS,
+  CONTENTS,
+  DEFINITIONS,
+  KEPT_BY,
+  type Reference,
+  VOLUMES,
+} from '../history/kubernetes-types.ts';
 import { ObjectIndex } from '../history/object-index.ts';
 import type { Step } from './misfits.ts';
 import type { StoredObject } from './stored-objects.ts';
@@ -39,7 +46,7 @@ export function stagesOf(steps: readonly Step[]): Stage[] {
   const puts = placed(steps.flatMap((step) => (step.wanted ? [{ ...step.wanted, step }] : [])));
   const { true: data = [], false: others = [] } = Object.groupBy(
     prunes.toReversed(),
-    (each) => `${holdsData(each)}`,
+    (each) => `${KEPT_BY.has(each.resource)}`,
   );
   const stages = [data, others].map((all) => ({ pauseMs: 0, all }));
   for (const [at, all] of [...Map.groupBy(puts, ({ level }) => level).values()].entries())
@@ -119,5 +126,3 @@ function goesWith(object: StoredObject, { role }: Reference, target: StoredObjec
     target.uid !== null && !hasOwner(target) && !target.isNamespace && target.namespace === object.namespace
   );
 }
-
-const holdsData = ({ resource }: StoredObject): boolean => resource === VOLUMES || resource === CONTENTS;

@@ -29,7 +29,7 @@ const ROLES: Readonly<Record<Role, readonly [name: string, harm: string]>> = {
   volume: ['the volume', 'its claim would be lost'],
   unread: [
     'the object',
-    'an encrypted claim or volume may depend on it, and Kubernetes could ERASE the volume',
+    'an encrypted claim, volume or snapshot may depend on it, and Kubernetes could ERASE the data',
   ],
 };
 const STATES = { gone: 'is gone', terminating: 'is being deleted', different: 'is not the same any more' };
@@ -96,8 +96,8 @@ function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftO
     }
     case 'taken':
       return {
-        reason: `The ${cause.value} now belongs to ${cause.by}. Free it and repeat this undo, or create the object anew.`,
-        command: null,
+        reason: `The ${cause.value} now belongs to ${cause.by}. Create the object anew, or free that and repeat this undo:`,
+        command: commandWith(undo, flags, {}),
       };
     case 'encryptionKey':
       return {

@@ -6,6 +6,7 @@ import { type Changes, MemoryCluster } from './memory-cluster.ts';
 const ALL = '/registry/';
 const CLAIM = 'persistentvolumeclaims/shop/data';
 const VOLUME = 'persistentvolumes/disk';
+const SNAPSHOT = 'snapshot.storage.k8s.io/volumesnapshots/shop/s';
 const SET = 'statefulsets/shop/db';
 const DEFINITION = 'apiextensions.k8s.io/customresourcedefinitions/widgets.example.com';
 const DATABASE = {
@@ -158,6 +159,18 @@ test.for<Case>([
     later: { 'namespaces/shop': terminating('shop') },
     cause: 'needs namespace namespaces/shop terminating namespaces/shop',
   },
+  {
+    what: 'a volume whose claim the garbage collector has yet to delete',
+    past: DATABASE,
+    later: { [SET]: object('db', ['ClusterRole/blue']) },
+    cause: 'needs owner ClusterRole blue gone null',
+  },
+  {
+    what: 'a volume whose claim is in a cycle of owners',
+    past: DATABASE,
+    later: { [SET]: object('db', ['PersistentVolumeClaim/data']) },
+    cause: undefined,
+  },
   { what: 'a volume with its claim', past: DATABASE, cause: undefined },
   {
     what: 'a retained volume',
@@ -177,7 +190,13 @@ test.for<Case>([
   {
     what: 'a snapshot’s content',
     past: { 'snapshot.storage.k8s.io/volumesnapshotcontents/c': content('Delete') },
-    cause: 'needs snapshot snapshot.storage.k8s.io/volumesnapshots/shop/s gone null',
+    cause: `needs snapshot ${SNAPSHOT} gone null`,
+  },
+  {
+    what: 'an encrypted content while any snapshot is gone',
+    past: { 'snapshot.storage.k8s.io/volumesnapshotcontents/c': encrypted('c'), [SNAPSHOT]: encrypted('s') },
+    later: { [SNAPSHOT]: null },
+    cause: `needs unread ${SNAPSHOT} gone ${SNAPSHOT}`,
   },
   {
     what: 'a retained content',
@@ -267,6 +286,17 @@ test.for<Case>([
     past: { 'secrets/shop/a': encrypted('a', 'old') },
     later: { 'secrets/bank/b': encrypted('b', 'new') },
     cause: 'encryptionKey aescbc:v1:old',
+  },
+  {
+    what: 'the last of its kind, after another kind has got a new key',
+    past: { 'secrets/shop/a': encrypted('a', 'old'), 'configmaps/shop/b': encrypted('b', 'old') },
+    later: { 'configmaps/shop/b': encrypted('b', 'new') },
+    cause: 'encryptionKey aescbc:v1:old',
+  },
+  {
+    what: 'the last of its kind, while another kind has always had its own key',
+    past: { 'secrets/shop/a': encrypted('a', 'old'), 'configmaps/shop/b': encrypted('b', 'other') },
+    cause: undefined,
   },
   {
     what: 'a plain value among encrypted ones',
