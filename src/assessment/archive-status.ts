@@ -1,4 +1,4 @@
-import { formatAge } from '../base/duration.ts';
+import { DAY_MS, formatAge } from '../base/duration.ts';
 import { countOf, formatBytes } from '../base/quantities.ts';
 import { gapsAfterFirstBackup, type PublishedArchive } from '../protocol/api/archive-view.ts';
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
@@ -13,6 +13,17 @@ const PROBLEM_STATES: Readonly<Record<Exclude<PublishedArchive['state'], 'follow
 
 /** An archive that is this far behind the cluster needs attention, whatever the archiver says about itself. */
 export const LAG_MS_MAX = 60_000;
+
+/** How long a full backup or a test restore may be overdue before it needs attention. */
+export const LATE_MS = 3_600_000;
+/** An older test says little about today's data. The alert for drills uses the same age. */
+export const PROOF_MS_MAX = 30 * DAY_MS;
+
+/** What a check says about the archive now. `status` and the page both show it. */
+interface Verdict {
+  readonly standing: Tone | 'unknown';
+  readonly text: string;
+}
 
 /** The state of the archive in one line. */
 export function archiveSummary(archive: PublishedArchive | null): Phrase {
@@ -43,7 +54,11 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
     statusLine('full backup due', fullWanted ?? ''),
     statusLine('next full backup', nextFullAtMs === null ? '' : timeOf(nextFullAtMs)),
     statusLine('last hash', lastHashOf(archive, atMs)),
-    statusLine('last test restore', ...lastTestOf(archive, atMs)),
+    verdictLine('last test restore', lastTestOf(archive, atMs), archive.lastVerification, atMs),
+    // An older scheduler does not say what it has found.
+    ...(archive.lastSurvey === undefined
+      ? []
+      : [verdictLine('last listing', surveyOf(archive), archive.lastSurvey, atMs)]),
     ...gapsAfterFirstBackup(archive).map((gap) => {
       const history = isClosedGap(archive, gap) ? '; a later full backup has closed the gap' : '';
       return statusLine('missing', `revisions ${gap.from} to ${gap.to} (${gap.reason})${history}`);
@@ -71,17 +86,43 @@ function lastHashOf({ lastProof }: PublishedArchive, atMs: number): string {
   return lastProof === null ? 'none' : `revision ${lastProof.revision}, ${ageOf(atMs, lastProof.atMs)}`;
 }
 
-function lastTestOf({ lastVerification }: PublishedArchive, atMs: number): Phrase {
-  if (lastVerification === null) return ['none'];
-  const { revision, proofsCompared, problems } = lastVerification;
-  const result =
-    problems.length === 0
-      ? highlight(
-          `revision ${revision} restored correctly (${countOf(proofsCompared, 'hash', 'hashes')} compared)`,
-          'good',
-        )
-      : highlight(problems.join('; '), 'bad');
-  return [`${ageOf(atMs, lastVerification.atMs)}: `, result];
+function verdictLine(
+  label: string,
+  { standing, text }: Verdict,
+  check: { readonly atMs: number } | null,
+  atMs: number,
+): StatusLine {
+  const result = standing === 'unknown' ? text : highlight(text, standing);
+  return statusLine(label, ...(check === null ? [] : [`${ageOf(atMs, check.atMs)}: `]), result);
+}
+
+export function lastTestOf(archive: PublishedArchive, atMs: number): Verdict {
+  const { lastVerification: last, lastFull, state } = archive;
+  if (last !== null && last.problems.length > 0) return { standing: 'bad', text: last.problems.join('; ') };
+  const hashes = last?.proofsCompared ? ` (${countOf(last.proofsCompared, 'hash', 'hashes')} compared)` : '';
+  const none = lastFull === null && state !== 'following' ? 'not read yet' : 'none';
+  const text = last === null ? none : `revision ${last.revision} restored correctly${hashes}`;
+  const delay = testDelayOf(archive, atMs);
+  if (delay !== null) return { standing: 'warning', text: `${text}; ${delay}` };
+  if (last === null) return { standing: 'unknown', text };
+  if (atMs - last.atMs < PROOF_MS_MAX) return { standing: 'good', text };
+  return { standing: 'unknown', text: `${text}, which is too long ago to prove anything` };
+}
+
+/** Says why the test restore that is due has no result, or returns `null` if none is missing. */
+export function testDelayOf({ testObstacle, nextTestAtMs }: PublishedArchive, atMs: number): string | null {
+  if (testObstacle != null) return `the scheduled test restore cannot run: ${testObstacle}`;
+  if (nextTestAtMs == null || atMs - nextTestAtMs < LATE_MS) return null;
+  return `the test restore that was due at ${timeOf(nextTestAtMs)} has not run`;
+}
+
+export function surveyOf({ lastSurvey: last }: PublishedArchive): Verdict {
+  if (last?.problem != null) return { standing: 'warning', text: 'the archive cannot be read' };
+  if (last?.reachesPresent === false)
+    return { standing: 'bad', text: 'parts are missing, so the present state cannot be restored' };
+  if (last?.damage.length) return { standing: 'warning', text: 'parts are damaged or missing' };
+  if (last?.reachesPresent) return { standing: 'good', text: 'no backup or segment is missing' };
+  return { standing: 'unknown', text: 'what can be restored is not known yet' };
 }
 
 export const timeOf = (ms: number): string => `${new Date(ms).toISOString().slice(0, 19)}Z`;

@@ -25,7 +25,7 @@ import type { OperatorCommand } from '../reconcile/commands.ts';
 import { createFirstStartCheck } from './adoption/first-start-check.ts';
 import type { OldClusterPorts } from './adoption/old-cluster.ts';
 import type { ArchiveAccess } from './archiving/archive-access.ts';
-import { createArchiving, NO_ARCHIVING } from './archiving/archiving.ts';
+import { type Archiving, createArchiving, NO_ARCHIVING } from './archiving/archiving.ts';
 import { createCommandQueue } from './command-queue.ts';
 import { frameworkInfoOf, type SchedulerConfig } from './config.ts';
 import { createDrillKeeper, type Drills } from './drills/drill-keeper.ts';
@@ -38,7 +38,6 @@ import { measureSpace, type SpaceMeasurement } from './members/space-measurement
 import { createStatusWatch } from './members/status-watch.ts';
 import { MesosDriver } from './mesos/driver.ts';
 import { describeRemoval } from './mesos/registration.ts';
-import { createArchiveWindow } from './page/archive-window.ts';
 import { createRecordKeeper } from './record-keeper.ts';
 import { resolveRestore } from './recovery/archive-queries.ts';
 import { createGateway, type Gateway } from './recovery/gateway.ts';
@@ -83,7 +82,7 @@ export interface Scheduler {
   resolveRestore(request: RestoreQuery): Promise<RestorePreview>;
   /** Lists the recovery reports, oldest first. Never rejects. */
   reports(): Promise<readonly RecoveryReport[]>;
-  readonly archiveWindow: ReturnType<typeof createArchiveWindow>;
+  readonly archiveWindow: Archiving['window'];
   readonly serveSource: Gateway;
   readonly drills: Drills;
   readonly certificates: ClientCertificates;
@@ -220,7 +219,7 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
     fullNow: async (reason) => await archiving.fullNow(reason),
     resolveRestore: async (request) => await resolveRestore(parts, request),
     reports: parts.reports.list,
-    archiveWindow: createArchiveWindow(archiving, ports.clock),
+    archiveWindow: archiving.window,
     drills: parts.drills,
     serveSource: createGateway({ ...ports, archiving, tickets, record: () => monitor.snapshot().record }),
     certificates: createClientCertificates({

@@ -1,8 +1,7 @@
 import { expect } from 'vitest';
 import { listFulls, revisionOf } from '../../src/backup/log/full.ts';
-import { verifyNewest } from '../../src/backup/upkeep/scheduled-verification.ts';
+import { type ArchiveVerification, verifyNewest } from '../../src/backup/upkeep/scheduled-verification.ts';
 import { watchDefectsOf } from '../../src/protocol/etcd-versions.ts';
-import type { Schedule } from '../../src/protocol/options/schedule.ts';
 import { withWorkDirectory } from '../../src/runtime/machine/local-work-directory.ts';
 import { contentOf, never } from '../backup/sample-log.ts';
 import type { EtcdBinary } from '../real-etcd/binaries.ts';
@@ -48,26 +47,29 @@ export async function findLoss(
   { etcd, generation, directory }: { etcd: LoneEtcd; generation: number; directory: string },
 ): Promise<string | null> {
   const startedAtMs = clock.wallMs();
+  let result: ArchiveVerification | null = null;
   const stop = new AbortController();
   const archiver = archiveEtcd(
     target,
     etcd.url,
     {
       generation,
-      limits: { segmentMs: 0 },
+      limits: { segmentMs: 0, testCatchUpMs: 0 },
       verification: {
-        schedule: onceAtStart(),
-        run: async (signal) =>
-          await withWorkDirectory(
+        schedule: { nextMs: (afterMs) => (result === null ? afterMs : Number.POSITIVE_INFINITY) },
+        run: async (signal) => {
+          result = await withWorkDirectory(
             directory,
             async (work) => await verifyNewest(target.archive, { work, nowMs: clock.wallMs(), signal }),
-          ),
+          );
+          return result;
+        },
       },
     },
     stop.signal,
   );
   try {
-    const verified = await until('the archive is verified', 60_000, () => archiver.status().lastVerification);
+    const verified = await until('the archive is verified', 60_000, () => result);
     await until('no full backup is pending', 60_000, () => archiver.status().fullWanted === null);
     stop.abort();
     await archiver.ended;
@@ -91,15 +93,4 @@ export async function findLoss(
     stop.abort();
     await archiver.ended;
   }
-}
-
-function onceAtStart(): Schedule {
-  let isDue = true;
-  return {
-    nextMs: (afterMs) => {
-      const dueMs = isDue ? afterMs : Number.POSITIVE_INFINITY;
-      isDue = false;
-      return dueMs;
-    },
-  };
 }

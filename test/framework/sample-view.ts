@@ -135,6 +135,7 @@ export function sampleArchive(changes: Partial<PublishedArchive> = {}): Publishe
       proofsCompared: 12,
       problems: [],
     },
+    lastSurvey: { atMs: Date.UTC(2026, 0, 2, 3, 0), problem: null, damage: [], reachesPresent: true },
     gaps: [],
     ...changes,
   };

@@ -15,6 +15,12 @@ export const ARCHIVE_PROBLEMS = {
     remedy: 'Check the speed of the storage, and the scheduler’s connection to the members.',
     next: CHECK,
   }),
+  'archive-damaged': row('warning', 'data', 'Warning', {
+    meaning:
+      'A full backup or a log segment is [damaged or missing](backup.md#damaged-or-missing-objects). The warning lasts until it is back, or its time is pruned.',
+    remedy: 'See what is left with `backup list`, and find out what changes the storage.',
+    next: CHECK,
+  }),
   'archive-format-unknown': row('grave', 'data', 'NoUsableBackup', {
     meaning:
       'The last full backup has a format that this release does not know. It may be intact, but only [replay](backup.md#restore) can restore it.',
@@ -35,6 +41,10 @@ export const ARCHIVE_PROBLEMS = {
       'etcd compacted or skipped revisions before they were read. They cannot be restored. A new full backup starts by itself, and ends the warning.',
     next: TEST_NOW,
   }),
+  'archive-incomplete': row('grave', 'data', 'NoUsableBackup', {
+    meaning: 'No full backup and log lead to the newest revision.',
+    next: TEST_NOW,
+  }),
   'archive-refused': row('grave', 'data', 'ArchiveStalled', {
     meaning: 'The archive belongs to another cluster, is missing, is damaged, or has another writer.',
     remedy: 'Nothing is archived until you fix the cause in the message.',
@@ -45,11 +55,21 @@ export const ARCHIVE_PROBLEMS = {
       'No member is healthy, the members are behind the archive, or the scheduler [cannot log in](authentication.md#etcd). Revisions are lost if etcd compacts them meanwhile.',
     next: CHECK,
   }),
+  'archive-unread': row('warning', 'data', 'Warning', {
+    meaning: 'The scheduler failed to list the archive, so nothing is known to be restorable.',
+    remedy: 'Fix the cause in the message.',
+    next: TEST_NOW,
+  }),
+  'archive-untested': row('warning', 'data', 'Warning', {
+    meaning: 'The scheduled test restore cannot run, or is an hour overdue. It is tried every 10 minutes.',
+    remedy: 'Fix the cause in the message.',
+    next: TEST_NOW,
+  }),
   'archive-verification-failed': row('grave', 'data', 'TestRestoreFailed', {
     meaning:
-      'A scheduled test restore failed, or did not match the members’ hashes. A new full backup starts by itself.',
+      'A scheduled test restore failed, or did not match the members’ hashes. A new full backup starts by itself. The warning lasts until that test passes.',
     remedy: 'Locate the damage with `backup verify`.',
-    next: CHECK,
+    next: TEST_NOW,
   }),
   'no-archive': row('warning', 'data', 'Warning', {
     meaning: 'There are no backups.',

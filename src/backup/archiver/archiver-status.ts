@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/ports.ts';
 import type { Gap, Proof } from '../format/documents.ts';
-import type { DoneVerification } from '../upkeep/scheduled-verification.ts';
 import type { KnownFull } from './full-taker.ts';
+import type { RestoreTesterStatus } from './restore-tester.ts';
 
-export interface ArchiverStatus {
+export interface ArchiverStatus extends RestoreTesterStatus {
   /** `away` means that the archive store is unavailable. */
   readonly state: 'starting' | 'following' | 'no-member' | 'away' | 'ended';
   /** The latest revision that is durably stored in the archive. */
@@ -24,7 +24,6 @@ export interface ArchiverStatus {
   /** When the next scheduled full backup is due (a past time if overdue), or `null` if there is no schedule. */
   readonly nextFullAtMs: number | null;
   readonly lastProof: Proof | null;
-  readonly lastVerification: DoneVerification | null;
   readonly memberUrl: string | null;
   /** A human-readable description of the current problem, or `null` if the archiver is healthy. */
   readonly problem: string | null;

@@ -8,12 +8,6 @@ import type { Full } from '../log/full.ts';
 import type { SegmentAuthor } from '../log/log-segments.ts';
 import { type LogEntry, LogWriter } from '../log/log-writer.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
-import {
-  type ArchiveVerification,
-  type DoneVerification,
-  type VerificationOptions,
-  verifyBySchedule,
-} from '../upkeep/scheduled-verification.ts';
 import { type ArchiverStatus, createLagMeter } from './archiver-status.ts';
 import { watchAuth } from './auth-watch.ts';
 import { FullTaker, type FullTakerOptions } from './full-taker.ts';
@@ -21,6 +15,7 @@ import type { HeadStart } from './head-start.ts';
 import { LogQueue, type Spooling } from './log-queue.ts';
 import { ProofTaker } from './proof-taker.ts';
 import { Pruner } from './pruner.ts';
+import { RestoreTester, type VerificationOptions } from './restore-tester.ts';
 import { type ArchiveSource, RevisionWatcher } from './revision-watcher.ts';
 import { Shutdown } from './shutdown.ts';
 import type { SpoolStorage } from './spool.ts';
@@ -42,7 +37,7 @@ import { StoreRetry } from './store-retry.ts';
 export interface Archiver {
   status(): ArchiverStatus;
   /**
-   * Takes a full backup as soon as possible. Rejects if the attempt fails or the archiver stops.
+   * Takes a full backup soon, then repeats a failed or due test restore. Rejects if it fails or the archiver stops.
    * @param options.verify whether to verify the backup with a test restore. Defaults to `false`.
    */
   fullNow(reason: string, options?: { readonly verify?: boolean }): Promise<Full>;
@@ -108,6 +103,8 @@ export interface ArchiverLimits {
   readonly segmentAgeMsMax: number;
   /** The maximum interval between proofs (recorded HashKV results). */
   readonly proofMs: number;
+  /** How long a new archiver waits before it makes up for a missed test restore. Repairs of the cluster come first. */
+  readonly testCatchUpMs: number;
   /** How often to check whether etcd's users or roles have changed. */
   readonly authMs: number;
   /** A full backup is due once the log has grown by this many bytes. `null` disables the limit. */
@@ -123,6 +120,7 @@ export const ARCHIVER_LIMITS: ArchiverLimits = {
   segmentBytesMax: 64 * 1024 * 1024,
   segmentAgeMsMax: 10 * 60 * 1000,
   proofMs: 5 * 60 * 1000,
+  testCatchUpMs: 60 * 1000,
   authMs: 5 * 1000,
   logBytesPerFull: 1024 * 1024 * 1024,
   silenceMsMax: 10 * 1000,
@@ -144,13 +142,13 @@ class RunningArchiver implements Archiver {
   readonly #fulls: FullTaker;
   readonly #proofs: ProofTaker;
   readonly #pruner: Pruner;
+  readonly #tester: RestoreTester;
   readonly #lagOf: (oldestAtMs: number | null) => number;
   #log: LogWriter | null = null;
   #queue: LogQueue | null = null;
   #watcher: RevisionWatcher | null = null;
   #spoolProblem: string | null = null;
   #gaps: readonly Gap[] = [];
-  #lastVerification: DoneVerification | null = null;
 
   constructor(options: ArchiverOptions, signal: AbortSignal) {
     const { archive, epoch, generation, members, connect, clock, logger } = options;
@@ -170,6 +168,14 @@ class RunningArchiver implements Archiver {
       logger,
       intervalMs: limits.proofMs,
     });
+    this.#tester = new RestoreTester({
+      ...options,
+      epoch: epoch.document.epoch,
+      catchUpMs: limits.testCatchUpMs,
+      hasFull: () => this.#fulls.status().lastFull !== null,
+      onFailure: (problem, gap) => this.#onFailedTest(problem, gap),
+      closed: shutdown.closed,
+    });
     this.#fulls = new FullTaker({
       archive,
       epoch,
@@ -179,6 +185,7 @@ class RunningArchiver implements Archiver {
       clock,
       logger,
       testRestore: options.testRestore,
+      tester: this.#tester,
       schedule: options.fullSchedule,
       logBytesMax: limits.logBytesPerFull,
       onFirstFull: options.restored?.onFirstFull,
@@ -194,7 +201,9 @@ class RunningArchiver implements Archiver {
   }
 
   async fullNow(reason: string, { verify = false } = {}): Promise<Full> {
-    return await this.#fulls.now({ reason, verify }, this.#shutdown.stopping);
+    const full = await this.#fulls.now({ reason, verify }, this.#shutdown.stopping);
+    this.#tester.retry();
+    return full;
   }
 
   flush(): bigint | null {
@@ -225,7 +234,7 @@ class RunningArchiver implements Archiver {
       fullWanted: fulls.wanted,
       nextFullAtMs: fulls.nextAtMs,
       lastProof: this.#proofs.last,
-      lastVerification: this.#lastVerification,
+      ...this.#tester.status(),
       memberUrl: following.url,
       problem: problems.length === 0 ? null : problems.join('; '),
     };
@@ -269,7 +278,7 @@ class RunningArchiver implements Archiver {
       }, stopping),
       this.#fulls.run(stopping),
       this.#watchAuth(),
-      this.#verify(queue),
+      this.#tester.run(stopping),
     ];
     let isComplete = false;
     try {
@@ -290,6 +299,7 @@ class RunningArchiver implements Archiver {
     const { segmentBytesMax, segmentAgeMsMax } = this.#limits;
     const log = await LogWriter.open({ ...author, segmentBytesMax, segmentAgeMsMax }, this.#shutdown.closed);
     try {
+      await this.#tester.sync();
       await this.#fulls.load(log, this.#shutdown.stopping);
       return log;
     } catch (error) {
@@ -379,21 +389,12 @@ class RunningArchiver implements Archiver {
     await watchAuth({ ...options, member: () => this.#memberUrl }, this.#shutdown.stopping);
   }
 
-  async #verify(queue: LogQueue): Promise<void> {
-    const { verification, clock, logger } = this.#options;
-    if (verification === null) return;
-    const onDone = (done: ArchiveVerification): void => {
-      this.#lastVerification = { ...done, atMs: clock.wallMs() };
-      const [problem] = done.problems;
-      if (problem === undefined) return;
-      if (done.lost !== null) {
-        const gap: Gap = { reason: 'lost', ...done.lost };
-        logger.warn('revisions are missing from the archive', { ...gap });
-        queue.addGap(gap);
-        this.#onGap(gap);
-      }
-      this.#fulls.needAfterDamage(problem);
-    };
-    await verifyBySchedule(verification, { clock, logger, onDone }, this.#shutdown.stopping);
+  #onFailedTest(problem: string, gap: Gap | null): void {
+    if (gap !== null) {
+      this.#options.logger.warn('revisions are missing from the archive', { ...gap });
+      this.#queue?.addGap(gap);
+      this.#onGap(gap);
+    }
+    this.#fulls.needAfterDamage(problem);
   }
 }

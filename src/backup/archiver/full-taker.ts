@@ -11,9 +11,10 @@ import type { Archive, Epoch } from '../log/archive.ts';
 import { dropFull, type Full, revisionOf, scanFulls, takeFull } from '../log/full.ts';
 import { findHoles } from '../log/log-runs.ts';
 import type { LogWriter } from '../log/log-writer.ts';
+import type { RestoreTester } from './restore-tester.ts';
 
 export interface KnownFull extends Full {
-  /** When the backup passed a test restore, or `null` if this archiver has not verified it. */
+  /** When the backup passed a test restore, or `null` if it has not. */
   readonly verifiedAtMs: number | null;
   /** Set if the backup failed its test restore. */
   readonly failedTest?: { readonly atMs: number; readonly problem: string } | undefined;
@@ -41,6 +42,7 @@ export interface FullTakerOptions {
   readonly logBytesMax: number | null;
   /** Runs `testRestore` of recovery-restore.ts, wherever there is room for it. */
   readonly testRestore: (archive: Archive, full: Full, signal: AbortSignal) => Promise<string | null>;
+  readonly tester: Pick<RestoreTester, 'add' | 'testOf'>;
   /** See `ArchiverOptions.restored`. */
   readonly onFirstFull?: ((full: Full) => void) | undefined;
   /** Called after each full backup, with the signal that was passed to {@link FullTaker.run}. */
@@ -76,7 +78,7 @@ interface PendingRequest extends FullRequest {
 /** Takes full backups one at a time, whether on a schedule, on request, or because the archive is incomplete. */
 export class FullTaker {
   readonly #options: FullTakerOptions;
-  #lastFull: KnownFull | null = null;
+  #lastFull: Full | null = null;
   #needs: readonly Need[] = [];
   #requests: PendingRequest[] = [];
   #problem: string | null = null;
@@ -93,7 +95,12 @@ export class FullTaker {
 
   status(): FullTakerStatus {
     const wanted = this.#needs[0]?.reason ?? null;
-    return { lastFull: this.#lastFull, wanted, nextAtMs: this.#nextAtMs(), problem: this.#problem };
+    return {
+      lastFull: this.#lastFull && this.#withTest(this.#lastFull),
+      wanted,
+      nextAtMs: this.#nextAtMs(),
+      problem: this.#problem,
+    };
   }
 
   /** Loads the list of full backups. If the log does not lead from any of them to its end, schedules a new backup. */
@@ -101,7 +108,7 @@ export class FullTaker {
     const { archive, epoch } = this.#options;
     const { sound: fulls } = await scanFulls(archive, epoch, signal);
     const newest = fulls.at(-1);
-    this.#lastFull = newest === undefined ? null : { ...newest, verifiedAtMs: null };
+    this.#lastFull = newest ?? null;
     const span = { after: fulls.map(revisionOf).reduce(laterOf, base), last: end.lastRevision };
     const holes = span.after < span.last ? await findHoles(archive, { epoch, end }, span, signal) : [];
     const isMet = (full: Full): boolean => revisionOf(full) >= laterOf(base, holes.at(-1)?.last ?? 0n);
@@ -215,6 +222,18 @@ export class FullTaker {
     }
   }
 
+  #withTest(full: Full): KnownFull {
+    const test = this.#options.tester.testOf(full.name);
+    if (test === undefined) return { ...full, verifiedAtMs: null };
+    const {
+      atMs,
+      problems: [problem],
+    } = test;
+    return problem === undefined
+      ? { ...full, verifiedAtMs: atMs }
+      : { ...full, verifiedAtMs: null, failedTest: { atMs, problem } };
+  }
+
   #need(need: Need): void {
     if (this.#lastFull !== null && need.isMet(this.#lastFull, false)) return;
     this.#needs = [...this.#needs, need];
@@ -251,20 +270,21 @@ export class FullTaker {
   }
 
   async #takeOne(reason: string, signal: AbortSignal): Promise<void> {
-    const { clock, logger } = this.#options;
+    const { logger } = this.#options;
     const requests = this.#requests;
     this.#requests = [];
     const neededBefore = this.#needs;
     const onFirst = this.#lastFull === null ? this.#options.onFirstFull : undefined;
-    const verify = onFirst !== undefined || [...neededBefore, ...requests].some((one) => one.verify);
+    // Only a test that passes ends the failure of the backup before.
+    const hasFailed = this.status().lastFull?.failedTest !== undefined;
+    const verify =
+      hasFailed || onFirst !== undefined || [...neededBefore, ...requests].some((one) => one.verify);
     const bytesBefore = this.#logBytes;
     try {
-      const taken = await this.#takeFromMember(reason, signal);
+      const full = await this.#takeFromMember(reason, signal);
       // Keep a backup that fails its test restore. The fault may lie with the scheduler's disk or with this release.
-      const failure = verify ? await this.#verify(taken, signal) : null;
+      const failure = verify ? await this.#verify(full, signal) : null;
       const isVerified = verify && failure === null;
-      const failedTest = failure === null ? undefined : { atMs: clock.wallMs(), problem: failure.message };
-      const full = { ...taken, verifiedAtMs: isVerified ? clock.wallMs() : null, failedTest };
       [this.#lastFull, this.#countedFromMs] = [full, Number.POSITIVE_INFINITY];
       this.#logBytes -= bytesBefore;
       this.#problem = failure === null ? null : `${failure.message}; to try again, run etcd-mesos backup now`;
@@ -302,15 +322,15 @@ export class FullTaker {
 
   /** Returns why the backup is not verified, or `null` if it is. Deletes the backup and rejects if it is damaged. */
   async #verify(full: Full, signal: AbortSignal): Promise<ArchiveError | null> {
-    const { archive, testRestore } = this.#options;
+    const { archive, testRestore, tester, clock } = this.#options;
     const problem = await testRestore(archive, full, signal).catch(async (error: unknown) => {
       if (error instanceof ArchiveError) await dropFull(archive, full, signal);
       throw error;
     });
-    if (problem === null) return null;
-    return new ArchiveError(
-      'unverified',
-      `full backup ${full.name} was stored, but is not verified: ${problem}`,
-    );
+    const problems =
+      problem === null ? [] : [`full backup ${full.name} was stored, but is not verified: ${problem}`];
+    const revision = String(revisionOf(full));
+    await tester.add({ atMs: clock.wallMs(), full: full.name, revision, proofsCompared: 0, problems });
+    return problems[0] === undefined ? null : new ArchiveError('unverified', problems[0]);
   }
 }

@@ -9,11 +9,13 @@ import { createHash } from 'node:crypto';
  *     epochs/<epoch>/fulls/<full>/data            the etcd snapshot, exactly as the member sent it
  *     epochs/<epoch>/fulls/<full>/full.json       the backup's metadata, which marks the backup as complete
  *     recoveries/<hash of the ID>.json            the report of a recovery
+ *     tests.json                                  the results of the last test restores
  *     tls/keys                                    the CAs' keys and the list of certificates, encrypted
  *
  * Numbers are zero-padded so that keys sort in numeric order.
  */
 export const ARCHIVE_KEY = 'archive.json';
+export const TESTS_KEY = 'tests.json';
 export const TLS_KEY = 'tls/keys';
 export const EPOCHS_PREFIX = 'epochs/';
 export const REPORTS_PREFIX = 'recoveries/';

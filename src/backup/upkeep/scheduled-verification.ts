@@ -1,6 +1,4 @@
 import { describeError } from '../../base/errors.ts';
-import type { Clock, Logger } from '../../base/ports.ts';
-import type { Schedule } from '../../protocol/options/schedule.ts';
 import type { Archive } from '../log/archive.ts';
 import { restoreAsRecovery } from '../restore/recovery-restore.ts';
 import { RestoreError } from '../restore/restore-error.ts';
@@ -22,56 +20,6 @@ export interface ArchiveVerification {
    * as a gap in the log. Restoring a later revision then requires a full backup taken after the gap.
    */
   readonly lost: { readonly from: string; readonly to: string } | null;
-}
-
-export interface DoneVerification extends ArchiveVerification {
-  readonly atMs: number;
-}
-
-export interface VerificationOptions {
-  /** `null` disables scheduled verification. */
-  readonly schedule: Schedule | null;
-  readonly run: (signal: AbortSignal) => Promise<ArchiveVerification>;
-}
-
-/** The maximum time between checks of the schedule. A longer sleep could miss a jump of the wall clock. */
-const CHECK_MS_MAX = 60_000;
-/** The delay before retrying a verification that could not be completed. */
-const RETRY_MS = 10 * 60_000;
-
-/** Verifies the archive on a schedule until `signal` aborts. */
-export async function verifyBySchedule(
-  { schedule, run }: VerificationOptions,
-  context: {
-    readonly clock: Clock;
-    readonly logger: Logger;
-    readonly onDone: (verification: ArchiveVerification) => void;
-  },
-  signal: AbortSignal,
-): Promise<void> {
-  if (schedule === null) return;
-  const { clock, logger, onDone } = context;
-  // If the clock is set back, move `countedFromMs` back too. Otherwise the next verification would be delayed.
-  for (let countedFromMs = clock.wallMs(); !signal.aborted; ) {
-    countedFromMs = Math.min(countedFromMs, clock.wallMs());
-    const leftMs = schedule.nextMs(countedFromMs) - clock.wallMs();
-    if (leftMs > 0) {
-      await clock.sleep(Math.min(leftMs, CHECK_MS_MAX), signal);
-      continue;
-    }
-    try {
-      const verification = await run(signal);
-      const { revision, proofsCompared, problems } = verification;
-      const level = problems.length === 0 ? 'info' : 'error';
-      logger[level]('archive verification finished', { revision, proofsCompared, problems });
-      onDone(verification);
-      countedFromMs = clock.wallMs();
-    } catch (error) {
-      if (signal.aborted) return;
-      logger.warn('failed to verify the archive', { problem: describeError(error) });
-      await clock.sleep(RETRY_MS, signal);
-    }
-  }
 }
 
 /** Runs a test restore of the latest revision and discards the output. Rejects if the store or the disk fails. */

@@ -109,6 +109,8 @@ function publishedOf(
     nextFullAtMs: numbers?.nextFullAtMs ?? null,
     lastProof: lastProof === null ? null : { revision: lastProof.revision, atMs: lastProof.atMs },
     lastVerification: verificationOf(numbers),
+    nextTestAtMs: numbers?.nextTestAtMs ?? null,
+    testObstacle: numbers?.testObstacle ?? null,
     gaps: [...(numbers?.gaps ?? [])],
   };
 }

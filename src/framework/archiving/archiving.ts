@@ -24,6 +24,7 @@ import {
   openOwnArchive,
   openToRead,
 } from './archive-opening.ts';
+import { type ArchiveWatch, watchArchive } from './archive-window.ts';
 import { ArchivingStatus } from './archiving-status.ts';
 import { cancelledRestores } from './final-full.ts';
 import { endOf, openStore, startOwnArchiver, startOwnHeadStart } from './own-archiver.ts';
@@ -58,6 +59,7 @@ export interface Archiving {
   observe(): ObservedArchive | null;
   /** Returns `null` if no archive is configured. */
   view(): PublishedArchive | null;
+  readonly window: ArchiveWatch['window'];
 }
 export interface ConfiguredArchiving extends Archiving {
   observe(): ObservedArchive;
@@ -84,6 +86,7 @@ export const NO_ARCHIVING: Archiving = {
   flush: () => Promise.resolve(),
   observe: () => null,
   view: () => null,
+  window: () => Promise.resolve(null),
 };
 
 const RETRY_FIRST_MS = 1_000;
@@ -108,6 +111,7 @@ class ClusterArchiving implements ConfiguredArchiving {
   readonly #claims: ClaimStore;
   /** The writer ID is kept across archiver restarts, so that a new archiver can continue the last log segment. */
   readonly #writer: string;
+  readonly #watch: ArchiveWatch;
   #epoch: EpochState;
   #headStart: HeadStart | undefined;
   readonly #ended = new AbortController();
@@ -122,7 +126,10 @@ class ClusterArchiving implements ConfiguredArchiving {
     this.#claims = new ClaimStore(options.onChange);
     this.#writer = options.ids.uuid();
     this.#epoch = this.#newEpochState();
+    this.#watch = watchArchive(this, options.clock, this.#ended.signal);
   }
+
+  readonly window: ArchiveWatch['window'] = async () => await this.#watch.window();
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
@@ -165,6 +172,7 @@ class ClusterArchiving implements ConfiguredArchiving {
     }
     const { fulls, status } = this.#epoch;
     status.noteClusterRevision(clusterRevisionOf(pass));
+    this.#watch.tick();
     // Ignore the pass's request for a full backup if another full backup finished while the pass was running.
     if (decision.fullWanted === null || seen.archive?.verifiedFull !== fulls.newest) return;
     // Do not request the first full backup of a restored epoch. The archiver takes and verifies it automatically.
@@ -224,7 +232,11 @@ class ClusterArchiving implements ConfiguredArchiving {
   }
 
   view(): PublishedArchive {
-    return this.#epoch.status.published(this.#options.access.place);
+    const view = this.#epoch.status.published(this.#options.access.place);
+    return {
+      ...view,
+      lastSurvey: this.#watch.published(view, this.#claims.newest?.record.epoch.number ?? 0),
+    };
   }
 
   readonly #sources = (): readonly ArchiveSource[] =>

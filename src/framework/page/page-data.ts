@@ -1,8 +1,8 @@
 import type { DrillReport } from '../../protocol/api/drill-report.ts';
 import type { Timeline } from '../../protocol/api/timeline.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
+import type { ArchiveWindow } from '../archiving/archive-window.ts';
 import type { Scheduler } from '../scheduler.ts';
-import type { ArchiveWindow } from './archive-window.ts';
 import type { PageView } from './command-lines.ts';
 
 /** What the page shows besides the status. Lists are sorted oldest first, and `null` means not known. */

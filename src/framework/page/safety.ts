@@ -1,14 +1,12 @@
-import { archiveSummary } from '../../assessment/archive-status.ts';
+import { archiveSummary, lastTestOf, PROOF_MS_MAX, surveyOf } from '../../assessment/archive-status.ts';
 import { assess, problemsAt } from '../../assessment/assess.ts';
 import { type NextStep, plainText, type Tone } from '../../assessment/phrase.ts';
 import { toneOf } from '../../assessment/problem-lines.ts';
 import { TEST_NOW } from '../../assessment/problems/archive.ts';
-import { DAY_MS, formatAge } from '../../base/duration.ts';
+import { formatAge } from '../../base/duration.ts';
 import { countOf } from '../../base/quantities.ts';
 import { describePlace, previousOf } from '../../protocol/api/drill-report.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
-import { restoreTestsOf } from '../timeline/view-events.ts';
-import { damageIn, reachesPresent } from './archive-window.ts';
 import type { PageData } from './page-data.ts';
 
 /* Answers whether the data is safe. Nothing is `good` unless the scheduler has seen it (invariants E1 to E5). */
@@ -24,8 +22,6 @@ export interface Answer {
   readonly next?: NextStep;
 }
 
-/** An older test says little about today's data. The alert for drills uses the same age. */
-const PROOF_MS_MAX = 30 * DAY_MS;
 const WORST_FIRST: readonly Standing[] = ['bad', 'warning', 'unknown', 'good'];
 
 export function worstOf(standings: readonly (Standing | undefined)[]): Standing {
@@ -70,6 +66,7 @@ function toleranceOf({ view }: PageData): Finding {
   return { standing, value: spare === 0 ? 'None' : countOf(spare, 'member'), detail };
 }
 
+const sentenceOf = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 const NO_ARCHIVE = 'There are no backups.';
 
 function lagOf(data: PageData): Finding {
@@ -82,27 +79,23 @@ function lagOf(data: PageData): Finding {
   const text = plainText(summary);
   // The lag is measured against the members' revision, so it says nothing while they are out of sight.
   const isMeasured = archive.state === 'following' && assess(data.view).health.leader !== null;
-  const isDamaged = damageIn(data.window).length > 0;
-  const isUnread = data.window !== null && 'problem' in data.window;
-  const isWhole = reachesPresent(data.window, data.view);
+  const survey = surveyOf(archive);
   const standing = worstOf([
-    isWhole === false ? 'bad' : undefined,
-    isDamaged || isUnread ? 'warning' : undefined,
+    survey.standing,
     ...summary.map((part) => (typeof part === 'string' ? undefined : part.tone)),
     ...problemsAt(data.view, 'warnings', 'archive').map(toneOf),
-    isMeasured && archive.lastFull !== null && isWhole ? 'good' : 'unknown',
+    isMeasured && archive.lastFull !== null ? 'good' : 'unknown',
   ]);
   const behind = `${isMeasured ? '' : 'At least '}${formatAge(archive.lagMs)} behind`;
   const level = isMeasured ? 'Up to date' : 'Lag unknown';
   const detail = [
-    `${text.charAt(0).toUpperCase()}${text.slice(1)}.`,
+    sentenceOf(text),
     ...(archive.state === 'following' && archive.lastFull === null ? ['There is no full backup yet.'] : []),
-    ...(isDamaged ? ['Parts of it are damaged.'] : []),
-    ...(isWhole === null ? [isUnread ? 'It cannot be read.' : 'What it can restore is not known yet.'] : []),
-    ...(isWhole === false ? ['Parts of it are missing, so it cannot restore the present state.'] : []),
+    ...(survey.standing === 'good' ? [] : [sentenceOf(survey.text)]),
   ].join(' ');
-  if (isWhole === false) return { standing, value: 'Incomplete', detail, next: TEST_NOW };
-  const hasProblem = isDamaged || isUnread || (archive.state === 'following' && archive.problem !== null);
+  if (survey.standing === 'bad') return { standing, value: 'Incomplete', detail, next: TEST_NOW };
+  const hasProblem =
+    survey.standing === 'warning' || (archive.state === 'following' && archive.problem !== null);
   return {
     standing,
     value: archive.lagMs === 0 ? level : behind,
@@ -111,20 +104,16 @@ function lagOf(data: PageData): Finding {
   };
 }
 
-function restoreOf({ view, timeline }: PageData): Finding {
-  const { archive, epoch } = view;
+function restoreOf({ view: { archive, atMs } }: PageData): Finding {
   if (archive === null) return unknown(NO_ARCHIVE, 'Never');
-  if (archive.id === null) return unknown('The archive has not been opened.');
-  const last = [...timeline.entries.flatMap(({ restoreTest }) => restoreTest ?? []), ...restoreTestsOf(view)]
-    .filter((test) => test.archive === archive.id && test.epoch === epoch?.number)
-    .toSorted((left, right) => left.atMs - right.atMs)
-    .at(-1);
-  if (last === undefined)
-    return { ...unknown('No test of this epoch’s backups is on record.', 'Not proven'), next: TEST_NOW };
-  const detail = last.passed
-    ? `Revision ${last.revision} was restored from the archive.`
-    : 'The archive may not be restorable.';
-  return proofOf(last.passed, view.atMs - last.atMs, detail, TEST_NOW);
+  const { standing, text } = lastTestOf(archive, atMs);
+  const last = archive.lastVerification;
+  const value =
+    last === null
+      ? 'Not proven'
+      : `${last.problems.length === 0 ? 'Passed' : 'Failed'} ${agoOf(atMs - last.atMs)}`;
+  const isNeeded = standing !== 'good' && archive.id !== null;
+  return { standing, value, detail: sentenceOf(text), ...(isNeeded && { next: TEST_NOW }) };
 }
 
 function drillOf({ view, drills }: PageData): Finding {

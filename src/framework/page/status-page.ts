@@ -128,8 +128,7 @@ function detailPanels(view: PublishedView): readonly Html[] {
   const backups = [
     statusLine('archive', ...archiveSummary(archive)),
     ...(archive === null ? [] : archiveDetails(archive, atMs)),
-    // That line knows only the scheduled tests of this process, so its `none` could contradict the answer at the top.
-  ].filter(({ label }) => label !== 'last test restore' || archive?.lastVerification !== null);
+  ];
   const clients = statusLine('endpoints', endpoints.client.join(',') || NO_ENDPOINTS);
   const defects = defectLines(view);
   return [

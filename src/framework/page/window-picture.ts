@@ -3,7 +3,6 @@ import type { EpochSurvey, RangeSurvey } from '../../backup/upkeep/survey.ts';
 import { formatAge } from '../../base/duration.ts';
 import { countOf } from '../../base/quantities.ts';
 import { gapsAfterFirstBackup } from '../../protocol/api/archive-view.ts';
-import { damageIn, reachesPresent } from './archive-window.ts';
 import type { PageData } from './page-data.ts';
 import { bar, chartRow, type Html, legend, mark, momentOf, note, panel, percent } from './page-parts.ts';
 
@@ -26,7 +25,7 @@ export function windowPanel({ view, window }: PageData): Html {
   const epochs = holding.slice(-EPOCHS_MAX);
   const startMs = Math.min(view.atMs - 1, ...epochs.map((epoch) => startOf(epoch, ownRanges(epoch)[0])));
   const shareOf = (ms: number): number => (ms - startMs) / (view.atMs - startMs);
-  const { state, archivedRevision, lagMs } = view.archive;
+  const { state, archivedRevision, lagMs, lastSurvey } = view.archive;
   const gaps = gapsAfterFirstBackup(view.archive);
   const isLive = state === 'following' && view.health.leader !== null;
   const rows = epochs.map((epoch) => {
@@ -35,14 +34,16 @@ export function windowPanel({ view, window }: PageData): Html {
     const isOpen =
       epoch.document.epoch === view.epoch?.number &&
       state !== 'refused' &&
-      reachesPresent(window, view) !== false &&
+      lastSurvey?.reachesPresent !== false &&
       BigInt(archivedRevision) >= end &&
       gaps.every(({ to }) => BigInt(to) <= end);
     // An idle cluster archives nothing, but its last revision is still its present state.
     const headMs = isLive ? view.atMs - lagMs : BigInt(archivedRevision) > end ? atMs : 0;
     return epochRow(epoch, shareOf, isOpen ? { atMs: headMs, revision: archivedRevision } : null);
   });
-  const damaged = damageIn(window).map((problem) => html`<p>${mark('bad')} Cannot be used: ${problem}</p>`);
+  const damaged = (lastSurvey?.damage ?? []).map(
+    (problem) => html`<p>${mark('bad')} Cannot be used: ${problem}</p>`,
+  );
   const earlier = holding.length - epochs.length;
   const key = legend(
     [bar('ink', 0, 1), 'restorable'],

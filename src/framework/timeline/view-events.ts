@@ -8,8 +8,13 @@ import { watchConditions } from './conditions.ts';
 export function watchStatus(): ReturnType<typeof watchConditions> {
   const conditionEvents = watchConditions();
   let before: PublishedView | null = null;
+  let sinceMs = Number.POSITIVE_INFINITY;
   return (view, monotonicMs) => {
-    const events = before === null ? [] : viewEvents(before, view);
+    sinceMs = Math.min(sinceMs, view.atMs);
+    // The test restores of earlier schedulers, which are read from the archive, are no news.
+    const events = (before === null ? [] : viewEvents(before, view)).filter(
+      ({ restoreTest }) => restoreTest === undefined || restoreTest.atMs >= sinceMs,
+    );
     if (view.counters.passes > 0) before = view;
     return [...events, ...conditionEvents(view, monotonicMs)];
   };
@@ -44,8 +49,8 @@ function memberEvents(old: PublishedMember, member: PublishedMember): readonly T
   return events;
 }
 
-/** The test restores that the running archiver remembers: of the newest full backup, and the scheduled one. */
-export function restoreTestsOf({ archive, epoch }: PublishedView): readonly RestoreTest[] {
+/** The test of the newest full backup, and the last test if that is another. */
+function restoreTestsOf({ archive, epoch }: PublishedView): readonly RestoreTest[] {
   if (archive?.id == null || epoch === null) return [];
   const of = { archive: archive.id, epoch: epoch.number };
   const { lastFull: full, lastVerification: last } = archive;
@@ -54,7 +59,7 @@ export function restoreTestsOf({ archive, epoch }: PublishedView): readonly Rest
     ...(full === null || testedAtMs == null
       ? []
       : [{ ...of, atMs: testedAtMs, revision: full.revision, passed: full.failedTest === undefined }]),
-    ...(last === null
+    ...(last === null || last.atMs === testedAtMs
       ? []
       : [{ ...of, atMs: last.atMs, revision: last.revision, passed: last.problems.length === 0 }]),
   ];

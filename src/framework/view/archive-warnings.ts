@@ -1,10 +1,7 @@
-import { isClosedGap, LAG_MS_MAX } from '../../assessment/archive-status.ts';
+import { isClosedGap, LAG_MS_MAX, LATE_MS, testDelayOf } from '../../assessment/archive-status.ts';
 import type { Finding } from '../../assessment/problems.ts';
 import { formatAge } from '../../base/duration.ts';
-import { gapsAfterFirstBackup, type PublishedArchive } from '../../protocol/api/archive-view.ts';
-
-/** How long a full backup may be overdue before a warning is raised. */
-const LATE_MS = 3_600_000;
+import { gapsAfterFirstBackup, isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 
 /** Returns warnings about archive problems that could cause data loss or prevent a restore. */
 export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: number): readonly Finding[] {
@@ -13,22 +10,17 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
       'no archive is configured (--archive), so there are no backups to restore if data is lost or deleted';
     return [{ code: 'no-archive', message }];
   }
-  const failedTest = archive.lastFull?.failedTest;
+  const gaps = gapsAfterFirstBackup(archive).filter((gap) => !isClosedGap(archive, gap));
   return [
     ...stateWarnings(archive),
-    ...gapsAfterFirstBackup(archive)
-      .filter((gap) => !isClosedGap(archive, gap))
-      .slice(-1)
-      .map(
-        ({ reason, from, to }): Finding => ({
-          code: 'archive-gap',
-          message: `revisions ${from} to ${to} are missing from the archive's log (${reason}). You cannot restore to any point from revision ${from} until the next full backup`,
-        }),
-      ),
-    ...verificationWarnings(archive),
-    ...(failedTest === undefined
-      ? []
-      : [{ code: 'archive-full-unverified', message: failedTest.problem } as const]),
+    ...gaps.slice(-1).map(
+      ({ reason, from, to }): Finding => ({
+        code: 'archive-gap',
+        message: `revisions ${from} to ${to} are missing from the archive's log (${reason}). You cannot restore to any point from revision ${from} until the next full backup`,
+      }),
+    ),
+    ...surveyWarnings(archive, gaps.length > 0),
+    ...testWarnings(archive, nowMs),
     ...fullWarnings(archive, nowMs),
   ];
 }
@@ -51,14 +43,42 @@ function stateWarnings({ state, place, problem, lagMs }: PublishedArchive): read
   return [{ code: 'archive-behind', message: `the archive is ${formatAge(lagMs)} behind the cluster${why}` }];
 }
 
-function verificationWarnings({ lastVerification }: PublishedArchive): readonly Finding[] {
-  const [first, ...others] = lastVerification?.problems ?? [];
-  if (lastVerification === null || first === undefined) return [];
-  const more = others.length === 0 ? '' : `, and ${others.length} more`;
-  const when = new Date(lastVerification.atMs).toISOString();
-  const message = `the verification of the archive at ${when} found problems: ${first}${more}`;
-  return [{ code: 'archive-verification-failed', message }];
+function surveyWarnings(archive: PublishedArchive, hasOpenGap: boolean): readonly Finding[] {
+  const { lastSurvey, lastFull, place } = archive;
+  if (lastSurvey == null) return [];
+  const { problem, damage, reachesPresent } = lastSurvey;
+  const found: Finding[] = [];
+  // A state, a gap and an unknown format have warnings of their own.
+  if (problem !== null && isInUse(archive)) {
+    const message = `the archive ${place} cannot be read, so it is not known what it can restore: ${problem}`;
+    found.push({ code: 'archive-unread', message });
+  }
+  if (reachesPresent === false && !hasOpenGap && lastFull?.hasUnknownFormat !== true) {
+    const message = 'parts of the archive are missing, so it cannot restore the present state';
+    found.push({ code: 'archive-incomplete', message });
+  }
+  if (damage.length > 0)
+    found.push({ code: 'archive-damaged', message: `the archive is damaged: ${firstOf(damage)}` });
+  return found;
 }
+
+function testWarnings(archive: PublishedArchive, nowMs: number): readonly Finding[] {
+  const { lastVerification: last, lastFull } = archive;
+  const failedTest = lastFull?.failedTest;
+  const delay = testDelayOf(archive, nowMs);
+  const found: Finding[] = [];
+  if (last !== null && last.problems.length > 0 && last.problems[0] !== failedTest?.problem) {
+    const when = new Date(last.atMs).toISOString();
+    const message = `the verification of the archive at ${when} found problems: ${firstOf(last.problems)}`;
+    found.push({ code: 'archive-verification-failed', message });
+  }
+  if (failedTest !== undefined) found.push({ code: 'archive-full-unverified', message: failedTest.problem });
+  if (delay !== null) found.push({ code: 'archive-untested', message: delay });
+  return found;
+}
+
+const firstOf = ([first, ...others]: readonly string[]): string =>
+  `${first}${others.length === 0 ? '' : `, and ${others.length} more`}`;
 
 function fullWarnings(archive: PublishedArchive, nowMs: number): readonly Finding[] {
   const { lastFull, nextFullAtMs, fullWanted } = archive;

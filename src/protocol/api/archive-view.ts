@@ -49,7 +49,10 @@ export const archiveViewSchema = z.object({
   nextFullAtMs: wallMs.nullable(),
   /** The revision and time of the latest HashKV result received from a member. */
   lastProof: z.object({ revision: z.string(), atMs: wallMs }).nullable(),
-  /** The result of the last test restore, which checks the restored data against the recorded hashes. */
+  /**
+   * The last test restore of this epoch, whether of a new full backup or of the newest revision. But a failed test of
+   * the newest revision stands until another such test has run.
+   */
   lastVerification: z
     .object({
       atMs: wallMs,
@@ -59,6 +62,23 @@ export const archiveViewSchema = z.object({
       problems: z.array(z.string()),
     })
     .nullable(),
+  /** When the next test restore is due, or `null` if none is scheduled. */
+  nextTestAtMs: wallMs.nullable().optional(),
+  /** Why the test restore that is due cannot run. */
+  testObstacle: z.string().nullable().optional(),
+  /** What `backup list` would have shown when the scheduler last looked, or `null` until it has. */
+  lastSurvey: z
+    .object({
+      atMs: wallMs,
+      /** Why the archive could not be read then. `damage` is then that of the survey before. */
+      problem: z.string().nullable(),
+      /** The first few objects that are damaged or missing. */
+      damage: z.array(z.string()),
+      /** Whether the newest revision can be restored, or `null` if the survey cannot tell. */
+      reachesPresent: z.boolean().nullable(),
+    })
+    .nullable()
+    .optional(),
   /** The most recent gaps in the revision log. Includes only gaps found since the archiver started. */
   gaps: z.array(z.object({ reason: z.string(), from: z.string(), to: z.string() })),
 });
@@ -68,3 +88,7 @@ export type PublishedArchive = z.infer<typeof archiveViewSchema>;
 export function gapsAfterFirstBackup({ gaps }: PublishedArchive): PublishedArchive['gaps'] {
   return gaps.filter(({ reason }) => reason !== 'begin');
 }
+
+/** In any other state, the archive is not open yet, or is known to be in trouble. */
+export const isInUse = ({ state }: PublishedArchive): boolean =>
+  state === 'following' || state === 'no-member';

@@ -48,7 +48,7 @@ export function world(store: MemoryArchiveStore = createMemoryArchiveStore()) {
   const clock: VirtualClock = createVirtualClock({ settleTurns: 30 });
   const member: FakeMember = createFakeMember();
   let ids = 0;
-  const begin = (first: ClusterRecord, changes: Partial<ArchiveAccess> = {}): Kept => {
+  const begin = (first: ClusterRecord, changes: Partial<ArchiveAccess> = {}, passMs = PASS_MS): Kept => {
     const stop = new AbortController();
     onTestFinished(() => stop.abort());
     const told: string[] = [];
@@ -96,7 +96,7 @@ export function world(store: MemoryArchiveStore = createMemoryArchiveStore()) {
         const seen = { archive: archiving.observe(), wallMs: clock.wallMs(), members: new Map() };
         const decision = { members: kept.members(), fullWanted: kept.fullWanted };
         archiving.passed({ record: next, seen, decision });
-        await clock.sleep(PASS_MS, stop.signal);
+        await clock.sleep(passMs, stop.signal);
       }
     };
     void pass();

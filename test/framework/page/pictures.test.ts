@@ -17,8 +17,10 @@ test('an old reading of the archive has its age, and hides nothing that was arch
 });
 
 test('the archiver’s word does not extend a log that the reading found too short', async () => {
-  const window = windowOf([[5, 70]], { logEnd: '70' });
-  expect(String(await windowPanel({ ...provenPage(OUTAGE), window }))).toContain('revisions 5 to 70');
+  const window = windowOf([[5, 70]]);
+  const lastSurvey = { atMs: NOW_MS, problem: null, damage: [], reachesPresent: false };
+  const page = provenPage({ ...OUTAGE, archive: { ...OUTAGE.archive, lastSurvey } });
+  expect(String(await windowPanel({ ...page, window }))).toContain('revisions 5 to 70');
 });
 
 test('the bars of all drills share one scale, on which short pauses differ too', async () => {

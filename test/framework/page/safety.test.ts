@@ -3,9 +3,10 @@ import type { PageData } from '../../../src/framework/page/page-data.ts';
 import { answersOf } from '../../../src/framework/page/safety.ts';
 import { statusPage } from '../../../src/framework/page/status-page.ts';
 import { overallOf, tasksOf } from '../../../src/framework/page/tasks.ts';
+import type { PublishedArchive } from '../../../src/protocol/api/archive-view.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import { sampleArchive, sampleMember } from '../sample-view.ts';
-import { HOUR_MS, NOW_MS, provenPage, sampleDrill, troubledPage, windowOf } from './sample-page.ts';
+import { HOUR_MS, NOW_MS, provenPage, sampleDrill, troubledPage } from './sample-page.ts';
 
 function verdictsOf(data: PageData): readonly string[] {
   const answers = answersOf(data);
@@ -22,43 +23,21 @@ const drills = (...reports: Parameters<typeof sampleDrill>[0][]) => ({
   ...provenPage(),
   drills: reports.map((changes) => sampleDrill(changes)),
 });
-const surveyed = (window: PageData['window']) => ({ ...provenPage(), window });
-const WHOLE = windowOf([[5, 90]]);
-const FULL = sampleArchive().lastFull;
-const UNVERIFIED = FULL && { ...FULL, verifiedAtMs: null, failedTest: { atMs: NOW_MS, problem: 'no room' } };
-
-/** The status of a scheduler that has just started, and a timeline that remembers a test restore. */
-function remembering(changes: { archive?: string; epoch?: number; passed?: boolean }): PageData {
-  const { lastFull } = sampleArchive();
-  const atMs = NOW_MS - HOUR_MS;
-  const restoreTest = { archive: '5c1e', epoch: 1, atMs, revision: '9', passed: true, ...changes };
-  const entry = {
-    id: 0,
-    sequence: 0,
-    count: 1,
-    firstAtMs: atMs,
-    atMs,
-    slot: null,
-    text: '',
-    reason: '',
-    restoreTest,
-  };
-  return {
-    ...archive({ lastVerification: null, lastFull: lastFull && { ...lastFull, verifiedAtMs: null } }),
-    timeline: { entries: [entry], problem: null },
-  };
-}
+const surveyed = (changes: Partial<NonNullable<PublishedArchive['lastSurvey']>>) =>
+  archive({ lastSurvey: { atMs: NOW_MS, problem: null, damage: [], reachesPresent: true, ...changes } });
+const tested = (ageMs: number, problems: string[] = []) =>
+  archive({ lastVerification: { atMs: NOW_MS - ageMs, revision: '9', proofsCompared: 0, problems } });
 
 test('the data is safe if all four answers are proven', () => {
   expect(verdictsOf(provenPage())).toEqual([
     'good',
     'good: 1 member',
     'good: Up to date',
-    'good: Passed 23h ago',
+    'good: Passed 4d22h ago',
     'good: Passed just now',
   ]);
   expect(verdictsOf(health('healthy', 5, 5))).toContain('good: 2 members');
-  expect(verdictsOf(remembering({}))).toContain('good: Passed 1h ago');
+  expect(verdictsOf(tested(HOUR_MS))).toContain('good: Passed 1h ago');
 });
 
 test.for<[string, PageData, string, string]>([
@@ -95,21 +74,18 @@ test.for<[string, PageData, string, string]>([
   ['no archive', provenPage({ archive: null }), 'warning', 'unknown: Never'],
   ['a late archive', archive({ lagMs: 61_000 }), 'bad', 'bad: 1m1s behind'],
   ['no full backup', archive({ lastFull: null }), 'unknown', 'unknown: Up to date'],
-  [
-    'a damaged archive',
-    surveyed({ ...WHOLE, survey: { ...WHOLE.survey, damaged: [{ object: '', problem: '' }] } }),
-    'warning',
-    'warning: Up to date',
-  ],
+  ['a damaged archive', surveyed({ damage: ['a segment'] }), 'warning', 'warning: Up to date'],
   [
     'an unreadable archive',
-    { ...provenPage(), window: { atMs: NOW_MS, problem: '' } },
+    surveyed({ problem: '', reachesPresent: null }),
     'warning',
     'warning: Up to date',
   ],
-  ['a failed test', remembering({ passed: false }), 'bad', 'bad: Failed 1h ago'],
-  ['a test of another epoch', remembering({ epoch: 2 }), 'unknown', 'unknown: Not proven'],
-  ['a test of another archive', remembering({ archive: 'other' }), 'unknown', 'unknown: Not proven'],
+  ['a failed test', tested(HOUR_MS, ['no room']), 'bad', 'bad: Failed 1h ago'],
+  ['an old test', tested(35 * 24 * HOUR_MS), 'unknown', 'unknown: Passed 5w ago'],
+  ['no test', archive({ lastVerification: null }), 'unknown', 'unknown: Not proven'],
+  ['a test that cannot run', archive({ testObstacle: 'no room' }), 'warning', 'warning: Passed 4d22h ago'],
+  ['an overdue test', archive({ nextTestAtMs: NOW_MS - HOUR_MS }), 'warning', 'warning: Passed 4d22h ago'],
   ['no drill', drills(), 'unknown', 'unknown: Never'],
   ['an old drill', drills({ startedAtMs: NOW_MS - 35 * 24 * HOUR_MS }), 'unknown', 'unknown: Passed 5w ago'],
   ['a drill on other data', drills({ hasOwnData: false }), 'unknown', 'unknown: Never'],
@@ -120,29 +96,9 @@ test.for<[string, PageData, string, string]>([
     'bad: Failed just now',
   ],
   ['a failed live drill', drills({ outcome: 'failed', place: 'live' }, {}), 'bad', 'bad: Failed just now'],
-  [
-    'an epoch that is newer than the survey',
-    provenPage({ epoch: { number: 2, attempt: 1, phase: 'go', clusterId: null } }),
-    'unknown',
-    'unknown: Up to date',
-  ],
-  ['an unread archive', surveyed(null), 'unknown', 'unknown: Up to date'],
-  ['no full backup left', surveyed(windowOf([])), 'bad', 'bad: Incomplete'],
-  ['a segment gone', surveyed(windowOf([[5, 92]], { logEnd: '99' })), 'bad', 'bad: Incomplete'],
-  ['the last segment gone', surveyed(windowOf([[5, 80]], { logEnd: '80' })), 'bad', 'bad: Incomplete'],
-  [
-    'a survey before the first full',
-    surveyed(windowOf([], { lastFull: null })),
-    'unknown',
-    'unknown: Up to date',
-  ],
-  [
-    'a gap that a later full may have closed',
-    surveyed(windowOf([[5, 80]], { lastFull: FULL && { ...FULL, name: 'earlier' } })),
-    'unknown',
-    'unknown: Up to date',
-  ],
-  ['a full that failed its test', archive({ lastFull: UNVERIFIED }), 'bad', 'bad: Failed just now'],
+  ['an unread archive', archive({ lastSurvey: null }), 'unknown', 'unknown: Up to date'],
+  ['a survey that cannot tell', surveyed({ reachesPresent: null }), 'unknown', 'unknown: Up to date'],
+  ['a segment gone', surveyed({ reachesPresent: false }), 'bad', 'bad: Incomplete'],
   ['a problem of the archiver', archive({ problem: 'cannot prune' }), 'warning', 'warning: Up to date'],
   [
     'a defective etcd',

@@ -33,8 +33,9 @@ export const sampleDrill = (changes: Partial<DrillReport> = {}): DrillReport => 
 });
 
 /** A survey of the first epoch, which began when revision 90 had been archived. */
-export function windowOf(ranges: Ranges, { logEnd = '90', lastFull = sampleArchive().lastFull } = {}) {
-  const epochs = [{ ...epochOf(1, 0, ranges), log: { lastRevision: logEnd } } as EpochSurvey];
+export function windowOf(ranges: Ranges) {
+  const { lastFull } = sampleArchive();
+  const epochs = [epochOf(1, 0, ranges)];
   const survey = { place: '', archiveId: '', owner: '', epochs, damaged: [] };
   return { atMs: NOW_MS, before: { archivedRevision: '90', lastFull }, survey };
 }

@@ -162,7 +162,12 @@ test('nothing is written after the term has ended, or during an uninstall', asyn
 
 test('changes of the status become events, once each', async () => {
   const world = await startWorld();
-  const lastVerification = { atMs: 5, revision: '7', proofsCompared: 1, problems: ['the hash differs'] };
+  const lastVerification = {
+    atMs: sampleView().atMs,
+    revision: '7',
+    proofsCompared: 1,
+    problems: ['the hash differs'],
+  };
   const trouble = {
     members: [sampleMember(0, { problem: 'its disk hangs', restarts: 1 })],
     warnings: [{ code: 'archive-away', message: 'no space left' }],
@@ -179,6 +184,13 @@ test('changes of the status become events, once each', async () => {
     'bad: warning archive-away (no space left)',
     'notice: the warning archive-away has ended (it was: no space left)',
   ]);
+});
+
+test('an earlier scheduler’s test restore is no event', async () => {
+  const world = await startWorld();
+  await world.show({ archive: sampleArchive({ state: 'starting', lastFull: null, lastVerification: null }) });
+  await world.show({ archive: sampleArchive() });
+  expect(world.texts()).toEqual(['the cluster is healthy']);
 });
 
 test('a state that passes at once is no event, unless the quorum is lost', async () => {
@@ -201,7 +213,7 @@ test('each member’s warning and a full backup’s failed test are events, with
     warnings: [slow('etcd-0'), slow('etcd-1')],
     members: [sampleMember(0, { problem: 'etcd exited with code 2: panic: key SECRET' })],
     archive: sampleArchive({
-      lastFull: lastFull && { ...lastFull, failedTest: { atMs: 5, problem: 'no room' } },
+      lastFull: lastFull && { ...lastFull, failedTest: { atMs: sampleView().atMs, problem: 'no room' } },
       lastVerification: null,
     }),
   });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createArchiveWindow } from '../../../src/framework/page/archive-window.ts';
+import { watchArchive } from '../../../src/framework/archiving/archive-window.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { sampleArchive } from '../sample-view.ts';
 
@@ -25,7 +25,7 @@ function startWorld(takesMs: number, outcome: 'fails' | 'succeeds') {
     if (outcome === 'fails') throw new Error('no answer');
     return null;
   };
-  const window = createArchiveWindow({ open, view: () => world.view }, clock);
+  const { window } = watchArchive({ open, view: () => world.view }, clock, new AbortController().signal);
   return world;
 }
 
@@ -45,7 +45,7 @@ test('a survey that fails at once is repeated every minute', async () => {
 
 test('a slow survey is followed by a pause, even if the archive has changed', async () => {
   const world = startWorld(59_000, 'succeeds');
-  expect(await world.refreshFor(117_000)).toBe(1);
+  expect(await world.refreshFor(648_000)).toBe(1);
   expect(await world.refreshFor(6_000)).toBe(2);
   world.view = sampleArchive({ lastFull: null });
   expect(await world.refreshFor(60_000)).toBe(2);

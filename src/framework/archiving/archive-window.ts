@@ -1,0 +1,139 @@
+import { laterOf } from '../../backup/backend/revision-key.ts';
+import type { Archive } from '../../backup/log/archive.ts';
+import { type ArchiveSurvey, surveyArchive } from '../../backup/upkeep/survey.ts';
+import { withDeadline } from '../../base/deadline.ts';
+import { describeError } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
+
+/** What `etcd-mesos backup list` would have shown at `atMs`, or why the archive could not be read. */
+export type ArchiveWindow = { readonly atMs: number } & (
+  | {
+      readonly survey: ArchiveSurvey;
+      /** What the archiver had stored when the survey began. */
+      readonly before: Pick<PublishedArchive, 'archivedRevision' | 'lastFull'>;
+    }
+  | { readonly problem: string }
+);
+
+function damageIn(window: ArchiveWindow | null): readonly string[] {
+  if (window === null || 'problem' in window) return [];
+  const { damaged, epochs } = window.survey;
+  return [...damaged, ...epochs.flatMap((epoch) => [...epoch.damaged, ...epoch.holes])].map(
+    ({ problem }) => problem,
+  );
+}
+
+/**
+ * Whether the archive could restore the newest revision of the current epoch. `null` if the survey cannot tell, because
+ * the epoch had no full backup then, or because a later one may have closed the gap.
+ */
+function reachesPresent(window: ArchiveWindow, archive: PublishedArchive, epoch: number): boolean | null {
+  if ('problem' in window) return null;
+  const found = window.survey.epochs.find(({ document }) => document.epoch === epoch);
+  if (found === undefined) return null;
+  // A log that has lost its newest segments looks intact, so the archiver's own count must be reached too.
+  const end = laterOf(BigInt(found.log?.lastRevision ?? 0), BigInt(window.before.archivedRevision));
+  if (found.restorable.some(({ to }) => BigInt(to) >= end)) return true;
+  const { lastFull } = window.before;
+  return lastFull !== null && lastFull.name === archive.lastFull?.name ? false : null;
+}
+
+/** Surveys the archive while the scheduler runs, for the status and the page. */
+export interface ArchiveWatch {
+  /** Starts a survey if one is due. */
+  tick(): void;
+  /** Surveys sooner, for somebody who is looking. Resolves with `null` while nothing is known, and never rejects. */
+  window(): Promise<ArchiveWindow | null>;
+  published(archive: PublishedArchive, epoch: number): Exclude<PublishedArchive['lastSurvey'], undefined>;
+}
+
+/** The archive is left alone for this long after a survey. Anyone may open the page. */
+const FRESH_MS = 60_000;
+const FRESH_MS_MAX = 3_600_000;
+/** A large archive takes many requests, so the pause is also this many times as long as the survey was. */
+const PAUSE_FACTOR = { asked: 10, unasked: 200 };
+/** The pause if the archive's backups or gaps have changed. */
+const PAUSE_MS = 5_000;
+const SURVEY_MS = 10 * 60_000;
+const DAMAGE_SHOWN_MAX = 20;
+/**
+ * A survey that fails after this long may have abandoned a read. On a mount that hangs, each such read blocks one of
+ * the few threads that the state store needs too. So no other survey starts until the archiver has stored something.
+ */
+const HUNG_MS = 10_000;
+/** Requests wait for a survey until it is this old. A later request gets the result of a slower one. */
+const WAIT_MS = 3_000;
+
+const versionOf = ({ id, lastFull, gaps, state, archivedRevision }: PublishedArchive): string =>
+  JSON.stringify([id, lastFull?.name, gaps.at(-1), state === 'following' || archivedRevision]);
+const progressOf = ({ archivedRevision, lastFull }: PublishedArchive): string =>
+  JSON.stringify([archivedRevision, lastFull?.name]);
+
+export function watchArchive(
+  archiving: { open(signal: AbortSignal): Promise<Archive | null>; view(): PublishedArchive },
+  clock: Clock,
+  ended: AbortSignal,
+): ArchiveWatch {
+  let known: ArchiveWindow | null = null;
+  let damage: readonly string[] = [];
+  let last = { version: '', endedAtMs: Number.NEGATIVE_INFINITY, tookMs: 0 };
+  let hungAt: string | null = null;
+  let [isReading, wasInUse] = [false, false];
+  let waiting = Promise.resolve();
+
+  const read = async (before: PublishedArchive): Promise<void> => {
+    const [atMs, startedAtMs] = [clock.wallMs(), clock.monotonicMs()];
+    const look = async (): Promise<ArchiveWindow | null> =>
+      await withDeadline(clock, SURVEY_MS, ended, async (signal) => {
+        const archive = await archiving.open(signal);
+        return archive && { atMs, before, survey: await surveyArchive(archive, signal) };
+      });
+    let tookMs = 0;
+    [isReading, hungAt] = [true, null];
+    try {
+      const first = await look();
+      const suspected = damageIn(first);
+      // What is pruned during a survey seems to be missing, so new damage must be seen twice.
+      known = suspected.every((one) => damage.includes(one)) ? first : await look();
+      damage = damageIn(known).filter((one) => suspected.includes(one));
+      tookMs = clock.monotonicMs() - startedAtMs;
+    } catch (error) {
+      known = { atMs, problem: describeError(error) };
+      if (clock.monotonicMs() - startedAtMs >= HUNG_MS) hungAt = progressOf(archiving.view());
+    }
+    last = { version: versionOf(before), endedAtMs: clock.monotonicMs(), tookMs };
+    isReading = false;
+  };
+  const isDue = (view: PublishedArchive, factor: number): boolean => {
+    if (view.id === null || isReading || progressOf(view) === hungAt) return false;
+    const freshMs = Math.min(Math.max(FRESH_MS, factor * last.tookMs), FRESH_MS_MAX);
+    return clock.monotonicMs() - last.endedAtMs >= (versionOf(view) === last.version ? freshMs : PAUSE_MS);
+  };
+  const start = (view: PublishedArchive): void => {
+    waiting = withDeadline(clock, WAIT_MS, ended, () => read(view)).catch(() => undefined);
+  };
+
+  return {
+    tick: () => {
+      const view = archiving.view();
+      // What was found while the storage was away says nothing about it now.
+      if (isInUse(view) && !wasInUse) last = { ...last, version: '' };
+      wasInUse = isInUse(view);
+      if (wasInUse && view.lastFull !== null && isDue(view, PAUSE_FACTOR.unasked)) start(view);
+    },
+    window: async () => {
+      const view = archiving.view();
+      if (isDue(view, PAUSE_FACTOR.asked)) start(view);
+      await waiting;
+      return known;
+    },
+    published: (archive, epoch) =>
+      known && {
+        atMs: known.atMs,
+        problem: 'problem' in known ? known.problem : null,
+        damage: damage.slice(0, DAMAGE_SHOWN_MAX),
+        reachesPresent: reachesPresent(known, archive, epoch),
+      },
+  };
+}

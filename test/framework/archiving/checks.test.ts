@@ -1,0 +1,154 @@
+import { expect, test } from 'vitest';
+import { lastTestOf } from '../../../src/assessment/archive-status.ts';
+import { TESTS_KEY } from '../../../src/backup/format/object-keys.ts';
+import { ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
+import type { ArchiveAccess } from '../../../src/framework/archiving/archive-access.ts';
+import { archiveWarningsOf } from '../../../src/framework/view/archive-warnings.ts';
+import { scheduleOf } from '../../../src/protocol/options/schedule.ts';
+import { never } from '../../backup/sample-log.ts';
+import { FORMED, world } from './archiving-world.ts';
+
+/* From the archive's contents and the results of test restores to the warnings, across restarts of the scheduler. */
+
+const MINUTE_MS = 60_000;
+
+async function startWorld() {
+  const { clock, store, member, begin, archived } = world();
+  const trouble = {
+    ofNewest: null as string | Error | null,
+    ofFull: null as string | null,
+    ofListing: null as Error | null,
+  };
+  const access: Partial<ArchiveAccess> = {
+    open: async () => ({
+      ...store,
+      list: (prefix, options) => {
+        if (trouble.ofListing !== null) throw trouble.ofListing;
+        return store.list(prefix, options);
+      },
+    }),
+    testRestore: async () => trouble.ofFull,
+    verification: {
+      schedule: scheduleOf('10 * * * *'),
+      run: async () => {
+        const found = trouble.ofNewest;
+        if (found instanceof Error) throw found;
+        return { revision: '1', proofsCompared: 1, problems: found === null ? [] : [found], lost: null };
+      },
+    },
+  };
+  let kept = begin(FORMED, access, 1_000);
+  const write = async (): Promise<void> => {
+    member.write(3);
+    await archived(kept);
+    await clock.advance(10_000);
+  };
+  await archived(kept);
+  await write();
+  const view = () => kept.archiving.view();
+  return {
+    clock,
+    store,
+    trouble,
+    view,
+    codes: () => archiveWarningsOf(view(), clock.wallMs()).map(({ code }) => code),
+    lastTest: () => lastTestOf(view(), clock.wallMs()),
+    segments: () => [...store.objects.keys()].filter((key) => key.includes('/log/')).sort(),
+    backupNow: async () => {
+      await clock.during(kept.archiving.fullNow('test'));
+      await clock.advance(10_000);
+    },
+    restart: async (downMs = 0) => {
+      kept.stop.abort();
+      await clock.during(kept.done);
+      await clock.advance(downMs);
+      kept = begin({ ...kept.record, generation: kept.record.generation + 1 }, access, 1_000);
+      await write();
+    },
+  };
+}
+
+test('a failed test outlasts a new full backup and a restart, until it is repeated and passes', async () => {
+  const { clock, trouble, codes, view, lastTest, restart, backupNow } = await startWorld();
+  trouble.ofNewest = 'a hash differs';
+  await clock.advance(11 * MINUTE_MS);
+  const { lastFull, lastVerification } = view();
+  expect(lastFull?.verifiedAtMs).toBeGreaterThan(0);
+  await restart();
+  expect(view()).toMatchObject({ lastFull, lastVerification });
+  expect(lastTest()).toEqual({ standing: 'bad', text: 'a hash differs' });
+  await backupNow();
+  expect(codes()).toEqual(['archive-verification-failed']);
+  trouble.ofNewest = null;
+  await backupNow();
+  expect(codes()).toEqual([]);
+});
+
+test('the test of a full backup is the last test restore, also after a restart', async () => {
+  const { trouble, codes, lastTest, restart, backupNow } = await startWorld();
+  expect(lastTest()).toEqual({ standing: 'unknown', text: 'none' });
+  trouble.ofFull = 'no room';
+  await expect(backupNow()).rejects.toThrow('no room');
+  await restart();
+  expect([codes(), lastTest().standing]).toEqual([['archive-full-unverified'], 'bad']);
+  trouble.ofFull = null;
+  await backupNow();
+  await restart();
+  expect([codes(), lastTest().standing]).toEqual([[], 'good']);
+});
+
+test('a test that cannot run is a warning, also after a restart, until it has run', async () => {
+  const { clock, trouble, codes, lastTest, restart } = await startWorld();
+  trouble.ofNewest = new Error('no room');
+  await clock.advance(11 * MINUTE_MS);
+  await restart();
+  expect(codes()).toEqual(['archive-untested']);
+  expect(lastTest().text).toBe('none; the scheduled test restore cannot run: no room');
+  trouble.ofNewest = null;
+  await clock.advance(2 * MINUTE_MS);
+  expect([codes(), lastTest().standing]).toEqual([[], 'good']);
+});
+
+test('a test that no scheduler was there to run is overdue, and is made up for', async () => {
+  const { clock, codes, lastTest, restart } = await startWorld();
+  await restart(75 * MINUTE_MS);
+  expect(codes()).toEqual(['archive-untested']);
+  await clock.advance(2 * MINUTE_MS);
+  expect([codes(), lastTest().standing]).toEqual([[], 'good']);
+});
+
+test('damaged results are not trusted, and a test replaces them', async () => {
+  const { clock, store, codes, restart } = await startWorld();
+  await store.put(TESTS_KEY, Buffer.from('{'), { ifAbsent: false, signal: never });
+  await restart();
+  expect(codes()).toEqual(['archive-untested']);
+  await clock.advance(2 * MINUTE_MS);
+  await restart();
+  expect(codes()).toEqual([]);
+});
+
+test.for([
+  ['an earlier', -2, ['archive-incomplete', 'archive-damaged']],
+  ['the last', -1, ['archive-incomplete']],
+] as const)('%s segment that disappears is noticed though nobody looks', async ([, at, expected]) => {
+  const { clock, store, codes, view, segments, restart, backupNow } = await startWorld();
+  await restart();
+  await restart();
+  expect(view().lastSurvey).toMatchObject({ reachesPresent: true, damage: [] });
+  store.objects.delete(segments().at(at) ?? '');
+  await clock.advance(2 * MINUTE_MS);
+  expect(codes()).toEqual(expected);
+  if (at === -1) return;
+  await backupNow();
+  expect(codes()).toEqual(['archive-damaged']);
+});
+
+test('an archive that takes writes but cannot be listed is not called restorable', async () => {
+  const { clock, trouble, codes, view } = await startWorld();
+  trouble.ofListing = new ArchiveStoreError('unavailable', 'access denied');
+  await clock.advance(2 * MINUTE_MS);
+  expect([codes(), view().lastSurvey?.reachesPresent]).toEqual([['archive-unread'], null]);
+  trouble.ofListing = null;
+  await clock.advance(2 * MINUTE_MS);
+  expect(codes()).toEqual([]);
+});
