@@ -66,6 +66,13 @@ const ON_REAL_MESOS: Project = {
 
 const PROJECTS: Readonly<Record<string, Project>> = {
   unit: { include: ['test/**/*.test.ts'], exclude: APART.map(below), timeoutMs: 300_000, isolate: false },
+  // The tests that damage, truncate and race the archive, once more on the format of earlier releases.
+  'format-1': {
+    include: ['test/backup/{log,restore}/*.test.ts', 'test/backup/**/{altered,archivers}-*-fuzz.test.ts'],
+    timeoutMs: 300_000,
+    isolate: false,
+    env: { ETCD_MESOS_TEST_ARCHIVE_FORMAT: '1' },
+  },
   contract: { include: [below('contract')], timeoutMs: 120_000, isolate: false },
   replay: { include: [below('replay')], timeoutMs: 60_000, isolate: false },
   // The timeout allows for a busy machine. A test with ten simulations needs about 30 s of CPU time.
@@ -124,6 +131,7 @@ const PROJECTS: Readonly<Record<string, Project>> = {
 /** The projects without scenarios. The others give each test file one etcd version, see test/scenario-etcd.ts. */
 const WITHOUT_SCENARIOS = [
   'unit',
+  'format-1',
   'contract',
   'replay',
   'sim',

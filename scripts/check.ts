@@ -89,6 +89,7 @@ const STAGES: readonly Stage[] = [
   tests('sim', 20),
   { ...tests('mutants', 25), onlyNamed: true },
   { ...tests('lives', 20), onlyNamed: true },
+  tests('format-1', 10),
   tests('package', 10),
   tests('replay', 10),
   { ...tests('fuzz', 15), onlyNamed: true },

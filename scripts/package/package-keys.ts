@@ -169,6 +169,7 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   archiveSpoolBytes: { key: 'archive.spool_size_bytes' },
   archiveKeepFulls: { key: 'archive.keep_fulls' },
   archiveKeepMs: { key: 'archive.keep_seconds' },
+  archiveFormat: { key: 'archive.format' },
   archiveGivenUp: { key: 'archive.given_up' },
 
   unreachableTimeoutMs: { key: 'recovery.unreachable_timeout_seconds' },

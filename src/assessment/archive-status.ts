@@ -59,6 +59,7 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
     ...(archive.lastSurvey === undefined
       ? []
       : [verdictLine('last listing', surveyOf(archive), archive.lastSurvey, atMs)]),
+    statusLine('format', savingOf(archive)),
     ...gapsAfterFirstBackup(archive).map((gap) => {
       const history = isClosedGap(archive, gap) ? '; a later full backup has closed the gap' : '';
       return statusLine('missing', `revisions ${gap.from} to ${gap.to} (${gap.reason})${history}`);
@@ -80,6 +81,13 @@ function lastFullOf({ lastFull, state, fullWanted }: PublishedArchive, atMs: num
   const { name, revision, startedAtMs, sizeBytes, verifiedAtMs } = lastFull;
   const verified = verifiedAtMs === null ? '' : ', verified';
   return `${name}, revision ${revision}, ${formatBytes(sizeBytes)}, ${ageOf(atMs, startedAtMs)}${verified}`;
+}
+
+function savingOf({ format, saving }: PublishedArchive): string {
+  if (saving === undefined) return '';
+  const percent = (share: number): string => `${Math.max(0, Math.floor(100 - 100 * share))}%`;
+  const log = saving.logShare === null ? '' : ` and ${percent(saving.logShare)} of the log`;
+  return `${format}; --archive-format 2 would save about ${percent(saving.fullShare)} of a full backup${log}`;
 }
 
 function lastHashOf({ lastProof }: PublishedArchive, atMs: number): string {

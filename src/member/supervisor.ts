@@ -4,6 +4,7 @@ import { PROTOCOL_VERSION } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import type { DataFileRequest } from '../protocol/members-port.ts';
 import type { Receipt, SignedOrder } from '../protocol/orders.ts';
+import { NEWEST_ARCHIVE_FORMAT } from '../protocol/recovery/jobs.ts';
 import { HandoverNotice } from './handover-notice.ts';
 import { phaseOf } from './member-decisions.ts';
 import { MemberEtcd, type MemberEtcdOptions, VOLUME_RETRY_MS } from './member-etcd.ts';
@@ -174,6 +175,7 @@ function draftOf(
       job: jobs.status(),
       quorumAgeMs: etcd.quorumAgeMs(),
       newestMinor: NEWEST_MINOR,
+      archiveFormat: NEWEST_ARCHIVE_FORMAT,
     },
   };
 }

@@ -103,8 +103,8 @@ async function readAll(store: MemoryArchiveStore): Promise<readonly Reading[]> {
     }
   };
   const archive = await read('archive', async () => {
-    const { id, owner, createdAtMs } = await opened(store);
-    return { id, owner, createdAtMs };
+    const { id, owner, createdAtMs, format } = await opened(store);
+    return { id, owner, createdAtMs, format };
   });
   if (archive === null) return readings;
   const place = { store, ...archive, damage: null };

@@ -1,5 +1,6 @@
 import { LogQueue } from '../../src/backup/archiver/log-queue.ts';
 import type { LeaseGrant } from '../../src/backup/format/batch.ts';
+import type { ArchiveFormat } from '../../src/backup/format/documents.ts';
 import type { RevisionEvents } from '../../src/backup/format/events.ts';
 import { type Archive, beginEpoch, createArchive, type Epoch } from '../../src/backup/log/archive.ts';
 import { readLog } from '../../src/backup/log/log-reader.ts';
@@ -45,12 +46,15 @@ export function sampleRevisions(from: bigint, to: bigint): RevisionEvents[] {
   return revisions;
 }
 
+export const TESTED_FORMAT: ArchiveFormat = process.env['ETCD_MESOS_TEST_ARCHIVE_FORMAT'] === '1' ? 1 : 2;
+
 /** An archive with one epoch and an empty log. */
 export async function sampleArchive(
   store: ArchiveStore,
   archiveId = 'a1',
+  format = TESTED_FORMAT,
 ): Promise<{ archive: Archive; epoch: Epoch }> {
-  const archive = await createArchive(store, { archiveId, owner: 'etcd', atMs: 1 }, never);
+  const archive = await createArchive(store, { archiveId, owner: 'etcd', atMs: 1, format }, never);
   const epoch = await beginEpoch(archive, { epoch: 1, clusterId: 'abc', parent: null, atMs: 2 }, never);
   return { archive, epoch };
 }

@@ -132,7 +132,7 @@ describe('backup', () => {
     const log = join(directory, 'epochs', '00000001', 'log', '000000000');
     const [segment = ''] = (await readdir(log)).slice(2);
     for (const [file, message] of [
-      [data, 'does not end with a valid checksum'],
+      [data, 'data is damaged after byte 0'],
       [join(log, segment), 'frame hash mismatch'],
     ] as const) {
       const bytes = await readFile(file);

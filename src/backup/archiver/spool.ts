@@ -146,6 +146,8 @@ export class Spool {
       gap: entry.kind === 'gap' ? entry.gap : null,
       base: before,
       lineage: null,
+      // An earlier release can take over such a spool.
+      format: 1,
     });
     const encoder = createSegmentEncoder(header);
     const bytes = Buffer.concat([encoder.begin(), encode(encoder, entry)]);

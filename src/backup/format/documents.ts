@@ -2,19 +2,24 @@ import { createHash } from 'node:crypto';
 import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import { etcdId, uint64Text } from '../../protocol/identifiers.ts';
+import { NEWEST_ARCHIVE_FORMAT } from '../../protocol/recovery/jobs.ts';
 import { ArchiveError } from '../errors.ts';
 import { keyIdIn } from '../store/sealing.ts';
 import { type ArchiveStore, ArchiveStoreError, readWhole } from '../store/store-port.ts';
 
-/** The format version of the archive's JSON documents. Documents that declare a higher version are rejected. */
-const FORMAT_VERSION = 1;
+/**
+ * The newest format. Documents that declare a higher version are rejected. Format 2 compresses better. An archive of
+ * format 2 may hold segments and full backups of format 1, but not the reverse.
+ */
+export const FORMAT_VERSION = NEWEST_ARCHIVE_FORMAT;
+export type ArchiveFormat = 1 | typeof FORMAT_VERSION;
 
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 in hex');
 const wallMs = z.number();
 const ordinal = z.number().int().min(1);
-const version = z.literal(FORMAT_VERSION);
+const version = z.literal([1, FORMAT_VERSION]);
 
-/** `archive.json` identifies the archive and its owner. The file is written only once. */
+/** `archive.json` identifies the archive and its owner. Only an upgrade of its format replaces it. */
 export const archiveDocumentSchema = z.strictObject({
   format: z.literal('etcd-mesos archive'),
   version,
@@ -51,7 +56,7 @@ const parentSchema = z
 /** `epoch.json` describes one epoch. The file is written once, before any of the epoch's backups or segments. */
 export const epochDocumentSchema = z.strictObject({
   format: z.literal('etcd-mesos epoch'),
-  version,
+  version: z.literal(1),
   archiveId: z.string(),
   epoch: ordinal,
   clusterId: etcdId,
@@ -147,6 +152,8 @@ export const fullDocumentSchema = z.strictObject({
   /** The snapshot size, including the SHA-256 that etcd appends. */
   sizeBytes: z.number().int().min(32),
   sha256,
+  /** In format 2, the size and hash of the stored object. */
+  compressed: z.strictObject({ sizeBytes: z.number().int().min(1), sha256 }).optional(),
   /** The snapshot's latest revision, or `null` if this release cannot read the snapshot's database format. */
   revision: uint64Text.nullable(),
   /** The member's revision just before the backup started. This is a lower bound for the snapshot's revision. */

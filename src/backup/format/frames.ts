@@ -11,7 +11,8 @@ import { ArchiveError } from '../errors.ts';
  *     magic     16 bytes
  *     frame*    payload length u32 · kind u8 · encoding u8 · 0 u16 · hash 32 bytes · payload
  *
- * Integers are little-endian. Each hash covers the previous hash, the frame's first 8 bytes and the stored payload.
+ * Integers are little-endian. Each hash covers the previous hash, the frame's first 8 bytes and the stored payload. In
+ * format 2, only the header is such a frame. So earlier releases can tell that the segment is too new for them.
  */
 const SEGMENT_MAGIC = Buffer.from('etcd-mesos log 1', 'latin1');
 
@@ -34,7 +35,7 @@ const LEAD_BYTES = 8;
 const HASH_BYTES = 32;
 const HEAD_BYTES = LEAD_BYTES + HASH_BYTES;
 /** The maximum payload size. Even a revision that deletes a million keys must fit in one frame. */
-const PAYLOAD_BYTES_MAX = 1024 * 1024 * 1024;
+export const PAYLOAD_BYTES_MAX = 1024 * 1024 * 1024;
 /** Payloads below this size are not compressed. */
 const COMPRESSED_FROM_BYTES = 256;
 
@@ -49,15 +50,13 @@ export interface FrameEncoder {
   readonly hash: string;
 }
 
-export function createFrameEncoder(options: { readonly compress: boolean }): FrameEncoder {
+export function createFrameEncoder(): FrameEncoder {
   let hash: Buffer = FIRST_HASH;
   let isFirst = true;
   return {
     encode: (kind, payload) => {
       assert(payload.byteLength <= PAYLOAD_BYTES_MAX, `frame too large: ${payload.byteLength} bytes`);
-      const { encoding, bytes } = options.compress
-        ? compressed(payload)
-        : { encoding: PLAIN, bytes: payload };
+      const { encoding, bytes } = compressed(payload);
       const lead = Buffer.alloc(LEAD_BYTES);
       lead.writeUInt32LE(bytes.byteLength, 0);
       lead.writeUInt8(FRAME_KINDS[kind], 4);
@@ -103,19 +102,19 @@ export function createFrameDecoder(name: string): (bytes: Uint8Array) => Generat
     if (endBytes === 0) {
       const magic = peek(SEGMENT_MAGIC.byteLength);
       if (magic === null) return null;
-      if (!magic.equals(SEGMENT_MAGIC)) throw corrupt(name, 0, 'invalid magic bytes');
+      if (!magic.equals(SEGMENT_MAGIC)) throw damagedAt(name, 0, 'invalid magic bytes');
       drop(SEGMENT_MAGIC.byteLength);
     }
     const head = peek(HEAD_BYTES);
     if (head === null) return null;
     const lengthBytes = head.readUInt32LE(0);
-    if (lengthBytes > PAYLOAD_BYTES_MAX) throw corrupt(name, endBytes, `invalid frame size ${lengthBytes}`);
+    if (lengthBytes > PAYLOAD_BYTES_MAX) throw damagedAt(name, endBytes, `invalid frame size ${lengthBytes}`);
     const whole = peek(HEAD_BYTES + lengthBytes);
     if (whole === null) return null;
     const payload = whole.subarray(HEAD_BYTES);
     const expected = nextHash(hash, whole.subarray(0, LEAD_BYTES), payload);
     if (!expected.equals(whole.subarray(LEAD_BYTES, HEAD_BYTES))) {
-      throw corrupt(name, endBytes, 'frame hash mismatch');
+      throw damagedAt(name, endBytes, 'frame hash mismatch');
     }
     const frame = {
       kind: kindOf(name, whole.readUInt8(4)),
@@ -164,8 +163,8 @@ function kindOf(name: string, code: number): FrameKind {
   throw new ArchiveError('unsupported', `${name} has a frame of unknown kind ${code}`, { hint: NEWER });
 }
 
-const NEWER = 'Use the etcd-mesos release that wrote the archive, or a newer release.';
+export const NEWER = 'Use the etcd-mesos release that wrote the archive, or a newer release.';
 
-function corrupt(name: string, atBytes: number, what: string): ArchiveError {
+export function damagedAt(name: string, atBytes: number, what: string): ArchiveError {
   return new ArchiveError('corrupt', `${name} is damaged at byte ${atBytes}: ${what}`);
 }

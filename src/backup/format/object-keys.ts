@@ -3,10 +3,10 @@ import { createHash } from 'node:crypto';
 /**
  * The layout of an archive:
  *
- *     archive.json                                the archive's ID and owner (written once)
+ *     archive.json                                the archive's ID, owner and format
  *     epochs/<epoch>/epoch.json                   the epoch's cluster ID and parent epoch (written once)
  *     epochs/<epoch>/log/<thousand>/<sequence>    the log segments, numbered consecutively
- *     epochs/<epoch>/fulls/<full>/data            the etcd snapshot, exactly as the member sent it
+ *     epochs/<epoch>/fulls/<full>/data            the etcd snapshot, in format 2 compressed with zstd
  *     epochs/<epoch>/fulls/<full>/full.json       the backup's metadata, which marks the backup as complete
  *     recoveries/<hash of the ID>.json            the report of a recovery
  *     tests.json                                  the results of the last test restores

@@ -1,17 +1,22 @@
 import { assert } from '../../base/assert.ts';
 import { ArchiveError } from '../errors.ts';
-import { type Batch, decodeBatch, encodeBatch } from './batch.ts';
+import { ContentReader } from '../store/content-reader.ts';
+import { type Batch, batchSizeBytes, decodeBatch, encodeBatch, receivedAtMs } from './batch.ts';
+import { createBlockEncoder } from './compact-batches.ts';
+import { createCompactEncoder } from './compact-frames.ts';
+import { compactItems } from './compact-items.ts';
 import {
   decodeRecord,
   encodeRecord,
   type Proof,
-  proofSchema,
   type SegmentEnd,
   type SegmentHeader,
-  segmentEndSchema,
   segmentHeaderSchema,
 } from './documents.ts';
-import { createFrameDecoder, createFrameEncoder, type Frame } from './frames.ts';
+import { createFrameDecoder, createFrameEncoder, type Frame, type FrameEncoder } from './frames.ts';
+import { recordItem, type SegmentItem } from './segment-items.ts';
+
+export type { SegmentItem };
 
 /** Encodes one segment, which consists of a header frame, batch and proof frames, and an end frame. */
 export interface SegmentEncoder {
@@ -27,35 +32,70 @@ export interface SegmentEncoder {
   readonly hash: string;
   readonly lastRevision: bigint;
   readonly sizeBytes: number;
+  /** Its size for all limits. Format 2 counts batches before compression, so that a limit allows no more revisions. */
+  readonly weightBytes: number;
+}
+
+/** Encodes the frames that follow the header. */
+interface BodyEncoder {
+  batch(batch: Batch): Buffer;
+  record(kind: 'proof' | 'end', record: object): Buffer;
+  hash(): string;
+}
+
+function firstFormat(frames: FrameEncoder): BodyEncoder {
+  return {
+    batch: (batch) => frames.encode('batch', encodeBatch(batch)),
+    record: (kind, record) => frames.encode(kind, encodeRecord(record)),
+    hash: () => frames.hash,
+  };
+}
+
+function compactFormat(headerHash: string): BodyEncoder {
+  const [frames, blocks] = [createCompactEncoder(headerHash), createBlockEncoder()];
+  return {
+    batch: (batch) => {
+      const { isFirst, body } = blocks.encode(batch);
+      return frames.encode(isFirst ? 'firstBatch' : 'batch', ...body);
+    },
+    record: (kind, record) => {
+      if (kind === 'end') blocks.close();
+      return frames.encode(kind, Buffer.from(JSON.stringify(record)));
+    },
+    hash: () => frames.hash,
+  };
 }
 
 export function createSegmentEncoder(header: SegmentHeader): SegmentEncoder {
-  const frames = createFrameEncoder({ compress: true });
+  const frames = createFrameEncoder();
+  const beginning = frames.encode('header', encodeRecord(header));
+  const body = header.version === 1 ? firstFormat(frames) : compactFormat(frames.hash);
   let lastRevision = BigInt(header.firstRevision) - 1n;
-  let sizeBytes = 0;
-  let [revisions, events] = [0, 0];
-  const counted = (bytes: Buffer): Buffer => {
+  let [sizeBytes, weightBytes, revisions, events] = [0, 0, 0, 0];
+  const counted = (bytes: Buffer, weight = bytes.byteLength): Buffer => {
     sizeBytes += bytes.byteLength;
+    weightBytes += weight;
     return bytes;
   };
   return {
     header,
-    begin: () => counted(frames.encode('header', encodeRecord(header))),
+    begin: () => counted(beginning),
     batch: (batch) => {
-      const first = batch.revisions[0]?.revision;
-      assert(first === undefined || first === lastRevision + 1n, `${first} does not follow ${lastRevision}`);
-      lastRevision = batch.revisions.at(-1)?.revision ?? lastRevision;
+      for (const { revision, events: some } of batch.revisions) {
+        assert(revision === lastRevision + 1n, `${revision} does not follow ${lastRevision}`);
+        lastRevision = revision;
+        events += some.length;
+      }
       revisions += batch.revisions.length;
-      events += batch.revisions.reduce((sum, revision) => sum + revision.events.length, 0);
-      return counted(frames.encode('batch', encodeBatch(batch)));
+      return counted(body.batch(batch), header.version === 1 ? undefined : batchSizeBytes(batch));
     },
-    proof: (proof) => counted(frames.encode('proof', encodeRecord(proof))),
+    proof: (proof) => counted(body.record('proof', proof)),
     end: (closedAtMs) => {
       const end: SegmentEnd = { lastRevision: String(lastRevision), revisions, events, closedAtMs };
-      return counted(frames.encode('end', encodeRecord(end)));
+      return counted(body.record('end', end));
     },
     get hash() {
-      return frames.hash;
+      return body.hash();
     },
     get lastRevision() {
       return lastRevision;
@@ -63,35 +103,41 @@ export function createSegmentEncoder(header: SegmentHeader): SegmentEncoder {
     get sizeBytes() {
       return sizeBytes;
     },
+    get weightBytes() {
+      return weightBytes;
+    },
   };
 }
-
-/** A decoded frame. `hash`, `lastRevision` and `sizeBytes` describe the segment up to and including this frame. */
-export type SegmentItem = (
-  | { readonly kind: 'header'; readonly header: SegmentHeader }
-  | { readonly kind: 'batch'; readonly batch: Batch }
-  | { readonly kind: 'proof'; readonly proof: Proof }
-  | { readonly kind: 'end'; readonly end: SegmentEnd }
-) & {
-  readonly hash: string;
-  readonly lastRevision: bigint;
-  readonly sizeBytes: number;
-};
 
 /**
  * Decodes and verifies a segment. An incomplete final frame is ignored. Missing data can still be detected, because the
  * next segment's header records where this segment should end.
  * @param name the object name to use in error messages
+ * @param stops see {@link compactItems}
  * @throws {@link ArchiveError} `corrupt` or `unsupported`
  */
 export async function* readSegment(
   name: string,
   content: AsyncIterable<Uint8Array>,
+  stops: ReadonlySet<bigint> = new Set(),
 ): AsyncGenerator<SegmentItem, void, undefined> {
   const decode = createFrameDecoder(name);
   const reader = createItemReader(name);
-  for await (const part of content) {
-    for (const frame of decode(part)) yield reader(frame);
+  const rest = new ContentReader(content);
+  let readBytes = 0;
+  try {
+    for await (const part of rest.parts()) {
+      for (const frame of decode(part)) {
+        const item = reader(frame);
+        yield item;
+        if (item.kind !== 'header' || item.header.version === 1) continue;
+        rest.unread(part.subarray(item.sizeBytes - readBytes));
+        return yield* compactItems(name, item, rest.parts(), stops);
+      }
+      readBytes += part.byteLength;
+    }
+  } finally {
+    await rest.close();
   }
 }
 
@@ -118,20 +164,11 @@ function createItemReader(name: string): (frame: Frame) => SegmentItem {
           throw new ArchiveError('corrupt', `${name} has revision ${first} after ${lastRevision}`);
         }
         lastRevision = batch.revisions.at(-1)?.revision ?? lastRevision;
-        return { kind: 'batch', batch, ...at() };
+        const times = batch.revisions.map((revision) => receivedAtMs(batch, revision));
+        return { kind: 'batch', batch, times, ...at() };
       }
-      case 'proof':
-        return { kind: 'proof', proof: decodeRecord(proofSchema, name, frame.payload), ...at() };
-      case 'end': {
-        const end = decodeRecord(segmentEndSchema, name, frame.payload);
-        if (BigInt(end.lastRevision) !== lastRevision) {
-          throw new ArchiveError(
-            'corrupt',
-            `${name} ends with revision ${lastRevision}, but its end marker specifies revision ${end.lastRevision}`,
-          );
-        }
-        return { kind: 'end', end, ...at() };
-      }
+      default:
+        return recordItem(name, frame.kind, frame.payload, at());
     }
   };
 }

@@ -3,11 +3,13 @@ import type * as z from 'zod';
 import { ArchiveError, isDamage } from '../errors.ts';
 import {
   type ArchiveDocument,
+  type ArchiveFormat,
   archiveDocumentSchema,
   decodeDocument,
   type EpochDocument,
   encodeDocument,
   epochDocumentSchema,
+  FORMAT_VERSION,
   type Lineage,
   readDocument,
 } from '../format/documents.ts';
@@ -21,6 +23,8 @@ export interface Archive {
   readonly id: string;
   readonly owner: string;
   readonly createdAtMs: number;
+  /** The format of new segments and full backups. */
+  readonly format: ArchiveFormat;
   /** The reason why `archive.json` had to be reconstructed from other objects, or `null` if the file is intact. */
   readonly damage: string | null;
 }
@@ -48,18 +52,37 @@ export function lineageOf({ owner, createdAtMs }: Archive, { document }: Epoch):
  */
 export async function createArchive(
   store: ArchiveStore,
-  wanted: { readonly archiveId: string; readonly owner: string; readonly atMs: number },
+  wanted: {
+    readonly archiveId: string;
+    readonly owner: string;
+    readonly atMs: number;
+    readonly format?: ArchiveFormat | undefined;
+  },
   signal: AbortSignal,
 ): Promise<Archive> {
-  const { archiveId, owner, atMs } = wanted;
-  await putOnce(store, ARCHIVE_KEY, archiveDocument({ archiveId, owner, createdAtMs: atMs }), signal);
+  const { archiveId, owner, atMs, format: version = FORMAT_VERSION } = wanted;
+  await putOnce(
+    store,
+    ARCHIVE_KEY,
+    archiveDocument({ archiveId, owner, createdAtMs: atMs, version }),
+    signal,
+  );
   return await openArchive(store, { archiveId, owner }, signal);
 }
 
-type ArchiveIdentity = Pick<ArchiveDocument, 'archiveId' | 'owner' | 'createdAtMs'>;
+/** Switches to the newest format. What is stored stays as it is, but earlier releases no longer open the archive. */
+export async function upgradeArchive(archive: Archive, signal: AbortSignal): Promise<Archive> {
+  const { store, id: archiveId, owner, createdAtMs, format } = archive;
+  if (format === FORMAT_VERSION) return archive;
+  const document = archiveDocument({ archiveId, owner, createdAtMs, version: FORMAT_VERSION });
+  await store.put(ARCHIVE_KEY, encodeDocument(document), { ifAbsent: false, signal });
+  return await openArchive(store, { archiveId, owner }, signal);
+}
 
-function archiveDocument({ archiveId, owner, createdAtMs }: ArchiveIdentity): ArchiveDocument {
-  return { format: 'etcd-mesos archive', version: 1, archiveId, owner, createdAtMs };
+type ArchiveIdentity = Pick<ArchiveDocument, 'archiveId' | 'owner' | 'createdAtMs' | 'version'>;
+
+function archiveDocument({ archiveId, owner, createdAtMs, version }: ArchiveIdentity): ArchiveDocument {
+  return { format: 'etcd-mesos archive', version, archiveId, owner, createdAtMs };
 }
 
 async function putOnce(
@@ -97,7 +120,7 @@ export async function openArchive(
           : `Archive ${expected.archiveId} is missing. Find out why before writing anything to this location.`,
     });
   }
-  const { archiveId, owner, createdAtMs } = identity;
+  const { archiveId, owner, createdAtMs, version: format } = identity;
   if (expected.owner !== null && owner !== expected.owner) {
     throw new ArchiveError(
       'other-owner',
@@ -114,7 +137,7 @@ export async function openArchive(
       },
     );
   }
-  return { store, id: archiveId, owner, createdAtMs, damage };
+  return { store, id: archiveId, owner, createdAtMs, format, damage };
 }
 
 /** Reads the archive's identity. The returned `identity` is `null` if the store contains no archive. */
@@ -127,9 +150,9 @@ async function identityOf(
   for await (const epoch of epochNumbers(store, signal)) {
     const found = await identityFromContents(store, epoch, signal);
     if (found === null) continue;
-    const { archiveId, lineage } = found;
+    const { archiveId, lineage, version } = found;
     const { owner, archiveCreatedAtMs: createdAtMs } = lineage;
-    return { identity: { archiveId, owner, createdAtMs }, damage: read.damage };
+    return { identity: { archiveId, owner, createdAtMs, version }, damage: read.damage };
   }
   if (read.error !== null) throw read.error;
   return { identity: null, damage: null };
@@ -166,10 +189,10 @@ export type NewEpoch = Pick<EpochDocument, 'epoch' | 'clusterId' | 'parent'> & {
  * another cluster, because two clusters must never write to the same log.
  */
 export async function beginEpoch(archive: Archive, birth: NewEpoch, signal: AbortSignal): Promise<Epoch> {
-  const { store, id: archiveId, owner, createdAtMs } = archive;
+  const { store, id: archiveId, owner, createdAtMs, format: version } = archive;
   const { epoch, clusterId, parent, atMs } = birth;
   if (archive.damage !== null) {
-    await putOnce(store, ARCHIVE_KEY, archiveDocument({ archiveId, owner, createdAtMs }), signal);
+    await putOnce(store, ARCHIVE_KEY, archiveDocument({ archiveId, owner, createdAtMs, version }), signal);
   }
   // Recreate a lost `epoch.json` byte for byte, because the log's hash chain starts from that file's hash.
   const before = await loadEpoch(archive, epoch, signal);

@@ -10,8 +10,9 @@ import type { ReadableFile } from '../bolt/file-port.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
 import { encodeDocument, type FullDocument, fullDocumentSchema } from '../format/documents.ts';
 import { fullDataKey, fullKey, fullName, fullOf, fullsPrefix } from '../format/object-keys.ts';
-import { type ArchiveStore, ArchiveStoreError } from '../store/store-port.ts';
+import { ArchiveStoreError } from '../store/store-port.ts';
 import { type Archive, type Epoch, lineageOf, loadDocument } from './archive.ts';
+import { databaseFile, putData, readData, storedBytesOf } from './full-data.ts';
 import { sizeOf } from './log-segments.ts';
 
 export interface Full {
@@ -97,8 +98,8 @@ export async function putFull(
     }
     hashes.assertSealed();
   };
-  const { sizeBytes } = await store.put(key, checked(), { ifAbsent: true, signal });
-  const revisions = await revisionsIn(objectFile(store, key, sizeBytes - HASH_BYTES, signal));
+  const stored = { ...(await putData(archive, key, checked(), signal)), sizeBytes: hashes.sizeBytes };
+  const revisions = await revisionsIn(databaseFile(store, key, stored, signal));
   const { revisionAtLeast } = content.about;
   if (revisions.revision !== null && BigInt(revisions.revision) < BigInt(revisionAtLeast)) {
     throw new ArchiveError(
@@ -109,13 +110,13 @@ export async function putFull(
   }
   const document: FullDocument = {
     format: 'etcd-mesos full',
-    version: 1,
+    version: archive.format,
     archiveId: archive.id,
     epoch: number,
     clusterId: epoch.document.clusterId,
     generation,
     ...content.about,
-    sizeBytes,
+    ...stored,
     sha256: hashes.sha256(),
     ...revisions,
     startedAtMs,
@@ -150,9 +151,7 @@ async function withRevisions(archive: Archive, full: Full, signal: AbortSignal):
   if (document.revision !== null) return full;
   const key = fullDataKey(document.epoch, name);
   try {
-    const revisions = await revisionsIn(
-      objectFile(archive.store, key, document.sizeBytes - HASH_BYTES, signal),
-    );
+    const revisions = await revisionsIn(databaseFile(archive.store, key, document, signal));
     return { name, document: { ...document, ...revisions } };
   } catch (error) {
     // Whoever reads the whole backup reports the damage.
@@ -222,9 +221,10 @@ export async function lossOfData(
 ): Promise<ArchiveError | null> {
   const key = fullDataKey(document.epoch, name);
   const sizeBytes = await sizeOf(archive, key, signal);
-  if (sizeBytes === document.sizeBytes) return null;
+  const expectedBytes = storedBytesOf(document);
+  if (sizeBytes === expectedBytes) return null;
   if (sizeBytes !== null)
-    return new ArchiveError('corrupt', `${key} has ${sizeBytes} bytes, expected ${document.sizeBytes}`);
+    return new ArchiveError('corrupt', `${key} has ${sizeBytes} bytes, expected ${expectedBytes}`);
   // Pruning deletes `full.json` first.
   const wasPruned = (await sizeOf(archive, fullKey(document.epoch, name), signal)) === null;
   return wasPruned ? null : new ArchiveError('missing', `${key} is missing`);
@@ -259,42 +259,20 @@ export async function* readFull(
   full: Full,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const { epoch, sizeBytes, sha256 } = full.document;
+  const { epoch, sha256 } = full.document;
   const key = fullDataKey(epoch, full.name);
   const stored = await archive.store.head(key, signal);
   if (stored === null) throw new ArchiveError('missing', `${key} no longer exists in ${archive.store.place}`);
+  const expectedBytes = storedBytesOf(full.document);
+  if (stored.sizeBytes !== expectedBytes)
+    throw new ArchiveError('corrupt', `${key} has ${stored.sizeBytes} bytes, expected ${expectedBytes}`);
   const hashes = createHashCheck(key);
-  for await (const part of archive.store.read(key, { signal })) {
+  for await (const part of readData(archive.store, key, full.document, signal)) {
     hashes.update(part);
     yield part;
   }
-  if (hashes.sizeBytes !== sizeBytes) {
-    throw new ArchiveError('corrupt', `${key} has ${hashes.sizeBytes} bytes, expected ${sizeBytes}`);
-  }
   hashes.assertSealed();
   if (hashes.sha256() !== sha256) throw new ArchiveError('corrupt', `${key} has changed since it was stored`);
-}
-
-/** Exposes the first `sizeBytes` of an object as a random-access file. */
-export function objectFile(
-  store: ArchiveStore,
-  key: string,
-  sizeBytes: number,
-  signal: AbortSignal,
-): ReadableFile {
-  return {
-    sizeBytes,
-    readAt: async (target, offset) => {
-      const length = Math.max(0, Math.min(target.byteLength, sizeBytes - offset));
-      let filled = 0;
-      if (length === 0) return 0;
-      for await (const part of store.read(key, { range: { offset, length }, signal })) {
-        target.set(part, filled);
-        filled += part.byteLength;
-      }
-      return filled;
-    },
-  };
 }
 
 /** Streams a member's snapshot. For speed, the gRPC message buffers are yielded without being copied. */

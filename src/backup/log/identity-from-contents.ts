@@ -1,5 +1,6 @@
 import { ArchiveError, isDamage } from '../errors.ts';
 import {
+  type ArchiveFormat,
   decodeDocument,
   type FullDocument,
   fullDocumentSchema,
@@ -16,6 +17,8 @@ export interface Identity {
   readonly archiveId: string;
   readonly clusterId: string;
   readonly lineage: Lineage;
+  /** The format of one of the oldest objects. An upgraded archive may therefore need its upgrade again. */
+  readonly version: ArchiveFormat;
 }
 
 /** The search for the lost metadata reads at most this many full backups and this many segments. */
@@ -47,7 +50,7 @@ export async function identityFromContents(
   return null;
 }
 
-type Source = Pick<FullDocument | SegmentHeader, 'archiveId' | 'epoch' | 'clusterId' | 'lineage'>;
+type Source = Pick<FullDocument | SegmentHeader, 'archiveId' | 'epoch' | 'clusterId' | 'lineage' | 'version'>;
 
 async function readFullDocument(
   store: ArchiveStore,

@@ -6,18 +6,17 @@ import type { SegmentItem } from '../format/segment.ts';
 import type { Archive, Epoch } from './archive.ts';
 import type { SegmentOffset, TornTail } from './log-end.ts';
 import { boundsUpTo, findBounds, type LogBounds, readableSegmentOf } from './log-search.ts';
-import {
-  type LogPosition,
-  type OpenSegment,
-  openSegment,
-  segmentGone,
-  sizeOf,
-  startOfLog,
-} from './log-segments.ts';
+import { type LogPosition, type OpenSegment, segmentGone, sizeOf, startOfLog } from './log-segments.ts';
+import { createOpener } from './segment-opener.ts';
 
 export type LogItem =
   | { readonly kind: 'segment'; readonly header: SegmentHeader }
-  | { readonly kind: 'batch'; readonly batch: Batch; readonly position: LogPosition }
+  | {
+      readonly kind: 'batch';
+      readonly batch: Batch;
+      readonly times: readonly number[];
+      readonly position: LogPosition;
+    }
   | { readonly kind: 'proof'; readonly proof: Proof; readonly position: LogPosition }
   | { readonly kind: 'end'; readonly end: SegmentEnd; readonly position: LogPosition }
   /** Incomplete or damaged data at the end of the log. If present, this item comes last. */
@@ -72,9 +71,10 @@ export async function* readLog(
     current = (await segments.next()).value ?? null;
     while (current !== null) {
       next = (await segments.next()).value ?? null;
-      const endHash = next === null && gone === null ? end?.hash : next?.header?.previous.hash;
+      const until = next === null && gone === null ? end : next?.header?.previous;
+      if (until !== undefined) current.stops.add(BigInt(until.lastRevision));
       const isLast = next === null && gone === null && end === undefined;
-      position = yield* readOpen(current, position, endHash ?? null, isLast);
+      position = yield* readOpen(current, position, until?.hash ?? null, isLast);
       if (isLast) yield* tornTailOf(archive, current, signal);
       current = next;
     }
@@ -101,15 +101,17 @@ async function* validSegments(
     onGone,
   }: { readonly onDropped: (segment: OpenSegment) => void; readonly onGone: (sequence: number) => void },
 ): AsyncGenerator<OpenSegment, void, undefined> {
+  const opener = createOpener(archive, epoch, { first, last: Math.min(last, end?.sequence ?? last) }, signal);
   const open = async (sequence: number): Promise<OpenSegment | null> => {
-    const segment = await openSegment(archive, epoch, sequence, signal);
+    const segment = await opener.open(sequence);
     // All segments up to `last` existed when reading started. If one is missing now, it was pruned or lost.
     if (segment === null && sequence <= last) onGone(sequence);
     return segment;
   };
-  let current = await open(first);
+  let current: OpenSegment | null = null;
   let next: OpenSegment | null = null;
   try {
+    current = await open(first);
     while (current !== null) {
       const isEnd = current.sequence === end?.sequence;
       next = isEnd ? null : await open(current.sequence + 1);
@@ -124,6 +126,7 @@ async function* validSegments(
   } finally {
     await current?.close();
     await next?.close();
+    await opener.close();
   }
 }
 
@@ -227,14 +230,16 @@ async function* readOpen(
 async function* withGrowth({
   items,
   readBytes,
+  stops,
   again,
 }: OpenSegment): AsyncGenerator<SegmentItem, void, undefined> {
-  let seenBytes = readBytes;
+  let seen: SegmentItem | undefined;
   for await (const item of items) {
-    seenBytes = item.sizeBytes;
+    seen = item;
     yield item;
   }
-  for await (const item of again()) if (item.sizeBytes > seenBytes) yield item;
+  if (seen !== undefined) stops.add(seen.lastRevision);
+  for await (const item of again()) if (item.sizeBytes > (seen?.sizeBytes ?? readBytes)) yield item;
 }
 
 async function* tornTailOf(

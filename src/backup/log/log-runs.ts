@@ -1,6 +1,5 @@
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
-import { receivedAtMs } from '../format/batch.ts';
 import type { SegmentHeader } from '../format/documents.ts';
 import { segmentKey } from '../format/object-keys.ts';
 import type { Archive, Epoch } from './archive.ts';
@@ -163,8 +162,7 @@ export async function timeOf(
   try {
     for await (const item of readLog(archive, epoch, { from: revision, end, signal })) {
       if (item.kind !== 'batch' || item.position.lastRevision < revision) continue;
-      const wanted = item.batch.revisions.find((one) => one.revision === revision);
-      return wanted === undefined ? item.batch.atMs : receivedAtMs(item.batch, wanted);
+      return item.times.at(Number(revision - item.position.lastRevision) - 1) ?? item.batch.atMs;
     }
   } catch (error) {
     if (!(error instanceof ArchiveError)) throw error;

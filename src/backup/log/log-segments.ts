@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/ports.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
-import type { Gap, Lineage, SegmentHeader } from '../format/documents.ts';
+import type { ArchiveFormat, Gap, Lineage, SegmentHeader } from '../format/documents.ts';
 import { segmentKey } from '../format/object-keys.ts';
 import { readSegment, type SegmentItem } from '../format/segment.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
@@ -35,12 +35,13 @@ export function newSegmentHeader(
     /** The revision after which the log has no gaps. */
     readonly base: bigint;
     readonly lineage: Lineage | null;
+    readonly format: ArchiveFormat;
   },
 ): SegmentHeader {
   const { sequence, previous, gap, base, lineage } = segment;
   return {
     format: 'etcd-mesos segment',
-    version: 1,
+    version: segment.format,
     archiveId: archive.id,
     epoch: epoch.document.epoch,
     clusterId: epoch.document.clusterId,
@@ -71,10 +72,11 @@ export async function* segmentItems(
   epoch: Epoch,
   sequence: number,
   signal: AbortSignal,
+  stops?: ReadonlySet<bigint>,
 ): AsyncGenerator<SegmentItem, void, undefined> {
   const key = segmentKey(epoch.document.epoch, sequence);
   try {
-    for await (const item of readSegment(key, archive.store.read(key, { signal }))) {
+    for await (const item of readSegment(key, archive.store.read(key, { signal }), stops)) {
       if (item.kind === 'header') assertPlace(key, archive, epoch, sequence, item.header);
       yield item;
     }
@@ -138,6 +140,8 @@ export interface OpenSegment {
   damage: string | null;
   /** The segment's contents after its header. */
   readonly items: AsyncGenerator<SegmentItem, void, undefined>;
+  /** Items that have not been read yet end at these revisions. Add one before you look for its position. */
+  readonly stops: Set<bigint>;
   /** Reads the segment again from its beginning. */
   again(): AsyncGenerator<SegmentItem, void, undefined>;
   close(): Promise<void>;
@@ -159,10 +163,11 @@ export async function openSegment(
 ): Promise<OpenSegment | null> {
   const key = segmentKey(epoch.document.epoch, sequence);
   if ((await sizeOf(archive, key, signal)) === null) return null;
-  const again = () => segmentItems(archive, epoch, sequence, signal);
+  const stops = new Set<bigint>();
+  const again = () => segmentItems(archive, epoch, sequence, signal, stops);
   const items = again();
   const close = async (): Promise<void> => void (await items.return());
-  const shared = { key, sequence, items, again, close };
+  const shared = { key, sequence, items, stops, again, close };
   try {
     const { value } = await items.next();
     if (value?.kind === 'header') {

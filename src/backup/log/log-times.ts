@@ -1,5 +1,4 @@
 import { ArchiveError } from '../errors.ts';
-import { receivedAtMs } from '../format/batch.ts';
 import type { Archive, Epoch } from './archive.ts';
 import { isFromFuture, type Moment, SKEW_MS } from './log-moments.ts';
 import { readLog } from './log-reader.ts';
@@ -132,9 +131,7 @@ async function* momentsIn(
   try {
     for await (const item of readLog(archive, epoch, { from, end, signal })) {
       if (item.kind !== 'batch') continue;
-      for (const one of item.batch.revisions) {
-        yield { revision: one.revision, atMs: receivedAtMs(item.batch, one) };
-      }
+      yield* momentsOf(item.times, item.position.lastRevision);
       if (item.position.sequence > sequence) return;
     }
   } catch (error) {
@@ -142,6 +139,9 @@ async function* momentsIn(
     if (!(error instanceof ArchiveError && error.code === 'missing')) throw error;
   }
 }
+
+const momentsOf = (times: readonly number[], last: bigint): readonly Moment[] =>
+  times.map((atMs, index) => ({ revision: last - BigInt(times.length - 1 - index), atMs }));
 
 /** Returns the first revision in the given segments, with its timestamp. Unreadable segments are skipped. */
 async function firstMomentFrom(
@@ -153,8 +153,8 @@ async function firstMomentFrom(
   for (let sequence = first; sequence <= last; sequence += 1) {
     try {
       for await (const item of segmentItems(archive, epoch, sequence, signal)) {
-        const revision = item.kind === 'batch' ? item.batch.revisions[0]?.revision : undefined;
-        if (item.kind === 'batch' && revision !== undefined) return { revision, atMs: item.batch.atMs };
+        const [moment] = item.kind === 'batch' ? momentsOf(item.times, item.lastRevision) : [];
+        if (moment !== undefined) return moment;
       }
     } catch (error) {
       if (!(error instanceof ArchiveError)) throw error;

@@ -166,7 +166,7 @@ export class LogWriter {
   #isFull({ encoder, openedAtMs }: GrowingSegment, moreBytes: number): boolean {
     const { clock, segmentBytesMax, segmentAgeMsMax } = this.#options;
     const ageMs = clock.monotonicMs() - openedAtMs;
-    return encoder.sizeBytes + moreBytes > segmentBytesMax || ageMs > segmentAgeMsMax;
+    return encoder.weightBytes + moreBytes > segmentBytesMax || ageMs > segmentAgeMsMax;
   }
 
   async #beginSegment(gap: Gap | null, encode: Encode): Promise<void> {
@@ -188,6 +188,7 @@ export class LogWriter {
       gap,
       base: laterOf(this.#base, gap),
       lineage: lineageOf(archive, epoch),
+      format: archive.format,
     });
     const encoder = createSegmentEncoder(header);
     const parts = [encoder.begin(), encode(encoder)];
@@ -203,7 +204,7 @@ export class LogWriter {
       if (error instanceof ArchiveStoreError && error.code === 'exists') return null;
       throw error;
     }
-    this.#writtenBytes += bytes.byteLength;
+    this.#writtenBytes += encoder.weightBytes;
     this.#position = { sequence, hash: encoder.hash, lastRevision: encoder.lastRevision };
     this.#base = BigInt(header.base);
     this.#nextSequence = sequence + 1;
@@ -214,9 +215,9 @@ export class LogWriter {
     const { encoder, object } = segment;
     const next = encoder.header.sequence + 1;
     try {
-      const bytes = encode(encoder);
-      await object.append(bytes);
-      this.#writtenBytes += bytes.byteLength;
+      const before = encoder.weightBytes;
+      await object.append(encode(encoder));
+      this.#writtenBytes += encoder.weightBytes - before;
       const nextSegment = await this.#options.archive.store.head(this.#keyOf(next), this.#signal);
       if (nextSegment !== null) for await (const _ of this.#readOwn(next)) break;
     } catch (error) {

@@ -3,12 +3,12 @@ import { countOf } from '../../base/quantities.ts';
 import { watchDefectsOf } from '../../protocol/etcd-versions.ts';
 import { type EtcdBackend, openBackend } from '../backend/backend.ts';
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
-import { HASH_BYTES } from '../backend/snapshot-file.ts';
 import { type SpliceBatch, UNKNOWN_LEASE_TTL_SECONDS } from '../backend/splice.ts';
 import type { Proof } from '../format/documents.ts';
 import { fullDataKey } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
-import { type Full, objectFile, verifyFull } from '../log/full.ts';
+import { type Full, verifyFull } from '../log/full.ts';
+import { databaseFile } from '../log/full-data.ts';
 import type { Ancestry } from '../restore/ancestry.ts';
 import { changesAfter, type LogNotes } from '../restore/archive-source.ts';
 import { RestoreError } from '../restore/restore-error.ts';
@@ -121,13 +121,8 @@ export class ArchivedHistory {
     read: (backend: EtcdBackend) => Promise<T>,
     needsChecksum: (result: T) => boolean,
   ): Promise<T | null> {
-    const { epoch, sizeBytes } = full.document;
-    const file = objectFile(
-      this.archive.store,
-      fullDataKey(epoch, full.name),
-      sizeBytes - HASH_BYTES,
-      this.#signal,
-    );
+    const key = fullDataKey(full.document.epoch, full.name);
+    const file = databaseFile(this.archive.store, key, full.document, this.#signal);
     try {
       const result = await read(await openBackend(file));
       if (needsChecksum(result)) await verifyFull(this.archive, full, this.#signal);

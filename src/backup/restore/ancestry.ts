@@ -170,13 +170,15 @@ export async function* readLogs(
     if (end === null || limit < from) continue;
     for await (const item of readLog(archive, epoch, { from, end, signal })) {
       if (item.kind === 'proof' && BigInt(item.proof.revision) > limit) break;
-      if (item.kind !== 'batch') {
+      if (item.kind !== 'batch' || item.position.lastRevision <= limit) {
         yield item;
         continue;
       }
       const revisions = item.batch.revisions.filter(({ revision }) => revision <= limit);
-      if (revisions.length > 0) yield { ...item, batch: { ...item.batch, revisions } };
-      if (revisions.length < item.batch.revisions.length) break;
+      const times = item.times.slice(0, revisions.length);
+      const position = { ...item.position, lastRevision: limit };
+      if (revisions.length > 0) yield { ...item, times, position, batch: { ...item.batch, revisions } };
+      break;
     }
   }
 }

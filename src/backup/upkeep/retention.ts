@@ -11,6 +11,7 @@ import {
 } from '../format/object-keys.ts';
 import { type Archive, type Epoch, listEpochs } from '../log/archive.ts';
 import { type Full, listFulls, revisionOf } from '../log/full.ts';
+import { storedBytesOf } from '../log/full-data.ts';
 import { findLogEnd, SEGMENTS_LOOKED_BACK } from '../log/log-end.ts';
 import { baseOfLog } from '../log/log-runs.ts';
 import { findBounds, type LogBounds, segmentOf } from '../log/log-search.ts';
@@ -121,7 +122,8 @@ export async function planRemovals(
 }
 
 function toRemovedFull(full: Full): RemovedFull {
-  const { epoch, sizeBytes, finishedAtMs } = full.document;
+  const { epoch, finishedAtMs } = full.document;
+  const sizeBytes = storedBytesOf(full.document);
   return { name: full.name, epoch, revision: String(revisionOf(full)), sizeBytes, finishedAtMs };
 }
 
@@ -133,7 +135,7 @@ async function heldFullsOf(
   const fulls: HeldFull[] = [];
   for (const full of await listFulls(archive, epoch, signal)) {
     const stored = await archive.store.head(fullDataKey(epoch.document.epoch, full.name), signal);
-    fulls.push({ full, isStored: stored?.sizeBytes === full.document.sizeBytes });
+    fulls.push({ full, isStored: stored?.sizeBytes === storedBytesOf(full.document) });
   }
   return fulls;
 }

@@ -1,5 +1,6 @@
 import type { ArchiverLimits, ArchiverOptions } from '../../backup/archiver/archiver.ts';
 import type { SpoolStorage } from '../../backup/archiver/spool.ts';
+import type { ArchiveFormat } from '../../backup/format/documents.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import type { ArchiveVerification } from '../../backup/upkeep/scheduled-verification.ts';
@@ -10,6 +11,8 @@ export interface ArchiveAccess {
   readonly place: string;
   /** The archive ID from `--archive-given-up`, or `null`. That archive is permanently lost and may be replaced. */
   readonly givenUp: string | null;
+  /** The format from `--archive-format`. If absent, a new archive gets the newest one, and another keeps its own. */
+  readonly format?: ArchiveFormat | undefined;
   /**
    * Opens the archive store for writing, or rejects with an `ArchiveStoreError`. Safe to call repeatedly.
    * @param options.mayBeReadOnly accept a store that can only be read, for example because its disk is full

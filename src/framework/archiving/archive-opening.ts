@@ -1,5 +1,5 @@
 import { ArchiveError, isDamage } from '../../backup/errors.ts';
-import type { EpochDocument } from '../../backup/format/documents.ts';
+import { type EpochDocument, FORMAT_VERSION } from '../../backup/format/documents.ts';
 import {
   type Archive,
   beginEpoch,
@@ -9,6 +9,7 @@ import {
   loadEpoch,
   openArchive,
   scanEpochs,
+  upgradeArchive,
 } from '../../backup/log/archive.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
 import { boundedStore } from '../../backup/store/bounded-store.ts';
@@ -35,6 +36,7 @@ export interface OpeningInput {
   readonly place: string;
   /** The archive ID from `--archive-given-up`, or `null`. */
   readonly givenUp: string | null;
+  readonly format: ArchiveAccess['format'];
   /** The stored cluster record. The cluster must already have formed. */
   readonly record: ClusterRecord;
   /** True if this scheduler has not archived anything since it became active. */
@@ -59,11 +61,12 @@ export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): 
   const { clock, givenUp } = input;
   const named = input.record.archive;
   const known = named?.id === givenUp ? null : named;
-  const archive =
+  const found =
     known?.made === true
       ? await openKnown(input, known, signal)
       : await openNew(input, known?.id ?? null, signal);
-  await assertNewestEpoch(archive, input.record, signal);
+  await assertNewestEpoch(found, input.record, signal);
+  const archive = input.format === FORMAT_VERSION ? await upgradeArchive(found, signal) : found;
   const claimed = { id: archive.id, place: input.place, made: true };
   const isOthers = known === null || input.isFirst;
   const record = await input.claim(
@@ -178,7 +181,7 @@ function movedError(place: string, known: ArchiveRecord): ArchiveError {
 
 /** Creates the archive if it does not exist. `intended` is the archive ID chosen by an earlier attempt, if any. */
 async function openNew(input: OpeningInput, intended: string | null, signal: AbortSignal): Promise<Archive> {
-  const { store, place, record, clock, ids } = input;
+  const { store, place, format, record, clock, ids } = input;
   const owner = record.cluster;
   const found = await archiveIn(store, signal);
   if (found !== null) {
@@ -188,7 +191,7 @@ async function openNew(input: OpeningInput, intended: string | null, signal: Abo
   }
   const archiveId = intended ?? ids.uuid();
   await input.claim({ archive: { id: archiveId, place, made: false }, writtenBy: 0 }, signal);
-  return await createArchive(store, { archiveId, owner, atMs: clock.wallMs() }, signal);
+  return await createArchive(store, { archiveId, owner, format, atMs: clock.wallMs() }, signal);
 }
 
 /** Opens the store's archive without checking which cluster owns it. Returns `null` if there is no archive. */

@@ -21,6 +21,7 @@ export class ArchivingStatus {
   state: ArchivingState = { kind: 'waiting', problem: null };
   /** `null` until the archive is open. */
   archiveId: string | null = null;
+  format: Pick<PublishedArchive, 'format' | 'saving'> = {};
   #last: { readonly numbers: ArchiverStatus; readonly atMs: number } | null = null;
   /** When the cluster was first seen at each revision that the archive lacks, oldest first. */
   #unarchived: readonly Mark[] = [];
@@ -79,7 +80,7 @@ export class ArchivingStatus {
 
 function publishedOf(
   place: string,
-  { archiveId, state }: ArchivingStatus,
+  { archiveId, format, state }: ArchivingStatus,
   numbers: ArchiverStatus | null,
 ): Omit<PublishedArchive, 'lagMs'> {
   const lastFull = numbers?.lastFull ?? null;
@@ -87,6 +88,7 @@ function publishedOf(
   return {
     place,
     id: archiveId,
+    ...format,
     state: stateOf(state, numbers),
     problem: state.kind === 'archiving' ? (numbers?.problem ?? null) : state.problem,
     archivedRevision: String(numbers?.archivedRevision ?? 0n),

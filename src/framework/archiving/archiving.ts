@@ -27,7 +27,7 @@ import {
 import { type ArchiveWatch, watchArchive } from './archive-window.ts';
 import { ArchivingStatus } from './archiving-status.ts';
 import { cancelledRestores } from './final-full.ts';
-import { endOf, openStore, startOwnArchiver, startOwnHeadStart } from './own-archiver.ts';
+import { endOf, keepFormatKnown, openStore, startOwnArchiver, startOwnHeadStart } from './own-archiver.ts';
 import { createVerifiedFulls, type VerifiedFulls } from './verified-fulls.ts';
 
 /**
@@ -279,11 +279,11 @@ class ClusterArchiving implements ConfiguredArchiving {
       status.state = { kind: 'away', problem };
     };
     const store = await openStore(access, clock, onSilence, signal);
-    const { place, givenUp } = access;
+    const { place, givenUp, format } = access;
     const isFirst = !status.isResumed;
     const claim: OpeningInput['claim'] = async (next, within) => await claims.store(next, within);
     const opened = await openOwnArchive(
-      { store, place, givenUp, record: formed, isFirst, claim, clock, ids },
+      { store, place, givenUp, format, record: formed, isFirst, claim, clock, ids },
       signal,
     );
     signal.throwIfAborted();
@@ -305,9 +305,12 @@ class ClusterArchiving implements ConfiguredArchiving {
     this.#refusal = null;
     const text = `scheduler generation ${opened.record.generation} is archiving to ${place}`;
     report(text, `archive ${opened.archive.id} belongs to this cluster`);
+    const ended = new AbortController();
+    void keepFormatKnown(opened, status, this.#options, ended.signal);
     try {
       await endOf(archiver, clock, signal);
     } finally {
+      ended.abort();
       status.ended(archiver);
     }
   }

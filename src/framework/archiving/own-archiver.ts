@@ -2,13 +2,19 @@ import { ARCHIVER_LIMITS, type Archiver, startArchiver } from '../../backup/arch
 import { type HeadStart, startHeadStart } from '../../backup/archiver/head-start.ts';
 import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
 import { reportIfUnresponsive } from '../../backup/archiver/store-retry.ts';
+import { FORMAT_VERSION } from '../../backup/format/documents.ts';
 import type { Full } from '../../backup/log/full.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import { estimateSaving } from '../../backup/upkeep/format-saving.ts';
+import { backoffMs } from '../../base/backoff.ts';
 import { orAborted, withDeadline } from '../../base/deadline.ts';
+import { DAY_MS } from '../../base/duration.ts';
+import { describeError } from '../../base/errors.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { ArchiveAccess } from './archive-access.ts';
 import type { OpenedArchive } from './archive-opening.ts';
+import type { ArchivingStatus } from './archiving-status.ts';
 
 /** How long to wait for a stopping archiver to flush its buffered data. */
 const SETTLE_MS = 10_000;
@@ -105,6 +111,29 @@ export function startOwnArchiver(
     },
     signal,
   );
+}
+
+const ESTIMATE_AGAIN_MS = 10_000;
+
+/** Publishes the archive's format, and what a newer one would save. The older the archiver, the rarer the estimates. */
+export async function keepFormatKnown(
+  { archive, epoch }: OpenedArchive,
+  status: Pick<ArchivingStatus, 'format'>,
+  { clock, log }: Pick<WatchOptions, 'clock' | 'log'>,
+  signal: AbortSignal,
+): Promise<void> {
+  const { format } = archive;
+  status.format = { format };
+  if (format === FORMAT_VERSION) return;
+  for (let tries = 1; !signal.aborted; tries += 1) {
+    try {
+      const saving = await estimateSaving(archive, epoch, signal);
+      if (saving !== null) status.format = { format, saving };
+    } catch (error) {
+      log.debug('cannot estimate what the newest format would save', { error: describeError(error) });
+    }
+    await clock.sleep(backoffMs(tries, ESTIMATE_AGAIN_MS, DAY_MS), signal);
+  }
 }
 
 /** Waits for the archiver to stop. Once `signal` aborts, the wait is limited to {@link SETTLE_MS}. */

@@ -53,6 +53,7 @@ export async function findArchiveEnd(archive: Archive | null, signal: AbortSigna
   const fulls = ancestry.fulls.filter(({ document }) => document.revision !== null);
   const last = await lastRestorable(archive, { ...ancestry, fulls }, signal);
   return {
+    format: archive.format,
     newestEpoch: ancestry.epoch.document.epoch,
     highestRevision: String(revisions.reduce(laterOf)),
     restorable: last === undefined ? null : { revision: String(last.to), atMs: last.toMs },

@@ -11,12 +11,20 @@ import { wallMs } from '../identifiers.ts';
  */
 export const ARCHIVE_STATES = ['waiting', 'starting', 'following', 'no-member', 'away', 'refused'] as const;
 
+/** The size in format 2, as a share of the size in format 1. It is estimated from samples. */
+const formatSavingSchema = z.object({ fullShare: z.number(), logShare: z.number().nullable() });
+export type FormatSaving = z.infer<typeof formatSavingSchema>;
+
 /** The state of the archive. Revisions are decimal strings. */
 export const archiveViewSchema = z.object({
   /** The human-readable archive location, without credentials. */
   place: z.string(),
   /** The archive's ID, or `null` until the archive has been opened. */
   id: z.string().nullable(),
+  /** The format in which the archive is written. Absent until the archive has been opened. */
+  format: z.number().int().optional(),
+  /** Present if the archive has format 1. */
+  saving: formatSavingSchema.optional(),
   state: z.enum(ARCHIVE_STATES),
   /** A human-readable description of the current problem, or `null` if there is none. */
   problem: z.string().nullable(),

@@ -5,6 +5,7 @@ import {
   integerKind,
   matching,
   type OptionKind,
+  oneOfNumbersKind,
   pathKind,
   sizeKind,
   switchKind,
@@ -89,6 +90,17 @@ export const ARCHIVE_OPTIONS = {
     mayBeAbsent: true,
     otherwise: 'the scheduler refuses to replace a lost archive with a new one',
     about: 'ID of a permanently lost archive. Setting this allows the scheduler to create a new archive.',
+    changes: 'restart',
+  }),
+  archiveFormat: option({
+    name: 'archive-format',
+    kind: oneOfNumbersKind([1, 2]),
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'a new archive gets format 2, and an existing one keeps its format',
+    about:
+      'Format 2 is much smaller, but releases before 0.4 cannot read it. 2 upgrades an existing archive, ' +
+      'which cannot be undone. 1 creates a new archive in format 1.',
     changes: 'restart',
   }),
   archiveS3Endpoint: option({

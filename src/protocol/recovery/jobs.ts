@@ -165,8 +165,12 @@ export const recoveryStatusSchema = z.object({
   quorumAgeMs: z.number().min(0).nullable(),
   /** The latest etcd minor version whose data this supervisor can read. If absent, that is 3.6. */
   newestMinor: z.number().int().optional(),
+  /** The latest format of the archive that this supervisor can read. If absent, that is 1. */
+  archiveFormat: z.number().int().optional(),
 });
 export type RecoveryStatus = z.infer<typeof recoveryStatusSchema>;
+
+export const NEWEST_ARCHIVE_FORMAT = 2;
 
 /** The recovery status of a supervisor that has never run a job or seen a quorum. */
 export const NO_RECOVERY_WORK: RecoveryStatus = {
@@ -176,4 +180,5 @@ export const NO_RECOVERY_WORK: RecoveryStatus = {
   hasOldEpochs: false,
   quorumAgeMs: null,
   newestMinor: NEWEST_MINOR,
+  archiveFormat: NEWEST_ARCHIVE_FORMAT,
 };

@@ -49,6 +49,8 @@ export interface ArchiveEnd {
   readonly highestRevision: string;
   /** The latest state that can be restored from the archive alone. It belongs to the newest epoch. */
   readonly restorable: { readonly revision: string; readonly atMs: number | null } | null;
+  /** Absent if no archive has been created. */
+  readonly format?: number;
   /** Set if the archive accepts no writes. The archive may then lack revisions that the scheduler has buffered. */
   readonly writeProblem?: string;
   /** Set if a restore that has not stopped the members yet could not be completed. */

@@ -86,7 +86,7 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   const { recovery } = pass.record;
   const logOf = ({ seat }: MemberFate) => recovery?.members.find((member) => member.seat === seat.id)?.log;
   const readable = fates
-    .filter(mayHoldData)
+    .filter((fate) => mayHoldData(pass, fate))
     .filter((member) => logOf(member)?.last !== null && !isRejected(recovery, member.seat.id));
   const usable = readable.filter(({ seat }) => !isCorrupt(seat));
   const intact = usable.filter(
@@ -131,9 +131,9 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
 }
 
 /** With a separate WAL volume, `data-missing` may mean that only the log is gone. The database is then usable. */
-function mayHoldData({ seat, hasDisk, fate, status }: MemberFate): boolean {
+function mayHoldData(pass: Pass, { seat, hasDisk, fate, status }: MemberFate): boolean {
   // An older supervisor cannot read its disk for a recovery, and replacing it would destroy its sandbox.
-  if (seat.storage === 'sandbox' && status !== null && isTooOldForRecovery(status, seat)) return false;
+  if (seat.storage === 'sandbox' && status !== null && isTooOldForRecovery(pass, status, seat)) return false;
   if (untestedOf(status?.program ?? null) !== null) return false;
   return fate === 'silent' || (hasDisk && (status?.dataProblem !== 'data-missing' || seat.wal !== null));
 }

@@ -4,6 +4,7 @@ import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type Staged, servesTls } from '../../protocol/tls/member-tls.ts';
 import { etcdVersionOf } from '../members/membership.ts';
 import { type DraftSeat, evidenceOf, freshStatus, type Pass } from '../pass.ts';
+import { archiveEndOf } from '../recovery/sources.ts';
 import { mixedPin } from './artifacts.ts';
 
 /** If the relaunched task also has an old supervisor, the task is killed again after running for this long. */
@@ -41,7 +42,12 @@ export function replaceOlderSupervisor(pass: Pass, seat: DraftSeat, status: Memb
 const NEWEST_MINOR_UNSTATED = 6;
 
 /** Whether the supervisor lacks recovery jobs or the seat's TLS, or cannot read data that this release can. */
-export function isTooOldForRecovery({ recovery, program, tls }: MemberStatus, seat: Staged): boolean {
+export function isTooOldForRecovery(
+  pass: Pass,
+  { recovery, program, tls }: MemberStatus,
+  seat: Staged,
+): boolean {
+  if ((recovery?.archiveFormat ?? 1) < (archiveEndOf(pass)?.format ?? 1)) return true;
   if (tls === undefined && servesTls(seat)) return true;
   const minor = Math.min(readEtcdVersion(program)?.minor ?? 0, NEWEST_MINOR);
   return recovery === undefined || (recovery.newestMinor ?? NEWEST_MINOR_UNSTATED) < minor;
@@ -88,7 +94,7 @@ export function withCurrentSupervisor(
 function hasOutdatedArtifact(pass: Pass, seat: DraftSeat): boolean {
   const status = freshStatus(pass, seat);
   const { id, source, supervisor = id, replacesTask } = readPin(seat.pinned.artifact);
-  if (status?.task !== seat.task || !isTooOldForRecovery(status, seat)) return false;
+  if (status?.task !== seat.task || !isTooOldForRecovery(pass, status, seat)) return false;
   return source !== null && replacesTask !== seat.task && supervisor === readPin(pass.spec.artifact).id;
 }
 

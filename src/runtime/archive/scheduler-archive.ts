@@ -55,6 +55,7 @@ export async function archiveAccessOf(
   return {
     place: place.archive,
     givenUp: options.archiveGivenUp,
+    format: ([1, 2] as const).find((format) => format === options.archiveFormat),
     open: async (signal, { mayBeReadOnly } = { mayBeReadOnly: false }) => {
       try {
         opened ??= await open(false, signal);

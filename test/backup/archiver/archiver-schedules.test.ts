@@ -130,8 +130,9 @@ test('a full backup with verification is read back, and removed if it is damaged
   const { put } = world.store;
   world.store.put = async (key, content, options) => {
     const stored = await put(key, content, options);
-    const bytes = world.store.objects.get(key);
-    if (key.endsWith('/data') && bytes !== undefined) bytes[5000] = (bytes[5000] ?? 0) ^ 1;
+    const bytes = world.store.objects.get(key.replace('/full.json', '/data'));
+    if (key.endsWith('/full.json') && bytes !== undefined)
+      bytes[bytes.length >> 1] = (bytes[bytes.length >> 1] ?? 0) ^ 1;
     return stored;
   };
   const failing = run.archiver.fullNow('damaged', { verify: true });

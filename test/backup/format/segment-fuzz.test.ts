@@ -3,6 +3,12 @@ import { expect } from 'vitest';
 import type * as z from 'zod';
 import { ArchiveError } from '../../../src/backup/errors.ts';
 import {
+  COMPACT_KINDS,
+  createCompactDecoder,
+  createCompactEncoder,
+} from '../../../src/backup/format/compact-frames.ts';
+import {
+  type ArchiveFormat,
   archiveDocumentSchema,
   decodeDocument,
   encodeDocument,
@@ -24,10 +30,34 @@ fuzzTest(
   'a segment is decoded, or rejected with a clear error, whatever its frames contain',
   { read: 0.01, corrupt: 0.01 },
   async () => {
-    const bases = await sampleSegments();
+    const bases = (await sampleSegments(1)).map((bytes) => [...createFrameDecoder('sample')(bytes)]);
     return async (random, reach) => {
       const frames = alteredFrames(random.pick(bases), random);
-      reach(await readAll(encoded(frames, random.chance(0.5)), random).catch(refusal));
+      reach(await readAll(encoded(frames), random).catch(refusal));
+    };
+  },
+);
+
+fuzzTest(
+  'a segment of format 2 is decoded, or rejected with a clear error, whatever its frames contain',
+  { read: 0.01, corrupt: 0.01 },
+  async () => {
+    const bases = await sampleSegments(2);
+    const kinds = Object.keys(COMPACT_KINDS) as (keyof typeof COMPACT_KINDS)[];
+    return async (random, reach) => {
+      const bytes = random.pick(bases);
+      const [{ hash, endBytes } = expect.fail('no header')] = createFrameDecoder('sample')(bytes);
+      const frames = [
+        ...createCompactDecoder('sample', { hash, sizeBytes: endBytes })(bytes.subarray(endBytes)),
+      ];
+      const encoder = createCompactEncoder(hash);
+      const altered = (random.chance(0.2) ? random.shuffle(frames) : frames).map(({ kind, body }) =>
+        encoder.encode(
+          kinds.find((name) => COMPACT_KINDS[name] === kind && random.chance(0.95)) ?? random.pick(kinds),
+          random.chance(0.3) ? alteredBytes(body, random) : body,
+        ),
+      );
+      reach(await readAll(Buffer.concat([bytes.subarray(0, endBytes), ...altered]), random).catch(refusal));
     };
   },
 );
@@ -57,10 +87,10 @@ interface Part {
   readonly payload: Buffer;
 }
 
-/** The frames of normal segments, with batches, proofs, gaps and ends. */
-async function sampleSegments(): Promise<readonly (readonly Part[])[]> {
+/** Normal segments, with batches, proofs, gaps and ends. */
+async function sampleSegments(format: ArchiveFormat): Promise<readonly Buffer[]> {
   const store = createMemoryArchiveStore();
-  const log = await sampleWriter(await sampleArchive(store), 1, { segmentBytesMax: 2_500 });
+  const log = await sampleWriter(await sampleArchive(store, 'a1', format), 1, { segmentBytesMax: 2_500 });
   for (let from = 1n; from < 60n; from += 10n) {
     await log.write({
       atMs: 1,
@@ -72,12 +102,11 @@ async function sampleSegments(): Promise<readonly (readonly Part[])[]> {
   }
   await log.writeGap({ reason: 'lost', from: '61', to: '62' });
   await log.close();
-  const segments = [...store.objects].filter(([key]) => key.includes('/log/'));
-  return segments.map(([key, bytes]) => [...createFrameDecoder(key)(bytes)]);
+  return [...store.objects].filter(([key]) => key.includes('/log/')).map(([, bytes]) => bytes);
 }
 
-function encoded(frames: readonly Part[], compress: boolean): Buffer {
-  const encoder = createFrameEncoder({ compress });
+function encoded(frames: readonly Part[]): Buffer {
+  const encoder = createFrameEncoder();
   return Buffer.concat(frames.map(({ kind, payload }) => encoder.encode(kind, payload)));
 }
 
@@ -175,7 +204,8 @@ function alteredDocument(base: object, random: RandomStream): Buffer {
 async function readAll(bytes: Buffer, random: RandomStream): Promise<string> {
   const cut = random.integer(0, bytes.byteLength);
   const parts = [bytes.subarray(0, cut), bytes.subarray(cut)];
-  for await (const _ of readSegment('segment', inParts(parts)));
+  for await (const item of readSegment('segment', inParts(parts)))
+    if (item.kind === 'batch') expect(item.batch.revisions).toHaveLength(item.times.length);
   return 'read';
 }
 

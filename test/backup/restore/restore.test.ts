@@ -110,7 +110,7 @@ async function restored(
 async function alter({ archive }: Place, key: string, at: number): Promise<void> {
   const { store } = archive;
   const bytes = await readWhole(store, key, { bytesMax: 1e9, signal: never });
-  const place = at < 0 ? bytes.length + at : at;
+  const place = (bytes.length + at) % bytes.length;
   bytes.writeUInt8(bytes.readUInt8(place) ^ 4, place);
   await store.put(key, bytes, { ifAbsent: false, signal: never });
 }

@@ -1,0 +1,149 @@
+import { constants, zstdDecompressSync } from 'node:zlib';
+import { ZstdCompress } from 'minizlib';
+import { assert } from '../../base/assert.ts';
+import { ArchiveError } from '../errors.ts';
+import { type ArchivedRevision, type Batch, type LeaseGrant, receivedAtMs } from './batch.ts';
+import { PAYLOAD_BYTES_MAX } from './frames.ts';
+import { FieldReader, signedVarint, varint } from './varints.ts';
+
+/*
+ * In format 2, consecutive batches form a block, which is one zstd stream that is flushed after each batch. So a write
+ * is compressed against the earlier ones, and is still durable at once. All numbers but the leases' are varints.
+ *
+ *     body       revisions · (milliseconds since the previous revision of the block, or since 1970, signed)* · zstd
+ *     in zstd    leases · (id u64 · ttl i64)* · (events · (length · event)*)*
+ */
+
+/** A reader decompresses a block at once. A new block costs little, because zstd looks back only 2 MiB. */
+const BLOCK_BYTES = 8 * 1024 * 1024;
+const LEASE_BYTES = 16;
+const EXPIRED = -1n;
+
+export interface BlockEncoder {
+  encode(batch: Batch): { readonly isFirst: boolean; readonly body: readonly Uint8Array[] };
+  /** Frees zstd's memory. */
+  close(): void;
+}
+
+export function createBlockEncoder(): BlockEncoder {
+  let block: { readonly zstd: ZstdCompress; plainBytes: number; lastMs: number } | null = null;
+  const close = (): void => {
+    block?.zstd.close();
+    block = null;
+  };
+  return {
+    close,
+    encode: (batch) => {
+      assert(batch.revisions.length > 0, 'a batch must have a revision');
+      const isFirst = block === null;
+      block ??= { zstd: new ZstdCompress({ flush: constants.ZSTD_e_flush }), plainBytes: 0, lastMs: 0 };
+      const head = varint(batch.revisions.length);
+      for (const revision of batch.revisions) {
+        const atMs = Math.round(receivedAtMs(batch, revision));
+        head.push(...signedVarint(atMs - block.lastMs));
+        block.lastMs = atMs;
+      }
+      const plain = plainOf(batch);
+      assert(plain.byteLength <= PAYLOAD_BYTES_MAX, `batch too large: ${plain.byteLength} bytes`);
+      block.zstd.write(plain);
+      const compressed = block.zstd.read();
+      assert(compressed !== null, 'zstd must flush each batch');
+      block.plainBytes += plain.byteLength;
+      if (block.plainBytes >= BLOCK_BYTES) close();
+      return { isFirst, body: [Uint8Array.from(head), compressed] };
+    },
+  };
+}
+
+function plainOf({ leases, revisions }: Batch): Buffer {
+  const count = (value: number): Uint8Array => Uint8Array.from(varint(value));
+  const parts = [count(leases.length)];
+  for (const { id, ttlSeconds } of leases) {
+    const lease = Buffer.alloc(LEASE_BYTES);
+    lease.writeBigUInt64LE(BigInt.asUintN(64, id), 0);
+    lease.writeBigInt64LE(ttlSeconds ?? EXPIRED, 8);
+    parts.push(lease);
+  }
+  for (const { events } of revisions) {
+    parts.push(count(events.length));
+    for (const event of events) parts.push(count(event.byteLength), event);
+  }
+  return Buffer.concat(parts);
+}
+
+/** One stored batch. Its times are known without decompressing its block. */
+export interface BlockBatch {
+  readonly times: readonly number[];
+  /** @throws {@link ArchiveError} `corrupt` */
+  content(): Omit<Batch, 'atMs'>;
+}
+
+/** Returns a function that takes the bodies of a block's frames. Give it all of them before asking for any content. */
+export function createBlockDecoder(name: string, firstRevision: bigint): (body: Buffer) => BlockBatch {
+  const stored: Buffer[] = [];
+  const allTimes: (readonly number[])[] = [];
+  let lastMs = 0;
+  let contents: readonly Omit<Batch, 'atMs'>[] | undefined;
+  return (body) => {
+    const fields = new FieldReader(name, body);
+    const times: number[] = [];
+    for (let left = fields.varint(); left > 0; left -= 1) {
+      lastMs += fields.signedVarint();
+      times.push(lastMs);
+    }
+    if (times.length === 0) throw invalid(name, 'it has no revision');
+    stored.push(fields.take(fields.leftBytes));
+    const index = allTimes.push(times) - 1;
+    const content = (): Omit<Batch, 'atMs'> => {
+      contents ??= contentsOf(name, decompress(name, stored), firstRevision, allTimes);
+      const found = contents[index];
+      assert(found !== undefined, 'a block must be complete before it is read');
+      return found;
+    };
+    return { times, content };
+  };
+}
+
+function decompress(name: string, stored: readonly Buffer[]): Buffer {
+  try {
+    return zstdDecompressSync(Buffer.concat(stored), {
+      finishFlush: constants.ZSTD_e_flush,
+      chunkSize: 1024 * 1024,
+      maxOutputLength: BLOCK_BYTES + PAYLOAD_BYTES_MAX,
+    });
+  } catch (cause) {
+    throw new ArchiveError('corrupt', `${name} has a frame that cannot be decompressed`, { cause });
+  }
+}
+
+function contentsOf(
+  name: string,
+  plain: Buffer,
+  firstRevision: bigint,
+  allTimes: readonly (readonly number[])[],
+): readonly Omit<Batch, 'atMs'>[] {
+  const fields = new FieldReader(name, plain);
+  let revision = firstRevision - 1n;
+  const contents = allTimes.map((times) => {
+    const leases: LeaseGrant[] = [];
+    for (let left = fields.varint(); left > 0; left -= 1) {
+      const lease = fields.take(LEASE_BYTES);
+      const ttlSeconds = lease.readBigInt64LE(8);
+      leases.push({ id: lease.readBigUInt64LE(0), ttlSeconds: ttlSeconds === EXPIRED ? null : ttlSeconds });
+    }
+    const revisions = times.map((atMs): ArchivedRevision => {
+      revision += 1n;
+      const events: Uint8Array[] = [];
+      for (let left = fields.varint(); left > 0; left -= 1) events.push(fields.take(fields.varint()));
+      if (events.length === 0) throw invalid(name, `revision ${revision} has no event`);
+      return { revision, events, atMs };
+    });
+    return { leases, revisions };
+  });
+  if (fields.leftBytes > 0) throw invalid(name, `${fields.leftBytes} trailing bytes`);
+  return contents;
+}
+
+function invalid(name: string, what: string): ArchiveError {
+  return new ArchiveError('corrupt', `${name} contains an invalid batch: ${what}`);
+}

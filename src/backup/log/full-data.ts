@@ -1,0 +1,139 @@
+import { createHash } from 'node:crypto';
+import { mapAhead } from '../../base/map-ahead.ts';
+import { HASH_BYTES } from '../backend/snapshot-file.ts';
+import type { ReadableFile } from '../bolt/file-port.ts';
+import { ArchiveError } from '../errors.ts';
+import {
+  compressSnapshot,
+  decompressPiece,
+  PIECE_BYTES,
+  PIECES_AHEAD,
+  type Piece,
+  piecesIn,
+  tableBytesOf,
+} from '../format/compact-snapshot.ts';
+import type { ArchiveFormat, FullDocument } from '../format/documents.ts';
+import { ContentReader } from '../store/content-reader.ts';
+import type { ArchiveStore } from '../store/store-port.ts';
+
+/* Writes and reads the `data` object of a full backup, in either format. */
+
+type Stored = Pick<FullDocument, 'sizeBytes' | 'compressed'>;
+
+export const storedBytesOf = ({ sizeBytes, compressed }: Stored): number =>
+  compressed?.sizeBytes ?? sizeBytes;
+
+export async function putData(
+  { store, format }: { readonly store: ArchiveStore; readonly format: ArchiveFormat },
+  key: string,
+  snapshot: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): Promise<Pick<Stored, 'compressed'>> {
+  if (format === 1) {
+    await store.put(key, snapshot, { ifAbsent: true, signal });
+    return {};
+  }
+  const hash = createHash('sha256');
+  const hashed = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
+    for await (const part of compressSnapshot(snapshot)) {
+      hash.update(part);
+      yield part;
+    }
+  };
+  const { sizeBytes } = await store.put(key, hashed(), { ifAbsent: true, signal });
+  return { compressed: { sizeBytes, sha256: hash.digest('hex') } };
+}
+
+/** Streams the snapshot. Rejects with an {@link ArchiveError} (`corrupt`) if its compressed form is damaged. */
+export async function* readData(
+  store: ArchiveStore,
+  key: string,
+  stored: Stored,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  if (stored.compressed === undefined) return yield* store.read(key, { signal });
+  const pieces = await piecesOf(store, key, stored, signal);
+  const content = new ContentReader(store.read(key, { signal }));
+  const hash = createHash('sha256');
+  const read = async function* (): AsyncGenerator<readonly [Uint8Array, Piece], void, undefined> {
+    for (const piece of pieces) {
+      const bytes = await content.read(piece.length);
+      hash.update(bytes);
+      yield [bytes, piece];
+    }
+  };
+  try {
+    yield* mapAhead(read(), PIECES_AHEAD, ([bytes, piece]) => decompressPiece(key, bytes, piece));
+    for await (const part of content.parts()) hash.update(part);
+  } finally {
+    await content.close();
+  }
+  if (hash.digest('hex') !== stored.compressed.sha256)
+    throw new ArchiveError('corrupt', `${key} has changed since it was stored`);
+}
+
+async function piecesOf(
+  store: ArchiveStore,
+  key: string,
+  stored: Stored,
+  signal: AbortSignal,
+): Promise<readonly Piece[]> {
+  const [length, storedBytes] = [tableBytesOf(stored.sizeBytes), storedBytesOf(stored)];
+  const table = await readRange(store, key, { offset: Math.max(0, storedBytes - length), length }, signal);
+  return piecesIn(key, table, { sizeBytes: stored.sizeBytes, storedBytes });
+}
+
+async function readRange(
+  store: ArchiveStore,
+  key: string,
+  { offset, length }: Pick<Piece, 'offset' | 'length'>,
+  signal: AbortSignal,
+): Promise<Buffer> {
+  const parts: Uint8Array[] = [];
+  for await (const part of store.read(key, { range: { offset, length }, signal })) parts.push(part);
+  return Buffer.concat(parts);
+}
+
+/** A search in the database returns to its first pages, and to the roots of its buckets. */
+const PIECES_KEPT = 8;
+
+/** Exposes the database in a snapshot as a file, and reads only the parts that are asked for. */
+export function databaseFile(
+  store: ArchiveStore,
+  key: string,
+  stored: Stored,
+  signal: AbortSignal,
+): ReadableFile {
+  const sizeBytes = stored.sizeBytes - HASH_BYTES;
+  let pieces: readonly Piece[] | undefined;
+  const kept = new Map<number, Buffer>();
+
+  const bytesFrom = async (offset: number, length: number): Promise<Buffer> => {
+    if (stored.compressed === undefined) return await readRange(store, key, { offset, length }, signal);
+    pieces ??= await piecesOf(store, key, stored, signal);
+    const index = Math.floor(offset / PIECE_BYTES);
+    const piece = pieces[index];
+    if (piece === undefined) return Buffer.alloc(0);
+    const plain =
+      kept.get(index) ?? (await decompressPiece(key, await readRange(store, key, piece, signal), piece));
+    kept.delete(index);
+    kept.set(index, plain);
+    for (const oldest of [...kept.keys()].slice(0, -PIECES_KEPT)) kept.delete(oldest);
+    return plain.subarray(offset % PIECE_BYTES).subarray(0, length);
+  };
+
+  return {
+    sizeBytes,
+    readAt: async (target, offset) => {
+      const length = Math.min(target.byteLength, sizeBytes - offset);
+      let filled = 0;
+      while (filled < length) {
+        const bytes = await bytesFrom(offset + filled, length - filled);
+        if (bytes.byteLength === 0) break;
+        target.set(bytes, filled);
+        filled += bytes.byteLength;
+      }
+      return filled;
+    },
+  };
+}

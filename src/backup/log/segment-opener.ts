@@ -1,0 +1,42 @@
+import type { Archive, Epoch } from './archive.ts';
+import type { LogBounds } from './log-search.ts';
+import { type OpenSegment, openSegment } from './log-segments.ts';
+
+const AHEAD_MAX = 24;
+
+export interface SegmentOpener {
+  /** Call it with one number after the other. The caller closes the segment. */
+  open(sequence: number): Promise<OpenSegment | null>;
+  /** Closes the segments that nobody has asked for. */
+  close(): Promise<void>;
+}
+
+/**
+ * Opens segments ahead of their reader if the store cannot append, because it then has many small ones, and each takes
+ * two requests. The further the reader has come, the more are opened, so that a short read wastes few requests.
+ */
+export function createOpener(
+  archive: Archive,
+  epoch: Epoch,
+  { first, last }: LogBounds,
+  signal: AbortSignal,
+): SegmentOpener {
+  const ahead = new Map<number, Promise<OpenSegment | null>>();
+  return {
+    open: async (sequence) => {
+      const wanted = ahead.get(sequence) ?? openSegment(archive, epoch, sequence, signal);
+      ahead.delete(sequence);
+      const count = archive.store.growing === null ? Math.min(AHEAD_MAX, sequence - first - 1) : 0;
+      for (let next = sequence + ahead.size + 1; next <= Math.min(last, sequence + count); next += 1) {
+        const opening = openSegment(archive, epoch, next, signal);
+        // A failure is thrown when its turn comes.
+        opening.catch(() => undefined);
+        ahead.set(next, opening);
+      }
+      return await wanted;
+    },
+    close: async () => {
+      await Promise.allSettled([...ahead.values()].map(async (opening) => await (await opening)?.close()));
+    },
+  };
+}
