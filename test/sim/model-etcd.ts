@@ -68,6 +68,8 @@ export interface ModelEtcd {
   readonly running: ReadonlySet<EtcdProcess>;
   /** Returns the leader with the highest term, or `null` if there is no leader. */
   leaderOf(clusterId: string): RaftNode | null;
+  /** Whether the cluster could commit a write now. */
+  hasQuorum(clusterId: string): boolean;
 }
 
 /** The etcd client, extended with calls that etcd-mesos itself never makes. */
@@ -817,6 +819,8 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     },
     networkChanged: raft.review,
     running,
+    hasQuorum: (clusterId) =>
+      raft.nodes.values().some((node) => node.data.clusterId === clusterId && raft.leadsQuorum(node)),
     leaderOf: (clusterId) => {
       const leaders = [...raft.nodes].filter(
         (node) => node.role === 'leader' && node.data.clusterId === clusterId,

@@ -135,6 +135,8 @@ export interface RaftGroup {
   /** Returns the time at which the two members last connected, or `null` if they are disconnected. */
   connectedSinceMs(left: RaftNode, memberId: string): number | null;
   transferLeadership(from: RaftNode, memberId: string): boolean;
+  /** Whether the node leads, and is connected to a majority of the voters that can write to their logs. */
+  leadsQuorum(node: RaftNode): boolean;
   nodeOf(clusterId: string, memberId: string): RaftNode | null;
   readonly nodes: ReadonlySet<RaftNode>;
 }
@@ -560,6 +562,7 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
     readIndex,
     connectedSinceMs: (left, memberId) => connected.get(pairOf(left, memberId)) ?? null,
     transferLeadership,
+    leadsQuorum: (node) => node.role === 'leader' && hasQuorum(node),
     nodeOf,
     nodes,
   };

@@ -1,3 +1,4 @@
+import type { SchedulerSnapshot } from '../../src/framework/view/snapshot.ts';
 import type { Intent } from '../../src/protocol/record/open-changes.ts';
 import type { Membership } from '../../src/reconcile/members/membership.ts';
 import type { Draft, DraftSeat, Pass } from '../../src/reconcile/pass.ts';
@@ -42,6 +43,7 @@ export interface Modules {
   'src/framework/observe.ts': typeof import('../../src/framework/observe.ts');
   'src/framework/record-keeper.ts': typeof import('../../src/framework/record-keeper.ts');
   'src/framework/take-over.ts': typeof import('../../src/framework/take-over.ts');
+  'src/framework/view/warnings.ts': { stallWarnings(snapshot: SchedulerSnapshot): readonly unknown[] };
   'src/member/cluster-orders.ts': { promote(): Promise<void> };
   'src/member/member-decisions.ts': typeof import('../../src/member/member-decisions.ts');
   'src/member/order-check.ts': typeof import('../../src/member/order-check.ts');

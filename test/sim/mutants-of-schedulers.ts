@@ -16,6 +16,23 @@ export const SCHEDULER_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'healthy-without-store',
+    about: 'while the record cannot be stored, the health of the last finished pass is published (E6)',
+    scenario: 'store-fails',
+    replace: { 'src/framework/view/warnings.ts': { stallWarnings: () => () => [] } },
+  },
+  {
+    name: 'hanging-pass-unnoticed',
+    about: 'a store that hangs is noticed only once the last observation is very old (E6)',
+    scenario: 'store-fails',
+    replace: {
+      'src/framework/view/warnings.ts': {
+        stallWarnings: (original) => (snapshot) =>
+          original({ ...snapshot, pace: { ...snapshot.pace, busyMs: 0 } }),
+      },
+    },
+  },
+  {
     name: 'slow-launch-killed',
     about: 'during an outage, a task is killed for its silence although it is within --launch-timeout',
     scenario: 'disasters',

@@ -62,6 +62,7 @@ export const SCENARIO_NAMES = [
   'harm',
   'stray-reservation',
   'recovery-forgotten',
+  'store-fails',
   ...DISASTER_NAMES,
 ] as const;
 export type ScenarioName = (typeof SCENARIO_NAMES)[number];

@@ -10,6 +10,7 @@ import {
   forgetRecovery,
   runComplicatedDisaster,
   runPlainDisaster,
+  strikeWithoutStore,
   worldFor,
 } from './recovery/disaster-run.ts';
 import { MEMBER_SIZES, OLD_DATA_DISASTERS } from './recovery/old-data-disasters.ts';
@@ -173,10 +174,11 @@ function scriptOf({ scenario = 'faults', seed, storage, fault }: ScenarioOptions
     return { world: { size: 3, hosts: 4, latencyMs: 1 }, play: leaveStrayReservation };
   if (scenario === 'recovery-forgotten')
     return { world: worldFor('partition-fenced', random), play: forgetRecovery };
+  if (scenario === 'store-fails') return { world: worldFor('disks-lost', random), play: strikeWithoutStore };
   if (scenario === 'disasters') {
     // Consecutive seeds take the disasters in turn, so that a few dozen seeds cover them all.
     const name = DISASTER_NAMES[seed % DISASTER_NAMES.length] ?? 'disks-lost';
-    return { world: worldOf(name), play: (run) => runComplicatedDisaster(run, name) };
+    return { world: worldOf(name), play: (run) => runComplicatedDisaster(run, name, chance.stream('store')) };
   }
   if (scenario !== 'faults')
     return { world: worldOf(scenario), play: (run) => runPlainDisaster(run, scenario) };

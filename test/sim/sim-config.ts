@@ -67,6 +67,8 @@ export type SimOptions = Partial<
 
 export const KEEP_REVISIONS = 5;
 
+export const PUBLISHER = { build: 'simulation', scheduler: { url: '', elected: false, terms: 1 } };
+
 /** etcd's options in the simulation, with a quota that is small enough to be reached. */
 export function simEtcdOptions(changes: Partial<EtcdOptions> = {}): EtcdOptions {
   return etcdOptions.parse({ quotaBytes: 16 * 1024 * 1024, ...changes });

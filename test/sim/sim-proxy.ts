@@ -11,6 +11,7 @@ import { askMember } from '../../src/proxy/members/member-report.ts';
 import { MemberTable } from '../../src/proxy/members/member-table.ts';
 import { pickMember, servesTls } from '../../src/proxy/members/routing.ts';
 import { readMemoryCertificate } from './memory-authorities.ts';
+import { PUBLISHER } from './sim-config.ts';
 import type { SimScheduler } from './sim-scheduler.ts';
 import type { TlsParty } from './sim-tls.ts';
 import type { World } from './world-controls.ts';
@@ -26,7 +27,6 @@ export interface SimProxyOptions {
 /** Says why a new connection would fail now, or returns `null`. */
 export type SimClient = () => string | null;
 
-const PUBLISHER = { build: 'simulation', scheduler: { url: '', elected: false, terms: 1 } };
 const SELF_SIGNED = '{"id":"self-signed"}\n';
 
 export function startSimProxy(world: World, { scheduler, config, members }: SimProxyOptions): SimClient {

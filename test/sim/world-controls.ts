@@ -1,3 +1,4 @@
+import type { PublishedView } from '../../src/protocol/api/view.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { RecoveryOutlook } from '../../src/protocol/recovery/outlook.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
@@ -172,6 +173,8 @@ export interface World {
   startProxy(): SimClient;
   readonly epochs: EpochChecks;
   readonly recoveryFaults: RecoveryFaults;
+  /** What `status` and the health routes get from the active scheduler. */
+  view(): PublishedView | null;
   /** What the active scheduler tells operators about a lost quorum. */
   outlook(): RecoveryOutlook | null;
   agentIdOf(host: string): string | null;

@@ -3,8 +3,10 @@ import { describeError } from '../../src/base/errors.ts';
 import type { SchedulerConfig } from '../../src/framework/config.ts';
 import { ownerOf } from '../../src/framework/mesos/labels.ts';
 import { DECISION_REFUSED } from '../../src/framework/view/monitor.ts';
+import { publishedViewOf } from '../../src/framework/view/published-view.ts';
 import type { ContainerSpec } from '../../src/local/containers/container-runtime.ts';
 import type { Resource } from '../../src/mesos/wire.ts';
+import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { readPin } from '../../src/protocol/artifact-pin.ts';
 import { isNameTaskId } from '../../src/protocol/identifiers.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
@@ -16,6 +18,7 @@ import type { OperatorCommand } from '../../src/reconcile/commands.ts';
 import { seatsToUpdate, targetOf } from '../../src/reconcile/updates/update-target.ts';
 import { archiverProblems, createArchiveChecks } from './archive-checks.ts';
 import { createFenceCheck } from './fence-check.ts';
+import { createHealthCheck } from './health-check.ts';
 import { createInvariants } from './invariants.ts';
 import { type Ledger, startLedger } from './ledger.ts';
 import { createModelEtcd, type EtcdObserver, type EtcdProcess, type ModelEtcd } from './model-etcd.ts';
@@ -34,6 +37,7 @@ import {
   configOf,
   describeAgent,
   KEEP_REVISIONS,
+  PUBLISHER,
   type SimOptions,
   type SimStorage,
   simArtifact,
@@ -564,6 +568,12 @@ export function createWorld(options: WorldOptions): World {
     else void clock.sleep(1_000).then(() => (ended ? undefined : reactivate(host)));
   };
 
+  const view = (): PublishedView | null => {
+    const snapshot = schedulers.snapshot();
+    return snapshot === null ? null : publishedViewOf(snapshot, currentConfig(), PUBLISHER);
+  };
+  const checkHealth = createHealthCheck({ clock, hasQuorum: etcd.hasQuorum, view });
+
   let decisionsCheckedAtMs = 0;
   let recordSeen: ClusterRecord | null = null;
   let lastMs = 0;
@@ -590,6 +600,7 @@ export function createWorld(options: WorldOptions): World {
       const snapshot = schedulers.snapshot();
       archiveChecks.published(snapshot?.archive ?? null);
       servingChecks.published(snapshot?.decision?.members);
+      checkHealth(snapshot?.record?.epoch.clusterId ?? null);
       const refused = snapshot?.blocked.find(({ code }) => code === DECISION_REFUSED);
       if (refused !== undefined) throw new Error(`decisions violated: ${refused.message}`);
     }
@@ -850,6 +861,7 @@ export function createWorld(options: WorldOptions): World {
     tlsChecks,
     epochs,
     recoveryFaults: recovery.faults,
+    view,
     outlook: () => schedulers.snapshot()?.decision?.outlook ?? null,
     agentIdOf: (host) => mesos.agentAt(host).agentId(),
     isOff: (host) => poweredOff.has(host),

@@ -39,7 +39,7 @@ export function healthRoutes(view: () => PublishedView | null): readonly ApiRout
   ];
 }
 
-function healthOf(view: PublishedView | null): ServiceHealth {
+export function healthOf(view: PublishedView | null): ServiceHealth {
   // A completed uninstall is reported as healthy.
   if (view?.uninstall?.done === true) return { serving: true, value: 200, reasons: ['uninstalled'] };
   if (view === null || (view.framework.id === null && !view.mesos.subscribed)) {

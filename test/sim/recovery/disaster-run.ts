@@ -52,8 +52,18 @@ export async function runPlainDisaster(run: DisasterRun, name: DisasterName): Pr
   if (ending !== 'stuck') await repair(run);
 }
 
-/** Runs a disaster with random complications before, during and after the recovery. */
-export async function runComplicatedDisaster(run: DisasterRun, name: DisasterName): Promise<void> {
+/** The fraction of complicated disasters in which the scheduler's store fails. */
+const STORE_FAILS_FRACTION = 0.15;
+
+/**
+ * Runs a disaster with random complications before, during and after the recovery.
+ * @param store decides whether and when the store fails
+ */
+export async function runComplicatedDisaster(
+  run: DisasterRun,
+  name: DisasterName,
+  store: RandomStream,
+): Promise<void> {
   const { world, random } = run;
   const calm = new AbortController();
   const complications = random.pick([1, 2, 3, 4, 6]);
@@ -65,6 +75,8 @@ export async function runComplicatedDisaster(run: DisasterRun, name: DisasterNam
     await waitFor(world, () => isHealthy(world), PATIENCE_MS);
   } else await leadUp(run);
   const processes = [...world.etcd.running];
+  if (store.chance(STORE_FAILS_FRACTION))
+    void failStore({ ...run, random: store }, store.pick([0, store.between(0, 30_000)]));
   if ((await strike(run, name)) === 'stuck') return;
   if (random.chance(0.15) && (await strike(run, random.pick(UNIVERSAL_DISASTERS))) === 'stuck') return;
   calm.abort();
@@ -83,6 +95,25 @@ export async function forgetRecovery(run: DisasterRun): Promise<void> {
   await strike(run, 'partition-fenced');
   await loseRecord(run);
   await repair(run);
+}
+
+/** The store fails, and then the quorum is lost. */
+export async function strikeWithoutStore(run: DisasterRun): Promise<void> {
+  await formCluster(run.world, 3_000);
+  void failStore(run, 0);
+  await run.world.run(run.random.between(1, 3_000));
+  await strike(run, 'disks-lost');
+  await repair(run);
+}
+
+async function failStore(run: DisasterRun, afterMs: number): Promise<void> {
+  const { world, random } = run;
+  if (afterMs > 0) await world.clock.sleep(afterMs);
+  world.sickHost.store = random.pick(['refuses', 'hangs'] as const);
+  note(run, `store ${world.sickHost.store}`);
+  await world.clock.sleep(random.between(25_000, 50_000));
+  run.say('the store works again');
+  world.sickHost.store = 'works';
 }
 
 async function leadUp(run: DisasterRun): Promise<void> {

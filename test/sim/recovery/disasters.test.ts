@@ -20,3 +20,12 @@ test('the same seed produces the same disaster', async () => {
 test('a recovery ends although every host is lost again after its repair', async () => {
   await hashOfPassingRun('disasters', 881_901_500);
 });
+
+test.for([
+  { seed: 1, store: 'hangs' },
+  { seed: 2, store: 'refuses' },
+])('a quorum that is lost while the store $store is not shown as healthy', async ({ seed, store }) => {
+  const report = await runSeed({ seed, scenario: 'store-fails', storage: 'persistent', mutant: null });
+  expect(report.failure, explain(report)).toBeNull();
+  expect(report.faults).toContain(`store ${store}`);
+});
