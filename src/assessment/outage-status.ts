@@ -31,8 +31,13 @@ export const hostOffOption = (host: string): string => `--host-off ${quote(host)
 
 /** Never returns a command that the scheduler would refuse. */
 export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextStep {
-  if (outlook.state === 'recovering')
-    return { advice: 'A recovery is running. To follow it:', command: 'plan show recovery' };
+  if (outlook.state === 'recovering') {
+    const progress =
+      outlook.needsAgent === true
+        ? 'The recovery waits for an agent with room for a member. If none is up, add an agent or bring a host back.'
+        : 'A recovery is running.';
+    return { advice: `${progress} To follow it:`, command: 'plan show recovery' };
+  }
   if (view.plans.some(({ name, paused }) => name === 'recovery' && paused !== undefined))
     return { advice: 'Nothing is recovered until you resume the plan:', command: 'plan resume recovery' };
   const paused = view.members.find((member) => member.paused !== null);
@@ -46,11 +51,8 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
   const hasSource = outlook.choices.length > 0 || outlook.isReadingArchive;
   if (!outlook.mayRecover || !hasSource) {
     const master = view.mesos.master === null ? '' : ` --master ${quote(view.mesos.master)}`;
-    const reason = outlook.mayRecover
-      ? 'There is nothing to recover from until a member’s host or the archive is back.'
-      : `No recovery can start yet.${outlook.members.some(({ fate }) => fate === 'silent') ? ` ${MESOS_IS_SLOW}` : ''}`;
     return {
-      advice: `${reason} To ask the members directly, best from another network:`,
+      advice: `${whyNoRecovery(outlook)} To ask the members directly, best from another network:`,
       command: `status --direct${master}`,
     };
   }
@@ -59,15 +61,28 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
   const source = isArchiveBroken ? ['--source disks'] : [];
   const consent = outlook.dropsAuthentication === true ? ['--allow-no-authentication'] : [];
   const hosts = unreachableHostsOf(outlook);
+  const repair = isArchiveBroken ? 'If you can, repair the archive first, and ask status again. ' : '';
   const condition =
     hosts.length === 0
       ? 'If a majority comes back with its disks, nothing is lost. Otherwise run this.'
       : 'Unreachable members may be serving clients behind a broken network. If their hosts come back, nothing is ' +
         'lost. Otherwise make sure that they are off, and run this. Their agents can still return later.';
   return {
-    advice: `${first}${isArchiveBroken ? 'If you can, repair the archive first. ' : ''}${condition} It shows a preview and asks:`,
+    advice: `${first}${repair}${condition} It shows a preview and asks:`,
     command: ['recover', ...source, ...consent, ...hosts.map(hostOffOption)].join(' '),
   };
+}
+
+function whyNoRecovery({ mayRecover, members }: RecoveryOutlook): string {
+  if (mayRecover) return 'There is nothing to recover from until a member’s host or the archive is back.';
+  const orphans = members.flatMap(({ isOrphan, hostname }) => (isOrphan === true ? hostname : []));
+  if (orphans.length > 0) {
+    return (
+      `etcd runs on ${orphans.join(', ')} without a supervisor that responds, and may be serving clients. ` +
+      'If the supervisor cannot come back, no recovery can start until you stop that etcd.'
+    );
+  }
+  return `No recovery can start yet.${members.some(({ fate }) => fate === 'silent') ? ` ${MESOS_IS_SLOW}` : ''}`;
 }
 
 export function fateLines({ members }: RecoveryOutlook): readonly StatusLine[] {

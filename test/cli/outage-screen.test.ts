@@ -58,6 +58,16 @@ test.for<[string, Partial<RecoveryOutlook>, string]>([
   );
 });
 
+test.for<[Partial<RecoveryOutlook>, string]>([
+  [{ state: 'recovering', needsAgent: true }, 'add an agent or bring a host back'],
+  [
+    { mayRecover: false, members: OUTLOOK.members.slice(1).map((member) => ({ ...member, isOrphan: true })) },
+    'etcd runs on agent-1 without a supervisor',
+  ],
+])('status says what only an operator can do: %$', ([outlook, advice]) => {
+  expect(screenOf(outlook).replaceAll('\n', ' ')).toContain(advice);
+});
+
 test('status says if dead hosts are never recovered automatically', () => {
   expect(renderStatus(viewWith({ whyNeverAutomatic: 'a reason' }), plain)).toMatch(
     /never recovered.*a reason/,

@@ -820,7 +820,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     networkChanged: raft.review,
     running,
     hasQuorum: (clusterId) =>
-      raft.nodes.values().some((node) => node.data.clusterId === clusterId && raft.leadsQuorum(node)),
+      [...raft.nodes].some((node) => node.data.clusterId === clusterId && raft.leadsQuorum(node)),
     leaderOf: (clusterId) => {
       const leaders = [...raft.nodes].filter(
         (node) => node.role === 'leader' && node.data.clusterId === clusterId,

@@ -28,6 +28,7 @@ type Replacements<Module> = {
  * the function names in the planted bugs.
  */
 export interface Modules {
+  'src/assessment/outage-status.ts': typeof import('../../src/assessment/outage-status.ts');
   'src/backup/archiver/archiver.ts': typeof import('../../src/backup/archiver/archiver.ts');
   'src/backup/log/archive.ts': typeof import('../../src/backup/log/archive.ts');
   'src/backup/recovery/build.ts': typeof import('../../src/backup/recovery/build.ts');

@@ -28,7 +28,7 @@ export async function settle(
   { approves = false, idleMs = 15_000, patienceMs = 5 * 60_000 } = {},
 ): Promise<void> {
   const { world } = run;
-  const operator = createOperator(world);
+  const operator = createOperator(run);
   await heal(world);
   let resumedAtMs = world.clock.monotonicMs();
   const isHealthyAgain = () => {

@@ -1,6 +1,7 @@
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { RecoveryOutlook } from '../../src/protocol/recovery/outlook.ts';
+import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
 import type { Blocked, ClusterHealth } from '../../src/reconcile/decision.ts';
 import type { ModelEtcd, ModelEtcdClient, RequiresUser } from './model-etcd.ts';
@@ -81,7 +82,7 @@ export interface World {
   /** Whether the run has ended. */
   readonly ended: boolean;
   /** Sends an operator command to the active scheduler and logs the response. */
-  send(command: OperatorCommand): void;
+  send(command: OperatorCommand, onAnswer?: (answer: CommandAnswer) => void): void;
   /** Requests a full backup from the active scheduler and logs the result. */
   requestFullBackup(): void;
   /** Requests an uninstall that destroys all data, by sending a command or by restarting with `--uninstall`. */
@@ -134,6 +135,8 @@ export interface World {
   slowDisk(host: string, byMs: number): void;
   /** The next member task on this host downloads for `downloadMs` before it starts. */
   slowLaunch(host: string, downloadMs: number): void;
+  /** Whether an agent that Mesos can still use has data of this cluster, whatever the record says. */
+  hasDisk(clusterId: string | null): boolean;
   /** Wipes the agent's state, so that it registers with a new ID. Its old tasks run until {@link endAbandoned}. */
   wipeAgent(host: string): void;
   endAbandoned(): void;
@@ -177,6 +180,7 @@ export interface World {
   view(): PublishedView | null;
   /** What the active scheduler tells operators about a lost quorum. */
   outlook(): RecoveryOutlook | null;
+  hostnameOf(host: string): string;
   agentIdOf(host: string): string | null;
   /** Whether the host's current agent was marked gone in Mesos. */
   isMarkedGone(host: string): boolean;

@@ -14,7 +14,6 @@ import { orderSchema, type SignedOrder } from '../../src/protocol/orders.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import { createOrderKey } from '../../src/protocol/signature.ts';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
-import type { OperatorCommand } from '../../src/reconcile/commands.ts';
 import { seatsToUpdate, targetOf } from '../../src/reconcile/updates/update-target.ts';
 import { archiverProblems, createArchiveChecks } from './archive-checks.ts';
 import { createFenceCheck } from './fence-check.ts';
@@ -127,6 +126,9 @@ export function createWorld(options: WorldOptions): World {
   const drained = new Set<string>();
   /** IDs of agents that never come back. */
   const wiped = new Set<string>();
+  /** A wiped agent's files stay on the host, but the agent that follows it has no such volume to offer. */
+  const stranded = new Set<string>();
+  const dataOn = (host: string) => etcd.dataUnder(host, workDirectoryOf(host));
   const members = new Set<SimMember>();
   const names = new Set<SimName>();
   const failures: string[] = [];
@@ -472,7 +474,7 @@ export function createWorld(options: WorldOptions): World {
     agent.start();
   };
 
-  const send = (command: OperatorCommand): void => {
+  const send: World['send'] = (command, onAnswer) => {
     const what = JSON.stringify(command);
     story.add('operator', what);
     epochs.commandSent(command);
@@ -481,7 +483,10 @@ export function createWorld(options: WorldOptions): World {
       ?.acting()
       ?.submit(command)
       .then(
-        ({ outcome, message }) => story.add('operator', `${what}: ${outcome}`, message),
+        (answer) => {
+          story.add('operator', `${what}: ${answer.outcome}`, answer.message);
+          onAnswer?.(answer);
+        },
         (error: unknown) => story.add('operator', `${what}: unanswered`, describeError(error)),
       );
   };
@@ -756,7 +761,13 @@ export function createWorld(options: WorldOptions): World {
     suspectData: (host, suspect) => disk.setSuspect(host, workDirectoryOf(host), suspect),
     slowDisk: (host, byMs) => slowDisks.set(host, byMs),
     slowLaunch: (host, downloadMs) => containersOf(host).slowLaunch(downloadMs),
+    hasDisk: (clusterId) =>
+      hosts
+        .filter((host) => !markedGone.has(mesos.agentAt(host).agentId()))
+        .flatMap(dataOn)
+        .some((data) => data.clusterId === clusterId && !stranded.has(data.memberId)),
     wipeAgent: (host) => {
+      for (const { memberId } of dataOn(host)) stranded.add(memberId);
       for (const member of membersOn(host)) abandoned.add(member);
       for (const name of names) if (name.host === host) name.signalTree('SIGKILL');
       containersOf(host).abandon();
@@ -863,6 +874,7 @@ export function createWorld(options: WorldOptions): World {
     recoveryFaults: recovery.faults,
     view,
     outlook: () => schedulers.snapshot()?.decision?.outlook ?? null,
+    hostnameOf: (host) => describeAgent(host, hosts.indexOf(host), storage).hostname,
     agentIdOf: (host) => mesos.agentAt(host).agentId(),
     isOff: (host) => poweredOff.has(host),
     isMarkedGone: (host) => markedGone.has(mesos.agentAt(host).agentId()),

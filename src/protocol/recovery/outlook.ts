@@ -36,6 +36,8 @@ export const outlookSchema = z.object({
   dropsAuthentication: z.literal(true).optional(),
   /** Set if the CA's key is lost, and no recovery can start without a new CA. */
   needsNewAuthority: z.literal(true).optional(),
+  /** Set if a recovery has no member to work with, and none is being launched. */
+  needsAgent: z.literal(true).optional(),
   /** Whether the archive has been read, so that `choices` includes what it offers. */
   archiveRead: z.boolean().default(false),
   /** Whether the archive is being read, and no attempt has failed yet. */
@@ -49,6 +51,8 @@ export const outlookSchema = z.object({
       agentId: z.string(),
       fate: z.enum(FATES),
       evidence: z.string(),
+      /** Set if etcd responds, but neither its supervisor nor Mesos can stop it. */
+      isOrphan: z.literal(true).optional(),
     }),
   ),
   /** The possible sources, best first. */

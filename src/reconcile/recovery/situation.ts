@@ -9,6 +9,7 @@ import { block, type DraftSeat, evidenceOf, type Pass } from '../pass.ts';
 import { lacksAuthority, needsNewAuthority } from '../tls/archived-state.ts';
 import type { MemberFate } from './fates.ts';
 import { mayBeApproved } from './lost-quorum.ts';
+import { candidatesOf } from './new-seats.ts';
 import { archiveEndOf, archiveProblemOf, isArchiveUnread } from './sources.ts';
 import { stoppedAtMsOf } from './stops.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
@@ -52,6 +53,12 @@ export function dropsAuthentication({ record: { authentication, recovery } }: Pa
   return authentication && recovery?.file?.authentication === false && !recovery.mayDropAuthentication;
 }
 
+function needsAgent(pass: Pass): boolean {
+  const { recovery, seats } = pass.record;
+  const hasTask = seats.some(({ lost, taskEnd }) => lost === null && taskEnd === null);
+  return recovery !== null && !hasTask && candidatesOf(pass).length === 0;
+}
+
 /** Shows the situation to operators. */
 export function publishSituation(
   pass: Pass,
@@ -66,6 +73,7 @@ export function publishSituation(
   else if (outage?.quorum === 'impossible' || outage?.quorum === 'serving')
     block(pass, 'recovery-waits', null, message);
   if (outage === null) return;
+  const { addresses } = pass.seen.recovery;
   pass.outlook = {
     outage: outage.id,
     state,
@@ -74,14 +82,18 @@ export function publishSituation(
     authentication,
     ...(dropsAuthentication(pass) ? { dropsAuthentication: true } : {}),
     ...(needsNewAuthority(pass) ? { needsNewAuthority: true } : {}),
+    ...(needsAgent(pass) ? { needsAgent: true } : {}),
     archiveRead: archiveEndOf(pass) !== null,
     isReadingArchive: isArchiveUnread(pass) && archiveProblemOf(pass) === null,
     mayRecover: contradictionOf(pass) === null && !lacksAuthority(pass) && mayBeApproved(pass, fates),
-    members: fates.map(({ seat, fate, evidence }) => ({
+    members: fates.map(({ seat, status, fate, evidence }) => ({
       slot: seat.slot,
       hostname: seat.hostname,
       agentId: seat.agentId,
       ...(fate === 'silent' && mayBeStarting(pass, seat) ? LAUNCHING : { fate, evidence }),
+      ...(status === null && fate !== 'silent' && addresses.get(seat.id) === 'answers'
+        ? { isOrphan: true }
+        : {}),
     })),
     choices: choicesOf(pass, fates).map((choice) => steadied(pass, choice)),
   };

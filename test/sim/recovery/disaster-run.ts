@@ -1,12 +1,12 @@
+import { assert } from '../../../src/base/assert.ts';
 import { RECOVERY_SPEC } from '../../reconcile/recovery-spec.ts';
 import type { EtcdProcess } from '../model-etcd.ts';
 import type { RandomStream } from '../prng.ts';
 import type { DisasterName } from '../scenario-names.ts';
 import { formCluster, HEALTHY_WITHIN_MS, isHealthy, settle } from '../settling.ts';
-import { workDirectoryOf } from '../sim-mesos.ts';
 import type { World, WorldOptions } from '../world.ts';
 import { CIRCUMSTANCES, complicate } from './complications.ts';
-import { type Ending, type Stage, sceneOf, waitFor } from './disaster.ts';
+import { type Ending, replaceHardware, type Stage, sceneOf, waitFor } from './disaster.ts';
 import { DISASTERS } from './disasters.ts';
 import { createOperator, PATIENCE_MS } from './operator.ts';
 
@@ -152,28 +152,19 @@ async function strike(run: DisasterRun, name: DisasterName): Promise<Ending> {
   const { recoveries } = world.epochs;
   note(run, name);
   await DISASTERS[name].strike(sceneOf(run));
-  const operator = createOperator(world, run.random.pick(['all', 'all', 'disks', 'archive']));
-  let repairedAtMs = world.clock.monotonicMs();
-  let troubleAtMs = repairedAtMs;
-  let isStuck = false;
-  let hasSpares = false;
+  const operator = createOperator(run, run.random.pick(OVERRIDES));
+  let troubleAtMs = world.clock.monotonicMs();
   const isOver = () => {
     const nowMs = world.clock.monotonicMs();
     operator.attend();
-    // A complication may destroy hosts after they were replaced.
-    if ((!hasSpares || world.hosts.some(world.isGone)) && nowMs - repairedAtMs > 3 * PATIENCE_MS) {
-      hasSpares = true;
-      repairedAtMs = nowMs;
-      replaceHardware(run);
-    }
-    isStuck = world.outlook()?.state === 'stuck' && !hasDisk(world) && (hasSpares || world.archive === null);
-    if (!isStuck && !isServing(world)) troubleAtMs = nowMs;
-    return nowMs - troubleAtMs >= (isStuck ? PATIENCE_MS : STEADY_MS);
+    if (!isServing(world)) troubleAtMs = nowMs;
+    return operator.hasGivenUp || nowMs - troubleAtMs >= STEADY_MS;
   };
   await world.runUntil('the cluster serves again', isOver, HEALTHY_WITHIN_MS);
-  if (isStuck) {
-    if ((await world.archivedRevision()) > 0)
-      throw new Error(`the archive is not used: ${world.outlook()?.message}`);
+  if (operator.hasGivenUp) {
+    const verdict = world.outlook()?.message;
+    assert(!world.hasDisk(world.epochs.clusterId), `advice violated: a disk is left, but ${verdict}`);
+    assert((await world.archivedRevision()) === 0, `advice violated: the archive has data, but ${verdict}`);
     return 'stuck';
   }
   if (world.epochs.recoveries === recoveries) return 'resumed';
@@ -182,6 +173,8 @@ async function strike(run: DisasterRun, name: DisasterName): Promise<Ending> {
     : 'approved';
 }
 const STEADY_MS = 3_000;
+/** In a quarter of the disasters, the first approval names a source that may not be the best. */
+const OVERRIDES = [null, null, null, null, null, null, 'disks', 'archive'] as const;
 
 /** Whether the recorded cluster has a leader that the scheduler can see. */
 function isServing(world: World): boolean {
@@ -190,33 +183,6 @@ function isServing(world: World): boolean {
   return (
     leader !== null && world.responds(leader.host) && record?.outage === null && record.recovery === null
   );
-}
-
-/** Whether an agent that Mesos can still use has data of the current cluster. */
-function hasDisk(world: World): boolean {
-  const seats = world.record()?.seats ?? [];
-  const usable = seats.filter(
-    ({ host, agentId }) => !world.isMarkedGone(host) && world.agentIdOf(host) === agentId,
-  );
-  // A wiped agent's files stay on the host, but the agent that follows it has no such volume to offer.
-  const stranded = seats.filter((seat) => !usable.includes(seat)).map(({ data }) => data?.memberId);
-  return usable
-    .flatMap(({ host }) => world.etcd.dataUnder(host, workDirectoryOf(host)))
-    .some(({ clusterId, memberId }) => clusterId === world.epochs.clusterId && !stranded.includes(memberId));
-}
-
-/** Repairs network and archive, switches all hosts on, and reinstalls those that were destroyed or marked gone. */
-function replaceHardware({ world, say }: Stage): void {
-  say('the hosts and the network are repaired');
-  void world.markWipedGone();
-  world.network.healAll();
-  world.archive?.heal();
-  for (const host of world.hosts) {
-    if (world.isMarkedGone(host)) world.loseHost(host);
-    world.suspectData(host, false);
-    world.rebuild(host);
-    void world.reactivate(host);
-  }
 }
 
 async function repair(run: DisasterRun): Promise<void> {

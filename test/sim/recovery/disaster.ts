@@ -60,6 +60,20 @@ export function switchOn({ world, say }: Stage, hosts: readonly string[]): void 
   for (const host of hosts) if (!world.isGone(host)) world.startAgent(host);
 }
 
+/** Repairs network and archive, switches all hosts on, and reinstalls those that were destroyed or marked gone. */
+export function replaceHardware({ world, say }: Stage): void {
+  say('the hosts and the network are repaired');
+  void world.markWipedGone();
+  world.network.healAll();
+  world.archive?.heal();
+  for (const host of world.hosts) {
+    if (world.isMarkedGone(host)) world.loseHost(host);
+    world.suspectData(host, false);
+    world.rebuild(host);
+    void world.reactivate(host);
+  }
+}
+
 /** Cuts the hosts off from all other agents and from the hosts in `alsoFrom`. Clients can still reach them. */
 export function separate(
   { world, say }: Stage,

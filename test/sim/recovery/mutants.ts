@@ -44,6 +44,36 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'advice-refused',
+    about: 'status advises a recovery without --host-off, which the scheduler refuses',
+    scenario: 'nobody-vouches',
+    replace: {
+      'src/assessment/outage-status.ts': {
+        nextStepOf: (original) => (view, outlook) => original(view, { ...outlook, members: [] }),
+      },
+    },
+  },
+  {
+    name: 'advice-in-vain',
+    about: 'status advises waiting while only an operator can stop the etcd that holds up the recovery',
+    scenario: 'orphans-serve',
+    replace: {
+      'src/assessment/outage-status.ts': {
+        nextStepOf: (original) => (view, outlook) =>
+          original(view, {
+            ...outlook,
+            members: outlook.members.map(({ isOrphan: _, ...member }) => member),
+          }),
+      },
+    },
+  },
+  {
+    name: 'impossible-untrue',
+    about: 'status says that there is nothing to recover from, although a member has its disk',
+    scenario: 'disks-lost',
+    replace: { 'src/reconcile/recovery/write-loss.ts': { choicesOf: () => () => [] } },
+  },
+  {
     name: 'silence-ends-bound',
     about: 'the loss bound assumes that hosts stopped when they fell silent (E1)',
     scenario: 'partition-fenced',

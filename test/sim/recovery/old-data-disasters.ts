@@ -54,7 +54,7 @@ export const OLD_DATA_DISASTERS = {
       const { world, random, majority } = scene;
       await stallArchive(scene);
       switchOff(scene, majority);
-      await attendUntilRecovered(scene, 'all');
+      await attendUntilRecovered(scene);
       // The old disks return before or after the second disaster.
       void world.clock.sleep(random.between(0, 30_000)).then(() => switchOn(scene, majority));
       await world.run(random.between(0, 15_000));
@@ -73,7 +73,7 @@ export const OLD_DATA_DISASTERS = {
     strike: async (scene) => {
       const { world, random, majority, survivors } = scene;
       switchOff(scene, majority);
-      await attendUntilRecovered(scene, 'all');
+      await attendUntilRecovered(scene);
       separate(scene, survivors);
       switchOn(scene, majority);
       await waitFor(world, () => world.record()?.seats.length === 3, PATIENCE_MS);
@@ -96,7 +96,7 @@ export const OLD_DATA_DISASTERS = {
       await world.run(random.between(0, 6_000));
       switchOff(scene, majority);
       world.network.healAll();
-      await attendUntilRecovered(scene, 'all');
+      await attendUntilRecovered(scene);
       const { seats = [], oldDisks = [] } = world.record() ?? {};
       const disk = oldDisks.find(({ seat }) => seats.some(({ slot }) => slot === seat.slot));
       switchOn(scene, disk === undefined ? majority : [disk.seat.host]);
@@ -115,7 +115,7 @@ export const OLD_DATA_DISASTERS = {
         moment === 'recovery'
           ? world.record()?.recovery != null
           : world.record()?.recoveries.at(-1)?.state === moment;
-      await attend(scene, 'all', hasCome);
+      await attend(scene, hasCome);
       void world.clock.sleep(random.between(0, 20_000)).then(() => switchOn(scene, majority));
       await world.run(random.pick([0, random.between(0, 3_000), random.between(0, 25_000)]));
       say(`a second disaster strikes at or after the stage "${moment}"`);
@@ -136,17 +136,17 @@ async function stallArchive({ world, random, say }: Scene): Promise<void> {
   await world.run(random.between(3_000, 8_000));
 }
 
-async function attendUntilRecovered(scene: Scene, source: 'all' | 'archive'): Promise<void> {
+async function attendUntilRecovered(scene: Scene, source?: 'archive'): Promise<void> {
   const { epochs } = scene.world;
   const { recoveries } = epochs;
-  await attend(scene, source, () => epochs.recoveries > recoveries);
+  await attend(scene, () => epochs.recoveries > recoveries, source);
 }
 
-async function attend({ world }: Scene, source: 'all' | 'archive', isOver: () => boolean): Promise<void> {
-  const operator = createOperator(world, source);
+async function attend(scene: Scene, isOver: () => boolean, source?: 'archive'): Promise<void> {
+  const operator = createOperator(scene, source);
   const attendOnce = (): boolean => {
     operator.attend();
     return isOver();
   };
-  await waitFor(world, attendOnce, 2 * PATIENCE_MS);
+  await waitFor(scene.world, attendOnce, 2 * PATIENCE_MS);
 }

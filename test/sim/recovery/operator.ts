@@ -1,12 +1,15 @@
+import { nextStepOf } from '../../../src/assessment/outage-status.ts';
+import { assert } from '../../../src/base/assert.ts';
 import type { SourceChoice } from '../../../src/protocol/record/recovery.ts';
-import type { RecoveryOutlook } from '../../../src/protocol/recovery/outlook.ts';
-import { resumeAll } from '../faults-of-pods.ts';
-import type { World } from '../world.ts';
+import { commandOf, meetCondition, type Status } from './advice.ts';
+import type { Stage } from './disaster.ts';
 
-/** A careful operator who does what the scheduler asks for. Call the methods regularly. */
+/** An operator who does what `status` advises in an outage, and nothing else. Call the methods regularly. */
 export interface Operator {
-  /** Approves a recovery when asked. If the scheduler keeps waiting for hosts, switches them off and vouches for them. */
+  /** Follows the advice. Throws if the scheduler refuses its own advice, or keeps giving the same in vain. */
   attend(): void;
+  /** Whether `status` says that there is nothing to recover from, although everything has been brought back. */
+  readonly hasGivenUp: boolean;
   /** Discards the old disks that the scheduler keeps for an operator, and those that no longer exist. */
   tidyUp(): void;
 }
@@ -14,24 +17,74 @@ export interface Operator {
 const REACTION_MS = 5_000;
 /** Longer than all timeouts of a disaster, so that the scheduler does everything that it can do alone. */
 export const PATIENCE_MS = 60_000;
-const by = 'operator';
+/** How often the same advice may be followed in one outage. Complications can cancel a few recoveries. */
+const REPEATS_MAX = 4;
 
-/** @param preferred the source that the operator chooses if it is offered. Otherwise the scheduler chooses. */
-export function createOperator(world: World, preferred: SourceChoice = 'all'): Operator {
+/** @param override the `--source` that is added to the first approval against the advice, if it is offered */
+export function createOperator(stage: Stage, override: SourceChoice | null = null): Operator {
+  const { world } = stage;
   const { clock } = world;
+  const followed = new Map<string, number>();
   let shown = { text: '', sinceMs: 0 };
   let actedAtMs = Number.NEGATIVE_INFINITY;
-  const isReady = () => clock.monotonicMs() - actedAtMs >= REACTION_MS;
+  let refusal: { readonly key: string; readonly message: string } | null = null;
+  let source = override;
+  let hasGivenUp = false;
+  const isReady = (): boolean => clock.monotonicMs() - actedAtMs >= REACTION_MS;
+
+  const readStatus = (): Status | null => {
+    const view = world.view();
+    const outlook = view?.recovery.outlook ?? null;
+    return view === null || outlook === null ? null : { outlook, ...nextStepOf(view, outlook) };
+  };
+  const keyOf = ({ outlook, advice, command }: Status): string => `${outlook.outage} ${advice} ${command}`;
+
+  const follow = (status: Status): void => {
+    const { outlook, advice } = status;
+    const times = followed.get(keyOf(status)) ?? 0;
+    const quoted = `"${advice} ${status.command}"`;
+    assert(times < REPEATS_MAX, `advice violated: ${quoted} was followed ${times} times: ${outlook.message}`);
+    world.story.add('operator', `reads: ${advice} ${status.command}`, outlook.message);
+    const isAllBack = times > 0 && !world.hosts.some((host) => world.isOff(host) || world.isMarkedGone(host));
+    hasGivenUp = isAllBack && outlook.state === 'stuck' && advice.includes('nothing to recover from');
+    const command = meetCondition(stage, status) === 'run' ? commandOf(status, source) : null;
+    if (command === null) {
+      followed.set(keyOf(status), times + 1);
+      shown = { ...shown, sinceMs: clock.monotonicMs() };
+      return;
+    }
+    world.send(command, ({ outcome, message }) => {
+      followed.set(keyOf(status), times + 1);
+      if (outcome === 'refused')
+        refusal = { key: keyOf(status), message: `${quoted} is refused: ${message}` };
+      else if (command.kind === 'recover') source = null;
+    });
+  };
+
+  /** A refusal is fair if the situation has changed since the advice was read. Then the advice changes too. */
+  const checkRefusal = (): void => {
+    if (refusal === null) return;
+    const status = readStatus();
+    assert(status === null || keyOf(status) !== refusal.key, `advice violated: ${refusal.message}`);
+    refusal = null;
+  };
+
   return {
     attend: () => {
       const outlook = world.outlook();
       const nowMs = clock.monotonicMs();
       const text = `${outlook?.outage} ${outlook?.state}`;
       if (text !== shown.text) shown = { text, sinceMs: nowMs };
-      if (outlook === null || outlook.state === 'recovering' || !isReady()) return;
+      if (!isReady()) return;
+      checkRefusal();
+      if (outlook === null) return;
       if (nowMs - shown.sinceMs < (outlook.state === 'asking' ? REACTION_MS : PATIENCE_MS)) return;
       actedAtMs = nowMs;
-      respond(world, outlook, preferred);
+      const status = readStatus();
+      if (status !== null) follow(status);
+    },
+    get hasGivenUp() {
+      return hasGivenUp;
     },
     tidyUp: () => {
       if (!isReady()) return;
@@ -42,35 +95,8 @@ export function createOperator(world: World, preferred: SourceChoice = 'all'): O
       );
       for (const seat of [...unwanted.map((disk) => disk.seat.id), ...keptOldData]) {
         actedAtMs = clock.monotonicMs();
-        world.send({ kind: 'discard-disk', seat, by });
+        world.send({ kind: 'discard-disk', seat, by: 'operator' });
       }
     },
   };
-}
-
-function respond(
-  world: World,
-  { state, message, members, outage, choices, dropsAuthentication }: RecoveryOutlook,
-  preferred: SourceChoice,
-): void {
-  const record = world.record();
-  if (record?.plans.paused.some(({ plan }) => plan === 'recovery') === true) {
-    resumeAll(world);
-    return;
-  }
-  const unreachable = members.filter(({ fate }) => fate === 'unreachable').map(({ hostname }) => hostname);
-  for (const { hostname, host } of record?.seats ?? []) {
-    const isAnswering = message.includes(`${hostname}; stop that process`);
-    if (isAnswering) world.killSupervisor(host, { orphan: false });
-    if (isAnswering) world.killEtcd(host);
-    if (unreachable.includes(hostname)) world.reboot(host);
-  }
-  if (state !== 'asking' && unreachable.length === 0) return;
-  // Without a choice, `recover` is refused. Marking the agents gone lets the scheduler reach a verdict.
-  for (const { agentId, fate } of choices.length === 0 ? members : []) {
-    if (fate === 'unreachable') void world.markGone(agentId);
-  }
-  const source = choices.find((choice) => choice.source === preferred)?.source ?? null;
-  const mayDropAuthentication = dropsAuthentication === true;
-  world.send({ kind: 'recover', by, outage, source, hostsOff: unreachable, mayDropAuthentication });
 }
