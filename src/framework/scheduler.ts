@@ -82,6 +82,8 @@ export interface Scheduler {
   resolveRestore(request: RestoreQuery): Promise<RestorePreview>;
   /** Lists the recovery reports, oldest first. Never rejects. */
   reports(): Promise<readonly RecoveryReport[]>;
+  /** The same, without waiting for the state store. */
+  knownReports(): readonly RecoveryReport[];
   readonly archiveWindow: Archiving['window'];
   readonly serveSource: Gateway;
   readonly drills: Drills;
@@ -219,6 +221,7 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
     fullNow: async (reason) => await archiving.fullNow(reason),
     resolveRestore: async (request) => await resolveRestore(parts, request),
     reports: parts.reports.list,
+    knownReports: parts.reports.known,
     archiveWindow: archiving.window,
     drills: parts.drills,
     serveSource: createGateway({ ...ports, archiving, tickets, record: () => monitor.snapshot().record }),

@@ -1,6 +1,6 @@
 import type { DrillReport } from '../../protocol/api/drill-report.ts';
 import type { Timeline } from '../../protocol/api/timeline.ts';
-import type { RecoveryReport } from '../../protocol/record/recovery.ts';
+import { REPORTS_MAX, type RecoveryReport } from '../../protocol/record/recovery.ts';
 import type { ArchiveWindow } from '../archiving/archive-window.ts';
 import type { Scheduler } from '../scheduler.ts';
 import type { PageView } from './command-lines.ts';
@@ -18,13 +18,12 @@ export interface PageData extends PageHistory {
 }
 
 export async function historyOf(
-  scheduler: Pick<Scheduler, 'archiveWindow' | 'drills' | 'snapshot'>,
+  scheduler: Pick<Scheduler, 'archiveWindow' | 'drills' | 'knownReports'>,
 ): Promise<PageHistory> {
   const window = await scheduler.archiveWindow();
   // Only the first read of the drills needs the store, and the page must not wait for that.
   const drills = scheduler.drills.view().latest && (await scheduler.drills.history());
-  const { record } = scheduler.snapshot();
-  return { window, drills, recoveries: record?.recoveries ?? [] };
+  return { window, drills, recoveries: scheduler.knownReports().slice(-REPORTS_MAX) };
 }
 
 export const NO_TIMELINE: Timeline = { entries: [], problem: 'earlier events have not been read yet' };

@@ -1,4 +1,4 @@
-import { putReport } from '../../backup/log/recovery-reports.ts';
+import { putReport, readReports } from '../../backup/log/recovery-reports.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { jsonOf } from '../../base/body.ts';
 import { withDeadline } from '../../base/deadline.ts';
@@ -12,13 +12,15 @@ import { RequestedWork, type Work } from './requested-work.ts';
 /**
  * Copies recovery reports in the background to the state store's log and to the archive. The copies are needed because
  * the cluster record holds only the latest reports. Every new scheduler checks the copies again, so a crash cannot lose
- * a report.
+ * a report, and reads those in the archive, which outlives the state.
  */
 export interface ReportKeeper {
   /** Called after every pass, once the cluster record is stored. */
   passed(record: ClusterRecord): void;
-  /** Returns the reports, oldest first. If the log cannot be read, returns only the reports in the cluster record. */
+  /** Returns the reports, oldest first. Leaves out those that only a place that cannot be read has. */
   list(): Promise<readonly RecoveryReport[]>;
+  /** The same, without reading the log. */
+  known(): readonly RecoveryReport[];
   stop(): void;
 }
 
@@ -39,6 +41,7 @@ const RETRY_MAX_MS = 60_000;
 export function createReportKeeper({ store, archiving, clock, log }: ReportKeeperParts): ReportKeeper {
   const copies = new RequestedWork<never>(() => undefined);
   let current: readonly RecoveryReport[] = [];
+  let archived: readonly RecoveryReport[] = [];
 
   const logged = async (): Promise<readonly RecoveryReport[]> =>
     (await store.read('recoveries')).flatMap((entry) => reportSchema.safeParse(jsonOf(entry)).data ?? []);
@@ -58,7 +61,9 @@ export function createReportKeeper({ store, archiving, clock, log }: ReportKeepe
   };
   const toArchive: Copy = async (reports, signal) => {
     const archive = await archiving.open(signal);
-    if (archive !== null) for (const report of reports) await putReport(archive, report, signal);
+    if (archive === null) return;
+    for (const report of reports) await putReport(archive, report, signal);
+    archived = (await readReports(archive, signal)).reports;
   };
   /** Runs the copy attempts one after another, so that an outdated report is never written after a newer version. */
   const inRounds = (copy: Copy): Work<never> => {
@@ -71,7 +76,7 @@ export function createReportKeeper({ store, archiving, clock, log }: ReportKeepe
           );
         } catch (error) {
           if (signal.aborted) return;
-          log.warn('failed to store a recovery report; retrying', { error: describeError(error) });
+          log.warn('failed to copy the recovery reports; retrying', { error: describeError(error) });
         }
         await clock.sleep(backoffMs(tries, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
       }
@@ -85,18 +90,26 @@ export function createReportKeeper({ store, archiving, clock, log }: ReportKeepe
     { id: 'log', work: inRounds(toLog) },
     { id: 'archive', work: inRounds(toArchive) },
   ];
+  // The archive orders reports by a clock that may have jumped, so it only adds those that the state lacks.
+  const withArchived = (own: readonly RecoveryReport[]): readonly RecoveryReport[] => [
+    ...archived.filter(({ id }) => own.every((report) => report.id !== id)),
+    ...own,
+  ];
 
   return {
-    passed: ({ recoveries, archive }) => {
+    passed: ({ cluster, recoveries, archive }) => {
       current = recoveries;
-      if (recoveries.length === 0) return;
-      const version = JSON.stringify([recoveries, archive]);
-      copies.follow(places.map((place) => ({ ...place, version })));
+      const version = JSON.stringify([cluster, recoveries, archive]);
+      const needed = places.filter(({ id }) => id === 'archive' || recoveries.length > 0);
+      copies.follow(needed.map((place) => ({ ...place, version })));
     },
     list: async () => {
       const earlier = await withDeadline(clock, LIST_MS, NEVER, logged).catch(() => []);
-      return [...new Map([...earlier, ...current].map((report) => [report.id, report])).values()];
+      return withArchived([
+        ...new Map([...earlier, ...current].map((report) => [report.id, report])).values(),
+      ]);
     },
+    known: () => withArchived(current),
     stop: () => copies.follow([]),
   };
 }

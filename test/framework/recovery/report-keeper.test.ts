@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { reportKey } from '../../../src/backup/format/object-keys.ts';
-import { readReports } from '../../../src/backup/log/recovery-reports.ts';
+import { putReport, readReports } from '../../../src/backup/log/recovery-reports.ts';
 import { createReportKeeper } from '../../../src/framework/recovery/report-keeper.ts';
 import { failingStore } from '../../backup/failing-store.ts';
 import { never, sampleArchive } from '../../backup/sample-log.ts';
@@ -44,4 +44,28 @@ test('reports reach the log and the archive despite an outage, a restart and dam
   expect(await store.read('recoveries')).toHaveLength(3);
   expect(await next.list()).toEqual([changed, later]);
   expect(await readReports(archive, never)).toEqual({ reports: [changed, later], damaged: [] });
+});
+
+test('a scheduler that has lost its state knows the reports in the archive, once that can be read', async () => {
+  const [clock, store] = [createVirtualClock(), createMemoryStore()];
+  let isAway = false;
+  const { archive } = await sampleArchive(failingStore(createMemoryArchiveStore(), () => isAway));
+  const earlier = cancelledRestore({ id: 'earlier', decidedAtMs: 9 });
+  await putReport(archive, earlier, never);
+  const archiving = { open: () => Promise.resolve(archive) };
+  const keeper = createReportKeeper({ store, clock, log: silentLogger, archiving });
+  onTestFinished(keeper.stop);
+  isAway = true;
+  keeper.passed(record());
+  await clock.advance(100);
+  isAway = false;
+  await clock.advance(5_000);
+  expect([await keeper.list(), keeper.known()]).toEqual([[earlier], [earlier]]);
+
+  const later = cancelledRestore({ id: 'later', decidedAtMs: 1 });
+  for (const reason of ['first', later.reason]) {
+    keeper.passed(record({ recoveries: [{ ...later, reason }] }));
+    await clock.advance(100);
+  }
+  expect(await keeper.list()).toEqual([earlier, later]);
 });
