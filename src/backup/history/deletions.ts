@@ -2,7 +2,7 @@ import type { KeyChange, RevisionChanges } from './changes.ts';
 import { type Group, joined, type Placed } from './key-groups.ts';
 import type { ObjectKey } from './kubernetes-keys.ts';
 import { hasOwner, type KubeObject, objectOf } from './kubernetes-objects.ts';
-import { CLAIMS, DEFINITIONS, type Reference, ROUTINE, VOLUMES } from './kubernetes-types.ts';
+import { apiGroupOf, CLAIMS, DEFINITIONS, type Reference, ROUTINE, VOLUMES } from './kubernetes-types.ts';
 import { isTarget, placeOf, placesOf } from './object-index.ts';
 
 /** Deletions in one group that followed each other closely, and those that Kubernetes made in consequence. */
@@ -49,6 +49,7 @@ const REMEMBERED_MAX = 100_000;
 const EXPIRING = ['events', 'masterleases'];
 /** These always have a finalizer, so that a change precedes their deletion. */
 const FINALIZED = ['namespaces', DEFINITIONS, CLAIMS, VOLUMES];
+const API_SERVICES = 'apiregistration.k8s.io/apiservices';
 const NO_VALUE = Buffer.of();
 
 /** Finds the deletions in a log that is read in order. Memory is bounded. */
@@ -60,6 +61,8 @@ export class DeletionFinder {
   readonly #leased = new Map<string, null>();
   /** The references of the objects that have an owner. A deletion in the log does not show them. */
   readonly #owned = new Map<string, readonly Reference[]>();
+  /** When a definition of each API group was last deleted. The group's APIService goes with its last definition. */
+  readonly #undefinedAtMs = new Map<string, number>();
   #kept = new Set<Growing>();
   #count = 0;
 
@@ -111,7 +114,8 @@ export class DeletionFinder {
     const bare = placed.object && objectOf(placed.object, NO_VALUE);
     const object = bare && { ...bare, references: this.#owned.get(bare.key) ?? bare.references };
     const marked = object && this.#doomed.get(placeOf(object))?.get(object.resource);
-    const isRoutine = hasExpired || (object !== null && isReplaceable(object));
+    const isRoutine =
+      hasExpired || (object !== null && (isReplaceable(object) || this.#isUnused(object, moment)));
     const deletion =
       (marked?.deletedAtMs === null ? marked.deletion : undefined) ??
       (object && this.#causeOf(object, moment)) ??
@@ -121,8 +125,10 @@ export class DeletionFinder {
     deletion.revisions += 1;
     deletion.last = moment.revision;
     if (deletion.isRoutine || !isRoutine) deletion.toMs = moment.atMs;
-    for (const each of objects)
+    for (const each of objects) {
       this.#doom({ object: each, deletion, deletedAtMs: moment.atMs, isGuess: false });
+      if (each.resource === DEFINITIONS) remember(this.#undefinedAtMs, apiGroupOf(each), moment.atMs);
+    }
     if (this.#kept.add(deletion).size > 2 * KEPT_MAX)
       this.#kept = new Set(ranked(this.#kept).slice(0, KEPT_MAX));
   }
@@ -143,6 +149,12 @@ export class DeletionFinder {
       .filter(({ isRoutine }, at) => at < (isRoutine ? ROUTINE_MAX : LISTED_MAX))
       .sort((left, right) => Number(left.isRoutine) - Number(right.isRoutine) || right.keys - left.keys);
     return { listed, unlisted: this.#count - listed.length };
+  }
+
+  #isUnused(object: ObjectKey, { atMs }: Moment): boolean {
+    const sinceMs =
+      object.resource === API_SERVICES ? this.#undefinedAtMs.get(apiGroupOf(object)) : undefined;
+    return sinceMs !== undefined && atMs - sinceMs <= CASCADE_MS;
   }
 
   /** The deletion of something that the object needs. */

@@ -26,7 +26,7 @@ export const hasOwner = ({ references }: KubeObject): boolean =>
   references.some(({ role }) => role === 'owner');
 
 const PROTOBUF = 'k8s\0';
-const CBOR = '\xd9\xd9\xf7';
+const CBOR_OR_YAML = /^(?:\xd9\xd9\xf7|apiVersion: )/;
 const ENCRYPTED = /^k8s:enc:(\w+:v\d+:[^:]+):/;
 const HEADER_BYTES_MAX = 300;
 
@@ -52,7 +52,7 @@ export function objectOf(key: ObjectKey, value: Buffer): KubeObject {
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
   }
-  const encryptionKey = header.startsWith(CBOR) ? 'identity' : (ENCRYPTED.exec(header)?.[1] ?? null);
+  const encryptionKey = CBOR_OR_YAML.test(header) ? 'identity' : (ENCRYPTED.exec(header)?.[1] ?? null);
   const { references } = relationsOf(key, fieldsOf(null));
   const unread = { uid: null, digest: hash('sha256', value), isTerminating: false, marks: [], holds: [] };
   return { ...key, ...unread, encryptionKey, references };

@@ -136,6 +136,9 @@ export function relationsOf({ resource, namespace, isNamespace }: ObjectKey, obj
   return { references: [...references, ...inside, ...definition, ...owners], holds, versions };
 }
 
+/** The API group that a definition or an APIService is for. */
+export const apiGroupOf = ({ name }: ObjectKey): string => name.slice(name.indexOf('.') + 1);
+
 const RENAMED: Readonly<Record<string, string>> = {
   Node: NODES,
   Service: SERVICES,

@@ -1,4 +1,5 @@
 import {
+  apiGroupOf,
   CLAIMS,
   DEFINITIONS,
   KEPT_BY,
@@ -203,8 +204,8 @@ class Outlook {
   /** Whether a target that was absent then as well may belong to an aggregated server, or is not needed at all. */
   #isElsewhere({ role, resource }: Reference): boolean {
     if (typeof resource === 'string') return role === 'definition' || role === 'namespace';
-    const isCustom = ({ resource: each, name }: StoredObject): boolean =>
-      each === DEFINITIONS && name.slice(name.indexOf('.') + 1) === resource.group;
+    const isCustom = (each: StoredObject): boolean =>
+      each.resource === DEFINITIONS && apiGroupOf(each) === resource.group;
     return (
       resource.group.includes('.') && !resource.group.endsWith('.k8s.io') && !this.#around.past.some(isCustom)
     );

@@ -3,11 +3,12 @@ import type { ConditionalWrite, UndoClient } from '../../etcd/undo-port.ts';
 import type { ChangedKeys } from '../history/changed-keys.ts';
 import { changeOf, type Entry, type Pair, pairsOf } from '../history/entry.ts';
 import { CLAIMS, VOLUMES } from '../history/kubernetes-types.ts';
+import { ObjectIndex } from '../history/object-index.ts';
 import { RecordSpool } from '../history/record-spool.ts';
 import type { Selection } from '../history/selection.ts';
 import type { WorkFile } from '../restore/work-directory.ts';
 import type { FitCheck } from './fit-check.ts';
-import type { Cause, Step } from './misfits.ts';
+import { type Cause, keeperOf, type Step } from './misfits.ts';
 import { presentKeys } from './present-keys.ts';
 import { storedObjectOf } from './stored-objects.ts';
 import { type Stage, stagesOf } from './write-order.ts';
@@ -60,7 +61,7 @@ export interface UndoChoices {
 }
 
 /** Objects that come back, but not whole or not in a known order, and keys that come back without their lease. */
-export type Remark = 'volumeClaim' | 'nodePort' | 'encrypted' | 'withoutLease';
+export type Remark = 'volumeClaim' | 'ownerWasGone' | 'nodePort' | 'encrypted' | 'withoutLease';
 
 export interface UndoPlan {
   readonly treatments: ReadonlyMap<Treatment, KeyCount>;
@@ -107,6 +108,10 @@ export async function planUndo(options: UndoPlanOptions): Promise<UndoPlan> {
     const hasEnded = before !== null && before.lease !== after?.lease && !(await isAlive(before.lease));
     const put = hasEnded ? { ...before, lease: 0n } : before;
     let treatment = treatmentOf({ key, before: put, after }, choices);
+    if (treatment === 'recreated') {
+      const [then, now] = [put, after].map((entry) => storedObjectOf(entry, etcdPrefixes)?.uid);
+      if (then && then === now) treatment = 'changed';
+    }
     const wanted = isWrite(treatment) ? storedObjectOf(put, etcdPrefixes) : null;
     if (wanted?.isTerminating === true) treatment = 'terminating';
     else if (isWrite(treatment) && hasEnded && !choices.expired) treatment = 'leaseEnded';
@@ -128,7 +133,12 @@ export async function planUndo(options: UndoPlanOptions): Promise<UndoPlan> {
   const leftOut = steps.length === 0 ? lostKeys : (await fit.judge(steps, lostKeys)).misfits;
   const kept = steps.filter((step) => !leftOut.has(step));
   for (const { key } of leftOut.keys()) countKey(treatments, 'unsafe', key);
+  const returning = new ObjectIndex(kept.flatMap(({ wanted, found }) => (found === null && wanted) || []));
   for (const { key, wanted, found } of kept) {
+    const keeper = wanted && keeperOf(wanted);
+    const claim = keeper && returning.find(wanted, keeper);
+    if (claim?.references.some((each) => each.role === 'owner' && returning.find(claim, each)))
+      countKey(remarks, 'ownerWasGone', key);
     countKey(treatments, wanted === null ? 'prune' : found === null ? 'bringBack' : 'revert', key);
     if (wanted?.uid === null) countKey(remarks, 'encrypted', key);
     if (wanted?.resource === CLAIMS) countKey(remarks, 'volumeClaim', key);

@@ -36,8 +36,9 @@ const DEPTH_MAX = 16;
  * Orders the steps so that no controller destroys anything, whenever the undo stops.
  *
  * Prunes come first, volumes before all others, and dependents before their owners. Then each object is written after
- * what it refers to. Namespaces are last: while one is missing, no controller can create an object in the place of an
- * old one.
+ * what it refers to, with two exceptions. A missing definition follows its objects: once their kind is served, the
+ * garbage collector deletes what an absent one owns. And Namespaces are last: while one is missing, no controller can
+ * create an object in the place of an old one.
  */
 export function stagesOf(steps: readonly Step[]): Stage[] {
   const prunes = placed(
@@ -81,26 +82,33 @@ function placed(items: readonly Item[]): (Item & Position)[] {
         : index.find(item, reference);
       if (target === undefined) continue;
       const { level, rank } = positionOf(target, depth + 1);
-      const next = goesWith(item, reference, target)
-        ? { level, rank: rank + 1 / (2 * DEPTH_MAX) }
-        : { level: level + 1, rank: 0 };
+      const isUnserved = target.references.some(
+        (each) => each.role === 'definition' && isNewDefinition(index.find(target, each)),
+      );
+      let next = { level: level + 1, rank: 0 };
+      if (reference.role === 'definition' && isNewDefinition(target)) next = { level, rank: 0 };
+      else if (goesWith(item, reference, target) && !(isUnserved && reference.role === 'owner'))
+        next = { level, rank: rank + 1 / (2 * DEPTH_MAX) };
       if (next.level > position.level || (next.level === position.level && next.rank > position.rank))
         position = { ...position, level: next.level, rank: next.rank || (ages.get(item) ?? 0) };
       // The collector takes an owner that it does not watch yet for unseen, and looks at the owner's own owner.
-      isSlow ||=
-        reference.role === 'owner' &&
-        hasOwner(target) &&
-        target.references.some(
-          (each) => each.role === 'definition' && index.find(target, each)?.step.found === null,
-        );
+      isSlow ||= reference.role === 'owner' && hasOwner(target) && isUnserved;
     }
     positions.set(item, { ...position, isSlow });
     return { ...position, isSlow };
   };
   return byAge
     .map((item) => ({ ...item, ...positionOf(item, 0) }))
-    .sort((left, right) => left.level - right.level || left.rank - right.rank);
+    .sort(
+      (left, right) =>
+        left.level - right.level ||
+        Number(isNewDefinition(left)) - Number(isNewDefinition(right)) ||
+        left.rank - right.rank,
+    );
 }
+
+const isNewDefinition = (item: Item | undefined): boolean =>
+  item?.resource === DEFINITIONS && item.step.found === null;
 
 function lowestLevelOf(object: StoredObject): number {
   if (object.isNamespace) return LEVELS.namespace;
@@ -122,7 +130,6 @@ function lowestLevelOf(object: StoredObject): number {
  */
 function goesWith(object: StoredObject, { role }: Reference, target: StoredObject): boolean {
   if (role !== 'owner') return role === 'snapshot';
-  return (
-    target.uid !== null && !hasOwner(target) && !target.isNamespace && target.namespace === object.namespace
-  );
+  const comesLate = target.isNamespace || target.resource === DEFINITIONS;
+  return target.uid !== null && !hasOwner(target) && !comesLate && target.namespace === object.namespace;
 }

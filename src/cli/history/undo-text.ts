@@ -84,6 +84,12 @@ export function previewLines(undo: PreparedUndo, framework: string, flags: UndoF
       () => 'Check these claims and their volumes. The contents of an erased volume do not come back:',
     ),
     ...remarked(
+      'ownerWasGone',
+      () =>
+        'If the garbage collector is still busy with the accident, it takes owners that come back for gone, and ' +
+        'Kubernetes would ERASE these. To be sure, restart kube-controller-manager before you go on:',
+    ),
+    ...remarked(
       'nodePort',
       (count) =>
         `For up to 3 minutes, Kubernetes may give the node ports of ${countOf(count, 'Service')} to a new one:`,

@@ -42,6 +42,7 @@ test.for([
   ['k8s:enc:aescbc:v1:key1:\x01:\x02', 'aescbc:v1:key1'],
   ['k8s:enc:kms:v2:vault:\x01', 'kms:v2:vault'],
   ['\xd9\xd9\xf7\xa4', 'identity'],
+  ['apiVersion: v1\nkind: Secret\n', 'identity'],
   ['k8s\0\xff\xff', null],
   ['{"metadata":', null],
   ['{"metadata":{"zone":"a"}}', null],

@@ -112,8 +112,13 @@ test('a definition and its objects in all namespaces are one deletion', async ()
       ...widgets,
       gone(1, 'secrets/bank/a'),
       gone(2, definition),
+      gone(2, 'apiregistration.k8s.io/apiservices/v1.example.com'),
     ]),
-  ).toEqual([`3 of ${at(definition)} after 1, cascade`, '1 of bank after 4']);
+  ).toEqual([
+    `3 of ${at(definition)} after 1, cascade`,
+    '1 of bank after 4',
+    `1 of ${at('apiregistration.k8s.io/apiservices/')} after 6, routine`,
+  ]);
 });
 
 test('an owner and the namespace that goes with it are one deletion, which ends when they are back', async () => {

@@ -63,16 +63,16 @@ describe('the order of the writes', () => {
     ]);
   });
 
-  test('a chain of custom resources waits until the garbage collector knows their definition', async () => {
+  test('a definition is never served without its objects, and a chain of them waits until the collector knows it', async () => {
     const cluster = await shopWith({
+      [DEFINITION]: object('widgets'),
       'example.com/widgets/shop/a': object('a'),
       'example.com/widgets/shop/b': object('b', ['Widget/a']),
       'secrets/shop/c': object('c', ['Widget/b']),
-      [DEFINITION]: object('widgets'),
     });
     await cluster.undo(ALL, { to: cluster.delete('widgets', 'secrets') });
     expect(storyOf(cluster)).toEqual([
-      ...[`+${DEFINITION}`, '2 s', '+example.com/widgets/shop/a +example.com/widgets/shop/b'],
+      ...[`+example.com/widgets/shop/a +${DEFINITION}`, '2 s', '+example.com/widgets/shop/b'],
       ...['40 s', '+secrets/shop/c', '5 s'],
     ]);
   });
@@ -369,6 +369,32 @@ test('an operator can vouch for one encryption key', async () => {
   const report = await cluster.undo(ALL, { to, encryptionKeys: ['aescbc:v1:old'] });
   expect(Object.keys(leftOutOf(report))).toEqual(['secrets/shop/b']);
 });
+
+test('an object that an earlier undo has put back counts as changed, not as created again', async () => {
+  const cluster = await shopWith({ 'secrets/shop/a': object('a'), 'secrets/shop/b': object('b') });
+  const to = cluster.delete('secrets');
+  cluster.change(
+    below({ 'secrets/shop/a': object('a', [], { data: {} }), 'secrets/shop/b': object('other') }),
+  );
+  const { treatments } = (await cluster.undo(ALL, { to })).plan;
+  expect([treatments.get('changed')?.keys.join(), treatments.get('recreated')?.keys.join()]).toEqual([
+    at('secrets/shop/a'),
+    at('secrets/shop/b'),
+  ]);
+});
+
+test.for([
+  [ALL, at(VOLUME)],
+  [SET, at(VOLUME)],
+  ['nothing', undefined],
+] as const)(
+  'after the deletion of %s too, the garbage collector may still erase %s',
+  async ([more, volume]) => {
+    const cluster = await shopWith(DATABASE);
+    const { plan } = await cluster.undo(ALL, { to: cluster.delete('persistentvolume', more) });
+    expect(plan.remarks.get('ownerWasGone')?.keys.join()).toBe(volume);
+  },
+);
 
 describe('what is removed', () => {
   test('a claim stays while its volume does, and so does its owner', async () => {
