@@ -122,7 +122,7 @@ const STAGES: readonly Stage[] = [
 /** Slow files that take much the same way through the product. `--all` runs one of each line. */
 const OVERLAPPING: readonly (readonly string[])[] = [
   ['kubernetes/failures', 'kubernetes/serving', 'tls/kubernetes'],
-  ['kubernetes/undo', 'archive/undo-cluster', 'tls/undo'],
+  ['kubernetes/undo', 'kubernetes/random-undo', 'archive/undo-cluster', 'tls/undo'],
   ['kubernetes/nodes', 'kubernetes/up'],
   ['tls/switch', 'tls/proxy-switch'],
   ['recovery/released-members', 'recovery/readable-first'],

@@ -1,0 +1,222 @@
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Etcd3 } from 'etcd3';
+import { expect, type TestContext, test } from 'vitest';
+import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
+import { runCli } from '../cli/run-cli.ts';
+import { SEED } from '../fuzz.ts';
+import { releaseFrom } from '../operations/releases.ts';
+import { PHASE_MS_MAX } from '../production/trial.ts';
+import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
+import { startRecoveryTrial } from '../recovery/trial.ts';
+import { createChance, type RandomStream } from '../sim/prng.ts';
+import { clock, runUntilStopped, until } from '../wait.ts';
+import { makeSecretsFor, skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
+import type { KubeClient } from './kube-client.ts';
+import { buildCluster, type Made, make, read } from './random-cluster.ts';
+
+/**
+ * Keys that are deleted with etcdctl, or objects that are deleted with kubectl, each by the start of its key. Without
+ * `hasRoles`, the controllers can do harm even after their roles, accounts and lease were deleted.
+ */
+const ACCIDENTS = [
+  { prefix: '' },
+  { prefix: '', hasRoles: true },
+  { prefix: 'persistentvolume' },
+  { objects: ['namespaces/blue'] },
+  { objects: ['clusterroles/tenant'] },
+  { objects: ['apiextensions.k8s.io/customresourcedefinitions/widgets'] },
+  { objects: ['minions/worker'] },
+  { objects: ['statefulsets/blue', 'deployments/blue', 'services/specs/blue', 'configmaps/blue'] },
+] as const;
+const ENCRYPTED = [
+  ['secrets'],
+  ['secrets'],
+  ['secrets', 'persistentvolumeclaims'],
+  ['persistentvolumeclaims', 'persistentvolumes'],
+];
+/** Kubernetes deletes the pods of a missing node after up to a minute. */
+const OBSERVE_MS = 60_000;
+const QUIET_MS = 8_000;
+
+const accident = ACCIDENTS[SEED % ACCIDENTS.length] ?? ACCIDENTS[0];
+
+test(`SEED=${SEED}: the proposed undo of ${JSON.stringify(accident)} does no damage`, async (context) => {
+  const random = createChance(SEED).stream('undo');
+  const encrypted = random.pick(ENCRYPTED);
+  const { trial, api, etcd3, directory } = await startKubernetes(context, encrypted);
+  const { made, volumes } = await buildCluster(api, random, directory);
+  const archived = async (): Promise<string> => {
+    const { revision } = (await etcd3.kv.range({ key: Buffer.of(0) })).header;
+    await trial.awaitArchived(BigInt(revision));
+    return revision;
+  };
+  const livingOf = async (objects: readonly Made[]): Promise<Made[]> => {
+    const found = await Promise.all(objects.map(({ path }) => read(api, path)));
+    return objects.filter(({ uid }, at) => found[at]?.metadata.uid === uid);
+  };
+  const stopWork = runUntilStopped((signal) => keepWorking(api, signal));
+  context.onTestFinished(stopWork);
+
+  const from = await archived();
+  if ('prefix' in accident) await etcd3.delete().prefix(`/registry/${accident.prefix}`);
+  for (const start of 'objects' in accident ? accident.objects : [])
+    for (const { path } of made.filter(({ key }) => key.startsWith(start))) await api.request('DELETE', path);
+  let quiet = { count: -1, sinceMs: 0 };
+  await until('the accident to be over', 2 * PHASE_MS_MAX, async () => {
+    const living = await livingOf(made);
+    const states = await Promise.all(living.map(({ path }) => read(api, path)));
+    const has = (wanted: string): boolean => living.some(({ kind }) => kind === wanted);
+    const goesOn =
+      states.some((state) => state?.metadata.deletionTimestamp !== undefined) || (has('Pod') && !has('Node'));
+    if (goesOn || living.length !== quiet.count)
+      quiet = { count: living.length, sinceMs: clock.monotonicMs() };
+    return clock.monotonicMs() - quiet.sinceMs > QUIET_MS;
+  });
+  const survivors = await livingOf(made);
+  const intact = volumes.filter(({ file }) => existsSync(file));
+  const theirs = await interfere(api, random, { made, survivors });
+  const untouched = [...survivors, ...theirs].filter(({ kind }) =>
+    ['ConfigMap', 'Secret', 'Service'].includes(kind),
+  );
+  const versions = () =>
+    Promise.all(
+      untouched.map(async ({ key, path }) => [key, (await read(api, path))?.metadata.resourceVersion]),
+    );
+  const before = await versions();
+
+  await archived();
+  const environment = {
+    ETCD_MESOS_ARCHIVE: trial.archive,
+    ETCD_MESOS_SCHEDULER: trial.apiUrl,
+    ETCD_MESOS_TOKEN_FILE: trial.tokenFile,
+  };
+  const summary = await runCli(['backup', 'log', '--summary', '--from', from], environment);
+  const commands = [...summary.stdout.matchAll(/^ {2}etcd-mesos (backup undo .*)$/gm)].map(
+    ([, line = '']) => line,
+  );
+  expect(commands, summary.stdout).not.toEqual([]);
+  let report = '';
+  for (const command of commands) {
+    const args = [...command.split(' '), '--yes'];
+    if (random.chance(0.5)) {
+      const count = () => etcd3.getAll().prefix('/registry/').count();
+      const [start, delayMs] = [await count(), random.between(0, 5_000)];
+      let hasEnded = false;
+      const when = until(
+        'the first write',
+        2 * PHASE_MS_MAX,
+        async () => hasEnded || (await count()) > start,
+      ).then(() => clock.sleep(delayMs));
+      const killed = await runCli(args, environment, { signal: 'SIGKILL', when });
+      hasEnded = true;
+      report += `$ ${command}\n${killed.stdout}ended by ${killed.signal}\n`;
+    }
+    const { code, stdout, stderr } = await runCli(args, environment, null, 2 * PHASE_MS_MAX);
+    expect(code, stdout + stderr).toBe(/LEFT OUT|DELETED them AGAIN/.test(stdout) ? 1 : 0);
+    report += `$ ${command}\n${stdout}`;
+  }
+  console.log(`encrypted: ${encrypted.join(', ')}\n${summary.stdout}${report}`);
+
+  await clock.sleep(OBSERVE_MS);
+  expect(intact.filter(({ file }) => !existsSync(file))).toEqual([]);
+  expect(await versions()).toEqual(before);
+  expect(await livingOf([...survivors, ...theirs])).toEqual([...survivors, ...theirs]);
+  const services = await api.json<{ items: { spec: { clusterIP: string } }[] }>('GET', '/api/v1/services');
+  expect(new Set(services.items.map(({ spec }) => spec.clusterIP)).size).toBe(services.items.length);
+  // A list of what will be written is no warning.
+  const warnings = report.replace(
+    /^.*(will be put back|cannot be checked:|come back:|you go on:|new one:)\n( {4}.*\n)*/gm,
+    '',
+  );
+  const back = await livingOf(made);
+  const isNamed = (key: string): boolean => warnings.includes(`/registry/${key}\n`);
+  // The report names the claim of an erased volume, and warns that the data does not come back.
+  const erased = volumes.filter((volume) => !intact.includes(volume) && report.includes(volume.claimKey));
+  const lost = made.filter(
+    (each) => !back.includes(each) && !isNamed(each.key) && !erased.some(({ object }) => object === each),
+  );
+  expect(lost.map(({ key }) => key)).toEqual([]);
+  // Leaving everything out would be safe too.
+  if (theirs.length === 0 && encrypted.join() === 'secrets')
+    expect(
+      made.filter((each) => !back.includes(each) && !erased.some(({ object }) => object === each)),
+    ).toEqual([]);
+});
+
+async function startKubernetes(context: TestContext, encrypted: readonly string[]) {
+  skipWithoutKubernetes(context);
+  const trial = await startRecoveryTrial(context, { agents: 1 });
+  trial.start(
+    '--etcd-binary',
+    releaseFrom(context, 5).path,
+    '--archive',
+    trial.archive,
+    '--cluster-size',
+    '1',
+  );
+  await trial.settled('one member');
+  const encryption = join(trial.directory, 'encryption.json');
+  const providers = [{ aescbc: { keys: [{ name: 'one', secret: randomBytes(32).toString('base64') }] } }];
+  const kind = { apiVersion: 'apiserver.config.k8s.io/v1', kind: 'EncryptionConfiguration' };
+  writeFileSync(encryption, JSON.stringify({ ...kind, resources: [{ resources: encrypted, providers }] }));
+  const [apiserver, controllers] =
+    'hasRoles' in accident
+      ? ['', '']
+      : ['--authorization-mode=AlwaysAllow', '--use-service-account-credentials=false --leader-elect=false'];
+  const app = renderKubernetes({
+    kubernetes: {
+      'etcd-mesos-framework-name': 'etcd',
+      'etcd-tls': true,
+      'apiserver-args': `--bind-address=127.0.0.1 --encryption-provider-config=${encryption} ${apiserver}`,
+      'controller-manager-args': `--pvclaimbinder-sync-period=2s ${controllers}`,
+    },
+    mesos: { master: trial.mesos.masterAddress },
+  });
+  const { api } = await startControlPlane(context, app, {
+    directory: trial.directory,
+    secrets: makeSecretsFor(trial, 'secrets'),
+    dnsServer: (await startMesosNames(context, trial.mesos)).address,
+  });
+  const etcd3 = new Etcd3({ hosts: (await trial.startProxy()).url });
+  const directory = mkdtempSync('/tmp/etcd-mesos-volumes-');
+  context.onTestFinished(() => {
+    etcd3.close();
+    rmSync(directory, { recursive: true });
+  });
+  return { trial, api, etcd3, directory };
+}
+
+/** Keeps changing a ConfigMap. It is refused while its namespace is missing. */
+async function keepWorking(api: KubeClient, signal: AbortSignal): Promise<void> {
+  const list = '/api/v1/namespaces/default/configmaps';
+  for (let count = 0; !signal.aborted; count += 1) {
+    const body = { metadata: { name: 'busy' }, data: { count: String(count) } };
+    if ((await api.request('PUT', `${list}/busy`, body)).status === 404)
+      await api.request('POST', list, body);
+    await clock.sleep(200, signal);
+  }
+}
+
+/** Others change what has survived, and may take the names and addresses of what has not. Returns their new objects. */
+async function interfere(
+  api: KubeClient,
+  random: RandomStream,
+  { made, survivors }: { readonly made: readonly Made[]; readonly survivors: readonly Made[] },
+): Promise<Made[]> {
+  for (const { path } of survivors.filter(({ kind }) => kind === 'ConfigMap'))
+    await api.json('PUT', path, { ...(await read(api, path)), data: { a: 'new' } });
+  if (random.chance(0.4)) return [];
+  const theirs = [await make(api, 'Namespace', 'bank')];
+  for (const { kind, namespace, name, body } of made.filter((each) => !survivors.includes(each))) {
+    const hasPlace = survivors.some((each) => each.kind === 'Namespace' && each.name === namespace);
+    if (random.chance(0.4)) continue;
+    // kube-apiserver hands out no node port while its record of them is missing.
+    const spec = { ...body['spec'], type: 'ClusterIP', ports: [{ port: 80 }] };
+    if (kind === 'Service') theirs.push(await make(api, kind, `bank/${namespace}`, { spec }));
+    else if (hasPlace && ['ConfigMap', 'PersistentVolumeClaim'].includes(kind))
+      theirs.push(await make(api, kind, `${namespace}/${name}`, body));
+  }
+  return theirs;
+}
