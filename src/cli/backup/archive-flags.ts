@@ -11,13 +11,19 @@ export interface ArchiveFlags extends ArchiveLocation {
 
 /** Adds the options of commands that open an archive. */
 export function addArchiveOptions(command: Command, { isOptional = false } = {}): Command {
-  return command
-    .addOption(
+  return addAccessOptions(
+    command.addOption(
       new Option('--archive <place>', 'Directory or s3://bucket/prefix of the archive')
         .env('ETCD_MESOS_ARCHIVE')
         .argParser(parserOf(archiveLocationKind))
         .makeOptionMandatory(!isOptional),
-    )
+    ),
+  );
+}
+
+/** Adds the options that say how an archive is reached. */
+export function addAccessOptions(command: Command): Command {
+  return command
     .option('--s3-endpoint <url>', 'S3 server, such as https://s3.example.com:9000; default: Amazon S3')
     .option(
       '--s3-region <region>',

@@ -7,6 +7,7 @@ import { parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import { registerHistory } from '../history/history.ts';
 import { type ArchiveFlags, addArchiveOptions, parseEpoch, WORK_DIR } from './archive-flags.ts';
+import { registerCopy } from './backup-copy.ts';
 import { registerSchedulerCommands } from './backup-now.ts';
 import { registerPrune } from './backup-prune.ts';
 import { progressOn } from './progress.ts';
@@ -44,6 +45,7 @@ export function register(command: Command): void {
     .option('--work-dir <directory>', WORK_DIR, parsePath)
     .action(synthesize);
   registerPrune(command);
+  registerCopy(command);
   registerHistory(command);
 }
 

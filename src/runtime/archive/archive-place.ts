@@ -12,20 +12,23 @@ import { withWorkDirectory } from '../machine/local-work-directory.ts';
 import { readSecret } from '../machine/secret-file.ts';
 import { StartError } from '../start-error.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
+import { readCredentialsFile } from './s3-credentials-file.ts';
 
 /** The location of an archive, as specified on the command line. */
 export interface ArchiveLocation {
   /** A directory, or `s3://bucket/prefix`. */
   readonly archive: string;
   /** The endpoint URL, including the scheme. Defaults to Amazon S3. */
-  readonly s3Endpoint?: string;
+  readonly s3Endpoint?: string | undefined;
   /** Defaults to the region that the AWS CLI would use. */
-  readonly s3Region?: string;
-  readonly s3PathStyle?: true;
+  readonly s3Region?: string | undefined;
+  readonly s3PathStyle?: true | undefined;
   /** A PEM file with the CA certificates to trust for the S3 endpoint. */
-  readonly s3CaFile?: string;
+  readonly s3CaFile?: string | undefined;
+  /** An AWS credentials file. Defaults to the credentials that the AWS CLI would use. */
+  readonly s3CredentialsFile?: string | undefined;
   /** The file that contains the archive's encryption key. */
-  readonly keyFile?: string;
+  readonly keyFile?: string | undefined;
 }
 
 /** Opens an archive read-only. Rejects with an `ArchiveError`, `ArchiveStoreError` or `StartError`. */
@@ -77,7 +80,12 @@ export async function openArchiveStore(
     });
   }
   const { openS3ArchiveStore } = await import('./s3-archive-store.ts');
-  const { s3Endpoint: given = null, s3Region: region = null, s3CaFile = null } = place;
+  const {
+    s3Endpoint: given = null,
+    s3Region: region = null,
+    s3CaFile = null,
+    s3CredentialsFile: file,
+  } = place;
   const endpoint = given === null ? null : s3EndpointOf(given);
   if (given !== null && endpoint === null) {
     throw new ArchiveStoreError('unsuitable', `${given} is not an S3 endpoint`, {
@@ -85,13 +93,15 @@ export async function openArchiveStore(
     });
   }
   const caCertificates = s3CaFile === null ? null : await certificatesIn(s3CaFile);
+  const credentials = file === undefined ? null : async () => await readCredentialsFile(file);
+  await credentials?.();
   const s3 = {
     bucket,
     prefix: prefix.replace(/\/+$/, ''),
     endpoint,
     region,
     caCertificates,
-    credentials: null,
+    credentials,
   };
   return await openS3ArchiveStore({ ...s3, pathStyle: place.s3PathStyle === true }, signal, options);
 }

@@ -21,7 +21,7 @@ export interface S3Location {
   /** CA certificates in PEM format, trusted in addition to the system's CAs. */
   readonly caCertificates: string | null;
   /** If `null`, credentials come from the environment, the user's AWS files, or the instance or container role. */
-  readonly credentials: S3Credentials | null;
+  readonly credentials: S3Credentials | (() => Promise<S3Credentials>) | null;
 }
 export interface S3Credentials {
   readonly accessKeyId: string;
@@ -86,7 +86,8 @@ export async function connectS3(place: S3Location, idleMsMax: number): Promise<S
         region = named;
         return true;
       }
-      if (place.credentials !== null || !isCredentialsError(error)) return false;
+      const isFixed = place.credentials !== null && typeof place.credentials !== 'function';
+      if (isFixed || !isCredentialsError(error)) return false;
       // Re-read the AWS credential files, because temporary credentials may have been renewed.
       await readAwsSettings();
       await loadSharedConfigFiles({ ignoreCache: true });

@@ -1,0 +1,60 @@
+import { scanEpochs } from '../log/archive.ts';
+import { putReport, readReports } from '../log/recovery-reports.ts';
+import { copyKeys } from './copy-keys.ts';
+import { type CopierOptions, EpochCopier } from './epoch-copier.ts';
+
+/**
+ * Brings a copy of an archive up to date. It writes in an order in which the original could have been written, and
+ * deletes nothing. Calls must not overlap. After an error, close it and start again with `openCopy`.
+ */
+export class Copier {
+  readonly #options: CopierOptions;
+  readonly #signal: AbortSignal;
+  readonly #reports = new Set<string>();
+  /** The newest epoch, or `null` until the first call has reached one. */
+  current: EpochCopier | null = null;
+
+  /** @param signal cancels all calls */
+  constructor(options: CopierOptions, signal: AbortSignal) {
+    this.#options = options;
+    this.#signal = signal;
+  }
+
+  async copyAll(): Promise<void> {
+    const { from, to, onDamage, opensKeys } = this.#options;
+    const signal = this.#signal;
+    await this.current?.assertUnchanged();
+    const problem = await copyKeys({ from: from.store, to: to.store }, opensKeys, signal);
+    if (problem !== null) onDamage(problem);
+    const { sound, damaged } = await scanEpochs(from, signal);
+    for (const { error } of damaged) onDamage(error.message);
+    // An epoch is copied to its end before the next begins. So earlier ones are complete, or were pruned from the copy.
+    const reached = this.current?.epoch ?? (await scanEpochs(to, signal)).sound.at(-1);
+    for (const epoch of sound) {
+      const number = epoch.document.epoch;
+      if (number < (reached?.document.epoch ?? 0)) continue;
+      if (this.current?.epoch.document.epoch !== number) {
+        await this.close();
+        this.current = await EpochCopier.open(this.#options, epoch, signal);
+      }
+      await this.current.copyAll(epoch !== sound.at(-1));
+    }
+    await this.#copyReports();
+  }
+
+  /** Never rejects. */
+  async close(): Promise<void> {
+    await this.current?.close();
+  }
+
+  async #copyReports(): Promise<void> {
+    const { from, to, onDamage } = this.#options;
+    const { reports, damaged } = await readReports(from, this.#signal);
+    for (const { problem } of damaged) onDamage(problem);
+    for (const report of reports) {
+      const text = JSON.stringify(report);
+      if (!this.#reports.has(text)) await putReport(to, report, this.#signal);
+      this.#reports.add(text);
+    }
+  }
+}

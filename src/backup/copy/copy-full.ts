@@ -1,0 +1,76 @@
+import { createHash } from 'node:crypto';
+import { ArchiveError, isDamage } from '../errors.ts';
+import { encodeDocument, type FullDocument } from '../format/documents.ts';
+import { fullDataKey, fullKey } from '../format/object-keys.ts';
+import { type Archive, type Epoch, lineageOf } from '../log/archive.ts';
+import { type Full, readFull, verifyFull } from '../log/full.ts';
+import { putData } from '../log/full-data.ts';
+import { ArchiveStoreError } from '../store/store-port.ts';
+
+/**
+ * Copies a full backup with its name and times, and reads it back before it counts. Returns why the original is unusable,
+ * or `null`. Safe to repeat, and to run twice at once.
+ */
+export async function copyFull(
+  { name, document: original }: Full,
+  places: {
+    readonly from: Archive;
+    readonly to: Archive;
+    /** The epoch in `to`. */
+    readonly epoch: Epoch;
+    readonly onProgress: (sizeBytes: number) => void;
+  },
+  signal: AbortSignal,
+): Promise<string | null> {
+  const { from, to, epoch, onProgress } = places;
+  const key = fullDataKey(original.epoch, name);
+  const data = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
+    let sizeBytes = 0;
+    for await (const part of readFull(from, { name, document: original }, signal)) {
+      sizeBytes += part.byteLength;
+      onProgress(sizeBytes);
+      yield part;
+    }
+  };
+  try {
+    // An object is stored whole or not at all, so what an interrupted copier has left can be used.
+    if ((await to.store.head(key, signal)) === null) await unlessExists(putData(to, key, data(), signal));
+  } catch (error) {
+    if (isDamage(error) || (error instanceof ArchiveError && error.code === 'missing')) return error.message;
+    throw error;
+  }
+  const { compressed: _, ...kept } = original;
+  try {
+    const stored = to.format === 1 ? {} : { compressed: await digestOf(to.store.read(key, { signal })) };
+    const document: FullDocument = { ...kept, ...stored, version: to.format, lineage: lineageOf(to, epoch) };
+    await verifyFull(to, { name, document }, signal);
+    const options = { ifAbsent: true, signal };
+    await unlessExists(to.store.put(fullKey(original.epoch, name), encodeDocument(document), options));
+    return null;
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    await to.store.remove(key, signal);
+    throw new ArchiveError(
+      'corrupt',
+      `${to.store.place} has not kept a full backup intact: ${error.message}`,
+    );
+  }
+}
+
+async function unlessExists(put: Promise<unknown>): Promise<void> {
+  try {
+    await put;
+  } catch (error) {
+    if (!(error instanceof ArchiveStoreError && error.code === 'exists')) throw error;
+  }
+}
+
+async function digestOf(parts: AsyncIterable<Uint8Array>): Promise<NonNullable<FullDocument['compressed']>> {
+  const hash = createHash('sha256');
+  let sizeBytes = 0;
+  for await (const part of parts) {
+    hash.update(part);
+    sizeBytes += part.byteLength;
+  }
+  return { sizeBytes, sha256: hash.digest('hex') };
+}

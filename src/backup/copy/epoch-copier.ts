@@ -1,0 +1,177 @@
+import type { Clock, Ids } from '../../base/ports.ts';
+import { laterOf } from '../backend/revision-key.ts';
+import { ArchiveError } from '../errors.ts';
+import type { EpochDocument } from '../format/documents.ts';
+import { fullDataKey, fullKey, fullsPrefix } from '../format/object-keys.ts';
+import { type Archive, beginEpoch, type Epoch, loadEpoch } from '../log/archive.ts';
+import { byRevision, type Full, lossOfData, revisionOf, scanFulls } from '../log/full.ts';
+import { findLogEnd } from '../log/log-end.ts';
+import type { VerifyProgress } from '../upkeep/verify.ts';
+import { CopiedLog } from './copied-log.ts';
+import { copyFull } from './copy-full.ts';
+import { LogEntries } from './log-entries.ts';
+
+export interface CopierOptions {
+  readonly from: Archive;
+  /** From `openCopy`. */
+  readonly to: Archive;
+  readonly clock: Clock;
+  readonly ids: Ids;
+  /** Called for each part of `from` that is damaged, possibly more than once. */
+  readonly onDamage: (problem: string) => void;
+  readonly onProgress?: (progress: VerifyProgress) => void;
+  readonly onFull?: (full: Full) => void;
+  /** See `copyKeys`. */
+  readonly opensKeys?: ((bytes: Uint8Array) => Promise<boolean>) | undefined;
+}
+
+/** How the reason of an epoch's final full backup begins. It is deleted if its restore is cancelled. */
+export const FINAL_FULL_REASON = 'the state before restore ';
+
+/** The log is copied at least this often while a full backup is. */
+const BESIDE_FULLS_MS = 5_000;
+
+/** Copies one epoch. Calls must not overlap. */
+export class EpochCopier {
+  readonly #options: CopierOptions;
+  readonly #signal: AbortSignal;
+  readonly #original: Epoch;
+  readonly #entries: LogEntries;
+  readonly #log: CopiedLog;
+  /** The epoch in the copy. */
+  readonly epoch: Epoch;
+  #newestFull: Full | undefined;
+  /** The listing of the original's full backups when they were last copied. */
+  #listed = '';
+  #reached = 0n;
+
+  /** @param signal cancels this call and all later ones */
+  static async open(options: CopierOptions, original: Epoch, signal: AbortSignal): Promise<EpochCopier> {
+    const { to: archive, clock, ids } = options;
+    const { epoch: number, clusterId, createdAtMs: atMs } = original.document;
+    const parent = await parentIn(archive, original.document.parent, signal);
+    const epoch = await beginEpoch(archive, { epoch: number, clusterId, parent, atMs }, signal);
+    const log = await CopiedLog.open({ archive, epoch, clock, ids }, signal);
+    const copier = new EpochCopier(options, { original, epoch, log }, signal);
+    for (const full of (await scanFulls(archive, epoch, signal)).sound.toSorted(byRevision)) {
+      if ((await lossOfData(archive, full, signal)) === null) copier.#newestFull = full;
+    }
+    return copier;
+  }
+
+  private constructor(
+    options: CopierOptions,
+    { original, epoch, log }: { readonly original: Epoch; readonly epoch: Epoch; readonly log: CopiedLog },
+    signal: AbortSignal,
+  ) {
+    this.#options = options;
+    this.#signal = signal;
+    this.#original = original;
+    this.#entries = new LogEntries(options.from, original, options.onDamage);
+    this.#log = log;
+    this.epoch = epoch;
+  }
+
+  /** The newest revision that the copy is known to restore from this epoch's own full backups, or 0. */
+  get revision(): bigint {
+    if (this.#newestFull === undefined) return 0n;
+    const full = revisionOf(this.#newestFull);
+    return laterOf(this.#reached, full < this.#log.base ? full : laterOf(full, this.#log.lastRevision));
+  }
+
+  /** Whether the log has a gap that no full backup follows. */
+  get lacksFull(): boolean {
+    return this.#newestFull === undefined || revisionOf(this.#newestFull) < this.#log.base;
+  }
+
+  /** @param hasEnded whether a later epoch exists */
+  async copyAll(hasEnded: boolean): Promise<void> {
+    const stop = new AbortController();
+    const within = AbortSignal.any([this.#signal, stop.signal]);
+    const fulls = this.#copyFulls(hasEnded, within).finally(() => stop.abort());
+    fulls.catch(() => undefined);
+    try {
+      for (;;) {
+        await this.#options.clock.sleep(BESIDE_FULLS_MS, within);
+        if (within.aborted) break;
+        if (!this.lacksFull) await this.copyLog({ stopsAtGap: true });
+      }
+    } finally {
+      stop.abort();
+    }
+    await fulls;
+    await this.copyLog({ stopsAtGap: false });
+  }
+
+  /** @param options.stopsAtGap leave a gap until the full backup that follows it has been copied */
+  async copyLog({ stopsAtGap }: { readonly stopsAtGap: boolean }): Promise<void> {
+    const { onDamage, onProgress } = this.#options;
+    const step = `copying the log of epoch ${this.epoch.document.epoch}`;
+    let done = 0;
+    await this.#log.assertUnchanged();
+    for await (const entry of this.#entries.after(this.#log.lastRevision, this.#signal)) {
+      if (stopsAtGap && this.#log.missingOf(entry)?.kind === 'gap') return;
+      const before = this.#log.lastRevision;
+      this.#reached = this.revision;
+      const added = await this.#log.add(entry);
+      if (added?.kind === 'batch') {
+        done += Number(this.#log.lastRevision - before);
+        onProgress?.({ step, done, total: null, unit: 'revisions' });
+      } else if (added?.kind === 'gap') {
+        const { reason, from, to } = added.gap;
+        if (BigInt(from) <= this.#reached) this.#reached = BigInt(from) - 1n;
+        if (reason === 'damaged') onDamage(`revisions ${from} to ${to} cannot be read from the log`);
+      }
+    }
+  }
+
+  async assertUnchanged(): Promise<void> {
+    const [{ store }, full] = [this.#options.to, this.#newestFull];
+    await this.#log.assertUnchanged();
+    for (const key of full === undefined
+      ? []
+      : [fullKey, fullDataKey].map((of) => of(full.document.epoch, full.name))) {
+      if ((await store.head(key, this.#signal)) === null)
+        throw new ArchiveError('missing', `${key} no longer exists in ${store.place}`);
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#log.close();
+  }
+
+  /** Older backups than the copy's newest are left out, because the copy may have pruned them. */
+  async #copyFulls(hasEnded: boolean, signal: AbortSignal): Promise<void> {
+    const { from, to, onDamage, onProgress, onFull } = this.#options;
+    let listed = String(hasEnded);
+    for await (const { key } of from.store.list(fullsPrefix(this.epoch.document.epoch), { signal }))
+      listed += key;
+    if (listed === this.#listed) return;
+    const { sound, damaged } = await scanFulls(from, this.#original, signal);
+    for (const { error } of damaged) onDamage(error.message);
+    for (const full of sound.toSorted(byRevision)) {
+      if (this.#newestFull !== undefined && byRevision(full, this.#newestFull) <= 0) continue;
+      if (!hasEnded && full.document.reason.startsWith(FINAL_FULL_REASON)) continue;
+      const [step, total] = [`copying full backup ${full.name}`, full.document.sizeBytes];
+      const onBytes = (done: number): void => onProgress?.({ step, done, total, unit: 'bytes' });
+      const problem = await copyFull(full, { from, to, epoch: this.epoch, onProgress: onBytes }, signal);
+      if (problem === null) {
+        this.#newestFull = full;
+        onFull?.(full);
+      } else onDamage(problem);
+    }
+    this.#listed = listed;
+  }
+}
+
+/** The copy has its own segments, so the parent's log ends at another position there. */
+async function parentIn(
+  to: Archive,
+  parent: EpochDocument['parent'],
+  signal: AbortSignal,
+): Promise<EpochDocument['parent']> {
+  const epoch = parent && (await loadEpoch(to, parent.epoch, signal));
+  if (parent === null || epoch === null) return parent && { ...parent, logEnd: null };
+  const { header, position } = await findLogEnd(to, epoch, signal);
+  return { ...parent, logEnd: header && { ...position, lastRevision: String(position.lastRevision) } };
+}

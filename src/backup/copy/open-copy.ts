@@ -1,0 +1,65 @@
+import { ArchiveError } from '../errors.ts';
+import type { SegmentHeader } from '../format/documents.ts';
+import { type Archive, createArchive, type Epoch, openArchive, scanEpochs } from '../log/archive.ts';
+import { SEGMENTS_LOOKED_BACK } from '../log/log-end.ts';
+import { findBounds } from '../log/log-search.ts';
+import { headerOf } from '../log/log-segments.ts';
+import type { ArchiveStore } from '../store/store-port.ts';
+import { isCopied } from './copied-log.ts';
+
+const KEY_CODES: ReadonlySet<ArchiveError['code']> = new Set(['encrypted', 'not-encrypted', 'wrong-key']);
+const EMPTY_PLACE = 'Copy to an empty place, or to an earlier copy of this archive.';
+
+/**
+ * Opens the copy of `from` in a store, or creates it with the same ID. Rejects with an {@link ArchiveError} if the store
+ * holds anything that a copier must not continue.
+ * @param keyHint says how to pass the copy's key
+ */
+export async function openCopy(
+  from: Archive,
+  { store, keyHint }: { readonly store: ArchiveStore; readonly keyHint: string },
+  signal: AbortSignal,
+): Promise<Archive> {
+  const { id: archiveId, owner, createdAtMs: atMs } = from;
+  const to = await openArchive(store, { archiveId: null, owner: null }, signal).catch((error: unknown) => {
+    if (!(error instanceof ArchiveError)) throw error;
+    if (error.code === 'missing') return createArchive(store, { archiveId, owner, atMs }, signal);
+    throw KEY_CODES.has(error.code) ? new ArchiveError(error.code, error.message, { hint: keyHint }) : error;
+  });
+  const refusal = (code: ArchiveError['code'], why: string): ArchiveError =>
+    new ArchiveError(code, `${store.place} ${why}`, { hint: EMPTY_PLACE });
+  if (to.id !== archiveId) throw refusal('other-archive', `holds archive ${to.id}, not ${archiveId}`);
+  const [theirs, ours] = [await lastWriteOf(from, signal), await lastWriteOf(to, signal)];
+  if (ours.epoch > theirs.epoch)
+    throw refusal('other-owner', `has reached epoch ${ours.epoch}, which ${from.store.place} lacks`);
+  if (ours.epoch < theirs.epoch || ours.header === null) return to;
+  const { writer, sequence, generation } = ours.header;
+  if (writer === theirs.header?.writer && sequence === theirs.header.sequence)
+    throw refusal('other-owner', `is the same archive as ${from.store.place}, file for file`);
+  // What a scheduler has written may become a copy once a later scheduler has moved on to `from`.
+  const isLeft = theirs.header !== null && !isCopied(theirs.header) && theirs.header.generation > generation;
+  if (isCopied(ours.header) || isLeft) return to;
+  throw refusal('other-owner', 'is not a copy: a scheduler archives to it');
+}
+
+async function lastWriteOf(
+  archive: Archive,
+  signal: AbortSignal,
+): Promise<{ readonly epoch: number; readonly header: SegmentHeader | null }> {
+  const newest = (await scanEpochs(archive, signal)).sound.at(-1);
+  if (newest === undefined) return { epoch: 0, header: null };
+  return { epoch: newest.document.epoch, header: await lastHeaderOf(archive, newest, signal) };
+}
+
+async function lastHeaderOf(
+  archive: Archive,
+  epoch: Epoch,
+  signal: AbortSignal,
+): Promise<SegmentHeader | null> {
+  const last = (await findBounds(archive, epoch, signal))?.last ?? 0;
+  for (let sequence = last; sequence > Math.max(0, last - SEGMENTS_LOOKED_BACK); sequence -= 1) {
+    const header = await headerOf(archive, epoch, sequence, signal);
+    if (header !== null) return header;
+  }
+  return null;
+}

@@ -1,0 +1,85 @@
+import path from 'node:path';
+import { Copier } from '../../backup/copy/copier.ts';
+import type { CopierOptions } from '../../backup/copy/epoch-copier.ts';
+import { openCopy } from '../../backup/copy/open-copy.ts';
+import { ArchiveError } from '../../backup/errors.ts';
+import { findAncestry } from '../../backup/restore/ancestry.ts';
+import { lastRestorable } from '../../backup/restore/restore-plan.ts';
+import { sealedStore } from '../../backup/store/sealed-store.ts';
+import { createSystemClock } from '../machine/clock.ts';
+import { createSystemIds } from '../machine/ids.ts';
+import {
+  type ArchiveLocation,
+  isInS3,
+  openArchiveStore,
+  openArchiveToRead,
+  readArchiveKey,
+} from './archive-place.ts';
+
+export interface CopyReport {
+  readonly from: string;
+  readonly to: string;
+  readonly archiveId: string;
+  readonly fullsCopied: number;
+  /** The newest point that the copy can restore. */
+  readonly restorable: { readonly revision: string; readonly atMs: number | null } | null;
+  /** What was damaged in the original, and is therefore not in the copy unless an earlier run took it. */
+  readonly problems: readonly string[];
+}
+
+const PROBLEMS_MAX = 1000;
+
+/** Whether two places are the same, or one lies within the other, as far as their names tell. */
+export function overlap(one: ArchiveLocation, other: ArchiveLocation): boolean {
+  const nameOf = ({ archive, s3Endpoint = '' }: ArchiveLocation): string =>
+    (isInS3(archive) ? `${s3Endpoint} ${archive}` : path.resolve(archive)).replace(/\/*$/, '/');
+  return nameOf(one).startsWith(nameOf(other)) || nameOf(other).startsWith(nameOf(one));
+}
+
+/** Brings a copy up to date, or creates it. Rejects with an `ArchiveError`, `ArchiveStoreError` or `StartError`. */
+export async function copyArchive(
+  places: { readonly from: ArchiveLocation; readonly to: ArchiveLocation },
+  { onProgress, signal }: Required<Pick<CopierOptions, 'onProgress'>> & { readonly signal: AbortSignal },
+): Promise<CopyReport> {
+  const { keyFile, archive: place } = places.to;
+  const from = await openArchiveToRead(places.from, signal);
+  if (overlap(places.from, places.to)) {
+    throw new ArchiveError('other-owner', `${place} is not apart from ${from.store.place}`, {
+      hint: 'Copy to a place that neither is the archive, nor contains it, nor lies within it.',
+    });
+  }
+  const key = keyFile === undefined ? null : await readArchiveKey('--to-key-file', keyFile);
+  const store = await openArchiveStore(places.to, { readOnly: false }, signal);
+  const keyHint = 'Pass the copy’s key in --to-key-file, or --decrypt if it has none.';
+  const to = await openCopy(from, { store: key === null ? store : sealedStore(store, key), keyHint }, signal);
+  const problems = new Set<string>();
+  let fullsCopied = 0;
+  const copier = new Copier(
+    {
+      from,
+      to,
+      clock: createSystemClock(),
+      ids: createSystemIds(),
+      onProgress,
+      onDamage: (problem) => void (problems.size < PROBLEMS_MAX && problems.add(problem)),
+      onFull: () => {
+        fullsCopied += 1;
+      },
+    },
+    signal,
+  );
+  try {
+    await copier.copyAll();
+  } finally {
+    await copier.close();
+  }
+  const last = copier.current && (await lastRestorable(to, await findAncestry(to, null, signal), signal));
+  return {
+    from: from.store.place,
+    to: to.store.place,
+    archiveId: to.id,
+    fullsCopied,
+    restorable: last == null ? null : { revision: String(last.to), atMs: last.toMs },
+    problems: [...problems],
+  };
+}
