@@ -79,7 +79,9 @@ export function watchArchive(
   let damage: readonly string[] = [];
   let last = { version: '', endedAtMs: Number.NEGATIVE_INFINITY, tookMs: 0 };
   let hungAt: string | null = null;
-  let [isReading, wasInUse] = [false, false];
+  let isReading = false;
+  /** The archive has been out of use since the last survey began, so its failure says nothing about the present. */
+  let wasAway = false;
   let waiting = Promise.resolve();
 
   const read = async (before: PublishedArchive): Promise<void> => {
@@ -90,7 +92,7 @@ export function watchArchive(
         return archive && { atMs, before, survey: await surveyArchive(archive, signal) };
       });
     let tookMs = 0;
-    [isReading, hungAt] = [true, null];
+    [isReading, wasAway, hungAt] = [true, false, null];
     try {
       const first = await look();
       const suspected = damageIn(first);
@@ -108,7 +110,8 @@ export function watchArchive(
   const isDue = (view: PublishedArchive, factor: number): boolean => {
     if (view.id === null || isReading || progressOf(view) === hungAt) return false;
     const freshMs = Math.min(Math.max(FRESH_MS, factor * last.tookMs), FRESH_MS_MAX);
-    return clock.monotonicMs() - last.endedAtMs >= (versionOf(view) === last.version ? freshMs : PAUSE_MS);
+    const hasChanged = versionOf(view) !== last.version || (wasAway && isInUse(view));
+    return clock.monotonicMs() - last.endedAtMs >= (hasChanged ? PAUSE_MS : freshMs);
   };
   const start = (view: PublishedArchive): void => {
     waiting = withDeadline(clock, WAIT_MS, ended, () => read(view)).catch(() => undefined);
@@ -117,10 +120,8 @@ export function watchArchive(
   return {
     tick: () => {
       const view = archiving.view();
-      // What was found while the storage was away says nothing about it now.
-      if (isInUse(view) && !wasInUse) last = { ...last, version: '' };
-      wasInUse = isInUse(view);
-      if (wasInUse && view.lastFull !== null && isDue(view, PAUSE_FACTOR.unasked)) start(view);
+      if (!isInUse(view)) wasAway = true;
+      else if (view.lastFull !== null && isDue(view, PAUSE_FACTOR.unasked)) start(view);
     },
     window: async () => {
       const view = archiving.view();
@@ -131,7 +132,7 @@ export function watchArchive(
     published: (archive, epoch) =>
       known && {
         atMs: known.atMs,
-        problem: 'problem' in known ? known.problem : null,
+        problem: 'problem' in known && !wasAway ? known.problem : null,
         damage: damage.slice(0, DAMAGE_SHOWN_MAX),
         reachesPresent: reachesPresent(known, archive, epoch),
       },

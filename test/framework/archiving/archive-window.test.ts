@@ -11,6 +11,8 @@ function startWorld(takesMs: number, outcome: 'fails' | 'succeeds') {
     surveys: 0,
     clock,
     open: () => window(),
+    tick: () => tick(),
+    problem: (): string | null | undefined => published(world.view, 1)?.problem,
     refreshFor: async (ms: number): Promise<number> => {
       for (let passed = 0; passed < ms; passed += 3_000) {
         void window();
@@ -25,7 +27,11 @@ function startWorld(takesMs: number, outcome: 'fails' | 'succeeds') {
     if (outcome === 'fails') throw new Error('no answer');
     return null;
   };
-  const { window } = watchArchive({ open, view: () => world.view }, clock, new AbortController().signal);
+  const { window, tick, published } = watchArchive(
+    { open, view: () => world.view },
+    clock,
+    new AbortController().signal,
+  );
   return world;
 }
 
@@ -37,6 +43,19 @@ test('after a survey has hung, no other starts until the archiver has stored som
   expect(await world.refreshFor(300_000)).toBe(1);
   world.view = sampleArchive({ archivedRevision: '8' });
   expect(await world.refreshFor(300_000)).toBe(2);
+});
+
+test('a survey that an outage has failed is no problem after the outage, and is repeated soon', async () => {
+  const world = startWorld(1_000, 'fails');
+  for (const state of ['following', 'away', 'following'] as const) {
+    world.view = sampleArchive({ state });
+    world.tick();
+    await world.clock.advance(2_500);
+  }
+  expect([world.surveys, world.problem()]).toEqual([1, null]);
+  world.tick();
+  await world.clock.advance(2_500);
+  expect([world.surveys, world.problem()]).toEqual([2, 'no answer']);
 });
 
 test('a survey that fails at once is repeated every minute', async () => {
