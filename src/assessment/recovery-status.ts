@@ -14,7 +14,7 @@ const STEPS: Readonly<Record<string, string>> = {
   'read-logs': 'stop the members and read their logs',
   'archive-disks': 'archive the current data',
   build: 'build the new database',
-  fetch: 'copy the database to the other members',
+  fetch: 'launch the other members and copy the database',
   'write-drafts': 'write the data directories',
   start: 'start the new cluster',
 } satisfies Record<RecoveryReport['times'][number]['step'], string>;

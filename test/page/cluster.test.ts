@@ -66,7 +66,7 @@ test('one open page follows a closed cluster through a bad night', async (contex
   // The recovery waits for the two other members until their hosts are back.
   const recovering = run(await tab.copy('.outage'), '--yes');
   await trial.awaitStep('fetch');
-  await tab.shows('.outage', /recovery is running.*done: build.*now: copy the database/s);
+  await tab.shows('.outage', /recovery is running.*done: build.*now: launch the other members/s);
   await tab.inspect('recovering');
   await hosts.reinstall(leader, follower);
   await recovering;

@@ -118,7 +118,7 @@ describe('an update to another tarball', () => {
     expect(killed(world)).toEqual([]);
     expect(tell(world, 'start')).toMatchObject({
       outcome: 'done',
-      message: expect.stringContaining('etcd-0'),
+      message: expect.stringContaining('etcd-1, etcd-2, etcd-0 (one at a time, leader last)'),
     });
     expect(tell(world, 'start').outcome).toBe('already');
     run(world, isOver(world));

@@ -38,7 +38,7 @@ describe('a defragment command', () => {
     const world = wholeWorld();
     expect(tell(world, defragment())).toMatchObject({
       outcome: 'done',
-      message: 'defragmenting etcd-0, etcd-1, etcd-2 (one at a time, leader last)',
+      message: 'defragmenting etcd-1, etcd-2, etcd-0 (one at a time, leader last)',
     });
     world.until(isIdle(world));
     expect(actionLog(world)).toEqual([

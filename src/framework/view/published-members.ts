@@ -3,6 +3,7 @@ import { judgeVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { MemberStatus, Probe } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { consequencesOf } from '../../reconcile/losses.ts';
 import type { MemberView, Observation } from '../../reconcile/observation.ts';
 import { slotsOf } from '../../reconcile/pass.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
@@ -89,7 +90,8 @@ function progressOf(
 
 function problemOf(seat: Seat, view: MemberView | undefined): string | null {
   const { status = null, failingMs = 0 } = view ?? {};
-  if (seat.lost !== null) return seat.lost.message;
+  // A planned move is no problem. The recovery plan shows it.
+  if (seat.lost !== null && consequencesOf(seat)?.mayServe !== true) return seat.lost.message;
   if (seat.taskEnd !== null) return [seat.taskEnd.state, seat.taskEnd.message].filter(Boolean).join(': ');
   if (status !== null && failingMs > 0) {
     return `its supervisor has not responded for ${Math.max(1, Math.round(failingMs / 1000))} s`;

@@ -99,7 +99,10 @@ function stepOf(record: ClusterRecord, slot: string, { pass, target, waits }: Pl
   const name = stepName(slot);
   const { rollout, disruption } = record;
   const seats = record.seats.filter((seat) => seat.slot === slot);
-  const behind = seats.find((seat) => isBehind(seat, target, 'all'));
+  // Only a running update waits for a slot that is being repaired.
+  const behind = seats.find(
+    (seat) => (rollout !== null || seat.lost === null) && isBehind(seat, target, 'all'),
+  );
   const forced = forcedStep(record, slot);
   if (forced !== undefined) {
     const when = new Date(forced.atMs).toISOString();
@@ -114,7 +117,8 @@ function stepOf(record: ClusterRecord, slot: string, { pass, target, waits }: Pl
       : 'updating the member and waiting for it to become healthy';
     return step(name, isBegun ? 'STARTED' : 'STARTING', what);
   }
-  if (behind === undefined) return step(name, seats.length === 0 ? 'PENDING' : 'COMPLETE', slot);
+  if (behind === undefined)
+    return step(name, rollout !== null && seats.length === 0 ? 'PENDING' : 'COMPLETE', slot);
   const what = describeUpdate(behind, { target, scope: 'all' });
   const lacksArchive =
     pass !== null && pass.seen.archive === null && changesMemberMinor(pass, behind, target);

@@ -11,7 +11,7 @@ import {
   done,
   refused,
 } from '../command-answers.ts';
-import { membershipOf } from '../members/membership.ts';
+import { leaderLast, membershipOf } from '../members/membership.ts';
 import { type Pass, seatById, slotsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { newRollout, withdrawStep } from '../updates/rollout.ts';
@@ -128,7 +128,9 @@ function startUpdate(pass: Pass, { by, force }: PlanCommand): CommandAnswer {
     rollout === null
       ? newRollout(pass, { scope: 'all', by, forced: force, canary })
       : { ...rollout, scope: 'all', by, forced: rollout.forced || force };
-  const slots = left.map(({ slot }) => slot).join(', ');
+  const slots = leaderLast(membershipOf(pass), left)
+    .map(({ slot }) => slot)
+    .join(', ');
   const message = `the update has been started: ${slots} (one at a time, leader last)`;
   const { rollout: begun } = record;
   const isFullDue = begun !== null && record.seats.some((seat) => needsFullBackup(pass, begun, seat));

@@ -11,7 +11,7 @@ import {
   WAIT_HINT,
 } from '../command-answers.ts';
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
-import { type Membership, memberOf } from '../members/membership.ts';
+import { leaderLast, type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, objectionToOrder, type Pass } from '../pass.ts';
 import { NO_SPACE_WORK, newRound } from '../space/space.ts';
 
@@ -76,7 +76,7 @@ function defragment(
     const risk = force ? null : riskToQuorum(pass, membership, seat);
     if (risk !== null) return reject(`${seat.slot}: ${risk}`, FORCE_HINT);
   }
-  const slots = seats.map((seat) => seat.slot);
+  const slots = leaderLast(membership, seats).map((seat) => seat.slot);
   pass.record.space = {
     ...(space ?? NO_SPACE_WORK),
     round: newRound(pass, { by, reason: 'defragment', forced: force, slots }),

@@ -141,6 +141,13 @@ export function memberOf(membership: Pick<MemberList, 'members'>, seat: Seat): E
   return membership.members.find((member) => includesAddress(member.peerUrls, peerUrlOf(seat)));
 }
 
+/** The order in which members are interrupted, so that there is only one election. */
+export function leaderLast<S extends Seat>(membership: Membership | null, seats: readonly S[]): readonly S[] {
+  const leads = (seat: S): number =>
+    Number(membership !== null && memberOf(membership, seat)?.id === membership.leaderId);
+  return seats.toSorted((one, other) => leads(one) - leads(other));
+}
+
 /** Whether the seat's member is a healthy voter. */
 export function isServing(membership: MemberList, seat: Seat): boolean {
   const member = memberOf(membership, seat);

@@ -2,7 +2,7 @@ import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { Probe } from '../../protocol/member-status.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { objectionToDisruption, openDisruption } from '../cluster/disruption.ts';
-import { type Membership, memberOf, type Witness } from '../members/membership.ts';
+import { leaderLast, type Membership, type Witness } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -83,9 +83,7 @@ function defragmentNext(pass: Pass, membership: Membership | null, space: DraftS
     space.round = null;
     return;
   }
-  const next = seatsWithMember(pass, round.slots).toSorted(
-    (one, other) => Number(leads(membership, one)) - Number(leads(membership, other)),
-  )[0];
+  const [next] = leaderLast(membership, seatsWithMember(pass, round.slots));
   if (next === undefined) return;
   const objection =
     objectionToOrder(pass, next, 'defragment') ??
@@ -114,12 +112,6 @@ function seatsWithMember(pass: Pass, slots: readonly string[]): DraftSeat[] {
   return pass.record.seats.filter(
     (seat) => slots.includes(seat.slot) && seat.lost === null && seat.data?.started === true,
   );
-}
-
-function leads(membership: Membership | null, seat: DraftSeat): boolean {
-  if (membership === null) return false;
-  const member = memberOf(membership, seat);
-  return member !== undefined && member.id === membership.leaderId;
 }
 
 // ---- alarms ----

@@ -6,7 +6,7 @@ import { conflictingOperation, objectionToDisruption, openDisruption } from '../
 import { abandonSeat, reinstateSeat } from '../losses.ts';
 import { authenticationObstacle, hidesStatus } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
-import { type Membership, memberOf } from '../members/membership.ts';
+import { leaderLast, type Membership } from '../members/membership.ts';
 import { servesClients } from '../members/name-tasks.ts';
 import {
   BUSY_WAKE_MS,
@@ -235,7 +235,7 @@ function isServing(pass: Pass, seat: DraftSeat): boolean {
 
 function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rollout>): void {
   const unstartable = nextUnstartable(pass, membership, rollout);
-  const seat = unstartable ?? nextSeat(pass, membership, rollout);
+  const seat = unstartable ?? leaderLast(membership, seatsLeft(pass, rollout))[0];
   if (seat === undefined) return;
   const objection = objectionToTarget(pass, rollout.target);
   if (rollout.scope === 'all' && objection !== null) {
@@ -323,13 +323,6 @@ function nextUnstartable(
       !changesMemberMinor(pass, seat, target) &&
       cannotStart(pass, seat),
   );
-}
-
-/** Picks the next seat to update. The leader is updated last, so that the rollout causes only one election. */
-function nextSeat(pass: Pass, membership: Membership | null, rollout: Draft<Rollout>): DraftSeat | undefined {
-  const leads = (seat: DraftSeat): number =>
-    membership !== null && memberOf(membership, seat)?.id === membership.leaderId ? 1 : 0;
-  return seatsLeft(pass, rollout).toSorted((one, other) => leads(one) - leads(other))[0];
 }
 
 /** Whether the cluster is at full size, all members are healthy, and no change is in progress. */
