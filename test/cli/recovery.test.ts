@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { plain } from '../../src/cli/common/colours.ts';
 import { renderReport } from '../../src/cli/recovery/report-table.ts';
 import { renderStatus } from '../../src/cli/status/status-table.ts';
+import { withoutDeletedFiles } from '../../src/protocol/api/recoveries.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
@@ -65,7 +66,7 @@ describe('recover', () => {
       code: 0,
       commands: [{ outage: 'outage-1', source: 'all', hostsOff: ['agent-1'] }],
     });
-    expect(JSON.parse(result.stdout)).toEqual(RECOVERY_REPORT);
+    expect(JSON.parse(result.stdout)).toEqual(withoutDeletedFiles(RECOVERY_REPORT));
   });
 
   test('does not skip an unread archive unless --source says so', async () => {
@@ -160,6 +161,16 @@ test('recovery discard asks before it deletes the old data of a running member',
     commands: [{ kind: 'discard-disk', seat: 's0' }],
     stderr: expect.stringContaining('The member keeps running. Delete its old data?'),
   });
+});
+
+test('a report names a snapshot file only while no member has its volume', async () => {
+  const disk = { seat: 's1', slot: 'etcd-1', hostname: 'agent-1' };
+  const kept = viewWith({ oldDisks: [{ ...disk, recovery: null, sinceMs: 1, state: 'kept' }] });
+  for (const command of ['recovery show', 'recovery show --json']) {
+    expect((await run(command, '', kept)).stdout).toContain('salvaged.db');
+    const { code, stdout } = await run(command, '', viewWith({ keptOldData: [disk] }));
+    expect([code, stdout.includes('salvaged.db')]).toEqual([0, false]);
+  }
 });
 
 test('a report fits 80 columns and rounds the loss bound up', async () => {

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { readdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rename, stat, symlink, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { hashKv } from '../../src/backup/backend/hash-kv.ts';
@@ -7,6 +7,7 @@ import type { Clock, Processes } from '../../src/base/ports.ts';
 import { createProcesses } from '../../src/runtime/machine/processes.ts';
 import { databaseOf, readDiskLog, snapDirectoryOf } from '../../src/runtime/recovery/member-disk.ts';
 import { lookUp } from '../backup/backend-content.ts';
+import { runCli } from '../cli/run-cli.ts';
 import { etcdBinaries } from '../real-etcd/binaries.ts';
 import { openSmallDisk } from '../small-disk.ts';
 import { clock, until } from '../wait.ts';
@@ -26,6 +27,31 @@ for (const binary of etcdBinaries()) {
   describe(`salvaging a disk of etcd ${binary.version.text}`, () => {
     const check = (name: string, test: (host: BareHost) => Promise<void>): void =>
       it(name, async () => await withBareHost(binary, test));
+
+    check('`recovery get` prints the keys, also those that are only in the log', async (host) => {
+      const { etcd, crash } = await startWithLaggingDatabase(host);
+      for (const key of ['b', 'gone', 'a']) await etcd.keys.put(key, `${key}!`, soon());
+      await etcd.post('kv/deleterange', { key: btoa('gone') });
+      await crash();
+      await symlink(etcd.dataDirectory, path.join(host.directory, 'data'));
+      const before = await fileTimes(etcd);
+      const get = ['recovery', 'get', host.directory, '--etcd', binary.path];
+      const printed = async (...more: readonly string[]): Promise<string> => {
+        const { code, stdout, stderr } = await runCli([...get, `--wal-dir=${etcd.logDirectory}`, ...more]);
+        expect(code, stderr).toBe(0);
+        return stdout;
+      };
+      expect(await printed('--values')).toBe('a\na!\nb\nb!\nfirst\nvalue\n');
+      expect(await printed('--after', '3')).toBe('a\n\n');
+      expect(JSON.parse(await printed('--prefix', 'b', '--json'))).toMatchObject({
+        header: { revision: 6 },
+        kvs: [{ key: btoa('b'), mod_revision: 3 }],
+      });
+      const withoutLog = { code: 1, stdout: 'first\n\n', stderr: expect.stringContaining('--wal-dir') };
+      expect(await runCli(get)).toMatchObject(withoutLog);
+      expect((await runCli(get.with(2, etcd.dataDirectory))).stderr).toContain('there is no database at');
+      expect(await fileTimes(etcd)).toEqual(before);
+    });
 
     check('reproduces the live data, expires no lease and leaves the disk unchanged', async (host) => {
       const { etcd, crash } = await startWithLaggingDatabase(host);

@@ -1,5 +1,5 @@
 import { describeError } from '../../base/errors.ts';
-import { openBackend } from '../backend/backend.ts';
+import { type EtcdBackend, openBackend } from '../backend/backend.ts';
 import { BackendError } from '../backend/backend-error.ts';
 import { hashOf, KeyPlaces, NO_PLACE } from '../backend/key-places.ts';
 import { keyOf } from '../backend/key-value.ts';
@@ -10,6 +10,7 @@ import { copyFull, noUsableFull } from '../restore/archive-source.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
 import type { SkippedFull } from '../restore/restore-plan.ts';
 import { isUnusableFull } from '../restore/splice-restore.ts';
+import type { WorkFile } from '../restore/work-directory.ts';
 import { type Reading, revisionsIn } from './changes.ts';
 import { type Entry, entryOf } from './entry.ts';
 import { RecordSpool } from './record-spool.ts';
@@ -37,23 +38,15 @@ export async function keysAt(selection: Selection, options: KeysAtOptions): Prom
   const { plan, work, signal } = options;
   const skipped = [...plan.skipped];
   for (const full of plan.fulls) {
-    const file = await work.newFile('result');
-    const records = new RecordSpool(file);
     try {
-      const order = await collect(full, selection, records, options);
-      return {
-        count: order.length,
-        skipped,
-        async *[Symbol.asyncIterator]() {
-          for (const place of order) {
-            signal.throwIfAborted();
-            yield entryOf(await records.read(place));
-          }
-        },
-        close: async () => await file.remove(),
-      };
+      const keys = await spool(await work.newFile('result'), signal, async (note) => {
+        const span = { after: await readFullKeys(full, selection, note, options), last: plan.revision };
+        for await (const { events } of revisionsIn(span, plan.ancestry, selection, options))
+          for (const { key, change, keyValue } of events)
+            await note(key, change === 'deleted' ? null : keyValue);
+      });
+      return { ...keys, skipped };
     } catch (error) {
-      await file.remove();
       if (!isUnusableFull(error)) throw error;
       skipped.push({ full: full.name, why: describeError(error) });
     }
@@ -61,21 +54,47 @@ export async function keysAt(selection: Selection, options: KeysAtOptions): Prom
   throw noUsableFull(plan, skipped);
 }
 
-/** Adds every version of the selected keys to `records`. Returns the numbers of the latest ones, in key order. */
-async function collect(
-  full: Full,
+/** Reads the selected keys of a database that were last written after the revision `after`. */
+export async function keysIn(
+  backend: EtcdBackend,
   selection: Selection,
-  records: RecordSpool,
-  options: KeysAtOptions,
-): Promise<Uint32Array> {
-  const { ancestry, revision: last } = options.plan;
-  const places = new KeyPlaces();
-  const note: Note = async (key, record) =>
-    places.setPlace(places.add(key, hashOf(key)), record === null ? NO_PLACE : await records.add(record));
-  const after = await readFullKeys(full, selection, note, options);
-  for await (const { events } of revisionsIn({ after, last }, ancestry, selection, options))
-    for (const { key, change, keyValue } of events) await note(key, change === 'deleted' ? null : keyValue);
-  return places.sortedPlaces();
+  { after, file, signal }: { readonly after: bigint; readonly file: WorkFile; readonly signal: AbortSignal },
+): Promise<PastKeys> {
+  const span = { after, last: backend.revision };
+  return await spool(
+    file,
+    signal,
+    async (note) => await readKeys(backend, { selection, span, signal }, note),
+  );
+}
+
+/** Stores in `file` every version that `fill` notes, and returns the latest ones. */
+async function spool(
+  file: WorkFile,
+  signal: AbortSignal,
+  fill: (note: Note) => Promise<void>,
+): Promise<PastKeys> {
+  const [records, places] = [new RecordSpool(file), new KeyPlaces()];
+  try {
+    await fill(async (key, record) =>
+      places.setPlace(places.add(key, hashOf(key)), record === null ? NO_PLACE : await records.add(record)),
+    );
+  } catch (error) {
+    await file.remove();
+    throw error;
+  }
+  const order = places.sortedPlaces();
+  return {
+    count: order.length,
+    skipped: [],
+    async *[Symbol.asyncIterator]() {
+      for (const place of order) {
+        signal.throwIfAborted();
+        yield entryOf(await records.read(place));
+      }
+    },
+    close: async () => await file.remove(),
+  };
 }
 
 /** Returns the revision of the full backup. */
@@ -92,18 +111,32 @@ async function readFullKeys(
     const backend = await openBackend(databaseIn(copy));
     if (backend.compactRevision > plan.revision)
       throw new BackendError('malformed', `the backup was compacted at revision ${backend.compactRevision}`);
-    for await (const leaf of backend.keys.leaves()) {
-      signal.throwIfAborted();
-      for (let index = 0; index < leaf.count; index += 1) {
-        const [revision, record] = [leaf.key(index), leaf.value(index)];
-        checkRevisionKey(revision);
-        const key = keyOf(record);
-        if (key.length > 0 && selection.has(key) && revisionOf(revision) <= plan.revision)
-          await note(key, isTombstone(revision) ? null : record);
-      }
-    }
+    await readKeys(backend, { selection, span: { after: 0n, last: plan.revision }, signal }, note);
     return backend.revision;
   } finally {
     await copy.remove();
+  }
+}
+
+interface Wanted {
+  readonly selection: Selection;
+  readonly span: { readonly after: bigint; readonly last: bigint };
+  readonly signal: AbortSignal;
+}
+
+async function readKeys(
+  backend: EtcdBackend,
+  { selection, span, signal }: Wanted,
+  note: Note,
+): Promise<void> {
+  for await (const leaf of backend.keys.leaves()) {
+    signal.throwIfAborted();
+    for (let index = 0; index < leaf.count; index += 1) {
+      const [place, record] = [leaf.key(index), leaf.value(index)];
+      checkRevisionKey(place);
+      const [key, revision] = [keyOf(record), revisionOf(place)];
+      if (key.length > 0 && selection.has(key) && span.after < revision && revision <= span.last)
+        await note(key, isTombstone(place) ? null : record);
+    }
   }
 }

@@ -7,9 +7,9 @@ import {
   findScope,
   type GivenScope,
   type PastKeys,
-  type RestorePlan,
 } from '../../runtime/history/history.ts';
-import type { GetFlags } from './history.ts';
+import type { DiskKeys, DiskRequest } from '../../runtime/recovery/disk-keys.ts';
+import type { FormatFlags, GetFlags } from './history.ts';
 import { pointText } from './history-text.ts';
 import { printAll, reading, remark, remarkOnEnd } from './stream-output.ts';
 
@@ -26,18 +26,39 @@ export async function printKeys(given: GivenScope, flags: GetFlags): Promise<voi
     const plan = await history.plan(flags.at, flags.epoch);
     const { selection } = await findScope(given, history, { ...plan, needsPrefixes: false });
     const keys = await history.keysAt(plan, selection);
-    await printAll(partsOf(keys, plan, flags));
+    const { clusterId } = plan.ancestry.epoch.document;
+    await printAll(partsOf(keys, { clusterId, revision: plan.revision }, flags));
     await remarkOnEnd(history, plan);
-    if (!process.stdout.isTTY) return;
-    const hidden = flags.values === true || keys.count === 0 ? '' : ' To see the values, add --values.';
-    remark(`${countOf(keys.count, 'key')} at ${pointText(plan)}.${hidden}`);
+    remarkOnCount(keys, pointText(plan), flags);
   });
 }
 
-async function* partsOf(keys: PastKeys, plan: RestorePlan, flags: GetFlags): AsyncGenerator<string | Buffer> {
+/** Runs `etcd-mesos recovery get`. */
+export async function printDiskKeys(directory: string, flags: DiskRequest & FormatFlags): Promise<void> {
+  const { withDiskKeys } = await import('../../runtime/recovery/disk-keys.ts');
+  await withDiskKeys(directory, flags, async ({ keys, damage, ...header }) => {
+    await printAll(partsOf(keys, header, flags));
+    remarkOnCount(keys, `revision ${header.revision}`, flags);
+    if (damage === null) return;
+    const advice = 'If the log has a volume of its own, add --wal-dir.';
+    remark(`The last writes may be missing, because the log is incomplete: ${damage}. ${advice}`);
+    process.exitCode = 1;
+  });
+}
+
+function remarkOnCount({ count }: PastKeys, point: string, { values }: FormatFlags): void {
+  const hidden = values === true || count === 0 ? '' : ' To see the values, add --values.';
+  if (process.stdout.isTTY) remark(`${countOf(count, 'key')} at ${point}.${hidden}`);
+}
+
+async function* partsOf(
+  keys: PastKeys,
+  { clusterId, revision }: Pick<DiskKeys, 'clusterId' | 'revision'>,
+  flags: FormatFlags,
+): AsyncGenerator<string | Buffer> {
   const name = flags.json === true ? 'json' : flags.writeOut;
   const format = name === 'simple' ? simple(flags) : FORMATS[name];
-  yield format.head(BigInt(`0x${plan.ancestry.epoch.document.clusterId}`), plan.revision, keys.count);
+  yield format.head(BigInt(`0x${clusterId}`), revision, keys.count);
   let isFirst = true;
   for await (const entry of keys) {
     yield format.entry(flags.values === true ? entry : { ...entry, value: Buffer.alloc(0) }, isFirst);
@@ -48,7 +69,7 @@ async function* partsOf(keys: PastKeys, plan: RestorePlan, flags: GetFlags): Asy
 
 const NEWLINE = Buffer.from('\n');
 
-function simple({ hex, printValueOnly }: GetFlags): Format {
+function simple({ hex, printValueOnly }: FormatFlags): Format {
   const shown = (bytes: Buffer): Buffer => {
     if (hex === true) return Buffer.from(bytes.toString('hex').replace(/../g, '\\x$&'));
     const isHarmless = (text: string): boolean => printable(text) === text;
@@ -73,7 +94,7 @@ function simple({ hex, printValueOnly }: GetFlags): Format {
 
 const signed = (id: bigint): bigint => BigInt.asIntN(64, id);
 
-const FORMATS: Readonly<Record<Exclude<GetFlags['writeOut'], 'simple'>, Format>> = {
+const FORMATS: Readonly<Record<Exclude<FormatFlags['writeOut'], 'simple'>, Format>> = {
   json: {
     head: (clusterId, revision, count) =>
       `{"header":{"cluster_id":${clusterId},"revision":${revision}}${count === 0 ? '' : ',"kvs":['}`,

@@ -26,11 +26,13 @@ export interface LogFlags extends HistoryFlags {
   readonly summary?: true;
 }
 const FORMATS = ['simple', 'json', 'fields', 'protobuf'] as const;
-export interface GetFlags extends HistoryFlags {
-  readonly at: string;
+export interface FormatFlags extends Pick<HistoryFlags, 'json' | 'values'> {
   readonly writeOut: (typeof FORMATS)[number];
   readonly printValueOnly?: true;
   readonly hex?: true;
+}
+export interface GetFlags extends HistoryFlags, FormatFlags {
+  readonly at: string;
 }
 export interface UndoFlags extends HistoryFlags, ConnectionFlags {
   readonly to: string;
@@ -64,24 +66,11 @@ export function registerHistory(backup: Command): void {
     });
   const get = addWorkDir(addScope(backup.command('get')))
     .description('Print keys as they were at some moment, as etcdctl get does')
-    .option('--at <moment>', MOMENT, parseMoment, 'head')
-    .option('--values', VALUES)
-    .addOption(
-      new Option('--print-value-only', 'Show only the values').conflicts('json').implies({ values: true }),
-    )
-    .option('--hex', 'Show keys and values in hexadecimal')
-    .addOption(
-      new Option('-w, --write-out <format>', 'Output format')
-        .choices(FORMATS)
-        .default('simple')
-        .conflicts('json'),
-    )
-    .action(async (key: Buffer | undefined, flags: GetFlags) => {
-      const scope = scopeOf(get, key, flags) ?? get.error('error: specify a key, --prefix or --namespace');
-      if (flags.writeOut === 'protobuf' && process.stdout.isTTY)
-        get.error('error: --write-out protobuf is binary. Redirect the output to a file or a program');
-      await (await import('./get.ts')).printKeys(scope, flags);
-    });
+    .option('--at <moment>', MOMENT, parseMoment, 'head');
+  addKeyFormats(get).action(async (key: Buffer | undefined, flags: GetFlags) => {
+    const scope = scopeOf(get, key, flags) ?? get.error('error: specify a key, --prefix or --namespace');
+    await (await import('./get.ts')).printKeys(scope, flags);
+  });
   const diff = backup
     .command('diff')
     .argument('<from>', MOMENT, parseMoment)
@@ -97,6 +86,26 @@ export function registerHistory(backup: Command): void {
       );
     });
   registerUndo(addWorkDir(addScope(backup.command('undo'))));
+}
+
+/** Adds the options of {@link FormatFlags}, except `--json`. */
+export function addKeyFormats(command: Command): Command {
+  return command
+    .option('--values', VALUES)
+    .addOption(
+      new Option('--print-value-only', 'Show only the values').conflicts('json').implies({ values: true }),
+    )
+    .option('--hex', 'Show keys and values in hexadecimal')
+    .addOption(
+      new Option('-w, --write-out <format>', 'Output format')
+        .choices(FORMATS)
+        .default('simple')
+        .conflicts('json'),
+    )
+    .hook('preAction', () => {
+      if (command.opts<FormatFlags>().writeOut === 'protobuf' && process.stdout.isTTY)
+        command.error('error: --write-out protobuf is binary. Redirect the output to a file or a program');
+    });
 }
 
 function registerUndo(undo: Command): void {
@@ -177,7 +186,7 @@ function scopeOf(command: Command, key: Buffer | undefined, flags: HistoryFlags)
   return { kind: prefix === true ? 'prefix' : 'key', text: key, etcdPrefix };
 }
 
-function parseKey(text: string): Buffer {
+export function parseKey(text: string): Buffer {
   const bytes = bytesOfArgument(text);
   if (bytes === null) throw new InvalidArgumentError('On this system it must be UTF-8.');
   return bytes;

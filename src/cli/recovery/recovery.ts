@@ -5,12 +5,14 @@ import {
   recoveriesAnswerSchema,
   recoveryReceiptSchema,
   WHOLE_REPORTS,
+  withoutDeletedFiles,
 } from '../../protocol/api/recoveries.ts';
 import { type RecoveryReport, reportSchema } from '../../protocol/record/recovery.ts';
-import { type ArchiveFlags, addArchiveOptions } from '../backup/archive-flags.ts';
+import type { DiskRequest } from '../../runtime/recovery/disk-keys.ts';
+import { type ArchiveFlags, addArchiveOptions, WORK_DIR } from '../backup/archive-flags.ts';
 import { paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
-import { parseNonEmpty } from '../common/option-values.ts';
+import { integerParser, parseNonEmpty, parsePath } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import {
   addConnectionOptions,
@@ -19,6 +21,7 @@ import {
   type QueryFlags,
 } from '../common/scheduler-flags.ts';
 import { paragraph, textOf } from '../common/text-layout.ts';
+import { addKeyFormats, type FormatFlags, parseKey } from '../history/history.ts';
 import { operate } from '../operations/operation.ts';
 import { RecoveryCommandError } from './recovery-error.ts';
 import { type Recoveries, renderRecoveries, renderReport } from './report-table.ts';
@@ -44,15 +47,40 @@ export function register(command: Command): void {
     .description('Show what a recovery has kept, and what may be lost')
     .argument('[id]', 'The ID from `recovery list`; default: the newest', parseNonEmpty)
     .action(async (id: string | undefined, flags: ReadFlags, show: Command) => {
-      const report = findReport((await readRecoveries(flags, show)).reports, id);
-      printReport(usesArchive(show) ? report : await withKeyNames(report, flags), flags);
+      const { reports, oldDisks } = await readRecoveries(flags, show);
+      const report = findReport(reports, id);
+      const whole = usesArchive(show) ? report : await withKeyNames(report, flags);
+      // The archive, and a scheduler up to release 0.3, name files that may be gone.
+      printReport(withoutDeletedFiles(whole, oldDisks), flags);
     });
   addQueryOptions(command.command('discard'))
     .description('Delete old data that a recovery has left behind')
     .argument('<seat>', 'The seat from `recovery list`', parseNonEmpty)
     .option('--yes', 'Do not ask for confirmation')
     .action(discard);
+  registerGet(command.command('get'));
 }
+
+function registerGet(get: Command): void {
+  get
+    .description('Print the keys of an old disk on this machine, without changing it')
+    .argument('<directory>', 'The directory from `recovery list`, such as epoch-1', parsePath)
+    .option('--prefix <prefix>', 'Only the keys that start with this', parseKey)
+    .option('--after <revision>', 'Only the keys that were written after this revision', parseRevision)
+    .option(
+      '--wal-dir <directory>',
+      'The log on a separate WAL volume, such as VOLUME/epoch-1/wal',
+      parsePath,
+    )
+    .option('--etcd <program>', 'etcd binary of the old member’s version; default: search PATH')
+    .option('--work-dir <directory>', WORK_DIR, parsePath)
+    .option('--json', 'Print the result as JSON');
+  addKeyFormats(get).action(async (directory: string, flags: DiskRequest & FormatFlags) => {
+    await (await import('../history/get.ts')).printDiskKeys(directory, flags);
+  });
+}
+
+const parseRevision = integerParser(0, Number.MAX_SAFE_INTEGER);
 
 /**
  * Ignores ETCD_MESOS_ARCHIVE. That variable is often set on a scheduler's host, and the scheduler has more information
@@ -112,7 +140,7 @@ async function discard(seat: string, flags: QueryFlags & { readonly yes?: true }
   // Ask for confirmation only if the seat has old data. Otherwise, the scheduler's response explains why there is
   // nothing to discard.
   if (disk !== undefined && flags.yes !== true) {
-    const data = `the old data of ${disk.slot} on ${disk.hostname}`;
+    const data = `the old data of ${disk.formerSlot ?? disk.slot} on ${disk.hostname}`;
     process.stderr.write(textOf(paragraph(`Any writes that exist only in ${data} will be lost for good.`)));
     const question =
       inUse === undefined ? 'Destroy the volume?' : 'The member keeps running. Delete its old data?';

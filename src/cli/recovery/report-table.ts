@@ -12,7 +12,7 @@ import {
 import { formatAge } from '../../base/duration.ts';
 import { printable } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
-import type { RecoveriesAnswer } from '../../protocol/api/recoveries.ts';
+import type { OldVolume, RecoveriesAnswer } from '../../protocol/api/recoveries.ts';
 import type { MemberEvidence, OldDisk, RecoveryReport } from '../../protocol/record/recovery.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import type { Paint } from '../common/colours.ts';
@@ -31,12 +31,15 @@ const STATES: Readonly<Record<RecoveryReport['state'], string>> = {
   cancelled: 'the members’ data was not changed',
 };
 
-const DISK_STATES: Readonly<Record<OldDisk['state'] | 'in-use', string>> = {
+const DISK_STATES: Readonly<Record<OldDisk['state'], string>> = {
   unread: 'will be examined if it returns',
   recovered: 'has nothing new, and will be released',
   kept: 'kept, because it may hold writes that were not recovered',
-  'in-use': 'in use; its old data is kept, because the recovery did not use it',
 };
+
+const HOW_TO_READ =
+  'A volume is in volumes/roles/ROLE/ of its agent’s work directory. To read the old keys, run this in it: ' +
+  'etcd-mesos recovery get DIRECTORY --values';
 
 /** The output of `etcd-mesos recovery list`. */
 export function renderRecoveries(
@@ -52,19 +55,30 @@ export function renderRecoveries(
   ]);
   const now =
     running == null ? outlook?.message : `${describeKind(running.kind)}: ${describeStep(running.step)}`;
-  const disks = [...oldDisks, ...keptOldData.map((one) => ({ ...one, state: 'in-use' as const }))].flatMap(
-    ({ slot, hostname, seat, state }) => [
-      statusLine(slot, `seat ${seat} on ${hostname}`),
-      statusLine(null, DISK_STATES[state]),
-    ],
-  );
+  const disks = [
+    ...oldDisks.flatMap((disk) => diskLines(disk, DISK_STATES[disk.state])),
+    ...keptOldData.flatMap((disk) =>
+      diskLines(disk, `in use by ${disk.slot}; its old data is kept, because the recovery did not use it`),
+    ),
+  ];
   return textOf([
     ...(rows.length === 0
       ? ['there are no recovery reports']
       : alignColumns([['ID', 'TIME', 'KIND', 'EPOCH', 'RESULT'], ...rows])),
     ...(now === undefined ? [] : ['', ...paragraph(`now: ${now}`)]),
     ...labelledSection('old disks', disks, paint),
+    ...(disks.length === 0 ? [] : ['', ...paragraph(HOW_TO_READ)]),
   ]);
+}
+
+function diskLines(disk: OldVolume, state: string): readonly StatusLine[] {
+  const { slot, formerSlot = slot, seat, hostname, volumeId, epochs = [] } = disk;
+  return [
+    statusLine(formerSlot, `seat ${seat} on ${hostname}`),
+    statusLine(null, state),
+    ...(volumeId === undefined ? [] : [statusLine(null, `volume: ${volumeId}`)]),
+    ...epochs.map((epoch) => statusLine(null, `directory: epoch-${epoch}`)),
+  ];
 }
 
 /** The output of `etcd-mesos recovery show`. */
@@ -157,7 +171,9 @@ function lateDiskLines(disk: RecoveryReport['lateDisks'][number]): readonly Stat
   const details = kept ? [`seat: ${seat}`, `volume: ${volumeId}`] : [];
   if (kept && found !== null) {
     details.push(
-      `snapshot on the volume: ${found.snapshot}`,
+      found.snapshot === ''
+        ? 'to see whether its data is still kept, and where: etcd-mesos recovery list'
+        : `snapshot on the volume: ${found.snapshot}`,
       `${countOf(found.changes, 'change')}, up to revision ${found.revision}`,
       ...found.keys.map((key) => `key: ${key}`),
     );

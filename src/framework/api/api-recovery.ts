@@ -8,6 +8,7 @@ import {
   recoverRequestSchema,
   restoreQuerySchema,
   restoreRequestSchema,
+  withoutDeletedFiles,
 } from '../../protocol/api/recoveries.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
 import { type CommandSource, operatorOf, submitAndRespond } from './api-commands.ts';
@@ -32,7 +33,9 @@ export interface RecoverySource extends CommandSource {
 export function recoveryRoutes(source: RecoverySource): readonly ApiRoute[] {
   const { view } = source;
   const reports = async (context: ApiContext): Promise<readonly RecoveryReport[]> => {
-    const whole = await source.reports();
+    const whole = (await source.reports()).map((report) =>
+      withoutDeletedFiles(report, view()?.recovery.oldDisks),
+    );
     return context.req.query('format') === '2' ? whole : whole.map(inFirstFormat);
   };
   return [

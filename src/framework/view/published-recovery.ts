@@ -1,9 +1,15 @@
 import type { Finding } from '../../assessment/problems.ts';
 import { describeOutcome, diskWithLostChanges, totalMsOf } from '../../assessment/recovery-status.ts';
 import { formatAge } from '../../base/duration.ts';
-import { NO_RECOVERY, type PublishedRecovery, type RunningRecovery } from '../../protocol/api/recoveries.ts';
+import {
+  NO_RECOVERY,
+  type OldVolume,
+  type PublishedRecovery,
+  type RunningRecovery,
+} from '../../protocol/api/recoveries.ts';
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
 import type { Observation, Spec } from '../../reconcile/observation.ts';
 import { whyNeverAutomatic } from '../../reconcile/recovery/policy.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
@@ -18,22 +24,30 @@ export function recoveryOf(
   return {
     outlook: decision?.outlook ?? null,
     running: runningRecoveryOf(record, observation),
-    oldDisks: record.oldDisks.map(({ seat: { id, slot, hostname }, ...disk }) => ({
-      seat: id,
-      slot,
-      hostname,
-      ...disk,
-    })),
+    oldDisks: record.oldDisks.map(({ seat, ...disk }) => ({ ...volumeOf(record, seat), ...disk })),
     keptOldData: keptOldDataOf(record),
     last: last === undefined ? null : summaryOf(last),
     ...(why === null ? {} : { whyNeverAutomatic: why }),
   };
 }
 
-function keptOldDataOf({ seats, keptOldData }: ClusterRecord): PublishedRecovery['keptOldData'] {
-  return seats
-    .filter(({ id }) => keptOldData.includes(id))
-    .map(({ id, slot, hostname }) => ({ seat: id, slot, hostname }));
+function keptOldDataOf(record: ClusterRecord): OldVolume[] {
+  return record.seats
+    .filter(({ id }) => record.keptOldData.includes(id))
+    .map((seat) => volumeOf(record, seat));
+}
+
+function volumeOf(
+  { recoveries }: ClusterRecord,
+  { id, slot, hostname, volumeId, oldData = [] }: Seat,
+): OldVolume {
+  const epochs = oldData.flatMap(({ origin }) => origin?.epoch ?? []);
+  const writer = recoveries
+    .filter(({ oldEpoch }) => oldEpoch !== null && epochs.includes(oldEpoch.number))
+    .flatMap(({ members }) => members)
+    .findLast(({ seat }) => seat === id);
+  const former = writer === undefined || writer.slot === slot ? {} : { formerSlot: writer.slot };
+  return { seat: id, slot, hostname, ...former, volumeId, epochs };
 }
 
 export function runningRecoveryOf(record: ClusterRecord, seen: Observation | null): RunningRecovery | null {
@@ -74,11 +88,11 @@ export function recoveryWarningsOf(record: ClusterRecord, atMs: number): readonl
   });
   const disks = record.oldDisks
     .filter(({ state }) => state === 'kept')
-    .map(({ seat }) => ({ ...seat, seat: seat.id }));
+    .map(({ seat }) => volumeOf(record, seat));
   const kept = [...disks, ...keptOldDataOf(record)].map(
-    ({ seat, slot, hostname }): Finding => ({
+    ({ seat, slot, formerSlot = slot, hostname }): Finding => ({
       code: 'old-disk-kept',
-      message: `the old data of ${slot} on ${hostname} may hold writes that were not recovered. Copy what you need, then run etcd-mesos recovery discard ${seat}`,
+      message: `the old data of ${formerSlot} on ${hostname} may hold writes that were not recovered. Copy what you need, then run etcd-mesos recovery discard ${seat}`,
     }),
   );
   return [...losses, ...kept];

@@ -34,7 +34,18 @@ const runningRecoverySchema = z.object({
 });
 export type RunningRecovery = z.infer<typeof runningRecoverySchema>;
 
-const volumeSchema = z.object({ seat: z.string(), slot: z.string(), hostname: z.string() });
+const volumeSchema = z.object({
+  seat: z.string(),
+  slot: z.string(),
+  hostname: z.string(),
+  /** The slot that wrote the old data, if another one has taken over the volume. */
+  formerSlot: z.string().optional(),
+  /** Absent up to release 0.3. */
+  volumeId: z.string().optional(),
+  /** The epochs whose data is known to be on the volume. Absent up to release 0.3. */
+  epochs: z.array(z.number().int()).optional(),
+});
+export type OldVolume = z.infer<typeof volumeSchema>;
 
 /** The `recovery` field of `GET /v1/view`. */
 export const recoveryViewSchema = z.object({
@@ -87,6 +98,19 @@ export function inFirstFormat(report: RecoveryReport): RecoveryReport {
   if (report.result === null) return { ...report, lateDisks };
   const { estimateMs: _, ...result } = report.result;
   return { ...report, result, lateDisks };
+}
+
+/** Empties the path of each snapshot file that may be gone. It lasts only while no member uses its volume. */
+export function withoutDeletedFiles(
+  report: RecoveryReport,
+  oldDisks: readonly OldVolume[] = [],
+): RecoveryReport {
+  const lateDisks = report.lateDisks.map((disk) =>
+    disk.found === null || oldDisks.some(({ seat }) => seat === disk.seat)
+      ? disk
+      : { ...disk, found: { ...disk.found, snapshot: '' } },
+  );
+  return { ...report, lateDisks };
 }
 
 const approval = {

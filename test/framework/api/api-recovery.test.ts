@@ -1,12 +1,23 @@
 import { describe, expect, test, vi } from 'vitest';
 import { RestoreError } from '../../../src/backup/restore/restore-error.ts';
-import { RECOVERY_REPORT } from '../sample-recovery.ts';
+import { RECOVERY_REPORT, viewWith } from '../sample-recovery.ts';
 import { sampleView } from '../sample-view.ts';
 import { ACCEPTED, apiOf, FAR, NEAR } from './api-fixture.ts';
 
+const WITH_OLD_DISK = viewWith({
+  oldDisks: [{ seat: 's1', slot: 'etcd-1', hostname: 'agent-1', recovery: null, sinceMs: 1, state: 'kept' }],
+});
+
 describe('the recovery routes', () => {
-  test('serve key names only to authorized clients', async () => {
+  test('name no snapshot file once its disk is discarded or in use', async () => {
     const api = apiOf(sampleView(), { reports: () => Promise.resolve([RECOVERY_REPORT]) });
+    expect(await (await api.request('/v1/recoveries/recovery-1', {}, NEAR)).json()).toMatchObject({
+      lateDisks: [{ found: { revision: '122', snapshot: '' } }],
+    });
+  });
+
+  test('serve key names only to authorized clients', async () => {
+    const api = apiOf(WITH_OLD_DISK, { reports: () => Promise.resolve([RECOVERY_REPORT]) });
     const list = await (await api.request('/v1/recoveries', {}, FAR)).text();
     expect(list).toContain('salvaged.db');
     expect(list).not.toContain('/secret');
@@ -19,7 +30,7 @@ describe('the recovery routes', () => {
     const whole = structuredClone(RECOVERY_REPORT);
     Object.assign(whole.result ?? {}, { estimateMs: 100 });
     Object.assign(whole.lateDisks[0] ?? {}, { quorumAtMs: 1 });
-    const api = apiOf(sampleView(), { reports: () => Promise.resolve([whole]) });
+    const api = apiOf(WITH_OLD_DISK, { reports: () => Promise.resolve([whole]) });
     const get = async (path: string) => await (await api.request(path, {}, NEAR)).text();
     expect(JSON.parse(await get('/v1/recoveries/recovery-1'))).toEqual(RECOVERY_REPORT);
     expect(await get('/v1/recoveries')).not.toMatch(/estimateMs|quorumAtMs/);

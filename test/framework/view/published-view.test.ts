@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { plain } from '../../../src/cli/common/colours.ts';
+import { renderRecoveries } from '../../../src/cli/recovery/report-table.ts';
 import { renderStatus } from '../../../src/cli/status/status-table.ts';
 import { recordChanges } from '../../../src/framework/view/activities.ts';
 import { createMetrics } from '../../../src/framework/view/metrics.ts';
@@ -132,6 +133,22 @@ const all = Object.fromEntries(seats.map((one, at) => [one.id, view(statusOf(one
 const published = (given: SchedulerSnapshot) => publishedViewSchema.parse(publishedViewOf(given, CONFIG, BY));
 
 describe('the published view', () => {
+  it.for([
+    ['moved', null],
+    ['maintenance', null],
+    ['data', 'why'],
+  ] as const)('gives a member that is replaced because of "%s" the problem %s', ([cause, problem]) => {
+    const leaving = seats.map((one, at) => (at === 0 ? { ...one, lost: { cause, message: 'why' } } : one));
+    expect(published(snapshot({ ...formed, seats: leaving }, all)).members[0]?.problem).toBe(problem);
+  });
+
+  it('shows no update while a slot only waits for its new member', () => {
+    const { artifact, etcd, resources } = CONFIG.spec;
+    const left = seats.slice(1).map((one) => ({ ...one, resources, pinned: { artifact, etcd } }));
+    const { plans } = published(snapshot({ ...formed, seats: left }, all));
+    expect(plans.find(({ name }) => name === 'update')?.status).toBe('COMPLETE');
+  });
+
   it('has every slot, and no endpoints, before there are members', () => {
     const { members: shown, endpoints, cluster, mesos } = published(snapshot(null));
     expect(shown).toEqual([]);
@@ -379,6 +396,21 @@ describe('the published view of a recovery', () => {
     });
   });
 
+  it('calls an old disk by the slot that wrote it, after another slot has taken over the volume', () => {
+    const [writer] = RECOVERY_REPORT.members.filter(({ slot }) => slot === 'etcd-1');
+    const origin = { epoch: RECOVERY_REPORT.oldEpoch?.number ?? 0, clusterId: 'c' };
+    const oldData = [{ origin, last: null, containedIn: null, discardedBy: null }];
+    const heir = seat({ id: writer?.seat ?? '', slot: 'etcd-2', volumeId: 'v', oldData });
+    const ours = { ...formed, seats: [heir], keptOldData: [heir.id], recoveries: [RECOVERY_REPORT] };
+    const { recovery, warnings } = published({ ...snapshot(null), record: ours });
+    expect(warnings.find(({ code }) => code === 'old-disk-kept')?.message).toMatch(
+      /^the old data of etcd-1 /,
+    );
+    expect(renderRecoveries({ ...recovery, reports: [] }, plain)).toMatch(
+      /etcd-1 +seat .*in use by etcd-2;.*volume: v\s+directory: epoch-1\n/s,
+    );
+  });
+
   it('shows the address at which a master with TLS is reached', () => {
     const known = snapshot(null);
     const masterUrl = 'https://master.example:5050';
@@ -390,7 +422,7 @@ describe('the published view of a recovery', () => {
     const lines = history.flatMap((after, at) => recordChanges(history[at - 1] ?? after, after));
     expect(lines.map(({ text }) => text)).toEqual([
       'the recovery from a lost quorum has begun',
-      'copy the database to the other members',
+      'launch the other members and copy the database',
       'starting epoch 2 with etcd-0, etcd-2',
       'the member’s old volume on agent-1 is reachable again',
     ]);
