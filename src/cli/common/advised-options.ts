@@ -1,3 +1,4 @@
+import { isLoopback } from '../../base/http-address.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { needOf, tokenPlaceholder } from '../../protocol/api/command-needs.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -47,9 +48,11 @@ function optionsFor(command: string, circumstances: Circumstances): Options {
   if (need === 'archive') return archiveOptions(circumstances);
   if (need === 'members') {
     const name = view?.framework.name;
+    // On the scheduler's host, the state directory leads to the key.
+    const isHere = scheduler === undefined || isLoopback(new URL(scheduler).hostname);
     return {
       'framework-name': name === 'etcd' ? undefined : name,
-      'order-key-file': view?.tls?.servesTls === true ? 'ORDER_KEY_FILE' : undefined,
+      'order-key-file': view?.tls?.servesTls === true && !isHere ? 'ORDER_KEY_FILE' : undefined,
     };
   }
   // A pipe, as in `--token-file <(…)`, cannot be read again.

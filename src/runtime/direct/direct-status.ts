@@ -1,9 +1,10 @@
 import { describeError } from '../../base/errors.ts';
 import type { ClientIdentity } from '../../etcd/port.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
-import { type Members, MembersError } from '../../protocol/members-port.ts';
+import { MembersError } from '../../protocol/members-port.ts';
 import { type OptionInputs, OptionsError, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import type { OrderKey } from '../../protocol/signature.ts';
 import { FRESH_MS } from '../../reconcile/observation.ts';
 import { type ArchiveSurvey, openArchiveToRead, surveyArchive } from '../archive/archive-place.ts';
 import { placeOf } from '../archive/scheduler-archive.ts';
@@ -50,9 +51,8 @@ export async function readDirectStatus(
     findMembers(options, supervisors, inputs.environment['MESOS_SANDBOX']),
     readArchive(options),
   ]);
-  const connector = createConnector({ orderKey: () => orderKey });
   const members = await Promise.all(
-    addresses.map(async (address) => await askMember(address, connector.members, inputs.environment)),
+    addresses.map(async (address) => await askMember(address, orderKey, inputs.environment)),
   );
   const withoutQuorum = members.some(({ status }) => status !== null) ? 'unconfirmed' : 'unknown';
   const quorum = members.some(({ hasQuorum }) => hasQuorum) ? 'confirmed' : withoutQuorum;
@@ -76,19 +76,14 @@ export async function readDirectOptions(given: Omit<OptionInputs, 'file'>): Prom
 
 async function askMember(
   address: MemberAddress,
-  members: Members,
+  orderKey: OrderKey | null,
   environment: Environment,
 ): Promise<DirectMember> {
   const failed = (problem: string): DirectMember => ({ ...address, hasQuorum: false, status: null, problem });
   if (address.url === null) return failed('the Mesos master does not know its address');
   const signal = AbortSignal.timeout(MEMBER_TIMEOUT_MS);
   try {
-    const { url } = address;
-    const status = await members.status(url, null, signal).catch(async (error: unknown) => {
-      if (!(error instanceof MembersError && error.code === 'closed')) throw error;
-      const identity = await readIdentity(environment);
-      return await createConnector({ identity: () => identity }).members.status(url, null, signal);
-    });
+    const status = await statusAt(address.url, orderKey, environment, signal);
     if (address.seat !== null && status.seat !== address.seat)
       return failed(`${address.url} now belongs to another member`);
     const { slot, seat, probe, needsUser, problem } = status;
@@ -100,12 +95,29 @@ async function askMember(
   }
 }
 
+/** Uses etcdctl's certificate if the member has TLS, and the order key is missing or refused. */
+async function statusAt(
+  url: string,
+  orderKey: OrderKey | null,
+  environment: Environment,
+  signal: AbortSignal,
+): Promise<MemberStatus> {
+  try {
+    if (orderKey !== null || !url.startsWith('https:'))
+      return await createConnector({ orderKey: () => orderKey }).members.status(url, null, signal);
+  } catch (error) {
+    if (!(error instanceof MembersError && error.code === 'closed')) throw error;
+  }
+  const identity = await readIdentity(environment);
+  return await createConnector({ identity: () => identity }).members.status(url, null, signal);
+}
+
 /** Reads the files that etcdctl would use. */
 async function readIdentity(environment: Environment): Promise<ClientIdentity> {
   const read = async (variable: string): Promise<string> => {
     const file = environment[variable];
     if (file) return await readSecretText(variable, file);
-    throw new Error('the member needs the order key, or ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY');
+    throw new Error('the member needs --order-key-file, or ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY');
   };
   return {
     ca: await read('ETCDCTL_CACERT'),

@@ -80,7 +80,8 @@ function directRoute(url: string): SchedulerRoute {
     hints: {
       unreachable:
         'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.\n' +
-        'If no scheduler is running, etcd-mesos status --direct asks the members instead. Give it the scheduler’s options.',
+        'If no scheduler is running, ask the members from its host: etcd-mesos status --direct\n' +
+        'From another host, or with another --framework-name or --state-dir, add the scheduler’s options.',
       untrusted:
         'If the certificate is from the cluster’s CA, add --token-file: the token vouches for that CA.\n' +
         'For another CA, set NODE_EXTRA_CA_CERTS to its certificate.',

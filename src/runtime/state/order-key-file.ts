@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { link, unlink } from 'node:fs/promises';
+import { link, rm, unlink } from 'node:fs/promises';
 import path from 'node:path';
 import { describeError, hasCode, hintOf } from '../../base/errors.ts';
-import { syncDirectory, writeSynced } from '../../member/durable-file.ts';
+import { replaceFile, syncDirectory, writeSynced } from '../../member/durable-file.ts';
+import { orderKeyFileIn } from '../../protocol/options/option-defaults.ts';
 import { createOrderKey, type OrderKey, OrderKeyError, parseOrderKey } from '../../protocol/signature.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { readTextFile } from '../machine/text-file.ts';
@@ -45,6 +46,20 @@ export async function openOrderKey(
     throw unusable(file, error);
   }
   return key;
+}
+
+const noteIn = (stateDir: string): string => path.join(stateDir, 'order-key.path');
+
+/** Notes where a key outside the state directory is, so that `status --direct` needs no option on this host. */
+export async function noteOrderKeyFile(stateDir: string, file: string): Promise<void> {
+  if (file === orderKeyFileIn(stateDir)) await rm(noteIn(stateDir), { force: true });
+  else await replaceFile(noteIn(stateDir), path.resolve(file));
+}
+
+/** Returns the file that an option names, or else the one that the last scheduler with this directory has used. */
+export async function findOrderKeyFile(stateDir: string, given: string | null): Promise<string> {
+  const usual = orderKeyFileIn(stateDir);
+  return given !== null && given !== usual ? given : await readTextFile(noteIn(stateDir)).catch(() => usual);
 }
 
 /** Creates a file atomically, so that readers never see a partial key. Rejects with EEXIST if the file exists. */

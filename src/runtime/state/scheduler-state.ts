@@ -17,7 +17,7 @@ import { authorityKeysIn, keyFilesIn, keyNodesIn } from './authority-keys.ts';
 import { awaitSession, createEnsembles, type Ensembles, mastersOf, validZooKeeperUrl } from './ensembles.ts';
 import { openFileStateStore, readRecordIn } from './file-state-store.ts';
 import { findOldNodes } from './old-nodes.ts';
-import { openOrderKey } from './order-key-file.ts';
+import { findOrderKeyFile, noteOrderKeyFile, openOrderKey } from './order-key-file.ts';
 import { createOrderKeyNode } from './order-key-node.ts';
 import { readSecretNode } from './secret-node.ts';
 import { readZooKeeperCredentials } from './zookeeper-credentials.ts';
@@ -126,7 +126,7 @@ export async function openStateToRead(options: SchedulerOptions, log: Logger): P
       // The state directory has a copy, in case ZooKeeper is down or has lost the key.
       const pem = shared && (await readSecretNode(shared, shared.nodes.orderKey).catch(() => null));
       if (pem !== null) return parseOrderKey(pem);
-      return await openOrderKey(options.orderKeyFile ?? orderKeyFileIn(stateDir), { mayCreate: false });
+      return await openOrderKey(await findOrderKeyFile(stateDir, options.orderKeyFile), { mayCreate: false });
     },
     recordBytes: async () => {
       if (zkState === null) return (await readRecordIn(stateDir))?.bytes ?? null;
@@ -145,6 +145,9 @@ async function openStateInFiles(
 ): Promise<StoredState> {
   const store = await openFileStateStore(stateDir);
   if (store.warning !== null) log.warn('state directory', { warning: store.warning });
+  const keyFile = orderKeyFile ?? orderKeyFileIn(stateDir);
+  // A full disk must not keep the scheduler from starting.
+  await noteOrderKeyFile(stateDir, keyFile).catch((error: unknown) => log.warn('state directory', { error }));
   const authorityKeys = authorityKeysIn(keyFilesIn(stateDir, orderKeyFile), [], log);
   return {
     store,
@@ -153,10 +156,7 @@ async function openStateInFiles(
     endpointsNode: null,
     connected: () => Promise.resolve(),
     rememberOrderKey: () => Promise.resolve(),
-    orderKey: async () =>
-      await openOrderKey(orderKeyFile ?? orderKeyFileIn(stateDir), {
-        mayCreate: (await store.load()) === null,
-      }),
+    orderKey: async () => await openOrderKey(keyFile, { mayCreate: (await store.load()) === null }),
     removeRest: async () => await authorityKeys.keepOnly([]),
     close: () => store.close(),
   };
