@@ -145,6 +145,51 @@ test('docs/bare-hosts.md, with etcd’s authentication', async (context) => {
   await expectServed(operator, `unset ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY; ${ETCDCTL}`, 'bare');
 });
 
+test('the advice of status runs as printed, for a dead host and for a dead scheduler', async (context) => {
+  const [operator, mesos] = await startCluster(context, 4);
+  const run = async (commands: string): Promise<string> =>
+    await operator.run(
+      `export ETCD_MESOS_SCHEDULER=https://10.0.0.5:23400 ETCD_MESOS_TOKEN_FILE=admin.token\n${commands}`,
+    );
+  const shown = async (pattern: RegExp): Promise<string> =>
+    await until(
+      String(pattern),
+      PHASE_MS_MAX,
+      async () => pattern.exec(await run('etcd-mesos status || true'))?.[0],
+    );
+  mesos.stopAgent(2);
+  await mesos.killHost(2);
+  await operator.run(await shown(/etcd-mesos pod replace .*/));
+  await shown(/is healthy: 3 of 3/);
+
+  await operator.kill('etcd-mesos scheduler');
+  const direct = await shown(/etcd-mesos status --direct.*/);
+  expect(await run(direct)).toContain('etcd has a quorum');
+  await run('rm order-key.pem');
+  await expect(run(direct)).rejects.toThrow('needs --order-key-file');
+  const certificate = 'ETCDCTL_CACERT=ca.pem ETCDCTL_CERT=alice.crt ETCDCTL_KEY=alice.key';
+  expect(await run(`${certificate} ${direct}`)).toContain('etcd has a quorum');
+});
+
+test('the commands of the other pages run on the README’s cluster', async (context) => {
+  const [operator] = await startCluster(context);
+  const followed = async (page: string, text: string): Promise<string> => {
+    const block = commandBlocks(`docs/${page}`).find(({ commands }) => commands.includes(text));
+    const { commands } = block ?? expect.unreachable(text);
+    return await operator.run(
+      `export ETCD_MESOS_SCHEDULER=https://10.0.0.5:23400 ETCD_MESOS_TOKEN_FILE=admin.token\n${commands}`,
+    );
+  };
+  await operator.run('rm alice.* ca.pem');
+  expect(await followed('install.md', 'tls issue alice')).toMatch(/\nOK\n$/);
+  expect(await followed('authentication.md', '/v1/audit')).toContain('/v1/tls/issue');
+  expect(await followed('authentication.md', 'auth enable')).toContain('Authentication Enabled');
+  await expectServed(operator, ETCDCTL);
+  const compared = await followed('troubleshoot.md', 'cksum');
+  expect(compared).toMatch(/(^|\n)https:\S+ (\d+ [1-9]\d+)\n(https:\S+ \2\n){2}$/);
+  await operator.run(`${ETCDCTL} snapshot save kubernetes.db`);
+});
+
 test('output that differs from the page in a word, a count or its order is noticed', () => {
   const shown = 'etcd is healthy: 3 of 3 voters\n…\nat revision 81234, 2s ago';
   expect(isAsShown('etcd is healthy: 3 of 3\n  voters and more at revision 7, 1m3s ago\n', shown)).toBe(true);

@@ -8,7 +8,7 @@ export const RECOVERY_PROBLEMS = {
     next: { advice: 'To see which writes were at risk:', command: 'recovery show' },
   }),
   'no-quorum': row('grave', 'data', 'NoQuorum', {
-    meaning: '[The quorum is lost.](#the-quorum-is-lost)',
+    meaning: '[The quorum is lost.](lost-quorum.md)',
     remedy: 'Bring the other members back.',
     isPartOfOutage: true,
   }),
