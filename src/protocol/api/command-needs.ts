@@ -18,7 +18,7 @@ const NEEDS: readonly (readonly [Need, RegExp])[] = [
   ['scheduler', /^(pod|plan|alarm|recovery) list\b|^(pod|plan|update|tls|backup) status\b/],
   ['scheduler', /^(pod info|plan show)\b/],
   ['operate', /^((pod|plan|update|tls|leader|alarm) \w+|scale|defragment|backup now|drill abort)\b/],
-  ['archive', /^(backup \w+|restore)\b/],
+  ['archive', /^(backup (?!copy)\w+|restore)\b/],
 ];
 
 /** @param command the words after `etcd-mesos`, such as `pod resume etcd-1` */
