@@ -6,21 +6,43 @@ import { BoltWriter } from '../src/backup/bolt/writer.ts';
 import { encodeFields } from '../src/etcd/protobuf.ts';
 import { createLocalFile } from '../src/runtime/machine/local-file.ts';
 import { scatteringWriter } from '../test/backup/bolt/scattered-pages.ts';
+import { recordedPuts } from './recording.ts';
 
 const VALUE_BYTES = 1000;
 /** Three keys fit on a 4 KiB page. */
 export const KEYS_PER_MIB = 768;
 const BATCH_REVISIONS = 1000;
 
-/** Encodes key number `index` as an etcd KeyValue. The key is assumed to be created at revision `index` + 2. */
-function keyValue(index: number, revision: bigint, version: bigint): Buffer {
-  return encodeFields([
-    [1, `bench/${String(index).padStart(10, '0')}`],
-    [2, BigInt(index + 2)],
+interface Put {
+  readonly key: Uint8Array | string;
+  readonly value: Uint8Array;
+  readonly createRevision: bigint;
+  readonly revision: bigint;
+  readonly version: bigint;
+}
+
+const keyValue = ({ key, value, createRevision, revision, version }: Put): Buffer =>
+  encodeFields([
+    [1, key],
+    [2, createRevision],
     [3, revision],
     [4, version],
-    [5, Buffer.alloc(VALUE_BYTES, index % 251)],
+    [5, value],
   ]);
+
+export const putEvent = (put: Put): Buffer => encodeFields([[2, keyValue(put)]]);
+
+let objects: Buffer | undefined;
+
+/** Key number `index` is created at revision `index` + 2. Its values are equally long pieces of Kubernetes' objects. */
+function putOf(index: number, revision: bigint, version: bigint): Put {
+  objects ??= Buffer.concat(recordedPuts().map(({ value }) => value));
+  const start = (Number(revision) * VALUE_BYTES) % (objects.byteLength - VALUE_BYTES);
+  const [key, value] = [
+    `bench/${String(index).padStart(10, '0')}`,
+    objects.subarray(start, start + VALUE_BYTES),
+  ];
+  return { key, value, createRevision: BigInt(index + 2), revision, version };
 }
 
 /** Generates a log that overwrites the first `events` keys in order. */
@@ -28,7 +50,7 @@ export function* batchesAfter(revision: bigint, events: number): Generator<Splic
   for (let from = 0; from < events; from += BATCH_REVISIONS) {
     const revisions = Array.from({ length: Math.min(BATCH_REVISIONS, events - from) }, (_, offset) => {
       const next = revision + BigInt(from + offset + 1);
-      return { revision: next, events: [encodeFields([[2, keyValue(from + offset, next, 2n)]])] };
+      return { revision: next, events: [putEvent(putOf(from + offset, next, 2n))] };
     });
     yield { revisions, leases: [] };
   }
@@ -46,7 +68,7 @@ export async function writeFull(path: string, keys: number, isAged = false): Pro
   writer.begin(BUCKETS.key);
   for (let index = 0; index < keys; index += 1) {
     const revision = BigInt(index + 2);
-    writer.append(revisionKey(revision, 0, false), keyValue(index, revision, 1n));
+    writer.append(revisionKey(revision, 0, false), keyValue(putOf(index, revision, 1n)));
     await writer.drain();
   }
   writer.begin(BUCKETS.meta);

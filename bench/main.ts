@@ -4,6 +4,7 @@ import { type Benchmark, type BenchResult, print } from './harness.ts';
 /** `npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…]` */
 const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   archive: async () => (await import('./archive.ts')).archive,
+  'archive-log': async () => (await import('./archive-log.ts')).archiveLog,
   'deploy-repair': async () => (await import('./deploy-repair.ts')).deployRepair,
   deploy: async () => (await import('./deploy-repair.ts')).deploy,
   repair: async () => (await import('./deploy-repair.ts')).repair,
@@ -41,9 +42,12 @@ if (!areNamesKnown || !areSizesValid || !Number.isInteger(repeats) || repeats < 
   );
   process.exit(2);
 }
+const note = (line: string): void => void process.stderr.write(`${line}\n`);
+if (positionals.some((name) => /^(archive|recovery|undo)/.test(name)))
+  await (await import('./kubernetes-writes.ts')).recordKubernetes(note);
 const results: BenchResult[] = [];
 for (const load of loaders) {
   const benchmark = await load();
-  results.push(...(await benchmark(repeats, (line) => process.stderr.write(`${line}\n`))));
+  results.push(...(await benchmark(repeats, note)));
 }
 if (results.length > 0) print(results, values.json);

@@ -1,25 +1,18 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
-import { putFull } from '../src/backup/log/full.ts';
-import { LogWriter } from '../src/backup/log/log-writer.ts';
 import { openDirectoryArchiveStore } from '../src/runtime/archive/directory-archive-store.ts';
-import { createArchiveTarget } from '../test/archive/archiving.ts';
 import { startLoneEtcd } from '../test/archive/lone-etcd.ts';
-import { never } from '../test/backup/sample-log.ts';
-import { PROGRAM } from '../test/built-program.ts';
-import { clock } from '../test/wait.ts';
 import { batchesAfter, KEYS_PER_MIB, writeFull } from './backend-data.ts';
 import { benchBinary, TUNING } from './bench-etcd.ts';
 import { createScheduledCluster, view } from './by-scheduler.ts';
 import { type Benchmark, type BenchResult, type Comparison, summarise } from './harness.ts';
+import { type Run, runCommand } from './run-command.ts';
+import { writeArchive } from './written-archive.ts';
 
 const WRITES = 100_000;
-const HOUR_MS = 3_600_000;
 /** Selects 100 keys. */
 const PREFIX = 'bench/00000001';
 /** Selects the keys that the log has written, one for each write. */
@@ -33,11 +26,6 @@ const AIMS: Readonly<Record<string, Pick<Comparison, 'aim' | 'judged'>>> = {
   // The baseline does not write, so it says little about this.
   [`undo of ${WRITES} keys`]: { aim: 20, judged: 'value' },
 };
-
-interface Run {
-  readonly seconds: number;
-  readonly peakMb: number;
-}
 
 /**
  * Measures `backup log`, `get`, `diff` and `undo`. The baseline restores the archive, starts an etcd on it and reads
@@ -65,7 +53,7 @@ async function measure(
   repeats: number,
   note: (line: string) => void,
 ): Promise<BenchResult[]> {
-  const first = await writeArchive(directory, sizeMib * KEYS_PER_MIB);
+  const first = await fillArchive(directory, sizeMib * KEYS_PER_MIB);
   const commands = {
     log: ['log', '--from', '1h ago'],
     'log --summary': ['log', '--from', '1h ago', '--summary'],
@@ -77,7 +65,7 @@ async function measure(
   for (let repeat = 1; repeat <= repeats; repeat += 1) {
     note(`repeat ${repeat} of ${repeats}`);
     for (const [name, args] of Object.entries(commands))
-      runs.set(name, [...(runs.get(name) ?? []), await run(directory, ['backup', ...args])]);
+      runs.set(name, [...(runs.get(name) ?? []), await runCommand(directory, ['backup', ...args])]);
     baselines.push(await secondsByRestore(directory));
   }
   note('undoing');
@@ -109,7 +97,7 @@ async function undoRuns(directory: string, repeats: number): Promise<ReadonlyMap
       const all: Run[] = [];
       const args = ['--prefix', prefix, '--to', 'head', '--yes', '--scheduler', cluster.api];
       while (all.length < repeats) {
-        all.push(await run(directory, ['backup', 'undo', ...args]));
+        all.push(await runCommand(directory, ['backup', 'undo', ...args]));
         const { deleted, header } = await etcd3.delete().prefix(prefix);
         if (Number(deleted) !== keys) throw new Error(`the undo put back ${deleted} of ${keys} keys`);
         await etcd3.kv.compact({ revision: header.revision, physical: true });
@@ -124,43 +112,23 @@ async function undoRuns(directory: string, repeats: number): Promise<ReadonlyMap
 }
 
 /** Archives a full backup, and writes that are spread over the last half hour. Returns the full backup's revision. */
-async function writeArchive(directory: string, keys: number): Promise<bigint> {
+async function fillArchive(directory: string, keys: number): Promise<bigint> {
   const full = join(directory, 'full.db');
   await writeFull(full, keys);
-  const target = await createArchiveTarget(
-    await openDirectoryArchiveStore(join(directory, 'archive')),
-    'abc',
-  );
-  const about = {
-    memberId: 'f',
-    etcdVersion: benchBinary().version.text,
-    revisionAtLeast: '1',
-    reason: 'benchmark',
-    madeFrom: null,
-  };
-  let atMs = clock.wallMs() - HOUR_MS / 2;
-  const then = { ...clock, wallMs: () => atMs };
-  await putFull({ ...target, generation: 1, clock: then }, { data: createReadStream(full), about }, never);
+  await writeArchive(await openDirectoryArchiveStore(join(directory, 'archive')), {
+    full: createReadStream(full),
+    writes: (after) => [...batchesAfter(after, WRITES)].flatMap(({ revisions }) => revisions),
+    count: WRITES,
+    perSecond: 50,
+  });
   await rm(full);
-  const limits = { segmentBytesMax: 64 * 2 ** 20, segmentAgeMsMax: HOUR_MS };
-  const writer = await LogWriter.open(
-    { ...target, generation: 1, writer: 'bench', clock: then, ...limits },
-    never,
-  );
-  const revision = BigInt(keys + 1);
-  await writer.writeGap({ reason: 'begin', from: '1', to: String(revision) });
-  for (const batch of batchesAfter(revision, WRITES)) {
-    atMs += Math.floor((HOUR_MS / 2 / WRITES) * batch.revisions.length);
-    await writer.write({ ...batch, atMs });
-  }
-  await writer.close();
-  return revision;
+  return BigInt(keys + 1);
 }
 
 async function secondsByRestore(directory: string): Promise<number> {
   const startedMs = performance.now();
   const data = join(directory, 'data');
-  await run(directory, ['restore', '--data-dir', data]);
+  await runCommand(directory, ['restore', '--data-dir', data]);
   const etcd = await startLoneEtcd(benchBinary(), data, { tuning: TUNING });
   try {
     const keys = await etcd.etcd3.getAll().prefix(PREFIX).keys();
@@ -170,27 +138,4 @@ async function secondsByRestore(directory: string): Promise<number> {
     await etcd.stop();
     await rm(data, { recursive: true });
   }
-}
-
-/** Runs the command, which writes its own peak memory to a file when it exits. */
-async function run(directory: string, args: readonly string[]): Promise<Run> {
-  const peakFile = join(directory, 'peak');
-  const report = `import fs from 'node:fs'; process.on('exit', () => fs.writeFileSync(${JSON.stringify(peakFile)}, fs.readFileSync('/proc/self/status')))`;
-  const startedMs = performance.now();
-  const child = spawn(
-    process.execPath,
-    [
-      `--import=data:text/javascript,${encodeURIComponent(report)}`,
-      PROGRAM,
-      ...args,
-      '--archive',
-      join(directory, 'archive'),
-    ],
-    { stdio: ['ignore', 'pipe', args[0] === 'restore' ? 'ignore' : 'inherit'] },
-  );
-  child.stdout.resume();
-  const [code] = (await once(child, 'close')) as [number | null];
-  if (code !== 0) throw new Error(`etcd-mesos ${args.join(' ')} exited with ${code}`);
-  const seconds = (performance.now() - startedMs) / 1000;
-  return { seconds, peakMb: Number(/^VmHWM:\s+(\d+)/m.exec(await readFile(peakFile, 'utf8'))?.[1]) / 1024 };
 }

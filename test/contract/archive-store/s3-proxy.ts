@@ -18,6 +18,7 @@ const SLOW_DOWN =
 export async function startS3Proxy(
   targetPort: number,
   outcomeOf: (incoming: IncomingMessage) => S3Outcome,
+  latencyMs = 0,
 ): Promise<S3Proxy> {
   const statuses: number[] = [];
   const server = createServer((incoming, response) => {
@@ -33,9 +34,8 @@ export async function startS3Proxy(
     upstream.on('response', (received) => {
       const { statusCode = 500 } = received;
       statuses.push(statusCode);
-      response.writeHead(statusCode, received.headers);
       received.on('error', () => response.destroy());
-      received.pipe(response);
+      setTimeout(() => received.pipe(response.writeHead(statusCode, received.headers)), latencyMs);
     });
     incoming.on('error', () => upstream.destroy());
     if (outcome === 'pass') {

@@ -1,0 +1,157 @@
+import { execFile } from 'node:child_process';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { promisify } from 'node:util';
+import { zstdCompressSync } from 'node:zlib';
+import { type RevisionEvents, readEvent } from '../src/backup/format/events.ts';
+import type { ArchiveStore } from '../src/backup/store/store-port.ts';
+import { never } from '../test/backup/sample-log.ts';
+import { startS3Proxy } from '../test/contract/archive-store/s3-proxy.ts';
+import { type ArchivePlace, openPlace, placeIn, startBenchS3 } from './archive-place.ts';
+import { putEvent } from './backend-data.ts';
+import { snapshotRestoreProgram } from './bench-etcd.ts';
+import { type Benchmark, type BenchResult, summarise } from './harness.ts';
+import { readRecording, recordedPuts } from './recording.ts';
+import { type Run, runCommand } from './run-command.ts';
+import { type ArchiveContent, writeArchive } from './written-archive.ts';
+
+const COUNTS = [50_000, 1_000_000];
+const LATENCY_MS = 20;
+
+/** Measures the size of an archive of Kubernetes' writes, and how long it takes to read a long log. */
+export const archiveLog: Benchmark = async (repeats, note) => {
+  const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
+  const s3 = await startBenchS3();
+  const slow = await startS3Proxy(s3.port, () => 'pass', LATENCY_MS);
+  const results: BenchResult[] = [];
+  try {
+    for (const format of [1, 2] as const) {
+      // The first pass over the recording, at the rate of a cluster of 200 nodes.
+      const content = { ...contentOf(recordedPuts().length, 50), format };
+      const name = `size-${format}`;
+      results.push(
+        ...(await sizesOf(`format ${format}, directory`, { directory: join(directory, name) }, content)),
+      );
+      results.push(...(await sizesOf(`format ${format}, S3`, placeIn(s3, name), content)).slice(1));
+    }
+    for (const count of COUNTS) {
+      note(`archiving ${count} writes`);
+      await rm(join(directory, 'archive'), { recursive: true, force: true });
+      for (const place of [{ directory: join(directory, 'archive') }, placeIn(s3, `log-${count}`)])
+        await writeArchive(await openPlace(place, never), contentOf(count, 500));
+      const fromS3 = {
+        args: [
+          `--archive=s3://${s3.bucket}/log-${count}`,
+          `--s3-endpoint=${slow.endpoint}`,
+          '--s3-path-style',
+        ],
+        environment: {
+          AWS_ACCESS_KEY_ID: s3.credentials.accessKeyId,
+          AWS_SECRET_ACCESS_KEY: s3.credentials.secretAccessKey,
+        },
+      };
+      results.push(...(await timesOf(directory, count, repeats, fromS3)));
+    }
+    return results;
+  } finally {
+    await slow.close();
+    await s3.close();
+    await rm(directory, { recursive: true, force: true });
+  }
+};
+
+/** The recorded snapshot, and then its puts again and again. */
+function contentOf(count: number, perSecond: number): ArchiveContent {
+  const { events, snapshot } = readRecording();
+  const puts = recordedPuts();
+  const writes = function* (after: bigint): Generator<RevisionEvents> {
+    const living = new Map<string, { createRevision: bigint; version: bigint }>();
+    for (const { type, key, createRevision, version } of events.map(readEvent)) {
+      if (type === 'put') living.set(String(Buffer.from(key)), { createRevision, version });
+      else living.delete(String(Buffer.from(key)));
+    }
+    for (let index = 0; index < count; index += 1) {
+      const { key, value } = puts[index % puts.length] ?? readEvent(new Uint8Array());
+      const [name, revision] = [String(Buffer.from(key)), after + BigInt(index + 1)];
+      const { createRevision = revision, version = 0n } = living.get(name) ?? {};
+      living.set(name, { createRevision, version: version + 1n });
+      yield { revision, events: [putEvent({ key, value, createRevision, revision, version: version + 1n })] };
+    }
+  };
+  const full = { [Symbol.asyncIterator]: () => Readable.from([snapshot])[Symbol.asyncIterator]() };
+  return { full, writes, count, perSecond };
+}
+
+async function sizesOf(name: string, place: ArchivePlace, content: ArchiveContent): Promise<BenchResult[]> {
+  const store = await openPlace(place, never);
+  await writeArchive(store, content);
+  const { events, snapshot } = readRecording();
+  const log = Buffer.concat([...content.writes(BigInt(events.length + 1))].flatMap((one) => one.events));
+  const compared = async (what: string, folder: string, plain: Buffer, aim: number): Promise<BenchResult> =>
+    summarise(
+      {
+        name: `${what} of ${Math.round(plain.byteLength / 1000)} KB, ${name}, compared with zstd -3`,
+        unit: 'KB',
+        aim,
+      },
+      [(await bytesBelow(store, `epochs/00000001/${folder}/`)) / 1000],
+      [zstdCompressSync(plain).byteLength / 1000],
+    );
+  return [await compared('full backup', 'fulls', snapshot, 1.2), await compared('log', 'log', log, 2)];
+}
+
+async function bytesBelow(store: ArchiveStore, prefix: string): Promise<number> {
+  let sum = 0;
+  for await (const { key } of store.list(prefix, { signal: never }))
+    sum += (await store.head(key, never))?.sizeBytes ?? 0;
+  return sum;
+}
+
+/** The baseline is `etcdutl snapshot restore` of a snapshot that has all the writes. */
+async function timesOf(
+  directory: string,
+  count: number,
+  repeats: number,
+  fromS3: { readonly args: readonly string[]; readonly environment: Readonly<Record<string, string>> },
+): Promise<BenchResult[]> {
+  const [snapshot, data] = [join(directory, 'snapshot.db'), join(directory, 'data')];
+  await runCommand(directory, ['restore', '--snapshot-file', snapshot]);
+  const restore = ['restore', '--data-dir', data];
+  const commands = {
+    'restore from a directory': restore,
+    [`restore from S3 with ${LATENCY_MS} ms`]: [...restore, ...fromS3.args],
+    'log --summary': ['backup', 'log', '--summary', '--from', '1h ago'],
+  };
+  const runs = new Map<string, Run[]>(Object.keys(commands).map((name) => [name, []]));
+  const baselines: number[] = [];
+  for (let repeat = 0; repeat < repeats; repeat += 1) {
+    for (const [name, args] of Object.entries(commands)) {
+      runs.get(name)?.push(await runCommand(directory, args, fromS3.environment));
+      await rm(data, { recursive: true, force: true });
+    }
+    const startedMs = performance.now();
+    await promisify(execFile)(snapshotRestoreProgram(), [
+      'snapshot',
+      'restore',
+      snapshot,
+      `--data-dir=${data}`,
+    ]);
+    baselines.push((performance.now() - startedMs) / 1000);
+    await rm(data, { recursive: true });
+  }
+  await rm(snapshot);
+  return [...runs].flatMap(([name, all]) => [
+    summarise(
+      { name: `${name}, ${count} writes`, unit: 's', aim: 4 },
+      all.map(({ seconds }) => seconds),
+      baselines,
+    ),
+    summarise(
+      { name: `${name}, ${count} writes, peak`, unit: 'MB', aim: 300, judged: 'value' },
+      all.map(({ peakMb }) => peakMb),
+      [0],
+    ),
+  ]);
+}
