@@ -105,10 +105,12 @@ export function createBlockDecoder(name: string, firstRevision: bigint): (body: 
 }
 
 function decompress(name: string, stored: readonly Buffer[]): Buffer {
+  const bytes = Buffer.concat(stored);
   try {
-    return zstdDecompressSync(Buffer.concat(stored), {
+    return zstdDecompressSync(bytes, {
       finishFlush: constants.ZSTD_e_flush,
-      chunkSize: 1024 * 1024,
+      // A result that fits into one chunk is not copied.
+      chunkSize: Math.min(1.25 * BLOCK_BYTES, 64 * (1 + bytes.byteLength)),
       maxOutputLength: BLOCK_BYTES + PAYLOAD_BYTES_MAX,
     });
   } catch (cause) {
