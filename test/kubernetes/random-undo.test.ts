@@ -115,6 +115,8 @@ test(`SEED=${SEED}: the proposed undo of ${JSON.stringify(accident)} does no dam
     }
     const { code, stdout, stderr } = await runCli(args, environment, null, 2 * PHASE_MS_MAX);
     expect(code, stdout + stderr).toBe(/LEFT OUT|DELETED them AGAIN/.test(stdout) ? 1 : 0);
+    // Only the owner of an encrypted object can be gone unnoticed.
+    expect(stdout).not.toMatch(/AGAIN\n( {4}.*\n)* {4}\/registry\/(?!secrets|persistentvolumeclaims)/);
     report += `$ ${command}\n${stdout}`;
   }
   console.log(`encrypted: ${encrypted.join(', ')}\n${summary.stdout}${report}`);

@@ -2,7 +2,15 @@ import type { KeyChange, RevisionChanges } from './changes.ts';
 import { type Group, joined, type Placed } from './key-groups.ts';
 import type { ObjectKey } from './kubernetes-keys.ts';
 import { hasOwner, type KubeObject, objectOf } from './kubernetes-objects.ts';
-import { apiGroupOf, CLAIMS, DEFINITIONS, type Reference, ROUTINE, VOLUMES } from './kubernetes-types.ts';
+import {
+  API_SERVICES,
+  apiGroupOf,
+  CLAIMS,
+  DEFINITIONS,
+  type Reference,
+  ROUTINE,
+  VOLUMES,
+} from './kubernetes-types.ts';
 import { isTarget, placeOf, placesOf } from './object-index.ts';
 
 /** Deletions in one group that followed each other closely, and those that Kubernetes made in consequence. */
@@ -49,7 +57,6 @@ const REMEMBERED_MAX = 100_000;
 const EXPIRING = ['events', 'masterleases'];
 /** These always have a finalizer, so that a change precedes their deletion. */
 const FINALIZED = ['namespaces', DEFINITIONS, CLAIMS, VOLUMES];
-const API_SERVICES = 'apiregistration.k8s.io/apiservices';
 const NO_VALUE = Buffer.of();
 
 /** Finds the deletions in a log that is read in order. Memory is bounded. */

@@ -42,6 +42,7 @@ export const VOLUMES = 'persistentvolumes';
 export const CONTENTS = 'snapshot.storage.k8s.io/volumesnapshotcontents';
 const SNAPSHOTS = 'snapshot.storage.k8s.io/volumesnapshots';
 export const DEFINITIONS = 'apiextensions.k8s.io/customresourcedefinitions';
+export const API_SERVICES = 'apiregistration.k8s.io/apiservices';
 const SERVICES = 'services/specs';
 const NODES = 'minions';
 

@@ -234,7 +234,8 @@ class Outlook {
 
   #lack(role: Role | 'unread', key: string, past: StoredObject | undefined): Cause {
     const step = this.#steps.get(key);
-    const inherited = step && this.#misfits.get(step);
+    // A guess must show as such, whatever keeps its target out.
+    const inherited = role === 'unread' ? undefined : step && this.#misfits.get(step);
     if (inherited !== undefined) return inherited;
     const after = this.#after(key);
     const state = after === null ? 'gone' : after.isTerminating ? 'terminating' : 'different';

@@ -1,5 +1,7 @@
 import { hasOwner } from '../history/kubernetes-objects.ts';
 import {
+  API_SERVICES,
+  apiGroupOf,
   CLAIMS,
   CONTENTS,
   DEFINITIONS,
@@ -69,11 +71,16 @@ function placed(items: readonly Item[]): (Item & Position)[] {
   const index = new ObjectIndex(items);
   const byAge = items.toSorted((left, right) => Number(left.createRevision - right.createRevision));
   const ages = new Map(byAge.map((item, at) => [item, at]));
+  const newGroups = new Set(items.filter(isNewDefinition).map(apiGroupOf));
   const positions = new Map<Item, Position>();
   const positionOf = (item: Item, depth: number): Position => {
     const known = positions.get(item);
     if (known !== undefined) return known;
-    let position: Position = { level: lowestLevelOf(item), rank: ages.get(item) ?? 0, isSlow: false };
+    let position: Position = {
+      level: lowestLevelOf(item, newGroups),
+      rank: ages.get(item) ?? 0,
+      isSlow: false,
+    };
     positions.set(item, position);
     let isSlow = false;
     for (const reference of depth > DEPTH_MAX ? [] : item.references) {
@@ -110,7 +117,10 @@ function placed(items: readonly Item[]): (Item & Position)[] {
 const isNewDefinition = (item: Item | undefined): boolean =>
   item?.resource === DEFINITIONS && item.step.found === null;
 
-function lowestLevelOf(object: StoredObject): number {
+/** @param newGroups the API groups of the definitions that come back */
+function lowestLevelOf(object: StoredObject, newGroups: ReadonlySet<string>): number {
+  // kube-apiserver deletes a group's APIService as long as it has seen no definition.
+  if (object.resource === API_SERVICES && newGroups.has(apiGroupOf(object))) return LEVELS.data;
   if (object.isNamespace) return LEVELS.namespace;
   if (object.resource === VOLUMES) return LEVELS.data;
   if (object.uid !== null || object.resource === DEFINITIONS) return 0;

@@ -77,6 +77,13 @@ describe('the order of the writes', () => {
     ]);
   });
 
+  test('an APIService follows the definitions of its group', async () => {
+    const apiService = 'apiregistration.k8s.io/apiservices/v1.example.com';
+    const cluster = await shopWith({ [DEFINITION]: object('widgets'), [apiService]: object('v1') });
+    await cluster.undo(ALL, { to: cluster.delete('example.com') });
+    expect(storyOf(cluster)).toEqual([`+${DEFINITION}`, '2 s', `+${apiService}`, '5 s']);
+  });
+
   test('objects that own each other are written once each', async () => {
     const cluster = await shopWith({
       'secrets/shop/a': object('a', ['Secret/b']),
@@ -505,6 +512,14 @@ describe('encrypted claims and volumes', () => {
       expect(leftOutOf(report)).toEqual({ [VOLUME]: `needs unread ${SET} gone ${SET}` });
     },
   );
+
+  test('a volume says that it only may need an object that is left out', async () => {
+    const web = 'services/specs/shop/web';
+    const cluster = await shopWith({ ...ENCRYPTED, [web]: service('web', '10.0.0.9') });
+    const to = cluster.delete('persistentvolume', web);
+    cluster.change(below({ 'services/specs/bank/b': service('b', '10.0.0.9') }));
+    expect(leftOutOf(await cluster.undo(ALL, { to }))[VOLUME]).toBe(`needs unread ${web} gone ${web}`);
+  });
 
   test('a claim that an earlier undo has put back is recognised, and one that was created again is not', async () => {
     const cluster = await shopWith(ENCRYPTED);
