@@ -180,6 +180,7 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   autoReseedMaxLossMs: { key: 'recovery.auto_reseed_max_loss_seconds' },
   autoReseedIntervalMs: { key: 'recovery.auto_reseed_interval_seconds' },
   prepareTimeoutMs: { key: 'recovery.prepare_timeout_seconds' },
+  awaitNewAgents: { key: 'recovery.await_new_agents' },
   powerCheckCommand: {
     key: 'recovery.power_check_command',
     property: {

@@ -24,6 +24,7 @@ import { agentsGoneOf, taskEvidenceOf, unansweredTasks } from './mesos/recorded-
 import { type AgentOffer, agentOffersOf, offeredTraits } from './placement/agent-offers.ts';
 import { withTraits } from './placement/agent-traits.ts';
 import { offeredSeats, straysOf } from './placement/offered-seats.ts';
+import { type Refusals, refusedSlots } from './placement/refusals.ts';
 import { NOTHING_MISSING, type ReleaseState, settleReleases } from './placement/released-seats.ts';
 import { withNewAgents } from './placement/seats-with-new-agent.ts';
 import type { RecordKeeper } from './record-keeper.ts';
@@ -45,7 +46,7 @@ export interface Observed {
 }
 
 export interface Observer {
-  observe(): Observed;
+  observe(refusals?: Refusals): Observed;
   /** Makes this observation the baseline for the next pass. Call this only after storing the cluster record. */
   stored(observed: Observed, record: ClusterRecord): void;
 }
@@ -75,7 +76,7 @@ export function createObserver(parts: ObserverParts): Observer {
   let forgotten: readonly string[] = [];
 
   return {
-    observe: () => {
+    observe: (refusals = new Map()) => {
       const atMs = clock.monotonicMs();
       const wallMs = clock.wallMs();
       const before = keeper.current;
@@ -102,6 +103,7 @@ export function createObserver(parts: ObserverParts): Observer {
         view,
         offers,
         strays: strays.ours,
+        refused: refusedSlots(refusals, view, record, atMs),
         members,
         role,
         wallMs,
@@ -172,6 +174,7 @@ export function observe(input: {
   readonly offers: readonly AgentOffer[];
   /** Offered seats that belong to this cluster but are missing from the cluster record. */
   readonly strays: readonly Stray[];
+  readonly refused?: Observation['mesos']['refused'];
   readonly members: ReadonlyMap<string, MemberView>;
   readonly role: string;
   readonly wallMs: number;
@@ -202,6 +205,7 @@ export function observe(input: {
       markedGone: view.markedGone,
       maintenance: maintenanceAhead(view.maintenance, input),
       strays: input.strays,
+      refused: input.refused,
     },
     members: input.members,
     archive: input.archive,

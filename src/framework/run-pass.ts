@@ -80,7 +80,7 @@ export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<n
 
   return async (signal) => {
     monitor.onPassStart();
-    const observed = observer.observe();
+    const observed = observer.observe(matcher.refusals);
     const { seen, view } = observed;
 
     const taken = commands.take(observed.record, { spec: config.spec, seen });

@@ -66,6 +66,8 @@ export interface RecoverySpec {
   readonly reseedTimeoutMs: number;
   /** How long a recovery waits for more members before it continues without them (`--prepare-timeout`). Default 30 s. */
   readonly prepareTimeoutMs: number;
+  /** Whether it also waits for members that no agent can take (`--await-new-agents`). Default false. */
+  readonly awaitsNewAgents?: boolean;
   readonly hasFenceCommand: boolean;
   readonly hasPowerCheck: boolean;
 }
@@ -151,6 +153,8 @@ export interface Observation {
     readonly maintenance: ReadonlyMap<string, number>;
     /** Offered reservations that have this framework's labels but are not in the cluster record. */
     readonly strays: readonly Stray[];
+    /** The slots that have asked for a new seat, and for which every agent has been refused. */
+    readonly refused?: ReadonlySet<string> | undefined;
   };
   /** The latest status of each supervisor, keyed by seat ID. */
   readonly members: ReadonlyMap<string, MemberView>;

@@ -57,6 +57,7 @@ const COMMON = {
     unreachable_timeout_seconds: 600,
     volume_timeout_seconds: 500,
     reseed_timeout_seconds: 100,
+    await_new_agents: true,
     allow_drills: true,
     auto_reseed: 'false',
     auto_reseed_max_loss_seconds: 0,

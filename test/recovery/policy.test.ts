@@ -81,7 +81,7 @@ test('unreachable hosts count as off only when the fence command succeeds, and l
   const trial = await startRecoveryTrial(context);
   const fence = join(trial.directory, 'fence');
   await writeScript(fence, 'echo "$1 $2" >>"$0.calls"; [ -f "$0.works" ]');
-  trial.start('--archive', trial.archive, '--fence-command', fence, '--prepare-timeout=1s');
+  trial.start('--archive', trial.archive, '--fence-command', fence, '--await-new-agents=false');
   const clients = await trial.startClients();
   const [survivor, ...lost] = await trial.members();
   await trial.hosts.powerOff(...lost);

@@ -31,6 +31,7 @@ const ENVIRONMENT = {
   ETCD_MESOS_AUTO_RESEED_INTERVAL: '0s',
   // Tests hold a recovery at its `fetch` step by withholding agents.
   ETCD_MESOS_PREPARE_TIMEOUT: '5m',
+  ETCD_MESOS_AWAIT_NEW_AGENTS: 'true',
   ETCD_MESOS_BOOTSTRAP_WINDOW: '30s',
 };
 /** How long to check that no recovery starts. The scheduler reconsiders an outage every second. */

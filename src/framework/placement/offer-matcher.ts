@@ -5,6 +5,7 @@ import type { MesosView } from '../mesos/mesos-view.ts';
 import { type Match, type MatchInput, matchOffers } from './match-offers.ts';
 import { createPortHistoryWatch, type PortHistoryWatch } from './port-history.ts';
 import { createRecentLaunchFailures } from './recent-launch-failures.ts';
+import { type Refusals, withRefusals } from './refusals.ts';
 import { createQuotaWatch, type QuotaView, type QuotaWatch } from './role-quotas.ts';
 import { seenValuesOf, type ValueSightings, withSightings } from './seen-values.ts';
 import { type Capacity, withCapacity } from './unplaced-slots.ts';
@@ -30,6 +31,7 @@ export class OfferMatcher {
   readonly #portHistory: PortHistoryWatch;
   readonly #quotaWatch: QuotaWatch;
   #sightings: ValueSightings = new Map();
+  #refusals: Refusals = new Map();
   #capacity: ReadonlyMap<string, Capacity> = new Map();
 
   constructor(options: OfferMatcherOptions) {
@@ -55,6 +57,7 @@ export class OfferMatcher {
       wallMs: clock.wallMs(),
     });
     this.#sightings = withSightings(this.#sightings, match.judged, config.placement, nowMs);
+    this.#refusals = withRefusals(this.#refusals, match, nowMs);
     if (match.awaitHistory.size > 0) this.#portHistory.ask(match.record.cluster, signal);
     if (isPlacing(match)) this.#capacity = withCapacity(this.#capacity, offers);
     return match;
@@ -63,6 +66,10 @@ export class OfferMatcher {
   /** Polls the Mesos role quotas while any slot lacks a seat. Returns the milliseconds to wait before calling again. */
   followQuotas(match: Match, signal: AbortSignal): number {
     return this.#quotaWatch.follow({ isPlacing: isPlacing(match), signal });
+  }
+
+  get refusals(): Refusals {
+    return this.#refusals;
   }
 
   /** The known agent capacities and quotas, used to explain why a slot has no seat yet. */

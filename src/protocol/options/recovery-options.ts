@@ -1,6 +1,6 @@
 import { DAY_MS, HOUR_MS, SECOND_MS } from '../../base/duration.ts';
 import { archiveLocationKind } from './archive-options.ts';
-import { choiceKind, durationKind, type OptionKind, pathKind } from './option-kinds.ts';
+import { choiceKind, durationKind, type OptionKind, pathKind, switchKind } from './option-kinds.ts';
 import { flag, key, option, variable } from './option-spec.ts';
 
 export function isHttpUrl(location: string): boolean {
@@ -69,7 +69,16 @@ export const RECOVERY_OPTIONS = {
     initial: 30 * SECOND_MS,
     about:
       'How long a recovery waits for more members. After this time, the cluster starts with the members that ' +
-      'are ready, and the others join later.',
+      'are ready, and the others join later. It does not wait for a member that no agent can take.',
+    changes: 'restart',
+  }),
+  awaitNewAgents: option({
+    name: 'await-new-agents',
+    kind: switchKind,
+    initial: 'false',
+    about:
+      'Let a recovery wait for --prepare-timeout even if no agent can take the missing members. Use this if ' +
+      'lost hosts are replaced within that time.',
     changes: 'restart',
   }),
   powerCheckCommand: option({

@@ -11,7 +11,7 @@ import { liveStatus, type MemberFate } from './fates.ts';
 import { runJob } from './jobs.ts';
 import { countedMsOf, countStall, jobIdOf, nextEpochOf, startNextAttempt } from './lifecycle.ts';
 import { type Founder, objectionToNewEpoch, startEpoch } from './new-epoch.ts';
-import { candidatesOf, mayFound } from './new-seats.ts';
+import { candidatesOf, mayAnotherFound, mayFound } from './new-seats.ts';
 import { maySkipDisk, sourceOf } from './old-source-choice.ts';
 import { cancelled, dropsAuthentication, recovering } from './situation.ts';
 import { excessOf, knownRevisionOf, lossOfRecovery } from './write-loss.ts';
@@ -118,7 +118,7 @@ export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly Member
   if (ready.length === 0 && !isDownloading) return awaitFounder(pass, recovery, builder, message);
   recovery.waitedMs += countedMsOf(pass, recovery);
   const isWorthWaiting = isDownloading || recovery.waitedMs < pass.spec.recovery.prepareTimeoutMs;
-  if (ready.length < size && isWorthWaiting) return recovering(message);
+  if (isWorthWaiting && mayAnotherFound(pass, ready)) return recovering(message);
   const reliable = ready.filter(({ id }) => !recovery.failedSeats.includes(id));
   recovery.founders = (reliable.length > 0 ? reliable : ready).map(({ id }) => id);
   return 'done';

@@ -2,6 +2,7 @@ import { readPin } from '../../protocol/artifact-pin.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import { abandonSeat, consequencesOf } from '../losses.ts';
+import { isLaunching } from '../members/timeouts.ts';
 import { type DraftSeat, type Pass, retire, seatsOf, slotsOf } from '../pass.ts';
 import { isSamePinned } from '../versions/artifacts.ts';
 import { isMinorUpgrade } from '../versions/etcd-upgrades.ts';
@@ -58,6 +59,18 @@ export function candidatesOf(pass: Pass): readonly DraftSeat[] {
     const ready = seatsOf(pass, slot).filter(isReady);
     return ready.find(({ lost }) => lost === null) ?? ready[0] ?? [];
   });
+}
+
+/** Whether a slot that is not among `ready` has a seat that may still get ready, or may still find one. */
+export function mayAnotherFound(pass: Pass, ready: readonly DraftSeat[]): boolean {
+  const candidates = candidatesOf(pass);
+  const isOnItsWay = (seat: DraftSeat): boolean =>
+    seat.lost === null || candidates.includes(seat) || (mayFound(seat) && isLaunching(pass, seat));
+  const mayFindSeat = (slot: string): boolean =>
+    pass.spec.recovery.awaitsNewAgents === true || pass.seen.mesos.refused?.has(slot) !== true;
+  return slotsOf(pass.record.size)
+    .filter((slot) => ready.every((seat) => seat.slot !== slot))
+    .some((slot) => seatsOf(pass, slot).some(isOnItsWay) || mayFindSeat(slot));
 }
 
 /** Whether the seat may hold a founder of the new epoch. Only permanently abandoned seats are excluded. */

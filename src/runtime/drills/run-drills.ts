@@ -156,6 +156,8 @@ function schedulerArgsFor(timeouts: Timeouts): readonly string[] {
     '--reseed-timeout=10m',
     '--prepare-timeout=10m',
     '--bootstrap-window=1m',
+    // A drill reinstalls the hosts that it has destroyed.
+    '--await-new-agents',
     // One recovery follows another, and the report tells if production would have asked.
     '--auto-reseed-interval=0',
     '--auto-reseed-max-loss=1h',

@@ -63,6 +63,7 @@ export function schedulerConfigOf(
         intervalMs: options.autoReseedIntervalMs,
         reseedTimeoutMs: options.reseedTimeoutMs,
         prepareTimeoutMs: options.prepareTimeoutMs,
+        awaitsNewAgents: options.awaitNewAgents === 'true',
         hasFenceCommand: options.fenceCommand !== null,
         hasPowerCheck: options.powerCheckCommand !== null,
       },

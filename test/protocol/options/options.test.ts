@@ -328,6 +328,7 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
   },
   autoReseedIntervalMs: { good: [['1h', 3_600_000]], bad: ['never'] },
   prepareTimeoutMs: { good: [['10', 10_000]], bad: ['0', '7h'] },
+  awaitNewAgents: { good: [['true', 'true']], bad: ['yes'] },
   powerCheckCommand: { good: [['/opt/power', '/opt/power']], bad: ['', '~/power'] },
   fenceCommand: { good: [['/opt/fence', '/opt/fence']], bad: ['', '~/fence'] },
   initialSnapshot: {
