@@ -62,7 +62,8 @@ export const SILENT_HOST_DISASTERS = {
   },
   'false-host-off': {
     sizes: WITH_SURVIVORS,
-    options: { hasFenceCommand: false },
+    // While the recovery waits for agents, the old cluster acknowledges writes far beyond the bound.
+    options: { hasFenceCommand: false, awaitsNewAgents: true },
     ends: ['approved', 'resumed'],
     strike: async (scene) => {
       const { world, random, say } = scene;
