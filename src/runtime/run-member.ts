@@ -32,6 +32,7 @@ import { createSystemClock } from './machine/clock.ts';
 import { fitConnections, readOpenFilesLimit } from './machine/open-files.ts';
 import { createProcesses } from './machine/processes.ts';
 import { createMemberReports, createRecentLogs } from './member/member-reports.ts';
+import { withWorkingSetpriv } from './member/own-setpriv.ts';
 import { createPasswordHolder } from './password/member-password.ts';
 import { StartError } from './start-error.ts';
 
@@ -60,15 +61,12 @@ export async function runMember(options: {
   const processes = withFailureLogs(createProcesses(), { directory: workDirectory, clock, log });
   const stop = new AbortController();
   const signal = AbortSignal.any([options.signal, stop.signal]);
-  const env = etcdEnvironment(launch, environment);
-  const run = {
-    program: launch.etcdBinary,
-    expectedVersion: launch.etcdVersion,
-    cwd: workDirectory,
-    env,
-    signal,
-  };
-  const { version, warnings } = await checkEtcd({ processes, clock }, run);
+  const run = { program: launch.etcdBinary, expectedVersion: launch.etcdVersion, cwd: workDirectory, signal };
+  const { version, warnings, env } = await withWorkingSetpriv(
+    etcdEnvironment(launch, environment),
+    workDirectory,
+    (tried) => checkEtcd({ processes, clock }, { ...run, env: tried }),
+  );
   for (const warning of warnings) log.warn('known defect', { warning });
   const volumePath = path.resolve(workDirectory, launch.volume.path);
   const isOnVolume = runsFromVolume(path.resolve(workDirectory, launch.etcdBinary), volumePath);

@@ -87,6 +87,18 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       expect(after.identity).toEqual(before.identity);
     });
 
+    test('etcd is killed with its supervisor also if setpriv is as old as on RHEL 8', async () => {
+      const refusal = '#!/bin/sh\necho "setpriv: unrecognized option $1" >&2; exit 1';
+      await writeFile(join(member.sandbox, 'setpriv'), refusal, { mode: 0o755 });
+      await member.start({ env: { PATH: `${member.sandbox}:/usr/bin:/bin` } });
+      const pid = (await member.bootstrap()).etcd?.pid ?? Number.NaN;
+      // A stopped etcd cannot notice that its output is closed, so only the kernel can end it.
+      process.kill(pid, 'SIGSTOP');
+      member.signal('SIGKILL');
+      await member.ended;
+      await until('etcd has exited', 5000, async () => !isAlive(pid));
+    });
+
     test('SIGTERM stops etcd first, then the supervisor with exit code 0', async () => {
       await member.start();
       const { etcd } = await member.bootstrap();

@@ -89,6 +89,8 @@ function moveOnAarch64(register: number, value: number): Buffer {
 const FIRST_CALL_OF_2019 = 424;
 const CLONE3 = 435;
 const ENOSYS = 38;
+const SIGKILL = 9;
+const PR_SET_PDEATHSIG = 1;
 const PR_SET_SECCOMP = 22;
 const PR_SET_NO_NEW_PRIVS = 38;
 const SECCOMP_MODE_FILTER = 2;
@@ -108,11 +110,35 @@ const ELF_HEADER_BYTES = 64;
 const SEGMENT_HEADER_BYTES = 56;
 const CONTENT_ADDRESS = LOAD_ADDRESS + ELF_HEADER_BYTES + 2 * SEGMENT_HEADER_BYTES;
 
-/** The shim for each architecture, by the name that `uname -m` prints. */
-export const SECCOMP_SHIMS: ReadonlyMap<string, Buffer> = new Map([
-  ['x86_64', shimFor(X86_64)],
-  ['aarch64', shimFor(AARCH64)],
+/** By the name that `uname -m` prints. */
+const MACHINES: ReadonlyMap<string, Machine> = new Map([
+  ['x86_64', X86_64],
+  ['aarch64', AARCH64],
 ]);
+
+export const SECCOMP_SHIMS: ReadonlyMap<string, Buffer> = new Map(
+  [...MACHINES].map(([name, machine]) => [name, shimFor(machine)]),
+);
+
+/**
+ * Returns a program that knows only `setpriv --pdeathsig KILL -- PROGRAM ARGUMENTS…`, or `null` for another architecture.
+ * It sets the signal, and leaves the search for the program to `env`, which takes `KILL` for its own name.
+ */
+export function ownSetprivFor(architecture: string): Buffer | null {
+  const machine = MACHINES.get(architecture);
+  if (machine === undefined) return null;
+  const { elfId, calls, call, ifRefused, loadCommand } = machine;
+  const env = Buffer.from('/usr/bin/env\0\0\0\0');
+  const exit = call(calls.exit, TASK_EXIT.cannotExecute);
+  const code = join(
+    call(calls.prctl, PR_SET_PDEATHSIG, SIGKILL),
+    ifRefused(exit),
+    loadCommand,
+    call(calls.execve, CONTENT_ADDRESS),
+    exit,
+  );
+  return executable(elfId, CONTENT_ADDRESS + env.length, join(env, code));
+}
 
 function shimFor({ elfId, calls, call, ifRefused, loadCommand }: Machine): Buffer {
   // A `struct sock_fprog`, followed by the instructions that it points to.
