@@ -30,7 +30,7 @@ issue() {
   new_key >"$1.new"
   certificate=$(openssl req -new -key "$1.new" -subj "$2" |
     openssl x509 -req -CA ca.crt -CAkey ca.key -set_serial "0x$(openssl rand -hex 16)" -days 3650 \
-      -extfile <(printf '%b\n' "$3") 2>/dev/null) ||
+      -extfile <(printf '%b\n' "$3" keyUsage=critical,digitalSignature authorityKeyIdentifier=keyid,issuer) 2>/dev/null) ||
     { rm "$1.new" && fail "openssl cannot create $1; check the names, and that ca.key belongs to ca.crt"; }
   printf '%s\n' "$certificate" >>"$1.new"
   mv "$1.new" "$1"
@@ -43,7 +43,8 @@ if $is_new; then
   cd -- "$directory"
   openssl genrsa -out service-account.key 2048 2>/dev/null
   new_key >ca.key
-  openssl req -x509 -key ca.key -subj /CN=kubernetes-ca -days 3650 -out ca.crt
+  openssl req -x509 -key ca.key -subj /CN=kubernetes-ca -days 3650 -out ca.crt \
+    -addext keyUsage=critical,keyCertSign,cRLSign,digitalSignature
 else
   for file in ca.crt ca.key service-account.key; do
     grep -qsI -e '-----BEGIN' "$directory/$file" || fail "$directory/$file is missing, unreadable or not in PEM format"

@@ -28,7 +28,7 @@ alias=169.254.171.1
 server=$alias:443
 [[ ! $servers =~ ^[^,]+$ ]] || server=$servers
 # Mesos fetches programs into the sandbox, and unpacks containerd's archive into bin/.
-PATH=$PWD:$PWD/bin:$PATH:/usr/sbin:/sbin
+PATH=$PWD:$PWD/bin:$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin
 
 # ask_master JQ_ARGUMENT... filters the state of the leading Mesos master.
 ask_master() {
@@ -47,12 +47,12 @@ ask_api() {
 
 # --- Outside the namespaces ---
 
-# Prints the agent's attributes and fault domain as a JSON object of labels.
+# Prints the agent's attributes and fault domain as a JSON object of labels. DC/OS has zones such as aws/us-east-1a.
 agent_labels() {
   # shellcheck disable=SC2016
   ask_master -ce --arg id "$MESOS_SLAVE_ID" '.slaves[] | select(.id == $id)
     | (.attributes | with_entries(.key |= "mesos.apache.org/" + . | .value |= tostring))
-      + (.domain.fault_domain // {} | with_entries(.key |= "topology.kubernetes.io/" + . | .value |= .name))
+      + (.domain.fault_domain // {} | with_entries(.key |= "topology.kubernetes.io/" + . | .value |= (.name | gsub("/"; "-"))))
     | with_entries(select(all((.key | sub("[^/]*/"; "")), .value;
         test("^[A-Za-z0-9]([-_.A-Za-z0-9]{0,61}[A-Za-z0-9])?$"))))'
 }
@@ -96,6 +96,19 @@ clean_up() {
   rm -rf --one-file-system -- "$state"
 }
 
+missing_on_host() {
+  for program in kubelet kube-proxy containerd containerd-shim-runc-v2 ctr runc curl jq ip iptables flock unshare; do
+    command -v "$program" >/dev/null || echo "$program, in $PWD or in PATH"
+  done
+  for plugin in ptp host-local loopback portmap; do
+    PATH=$folders command -v "$plugin" >/dev/null || echo "the CNI plugin $plugin, in one of $folders"
+  done
+  [[ ! $(containerd --version 2>&1) =~ [0-9]+\.[0-9]+\.[0-9]+ ]] || printf '%s\n' 1.6.15 "$BASH_REMATCH" | sort -CV ||
+    echo "containerd 1.6.15 or later; it has $BASH_REMATCH"
+  unshare --pid --kill-child --cgroup true 2>/dev/null ||
+    echo 'PID and cgroup namespaces, with Linux 4.6 and util-linux 2.32 or later'
+}
+
 outside() {
   [ -n "$masters$servers" ] || fail 'set KUBE_MESOS_MASTER or KUBE_API_SERVERS, to find the control plane'
   [[ $masters != *zk://* ]] || fail 'KUBE_MESOS_MASTER takes the masters as HOST:PORT, not a zk:// address'
@@ -107,13 +120,9 @@ outside() {
       fail "$secrets/$file is missing, unreadable or not in PEM format. make-secrets.sh writes it into node/."
   done
   [ "$EUID" = 0 ] || fail 'a node must run as root'
-  for program in kubelet kube-proxy containerd containerd-shim-runc-v2 ctr runc curl jq ip iptables flock setpriv unshare; do
-    command -v "$program" >/dev/null || fail "$program is neither in $PWD nor in PATH"
-  done
   folders=$PWD:/opt/cni/bin:/usr/lib/cni:/usr/libexec/cni
-  for plugin in ptp host-local loopback portmap; do
-    PATH=$folders command -v "$plugin" >/dev/null || fail "the CNI plugin $plugin is in none of $folders"
-  done
+  missing=$(missing_on_host)
+  [ -z "$missing" ] || fail "this host cannot run a node. It lacks:"$'\n'"$missing"
   # Other network plugins call the last four.
   mapfile -t plugins < <(PATH=$folders command -v ptp host-local loopback portmap bridge bandwidth firewall tuning)
   labels='{}'
@@ -133,7 +142,9 @@ outside() {
   printf '%s\n' "$labels" >"$state/labels.json"
   install -D --target-directory="$state/opt/cni/bin" "${plugins[@]}"
   make_cgroups
-  setpriv --pdeathsig KILL unshare --pid --kill-child --mount-proc --propagation slave bash "$0" enter &
+  mkfifo "$state/outer"
+  exec 7<>"$state/outer" 8<"$state/outer"
+  unshare --pid --kill-child --mount-proc --propagation slave bash "$0" enter 7>&- &
   # A signal interrupts `wait`.
   while wait $! && code=0 || code=$? && kill -0 $! 2>/dev/null; do :; done
   exit "$code"
@@ -346,10 +357,15 @@ follow_nodes() {
 inside() {
   declare -A pids
   found='' uid='' routed=''
+  # Only the outer process holds the other end of this pipe, so the node ends when that is killed.
+  trap 'exit 137' USR1
+  (trap '' TERM INT HUP && ! read -ru 8 && kill -USR1 1 && kill -KILL -1) &
   mount_private_view
   write_configs
   echo 1 >/proc/sys/net/ipv4/ip_forward
   keep_running containerd
+  # Since containerd 2.1.1, ctr does not wait for a socket to appear.
+  for _ in {1..120}; do [ -S /run/containerd/containerd.sock ] || [ -e "$state/stop" ] || sleep 1 || true; done
   for image in ./*.image; do
     [ ! -e "$image" ] || ctr --namespace=k8s.io --connect-timeout=2m images import "$image" || fail "cannot import $image"
   done

@@ -148,7 +148,7 @@ async function expectLabels(trial: PodTrial): Promise<void> {
   ).toEqual({
     'mesos.apache.org/rack': 'r1',
     'topology.kubernetes.io/region': 'local',
-    'topology.kubernetes.io/zone': 'east',
+    'topology.kubernetes.io/zone': 'aws-east',
     team: 'blue',
   });
 }

@@ -32,7 +32,7 @@ const AGENT = { cpus: 2, memMb: 2048, diskMb: 100 };
 const AGENTS = [
   { ...AGENT, hostname: 'control-1' },
   { ...AGENT, hostname: 'control-2' },
-  { ...AGENT, hostname: 'node-1', zone: 'east', attributes: { rack: 'r1', path: '/no/label' } },
+  { ...AGENT, hostname: 'node-1', zone: 'aws/east', attributes: { rack: 'r1', path: '/no/label' } },
   { ...AGENT, hostname: 'node-2', zone: 'west', attributes: { rack: 'r2' } },
 ];
 

@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { copyFileSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { skipWithout } from '../needs.ts';
+import { skipUnless, skipWithout } from '../needs.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
 import { makeSecrets, programOf } from './control-plane.ts';
 
@@ -45,6 +45,36 @@ test('--complete refuses a wrong or missing key of the CA, and leaves no broken 
     status: 2,
     stderr: expect.stringContaining('ca.key is missing'),
   });
+});
+
+test('the certificates pass a strict check, as Python 3.13 makes', (context) => {
+  skipWithout(context, 'openssl', 'bash');
+  const cwd = makeSecrets(temporaryDirectory(context), 'secrets');
+  const files = globSync('**/*.pem', { cwd });
+  const { stdout } = spawnSync('openssl', ['verify', '-x509_strict', '-CAfile', 'ca.crt', ...files], { cwd });
+  expect(String(stdout).match(/: OK$/gm)).toHaveLength(5);
+});
+
+test('node.sh lists all that its host lacks, and changes nothing', (context) => {
+  skipWithout(context, 'openssl', 'bash');
+  skipUnless(context, process.getuid?.() === 0, 'a node runs as root');
+  const cwd = temporaryDirectory(context);
+  writeFileSync(join(cwd, 'containerd'), '#!/bin/sh\necho containerd containerd.io 1.4.12 7b11cfa', {
+    mode: 0o755,
+  });
+  writeFileSync(join(cwd, 'unshare'), '#!/bin/sh\nexit 1', { mode: 0o755 });
+  const env = {
+    PATH: '/usr/bin:/bin',
+    KUBE_API_SERVERS: 'api.example:6443',
+    KUBE_SECRETS_DIR: join(makeSecrets(cwd, 'secrets'), 'node'),
+    KUBE_NODE_DIR: join(cwd, 'node'),
+  };
+  const { status, stderr } = spawnSync(programOf('node.sh'), { cwd, env });
+  expect([status, `${stderr}`]).toEqual([
+    2,
+    expect.stringMatching(/it has 1\.4\.12\nPID and cgroup namespaces/),
+  ]);
+  expect(existsSync(env.KUBE_NODE_DIR)).toBe(false);
 });
 
 // There are no secrets in any of these cases, so no node can start.
