@@ -224,6 +224,18 @@ groups:
           description: Run etcd-mesos recovery show.
           runbook_url: docs/troubleshoot.md#etcdmesoswritesmaybelost
 
+      - alert: EtcdMesosCopyStalled
+        expr: |
+          etcd_mesos:problems{code=~"archive-copy-behind|archive-copy-damaged|archive-copy-stalled"}
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosCopyStalled"}
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The copy of the archive of {{ $labels.framework }} is not current: {{ $labels.code }}.'
+          description: The newest writes are in one place only. Run etcd-mesos backup status.
+          runbook_url: docs/troubleshoot.md#etcdmesoscopystalled
+
       - alert: EtcdMesosSlowDisk
         expr: |
           etcd_mesos:problems{code=~"slow-disk"}
@@ -297,7 +309,7 @@ groups:
 
       - alert: EtcdMesosWarning
         expr: |
-          etcd_mesos:problems{code!~"adopting|adoption-contradiction|adoption-incomplete|agent-draining|archive-away|archive-behind|archive-format-unknown|archive-full-old|archive-full-unverified|archive-incomplete|archive-refused|archive-verification-failed|artifact-missing|ca-key-single|certificate-expired|cluster-open|corrupt|decision-refused|decommission-waits|defragment-given-up|defragment-waits|deploy-paused|disruption-given-up|disruption-waits|downgrade-enabled|etcd-defects|etcd-refused|foreign-member|foreign-reservations|foreign-volume|forming|launch-backs-off|learner-lags|loss-possible|member-away|member-failed|member-in-doubt|member-paused|member-without-place|members-differ|name-backs-off|needs-user|no-free-host|no-quorum|no-space|not-authorized|offers-never-fit|old-data-kept|old-disk-unread|old-scheme-open|older-supervisor|order-failed|order-refused|order-unanswered|place-incomplete|proxy-cut-off|quota-reached|record-in-doubt|recovering|recovery-impossible|recovery-needs-approval|recovery-paused|recovery-waits|restart-loses-data|scheduler-stuck|size-waits|slow-disk|state-not-stored|supervisor-silent|surplus-kept|taking-over|tls-option-off|tls-waits|uninstall-cancelled|uninstall-stops-members|uninstall-waits|unknown-reservations|unknown-tasks|unsafe|update-failed|update-refused|update-waits|volume-blank|volume-may-be-needed|waits-for-full|waits-for-name|waits-for-offers|waits-for-successor|waits-for-volume"}
+          etcd_mesos:problems{code!~"adopting|adoption-contradiction|adoption-incomplete|agent-draining|archive-away|archive-behind|archive-copy-behind|archive-copy-damaged|archive-copy-stalled|archive-format-unknown|archive-full-old|archive-full-unverified|archive-incomplete|archive-refused|archive-verification-failed|artifact-missing|ca-key-single|certificate-expired|cluster-open|corrupt|decision-refused|decommission-waits|defragment-given-up|defragment-waits|deploy-paused|disruption-given-up|disruption-waits|downgrade-enabled|etcd-defects|etcd-refused|foreign-member|foreign-reservations|foreign-volume|forming|launch-backs-off|learner-lags|loss-possible|member-away|member-failed|member-in-doubt|member-paused|member-without-place|members-differ|name-backs-off|needs-user|no-free-host|no-quorum|no-space|not-authorized|offers-never-fit|old-data-kept|old-disk-unread|old-scheme-open|older-supervisor|order-failed|order-refused|order-unanswered|place-incomplete|proxy-cut-off|quota-reached|record-in-doubt|recovering|recovery-impossible|recovery-needs-approval|recovery-paused|recovery-waits|restart-loses-data|scheduler-stuck|size-waits|slow-disk|state-not-stored|supervisor-silent|surplus-kept|taking-over|tls-option-off|tls-waits|uninstall-cancelled|uninstall-stops-members|uninstall-waits|unknown-reservations|unknown-tasks|unsafe|update-failed|update-refused|update-waits|volume-blank|volume-may-be-needed|waits-for-full|waits-for-name|waits-for-offers|waits-for-successor|waits-for-volume"}
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosWarning"}
         for: 15m
         labels:

@@ -28,6 +28,7 @@ const LEGACY_VARIABLES: Partial<Readonly<Record<OptionKey, string>>> = {
 /** The options that depend on more than one package key. */
 const COMBINED_VALUES: Partial<Readonly<Record<OptionKey, string>>> = {
   archive: valueOr('archive.s3_url', value('archive.directory')),
+  archiveCopy: valueOr('archive.copy_s3_url', value('archive.copy_directory')),
   artifactImage: when('artifact.use_image', valueOr('artifact.image', SCHEDULER_IMAGE)),
   masterCaFile:
     secretPath('mesos.ca_secret') +

@@ -13,6 +13,10 @@ export const APP_PROPERTIES: Properties = {
       'file system that is mounted wherever the scheduler can run, and service.user must be able to write to it.',
     ...HOST_DIRECTORY,
   },
+  'archive.copy_directory': {
+    description: 'A directory like archive.directory, as an alternative to archive.copy_s3_url.',
+    ...HOST_DIRECTORY,
+  },
   'archive.s3_credentials_secret': secretProperty(
     "an AWS credentials file that has a [default] profile. Without credentials, the agent's role is used",
   ),

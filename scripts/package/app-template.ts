@@ -20,7 +20,9 @@ const SECRET_VOLUMES: readonly OptionalItem[] = SECRET_KEYS.map((key) => ({
 }));
 const SECRETS_DIRECTORY_VOLUME = hostVolume(SECRETS_DIRECTORY, 'secrets', 'RO');
 /** The archive keeps its path inside the container, so that paths in messages are also valid on the agent. */
-const ARCHIVE_VOLUME = hostVolume('archive.directory', value('archive.directory'), 'RW');
+const ARCHIVE_VOLUMES = ['archive.directory', 'archive.copy_directory'].map((key) =>
+  hostVolume(key, value(key), 'RW'),
+);
 
 const CONSTRAINTS: readonly OptionalItem[] = [
   { key: 'scheduler.standby', json: '["hostname", "UNIQUE"]' },
@@ -99,10 +101,10 @@ ${indent(6, optionalItems(SECRETS))}
     "docker": { "image": "${SCHEDULER_IMAGE}" },
     "volumes": [
       {{#${SECRETS_DIRECTORY}}}
-${indent(8, optionalItems([ARCHIVE_VOLUME, SECRETS_DIRECTORY_VOLUME]))}
+${indent(8, optionalItems([...ARCHIVE_VOLUMES, SECRETS_DIRECTORY_VOLUME]))}
       {{/${SECRETS_DIRECTORY}}}
       {{^${SECRETS_DIRECTORY}}}
-${indent(8, optionalItems([ARCHIVE_VOLUME, ...SECRET_VOLUMES]))}
+${indent(8, optionalItems([...ARCHIVE_VOLUMES, ...SECRET_VOLUMES]))}
       {{/${SECRETS_DIRECTORY}}}
     ]
   }

@@ -44,6 +44,7 @@ function rules(): readonly JsonSchema[] {
     exclusive('service.api_token_secret', 'service.api_token'),
     exclusive('service.service_account_secret', 'mesos.password_secret'),
     exclusive('archive.s3_url', 'archive.directory'),
+    exclusive('archive.copy_s3_url', 'archive.copy_directory'),
     exclusive('archive.s3_credentials_secret', 'archive.s3_access_key_id'),
     together('archive.s3_access_key_id', 'archive.s3_secret_access_key'),
     together('artifact.uri', 'artifact.sha256'),
@@ -52,6 +53,12 @@ function rules(): readonly JsonSchema[] {
     }),
     forbid('Set archive.s3_url, or remove the other S3 options.', {
       allOf: [isAnyChanged(/^archive\.s3_/), { not: isChanged('archive.s3_url') }],
+    }),
+    forbid('Set archive.copy_s3_url, or remove the other S3 options of the copy.', {
+      allOf: [isAnyChanged(/^archive\.copy_s3_/), { not: isChanged('archive.copy_s3_url') }],
+    }),
+    forbid('Set archive.copy_s3_url or archive.copy_directory, or remove the other options of the copy.', {
+      allOf: [isAnyChanged(/^archive\.copy_k/), { not: isAnyChanged(/^archive\.copy_(s3_url|directory)$/) }],
     }),
     forbid('Set archive.s3_url or archive.directory, or remove the other archive options.', {
       allOf: [isAnyChanged(/^archive\.(?!s3_)/), { not: isAnyChanged(/^archive\.(s3_url|directory)$/) }],

@@ -171,6 +171,34 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   archiveKeepMs: { key: 'archive.keep_seconds' },
   archiveFormat: { key: 'archive.format' },
   archiveGivenUp: { key: 'archive.given_up' },
+  archiveCopy: {
+    key: 'archive.copy_s3_url',
+    property: {
+      ...matching(S3_LOCATION),
+      description:
+        'A second place, as s3://bucket/prefix, to which the archive is copied continuously. ' +
+        'A recovery reads it if the archive is lost.',
+    },
+  },
+  archiveCopyS3Endpoint: { key: 'archive.copy_s3_endpoint' },
+  archiveCopyS3Region: {
+    key: 'archive.copy_s3_region',
+    property: { description: 'Region of the copy’s bucket. Default: us-east-1.' },
+  },
+  archiveCopyS3PathStyle: { key: 'archive.copy_s3_path_style' },
+  archiveCopyS3CaFile: {
+    key: 'archive.copy_s3_ca_secret',
+    secret: 'additional CA certificates for the copy’s S3 server (PEM)',
+  },
+  archiveCopyS3CredentialsFile: {
+    key: 'archive.copy_s3_credentials_secret',
+    secret: 'an AWS credentials file with one profile, for the copy. Default: the archive’s credentials',
+  },
+  archiveCopyKeyFile: {
+    key: 'archive.copy_key_secret',
+    secret: 'the key that encrypts the copy, as 64 hexadecimal digits. Default: the archive’s key',
+  },
+  archiveCopyKeepMs: { key: 'archive.copy_keep_seconds' },
 
   unreachableTimeoutMs: { key: 'recovery.unreachable_timeout_seconds' },
   volumeTimeoutMs: { key: 'recovery.volume_timeout_seconds' },

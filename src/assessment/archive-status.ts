@@ -1,6 +1,11 @@
 import { DAY_MS, formatAge } from '../base/duration.ts';
 import { countOf, formatBytes } from '../base/quantities.ts';
-import { gapsAfterFirstBackup, type PublishedArchive } from '../protocol/api/archive-view.ts';
+import {
+  gapsAfterFirstBackup,
+  type PublishedArchive,
+  type PublishedCopy,
+} from '../protocol/api/archive-view.ts';
+import { copySummary } from './copy-status.ts';
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
 
 const PROBLEM_STATES: Readonly<Record<Exclude<PublishedArchive['state'], 'following'>, Highlight>> = {
@@ -39,9 +44,17 @@ export function archiveSummary(archive: PublishedArchive | null): Phrase {
   return [`${place}: `, trouble, ...cause(trouble.tone), archivedRevision === '0' ? '' : `; ${extent}`];
 }
 
-/** Returns no lines until the archive has been opened. */
+/** Says nothing about the archive itself until it has been opened. */
 export function archiveDetails(archive: PublishedArchive, atMs: number): readonly StatusLine[] {
-  if (archive.id === null) return [];
+  const { copy } = archive;
+  const copyLines =
+    copy === undefined
+      ? []
+      : [
+          statusLine('copy', ...copySummary(copy)),
+          verdictLine('test of the copy', lastTestOf(copy, atMs), copy.lastVerification, atMs),
+        ];
+  if (archive.id === null) return copyLines;
   const { seenRevision, archivedRevision, waitingBytes, spooledBytes, fullWanted, nextFullAtMs } = archive;
   const buffered = [
     ...(waitingBytes === 0 ? [] : [`${formatBytes(waitingBytes)} in memory`]),
@@ -64,6 +77,7 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
       const history = isClosedGap(archive, gap) ? '; a later full backup has closed the gap' : '';
       return statusLine('missing', `revisions ${gap.from} to ${gap.to} (${gap.reason})${history}`);
     }),
+    ...copyLines,
   ].filter(({ phrase }) => phrase[0] !== '');
 }
 
@@ -104,11 +118,12 @@ function verdictLine(
   return statusLine(label, ...(check === null ? [] : [`${ageOf(atMs, check.atMs)}: `]), result);
 }
 
-export function lastTestOf(archive: PublishedArchive, atMs: number): Verdict {
-  const { lastVerification: last, lastFull, state } = archive;
+export function lastTestOf(archive: PublishedArchive | PublishedCopy, atMs: number): Verdict {
+  const { lastVerification: last, state } = archive;
+  const isRead = state === 'following' || ('lastFull' in archive && archive.lastFull !== null);
   if (last !== null && last.problems.length > 0) return { standing: 'bad', text: last.problems.join('; ') };
   const hashes = last?.proofsCompared ? ` (${countOf(last.proofsCompared, 'hash', 'hashes')} compared)` : '';
-  const none = lastFull === null && state !== 'following' ? 'not read yet' : 'none';
+  const none = isRead ? 'none' : 'not read yet';
   const text = last === null ? none : `revision ${last.revision} restored correctly${hashes}`;
   const delay = testDelayOf(archive, atMs);
   if (delay !== null) return { standing: 'warning', text: `${text}; ${delay}` };
@@ -118,7 +133,10 @@ export function lastTestOf(archive: PublishedArchive, atMs: number): Verdict {
 }
 
 /** Says why the test restore that is due has no result, or returns `null` if none is missing. */
-export function testDelayOf({ testObstacle, nextTestAtMs }: PublishedArchive, atMs: number): string | null {
+export function testDelayOf(
+  { testObstacle, nextTestAtMs }: PublishedArchive | PublishedCopy,
+  atMs: number,
+): string | null {
   if (testObstacle != null) return `the scheduled test restore cannot run: ${testObstacle}`;
   if (nextTestAtMs == null || atMs - nextTestAtMs < LATE_MS) return null;
   return `the test restore that was due at ${timeOf(nextTestAtMs)} has not run`;

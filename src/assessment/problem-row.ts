@@ -7,6 +7,7 @@ type Level = 'notice' | 'warning' | 'grave';
 type Alert =
   | 'ArchiveStalled'
   | 'Blocked'
+  | 'CopyStalled'
   | 'EtcdAlarm'
   | 'MembersDiffer'
   | 'NoQuorum'

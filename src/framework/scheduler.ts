@@ -178,7 +178,10 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
       mesos.view.subscribed ? null : `not subscribed to a Mesos master: ${mesos.view.problem}`,
   });
 
-  const archiving = access === null ? NO_ARCHIVING : createArchiving({ ...common, access, report });
+  const packing = authorities?.packing;
+  const opensKeys = packing && (async (bytes: Uint8Array) => (await packing.unpack(bytes, [])) !== null);
+  const archiving =
+    access === null ? NO_ARCHIVING : createArchiving({ ...common, access, report, opensKeys });
   const firstStartCheck = createFirstStartCheck({ config, ports, log }, onChange);
   const parts: PassParts = {
     ...common,

@@ -217,6 +217,7 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
       ArchiveStalled: { ...warning('archive-behind'), archive: sampleArchive({ lagMs: 61_000 }) },
       NoUsableBackup: warning('archive-full-old'),
       WritesMayBeLost: warning('loss-possible'),
+      CopyStalled: warning('archive-copy-stalled'),
       SlowDisk: warning('slow-disk'),
       SchedulerStuck: warning('state-not-stored'),
       ProxyCutOff: warning('proxy-cut-off'),

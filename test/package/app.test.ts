@@ -53,7 +53,9 @@ test('any one or two secrets are mounted where the environment points', () => {
   for (const chosen of choices) {
     if (chosen.has('mesos.password_secret') && chosen.has('service.service_account_secret')) continue;
     const values = Object.fromEntries([...chosen].map((key) => [key, key]));
-    const { container, secrets, env } = renderApp(nested({ 'archive.s3_url': 's3://bucket', ...values }));
+    const { container, secrets, env } = renderApp(
+      nested({ 'archive.s3_url': 's3://bucket', 'archive.copy_s3_url': 's3://far', ...values }),
+    );
     const sources = container.volumes.map((volume) => 'secret' in volume && secrets[volume.secret]?.source);
     expect(new Set(sources)).toEqual(chosen);
     const paths = Object.values(env).filter((value) => value.startsWith('secrets/'));

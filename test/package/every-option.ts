@@ -52,6 +52,7 @@ const COMMON = {
     keep_fulls: 2,
     keep_seconds: 86_400,
     given_up: 'lost-archive',
+    format: 2,
   },
   recovery: {
     unreachable_timeout_seconds: 600,
@@ -98,13 +99,23 @@ export const API_TOKEN = 'a"b\\c&<d>{{e}}$PORT0';
 export const EVERY_OPTION = {
   withSecretStore: merge(COMMON, {
     service: { service_account_secret: 'etcd/principal', api_token_secret: 'api-token' },
-    archive: { ...S3, s3_credentials_secret: 'aws' },
+    archive: {
+      ...S3,
+      s3_credentials_secret: 'aws',
+      copy_s3_url: 's3://far/etcd',
+      copy_s3_endpoint: 'https://far.example:9000',
+      copy_s3_region: 'eu-west-1',
+      copy_s3_path_style: true,
+      copy_s3_ca_secret: 'ca',
+      copy_s3_credentials_secret: 'aws',
+      copy_key_secret: 'archive-key',
+    },
     artifact: { image: 'registry.example/member:1', containerizer: 'docker' },
     mesos: { ca_secret: 'ca', use_dcos_ca: false },
   }),
   withSecretsDirectory: merge(COMMON, {
     service: { api_token_secret: 'api-token', pre_reserved_role: 'databases' },
-    archive: { directory: '/mnt/archive' },
+    archive: { directory: '/mnt/archive', copy_directory: '/mnt/copy', copy_keep_seconds: 7200 },
     mesos: { password_secret: 'password' },
     scheduler: { secrets_directory: '/etc/etcd-secrets' },
   }),

@@ -15,6 +15,28 @@ export const ARCHIVE_PROBLEMS = {
     remedy: 'Check the speed of the storage, and the scheduler’s connection to the members.',
     next: CHECK,
   }),
+  'archive-copy-behind': row('warning', 'data', 'CopyStalled', {
+    meaning:
+      'A revision that is five minutes old cannot be restored from the [copy](backup.md#a-second-place).',
+    remedy: 'Check the speed of the copy’s storage. If the log has a gap, take a full backup.',
+    next: CHECK,
+  }),
+  'archive-copy-damaged': row('warning', 'data', 'CopyStalled', {
+    meaning:
+      'A test restore of the copy has failed. A new full backup starts by itself. The warning lasts until that test passes.',
+    remedy: 'Locate the damage with `backup verify` on the copy.',
+    next: TEST_NOW,
+  }),
+  'archive-copy-stalled': row('warning', 'data', 'CopyStalled', {
+    meaning: 'The copy cannot be written, or its place holds something else. The archive is not affected.',
+    remedy: 'Fix the cause in the message. The copy then catches up.',
+    next: CHECK,
+  }),
+  'archive-copy-used': row('warning', 'data', 'Warning', {
+    meaning: 'A recovery reads the copy, because the archive cannot be read or restores less.',
+    remedy: 'If you can repair the archive before the recovery, less may be lost.',
+    next: CHECK,
+  }),
   'archive-damaged': row('warning', 'data', 'Warning', {
     meaning:
       'A full backup or a log segment is [damaged or missing](backup.md#damaged-or-missing-objects). The warning lasts until it is back, or its time is pruned.',

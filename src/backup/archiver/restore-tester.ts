@@ -23,6 +23,8 @@ export interface RestoreTesterOptions {
   readonly logger: Logger;
   /** How long after the start a missed test is made up for. */
   readonly catchUpMs: number;
+  /** Whether an epoch without any test gets one at once, unless there is no schedule. */
+  readonly testsAtOnce?: boolean;
   readonly hasFull: () => boolean;
   /** Also called for an earlier scheduler's failure, if no tested full backup has followed it. */
   readonly onFailure: (problem: string, gap: Gap | null) => void;
@@ -113,6 +115,8 @@ export class RestoreTester {
     const { verification, clock, hasFull, catchUpMs } = this.#options;
     const untilDueMs = (): number => (this.#nextAtMs() ?? Number.POSITIVE_INFINITY) - clock.wallMs();
     let notBeforeMs = clock.monotonicMs() + (untilDueMs() > 0 ? 0 : catchUpMs);
+    const isUntested = this.#record.tests.length === 0 && this.#nextAtMs() !== null;
+    this.#isAsked ||= this.#options.testsAtOnce === true && isUntested;
     while (!signal.aborted) {
       this.#wake = new AbortController();
       const leftMs = this.#isAsked ? 0 : Math.max(untilDueMs(), notBeforeMs - clock.monotonicMs());

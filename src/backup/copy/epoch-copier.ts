@@ -25,7 +25,7 @@ export interface CopierOptions {
   readonly opensKeys?: ((bytes: Uint8Array) => Promise<boolean>) | undefined;
 }
 
-/** How the reason of an epoch's final full backup begins. It is deleted if its restore is cancelled. */
+/** How the reason of an epoch's final full backup begins. The backup is deleted if its restore is cancelled. */
 export const FINAL_FULL_REASON = 'the state before restore ';
 
 /** The log is copied at least this often while a full backup is. */
@@ -103,14 +103,17 @@ export class EpochCopier {
     await this.copyLog({ stopsAtGap: false });
   }
 
-  /** @param options.stopsAtGap leave a gap until the full backup that follows it has been copied */
-  async copyLog({ stopsAtGap }: { readonly stopsAtGap: boolean }): Promise<void> {
+  /**
+   * Returns whether it has reached the end of the log.
+   * @param options.stopsAtGap leave a gap until the full backup that follows it has been copied
+   */
+  async copyLog({ stopsAtGap }: { readonly stopsAtGap: boolean }): Promise<boolean> {
     const { onDamage, onProgress } = this.#options;
     const step = `copying the log of epoch ${this.epoch.document.epoch}`;
     let done = 0;
     await this.#log.assertUnchanged();
     for await (const entry of this.#entries.after(this.#log.lastRevision, this.#signal)) {
-      if (stopsAtGap && this.#log.missingOf(entry)?.kind === 'gap') return;
+      if (stopsAtGap && this.#log.missingOf(entry)?.kind === 'gap') return false;
       const before = this.#log.lastRevision;
       this.#reached = this.revision;
       const added = await this.#log.add(entry);
@@ -123,6 +126,7 @@ export class EpochCopier {
         if (reason === 'damaged') onDamage(`revisions ${from} to ${to} cannot be read from the log`);
       }
     }
+    return true;
   }
 
   async assertUnchanged(): Promise<void> {

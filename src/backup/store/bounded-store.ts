@@ -28,7 +28,7 @@ export interface CallLimit {
   readonly callMsMax: number;
 }
 
-async function limited<T>(
+export async function limited<T>(
   { place, clock, callMsMax }: CallLimit,
   signal: AbortSignal,
   work: (within: AbortSignal) => Promise<T>,

@@ -1,7 +1,9 @@
 import { type Command, Option } from 'commander';
+import { standInText } from '../../assessment/copy-status.ts';
 import { fateLines, MESOS_IS_SLOW, unreachableHostsOf } from '../../assessment/outage-status.ts';
 import { statusLine } from '../../assessment/phrase.ts';
 import { describeLoss, verdictOf } from '../../assessment/recovery-status.ts';
+import { printable } from '../../base/printable-text.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { SOURCE_CHOICES, type SourceChoice } from '../../protocol/record/recovery.ts';
 import {
@@ -77,7 +79,9 @@ async function recover(flags: Flags): Promise<void> {
   await client.assertAllowed(RECOVER_PATH);
   assertHostsOff(view, flags);
   const hasBound = loss.kind === 'possible' && loss.boundMs !== null;
+  const standIn = source === 'disks' ? null : standInText(view.archive?.copy);
   printConsequences(flags, [
+    ...(standIn === null ? [] : [`Note that ${printable(standIn)}`]),
     `The remaining members will be stopped, and a new cluster will start from the source "${source}": ${describeLoss(choice)}.`,
     ...(hasBound && unreachableHostsOf(outlook).length > 0 ? [GROWING] : []),
     ...(outlook.authentication && source === 'archive' ? [AUTHENTICATION] : []),

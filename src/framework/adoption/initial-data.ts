@@ -6,8 +6,8 @@ import { newRecovery } from '../../reconcile/recovery/new-recovery.ts';
 import { tlsFromArchive } from '../../reconcile/tls/archived-state.ts';
 import type { ArchiveAccess } from '../archiving/archive-access.ts';
 import { archiveIn, openToRead } from '../archiving/archive-opening.ts';
+import { chooseSource } from '../archiving/stand-in.ts';
 import type { SchedulerConfig } from '../config.ts';
-import { findArchiveEnd } from '../recovery/archive-queries.ts';
 import type { RecoveryPorts } from '../recovery/recovery-ports.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import { readArchivedTls } from '../tls/tls-archiver.ts';
@@ -69,9 +69,11 @@ export async function startFromArchive(
 ): Promise<FirstStart> {
   if (access === null) throw nothingToRestore('--archive is not set');
   const { place } = access;
-  const archive = await archiveIn(await openToRead(access, clock, signal), signal);
+  const openFirst = async () => await archiveIn(await openToRead(access, clock, signal), signal);
+  const input = { access, clock, record: null, openFirst, copiedRevision: 0n };
+  const { archive, end, why } = await chooseSource(input, signal);
   if (archive === null) throw nothingToRestore(`${place} holds no archive`);
-  const { newestEpoch: number, restorable } = await findArchiveEnd(archive, signal);
+  const { newestEpoch: number, restorable } = end;
   const newest = restorable === null ? null : await loadEpoch(archive, number, signal);
   if (newest === null) throw nothingToRestore(`${place} holds no usable full backup`);
   const { owner: cluster, id } = archive;
@@ -91,10 +93,11 @@ export async function startFromArchive(
     ...(archived && { tls: tlsFromArchive(archived) }),
     cluster,
     epoch: { ...fresh.epoch, number, source: { kind: 'adopted' }, phase: 'formed', clusterId },
-    archive: { id, place, made: true },
+    // If only the copy is left, the archive is created again with its ID, so that the copy goes on.
+    archive: { id, place, made: why === null },
     recovery: { ...recovery, choice: 'archive' },
   };
-  return { record, text: `restoring cluster ${cluster} from epoch ${number} in ${place}` };
+  return { record, text: `restoring cluster ${cluster} from epoch ${number} in ${archive.store.place}` };
 }
 
 function nothingToRestore(why: string): SchedulerError {

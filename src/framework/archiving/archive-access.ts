@@ -38,4 +38,16 @@ export interface ArchiveAccess {
     readonly schedule: Schedule | null;
     readonly run: (archive: Archive, signal: AbortSignal) => Promise<ArchiveVerification>;
   } | null;
+  readonly copy?: CopyAccess | undefined;
+}
+
+/** The place of `--archive-copy`. Reads of its stores have a timeout. */
+export interface CopyAccess {
+  readonly place: string;
+  open(signal: AbortSignal): Promise<ArchiveStore>;
+  openToRead(signal: AbortSignal): Promise<ArchiveStore>;
+  /** Opens the first archive for reading, with connections that the archiver does not need. */
+  openFirst(signal: AbortSignal): Promise<ArchiveStore>;
+  readonly retain: NonNullable<ArchiveAccess['retain']>;
+  readonly verification: NonNullable<ArchiveAccess['verification']>;
 }

@@ -43,6 +43,8 @@ export interface OpeningInput {
   readonly isFirst: boolean;
   /** Stores `claim` in the cluster record and returns the updated record. Rejects if `signal` aborts. */
   readonly claim: (claim: ArchiveClaim, signal: AbortSignal) => Promise<ClusterRecord>;
+  /** Returns the ID of an archive of this cluster of which only the copy is left. */
+  readonly copiedId?: (signal: AbortSignal) => Promise<string | undefined>;
   readonly clock: Clock;
   readonly ids: Ids;
 }
@@ -189,7 +191,7 @@ async function openNew(input: OpeningInput, intended: string | null, signal: Abo
     await assertOwnEpoch(archive, record, signal);
     return archive;
   }
-  const archiveId = intended ?? ids.uuid();
+  const archiveId = intended ?? (await input.copiedId?.(signal)) ?? ids.uuid();
   await input.claim({ archive: { id: archiveId, place, made: false }, writtenBy: 0 }, signal);
   return await createArchive(store, { archiveId, owner, format, atMs: clock.wallMs() }, signal);
 }
@@ -282,7 +284,7 @@ async function contentOf(archive: Archive, signal: AbortSignal): Promise<string>
   return `the archive ends at revision ${position.lastRevision} of epoch ${newest.document.epoch}`;
 }
 
-function notFirst(access: ArchiveAccess, found: string): SchedulerError {
+export function notFirst(access: Pick<ArchiveAccess, 'place'>, found: string): SchedulerError {
   return new SchedulerError(
     'not-a-first-start',
     `no cluster record is stored, but ${access.place} holds ${found}`,

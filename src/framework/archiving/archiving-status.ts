@@ -2,19 +2,12 @@ import type { Archiver } from '../../backup/archiver/archiver.ts';
 import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
+import { Lag } from './lag.ts';
 
 export type ArchivingState =
   /** No archiver is running because the cluster has not formed, the store is still opening, or an error occurred. */
   | { readonly kind: 'waiting' | 'starting' | 'away' | 'refused'; readonly problem: string | null }
   | { readonly kind: 'archiving'; readonly archiver: Archiver };
-
-interface Mark {
-  readonly revision: bigint;
-  readonly atMs: number;
-}
-
-/** Beyond this number, new revisions join the newest mark. The lag is then overstated, never understated. */
-const MARKS_MAX = 1_000;
 
 /** Tracks the archiving state. When an archiver stops, its last statistics remain available. */
 export class ArchivingStatus {
@@ -23,12 +16,12 @@ export class ArchivingStatus {
   archiveId: string | null = null;
   format: Pick<PublishedArchive, 'format' | 'saving'> = {};
   #last: { readonly numbers: ArchiverStatus; readonly atMs: number } | null = null;
-  /** When the cluster was first seen at each revision that the archive lacks, oldest first. */
-  #unarchived: readonly Mark[] = [];
+  readonly #lag: Lag;
   readonly #clock: Clock;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.#lag = new Lag(clock);
   }
 
   /** Whether an archiver has already run and stopped since this scheduler became active. */
@@ -51,21 +44,13 @@ export class ArchivingStatus {
 
   /** Measures the lag against the cluster. The archiver only knows of the revisions that its member has sent. */
   noteClusterRevision(revision: bigint): void {
-    const archived = this.numbers()?.archivedRevision ?? 0n;
-    const marks = this.#unarchived.filter((mark) => mark.revision > archived);
-    const last = marks.at(-1);
-    const atMs = this.#clock.monotonicMs();
-    if (revision <= (last?.revision ?? archived)) this.#unarchived = marks;
-    else if (last === undefined || marks.length < MARKS_MAX)
-      this.#unarchived = [...marks, { revision, atMs }];
-    else this.#unarchived = marks.with(-1, { ...last, revision });
+    this.#lag.note(revision, this.numbers()?.archivedRevision ?? 0n);
   }
 
   /** @param place the archive location to display. */
   published(place: string): PublishedArchive {
     const numbers = this.numbers();
-    const oldest = this.#unarchived.find(({ revision }) => revision > (numbers?.archivedRevision ?? 0n));
-    const behindMs = oldest === undefined ? 0 : this.#clock.monotonicMs() - oldest.atMs;
+    const behindMs = this.#lag.behindMs(numbers?.archivedRevision ?? 0n);
     return { ...publishedOf(place, this, numbers), lagMs: Math.max(numbers?.lagMs ?? 0, behindMs) };
   }
 
@@ -122,7 +107,9 @@ function stateOf(state: ArchivingState, numbers: ArchiverStatus | null): Publish
   return numbers === null || numbers.state === 'ended' ? 'starting' : numbers.state;
 }
 
-function verificationOf(numbers: ArchiverStatus | null): PublishedArchive['lastVerification'] {
+export function verificationOf(
+  numbers: Pick<ArchiverStatus, 'lastVerification'> | null,
+): PublishedArchive['lastVerification'] {
   const newest = numbers?.lastVerification ?? null;
   if (newest === null) return null;
   const { atMs, revision, proofsCompared, problems } = newest;

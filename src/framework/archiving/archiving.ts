@@ -17,9 +17,11 @@ import type { ObservedArchive } from '../../reconcile/observation.ts';
 import { votersToRead } from '../members/voters-to-read.ts';
 import type { ArchiveAccess } from './archive-access.ts';
 import { type ArchivePass, ClaimStore } from './archive-claim.ts';
+import { ArchiveCopy, type ArchiveCopyOptions } from './archive-copy.ts';
 import {
   assertNothingArchived,
   findOwnArchive,
+  notFirst,
   type OpeningInput,
   openOwnArchive,
   openToRead,
@@ -28,6 +30,7 @@ import { type ArchiveWatch, watchArchive } from './archive-window.ts';
 import { ArchivingStatus } from './archiving-status.ts';
 import { cancelledRestores } from './final-full.ts';
 import { endOf, keepFormatKnown, openStore, startOwnArchiver, startOwnHeadStart } from './own-archiver.ts';
+import { type CopyReading, createCopyReading, glanceAtCopy } from './stand-in.ts';
 import { createVerifiedFulls, type VerifiedFulls } from './verified-fulls.ts';
 
 /**
@@ -53,6 +56,8 @@ export interface Archiving {
    * created yet.
    */
   open(signal: AbortSignal): Promise<Archive | null>;
+  /** Present if the archive has a copy. */
+  readonly copy?: CopyReading | undefined;
   /** Waits until all buffered and spooled revisions are stored. Rejects if the archiver makes no progress. */
   flush(signal: AbortSignal): Promise<void>;
   /** Describes the current epoch. Returns `null` if no archive is configured. */
@@ -74,6 +79,7 @@ export interface ArchivingOptions {
   /** Requests a new scheduler pass. */
   readonly onChange: () => void;
   readonly report: (text: string, reason: string) => void;
+  readonly opensKeys?: ArchiveCopyOptions['opensKeys'];
 }
 
 export const NO_ARCHIVING: Archiving = {
@@ -112,6 +118,8 @@ class ClusterArchiving implements ConfiguredArchiving {
   /** The writer ID is kept across archiver restarts, so that a new archiver can continue the last log segment. */
   readonly #writer: string;
   readonly #watch: ArchiveWatch;
+  readonly #copier: ArchiveCopy | undefined;
+  readonly copy: CopyReading | undefined;
   #epoch: EpochState;
   #headStart: HeadStart | undefined;
   readonly #ended = new AbortController();
@@ -127,6 +135,18 @@ class ClusterArchiving implements ConfiguredArchiving {
     this.#writer = options.ids.uuid();
     this.#epoch = this.#newEpochState();
     this.#watch = watchArchive(this, options.clock, this.#ended.signal);
+    const { copy: access } = options.access;
+    if (access === undefined) return;
+    const first = (): PublishedArchive => this.#epoch.status.published(options.access.place);
+    const fullNow = async (reason: string): Promise<Full> => await this.fullNow(reason);
+    const copier = new ArchiveCopy({ ...options, access, first, fullNow, confirmedMs: this.#confirmedMs });
+    this.#copier = copier;
+    this.copy = createCopyReading({
+      ...options,
+      claims: this.#claims,
+      openFirst: async (signal) => await this.open(signal),
+      copiedRevision: () => BigInt(copier.view().copiedRevision),
+    });
   }
 
   readonly window: ArchiveWatch['window'] = async () => await this.#watch.window();
@@ -134,6 +154,7 @@ class ClusterArchiving implements ConfiguredArchiving {
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     signal.addEventListener('abort', () => this.#ended.abort(), { once: true });
+    void this.#copier?.run(signal);
     for (let failures = 0; !signal.aborted; ) {
       this.#restart = new AbortController();
       const within = AbortSignal.any([signal, this.#restart.signal]);
@@ -173,6 +194,7 @@ class ClusterArchiving implements ConfiguredArchiving {
     const { fulls, status } = this.#epoch;
     status.noteClusterRevision(clusterRevisionOf(pass));
     this.#watch.tick();
+    this.#copier?.passed(record, clusterRevisionOf(pass));
     // Ignore the pass's request for a full backup if another full backup finished while the pass was running.
     if (decision.fullWanted === null || seen.archive?.verifiedFull !== fulls.newest) return;
     // Do not request the first full backup of a restored epoch. The archiver takes and verifies it automatically.
@@ -184,6 +206,8 @@ class ClusterArchiving implements ConfiguredArchiving {
       this.#epoch.status.state = { kind: problem === null ? 'waiting' : 'away', problem };
     };
     await assertNothingArchived({ ...this.#options, onProblem }, signal);
+    const copy = await glanceAtCopy({ ...this.#options, record: null }, signal);
+    if (copy !== null) throw notFirst(copy.store, `archive ${copy.id} of cluster ${copy.owner}`);
   }
 
   async fullNow(reason: string): Promise<Full> {
@@ -233,11 +257,16 @@ class ClusterArchiving implements ConfiguredArchiving {
 
   view(): PublishedArchive {
     const view = this.#epoch.status.published(this.#options.access.place);
+    const standsIn = this.copy?.chosen()?.why ?? undefined;
     return {
       ...view,
+      ...(this.#copier && { copy: { ...this.#copier.view(), ...(standsIn && { standsIn }) } }),
       lastSurvey: this.#watch.published(view, this.#claims.newest?.record.epoch.number ?? 0),
     };
   }
+
+  readonly #confirmedMs = async (signal: AbortSignal): Promise<number> =>
+    await this.#claims.firstPass(({ seen }) => timesOf(seen).confirmedMs, signal);
 
   readonly #sources = (): readonly ArchiveSource[] =>
     this.#claims.newest === null ? [] : sourcesOf(this.#claims.newest);
@@ -282,8 +311,13 @@ class ClusterArchiving implements ConfiguredArchiving {
     const { place, givenUp, format } = access;
     const isFirst = !status.isResumed;
     const claim: OpeningInput['claim'] = async (next, within) => await claims.store(next, within);
+    // Only a scheduler that has lost its state can have forgotten an archive.
+    const copiedId = async (within: AbortSignal): Promise<string | undefined> =>
+      formed.archive === null && formed.epoch.source.kind === 'adopted'
+        ? (await glanceAtCopy({ access, clock, record: formed }, within))?.id
+        : undefined;
     const opened = await openOwnArchive(
-      { store, place, givenUp, format, record: formed, isFirst, claim, clock, ids },
+      { store, place, givenUp, format, record: formed, isFirst, claim, copiedId, clock, ids },
       signal,
     );
     signal.throwIfAborted();
@@ -292,8 +326,7 @@ class ClusterArchiving implements ConfiguredArchiving {
       {
         ...this.#options,
         writer: this.#writer,
-        confirmedMs: async (within) =>
-          await claims.firstPass(({ seen }) => timesOf(seen).confirmedMs, within),
+        confirmedMs: this.#confirmedMs,
         members: this.#sources,
         onFirstFull: fulls.add,
         headStart: this.#headStart,

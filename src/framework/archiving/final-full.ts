@@ -1,3 +1,4 @@
+import { FINAL_FULL_REASON } from '../../backup/copy/epoch-copier.ts';
 import { ArchiveError, isDamage } from '../../backup/errors.ts';
 import { type Archive, type Epoch, loadEpoch } from '../../backup/log/archive.ts';
 import { dropFull, putFull, scanFulls, verifyFull } from '../../backup/log/full.ts';
@@ -19,7 +20,7 @@ export interface FinalFullContent {
 const UPLOAD_MS = 60_000;
 const BYTES_PER_MS_MIN = 1024;
 
-const reasonOf = (recovery: string): string => `the state before restore ${recovery}`;
+const reasonOf = (recovery: string): string => FINAL_FULL_REASON + recovery;
 
 /** Stores the backup and verifies it by reading it back. Safe to repeat. */
 export async function storeFinalFull(

@@ -48,6 +48,7 @@ rect { fill: currentColor }
 .cross { stroke: currentColor; stroke-width: 2; stroke-linecap: round }
 
 .grid { display: grid; grid-template-columns: repeat(4, 1fr); gap: 0.75rem }
+@media (width > 60rem) { .grid:has(> .answer:nth-child(5)) { grid-template-columns: repeat(5, 1fr) } }
 .half { grid-column: span 2 }
 .wide { grid-column: 1 / -1 }
 .panel { padding: 0.9rem 1.1rem 1rem; border: 1px solid var(--rule); border-radius: 0.6rem; background: var(--panel) }

@@ -1,10 +1,12 @@
 import { archiveSummary, lastTestOf, PROOF_MS_MAX, surveyOf } from '../../assessment/archive-status.ts';
 import { assess, problemsAt } from '../../assessment/assess.ts';
+import { copySummary } from '../../assessment/copy-status.ts';
 import { type NextStep, plainText, type Tone } from '../../assessment/phrase.ts';
 import { toneOf } from '../../assessment/problem-lines.ts';
 import { TEST_NOW } from '../../assessment/problems/archive.ts';
 import { formatAge } from '../../base/duration.ts';
 import { countOf } from '../../base/quantities.ts';
+import type { PublishedCopy } from '../../protocol/api/archive-view.ts';
 import { describePlace, previousOf } from '../../protocol/api/drill-report.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import type { PageData } from './page-data.ts';
@@ -29,9 +31,11 @@ export function worstOf(standings: readonly (Standing | undefined)[]): Standing 
 }
 
 export function answersOf(data: PageData): readonly Answer[] {
+  const copy = data.view.archive?.copy;
   return [
     { question: 'Can still fail', ...toleranceOf(data) },
     { question: 'Archive', ...lagOf(data) },
+    ...(copy === undefined ? [] : [{ question: 'Second place', ...copyOf(data, copy) }]),
     { question: 'Last test restore', ...restoreOf(data) },
     { question: 'Last drill', ...drillOf(data) },
   ];
@@ -83,7 +87,9 @@ function lagOf(data: PageData): Finding {
   const standing = worstOf([
     survey.standing,
     ...summary.map((part) => (typeof part === 'string' ? undefined : part.tone)),
-    ...problemsAt(data.view, 'warnings', 'archive').map(toneOf),
+    ...problemsAt(data.view, 'warnings', 'archive')
+      .filter(({ code }) => !code.startsWith('archive-copy-'))
+      .map(toneOf),
     isMeasured && archive.lastFull !== null ? 'good' : 'unknown',
   ]);
   const behind = `${isMeasured ? '' : 'At least '}${formatAge(archive.lagMs)} behind`;
@@ -101,6 +107,28 @@ function lagOf(data: PageData): Finding {
     value: archive.lagMs === 0 ? level : behind,
     detail,
     ...(hasProblem && { next: TEST_NOW }),
+  };
+}
+
+function copyOf({ view }: PageData, copy: PublishedCopy): Finding {
+  // Its problem is a warning, and is explained with the others.
+  const summary = copySummary({ ...copy, problem: null }).slice(1);
+  const test = lastTestOf(copy, view.atMs);
+  const isMeasured = copy.state === 'following' && assess(view).health.leader !== null;
+  const tones = summary.map((part) => (typeof part === 'string' ? undefined : part.tone));
+  const last = copy.lastVerification;
+  const result = last?.problems.length === 0 ? 'passed' : 'failed';
+  const tested =
+    last === null ? 'No test restore yet' : `Test restore ${result} ${agoOf(view.atMs - last.atMs)}`;
+  const level = isMeasured && copy.copiedRevision !== '0' ? 'Up to date' : 'Lag unknown';
+  return {
+    standing: worstOf([
+      ...tones,
+      test.standing === 'bad' ? 'warning' : test.standing,
+      isMeasured ? 'good' : 'unknown',
+    ]),
+    value: copy.lagMs === 0 ? level : `${formatAge(copy.lagMs)} behind`,
+    detail: `${sentenceOf(plainText(copySummary({ ...copy, problem: null, lagMs: 0 }).slice(1)))} ${tested}.`,
   };
 }
 

@@ -31,6 +31,11 @@ export async function requireArchive(
   });
 }
 
+/** A restore never reads the copy, because it must store the present data in the archive first. */
+export function copyFor({ copy }: Pick<Archiving, 'copy'>, { recovery }: ClusterRecord): Archiving['copy'] {
+  return recovery?.kind === 'restore' ? undefined : copy;
+}
+
 /** @param archive `null` if no archive has been created */
 export async function findArchiveEnd(archive: Archive | null, signal: AbortSignal): Promise<ArchiveEnd> {
   if (archive === null) return EMPTY;

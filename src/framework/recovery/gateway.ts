@@ -15,7 +15,7 @@ import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-recor
 import { TICKET_HEADER, TicketError } from '../../protocol/recovery/ticket.ts';
 import { servesPlain } from '../../protocol/tls/member-tls.ts';
 import type { Archiving } from '../archiving/archiving.ts';
-import { requireArchive } from './archive-queries.ts';
+import { copyFor, requireArchive } from './archive-queries.ts';
 import type { RecoveryPorts, RecoverySource } from './recovery-ports.ts';
 import type { Tickets } from './tickets.ts';
 
@@ -31,7 +31,7 @@ export interface GatewayParts {
   /** Returns `null` while the scheduler is starting. */
   readonly record: () => ClusterRecord | null;
   readonly tickets: Pick<Tickets, 'open'>;
-  readonly archiving: Pick<Archiving, 'open'>;
+  readonly archiving: Pick<Archiving, 'open' | 'copy'>;
   readonly recovery: Pick<RecoveryPorts, 'initialSnapshot'>;
 }
 
@@ -55,7 +55,8 @@ export function createGateway(parts: GatewayParts): Gateway {
       if (record.recovery === null || seat === undefined)
         return refusal(403, `${recipient} is not taking part in a recovery`);
       if (isPlain === true && !servesPlain(seat)) return refusal(403, 'this request needs HTTPS');
-      if (opened?.ticket !== ticket) opened = { ticket, source: await openSource(parts, file, signal) };
+      if (opened?.ticket !== ticket)
+        opened = { ticket, source: await openSource(parts, record, file, signal) };
       const body = framed(answer(opened.source, call, signal));
       return {
         status: 200,
@@ -70,10 +71,15 @@ export function createGateway(parts: GatewayParts): Gateway {
 
 async function openSource(
   { archiving, recovery }: GatewayParts,
+  record: ClusterRecord,
   file: GatewayFile,
   signal: AbortSignal,
 ): Promise<RecoverySource> {
-  if (file === 'archive') return { kind: 'archive', store: (await requireArchive(archiving, signal)).store };
+  if (file === 'archive') {
+    const copy = copyFor(archiving, record);
+    const chosen = copy?.chosen() ?? (await copy?.choose(signal));
+    return { kind: 'archive', store: (chosen?.archive ?? (await requireArchive(archiving, signal))).store };
+  }
   if (recovery.initialSnapshot === null) throw new Error('--initial-snapshot is not set');
   return await recovery.initialSnapshot.open(signal);
 }

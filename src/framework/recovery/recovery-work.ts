@@ -20,7 +20,7 @@ import type { Archiving } from '../archiving/archiving.ts';
 import { storeFinalFull } from '../archiving/final-full.ts';
 import type { Monitor } from '../view/monitor.ts';
 import { probeAddresses } from './address-probe.ts';
-import { requireArchive, surveyFor } from './archive-queries.ts';
+import { copyFor, requireArchive, surveyFor } from './archive-queries.ts';
 import type { RecoveryPorts } from './recovery-ports.ts';
 import { RequestedWork, type Work } from './requested-work.ts';
 import type { Tickets } from './tickets.ts';
@@ -44,7 +44,7 @@ export interface RecoveryWorkParts {
   readonly log: Logger;
   readonly members: Members;
   readonly recovery: Pick<RecoveryPorts, 'probe' | 'fence' | 'checkPower'>;
-  readonly archiving: Pick<Archiving, 'open' | 'flush'>;
+  readonly archiving: Pick<Archiving, 'open' | 'flush' | 'copy'>;
   readonly tickets: Pick<Tickets, 'issue'>;
   readonly monitor: Pick<Monitor, 'report'>;
   readonly audit: (entry: object) => Promise<void>;
@@ -183,10 +183,11 @@ function fencing(
 function surveying({ archiving, clock }: RecoveryWorkParts, pass: RecoveryPass): Work<Surveyed> {
   return async (publish, signal) => {
     const survey = surveyFor(pass, clock);
+    const copy = copyFor(archiving, pass.record);
     for (let failures = 0; !signal.aborted; ) {
       try {
         const writeProblem = await problemOf(archiving.flush(signal));
-        const end = await survey(await archiving.open(signal), signal);
+        const end = (await copy?.choose(signal))?.end ?? (await survey(await archiving.open(signal), signal));
         publish(writeProblem === null ? end : { ...end, writeProblem });
         failures = writeProblem === null ? 0 : failures + 1;
       } catch (error) {

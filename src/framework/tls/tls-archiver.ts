@@ -24,7 +24,7 @@ export interface TlsArchiver {
 export interface TlsArchiverOptions {
   readonly authorities: Authorities | undefined;
   /** `null` if no archive is configured. */
-  readonly archiving: Pick<Archiving, 'open'> | null;
+  readonly archiving: Pick<Archiving, 'open' | 'copy'> | null;
   readonly commands: Pick<CommandQueue, 'submit'>;
   readonly clock: Clock;
   readonly log: Logger;
@@ -94,6 +94,15 @@ export function createTlsArchiver(options: TlsArchiverOptions): TlsArchiver {
     return true;
   };
 
+  /** Runs beside {@link settle}, so that neither place can hold up the other. */
+  const recallFromCopy = async ({ tls }: ClusterRecord, signal: AbortSignal): Promise<void> => {
+    if (tls?.signer == null || authorities.held().some(({ id }) => id === tls.signer?.id)) return;
+    const store = (await archiving.copy?.open(signal))?.store;
+    const ids = tls.authorities.map(({ id }) => id);
+    const archived = store && (await readArchivedTls(store, packing, ids, signal));
+    if (archived != null) await commands.submit({ kind: 'certificate', verb: 'recall', archived });
+  };
+
   return {
     passed(record, seen, signal) {
       if (dueMs === Number.POSITIVE_INFINITY || isUninstalling(record)) return Number.POSITIVE_INFINITY;
@@ -108,6 +117,10 @@ export function createTlsArchiver(options: TlsArchiverOptions): TlsArchiver {
         dueMs = clock.monotonicMs() + (isDone ? CHECK_MS : RETRY_MS);
         options.onChange();
       };
+      withDeadline(clock, ATTEMPT_MS_MAX, signal, (within) => recallFromCopy(record, within)).catch(
+        (error: unknown) =>
+          log.warn('failed to look for the ca’s key in the copy', { problem: describeError(error) }),
+      );
       withDeadline(
         clock,
         ATTEMPT_MS_MAX,

@@ -1,7 +1,13 @@
 import { isClosedGap, LAG_MS_MAX, LATE_MS, testDelayOf } from '../../assessment/archive-status.ts';
+import { COPY_LAG_MS_MAX, standInText } from '../../assessment/copy-status.ts';
 import type { Finding } from '../../assessment/problems.ts';
 import { formatAge } from '../../base/duration.ts';
-import { gapsAfterFirstBackup, isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
+import {
+  gapsAfterFirstBackup,
+  isInUse,
+  type PublishedArchive,
+  type PublishedCopy,
+} from '../../protocol/api/archive-view.ts';
 
 /** Returns warnings about archive problems that could cause data loss or prevent a restore. */
 export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: number): readonly Finding[] {
@@ -22,13 +28,15 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
     ...surveyWarnings(archive, gaps.length > 0),
     ...testWarnings(archive, nowMs),
     ...fullWarnings(archive, nowMs),
+    ...(archive.copy === undefined ? [] : copyWarningsOf(archive.copy, nowMs)),
   ];
 }
 
-function stateWarnings({ state, place, problem, lagMs }: PublishedArchive): readonly Finding[] {
+function stateWarnings({ state, place, problem, lagMs, copy }: PublishedArchive): readonly Finding[] {
   const why = problem === null ? '' : `: ${problem}`;
   if (state === 'refused') {
-    const message = `writes to the archive ${place} are suspended until an operator fixes this problem${why}`;
+    const way = copy === undefined ? '' : ` To go on with the copy instead, set --archive to ${copy.place}.`;
+    const message = `writes to the archive ${place} are suspended until an operator fixes this problem${why}${way}`;
     return [{ code: 'archive-refused', message }];
   }
   if (state === 'away') {
@@ -91,4 +99,25 @@ function fullWarnings(archive: PublishedArchive, nowMs: number): readonly Findin
   const age = formatAge(nowMs - lastFull.startedAtMs);
   const message = `a full backup is overdue (due at ${new Date(nextFullAtMs).toISOString()}); the latest full backup is ${age} old`;
   return [{ code: 'archive-full-old', message }];
+}
+
+function copyWarningsOf(copy: PublishedCopy, nowMs: number): readonly Finding[] {
+  const { place, state, problem, lagMs, lastVerification } = copy;
+  const [failure = null] = lastVerification?.problems ?? [];
+  const [delay, used] = [testDelayOf(copy, nowMs), standInText(copy)];
+  const found: Finding[] = used === null ? [] : [{ code: 'archive-copy-used', message: used }];
+  const behind = `the copy ${place} is ${formatAge(lagMs)} behind the cluster`;
+  if (state === 'away' || state === 'refused')
+    found.push({
+      code: 'archive-copy-stalled',
+      message: `the archive is not copied to ${place}: ${problem}`,
+    });
+  else if (lagMs >= COPY_LAG_MS_MAX) found.push({ code: 'archive-copy-behind', message: behind });
+  if (failure !== null)
+    found.push({
+      code: 'archive-copy-damaged',
+      message: `a test restore of the copy ${place} has failed: ${failure}`,
+    });
+  if (delay !== null) found.push({ code: 'archive-untested', message: `in the copy ${place}, ${delay}` });
+  return found;
 }

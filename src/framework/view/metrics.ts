@@ -16,6 +16,7 @@ import { CLUSTER_HEALTH_STATES, type PublishedMember, type PublishedView } from 
 import { outlookSchema } from '../../protocol/recovery/outlook.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { DRILL_SERIES } from '../drills/drill-metrics.ts';
+import { COPY_SERIES } from './copy-metrics.ts';
 import { TLS_SERIES } from './tls-metrics.ts';
 
 /** The scheduler's metrics. Every scrape computes them from the latest published cluster status. */
@@ -335,6 +336,7 @@ export const SERIES: readonly Series[] = [
     'Number of recent gaps in the revision log. Only gaps found since the archiver started are counted.',
     (one) => gapsAfterFirstBackup(one).length,
   ),
+  ...COPY_SERIES,
   ...DRILL_SERIES,
   ...TLS_SERIES,
 ];

@@ -15,6 +15,42 @@ export const ARCHIVE_STATES = ['waiting', 'starting', 'following', 'no-member', 
 const formatSavingSchema = z.object({ fullShare: z.number(), logShare: z.number().nullable() });
 export type FormatSaving = z.infer<typeof formatSavingSchema>;
 
+const verificationSchema = z
+  .object({
+    atMs: wallMs,
+    /** The revision that the test restore reached. */
+    revision: z.string(),
+    proofsCompared: z.number().int().min(0),
+    problems: z.array(z.string()),
+  })
+  .nullable();
+
+/**
+ * - `waiting`: nothing can be copied, because the archive is not in use.
+ * - `starting`: the copy is being opened, or catches up for the first time.
+ * - `following`: what is archived is being copied.
+ * - `away`: the last attempt has failed, and another follows.
+ * - `refused`: the place holds something else, or is damaged. An operator must intervene.
+ */
+export const COPY_STATES = ['waiting', 'starting', 'following', 'away', 'refused'] as const;
+
+/** The state of `--archive-copy`. The fields that the archive has too mean the same. */
+const copyViewSchema = z.object({
+  place: z.string(),
+  state: z.enum(COPY_STATES),
+  problem: z.string().nullable(),
+  /** The newest revision of this epoch that a full backup and the log lead to in the copy, or 0 if none is known. */
+  copiedRevision: z.string(),
+  /** The age of the oldest revision of the cluster that is not copied yet. */
+  lagMs: z.number().min(0),
+  lastVerification: verificationSchema,
+  nextTestAtMs: wallMs.nullable(),
+  testObstacle: z.string().nullable(),
+  /** Present during an outage if a recovery reads the copy. It says why. */
+  standsIn: z.string().optional(),
+});
+export type PublishedCopy = z.infer<typeof copyViewSchema>;
+
 /** The state of the archive. Revisions are decimal strings. */
 export const archiveViewSchema = z.object({
   /** The human-readable archive location, without credentials. */
@@ -61,15 +97,7 @@ export const archiveViewSchema = z.object({
    * The last test restore of this epoch, whether of a new full backup or of the newest revision. But a failed test of
    * the newest revision stands until another such test has run.
    */
-  lastVerification: z
-    .object({
-      atMs: wallMs,
-      /** The revision that the test restore reached. */
-      revision: z.string(),
-      proofsCompared: z.number().int().min(0),
-      problems: z.array(z.string()),
-    })
-    .nullable(),
+  lastVerification: verificationSchema,
   /** When the next test restore is due, or `null` if none is scheduled. */
   nextTestAtMs: wallMs.nullable().optional(),
   /** Why the test restore that is due cannot run. */
@@ -89,6 +117,8 @@ export const archiveViewSchema = z.object({
     .optional(),
   /** The most recent gaps in the revision log. Includes only gaps found since the archiver started. */
   gaps: z.array(z.object({ reason: z.string(), from: z.string(), to: z.string() })),
+  /** Present if `--archive-copy` is set. */
+  copy: copyViewSchema.optional(),
 });
 export type PublishedArchive = z.infer<typeof archiveViewSchema>;
 

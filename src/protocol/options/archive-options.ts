@@ -57,6 +57,8 @@ const endpointKind: OptionKind<string> = {
   format: (value) => value,
 };
 
+const regionKind = textKind(/^[A-Za-z0-9-]{1,64}$/, 'the name of a region, such as eu-central-1');
+
 /** A cron expression, which is validated but kept as a string. */
 const scheduleKind: OptionKind<string> = {
   name: 'schedule',
@@ -114,7 +116,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveS3Region: option({
     name: 'archive-s3-region',
-    kind: textKind(/^[A-Za-z0-9-]{1,64}$/, 'the name of a region, such as eu-central-1'),
+    kind: regionKind,
     initial: null,
     mayBeAbsent: true,
     otherwise: 'AWS_REGION, AWS_DEFAULT_REGION or the AWS profile, else us-east-1',
@@ -216,6 +218,78 @@ export const ARCHIVE_OPTIONS = {
     about:
       'How far back you can restore. Older backups are deleted, ' +
       'but at least --archive-keep-fulls full backups are kept.',
+    changes: 'restart',
+  }),
+  archiveCopy: option({
+    name: 'archive-copy',
+    kind: archiveLocationKind,
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'the archive has no copy',
+    about:
+      'A second directory or s3://bucket/prefix, to which the archive is copied continuously. ' +
+      'A recovery reads it if the archive is lost.',
+    changes: 'restart',
+  }),
+  archiveCopyS3Endpoint: option({
+    name: 'archive-copy-s3-endpoint',
+    kind: endpointKind,
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'Amazon S3',
+    about: 'Address of an S3-compatible server for the copy.',
+    changes: 'restart',
+  }),
+  archiveCopyS3Region: option({
+    name: 'archive-copy-s3-region',
+    kind: regionKind,
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'AWS_REGION, AWS_DEFAULT_REGION or the AWS profile, else us-east-1',
+    about: 'Region of the copy’s bucket.',
+    changes: 'restart',
+  }),
+  archiveCopyS3PathStyle: option({
+    name: 'archive-copy-s3-path-style',
+    kind: switchKind,
+    initial: 'false',
+    about: 'Put the name of the copy’s bucket in the path instead of the host name.',
+    changes: 'restart',
+  }),
+  archiveCopyS3CaFile: option({
+    name: 'archive-copy-s3-ca-file',
+    kind: pathKind,
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'only the system’s CAs are trusted',
+    about: 'PEM file with additional CA certificates for the copy’s S3 server.',
+    changes: 'restart',
+  }),
+  archiveCopyS3CredentialsFile: option({
+    name: 'archive-copy-s3-credentials-file',
+    kind: pathKind,
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'the same credentials as for the archive',
+    about: 'AWS credentials file with one profile, for the copy’s bucket.',
+    changes: 'restart',
+  }),
+  archiveCopyKeyFile: option({
+    name: 'archive-copy-key-file',
+    kind: pathKind,
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'the copy has the archive’s key, if there is one',
+    about: 'File with the key that encrypts the copy: 32 bytes as 64 hexadecimal digits.',
+    changes: 'restart',
+  }),
+  archiveCopyKeepMs: option({
+    name: 'archive-copy-keep',
+    kind: durationKind(HOUR_MS),
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'as far as from the archive',
+    about: 'How far back you can restore from the copy.',
     changes: 'restart',
   }),
 } as const;

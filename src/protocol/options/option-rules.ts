@@ -230,13 +230,13 @@ function firstStartProblems(options: SchedulerOptions): readonly OptionProblem[]
 }
 
 function archiveProblems(given: GivenOptions): readonly OptionProblem[] {
-  const { archive, archiveSegmentIntervalMs, initialSnapshot } = given;
+  const { archive, archiveCopy, archiveSegmentIntervalMs, initialSnapshot } = given;
   const isForSnapshot = (key: ArchiveOptionKey): boolean =>
     key.startsWith('archiveS3') && initialSnapshot !== null && isS3(initialSnapshot);
   // A default that is spelled out asks for nothing. Generated configurations list every option.
   const isDefault = (key: ArchiveOptionKey): boolean =>
     given[key] === ARCHIVE_OPTIONS[key].initial ||
-    (key === 'archiveS3Region' && given[key] === S3_REGION_DEFAULT);
+    (key.endsWith('S3Region') && given[key] === S3_REGION_DEFAULT);
   const changed = (Object.keys(ARCHIVE_OPTIONS) as ArchiveOptionKey[]).filter(
     (key) => key !== 'archive' && !isForSnapshot(key) && !isDefault(key),
   );
@@ -246,6 +246,13 @@ function archiveProblems(given: GivenOptions): readonly OptionProblem[] {
       return contradiction(name, `${name} is set, but ${why}`, hint);
     });
   if (archive === null) return useless(changed, '--archive is not', 'Set --archive, or remove this option.');
+  const ofCopy = changed.filter((key) =>
+    key.startsWith(archiveCopy === null ? 'archiveCopy' : 'archiveCopyS3'),
+  );
+  if (!isS3(archiveCopy) && ofCopy.length > 0) {
+    const why = archiveCopy === null ? 'is not' : `is a directory, ${archiveCopy}`;
+    return useless(ofCopy, `--archive-copy ${why}`, 'Correct --archive-copy, or remove this option.');
+  }
   if (!isS3(archive)) {
     const forS3 = changed.filter((key) => key.startsWith('archiveS3'));
     const hint = 'Remove this option, or set --archive s3://bucket/prefix.';

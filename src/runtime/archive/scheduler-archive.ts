@@ -13,7 +13,7 @@ import { verifyNewest } from '../../backup/upkeep/scheduled-verification.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { createStreamClient } from '../../etcd/stream-client.ts';
-import type { ArchiveAccess } from '../../framework/archiving/archive-access.ts';
+import type { ArchiveAccess, CopyAccess } from '../../framework/archiving/archive-access.ts';
 import { ARCHIVE_OPTIONS } from '../../protocol/options/archive-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { scheduleOf } from '../../protocol/options/schedule.ts';
@@ -24,10 +24,12 @@ import { assertDirectory, makeDirectory } from '../machine/make-directory.ts';
 import { StartError } from '../start-error.ts';
 import { type ArchiveLocation, isInS3, openArchiveStore, readArchiveKey } from './archive-place.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
+import { copyAccessOf } from './scheduler-copy.ts';
 
 /** Subdirectories of the state directory. */
 const SPOOL_DIRECTORY = 'spool';
 const VERIFICATION_DIRECTORY = 'verification';
+const COPY_TEST_DIRECTORY = 'copy-verification';
 const TEST_RESTORE_DIRECTORY = 'test-restore';
 /** The space that a test restore must leave for the scheduler's state and spool. */
 const SPARE_BYTES = 32 * 1024 * 1024;
@@ -52,7 +54,20 @@ export async function archiveAccessOf(
     return key === null ? store : sealedStore(store, key);
   };
   const ageClock = cautiousClock(clock);
+  const verifyIn =
+    (directory: string): CopyAccess['verification']['run'] =>
+    async (archive, signal) =>
+      await workIn(
+        path.join(options.stateDir, directory),
+        async (work) => await verifyNewest(archive, { work, nowMs: clock.wallMs(), signal }),
+      );
+  const { archiveCopy } = options;
+  const verify = verifyIn(COPY_TEST_DIRECTORY);
   return {
+    copy:
+      archiveCopy === null
+        ? undefined
+        : await copyAccessOf({ ...options, archiveCopy }, { place, key }, { clock, verify }),
     place: place.archive,
     givenUp: options.archiveGivenUp,
     format: ([1, 2] as const).find((format) => format === options.archiveFormat),
@@ -86,11 +101,7 @@ export async function archiveAccessOf(
     },
     verification: {
       schedule: scheduleOf(options.archiveVerifySchedule),
-      run: async (archive, signal) =>
-        await workIn(
-          path.join(options.stateDir, VERIFICATION_DIRECTORY),
-          async (work) => await verifyNewest(archive, { work, nowMs: clock.wallMs(), signal }),
-        ),
+      run: verifyIn(VERIFICATION_DIRECTORY),
     },
     testRestore: async (archive, full, signal) =>
       await testRestoreIn(path.join(options.stateDir, TEST_RESTORE_DIRECTORY), archive, full, signal),
@@ -99,7 +110,7 @@ export async function archiveAccessOf(
 
 /** Removes the spool and verification files from the state directory. This is idempotent. */
 export async function removeArchivingFiles({ stateDir }: Pick<SchedulerOptions, 'stateDir'>): Promise<void> {
-  for (const name of [SPOOL_DIRECTORY, VERIFICATION_DIRECTORY, TEST_RESTORE_DIRECTORY]) {
+  for (const name of [SPOOL_DIRECTORY, VERIFICATION_DIRECTORY, COPY_TEST_DIRECTORY, TEST_RESTORE_DIRECTORY]) {
     await rm(path.join(stateDir, name), { recursive: true, force: true });
   }
 }

@@ -3,7 +3,7 @@ import type { PageData } from '../../../src/framework/page/page-data.ts';
 import { answersOf } from '../../../src/framework/page/safety.ts';
 import { statusPage } from '../../../src/framework/page/status-page.ts';
 import { overallOf, tasksOf } from '../../../src/framework/page/tasks.ts';
-import type { PublishedArchive } from '../../../src/protocol/api/archive-view.ts';
+import type { PublishedArchive, PublishedCopy } from '../../../src/protocol/api/archive-view.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import { sampleArchive, sampleMember } from '../sample-view.ts';
 import { HOUR_MS, NOW_MS, provenPage, sampleDrill, troubledPage } from './sample-page.ts';
@@ -138,4 +138,25 @@ test('the window follows the archiver, but not across a gap that the survey has 
   };
   expect(await textWith([])).toContain('38 to 99');
   expect(await textWith([{ reason: 'compacted', from: '92', to: '95' }])).toContain('38 to 90');
+});
+
+test('the second place is good only while it follows, and once it has passed a test', () => {
+  const passed = { atMs: NOW_MS, revision: '9', proofsCompared: 0, problems: [] };
+  const copied = (changes: Partial<PublishedCopy>): string | undefined => {
+    const copy = {
+      place: '/copy',
+      state: 'following',
+      problem: null,
+      copiedRevision: '9',
+      lagMs: 0,
+    } as const;
+    const tests = { lastVerification: passed, nextTestAtMs: null, testObstacle: null };
+    return verdictsOf(archive({ copy: { ...copy, ...tests, ...changes } }))[3];
+  };
+  expect(copied({})).toBe('good: Up to date');
+  expect(copied({ lastVerification: null })).toBe('unknown: Up to date');
+  expect(copied({ lastVerification: { ...passed, problems: ['damaged'] } })).toBe('warning: Up to date');
+  expect(copied({ lagMs: HOUR_MS })).toBe('warning: 1h behind');
+  expect(copied({ state: 'away', problem: 'denied' })).toBe('warning: Lag unknown');
+  expect(copied({ copiedRevision: '0' })).toBe('warning: Lag unknown');
 });

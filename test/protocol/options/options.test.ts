@@ -12,6 +12,7 @@ import {
 
 const MASTER = ['--master', '10.0.0.1:5050'];
 const IN_DIRECTORY = ['--archive=/mnt/archive'];
+const COPY_IN_S3 = [...IN_DIRECTORY, '--archive-copy=s3://far'];
 const IN_S3 = ['--archive=s3://bucket'];
 
 const resolve = (
@@ -475,6 +476,14 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
   archiveSpoolBytes: { good: [['64MiB', 64 * 1024 ** 2]], bad: ['0', '2048GiB'], with: IN_DIRECTORY },
   archiveKeepFulls: { good: [['1', 1]], bad: ['0', '10001'], with: IN_DIRECTORY },
   archiveKeepMs: { good: [['52w', 52 * 604_800_000]], bad: ['59m', '3y'], with: IN_DIRECTORY },
+  archiveCopy: { good: [['s3://far/etcd', 's3://far/etcd']], bad: ['host:/copy'], with: IN_DIRECTORY },
+  archiveCopyS3Endpoint: { good: [['far:9000', 'https://far:9000']], bad: ['far/path'], with: COPY_IN_S3 },
+  archiveCopyS3Region: { good: [['eu-west-1', 'eu-west-1']], bad: ['EU West'], with: COPY_IN_S3 },
+  archiveCopyS3PathStyle: { good: [['true', 'true']], bad: ['yes'], with: COPY_IN_S3 },
+  archiveCopyS3CaFile: { good: [['/ca.pem', '/ca.pem']], bad: [''], with: COPY_IN_S3 },
+  archiveCopyS3CredentialsFile: { good: [['/aws', '/aws']], bad: [''], with: COPY_IN_S3 },
+  archiveCopyKeyFile: { good: [['/key', '/key']], bad: [''], with: COPY_IN_S3 },
+  archiveCopyKeepMs: { good: [['1w', 604_800_000]], bad: ['59m'], with: COPY_IN_S3 },
   logLevel: {
     good: [
       ['debug', 'debug'],

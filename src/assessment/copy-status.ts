@@ -1,0 +1,32 @@
+import { formatAge, MINUTE_MS } from '../base/duration.ts';
+import type { PublishedCopy } from '../protocol/api/archive-view.ts';
+import { type Highlight, highlight, type Phrase } from './phrase.ts';
+
+/** The copy waits for each full backup that follows a gap, so it may lag more than the archive. */
+export const COPY_LAG_MS_MAX = 5 * MINUTE_MS;
+
+/** None of these is `bad`, because the archive still has the data. */
+const PROBLEM_STATES: Readonly<Record<Exclude<PublishedCopy['state'], 'following'>, Highlight>> = {
+  waiting: { text: 'waiting for the archive', tone: 'warning' },
+  starting: { text: 'catching up', tone: 'warning' },
+  away: { text: 'copying has failed', tone: 'warning' },
+  refused: { text: 'not used', tone: 'warning' },
+};
+
+/** The state of the archive's copy in one line. */
+export function copySummary({ place, state, problem, copiedRevision, lagMs }: PublishedCopy): Phrase {
+  const lag = lagMs === 0 ? '' : `, ${formatAge(lagMs)} behind`;
+  const extent = `copied up to revision ${copiedRevision}${lag}`;
+  const cause = problem === null ? '' : ` (${problem})`;
+  const isKnown = copiedRevision !== '0';
+  if (state !== 'following')
+    return [`${place}: `, PROBLEM_STATES[state], cause, isKnown ? `; ${extent}` : ''];
+  if (!isKnown) return [`${place}: `, highlight('waiting for a full backup', 'warning'), cause];
+  return [`${place}: `, highlight(extent, lagMs < COPY_LAG_MS_MAX ? 'good' : 'warning'), cause];
+}
+
+/** Says that a recovery reads the copy, or returns `null`. */
+export function standInText(copy: PublishedCopy | undefined): string | null {
+  if (copy?.standsIn === undefined) return null;
+  return `a recovery reads the copy ${copy.place}, which may end before the archive did, because ${copy.standsIn}`;
+}
