@@ -1,14 +1,20 @@
+import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, type TestContext, test } from 'vitest';
+import { openArchive } from '../../src/backup/log/archive.ts';
+import { retain } from '../../src/backup/upkeep/retention.ts';
+import { DAY_MS, HOUR_MS } from '../../src/base/duration.ts';
 import { readPin } from '../../src/protocol/artifact-pin.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import { resolveOptions } from '../../src/protocol/options/option-sources.ts';
 import type * as optionTable from '../../src/protocol/options/options.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
+import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { restorableBinaries, withRestored } from '../archive/checks.ts';
+import { never } from '../backup/sample-log.ts';
 import { PROGRAM as CURRENT } from '../built-program.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { etcdProcesses } from '../e2e/etcd-on-mesos.ts';
@@ -28,6 +34,7 @@ import {
   type Release,
   releasedProgram,
   releasedSources,
+  WITH_TLS,
 } from './released-program.ts';
 
 /*
@@ -58,8 +65,12 @@ async function start(released: string, environment: Readonly<Record<string, stri
  * Starts a scheduler from a build and waits until it is active. Startup includes packing the tarball, unless the
  * artifact is `checkout`.
  */
-async function startBuilt(trial: Pick<Trial, 'startBuilt'>, program: string): Promise<SchedulerProcess> {
-  const scheduler = trial.startBuilt(program);
+async function startBuilt(
+  trial: Pick<Trial, 'startBuilt'>,
+  program: string,
+  ...args: readonly string[]
+): Promise<SchedulerProcess> {
+  const scheduler = trial.startBuilt(program, ...args);
   await until('an active scheduler', PACKED_MS_MAX, async () => (await scheduler.view()).cluster);
   return scheduler;
 }
@@ -80,10 +91,11 @@ async function takeOver(
   trial: Trial,
   before: SettledCluster,
   entry: string,
+  ...args: readonly string[]
 ): Promise<{ scheduler: SchedulerProcess; cluster: SettledCluster }> {
   const processes = running(before.record);
   const { generation } = before.record;
-  const scheduler = await startBuilt(trial, entry);
+  const scheduler = await startBuilt(trial, entry, ...args);
   await until('the scheduler reports every member as healthy', PHASE_MS_MAX, async () => {
     const { health, members } = await scheduler.view();
     return health.state === 'healthy' && members.length === 3 && members.every(({ healthy }) => healthy);
@@ -155,6 +167,18 @@ async function restoreValue(trial: Trial, archive: string, revision: bigint): Pr
   return value;
 }
 
+async function startArchived(
+  context: TestContext,
+  released: string,
+): Promise<{ trial: Trial; archive: string }> {
+  const archive = mkdtempSync(join(tmpdir(), 'etcd-mesos-compatibility-archive-'));
+  context.onTestFinished(() => rmSync(archive, { recursive: true, force: true }));
+  // These releases cannot read the backups of etcd 3.7, and say so.
+  const etcd = scenarioEtcd(acceptedEtcds().filter(({ version }) => version.minor < 7));
+  const options = { ETCD_MESOS_ARCHIVE: archive, ETCD_MESOS_ETCD_BINARY: etcd.path };
+  return { trial: await start(released, { ...CHECKOUT, ...options }), archive };
+}
+
 let currentExitCodes: ReturnType<typeof exitCodes> | undefined;
 
 /** Returns a config file that sets every option of the release to its default. */
@@ -187,12 +211,7 @@ describe.for(sampleOf(RELEASES))('release $name:', (release) => {
 
   test('its archive is extended and restored, and the API and commands print what they did', async (context) => {
     const released = await releasedProgram(context, release);
-    const archive = mkdtempSync(join(tmpdir(), 'etcd-mesos-compatibility-archive-'));
-    context.onTestFinished(() => rmSync(archive, { recursive: true, force: true }));
-    // These releases cannot read the backups of etcd 3.7, and say so.
-    const etcd = scenarioEtcd(acceptedEtcds().filter(({ version }) => version.minor < 7));
-    const options = { ETCD_MESOS_ARCHIVE: archive, ETCD_MESOS_ETCD_BINARY: etcd.path };
-    const trial = await start(released, { ...CHECKOUT, ...options });
+    const { trial, archive } = await startArchived(context, released);
     let scheduler = await startBuilt(trial, released);
     let cluster = await trial.settled('the released scheduler to form the cluster');
     const first = await awaitArchived(scheduler, await put(cluster, 'first'));
@@ -281,3 +300,67 @@ describe.for(sampleOf(RELEASES))('release $name:', (release) => {
     await trial.expectAllWrites(cluster, writer.ledger);
   });
 });
+
+test.for(sampleOf([...RELEASES, WITH_TLS]))(
+  'an archive of release $name is continued, upgraded, converted and pruned',
+  async (release, context) => {
+    const released = await releasedProgram(context, release);
+    const { trial, archive } = await startArchived(context, released);
+    const verifyByRelease = () =>
+      spawnSync(process.execPath, [released, 'backup', 'verify', `--archive=${archive}`], {
+        encoding: 'utf8',
+      });
+    let scheduler = await startBuilt(trial, released);
+    let cluster = await trial.settled('the released scheduler to form the cluster');
+    const revisions = new Map<string, bigint>();
+    const write = async (value: string): Promise<void> => {
+      revisions.set(value, (await awaitArchived(scheduler, await put(cluster, value))).revision);
+    };
+    await write('released');
+    await scheduler.stop();
+
+    ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
+    await write('continued');
+    await trial.command('backup', 'now');
+    expect(verifyByRelease()).toMatchObject({ status: 0 });
+    await until('an estimate', PHASE_MS_MAX, async () => (await scheduler.view()).archive?.saving);
+    expect(await trial.command('status')).toMatch(
+      /--archive-format 2 would save about \d\d% of a full backup/,
+    );
+    await scheduler.stop();
+
+    ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT, '--archive-format=2'));
+    await write('upgraded');
+    expect((await scheduler.view()).archive).toMatchObject({ format: 2 });
+    expect(verifyByRelease().stderr).toMatch(/newer (release|one)/);
+    const copy = join(trial.directory, 'converted');
+    expect(await runCli(['backup', 'copy', archive, copy], {}, null, PHASE_MS_MAX)).toMatchObject({
+      code: 0,
+    });
+    for (const [value, revision] of revisions) {
+      for (const place of [archive, copy]) expect(await restoreValue(trial, place, revision)).toBe(value);
+    }
+
+    // The members still run the release's supervisor, which cannot read this revision.
+    await write('taken back');
+    await trial.command('restore', '--into-cluster', `--to=${revisions.get('upgraded')}`, '--yes');
+    cluster = await trial.settled('the restored cluster', ({ epoch }) => epoch.number === 2);
+    const { revision } = await awaitArchived(scheduler, await put(cluster, 'restored'));
+    await trial.command('backup', 'now');
+    await scheduler.stop();
+
+    const opened = await openArchive(
+      await openDirectoryArchiveStore(archive),
+      { archiveId: null, owner: null },
+      never,
+    );
+    const confirmedMs = clock.wallMs() + DAY_MS;
+    const later = { clock: { ...clock, wallMs: () => confirmedMs }, confirmedMs, signal: never };
+    await retain(opened, { keepFulls: 1, keepMs: HOUR_MS }, later);
+    expect(readdirSync(join(archive, 'epochs'))).toEqual(['00000002']);
+    expect(await runCli(['backup', 'verify', `--archive=${archive}`], {}, null, PHASE_MS_MAX)).toMatchObject({
+      code: 0,
+    });
+    expect(await restoreValue(trial, archive, revision)).toBe('restored');
+  },
+);
