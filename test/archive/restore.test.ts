@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { openBackend } from '../../src/backup/backend/backend.ts';
 import { hashKv } from '../../src/backup/backend/hash-kv.ts';
@@ -10,7 +11,7 @@ import { openBolt } from '../../src/backup/bolt/reader.ts';
 import { BoltWriter } from '../../src/backup/bolt/writer.ts';
 import { encodeDocument } from '../../src/backup/format/documents.ts';
 import { fullDataKey, fullKey } from '../../src/backup/format/object-keys.ts';
-import { listFulls } from '../../src/backup/log/full.ts';
+import { listFulls, readFull } from '../../src/backup/log/full.ts';
 import type { RestoreTarget } from '../../src/backup/restore/restore-target.ts';
 import { verifyNewest } from '../../src/backup/upkeep/scheduled-verification.ts';
 import { openLocalFile } from '../../src/runtime/machine/local-file.ts';
@@ -119,10 +120,16 @@ describe.for(restorableBinaries())('an archive of etcd $version.text', (binary) 
     const store = copyOfMemory(history.target.archive.store);
     const archive = { ...history.target.archive, store };
     for (const full of await listFulls(archive, history.target.epoch, never)) {
-      const bytes = await withUnknownBucket(store.objects.get(fullDataKey(1, full.name)));
+      const bytes = await withUnknownBucket(await buffer(readFull(archive, full, never)));
       store.objects.set(fullDataKey(1, full.name), bytes);
       const sha256 = createHash('sha256').update(bytes).digest('hex');
-      const document = { ...full.document, revision: null, sizeBytes: bytes.byteLength, sha256 };
+      const document = {
+        ...full.document,
+        compressed: undefined,
+        revision: null,
+        sizeBytes: bytes.byteLength,
+        sha256,
+      };
       store.objects.set(fullKey(1, full.name), encodeDocument(document));
     }
     const seen = history.workload.observations.at(-1) ?? expect.fail('there is no observation');
@@ -173,7 +180,7 @@ describe.for(restorableBinaries())('an archive of etcd $version.text', (binary) 
 });
 
 /** Returns a copy of the snapshot with an extra bucket that is unknown to all current etcd versions. */
-async function withUnknownBucket(snapshot: Uint8Array | undefined): Promise<Buffer> {
+async function withUnknownBucket(snapshot: Uint8Array): Promise<Buffer> {
   const database = await openBolt(await checkedDatabase(createMemoryFile(snapshot)));
   const file = createMemoryFile();
   const writer = new BoltWriter(file, database.pageSizeBytes);

@@ -59,8 +59,8 @@ test('etcd.framework-name produces the same app as service.name', () => {
 });
 
 test.for([
-  [EXAMPLES_OF_2019.autoTls, 'etcd.tls_enabled is true. TLS is not supported'],
-  [EXAMPLES_OF_2019.enterprise, 'TLS is not supported'],
+  [EXAMPLES_OF_2019.autoTls, 'etcd.tls_enabled is true. Use service.tls instead'],
+  [EXAMPLES_OF_2019.enterprise, 'Use service.tls instead'],
   [{ service: { virtual_network_enabled: true } }, 'members always use host networking'],
   [{ etcd: { mem: 1025 } }, 'Use scheduler.mem'],
   [{ etcd: { 'admin-port': '8080' } }, 'Marathon chooses the port'],

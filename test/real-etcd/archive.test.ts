@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,6 +15,7 @@ import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-a
 import { createArchiveTarget } from '../archive/archiving.ts';
 import { contentOf, never, sampleQueue, shown } from '../backup/sample-log.ts';
 import { SEED } from '../fuzz.ts';
+import { skipWithout } from '../needs.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
 import { createChance } from '../sim/prng.ts';
@@ -81,7 +83,7 @@ describe(`archiving etcd ${binary.version.text}`, () => {
     expect(await client.leaseTtl(12345n, never)).toBeNull();
   });
 
-  test('a full backup is identical to the member’s data, and contains its revision', async () => {
+  test('a full backup is identical to the member’s data, and contains its revision', async (context) => {
     for (let at = 0; at < 50; at += 1) await kv.put(`full/${at}`, 'x'.repeat(10_000), never);
     const { revision } = await client.status(never);
     const { archive, epoch } = await createArchiveTarget(createMemoryArchiveStore(), clusterId);
@@ -89,11 +91,12 @@ describe(`archiving etcd ${binary.version.text}`, () => {
     expect(full.document).toMatchObject({ revision, revisionAtLeast: revision, clusterId });
     await verifyFull(archive, full, never);
     expect(await listFulls(archive, epoch, never)).toEqual([full]);
-    const bytes = (archive.store as ReturnType<typeof createMemoryArchiveStore>).objects.get(
+    const input = (archive.store as ReturnType<typeof createMemoryArchiveStore>).objects.get(
       `epochs/00000001/fulls/${full.name}/data`,
     );
-    const data = bytes?.subarray(0, -32) ?? Buffer.alloc(0);
-    expect(createHash('sha256').update(data).digest()).toEqual(bytes?.subarray(-32));
+    skipWithout(context, 'zstd');
+    const bytes = execFileSync('zstd', ['-d'], { input, maxBuffer: 2 ** 30 });
+    expect(createHash('sha256').update(bytes.subarray(0, -32)).digest()).toEqual(bytes.subarray(-32));
   });
 
   test('each revision arrives intact and exactly once if a stream is cut at any byte', async () => {

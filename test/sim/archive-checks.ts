@@ -109,7 +109,7 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
       seen.set(storage, keys);
       if (keys.has(key)) return;
       keys.add(key);
-      if (key.endsWith('/data') && storage.objects.get(key)?.includes(UNKNOWN_STORAGE_VERSION) === true)
+      if (key.endsWith('/data') && snapshotIn(storage.objects.get(key)).includes(UNKNOWN_STORAGE_VERSION))
         for (const set of [damaged, unknown]) set.add(key);
       checkOwner(storage, key);
       checkGeneration(storage, key);
@@ -293,4 +293,13 @@ function headerOf(segment: Buffer): { readonly generation: number } {
   const stored = frame.subarray(FRAME_HEAD_BYTES, FRAME_HEAD_BYTES + frame.readUInt32LE(0));
   const payload = frame.readUInt8(5) === 0 ? stored : zstdDecompressSync(stored);
   return JSON.parse(payload.toString()) as { readonly generation: number };
+}
+
+/** The model's snapshots fit into one zstd frame. What cannot be decompressed is plain, or was damaged on purpose. */
+function snapshotIn(data: Buffer = Buffer.alloc(0)): Buffer {
+  try {
+    return zstdDecompressSync(data);
+  } catch {
+    return data;
+  }
 }

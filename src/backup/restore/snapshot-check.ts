@@ -22,7 +22,6 @@ const HEAD_BYTES = META_PAGES * Math.max(...PAGE_SIZES);
 const SPARE_BYTES_MAX = 17 * 2 ** 20;
 /** Files that people mistake for a snapshot, with an offset and the bytes that they have there, in hexadecimal. */
 const OTHER_FORMATS: readonly (readonly [problem: string, offset: number, magic: string])[] = [
-  ['is compressed with zstd; decompress it first', 0, '28b52ffd'],
   ['is compressed with xz; decompress it first', 0, 'fd377a585a'],
   ['is compressed with bzip2; decompress it first', 0, '425a68'],
   ['is compressed twice; decompress it first', 0, '1f8b'],

@@ -1,4 +1,12 @@
-import { crc32, createGunzip, createInflateRaw, type Gunzip, type InflateRaw } from 'node:zlib';
+import {
+  crc32,
+  createGunzip,
+  createInflateRaw,
+  createZstdDecompress,
+  type Gunzip,
+  type InflateRaw,
+  type ZstdDecompress,
+} from 'node:zlib';
 import { describeError } from '../../base/errors.ts';
 import { ArchiveError } from '../errors.ts';
 import { ContentReader } from './content-reader.ts';
@@ -6,6 +14,7 @@ import { ContentReader } from './content-reader.ts';
 type Bytes = AsyncGenerator<Uint8Array, void, undefined>;
 
 const GZIP_MAGIC = '1f8b';
+const ZSTD_MAGIC = '28b52ffd';
 /*
  * The zip format is specified in PKWARE's APPNOTE.TXT, section 4.3. The file may be a download, so it is read from the
  * front, without its central directory.
@@ -21,13 +30,14 @@ const EMPTY_DEFLATE_BYTES = 2;
 const DIRECTORIES_MAX = 64;
 
 /**
- * Yields the content of a gzip file or of a zip with one file, and any other file unchanged. Unpacks only as much as
+ * Yields the content of a gzip or zstd file, or of a zip with one file, and any other file unchanged. Unpacks only as much as
  * the caller reads. Throws an {@link ArchiveError} if the file cannot be unpacked.
  */
 export async function* unpacked(file: AsyncIterable<Uint8Array>): Bytes {
   const input = new ContentReader(file);
   try {
     if (await startsWith(input, GZIP_MAGIC)) yield* inflated(input, createGunzip(), 'gzip');
+    else if (await startsWith(input, ZSTD_MAGIC)) yield* zstdFrames(input);
     else if (await startsWith(input, ENTRY_MAGIC)) yield* unzipped(input);
     else yield* input.parts();
   } finally {
@@ -39,8 +49,17 @@ async function startsWith(input: ContentReader, magic: string): Promise<boolean>
   return (await input.peek(magic.length / 2)).toString('hex') === magic;
 }
 
+/** Node.js stops after one frame, but the archive's full backups have many. */
+async function* zstdFrames(input: ContentReader): Bytes {
+  while ((await input.peek(1)).byteLength > 0) yield* inflated(input, createZstdDecompress(), 'zstd');
+}
+
 /** Leaves the bytes that follow the compressed data in `input`. */
-async function* inflated(input: ContentReader, inflater: Gunzip | InflateRaw, format: string): Bytes {
+async function* inflated(
+  input: ContentReader,
+  inflater: Gunzip | InflateRaw | ZstdDecompress,
+  format: string,
+): Bytes {
   const feed = async (): Promise<void> => {
     let fedBytes = 0;
     for await (const part of input.parts()) {

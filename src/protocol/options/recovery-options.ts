@@ -110,8 +110,8 @@ export const RECOVERY_OPTIONS = {
     mayBeAbsent: true,
     otherwise: 'a new cluster is empty',
     about:
-      'Data for a new cluster: a file from `etcdctl snapshot save` or a copy of member/snap/db (plain, gzip or zip), ' +
-      'or another cluster’s archive. An archive in S3 is read with the same S3 settings as --archive. The option is ' +
+      'Data for a new cluster: a file from `etcdctl snapshot save` or a copy of member/snap/db (plain, gzip, zstd or ' +
+      'zip), or another cluster’s archive. An archive in S3 is read with the same S3 settings as --archive. The option is ' +
       'ignored once the cluster exists.',
     changes: 'restart',
   }),

@@ -1,9 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { crc32, deflateRawSync, gzipSync, zstdCompressSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
+import { compressSnapshot } from '../../../src/backup/format/compact-snapshot.ts';
 import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
 import { unpacked } from '../../../src/backup/store/unpack.ts';
 import { describeError, hintOf } from '../../../src/base/errors.ts';
@@ -77,6 +79,11 @@ test.for<[string, Buffer, Buffer]>([
     Buffer.concat([gzipSync(SNAPSHOT.subarray(0, 99)), gzipSync(SNAPSHOT.subarray(99))]),
     SNAPSHOT,
   ],
+  [
+    'several zstd frames, as in a full backup',
+    await buffer(compressSnapshot(Readable.from([DB_FILE]))),
+    DB_FILE,
+  ],
   ['the zip of K3s', zipOfGo(SNAPSHOT), SNAPSHOT],
   ['a zip with 64-bit sizes', zipOfGo(SNAPSHOT, 8), SNAPSHOT],
   ['a db file that is larger than the quota only by its spare room', DB_FILE, DB_FILE],
@@ -126,7 +133,7 @@ test.for([
 test.for<[string, Buffer | string]>([
   ['is empty', ''],
   ['is not an etcd snapshot', '<html>Please log in</html>'],
-  ['is compressed with zstd', zstdCompressSync(SNAPSHOT)],
+  ['the zstd file is damaged or truncated', zstdCompressSync(DB_FILE).subarray(0, -4)],
   ['is compressed twice', gzipSync(gzipSync(SNAPSHOT))],
   ['is truncated: it has 8192 of', SNAPSHOT.subarray(0, 8192)],
   [`is truncated: it has ${SNAPSHOT.length - 1} of`, SNAPSHOT.subarray(0, -1)],
