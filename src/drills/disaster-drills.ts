@@ -21,6 +21,7 @@ const WRITES_BETWEEN_STEPS = 50;
 
 const hostsOf = (members: Members): string => members.map(({ hostname }) => hostname).join(', ');
 const archivedIn = ({ archive }: PublishedView): bigint => BigInt(archive?.archivedRevision ?? 0);
+const copiedIn = ({ archive }: PublishedView): bigint => BigInt(archive?.copy?.copiedRevision ?? 0);
 
 /** The smallest majority that includes the leader. It never includes {@link aFollower}. */
 function majorityOf({ leader, followers }: Stage): Members {
@@ -157,6 +158,33 @@ export const DISASTER_DRILLS: readonly Drill<CopyFaults>[] = [
       await awaitArchived(scene, await scene.awaitWrites(1));
       scene.say(`asked for a restore to revision ${revision}`);
       await scene.faults.restore(revision, scene.before.epoch?.number ?? 1);
+    },
+  },
+  {
+    name: 'lose-site',
+    breaks: 'Destroys all hosts, the scheduler and the first archive.',
+    risks: LAST_WRITES,
+    sizeMin: 1,
+    repair: 'new-epoch',
+    note: 'The drill keeps its Mesos master, and has new hosts at once. In production, you must set up a site first.',
+    play: async (scene) => {
+      const { faults, signal } = scene;
+      const all = [scene.leader, ...scene.followers];
+      scene.say('gave the archive a copy');
+      await faults.addArchiveCopy();
+      const revision = await scene.awaitWrites(1);
+      scene.holds(
+        copiedIn(await scene.awaitView('the copy to catch up', (view) => copiedIn(view) >= revision)),
+      );
+      await scene.awaitWrites(WRITES_BETWEEN_STEPS);
+      await scene.strike(`destroyed ${hostsOf(all)}, the scheduler and the archive`, all, () =>
+        Promise.all([faults.freezeHosts(all, signal), faults.destroyScheduler()]),
+      );
+      await faults.powerOff(all, signal);
+      await faults.destroy(all, signal);
+      await faults.reinstall(all, signal);
+      scene.say('started a scheduler with --bootstrap=restore');
+      await faults.restoreScheduler();
     },
   },
 ];

@@ -67,6 +67,12 @@ export interface CopyFaults extends Faults {
   readonly resumeAgent: Fault;
   /** Kills the scheduler and starts another, as Marathon would. */
   killScheduler(): Promise<void>;
+  /** Restarts the scheduler with `--archive-copy`. */
+  addArchiveCopy(): Promise<void>;
+  /** Kills the scheduler, and deletes its state and its archive. Only the order key and the archive's copy are left. */
+  destroyScheduler(): Promise<void>;
+  /** Starts a scheduler with `--bootstrap=restore`. */
+  restoreScheduler(): Promise<void>;
   /** Does what an operator does with `etcd-mesos restore --into-cluster`. */
   restore(revision: bigint, epoch: number): Promise<void>;
   /** Does what an operator does with `etcd-mesos recover`. */

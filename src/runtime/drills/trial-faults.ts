@@ -1,13 +1,16 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { glob, open } from 'node:fs/promises';
+import { glob, open, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { DrillError } from '../../drills/drill-error.ts';
 import type { CopyFaults, Fault, MemberProcess, MemberProcesses } from '../../drills/drill-site.ts';
 import { VOLUME_PATH } from '../../framework/tasks/volume-paths.ts';
 import type { LocalTask } from '../../local/cluster/mesos-programs.ts';
 import { identify, isAlive, processTree, readProcessTable } from '../../local/containers/process-table.ts';
+import { createKeyPair, TLS_PATHS } from '../../protocol/api/tls.ts';
 import type { PublishedMember } from '../../protocol/api/view.ts';
+import { orderKeyFileIn } from '../../protocol/options/option-defaults.ts';
+import { needsCertificate } from '../http/operator-credentials.ts';
 import type { LocalTrial } from '../trial/local-up.ts';
 
 /** Enough to cover both meta pages of a database, and the first records of a log. */
@@ -15,7 +18,7 @@ const NOISE_BYTES = 128 * 1024;
 
 /** Breaks a cluster that this process has started. It can reach no other process, file or scheduler. */
 export function trialFaults(trial: LocalTrial): CopyFaults {
-  const { cluster, api } = trial;
+  const { cluster, api, directory } = trial;
   const agentOf = ({ hostname }: PublishedMember): number =>
     cluster.agents.findIndex((agent) => agent.hostname === hostname);
   const taskOf = (member: PublishedMember): LocalTask => {
@@ -64,6 +67,19 @@ export function trialFaults(trial: LocalTrial): CopyFaults {
     pauseAgent: async (member) => cluster.stopAgent(agentOf(member)),
     resumeAgent: async (member) => cluster.resumeAgent(agentOf(member)),
     killScheduler: trial.restartScheduler,
+    addArchiveCopy: async () => {
+      // A restored cluster keeps its CA only if a listed client needs it, and the drill's own certificate is not listed.
+      if (needsCertificate((await api.view()).tls))
+        await api.post(TLS_PATHS.issue, { name: 'drill', publicKey: createKeyPair().publicKey });
+      await trial.restartScheduler(`--archive-copy=${path.join(directory, 'archive-copy')}`);
+    },
+    destroyScheduler: async () => {
+      await trial.killScheduler();
+      for await (const name of glob(['archive', 'state/*'], { cwd: directory })) {
+        if (name !== orderKeyFileIn('state')) await rm(path.join(directory, name), { recursive: true });
+      }
+    },
+    restoreScheduler: async () => await trial.restartScheduler('--bootstrap=restore'),
     restore: async (revision, epoch) =>
       void (await api.post('/v1/restore', { to: String(revision), epoch, replaces: epoch })),
     approveRecovery: async () => void (await api.post('/v1/recover', {})),

@@ -39,8 +39,9 @@ export interface LocalTrial {
    * scheduler is killed, restarts it. Rejects with a `LocalTrialError` if the scheduler exits on its own.
    */
   follow(onView: (view: PublishedView) => boolean, signal: AbortSignal): Promise<void>;
-  /** Kills the scheduler with SIGKILL, and starts another one at the same address. */
-  restartScheduler(): Promise<void>;
+  killScheduler(): Promise<void>;
+  /** Kills the scheduler with SIGKILL, and starts another one at the same address. Later ones keep `moreArgs`. */
+  restartScheduler(...moreArgs: readonly string[]): Promise<void>;
   /** Stops all processes and waits for them to exit. */
   close(): Promise<void>;
 }
@@ -79,6 +80,7 @@ export async function startLocalTrial(
   const cluster = await startMesos(mesos).finally(() => held?.release());
   const ended = new AbortController();
   let scheduler: TrialScheduler | null = null;
+  let args = options.schedulerArgs;
   const startScheduler = async (port: number): Promise<number> => {
     await writeConfig(directory, {
       master: cluster.masterUrl,
@@ -89,7 +91,7 @@ export async function startLocalTrial(
     scheduler = startTrialScheduler({
       configFile: directory.configFile,
       logFile: path.join(directory.path, 'scheduler.log'),
-      args: options.schedulerArgs,
+      args,
       environment,
     });
     return await scheduler.port(AbortSignal.any([signal, ended.signal]));
@@ -116,11 +118,22 @@ export async function startLocalTrial(
         await clock.sleep(POLL_MS, until);
       }
     };
-    const restartScheduler = async (): Promise<void> => {
-      await scheduler?.stop('SIGKILL');
+    const killScheduler = async (): Promise<void> => await scheduler?.stop('SIGKILL');
+    const restartScheduler: LocalTrial['restartScheduler'] = async (...moreArgs) => {
+      await killScheduler();
+      args = [...new Set([...args, ...moreArgs])];
       await startScheduler(port);
     };
-    return { cluster, directory: directory.path, api, apiUrl, follow, restartScheduler, close };
+    return {
+      cluster,
+      directory: directory.path,
+      api,
+      apiUrl,
+      follow,
+      killScheduler,
+      restartScheduler,
+      close,
+    };
   } catch (error) {
     await close();
     throw error;
