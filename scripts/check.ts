@@ -124,6 +124,7 @@ const OVERLAPPING: readonly (readonly string[])[] = [
   ['kubernetes/failures', 'kubernetes/serving', 'tls/kubernetes'],
   ['kubernetes/undo', 'kubernetes/random-undo', 'archive/undo-cluster', 'tls/undo'],
   ['kubernetes/nodes', 'kubernetes/up'],
+  ['kubernetes/lost-site', 'recovery/second-place'],
   ['tls/switch', 'tls/proxy-switch'],
   ['recovery/released-members', 'recovery/readable-first'],
   ['production/held-port', 'production/unusual-hosts'],

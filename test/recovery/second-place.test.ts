@@ -1,4 +1,5 @@
-import { renameSync, rmSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { runCli } from '../cli/run-cli.ts';
@@ -90,4 +91,19 @@ test('a scheduler without state takes the CA from the copy, and can go on archiv
     epochs: [{ runs: expect.arrayContaining([expect.objectContaining({ from: '2' })]) }],
     problems: [],
   });
+});
+
+test('a copy on a mount that hangs delays neither the archive nor the scheduler’s end', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  const copy = join(trial.directory, 'copy');
+  mkdirSync(copy);
+  // Opening a pipe that has no writer blocks a thread, as a dead mount does.
+  execFileSync('mkfifo', [join(copy, 'archive.json')]);
+  trial.start('--archive', trial.archive, '--archive-copy', copy);
+  const clients = await trial.startClients();
+  expect(await awaitWarning(trial, 'archive-copy-stalled')).toContain('did not respond');
+  await trial.awaitArchived(await clients.awaitWrites(20));
+  const startMs = clock.monotonicMs();
+  await trial.scheduler().stop();
+  expect(clock.monotonicMs() - startMs).toBeLessThan(8_000);
 });

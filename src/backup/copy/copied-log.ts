@@ -59,7 +59,7 @@ export class CopiedLog {
     const { sequence, writer } = this.#segment;
     const next = await sizeOf(archive, segmentKey(epoch.document.epoch, sequence + 1), this.#signal);
     if (next === null && (await headerOf(archive, epoch, sequence, this.#signal))?.writer === writer) return;
-    throw new ArchiveError('fenced', `something else has changed the log in ${archive.store.place}`);
+    throw this.#fenced();
   }
 
   /** Returns the part of an entry that the log lacks, or `null`. */
@@ -77,7 +77,24 @@ export class CopiedLog {
 
   /** Returns what it has written. After an error, open the log again. */
   async add(entry: PlacedEntry): Promise<LogEntry | null> {
-    if (this.missingOf(entry) === null) return null;
+    try {
+      return this.missingOf(entry) === null ? null : await this.#write(entry);
+    } catch (error) {
+      throw error instanceof ArchiveError && error.code === 'fenced' ? this.#fenced() : error;
+    }
+  }
+
+  #fenced(): ArchiveError {
+    return new ArchiveError(
+      'fenced',
+      `something else has changed the log in ${this.#options.archive.store.place}`,
+      {
+        hint: 'Check whether another copier or a scheduler writes there.',
+      },
+    );
+  }
+
+  async #write(entry: PlacedEntry): Promise<LogEntry | null> {
     const writer = this.#writer ?? (await this.#takeOver());
     // The copier that was fenced may have added it meanwhile.
     const missing = this.missingOf(entry);
