@@ -31,6 +31,8 @@ const SPOOL_DIRECTORY = 'spool';
 const VERIFICATION_DIRECTORY = 'verification';
 const COPY_TEST_DIRECTORY = 'copy-verification';
 const TEST_RESTORE_DIRECTORY = 'test-restore';
+/** The copier reads the growing segment from its beginning in every round. */
+const SHORT_SEGMENTS = { segmentAgeMsMax: 60_000, segmentBytesMax: 16 * 1024 * 1024 };
 /** The space that a test restore must leave for the scheduler's state and spool. */
 const SPARE_BYTES = 32 * 1024 * 1024;
 
@@ -93,6 +95,7 @@ export async function archiveAccessOf(
       segmentMs: options.archiveSegmentIntervalMs,
       proofMs: options.archiveProofIntervalMs,
       logBytesPerFull: logBytesPerFullOf(options),
+      ...(archiveCopy !== null && SHORT_SEGMENTS),
     },
     fullSchedule: scheduleOf(options.archiveFullSchedule),
     retain: async (archive, confirmedMs, signal) => {
