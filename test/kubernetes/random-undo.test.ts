@@ -40,6 +40,7 @@ const ENCRYPTED = [
 const OBSERVE_MS = 60_000;
 const QUIET_MS = 8_000;
 
+const mediaType = createChance(SEED).stream('storage').pick(['vnd.kubernetes.protobuf', 'json']);
 const accident = ACCIDENTS[SEED % ACCIDENTS.length] ?? ACCIDENTS[0];
 
 test(`SEED=${SEED}: the proposed undo of ${JSON.stringify(accident)} does no damage`, async (context) => {
@@ -119,10 +120,11 @@ test(`SEED=${SEED}: the proposed undo of ${JSON.stringify(accident)} does no dam
     expect(stdout).not.toMatch(/AGAIN\n( {4}.*\n)* {4}\/registry\/(?!secrets|persistentvolumeclaims)/);
     report += `$ ${command}\n${stdout}`;
   }
-  console.log(`encrypted: ${encrypted.join(', ')}\n${summary.stdout}${report}`);
+  console.log(`${mediaType}, encrypted: ${encrypted.join(', ')}\n${summary.stdout}${report}`);
 
   await clock.sleep(OBSERVE_MS);
-  expect(intact.filter(({ file }) => !existsSync(file))).toEqual([]);
+  const erasedFiles = (): string[] => intact.map(({ file }) => file).filter((file) => !existsSync(file));
+  expect(erasedFiles()).toEqual([]);
   expect(await versions()).toEqual(before);
   expect(await livingOf([...survivors, ...theirs])).toEqual([...survivors, ...theirs]);
   const services = await api.json<{ items: { spec: { clusterIP: string } }[] }>('GET', '/api/v1/services');
@@ -145,6 +147,15 @@ test(`SEED=${SEED}: the proposed undo of ${JSON.stringify(accident)} does no dam
     expect(
       made.filter((each) => !back.includes(each) && !erased.some(({ object }) => object === each)),
     ).toEqual([]);
+
+  for (const [, inverse = ''] of [...report.matchAll(/^To undo this.*\n {2}etcd-mesos (.*)$/gm)].reverse()) {
+    const { code, stdout, stderr } = await runCli([...inverse.split(' '), '--yes'], environment);
+    console.log(`$ ${inverse}\n${stdout}`);
+    expect(code, stdout + stderr).toBe(stdout.includes('LEFT OUT') ? 1 : 0);
+  }
+  await clock.sleep(QUIET_MS);
+  expect(erasedFiles()).toEqual([]);
+  expect(await livingOf(theirs)).toEqual(theirs);
 });
 
 async function startKubernetes(context: TestContext, encrypted: readonly string[]) {
@@ -171,7 +182,7 @@ async function startKubernetes(context: TestContext, encrypted: readonly string[
     kubernetes: {
       'etcd-mesos-framework-name': 'etcd',
       'etcd-tls': true,
-      'apiserver-args': `--bind-address=127.0.0.1 --encryption-provider-config=${encryption} ${apiserver}`,
+      'apiserver-args': `--bind-address=127.0.0.1 --encryption-provider-config=${encryption} --storage-media-type=application/${mediaType} ${apiserver}`,
       'controller-manager-args': `--pvclaimbinder-sync-period=2s ${controllers}`,
     },
     mesos: { master: trial.mesos.masterAddress },
