@@ -87,7 +87,9 @@ function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftO
           command: `kubectl patch persistentvolume ${name} --patch ${patch}`,
         };
       }
-      if ((flags.cascade && flags.prune) || cause.role === 'unread' || cause.role === 'volume')
+      // With --until, a cascade would not reach what was written later.
+      const canReachMore = flags.until === undefined && !(flags.cascade && flags.prune);
+      if (!canReachMore || cause.role === 'unread' || cause.role === 'volume')
         return { reason: `${why} If it may go, delete it first.`, command: null };
       return {
         reason: `${why} To remove all that was created on top of these keys:`,
