@@ -42,6 +42,7 @@ test('a lagging copy stands in for the archive, which later comes back', async (
   rmSync(trial.archive, { recursive: true, force: true });
   renameSync(`${trial.archive}-away`, trial.archive);
   const report = await trial.recovered(2);
+  expect(report.reason).toContain('The archive’s copy was read');
   expect(report.result?.loss).toEqual({ kind: 'possible', boundMs: expect.any(Number) });
   const lost = await clients.expectReportedLoss(report, copied);
   expect(lost.map(({ revision }) => revision)).toContain(archived);

@@ -73,7 +73,8 @@ export async function chooseSource(
   const short = reached < 0n ? 'restores nothing' : `restores only up to revision ${reached}`;
   const why = result.status === 'rejected' ? `cannot be read: ${describeError(result.reason)}` : short;
   const highestRevision = String(laterOf(highest, BigInt(copy.end.highestRevision)));
-  return { archive: copy.archive, end: { ...copy.end, highestRevision }, why: `the archive ${why}` };
+  const standsIn = `the archive ${why}`;
+  return { archive: copy.archive, end: { ...copy.end, highestRevision, standsIn }, why: standsIn };
 }
 
 /** Returns the copy if it answers soon and holds an archive. */

@@ -2,11 +2,13 @@ import { seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { nameOf, type Pass } from '../pass.ts';
-import { isSourceCorrupt, rankedDisks, sourceSeatOf, unstoredRevisionsOf } from './sources.ts';
+import { archiveEndOf, isSourceCorrupt, rankedDisks, sourceSeatOf, unstoredRevisionsOf } from './sources.ts';
 
 /** Explains which source a recovery used, and which sources it skipped. */
 export function describeChoice(pass: Pass, recovery: Recovery): string {
   const skipped = recovery.rejected.map(({ problem }) => `Not usable: ${problem}`);
+  const standsIn = recovery.choice === 'disks' ? undefined : archiveEndOf(pass)?.standsIn;
+  if (standsIn !== undefined) skipped.push(`The archive’s copy was read, because ${standsIn}`);
   if (unstoredRevisionsOf(pass) !== null)
     skipped.push('Buffered revisions were not used, because the archive accepted no writes');
   if (isSourceCorrupt(pass, recovery)) skipped.push('The data on that disk was known to be corrupt');

@@ -51,6 +51,8 @@ export interface ArchiveEnd {
   readonly restorable: { readonly revision: string; readonly atMs: number | null } | null;
   /** Absent if no archive has been created. */
   readonly format?: number;
+  /** Set if all this is about the archive's copy, which may lag. It says why the copy is read. */
+  readonly standsIn?: string;
   /** Set if the archive accepts no writes. The archive may then lack revisions that the scheduler has buffered. */
   readonly writeProblem?: string;
   /** Set if a restore that has not stopped the members yet could not be completed. */

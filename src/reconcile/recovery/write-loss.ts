@@ -97,7 +97,8 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   const names = usable.map(({ seat }) => nameOf(seat)).join(', ');
   const onDisk = usable.length === 1 ? `the disk of ${names}` : `the most advanced disk of ${names}`;
   const without = unstoredRevisionsOf(pass) === null ? '' : ', but not the revisions that are still buffered';
-  const archived = `the archive up to revision ${revision}${without}`;
+  const place = archiveEndOf(pass)?.standsIn === undefined ? 'the archive' : 'the archive’s copy';
+  const archived = `${place} up to revision ${revision}${without}`;
   const choices: RecoveryChoice[] = usable.length === 0 ? [...earlierDiskChoices(pass)] : [];
   if (usable.length > 0 && archiveEndOf(pass) !== null) {
     const keeps = `${onDisk}, plus ${revision === null ? 'any later revisions in the archive' : archived}`;
