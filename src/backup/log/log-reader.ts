@@ -45,7 +45,7 @@ export async function* readLog(
   const { from, end, signal } = options;
   if (end?.sequence === 0) return;
   const bounds = await (end === undefined
-    ? findBounds(archive, epoch, signal)
+    ? findBounds(archive, epoch, signal, options.first)
     : boundsUpTo(archive, epoch, end, signal));
   if (bounds === null && end !== undefined)
     throw segmentGone(archive, segmentKey(epoch.document.epoch, end.sequence));

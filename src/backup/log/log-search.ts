@@ -15,8 +15,9 @@ export async function findBounds(
   archive: Archive,
   epoch: Epoch,
   signal: AbortSignal,
+  lowest = 1,
 ): Promise<LogBounds | null> {
-  const first = await segmentFrom(archive, epoch, 1, signal);
+  const first = await segmentFrom(archive, epoch, lowest, signal);
   if (first === null) return null;
   const exists = async (sequence: number): Promise<boolean> =>
     (await sizeOf(archive, segmentKey(epoch.document.epoch, sequence), signal)) !== null;
