@@ -15,7 +15,8 @@ const NO_JAVA = 'the scheduler uses neither Java nor libmesos';
 const CREDENTIALS = 'the scheduler authenticates directly with DCOS_SERVICE_ACCOUNT_CREDENTIAL';
 const AGENT_NETWORK = 'members always use host networking';
 const ONE_PER_HOST = '--placement decides whether members may share a host';
-const NO_TLS = 'the scheduler issues all certificates once TLS is required';
+const NO_TLS =
+  'etcd members use plain HTTP unless TLS is required, and the scheduler then issues all certificates';
 
 const FLAGS: readonly (readonly [name: string, why: string])[] = [
   ...['logtostderr', 'alsologtostderr', 'log_dir', 'stderrthreshold', 'vmodule', 'log_backtrace_at'].map(
