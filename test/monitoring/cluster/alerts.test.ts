@@ -19,7 +19,8 @@ import { ALERTS, nameOf, startPrometheus } from './prometheus.ts';
 async function startWatched(context: TestContext, scheme: 'http' | 'https' = 'http') {
   skipWithout(context, 'prometheus');
   const trial = await startRecoveryTrial(context, { agents: 4 });
-  const args = ['--auto-reseed=false', `--archive=${trial.archive}`];
+  const keyFile = join(trial.directory, 'order-key.pem');
+  const args = ['--auto-reseed=false', `--archive=${trial.archive}`, `--order-key-file=${keyFile}`];
   trial.start(...args);
   await trial.inStage('closed');
   await trial.awaitArchived(1n);

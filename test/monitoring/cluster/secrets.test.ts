@@ -21,6 +21,7 @@ const PLACES = [
   ...['secret-file', 'service-account-file', 'zk-auth-file', 'order-key-file', 'etcd-password-file'],
   ...['api-token', 'api-token-file', 'api-roles-file', 'api-key-file', 'webui-url', 'artifact-uri'],
   ...['archive-key-file', 'archive-s3-endpoint', 'initial-snapshot', 'initial-snapshot-key-file'],
+  ...['archive-copy-key-file', 'archive-copy-s3-endpoint'],
   ...['fence-command', 'power-check-command', 'aws-secret', 'aws-session', 'dcos-login', 'key', 'value'],
 ];
 const SECRETS = new Map(PLACES.map((place) => [place, randomBytes(32).toString('hex')]));
@@ -118,6 +119,8 @@ test('a closed cluster, its data and an outage leak nothing', async (context) =>
   trial.start(
     '--log-level=debug',
     `--archive=${trial.archive}`,
+    `--archive-copy=${trial.archive}-copy`,
+    fileOption(trial, 'archive-copy-key-file'),
     `--webui-url=${urlWith('webui-url', 'ui.example')}`,
     `--order-key-file=${join(trial.directory, 'given-order-key')}`,
     ...['api-token-file', 'archive-key-file', 'secret-file', 'etcd-password-file'].map((option) =>
@@ -250,11 +253,11 @@ test.skipIf(lacksZooKeeper())('a scheduler that S3 refuses leaks nothing', async
     '-out',
     certificate,
   ]);
-  const refused = await trial.start(
-    `--archive-s3-endpoint=http://user:${secret('archive-s3-endpoint')}@${address}`,
-  ).ended;
-  expect(refused.code).toBe(2);
-  expectNoSecret(trial, refused.stderr);
+  for (const option of ['archive-s3-endpoint', 'archive-copy-s3-endpoint']) {
+    const refused = await trial.start(`--${option}=http://user:${secret(option)}@${address}`).ended;
+    expect(refused.code).toBe(2);
+    expectNoSecret(trial, refused.stderr);
+  }
   trial.start(
     '--log-level=debug',
     keyOption,
