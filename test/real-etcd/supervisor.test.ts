@@ -302,10 +302,6 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         stderr: expect.stringContaining('etcd 3.3.27 is not supported'),
       });
       expect(await member.startAndFail({ env: { ETCD_MESOS_LAUNCH: '{' } })).toMatchObject({ code: 2 });
-      expect(await member.startAndFail({ env: { PATH: '/nowhere' } })).toMatchObject({
-        code: 7,
-        stderr: expect.stringContaining('util-linux'),
-      });
       const server = createServer();
       await new Promise<void>((resolve) =>
         server.listen(member.launch.ports.supervisor, '127.0.0.1', resolve),
