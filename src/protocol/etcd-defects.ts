@@ -1,7 +1,10 @@
 /** A known etcd bug that affects clusters run by this framework. */
 export interface EtcdDefect {
-  /** The number of the issue or pull request in etcd-io/etcd, or the ID of its security advisory. */
-  readonly issue: number | `GHSA-${string}`;
+  /**
+   * The number of the issue or pull request in etcd-io/etcd, or the ID of its security advisory. Absent if the bug is
+   * known only from its fix in etcd's source.
+   */
+  readonly issue?: number | `GHSA-${string}`;
   /** Describes the bug. The text is embedded in messages, so it has no trailing full stop. */
   readonly effect: string;
   /** The affected patch releases, keyed by minor version (5 for etcd 3.5). Unlisted versions are unaffected. */
@@ -23,8 +26,8 @@ export interface PatchRange {
 }
 
 /**
- * Compiled from the changelogs and issues of etcd 3.4 to 3.7. `docs/reference/etcd-versions.md` is generated from this
- * table.
+ * Compiled from etcd's changelogs and issues, and from its source up to 3.5.37, 3.6.18 and 3.7.5.
+ * `docs/reference/etcd-versions.md` is generated from this table.
  */
 export const ETCD_DEFECTS: readonly EtcdDefect[] = [
   {
@@ -222,6 +225,28 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     issue: 'GHSA-xg4h-6gfc-h4m8',
     effect: 'with authentication enabled, a user who may read one key can watch all keys after it',
     affected: { 4: {}, 5: { fixedIn: 33 }, 6: { fixedIn: 14 }, 7: { fixedIn: 1 } },
+    answer: 'warn',
+  },
+  {
+    effect:
+      'with authentication enabled, a request with an explicitly empty range end is authorized for one key, but covers all keys after it',
+    affected: { 4: {}, 5: { fixedIn: 34 }, 6: { fixedIn: 15 }, 7: { fixedIn: 2 } },
+    answer: 'warn',
+  },
+  {
+    effect: 'if the power fails soon after a member has received a snapshot, it may be unable to restart',
+    affected: { 4: {}, 5: { fixedIn: 35 }, 6: { fixedIn: 15 }, 7: { fixedIn: 2 } },
+    answer: 'warn',
+  },
+  {
+    effect: 'a member may crash at every start while its write-ahead log still has entries of etcd 3.5',
+    affected: { 7: { fixedIn: 4 } },
+    answer: 'warn',
+  },
+  {
+    effect:
+      'if the power fails after a defragmentation, the old database may come back without the later writes',
+    affected: { 4: {}, 5: { fixedIn: 37 }, 6: { fixedIn: 18 }, 7: { fixedIn: 5 } },
     answer: 'warn',
   },
 ];

@@ -99,6 +99,7 @@ function affects(defect: EtcdDefect, version: EtcdVersion): boolean {
 }
 
 function describeDefect({ effect, issue }: EtcdDefect): string {
+  if (issue === undefined) return effect;
   return `${effect} (${typeof issue === 'number' ? `etcd-io/etcd#${issue}` : issue})`;
 }
 

@@ -15,8 +15,9 @@ function renderDefects(): string {
   const rows = ETCD_DEFECTS.map(({ affected, effect, issue, answer }) => {
     const [name, folder] =
       typeof issue === 'number' ? [`#${issue}`, 'issues'] : [issue, 'security/advisories'];
-    const link = `[${name}](https://github.com/etcd-io/etcd/${folder}/${issue})`;
-    return `| ${describeAffected(affected)} | ${effect} (${link}) | ${ANSWERS[answer]} |`;
+    const link =
+      issue === undefined ? '' : ` ([${name}](https://github.com/etcd-io/etcd/${folder}/${issue}))`;
+    return `| ${describeAffected(affected)} | ${effect}${link} | ${ANSWERS[answer]} |`;
   });
   return [
     '# Defects of etcd releases',

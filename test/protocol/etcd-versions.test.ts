@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { ETCD_DEFECTS } from '../../src/protocol/etcd-defects.ts';
 import { judgeVersion, parseEtcdVersion } from '../../src/protocol/etcd-versions.ts';
@@ -92,4 +93,25 @@ test('a newer minor version is supported, with a warning', () => {
   const { refusal, warnings } = judgeVersion(version('3.8.0'));
   expect(refusal).toBeNull();
   expect(warnings).toEqual([expect.stringContaining('newer')]);
+});
+
+test.for([
+  ['empty range end', ['3.5.34', '3.6.15', '3.7.2']],
+  ['has received a snapshot', ['3.5.35', '3.6.15', '3.7.2']],
+  ['entries of etcd 3.5', ['3.7.4']],
+  ['old database may come back', ['3.5.37', '3.6.18', '3.7.5']],
+] as const)('the warning "%s" ends with the releases that fix it', ([words, fixes]) => {
+  const warningsOf = (text: string) =>
+    judgeVersion(version(text)).warnings.filter((one) => one.includes(words));
+  for (const fix of fixes) {
+    const before = fix.replace(/\d+$/, (patch) => String(Number(patch) - 1));
+    expect(warningsOf(before)).toEqual([expect.stringMatching(`\\w; fixed in ${fix}$`)]);
+    expect(warningsOf(fix)).toEqual([]);
+  }
+});
+
+test('the image’s etcd has no warning', () => {
+  const modules = readFileSync(new URL('../../docker/etcd/go.mod', import.meta.url), 'utf8');
+  const [, text = ''] = /etcd\/server\/v3 v(\S+)/.exec(modules) ?? [];
+  expect(judgeVersion(version(text)).warnings).toEqual([]);
 });
