@@ -15,11 +15,12 @@ export const TLS_PROBLEMS = {
   }),
   'ca-key-exposed': row('warning', 'data', 'Warning', {
     meaning: 'Strangers can read the CA’s key in ZooKeeper, its file, or the order key’s file.',
-    remedy: 'Set `--zk-auth-file`, or give the file the mode 600. Then run `tls rotate-ca`.',
+    remedy:
+      'Set `--zk-auth-file`, give the file the mode 600, or move the state out of the sandbox. Then run `tls rotate-ca`.',
   }),
   'ca-key-single': row('notice', 'service', 'Notice', {
     meaning:
-      'The CA’s key exists only in `--state-dir`. [The archive can keep a copy.](security.md#if-the-cas-key-is-lost)',
+      'The CA’s key exists only in `--state-dir`, or only in ZooKeeper. [The archive can keep a copy.](security.md#if-the-cas-key-is-lost)',
     next: CERTIFICATES,
   }),
   'certificate-ending': row('warning', 'service', 'Warning', {

@@ -25,6 +25,8 @@ export interface ArchiveAccess {
    * in memory. Rejects with an `ArchiveStoreError`.
    */
   readonly openSpool: () => Promise<SpoolStorage | null>;
+  /** If so, the next scheduler will not find the spool. */
+  readonly isSpoolInSandbox?: boolean;
   readonly limits: Partial<ArchiverLimits>;
   /** The full backup schedule. If `null`, full backups are taken only when needed or requested. */
   readonly fullSchedule: Schedule | null;

@@ -2,6 +2,7 @@ import type { Archiver } from '../../backup/archiver/archiver.ts';
 import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
+import type { ArchiveAccess } from './archive-access.ts';
 import { Lag } from './lag.ts';
 
 export type ArchivingState =
@@ -47,11 +48,14 @@ export class ArchivingStatus {
     this.#lag.note(revision, this.numbers()?.archivedRevision ?? 0n);
   }
 
-  /** @param place the archive location to display. */
-  published(place: string): PublishedArchive {
+  published({ place, isSpoolInSandbox }: ArchiveAccess): PublishedArchive {
     const numbers = this.numbers();
     const behindMs = this.#lag.behindMs(numbers?.archivedRevision ?? 0n);
-    return { ...publishedOf(place, this, numbers), lagMs: Math.max(numbers?.lagMs ?? 0, behindMs) };
+    return {
+      ...publishedOf(place, this, numbers),
+      ...(isSpoolInSandbox && { isSpoolInSandbox }),
+      lagMs: Math.max(numbers?.lagMs ?? 0, behindMs),
+    };
   }
 
   /** Returns the stopped archiver's statistics. If it left revisions unarchived, the reported lag grows over time. */

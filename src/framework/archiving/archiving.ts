@@ -137,7 +137,7 @@ class ClusterArchiving implements ConfiguredArchiving {
     this.#watch = watchArchive(this, options.clock, this.#ended.signal);
     const { copy: access } = options.access;
     if (access === undefined) return;
-    const first = (): PublishedArchive => this.#epoch.status.published(options.access.place);
+    const first = (): PublishedArchive => this.#epoch.status.published(options.access);
     const fullNow = async (reason: string): Promise<Full> => await this.fullNow(reason);
     const copier = new ArchiveCopy({ ...options, access, first, fullNow, confirmedMs: this.#confirmedMs });
     this.#copier = copier;
@@ -256,7 +256,7 @@ class ClusterArchiving implements ConfiguredArchiving {
   }
 
   view(): PublishedArchive {
-    const view = this.#epoch.status.published(this.#options.access.place);
+    const view = this.#epoch.status.published(this.#options.access);
     const standsIn = this.copy?.chosen()?.why ?? undefined;
     return {
       ...view,

@@ -32,7 +32,14 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
   ];
 }
 
-function stateWarnings({ state, place, problem, lagMs, copy }: PublishedArchive): readonly Finding[] {
+function stateWarnings({
+  state,
+  place,
+  problem,
+  lagMs,
+  copy,
+  isSpoolInSandbox,
+}: PublishedArchive): readonly Finding[] {
   const why = problem === null ? '' : `: ${problem}`;
   if (state === 'refused') {
     const way = copy === undefined ? '' : ` To go on with the copy instead, set --archive to ${copy.place}.`;
@@ -40,7 +47,10 @@ function stateWarnings({ state, place, problem, lagMs, copy }: PublishedArchive)
     return [{ code: 'archive-refused', message }];
   }
   if (state === 'away') {
-    const message = `the archive ${place} is not accepting writes; new revisions have been waiting for ${formatAge(lagMs)}${why}`;
+    const risk = isSpoolInSandbox
+      ? ' (a restart or an update of the scheduler loses its buffer of them)'
+      : '';
+    const message = `the archive ${place} is not accepting writes; new revisions have been waiting for ${formatAge(lagMs)}${risk}${why}`;
     return [{ code: 'archive-away', message }];
   }
   if (state === 'no-member' && problem !== null) {

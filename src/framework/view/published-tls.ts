@@ -68,7 +68,10 @@ const FORGOTTEN: Finding = {
 function copyNotices({ copyProblem = null }: NonNullable<Source['authority']>): readonly Finding[] {
   if (copyProblem === null) return [];
   return [
-    { code: 'ca-key-single', message: `the only copy of the CA’s key is in --state-dir; ${copyProblem}` },
+    {
+      code: 'ca-key-single',
+      message: `the only copy of the CA’s key is in the scheduler’s state; ${copyProblem}`,
+    },
   ];
 }
 

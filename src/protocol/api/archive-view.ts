@@ -73,6 +73,8 @@ export const archiveViewSchema = z.object({
   /** The number of bytes buffered in memory (`waitingBytes`) and on local disk (`spooledBytes`). */
   waitingBytes: z.number().min(0),
   spooledBytes: z.number().min(0),
+  /** Present if that disk is a Mesos sandbox, so that a restart of the scheduler loses the buffer. */
+  isSpoolInSandbox: z.literal(true).optional(),
   lastFull: z
     .object({
       name: z.string(),

@@ -7,6 +7,7 @@ import { testRestore } from '../../backup/restore/recovery-restore.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
+import type { ArchiveKey } from '../../backup/store/sealing.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { cautiousClock, retain } from '../../backup/upkeep/retention.ts';
 import { verifyNewest } from '../../backup/upkeep/scheduled-verification.ts';
@@ -39,11 +40,13 @@ const SPARE_BYTES = 32 * 1024 * 1024;
 /**
  * Sets up access to the configured archive without opening it yet. Returns `null` if no archive is configured. Rejects
  * with a {@link StartError} if the encryption key is unreadable or the archive path is not a directory.
+ * @param sandboxKey is given if the spool is in a sandbox, and encrypts it if the archive has no key
  */
 export async function archiveAccessOf(
   options: SchedulerOptions,
   clock: Clock,
   connector: Pick<Connector, 'etcd'> & Partial<Pick<Connector, 'http'>> = { etcd: (url) => ({ url }) },
+  sandboxKey: (() => ArchiveKey) | null = null,
 ): Promise<ArchiveAccess | null> {
   if (options.archive === null) return null;
   const place = placeOf(options.archive, options);
@@ -86,11 +89,13 @@ export async function archiveAccessOf(
     connect: (url) => createStreamClient(connector.etcd(url), clock, connector.http),
     openSpool: async () => {
       const store = await openDirectoryArchiveStore(path.join(options.stateDir, SPOOL_DIRECTORY));
+      const spoolKey = key ?? sandboxKey?.();
       return {
-        store: key === null ? store : sealedStore(store, key),
+        store: spoolKey === undefined ? store : sealedStore(store, spoolKey),
         bytesMax: options.archiveSpoolBytes,
       };
     },
+    isSpoolInSandbox: sandboxKey !== null,
     limits: {
       segmentMs: options.archiveSegmentIntervalMs,
       proofMs: options.archiveProofIntervalMs,
@@ -118,7 +123,10 @@ export async function removeArchivingFiles({ stateDir }: Pick<SchedulerOptions, 
   }
 }
 
-/** Lets `use` keep temporary files in `directory`. Files left there by a crash are deleted first. */
+/**
+ * Lets `use` keep temporary files in `directory`, which is emptied first. They hold the cluster's data, so they have no
+ * names: a Mesos agent cannot serve them, and a crash leaves none behind.
+ */
 async function workIn<T>(directory: string, use: (work: WorkDirectory) => Promise<T>): Promise<T> {
   try {
     await rm(directory, { recursive: true, force: true });
@@ -126,7 +134,18 @@ async function workIn<T>(directory: string, use: (work: WorkDirectory) => Promis
   } catch (cause) {
     throw notWritable(directory, cause);
   }
-  return await withWorkDirectory(directory, use);
+  return await withWorkDirectory(
+    directory,
+    async (work) =>
+      await use({
+        ...work,
+        newFile: async (purpose) => {
+          const file = await work.newFile(purpose);
+          await rm(file.path);
+          return file;
+        },
+      }),
+  );
 }
 
 /** Like {@link testRestore}, but a scheduler's disk that is unusable or too small is a result too. */

@@ -6,7 +6,7 @@ import { type Fingerprint, fileChunks, fingerprint } from '../machine/file-hash.
 import { makeDirectory } from '../machine/make-directory.ts';
 import { ArtifactError, type ArtifactParts, readContents } from './artifact-contents.ts';
 import { type ArtifactManifest, filesSha256Of, textOf } from './manifest.ts';
-import { GZIP_LEVEL, manifestOf, packCompressed, packPlain } from './pack.ts';
+import { copiesOf, GZIP_LEVEL, manifestOf, packCompressed, packPlain, plainTarball } from './pack.ts';
 
 export { ArtifactError } from './artifact-contents.ts';
 
@@ -75,8 +75,7 @@ export async function buildArtifact(options: ArtifactOptions): Promise<BuiltArti
     await mkdir(staging);
     const pack = isCompressed ? packCompressed : packPlain;
     const { manifest, ...packed } = await pack(contents, path.join(staging, 'archive'), signal);
-    const extension = isCompressed ? '.tar.gz' : '.tar';
-    const name = `etcd-mesos-${manifest.version}-${packed.sha256.slice(0, 16)}${extension}`;
+    const name = nameOf(manifest, packed) + (isCompressed ? '.gz' : '');
     await rename(path.join(staging, 'archive'), path.join(cacheDirectory, name));
     // Write the cache index last, so that it never points to an incomplete tarball.
     await writeFile(path.join(staging, 'index'), `${JSON.stringify({ name, ...packed })}\n`);
@@ -92,6 +91,20 @@ export async function buildArtifact(options: ArtifactOptions): Promise<BuiltArti
   } finally {
     await rm(staging, { recursive: true, force: true });
   }
+}
+
+const nameOf = ({ version }: ArtifactManifest, { sha256 }: Fingerprint): string =>
+  `etcd-mesos-${version}-${sha256.slice(0, 16)}.tar`;
+
+/** Like {@link buildArtifact}, but writes nothing: `path` is only a name, and each `open` packs the same bytes again. */
+export async function streamedArtifact(
+  parts: ArtifactParts,
+): Promise<BuiltArtifact & { readonly open: () => ReadableStream<Uint8Array> }> {
+  const contents = await readContents(parts);
+  const { chunks, manifest } = plainTarball(contents);
+  const packed = await fingerprint(chunks);
+  const open = (): ReadableStream<Uint8Array> => ReadableStream.from(copiesOf(plainTarball(contents).chunks));
+  return { ...describe(nameOf(manifest, packed), packed, manifest), open };
 }
 
 async function createCache(directory: string): Promise<void> {

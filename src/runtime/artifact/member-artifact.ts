@@ -11,7 +11,8 @@ import { fileStream } from '../http/file-response.ts';
 import { findExecutable } from '../machine/executables.ts';
 import { fileChunks, fingerprint } from '../machine/file-hash.ts';
 import { StartError } from '../start-error.ts';
-import { buildArtifact } from './artifact.ts';
+import type { PlacedOptions } from '../state/sandbox.ts';
+import { buildArtifact, streamedArtifact } from './artifact.ts';
 import { type CachedTarball, cacheTarball, listTarballs } from './artifact-cache.ts';
 import { type EtcdProgram, findEtcdProgram } from './etcd-program.ts';
 import { type ManifestSummary, readManifest } from './manifest.ts';
@@ -47,7 +48,7 @@ function isImageOnly({ artifactEtcdVersion, artifactUri, artifactFile }: Schedul
  * @param baseUrl the URL at which agents reach the scheduler's API
  */
 export async function prepareMemberArtifact(
-  options: SchedulerOptions,
+  options: PlacedOptions,
   etcd: EtcdProgram | null,
   baseUrl: string,
   signal?: AbortSignal,
@@ -57,7 +58,7 @@ export async function prepareMemberArtifact(
   const earlier = (await listTarballs(cacheDirectory)).map((file) =>
     servedFrom(path.basename(file.path), file),
   );
-  const stored = await keepPrivateUris(options.artifactUri, cacheDirectory);
+  const stored = await keepPrivateUris(options.artifactUri, options.isInSandbox ? null : cacheDirectory);
   const withEarlier = (
     current: Pick<MemberArtifact, 'artifact' | 'name'>,
     own: readonly ServedArtifact[] = [],
@@ -103,7 +104,9 @@ export async function prepareMemberArtifact(
     );
   }
   const { warnings, ...copy } =
-    options.artifactFile === null ? { path: file, warnings: [] } : await copyToCache(tarball, cacheDirectory);
+    options.artifactFile === null || options.isInSandbox
+      ? { path: file, warnings: [] }
+      : await copyToCache(tarball, cacheDirectory);
   const own = servedFrom(path.basename(file), { ...tarball, ...copy });
   const version = artifactEtcdVersion ?? tarball.etcdVersion;
   const pin = { id: tarballId(sha256), etcd: version, source: { from: 'scheduler' }, filesSha256 } as const;
@@ -149,8 +152,11 @@ async function copyToCache(
   }
 }
 
-function servedFrom(name: string, { path: file, sizeBytes, sha256 }: CachedTarball): ServedArtifact {
-  return { name, sizeBytes, sha256, open: () => fileStream(file) };
+/** With `open`, there is no file. */
+type Tarball = CachedTarball & { readonly open?: ServedArtifact['open'] };
+
+function servedFrom(name: string, { path: file, sizeBytes, sha256, open }: Tarball): ServedArtifact {
+  return { name, sizeBytes, sha256, open: open ?? (() => fileStream(file)) };
 }
 
 function checkoutArtifact(etcd: EtcdProgram | null): Pick<MemberArtifact, 'artifact' | 'name'> {
@@ -171,13 +177,13 @@ export function programEntry(): string {
 }
 
 async function pack(
-  options: SchedulerOptions,
+  options: PlacedOptions,
   etcd: EtcdProgram | null,
   packing: { readonly cacheDirectory: string; readonly signal: AbortSignal | undefined },
-): Promise<CachedTarball & ManifestSummary> {
+): Promise<Tarball & ManifestSummary> {
   const sameFolder =
     etcd === null ? null : await findExecutable(path.join(path.dirname(etcd.path), 'etcdctl'));
-  return await buildArtifact({
+  return await (options.isInSandbox ? streamedArtifact : buildArtifact)({
     ...packing,
     etcd: etcd?.path,
     etcdctl: options.etcdctlBinary ?? sameFolder ?? undefined,

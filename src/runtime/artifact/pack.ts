@@ -25,19 +25,28 @@ export async function manifestOf({ versions, files }: ArtifactContents): Promise
   return { ...versions, files: hashed };
 }
 
-/** Writes an uncompressed tarball. The manifest comes last, so that the files are read only once. */
+/** Writes an uncompressed tarball. */
 export async function packPlain(
   contents: ArtifactContents,
   target: string,
   signal?: AbortSignal,
 ): Promise<Packed> {
+  const { chunks, manifest } = plainTarball(contents);
+  return { ...(await writeTarball(chunks, target, signal)), manifest };
+}
+
+/** The manifest comes last, so that the files are read only once. It is complete when the chunks have been read. */
+export function plainTarball(contents: ArtifactContents): {
+  readonly chunks: Chunks;
+  readonly manifest: ArtifactManifest;
+} {
   const hashed: HashedFiles = [];
   const manifest = { ...contents.versions, files: hashed };
   function* files(): Generator<TarFile> {
     for (const file of contents.files) yield inDirectory({ ...file, read: () => whileHashing(file, hashed) });
     yield inDirectory(fileOf(manifest));
   }
-  return { ...(await writeTarball(tarStream(files()), target, signal)), manifest };
+  return { chunks: tarStream(files()), manifest };
 }
 
 /** Writes a gzipped tarball. The manifest comes first, so that it can be read without decompressing the rest. */
@@ -71,13 +80,14 @@ async function* whileHashing(file: TarFile, hashed: HashedFiles): Chunks {
   hashed.push({ path: file.path, sizeBytes: file.sizeBytes, sha256: hash.digest('hex') });
 }
 
+/** The chunks of a tarball share one buffer, so whoever reads ahead needs copies. */
+export async function* copiesOf(chunks: Chunks): Chunks {
+  for await (const chunk of chunks) yield Buffer.from(chunk);
+}
+
 async function* compressed(chunks: Chunks): Chunks {
-  // Copy each chunk, because the chunks share one buffer and zlib reads ahead.
-  async function* copies(): Chunks {
-    for await (const chunk of chunks) yield Buffer.from(chunk);
-  }
   // The callback can ignore errors, because `yield*` throws them.
-  yield* pipeline(copies(), createGzip({ level: GZIP_LEVEL }), () => undefined);
+  yield* pipeline(copiesOf(chunks), createGzip({ level: GZIP_LEVEL }), () => undefined);
 }
 
 async function writeTarball(

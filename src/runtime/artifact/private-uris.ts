@@ -19,13 +19,16 @@ export interface PrivateUris {
   readonly warnings: readonly string[];
 }
 
-/** Stores `current` if it has credentials, and returns all stored URIs. Never rejects. */
-export async function keepPrivateUris(current: string | null, cacheDirectory: string): Promise<PrivateUris> {
-  const earlier = await readUris(cacheDirectory);
+/** Stores `current` if it has credentials, and returns all stored URIs. Never rejects. Without a directory, nothing is stored. */
+export async function keepPrivateUris(
+  current: string | null,
+  cacheDirectory: string | null,
+): Promise<PrivateUris> {
+  const earlier = cacheDirectory === null ? [] : await readUris(cacheDirectory);
   if (current === null || withoutCredentials(current) === current) return { uris: earlier, warnings: [] };
   const uris = [current, ...earlier];
   try {
-    await storeUri(current, cacheDirectory);
+    if (cacheDirectory !== null) await storeUri(current, cacheDirectory);
     return { uris, warnings: [] };
   } catch (error) {
     const warning =

@@ -24,6 +24,7 @@ import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { createSystemRandom } from '../machine/random.ts';
 import { openPasswordFile } from '../password/password-file.ts';
 import { withFormerPath } from '../state/former-path.ts';
+import { isInSandbox, type PlacedOptions, spoolKeyOf } from '../state/sandbox.ts';
 import { openSchedulerState, type SchedulerState } from '../state/scheduler-state.ts';
 import { type ActiveSchedulerOptions, createActiveScheduler } from './active-scheduler.ts';
 import { serverAddressOf } from './advertised-host.ts';
@@ -73,9 +74,10 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
   try {
     const wrapPorts = inputs.wrapPorts ?? ((ports) => ports);
     const placed = await withFormerPath(options, inputs.environment, log, stop.signal);
+    const sandbox = inputs.environment['MESOS_SANDBOX'];
     await runWith(
-      placed,
-      { log, recentLog, wrapPorts, sandbox: inputs.environment['MESOS_SANDBOX'] },
+      { ...placed, isInSandbox: await isInSandbox(options.stateDir, sandbox) },
+      { log, recentLog, wrapPorts, sandbox },
       stop.signal,
     );
   } catch (error) {
@@ -95,7 +97,7 @@ function isCausedByStop(error: unknown, signal: AbortSignal): boolean {
 }
 
 async function runWith(
-  options: SchedulerOptions,
+  options: PlacedOptions,
   {
     log,
     recentLog,
@@ -115,7 +117,12 @@ async function runWith(
   const clock = createSystemClock();
   const password = await openPasswordFile(options.etcdPasswordFile, clock, log);
   const tls = createSchedulerTls(options, clock, log, password?.login);
-  const archive = await archiveAccessOf(options, clock, tls.connector);
+  const archive = await archiveAccessOf(
+    options,
+    clock,
+    tls.connector,
+    options.isInSandbox ? () => spoolKeyOf(tls.orderKey()) : null,
+  );
   const outputs = createProgramOutputs();
   const { fenceCommand, powerCheckCommand } = options;
   const hostCommands = {
@@ -169,7 +176,7 @@ async function assertFitForNewCluster(
 }
 
 interface Parts {
-  readonly options: SchedulerOptions;
+  readonly options: PlacedOptions;
   readonly log: Logger;
   readonly recentLog: RecentLines;
   readonly wrapPorts: NonNullable<SchedulerInputs['wrapPorts']>;

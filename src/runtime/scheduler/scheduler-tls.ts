@@ -20,6 +20,8 @@ export interface SchedulerTls {
   start(keys: AuthorityKeys, host: string): Promise<Authorities>;
   /** Lets the connector prove itself to supervisors. Returns the key. */
   useOrderKey(key: OrderKey): OrderKey;
+  /** Returns the key from {@link useOrderKey}. */
+  readonly orderKey: () => OrderKey;
   readonly follow: (record: ClusterRecord) => void;
   close(): Promise<void>;
 }
@@ -38,14 +40,15 @@ export function createSchedulerTls(
     orderKey: () => orderKey,
     login,
   });
+  const keptKey = (): OrderKey => {
+    assert(orderKey !== null, 'only the active scheduler encrypts with the order key');
+    return orderKey;
+  };
   return {
     connector,
+    orderKey: keptKey,
     apiIdentity: () => identities?.api() ?? null,
     async start(keys, host) {
-      const keptKey = (): OrderKey => {
-        assert(orderKey !== null, 'only the active scheduler packs keys');
-        return orderKey;
-      };
       const { orderKeyFile, stateDir } = options;
       const isKeyApart = orderKeyFile !== null && relative(stateDir, orderKeyFile).startsWith('..');
       const authorities = createAuthorities(

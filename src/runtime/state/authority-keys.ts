@@ -18,6 +18,8 @@ import { readSecretNode, type SecretNodes, writeSecretNode } from './secret-node
 
 /** A directory or a ZooKeeper node that holds one entry for each CA. */
 export interface KeyPlace {
+  /** A key that an operator has put here is used, but no copy is made here. */
+  readonly isInSandbox?: boolean;
   /** How strangers could read a key here when it was last read, or `null`. */
   exposure(): string | null;
   nameOf(id: string): string;
@@ -27,10 +29,14 @@ export interface KeyPlace {
   keepOnly(ids: readonly string[]): Promise<void>;
 }
 
+const IN_SANDBOX =
+  'the Mesos agent serves the CA’s key, because --state-dir is in the sandbox; set --zk-framework-persist';
+
 /** A new key must reach `main`. A failure to write it to one of the `copies` is only logged. */
 export function authorityKeysIn(main: KeyPlace, copies: readonly KeyPlace[], log: Logger): AuthorityKeys {
   const places = [main, ...copies];
   const copyTo = async (place: KeyPlace, id: string, text: string): Promise<void> => {
+    if (place !== main && place.isInSandbox) return;
     const fields = { place: place.nameOf(id) };
     await place.write(id, text).then(
       () => log.info('saved a copy of the ca key', fields),
@@ -38,8 +44,11 @@ export function authorityKeysIn(main: KeyPlace, copies: readonly KeyPlace[], log
     );
   };
   return {
-    exposure: () => places.map((place) => place.exposure()).find((how) => how !== null) ?? null,
-    hasCopies: copies.length > 0,
+    exposure: () =>
+      main.isInSandbox
+        ? IN_SANDBOX
+        : (places.map((place) => place.exposure()).find((how) => how !== null) ?? null),
+    hasCopies: copies.some(({ isInSandbox }) => !isInSandbox),
     async read(id, known) {
       const found = await Promise.all(places.map(async (place) => await lookIn(place, id)));
       const text = known ?? found.find(({ kind }) => kind === 'intact')?.text;

@@ -32,6 +32,8 @@ export interface OrderKeyNode {
 
 export interface OrderKeyNodeOptions extends SecretNodes {
   readonly copyFile: string;
+  /** If so, `copyFile` is never written. */
+  readonly isInSandbox?: boolean;
   readonly log: Logger;
 }
 
@@ -50,7 +52,7 @@ export function createOrderKeyNode(options: OrderKeyNodeOptions): OrderKeyNode {
     parseOrderKey(pem);
     if (copy === pem) return;
     copy = pem;
-    await writeCopy(copyFile, pem, log);
+    if (!options.isInSandbox) await writeCopy(copyFile, pem, log);
   };
   /** Reads the key from ZooKeeper. If the key's node is missing, recreates the node from the local copy. */
   const readOrRestore = async (): Promise<string> => {

@@ -19,6 +19,7 @@ import { openFileStateStore, readRecordIn } from './file-state-store.ts';
 import { findOldNodes } from './old-nodes.ts';
 import { findOrderKeyFile, noteOrderKeyFile, openOrderKey } from './order-key-file.ts';
 import { createOrderKeyNode } from './order-key-node.ts';
+import type { PlacedOptions } from './sandbox.ts';
 import { readSecretNode } from './secret-node.ts';
 import { readZooKeeperCredentials } from './zookeeper-credentials.ts';
 import { openZooKeeperStateStore } from './zookeeper-state-store.ts';
@@ -62,7 +63,7 @@ export interface SchedulerState {
 }
 
 /** Rejects with a `StateStoreError` or a `StartError`. */
-export async function openSchedulerState(options: SchedulerOptions, log: Logger): Promise<SchedulerState> {
+export async function openSchedulerState(options: PlacedOptions, log: Logger): Promise<SchedulerState> {
   const credentials = options.zkAuthFile === null ? null : await readZooKeeperCredentials(options.zkAuthFile);
   const ensembles = createEnsembles(options.zkSessionTimeoutMs, credentials, log);
   try {
@@ -140,7 +141,7 @@ export async function openStateToRead(options: SchedulerOptions, log: Logger): P
 type StoredState = Omit<SchedulerState, 'masters' | 'findOldNodes'>;
 
 async function openStateInFiles(
-  { stateDir, orderKeyFile }: SchedulerOptions,
+  { stateDir, orderKeyFile, isInSandbox = false }: PlacedOptions,
   log: Logger,
 ): Promise<StoredState> {
   const store = await openFileStateStore(stateDir);
@@ -148,7 +149,7 @@ async function openStateInFiles(
   const keyFile = orderKeyFile ?? orderKeyFileIn(stateDir);
   // A full disk must not keep the scheduler from starting.
   await noteOrderKeyFile(stateDir, keyFile).catch((error: unknown) => log.warn('state directory', { error }));
-  const authorityKeys = authorityKeysIn(keyFilesIn(stateDir, orderKeyFile), [], log);
+  const authorityKeys = authorityKeysIn({ ...keyFilesIn(stateDir, orderKeyFile), isInSandbox }, [], log);
   return {
     store,
     authorityKeys,
@@ -163,7 +164,7 @@ async function openStateInFiles(
 }
 
 async function openStateInZooKeeper(
-  { frameworkName, stateDir, orderKeyFile, masterTimeoutMs }: SchedulerOptions,
+  { frameworkName, stateDir, orderKeyFile, masterTimeoutMs, isInSandbox = false }: PlacedOptions,
   url: ZooKeeperUrl,
   ensembles: Ensembles,
   isProtected: boolean,
@@ -175,12 +176,12 @@ async function openStateInZooKeeper(
   const clock = createSystemClock();
   const shared = { zooKeeper, nodes, clock, ids, log: log.child({ part: 'zookeeper' }) };
   const store = await openZooKeeperStateStore(shared);
-  const keyNode = createOrderKeyNode({ ...shared, copyFile: orderKeyFileIn(stateDir) });
+  const keyNode = createOrderKeyNode({ ...shared, copyFile: orderKeyFileIn(stateDir), isInSandbox });
   const fromFile = orderKeyFile !== null;
   const sealingKey = fromFile ? async () => await openOrderKey(orderKeyFile, { mayCreate: false }) : null;
   const authorityKeys = authorityKeysIn(
     keyNodesIn(shared, sealingKey),
-    [keyFilesIn(stateDir, orderKeyFile)],
+    [{ ...keyFilesIn(stateDir, orderKeyFile), isInSandbox }],
     log,
   );
   return {

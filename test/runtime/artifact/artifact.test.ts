@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { buildArtifact } from '../../../src/runtime/artifact/artifact.ts';
+import { buildArtifact, streamedArtifact } from '../../../src/runtime/artifact/artifact.ts';
 import { readContents } from '../../../src/runtime/artifact/artifact-contents.ts';
 import { readManifest } from '../../../src/runtime/artifact/manifest.ts';
 import { packPlain } from '../../../src/runtime/artifact/pack.ts';
@@ -24,6 +24,16 @@ afterEach(() => rm(folder, { recursive: true, force: true }));
 
 const program = (name: string, body: string) => writeScript(path.join(folder, name), body);
 const cache = (name: string): string => path.join(folder, name);
+
+it('a tarball without a file has the name and the bytes of a packed one, at each download', async () => {
+  await writeFile(path.join(parts.code, 'chunks/large.js'), randomBytes(3 * 2 ** 20));
+  const packed = await buildArtifact({ cacheDirectory: cache('a'), ...parts });
+  const { open, ...streamed } = await streamedArtifact(parts);
+  expect(streamed).toEqual({ ...packed, path: path.basename(packed.path) });
+  const downloads = await Promise.all([open(), open()].map((body) => new Response(body).bytes()));
+  const bytes = await readFile(packed.path);
+  expect(downloads.map((download) => bytes.equals(download))).toEqual([true, true]);
+});
 
 describe('buildArtifact', () => {
   it('reports a directory that cannot be used', async () => {

@@ -145,3 +145,12 @@ test('an unreachable ZooKeeper is not taken for a lost key, and gets no new CA',
   await expect(authorities.create(null)).rejects.toMatchObject({ code: 'ca-store-unavailable' });
   expect(authorities.held()).toEqual([]);
 });
+
+test('a sandbox gets no copy of a key, and a key that has no other place is called exposed', async () => {
+  const [state, sandbox] = [newDirectory(), newDirectory()];
+  const inSandbox = { ...keyFilesIn(sandbox), isInSandbox: true };
+  const authorities = createAuthorities(authorityKeysIn(keyFilesIn(state), [inSandbox], silentLogger), clock);
+  await authorities.load((await authorities.create(null)).id);
+  expect([readdirSync(sandbox), authorities.hasCopies, authorities.exposure()]).toEqual([[], false, null]);
+  expect(authorityKeysIn(inSandbox, [], silentLogger).exposure()).toContain('--state-dir is in the sandbox');
+});
