@@ -34,6 +34,8 @@ export const etcdOptions = z.strictObject({
     .default(2 * 1024 ** 3),
   /** The number of applied entries between raft snapshots. Defaults to 10000, as in etcd 3.6. */
   snapshotCount: z.number().int().min(10).max(1_000_000).default(10_000),
+  /** Further flags for etcd, separated by single spaces. Absent if there are none. */
+  flags: z.string().min(1).optional(),
 });
 export type EtcdOptions = z.infer<typeof etcdOptions>;
 

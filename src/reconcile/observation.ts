@@ -183,8 +183,12 @@ export interface DrillContact {
 }
 
 export interface ObservedArchive {
-  /** The last archived revision, or `0` if unknown. Later revisions must not be compacted. */
+  /** The last archived revision, or `0` if unknown. */
   readonly archivedRevision: string;
+  /** The last revision in the spool. Absent if the spool is empty. */
+  readonly spooledRevision?: string | undefined;
+  /** For how long the cluster has had a revision that is not archived. Default 0. */
+  readonly lagMs?: number;
   /** The latest full backup that this scheduler has verified, if any. */
   readonly verifiedFull: VerifiedFull | null;
 }

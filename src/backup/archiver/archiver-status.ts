@@ -16,6 +16,8 @@ export interface ArchiverStatus extends RestoreTesterStatus {
   readonly waitingBytes: number;
   /** The size of the revisions that are buffered in the on-disk spool. */
   readonly spooledBytes: number;
+  /** The last revision in the spool. Absent if the spool is empty. */
+  readonly spooledRevision?: bigint | undefined;
   /** The latest log gaps that this archiver has detected. */
   readonly gaps: readonly Gap[];
   readonly lastFull: KnownFull | null;
@@ -27,6 +29,14 @@ export interface ArchiverStatus extends RestoreTesterStatus {
   readonly memberUrl: string | null;
   /** A human-readable description of the current problem, or `null` if the archiver is healthy. */
   readonly problem: string | null;
+}
+
+type Backlog = Pick<ArchiverStatus, 'waitingBytes' | 'spooledBytes' | 'spooledRevision'>;
+
+/** What waits to be archived. `queue` is `null` until the log is open. */
+export function backlogOf(queue: Backlog | null): Backlog {
+  const { waitingBytes = 0, spooledBytes = 0, spooledRevision } = queue ?? {};
+  return { waitingBytes, spooledBytes, spooledRevision };
 }
 
 /**

@@ -8,7 +8,7 @@ import type { Full } from '../log/full.ts';
 import type { SegmentAuthor } from '../log/log-segments.ts';
 import { type LogEntry, LogWriter } from '../log/log-writer.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
-import { type ArchiverStatus, createLagMeter } from './archiver-status.ts';
+import { type ArchiverStatus, backlogOf, createLagMeter } from './archiver-status.ts';
 import { watchAuth } from './auth-watch.ts';
 import { FullTaker, type FullTakerOptions } from './full-taker.ts';
 import type { HeadStart } from './head-start.ts';
@@ -227,8 +227,7 @@ class RunningArchiver implements Archiver {
       archivedRevision: this.#log?.position.lastRevision ?? 0n,
       seenRevision: following.seenRevision,
       lagMs: this.#lagOf(this.#queue?.oldestAtMs ?? null),
-      waitingBytes: this.#queue?.waitingBytes ?? 0,
-      spooledBytes: this.#queue?.spooledBytes ?? 0,
+      ...backlogOf(this.#queue),
       gaps: this.#gaps,
       lastFull: fulls.lastFull,
       fullWanted: fulls.wanted,

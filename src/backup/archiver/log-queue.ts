@@ -186,6 +186,10 @@ export class LogQueue {
     return this.#itemsBytes;
   }
 
+  get spooledRevision(): bigint | undefined {
+    return this.#options.spooling?.spool.lastRevision ?? undefined;
+  }
+
   get spooledBytes(): number {
     return this.#options.spooling?.spool.sizeBytes ?? 0;
   }
@@ -206,7 +210,7 @@ export class LogQueue {
   }
 
   get #isSpooled(): boolean {
-    return (this.#options.spooling?.spool.lastRevision ?? null) !== null;
+    return this.spooledRevision !== undefined;
   }
 
   #addMarker(item: Item): void {

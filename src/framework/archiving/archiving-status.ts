@@ -2,6 +2,7 @@ import type { Archiver } from '../../backup/archiver/archiver.ts';
 import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
+import type { ObservedArchive } from '../../reconcile/observation.ts';
 import type { ArchiveAccess } from './archive-access.ts';
 import { Lag } from './lag.ts';
 
@@ -56,6 +57,12 @@ export class ArchivingStatus {
       ...(isSpoolInSandbox && { isSpoolInSandbox }),
       lagMs: Math.max(numbers?.lagMs ?? 0, behindMs),
     };
+  }
+
+  /** What a compaction must know about the revisions that are not archived yet. */
+  backlog(): Pick<ObservedArchive, 'spooledRevision' | 'lagMs'> {
+    const { archivedRevision = 0n, spooledRevision } = this.numbers() ?? {};
+    return { spooledRevision: spooledRevision?.toString(), lagMs: this.#lag.behindMs(archivedRevision) };
   }
 
   /** Returns the stopped archiver's statistics. If it left revisions unarchived, the reported lag grows over time. */

@@ -252,7 +252,7 @@ class ClusterArchiving implements ConfiguredArchiving {
     // Report revision 0 until a restored epoch has a full backup. The epoch's log starts at the recovered revision, but
     // that revision may have come from a member's disk and be missing from the archive.
     const archived = this.#awaitsFirstFull ? null : status.numbers()?.archivedRevision;
-    return { archivedRevision: String(archived ?? 0n), verifiedFull: fulls.newest };
+    return { archivedRevision: String(archived ?? 0n), verifiedFull: fulls.newest, ...status.backlog() };
   }
 
   view(): PublishedArchive {

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { etcdId, operatorName, slotName, uint64Text, wallMs } from '../identifiers.ts';
 import { liveDrillSchema } from '../live-drill.ts';
+import { notesShape } from './notes.ts';
 import { disruptionSchema, intentSchema, rolloutSchema, spaceSchema } from './open-changes.ts';
 import {
   OLD_DISKS_MAX,
@@ -13,7 +14,7 @@ import {
 import { leavingSchema, type Seat, seatSchema } from './seat.ts';
 import { tlsRecordSchema } from './tls-record.ts';
 
-export const RECORD_SCHEMA_VERSION = 7 as const;
+export const RECORD_SCHEMA_VERSION = 8 as const;
 
 /** Identifies the cluster's archive. This entry is kept even if `--archive` is later removed. */
 const archiveRecordSchema = z.strictObject({
@@ -180,6 +181,7 @@ export const recordSchema = z.strictObject({
   keptOldData: z.array(z.string().min(1)).max(32),
   /** When the last two automatic recoveries started their epochs. The times are adjusted if the wall clock jumps. */
   automaticAtMs: z.array(wallMs).max(2),
+  ...notesShape,
 });
 export type ClusterRecord = z.infer<typeof recordSchema>;
 

@@ -140,6 +140,8 @@ export const spaceSchema = z.strictObject({
       rounds: z.number().int().min(0),
       /** How many bytes were in use in the largest member database when NOSPACE recovery gave up. */
       inUseBytes: z.number().min(0),
+      /** Who has allowed this attempt to defragment members that the quorum needs. */
+      forcedBy: operatorName.optional(),
     })
     .nullable(),
   /** The consistency check in progress, which compares the hashes of all voters at `revision`. */

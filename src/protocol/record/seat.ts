@@ -96,6 +96,8 @@ export const seatSchema = z.strictObject({
       memberId: etcdId.nullable(),
       /** The highest raft log position that the member has ever reported (invariant S4). */
       floor: logPosition.nullable(),
+      /** The address that the member's peers know, if `host` is another one now. The data is then only read. */
+      formerHost: z.string().min(1).optional(),
     })
     .nullable(),
   /** What the volume holds, or may hold, from earlier epochs, oldest first. Absent if it holds nothing of that kind. */

@@ -5,7 +5,9 @@ import {
   noRecoveryFields,
   RECORD_SCHEMA_VERSION,
   recordSchema,
+  seatsOf,
 } from './cluster-record.ts';
+import { NO_NOTES } from './notes.ts';
 import { seatsFromSchema5, seatsToSchema5 } from './schema-5-seats.ts';
 
 /** The maximum size of a serialized cluster record. */
@@ -53,8 +55,7 @@ export function parseRecord(bytes: Uint8Array): ClusterRecord {
  */
 export function serializeRecord(record: ClusterRecord): Uint8Array {
   const checked = recordSchema.parse(record);
-  const schemaVersion = needsSchema7(checked) ? 7 : 6;
-  const stored = needsSchema6(checked) ? { ...checked, schemaVersion } : inSchema5(checked);
+  const stored = needsSchema8(checked) ? checked : inOlderSchema({ ...checked, ...NO_NOTES });
   const bytes = new TextEncoder().encode(`${JSON.stringify(stored)}\n`);
   if (bytes.byteLength > RECORD_BYTES_MAX) {
     throw new RecordError(
@@ -67,7 +68,7 @@ export function serializeRecord(record: ClusterRecord): Uint8Array {
 
 /** Upgrades a record from an older schema to the current schema. Any other input is returned unchanged. */
 function migrated(json: unknown, version: unknown): unknown {
-  const upgrades = [from1, from2, from3, from4, from5, from6];
+  const upgrades = [from1, from2, from3, from4, from5, from6, from7];
   if (!isObject(json) || typeof version !== 'number' || upgrades[version - 1] === undefined) return json;
   return upgrades.slice(version - 1).reduce((record, upgrade) => upgrade(record), json);
 }
@@ -133,6 +134,27 @@ function from5(old: Fields): Fields {
 /** Upgrades a record from schema 6 to schema 7, which adds optional fields and has room for more certificates. */
 function from6(old: Fields): Fields {
   return { ...old, schemaVersion: 7 };
+}
+
+/** Upgrades a record from schema 7 to schema 8, which adds optional fields. */
+function from7(old: Fields): Fields {
+  return { ...old, schemaVersion: 8 };
+}
+
+function needsSchema8(record: ClusterRecord): boolean {
+  return (
+    record.rollout?.target.etcd.flags !== undefined ||
+    record.space?.relief?.forcedBy !== undefined ||
+    seatsOf(record).some(
+      ({ pinned, data }) => pinned.etcd.flags !== undefined || data?.formerHost !== undefined,
+    )
+  );
+}
+
+function inOlderSchema(record: ClusterRecord): Fields {
+  return needsSchema6(record)
+    ? { ...record, schemaVersion: needsSchema7(record) ? 7 : 6 }
+    : inSchema5(record);
 }
 
 const SCHEMA_6_ISSUED_MAX = 256;

@@ -58,7 +58,7 @@ test('a new epoch at the old addresses names its parent and begins with one veri
   await clock.advance(200);
   member.write(5);
   await clock.advance(7_000);
-  expect(kept.archiving.observe()).toEqual({ archivedRevision: '0', verifiedFull: null });
+  expect(kept.archiving.observe()).toEqual({ archivedRevision: '0', verifiedFull: null, lagMs: 0 });
   expect(await end()).toMatchObject({ newestEpoch: 2, highestRevision: '10', restorable: { revision: '6' } });
 
   cluster.member = createFakeMember({ clusterId: 'def', firstRevision: 1_000_000_010n });
