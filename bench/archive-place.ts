@@ -13,7 +13,7 @@ export async function openPlace(place: ArchivePlace, signal: AbortSignal): Promi
     : await openDirectoryArchiveStore(place.directory);
 }
 
-/** An S3 server on loopback, with its own directory. */
+/** An S3 server on loopback, behind TLS and uneven latency. */
 export async function startBenchS3(): Promise<S3Server> {
   const program = s3ServerProgram();
   if (program === null) throw new Error('versitygw is missing: ./scripts/check builds it if Go is installed');
@@ -21,8 +21,5 @@ export async function startBenchS3(): Promise<S3Server> {
 }
 
 export function placeIn(server: S3Server, prefix: string): ArchivePlace {
-  const { bucket, port, credentials } = server;
-  const endpoint = `http://127.0.0.1:${port}`;
-  const options = { region: 'us-east-1', pathStyle: true, caCertificates: null, credentials };
-  return { s3: { bucket, prefix, endpoint, ...options } };
+  return { s3: server.at(prefix) };
 }

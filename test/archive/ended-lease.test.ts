@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
 import type { ArchiverOptions } from '../../src/backup/archiver/archiver.ts';
-import { ENDED_LEASE_TTL_SECONDS } from '../../src/backup/backend/splice.ts';
+import { ENDED_LEASE_TTL_SECONDS } from '../../src/backup/backend/logged-leases.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { never } from '../backup/sample-log.ts';
 import { scenarioEtcd } from '../real-etcd/binaries.ts';

@@ -30,10 +30,7 @@ describe.skipIf(program === null || lacks('setpriv'))('an archive in S3', () => 
 
   beforeEach(async () => {
     server = await startS3Server(program ?? '');
-    environment = {
-      AWS_ACCESS_KEY_ID: server.credentials.accessKeyId,
-      AWS_SECRET_ACCESS_KEY: server.credentials.secretAccessKey,
-    };
+    ({ environment } = server);
     trial = await startTrial('s3', 3, { environment });
     start();
     await awaitArchive(
@@ -47,7 +44,7 @@ describe.skipIf(program === null || lacks('setpriv'))('an archive in S3', () => 
     await server.close();
   });
 
-  const endpoint = (): string => `http://127.0.0.1:${server.port}`;
+  const endpoint = (): string => server.front.endpoint;
   const start = (): void => {
     scheduler = trial.start(
       ...['--archive', archiveUrl, '--archive-s3-endpoint', endpoint()],

@@ -58,10 +58,10 @@ test('backup copy reports damage, and refuses to copy an archive to itself', asy
 const program = s3ServerProgram();
 test.skipIf(program === null)('backup copy uses each side’s own S3 credentials', async () => {
   const { at, expected } = await setUp();
-  const { port, credentials, close } = await startS3Server(program ?? '');
+  const { front, environment: own, credentials, close } = await startS3Server(program ?? '');
   onTestFinished(close);
   const { accessKeyId, secretAccessKey } = credentials;
-  const endpoint = `http://127.0.0.1:${port}`;
+  const { endpoint } = front;
   const profile = `[far]\naws_access_key_id = ${accessKeyId}\naws_secret_access_key = ${secretAccessKey}\n`;
   await writeFile(at('credentials'), profile);
   const to = [
@@ -71,10 +71,9 @@ test.skipIf(program === null)('backup copy uses each side’s own S3 credentials
     '--to-s3-credentials-file',
     at('credentials'),
   ];
-  const other = { AWS_ACCESS_KEY_ID: 'other', AWS_SECRET_ACCESS_KEY: 'other' };
+  const other = { ...own, AWS_ACCESS_KEY_ID: 'other', AWS_SECRET_ACCESS_KEY: 'other' };
   expect((await runCli(['backup', 'copy', at('first'), 's3://bucket/a', ...to], other)).code).toBe(0);
   const from = ['s3://bucket/a', at('back'), '--s3-endpoint', endpoint, '--s3-path-style'];
-  const own = { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey };
   expect((await runCli(['backup', 'copy', ...from], own)).code).toBe(0);
   expect(await meaningOf(await openArchiveToRead({ archive: at('back') }, never))).toEqual(expected);
 });

@@ -19,11 +19,7 @@ test.skipIf(s3Program === null || lacks('etcd', 'setpriv') || lacksZooKeeper())(
   async () => {
     const s3 = await startS3Server(s3Program ?? '');
     onTestFinished(s3.close);
-    const environment = {
-      AWS_ACCESS_KEY_ID: s3.credentials.accessKeyId,
-      AWS_SECRET_ACCESS_KEY: s3.credentials.secretAccessKey,
-      AWS_EC2_METADATA_DISABLED: 'true',
-    };
+    const { environment } = s3;
     for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value);
     onTestFinished(() => void vi.unstubAllEnvs());
     const world = await startSeveral();
@@ -33,7 +29,7 @@ test.skipIf(s3Program === null || lacks('etcd', 'setpriv') || lacksZooKeeper())(
     writeFileSync(keyFile, 'ab'.repeat(32), { mode: 0o600 });
     const archiveOptions = (prefix: string): string[] => [
       `--archive=s3://${s3.bucket}/etcd`,
-      `${prefix}s3-endpoint=http://127.0.0.1:${s3.port}`,
+      `${prefix}s3-endpoint=${s3.front.endpoint}`,
       `${prefix}s3-path-style`,
       `${prefix}key-file=${keyFile}`,
     ];

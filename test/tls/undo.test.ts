@@ -37,10 +37,9 @@ test('a closed cluster gets back a key that a restore discarded, from an encrypt
   skipUnless(context, program !== null, 'an S3 server');
   const server = await startS3Server(program ?? '');
   context.onTestFinished(() => server.close());
-  const { accessKeyId, secretAccessKey } = server.credentials;
-  const environment = { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey };
+  const { environment } = server;
   const trial = await startRecoveryTrial(context, { environment });
-  const [keyFile, endpoint] = [join(trial.directory, 'key'), `http://127.0.0.1:${server.port}`];
+  const [keyFile, endpoint] = [join(trial.directory, 'key'), server.front.endpoint];
   writeFileSync(keyFile, randomBytes(32).toString('hex'));
   const place = ['--archive', 's3://bucket/etcd'];
   trial.start(

@@ -10,7 +10,9 @@ import type { Gap } from '../format/documents.ts';
 import type { Archive, Epoch } from '../log/archive.ts';
 import { dropFull, type Full, revisionOf, scanFulls, takeFull } from '../log/full.ts';
 import { findHoles } from '../log/log-runs.ts';
+import { weightAfter } from '../log/log-weight.ts';
 import type { LogWriter } from '../log/log-writer.ts';
+import { remembering } from '../log/segment-bytes.ts';
 import type { RestoreTester } from './restore-tester.ts';
 
 export interface KnownFull extends Full {
@@ -84,7 +86,7 @@ export class FullTaker {
   #problem: string | null = null;
   /** Aborting this controller wakes up the loop in `run`. */
   #wake = new AbortController();
-  /** The number of log bytes that this archiver has written since the last full backup started. */
+  /** The number of bytes that were logged since the last full backup started. */
   #logBytes = 0;
   /** The start of the current backup interval. The interval restarts if the clock is set back to an earlier time. */
   #countedFromMs = Number.POSITIVE_INFINITY;
@@ -105,12 +107,13 @@ export class FullTaker {
 
   /** Loads the list of full backups. If the log does not lead from any of them to its end, schedules a new backup. */
   async load({ base, position: end }: LogWriter, signal: AbortSignal): Promise<void> {
-    const { archive, epoch } = this.#options;
-    const { sound: fulls } = await scanFulls(archive, epoch, signal);
+    const [{ archive }, epoch] = [this.#options, remembering(this.#options.epoch)];
+    const { sound: fulls } = await scanFulls(archive, epoch, signal, 'recent');
     const newest = fulls.at(-1);
     this.#lastFull = newest ?? null;
     const span = { after: fulls.map(revisionOf).reduce(laterOf, base), last: end.lastRevision };
     const holes = span.after < span.last ? await findHoles(archive, { epoch, end }, span, signal) : [];
+    this.#logBytes = await weightAfter(archive, { epoch, end }, span.after, signal);
     const isMet = (full: Full): boolean => revisionOf(full) >= laterOf(base, holes.at(-1)?.last ?? 0n);
     if (fulls.some(isMet)) return;
     // After a restore, the members may still be starting. `needFirst` schedules the first backup later.

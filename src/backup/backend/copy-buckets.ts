@@ -37,20 +37,15 @@ export async function copyBucket(
   options: {
     /** Throws for an invalid key. */
     readonly check?: (key: Buffer) => void;
-    /** Selects the keys to copy. By default, all keys are copied. */
-    readonly keeps?: (key: Buffer) => boolean;
     readonly signal?: AbortSignal | undefined;
   },
 ): Promise<void> {
-  const { check, keeps, signal } = options;
+  const { check, signal } = options;
   for await (const leaf of bucket.leaves()) {
     signal?.throwIfAborted();
     if (leaf.hasBuckets) throw new BackendError('malformed', 'found an unexpected nested bucket');
     for (let index = 0; check !== undefined && index < leaf.count; index += 1) check(leaf.key(index));
-    if (keeps === undefined) writer.appendLeaf(leaf);
-    for (let index = 0; keeps !== undefined && index < leaf.count; index += 1) {
-      if (keeps(leaf.key(index))) writer.append(leaf.key(index), leaf.value(index));
-    }
+    writer.appendLeaf(leaf);
     await writer.drain();
   }
 }

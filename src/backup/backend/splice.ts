@@ -1,4 +1,3 @@
-import { encodeFields } from '../../etcd/protobuf.ts';
 import type { ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import { BoltWriter } from '../bolt/writer.ts';
 import { type EtcdEvent, type RevisionEvents, readEvent } from '../format/events.ts';
@@ -6,6 +5,7 @@ import { BUCKETS, type EtcdBackend, META } from './backend.ts';
 import { BackendError } from './backend-error.ts';
 import { copyBucket, copySettings, writeMeta } from './copy-buckets.ts';
 import { tombstoneOf } from './key-value.ts';
+import { LoggedLeases } from './logged-leases.ts';
 import { checkRevisionKey, REVISION_MAX, revisionKey } from './revision-key.ts';
 import { sealSnapshot } from './snapshot-file.ts';
 
@@ -43,14 +43,9 @@ export interface SpliceResult {
   readonly events: number;
   /** The file size, including the trailing hash. */
   readonly sizeBytes: number;
-  /** The IDs of leases with no recorded TTL. These leases are restored with {@link UNKNOWN_LEASE_TTL_SECONDS}. */
+  /** The IDs of leases with no recorded TTL. These leases are restored with `UNKNOWN_LEASE_TTL_SECONDS`. */
   readonly unknownLeases: readonly bigint[];
 }
-
-/** The TTL for leases whose original TTL is unknown. The value gives clients enough time to renew their leases. */
-export const UNKNOWN_LEASE_TTL_SECONDS = 300n;
-/** The TTL for leases that had already expired. etcd rounds this value up to its minimum TTL. */
-export const ENDED_LEASE_TTL_SECONDS = 1n;
 
 /**
  * Applies logged changes to a full backup and writes a snapshot that etcd's own tools can restore. Each event contains
@@ -93,10 +88,10 @@ export async function appendChanges(
   options: SpliceOptions,
 ): Promise<Omit<SpliceResult, 'sizeBytes'>> {
   const { full, raiseTo } = options;
-  const { revision, events, uses, granted } = await spliceKeys(writer, options);
+  const { revision, events, leases } = await spliceKeys(writer, options);
   if (raiseTo === undefined) await writeMeta(full, writer, {});
   else await raiseRevision(writer, { ...full, revision }, raiseTo);
-  const unknownLeases = await writeLeases(writer, full, uses, granted);
+  const unknownLeases = await leases.write(writer, full);
   return { revision, headRevision: raiseTo ?? revision, events, unknownLeases };
 }
 
@@ -125,29 +120,25 @@ export function recordsOf({
 interface SplicedKeys {
   readonly revision: bigint;
   readonly events: number;
-  /** The IDs of the leases that the logged events refer to. */
-  readonly uses: ReadonlySet<bigint>;
-  /** The TTLs recorded in the batches, keyed by lease ID. */
-  readonly granted: ReadonlyMap<bigint, bigint | null>;
+  readonly leases: LoggedLeases;
 }
 
 async function spliceKeys(writer: BoltWriter, options: SpliceOptions): Promise<SplicedKeys> {
   const { full, batches, signal } = options;
   const end = options.revision ?? REVISION_MAX;
-  const uses = new Set<bigint>();
-  const granted = new Map<bigint, bigint | null>();
+  const leases = new LoggedLeases();
   let [revision, count] = [full.revision, 0];
   for await (const batch of batches) {
     signal?.throwIfAborted();
     if (revision === end) break;
-    for (const { id, ttlSeconds } of batch.leases) granted.set(id, ttlSeconds);
+    for (const { id, ttlSeconds } of batch.leases) leases.grant(id, ttlSeconds);
     for (const { revision: next, events } of batch.revisions) {
       if (revision === end) break;
       if (next <= revision && count === 0) continue;
       if (next !== revision + 1n) throw gap(revision, next);
       for (const { key, value, lease } of recordsOf({ revision: next, events })) {
         writer.append(key, value);
-        if (lease !== 0n) uses.add(lease);
+        if (lease !== 0n) leases.use(lease);
       }
       revision = next;
       count += events.length;
@@ -160,7 +151,7 @@ async function spliceKeys(writer: BoltWriter, options: SpliceOptions): Promise<S
       `the archive ends at revision ${revision}, but revision ${end} was requested`,
     );
   }
-  return { revision, events: count, uses, granted };
+  return { revision, events: count, leases };
 }
 
 /**
@@ -198,63 +189,6 @@ function checkedEvent(bytes: Uint8Array, revision: bigint): EtcdEvent {
     );
   }
   return event;
-}
-
-/**
- * Merges the leases of the full backup and the log, and writes them in ID order. Returns the IDs of leases with no
- * known TTL.
- */
-async function writeLeases(
-  writer: BoltWriter,
-  full: EtcdBackend,
-  uses: ReadonlySet<bigint>,
-  granted: ReadonlyMap<bigint, bigint | null>,
-): Promise<readonly bigint[]> {
-  const unknown = new Set([...uses].filter((id) => !granted.has(id)));
-  if (unknown.size > 0) for await (const { id } of full.leases()) unknown.delete(BigInt.asUintN(64, id));
-  const added = [...uses]
-    .filter((id) => granted.has(id) || unknown.has(id))
-    .map((id) => ({
-      key: leaseKey(id),
-      value: encodeFields([
-        [1, id],
-        [2, ttlOf(id, granted)],
-      ]),
-    }))
-    .toSorted((left, right) => Buffer.compare(left.key, right.key));
-  let next = 0;
-  /**
-   * Writes the new leases that sort before `key`. If `key` is `null`, writes all remaining new leases. Returns `true`
-   * if a new lease replaces the entry at `key`.
-   */
-  const addBefore = (key: Buffer | null): boolean => {
-    for (let lease = added[next]; lease !== undefined; lease = added[next]) {
-      const order = key === null ? -1 : Buffer.compare(lease.key, key);
-      if (order >= 0) return order === 0;
-      writer.append(lease.key, lease.value);
-      next += 1;
-    }
-    return false;
-  };
-  writer.begin(BUCKETS.lease);
-  const bucket = await full.database.root.bucket(BUCKETS.lease);
-  if (bucket !== null) {
-    // If a lease ID appears in both the full backup and the log, the lease from the log wins.
-    await copyBucket(bucket, writer, { keeps: (key) => !addBefore(key) });
-  }
-  addBefore(null);
-  return [...unknown];
-}
-
-function ttlOf(id: bigint, granted: ReadonlyMap<bigint, bigint | null>): bigint {
-  const ttlSeconds = granted.get(id);
-  return ttlSeconds === undefined ? UNKNOWN_LEASE_TTL_SECONDS : (ttlSeconds ?? ENDED_LEASE_TTL_SECONDS);
-}
-
-function leaseKey(id: bigint): Buffer {
-  const key = Buffer.allocUnsafe(8);
-  key.writeBigUInt64BE(id);
-  return key;
 }
 
 function gap(last: bigint, next: bigint): BackendError {

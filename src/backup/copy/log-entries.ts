@@ -10,7 +10,7 @@ import {
 import type { SegmentHeader } from '../format/documents.ts';
 import type { Archive, Epoch } from '../log/archive.ts';
 import { type LogItem, readLog } from '../log/log-reader.ts';
-import { findBounds, readableSegmentOf, segmentFrom } from '../log/log-search.ts';
+import { findBounds, firstReadable, segmentOf } from '../log/log-search.ts';
 import { headerOf } from '../log/log-segments.ts';
 import type { LogEntry } from '../log/log-writer.ts';
 
@@ -70,7 +70,7 @@ export class LogEntries {
     const header = reached && (await headerOf(archive, epoch, reached.sequence, signal));
     if (header !== null && header.previous.hash === reached?.previous.hash) return header.sequence;
     const bounds = await findBounds(archive, epoch, signal);
-    return bounds && (await readableSegmentOf(archive, epoch, bounds, revision, signal));
+    return bounds && (await segmentOf(archive, epoch, bounds, revision, signal));
   }
 
   /** Goes on at the next segment after any damage. Leaves out the batches up to `revision`, without decoding them. */
@@ -94,7 +94,8 @@ export class LogEntries {
         if (isDamage(error)) this.#onDamage(error.message);
         else if (!(error instanceof ArchiveError && error.code === 'missing')) throw error;
       }
-      first = await segmentFrom(this.#archive, this.#epoch, sequence + 1, signal);
+      const rest = await findBounds(this.#archive, this.#epoch, signal, sequence + 1);
+      first = rest && ((await firstReadable(this.#archive, this.#epoch, rest, signal))?.sequence ?? null);
     }
   }
 }

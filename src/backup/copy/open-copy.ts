@@ -1,8 +1,7 @@
 import { ArchiveError } from '../errors.ts';
 import type { SegmentHeader } from '../format/documents.ts';
 import { type Archive, createArchive, type Epoch, openArchive, scanEpochs } from '../log/archive.ts';
-import { SEGMENTS_LOOKED_BACK } from '../log/log-end.ts';
-import { findBounds } from '../log/log-search.ts';
+import { findBounds, SEGMENTS_LOOKED_BACK } from '../log/log-search.ts';
 import { headerOf } from '../log/log-segments.ts';
 import type { ArchiveStore } from '../store/store-port.ts';
 import { isCopied } from './copied-log.ts';

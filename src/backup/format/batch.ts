@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { ArchiveError } from '../errors.ts';
 import type { RevisionEvents } from './events.ts';
+import { ShortBatchError } from './expand.ts';
 
 /** Consecutive revisions received from a member. */
 export interface Batch {
@@ -85,7 +86,11 @@ export function eventsSizeBytes(events: readonly Uint8Array[]): number {
 export function decodeBatch(name: string, bytes: Buffer): Batch {
   let offset = 0;
   const take = (count: number): number => {
-    if (count > bytes.byteLength - offset) throw invalidBatch(name, `truncated field at byte ${offset}`);
+    if (count > bytes.byteLength - offset)
+      throw new ShortBatchError(
+        'corrupt',
+        `${name} contains an invalid batch: truncated field at byte ${offset}`,
+      );
     offset += count;
     return offset - count;
   };

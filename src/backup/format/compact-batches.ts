@@ -1,8 +1,9 @@
-import { constants, zstdDecompressSync } from 'node:zlib';
+import { constants } from 'node:zlib';
 import { ZstdCompress } from 'minizlib';
 import { assert } from '../../base/assert.ts';
 import { ArchiveError } from '../errors.ts';
 import { type ArchivedRevision, type Batch, type LeaseGrant, receivedAtMs } from './batch.ts';
+import { expand } from './expand.ts';
 import { PAYLOAD_BYTES_MAX } from './frames.ts';
 import { FieldReader, signedVarint, varint } from './varints.ts';
 
@@ -78,13 +79,30 @@ export interface BlockBatch {
   content(): Omit<Batch, 'atMs'>;
 }
 
-/** Returns a function that takes the bodies of a block's frames. Give it all of them before asking for any content. */
-export function createBlockDecoder(name: string, firstRevision: bigint): (body: Buffer) => BlockBatch {
-  const stored: Buffer[] = [];
+/** Decodes consecutive batches of a block. */
+export interface BlockDecoder {
+  /** Takes the body of a frame. Give it all of them before asking for any content. */
+  add(body: Buffer): BlockBatch;
+  /** Returns a decoder for the rest of the block, which keeps only the compressed bytes of this one's batches. */
+  rest(firstRevision: bigint): BlockDecoder;
+}
+
+export function createBlockDecoder(
+  name: string,
+  firstRevision: bigint,
+  before: { readonly bytes: Buffer; readonly lastMs: number } = { bytes: Buffer.alloc(0), lastMs: 0 },
+): BlockDecoder {
+  const stored: Buffer[] = [before.bytes];
   const allTimes: (readonly number[])[] = [];
-  let lastMs = 0;
+  let { lastMs } = before;
   let contents: readonly Omit<Batch, 'atMs'>[] | undefined;
-  return (body) => {
+  const decode = (): readonly Omit<Batch, 'atMs'>[] => {
+    const start = before.bytes.length && expand(name, before.bytes, BLOCK_BYTES, ({ length }) => length);
+    return expand(name, Buffer.concat(stored), BLOCK_BYTES + PAYLOAD_BYTES_MAX, (plain) =>
+      contentsOf(name, plain.subarray(start), firstRevision, allTimes),
+    );
+  };
+  const add = (body: Buffer): BlockBatch => {
     const fields = new FieldReader(name, body);
     const times: number[] = [];
     for (let left = fields.varint(); left > 0; left -= 1) {
@@ -95,27 +113,14 @@ export function createBlockDecoder(name: string, firstRevision: bigint): (body: 
     stored.push(fields.take(fields.leftBytes));
     const index = allTimes.push(times) - 1;
     const content = (): Omit<Batch, 'atMs'> => {
-      contents ??= contentsOf(name, decompress(name, stored), firstRevision, allTimes);
+      contents ??= decode();
       const found = contents[index];
       assert(found !== undefined, 'a block must be complete before it is read');
       return found;
     };
     return { times, content };
   };
-}
-
-function decompress(name: string, stored: readonly Buffer[]): Buffer {
-  const bytes = Buffer.concat(stored);
-  try {
-    return zstdDecompressSync(bytes, {
-      finishFlush: constants.ZSTD_e_flush,
-      // A result that fits into one chunk is not copied.
-      chunkSize: Math.min(1.25 * BLOCK_BYTES, 64 * (1 + bytes.byteLength)),
-      maxOutputLength: BLOCK_BYTES + PAYLOAD_BYTES_MAX,
-    });
-  } catch (cause) {
-    throw new ArchiveError('corrupt', `${name} has a frame that cannot be decompressed`, { cause });
-  }
+  return { add, rest: (next) => createBlockDecoder(name, next, { bytes: Buffer.concat(stored), lastMs }) };
 }
 
 function contentsOf(

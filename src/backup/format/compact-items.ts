@@ -1,6 +1,6 @@
 import { ArchiveError } from '../errors.ts';
 import type { Batch } from './batch.ts';
-import { type BlockBatch, createBlockDecoder } from './compact-batches.ts';
+import { type BlockBatch, type BlockDecoder, createBlockDecoder } from './compact-batches.ts';
 import {
   COMPACT_KINDS,
   type CompactFrame,
@@ -66,6 +66,9 @@ function joined(run: readonly BlockBatch[]): { readonly batch: Batch; readonly t
   return { batch, times };
 }
 
+/** A block of tiny writes has too many for a supervisor's heap, so it is read in groups of this size. */
+const GROUP_REVISIONS = 8192n;
+
 /** Groups the frames by block. The frames before a damaged one, or before a failed read, are still yielded. */
 async function* blocksOf(
   name: string,
@@ -74,7 +77,8 @@ async function* blocksOf(
 ): AsyncGenerator<readonly Entry[], void, undefined> {
   const decode = createCompactDecoder(name, header);
   let entries: Entry[] = [];
-  let block: ((body: Buffer) => BlockBatch) | null = null;
+  let block = null as BlockDecoder | null;
+  let fullAt = 0n;
   let nextRevision = header.lastRevision + 1n;
   let hasEnded = false;
   try {
@@ -88,12 +92,14 @@ async function* blocksOf(
         if (hasEnded || (kind === COMPACT_KINDS.batch && block === null))
           throw new ArchiveError('corrupt', `${name} has an unexpected frame at byte ${frame.endBytes}`);
         hasEnded = kind === COMPACT_KINDS.end;
-        if (kind === COMPACT_KINDS.firstBatch) {
+        if (kind === COMPACT_KINDS.firstBatch || (kind === COMPACT_KINDS.batch && nextRevision >= fullAt)) {
           const whole = entries;
-          [entries, block] = [[], createBlockDecoder(name, nextRevision)];
+          const rest = kind === COMPACT_KINDS.batch ? block?.rest(nextRevision) : undefined;
+          block = rest ?? createBlockDecoder(name, nextRevision);
+          [entries, fullAt] = [[], nextRevision + GROUP_REVISIONS];
           yield whole;
         }
-        const batch = hasEnded || kind === COMPACT_KINDS.proof ? null : (block?.(body) ?? null);
+        const batch = hasEnded || kind === COMPACT_KINDS.proof ? null : (block?.add(body) ?? null);
         nextRevision += BigInt(batch?.times.length ?? 0);
         entries.push({ kind, body, stored: frame.stored, endBytes: frame.endBytes, batch });
       }

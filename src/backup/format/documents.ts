@@ -8,16 +8,16 @@ import { keyIdIn } from '../store/sealing.ts';
 import { type ArchiveStore, ArchiveStoreError, readWhole } from '../store/store-port.ts';
 
 /**
- * The newest format. Documents that declare a higher version are rejected. Format 2 compresses better. An archive of
- * format 2 may hold segments and full backups of format 1, but not the reverse.
+ * The newest format. Documents that declare a higher version are rejected. Format 2 compresses better, and format 3
+ * adds packs. An archive may hold segments and full backups of earlier formats, but not of later ones.
  */
 export const FORMAT_VERSION = NEWEST_ARCHIVE_FORMAT;
-export type ArchiveFormat = 1 | typeof FORMAT_VERSION;
+export type ArchiveFormat = 1 | 2 | typeof FORMAT_VERSION;
 
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 in hex');
 const wallMs = z.number();
 const ordinal = z.number().int().min(1);
-const version = z.literal([1, FORMAT_VERSION]);
+const version = z.literal([1, 2, FORMAT_VERSION]);
 
 /** `archive.json` identifies the archive and its owner. Only an upgrade of its format replaces it. */
 export const archiveDocumentSchema = z.strictObject({
@@ -202,10 +202,11 @@ export async function readDocument(
   store: ArchiveStore,
   key: string,
   signal: AbortSignal,
+  listedVersion?: string,
 ): Promise<Buffer | null> {
   let bytes: Buffer;
   try {
-    bytes = await readWhole(store, key, { bytesMax: DOCUMENT_BYTES_MAX, signal });
+    bytes = await readWhole(store, key, { bytesMax: DOCUMENT_BYTES_MAX, version: listedVersion, signal });
   } catch (error) {
     if (error instanceof ArchiveStoreError && error.code === 'not-found') return null;
     throw error;

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
-import { zstdCompressSync, zstdDecompressSync } from 'node:zlib';
+import { zstdCompressSync } from 'node:zlib';
 import { assert } from '../../base/assert.ts';
 import { ArchiveError } from '../errors.ts';
+import { expand } from './expand.ts';
 
 /**
  * A log segment is a sequence of frames that form a SHA-256 hash chain. Every byte is verified before it is parsed. A
@@ -21,8 +22,8 @@ type FrameKind = keyof typeof FRAME_KINDS;
 
 export interface Frame {
   readonly kind: FrameKind;
-  /** The decompressed payload. */
-  readonly payload: Buffer;
+  /** Decompresses the payload, and returns what `parse` makes of it. */
+  readonly read: <T>(parse: (payload: Buffer) => T) => T;
   /** The hex-encoded chained hash of this frame and all preceding frames. */
   readonly hash: string;
   /** The byte offset at which this frame ends within the segment. */
@@ -118,7 +119,7 @@ export function createFrameDecoder(name: string): (bytes: Uint8Array) => Generat
     }
     const frame = {
       kind: kindOf(name, whole.readUInt8(4)),
-      payload: plain(name, whole.readUInt8(5), payload),
+      read: readerOf(name, whole.readUInt8(5), payload),
     };
     hash = expected;
     drop(whole.byteLength);
@@ -146,16 +147,12 @@ function compressed(payload: Uint8Array): { encoding: number; bytes: Uint8Array 
     : { encoding: PLAIN, bytes: payload };
 }
 
-function plain(name: string, encoding: number, payload: Buffer): Buffer {
-  if (encoding === PLAIN) return payload;
+function readerOf(name: string, encoding: number, payload: Buffer): Frame['read'] {
+  if (encoding === PLAIN) return (parse) => parse(payload);
   if (encoding !== ZSTD) {
     throw new ArchiveError('unsupported', `${name} uses unknown frame encoding ${encoding}`, { hint: NEWER });
   }
-  try {
-    return zstdDecompressSync(payload, { maxOutputLength: PAYLOAD_BYTES_MAX });
-  } catch (cause) {
-    throw new ArchiveError('corrupt', `${name} has a frame that cannot be decompressed`, { cause });
-  }
+  return (parse) => expand(name, payload, PAYLOAD_BYTES_MAX, parse);
 }
 
 function kindOf(name: string, code: number): FrameKind {

@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
  *     archive.json                                the archive's ID, owner and format
  *     epochs/<epoch>/epoch.json                   the epoch's cluster ID and parent epoch (written once)
  *     epochs/<epoch>/log/<thousand>/<sequence>    the log segments, numbered consecutively
+ *     epochs/<epoch>/packs/<group>/<from>-<to>    in format 3, segments that were moved into one object
  *     epochs/<epoch>/fulls/<full>/data            the etcd snapshot, in format 2 compressed with zstd
  *     epochs/<epoch>/fulls/<full>/full.json       the backup's metadata, which marks the backup as complete
  *     recoveries/<hash of the ID>.json            the report of a recovery
@@ -47,6 +48,41 @@ export function segmentKey(epoch: number, sequence: number): string {
 export function sequenceOf(key: string): number | null {
   const match = /\/log\/\d+\/(\d{12})$/.exec(key);
   return match?.[1] === undefined ? null : Number(match[1]);
+}
+
+/** The numbers of consecutive segments. */
+export interface LogBounds {
+  readonly first: number;
+  readonly last: number;
+}
+export interface Pack extends LogBounds {
+  readonly key: string;
+}
+
+/** No pack reaches across a multiple of this number. */
+export const PACK_SEGMENTS = 500;
+const GROUP_DIGITS = 7;
+
+export const packsPrefix = (epoch: number): string => `${epochPrefix(epoch)}packs/`;
+
+/** The folder in which a segment's pack is. It has the packs of 100,000 segments. */
+export const packFolder = (epoch: number, sequence: number): string =>
+  `${packsPrefix(epoch)}${padded(sequence, SEQUENCE_DIGITS).slice(0, GROUP_DIGITS)}/`;
+
+export const packKey = (epoch: number, { first, last }: LogBounds): string =>
+  `${packFolder(epoch, first)}${padded(first, SEQUENCE_DIGITS)}-${padded(last, SEQUENCE_DIGITS)}`;
+
+/** The segments that may share a pack with this one. */
+export function packRangeOf(sequence: number): LogBounds {
+  const first = sequence - (sequence % PACK_SEGMENTS);
+  return { first, last: first + PACK_SEGMENTS - 1 };
+}
+
+/** Returns `null` if `key` is not that of a pack. */
+export function packOf(key: string): Pack | null {
+  const [first = 0, last = 0] = /(\d{12})-(\d{12})$/.exec(key)?.slice(1).map(Number) ?? [];
+  const isPossible = first > 0 && first <= last && last <= packRangeOf(first).last;
+  return isPossible && key === packKey(epochWithin(key) ?? 0, { first, last }) ? { key, first, last } : null;
 }
 
 /** Returns the epoch number in an object key, or `null` if the object is not part of an epoch. */

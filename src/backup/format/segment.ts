@@ -151,14 +151,15 @@ function createItemReader(name: string): (frame: Frame) => SegmentItem {
       throw new ArchiveError('corrupt', `${name} has an unexpected “${frame.kind}” frame`);
     }
     state = frame.kind === 'end' ? 'ended' : 'open';
-    switch (frame.kind) {
+    const { kind } = frame;
+    switch (kind) {
       case 'header': {
-        const header = decodeRecord(segmentHeaderSchema, name, frame.payload);
+        const header = frame.read((payload) => decodeRecord(segmentHeaderSchema, name, payload));
         lastRevision = BigInt(header.firstRevision) - 1n;
         return { kind: 'header', header, ...at() };
       }
       case 'batch': {
-        const batch = decodeBatch(name, frame.payload);
+        const batch = frame.read((payload) => decodeBatch(name, payload));
         const first = batch.revisions[0]?.revision;
         if (first !== undefined && first !== lastRevision + 1n) {
           throw new ArchiveError('corrupt', `${name} has revision ${first} after ${lastRevision}`);
@@ -168,7 +169,7 @@ function createItemReader(name: string): (frame: Frame) => SegmentItem {
         return { kind: 'batch', batch, times, ...at() };
       }
       default:
-        return recordItem(name, frame.kind, frame.payload, at());
+        return frame.read((payload) => recordItem(name, kind, payload, at()));
     }
   };
 }

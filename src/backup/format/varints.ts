@@ -1,4 +1,5 @@
-import { ArchiveError } from '../errors.ts';
+import type { ArchiveError } from '../errors.ts';
+import { ShortBatchError } from './expand.ts';
 
 /* Protobuf's variable-length integers, for values up to 2^53. */
 
@@ -51,6 +52,6 @@ export class FieldReader {
   }
 
   #invalid(): ArchiveError {
-    return new ArchiveError('corrupt', `${this.#name} contains an invalid batch: truncated field`);
+    return new ShortBatchError('corrupt', `${this.#name} contains an invalid batch: truncated field`);
   }
 }

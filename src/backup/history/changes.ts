@@ -4,7 +4,14 @@ import { type EtcdEvent, readEvent } from '../format/events.ts';
 import type { Archive } from '../log/archive.ts';
 import { revisionOf as revisionOfFull } from '../log/full.ts';
 import type { LogRun } from '../log/log-runs.ts';
-import { type Ancestry, epochAtTime, findAncestry, revisionAtTime, withHoles } from '../restore/ancestry.ts';
+import {
+  type Ancestry,
+  epochAtTime,
+  findAncestry,
+  revisionAtTime,
+  withAllFulls,
+  withHoles,
+} from '../restore/ancestry.ts';
 import { changesAfter } from '../restore/archive-source.ts';
 import { raisedFrom } from '../restore/gap-at-time.ts';
 import { RestoreError } from '../restore/restore-error.ts';
@@ -71,6 +78,7 @@ export async function periodOf(
   const { archive, from, to, nowMs, signal } = options;
   const epoch = options.epoch ?? (to.kind === 'time' ? await epochAtTime(archive, to.atMs, signal) : null);
   let ancestry = await findAncestry(archive, epoch, signal);
+  if (from === null) ancestry = await withAllFulls(archive, ancestry, signal);
   const end = laterOf(ancestry.head, ancestry.branches.at(-1)?.end?.lastRevision ?? 0n);
   if (from?.kind === 'time' && from.atMs > nowMs)
     throw new RestoreError('bad-target', `--from is in the future. The current time is ${timeText(nowMs)}`);

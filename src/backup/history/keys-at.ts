@@ -8,7 +8,7 @@ import { databaseIn } from '../backend/snapshot-file.ts';
 import type { Full } from '../log/full.ts';
 import { copyFull, noUsableFull } from '../restore/archive-source.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
-import type { SkippedFull } from '../restore/restore-plan.ts';
+import { fullsToTry, type SkippedFull } from '../restore/restore-plan.ts';
 import { isUnusableFull } from '../restore/splice-restore.ts';
 import type { WorkFile } from '../restore/work-directory.ts';
 import { type Reading, revisionsIn } from './changes.ts';
@@ -37,7 +37,7 @@ type Note = (key: Buffer, record: Uint8Array | null) => Promise<void>;
 export async function keysAt(selection: Selection, options: KeysAtOptions): Promise<PastKeys> {
   const { plan, work, signal } = options;
   const skipped = [...plan.skipped];
-  for (const full of plan.fulls) {
+  for await (const full of fullsToTry(plan)) {
     try {
       const keys = await spool(await work.newFile('result'), signal, async (note) => {
         const span = { after: await readFullKeys(full, selection, note, options), last: plan.revision };

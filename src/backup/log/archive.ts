@@ -9,13 +9,13 @@ import {
   type EpochDocument,
   encodeDocument,
   epochDocumentSchema,
-  FORMAT_VERSION,
   type Lineage,
   readDocument,
 } from '../format/documents.ts';
 import { ARCHIVE_KEY, EPOCHS_PREFIX, epochKey, epochPrefix, epochWithin } from '../format/object-keys.ts';
-import { type ArchiveStore, ArchiveStoreError } from '../store/store-port.ts';
+import { type ArchiveStore, ArchiveStoreError, type ListedObject } from '../store/store-port.ts';
 import { identityFromContents } from './identity-from-contents.ts';
+import type { LogMemory } from './log-memory.ts';
 
 /** An open archive whose ID and owner have been verified. */
 export interface Archive {
@@ -38,6 +38,8 @@ export interface Epoch {
   readonly hash: string;
   /** The reason why `epoch.json` had to be reconstructed from other objects, or `null` if the file is intact. */
   readonly damage: string | null;
+  /** See `remembering`. */
+  readonly memory?: LogMemory | undefined;
 }
 
 /** Returns the metadata needed to rebuild `archive.json` and `epoch.json`. Backups and segments store a copy. */
@@ -60,7 +62,7 @@ export async function createArchive(
   },
   signal: AbortSignal,
 ): Promise<Archive> {
-  const { archiveId, owner, atMs, format: version = FORMAT_VERSION } = wanted;
+  const { archiveId, owner, atMs, format: version = 2 } = wanted;
   await putOnce(
     store,
     ARCHIVE_KEY,
@@ -70,13 +72,41 @@ export async function createArchive(
   return await openArchive(store, { archiveId, owner }, signal);
 }
 
-/** Switches to the newest format. What is stored stays as it is, but earlier releases no longer open the archive. */
-export async function upgradeArchive(archive: Archive, signal: AbortSignal): Promise<Archive> {
-  const { store, id: archiveId, owner, createdAtMs, format } = archive;
-  if (format === FORMAT_VERSION) return archive;
-  const document = archiveDocument({ archiveId, owner, createdAtMs, version: FORMAT_VERSION });
-  await store.put(ARCHIVE_KEY, encodeDocument(document), { ifAbsent: false, signal });
-  return await openArchive(store, { archiveId, owner }, signal);
+/** Switches to a later format. What is stored stays as it is, but earlier releases no longer open the archive. */
+export async function upgradeArchive(
+  archive: Archive,
+  format: ArchiveFormat,
+  signal: AbortSignal,
+): Promise<Archive> {
+  if (archive.format >= format) return archive;
+  await putIdentity({ ...archive, format }, signal);
+  return await reopenArchive(archive, signal);
+}
+
+async function putIdentity(archive: Archive, signal: AbortSignal): Promise<void> {
+  const document = archiveDocument({ ...archive, archiveId: archive.id, version: archive.format });
+  await archive.store.put(ARCHIVE_KEY, encodeDocument(document), { ifAbsent: false, signal });
+}
+
+/** Rejects if the store no longer holds this archive. See {@link openArchive}. */
+export async function reopenArchive({ store, id, owner }: Archive, signal: AbortSignal): Promise<Archive> {
+  return await openArchive(store, { archiveId: id, owner }, signal);
+}
+
+/**
+ * Writes `archive.json` and each `epoch.json` again if they had to be reconstructed. In a bucket, it always does, so
+ * that they never get old enough for a lifecycle rule.
+ */
+export async function renewIdentity(archive: Archive, signal: AbortSignal): Promise<void> {
+  const { store } = archive;
+  const isDue = ({ damage }: Archive | Epoch): boolean => damage !== null || store.growing === null;
+  const found = await reopenArchive(archive, signal);
+  if (isDue(found)) await putIdentity(found.format > archive.format ? found : archive, signal);
+  for (const epoch of (await scanEpochs(archive, signal)).sound.filter(isDue)) {
+    const bytes = encodeDocument(epochDocument(epoch.document));
+    if (hashOf(bytes) === epoch.hash)
+      await store.put(epochKey(epoch.document.epoch), bytes, { ifAbsent: false, signal });
+  }
 }
 
 type ArchiveIdentity = Pick<ArchiveDocument, 'archiveId' | 'owner' | 'createdAtMs' | 'version'>;
@@ -147,7 +177,7 @@ async function identityOf(
 ): Promise<{ readonly identity: ArchiveIdentity | null; readonly damage: string | null }> {
   const read = await readOrDamage(store, ARCHIVE_KEY, archiveDocumentSchema, signal);
   if (read.document !== null) return { identity: read.document, damage: null };
-  for await (const epoch of epochNumbers(store, signal)) {
+  for (const epoch of (await Array.fromAsync(epochNumbers(store, signal))).toReversed()) {
     const found = await identityFromContents(store, epoch, signal);
     if (found === null) continue;
     const { archiveId, lineage, version } = found;
@@ -279,7 +309,7 @@ export async function scanEpochs(archive: Archive, signal: AbortSignal): Promise
 }
 
 /** Yields the number of each epoch in the store, in ascending order. */
-async function* epochNumbers(
+export async function* epochNumbers(
   store: ArchiveStore,
   signal: AbortSignal,
 ): AsyncGenerator<number, void, undefined> {
@@ -293,7 +323,7 @@ async function* epochNumbers(
 }
 
 async function nextEpoch(store: ArchiveStore, after: string, signal: AbortSignal): Promise<number | null> {
-  for await (const { key } of store.list(EPOCHS_PREFIX, { after, signal })) {
+  for await (const { key } of store.list(EPOCHS_PREFIX, { after, expected: 1, signal })) {
     const number = epochWithin(key);
     if (number !== null) return number;
   }
@@ -303,11 +333,11 @@ async function nextEpoch(store: ArchiveStore, after: string, signal: AbortSignal
 /** Reads a required document. Rejects with an {@link ArchiveError} if the document is missing. */
 export async function loadDocument<T>(
   archive: Archive,
-  key: string,
+  { key, version }: ListedObject,
   schema: z.ZodType<T>,
   signal: AbortSignal,
 ): Promise<T> {
-  const bytes = await readDocument(archive.store, key, signal);
+  const bytes = await readDocument(archive.store, key, signal, version);
   if (bytes === null) throw new ArchiveError('missing', `${key} no longer exists in ${archive.store.place}`);
   return decodeDocument(schema, key, bytes);
 }

@@ -14,7 +14,7 @@ import {
 } from '../format/compact-snapshot.ts';
 import type { ArchiveFormat, FullDocument } from '../format/documents.ts';
 import { ContentReader } from '../store/content-reader.ts';
-import type { ArchiveStore } from '../store/store-port.ts';
+import { type ArchiveStore, readRange } from '../store/store-port.ts';
 
 /* Writes and reads the `data` object of a full backup, in either format. */
 
@@ -81,17 +81,6 @@ async function piecesOf(
   const [length, storedBytes] = [tableBytesOf(stored.sizeBytes), storedBytesOf(stored)];
   const table = await readRange(store, key, { offset: Math.max(0, storedBytes - length), length }, signal);
   return piecesIn(key, table, { sizeBytes: stored.sizeBytes, storedBytes });
-}
-
-async function readRange(
-  store: ArchiveStore,
-  key: string,
-  { offset, length }: Pick<Piece, 'offset' | 'length'>,
-  signal: AbortSignal,
-): Promise<Buffer> {
-  const parts: Uint8Array[] = [];
-  for await (const part of store.read(key, { range: { offset, length }, signal })) parts.push(part);
-  return Buffer.concat(parts);
 }
 
 /** A search in the database returns to its first pages, and to the roots of its buckets. */

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { withDeadline } from '../../base/deadline.ts';
+import { mapAhead } from '../../base/map-ahead.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { StreamClient } from '../../etcd/port.ts';
 import { openBackend } from '../backend/backend.ts';
@@ -10,7 +11,7 @@ import type { ReadableFile } from '../bolt/file-port.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
 import { encodeDocument, type FullDocument, fullDocumentSchema } from '../format/documents.ts';
 import { fullDataKey, fullKey, fullName, fullOf, fullsPrefix } from '../format/object-keys.ts';
-import { ArchiveStoreError } from '../store/store-port.ts';
+import { callsAtOnce, isNotFound, type ListedObject } from '../store/store-port.ts';
 import { type Archive, type Epoch, lineageOf, loadDocument } from './archive.ts';
 import { databaseFile, putData, readData, storedBytesOf } from './full-data.ts';
 import { sizeOf } from './log-segments.ts';
@@ -18,6 +19,8 @@ import { sizeOf } from './log-segments.ts';
 export interface Full {
   readonly name: string;
   readonly document: FullDocument;
+  /** The size of its data, if a listing has shown that. */
+  readonly listedBytes?: number | undefined;
 }
 
 /** Returns the backup's revision, or a lower bound if the exact revision is unknown. */
@@ -152,11 +155,10 @@ async function withRevisions(archive: Archive, full: Full, signal: AbortSignal):
   const key = fullDataKey(document.epoch, name);
   try {
     const revisions = await revisionsIn(databaseFile(archive.store, key, document, signal));
-    return { name, document: { ...document, ...revisions } };
+    return { ...full, document: { ...document, ...revisions } };
   } catch (error) {
     // Whoever reads the whole backup reports the damage.
-    const isMissing = error instanceof ArchiveStoreError && error.code === 'not-found';
-    if (isMissing || isDamage(error) || error instanceof BoltError || error instanceof BackendError)
+    if (isNotFound(error) || isDamage(error) || error instanceof BoltError || error instanceof BackendError)
       return full;
     throw error;
   }
@@ -167,30 +169,57 @@ export interface Fulls {
   readonly sound: readonly Full[];
   /** The backups whose `full.json` is damaged. */
   readonly damaged: readonly DamagedFull[];
+  /** Whether older backups were left unread. */
+  readonly isPartial: boolean;
 }
 export interface DamagedFull {
   readonly name: string;
   readonly error: ArchiveError;
 }
 
-export async function scanFulls(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<Fulls> {
-  const sound: Full[] = [];
-  const damaged: DamagedFull[] = [];
-  const number = epoch.document.epoch;
-  for await (const { key } of archive.store.list(fullsPrefix(number), { signal })) {
-    const name = fullOf(key);
-    if (name === null) continue;
+/** How many of the newest full backups are read at first. */
+const RECENT_FULLS = 4;
+
+/** @param which `recent` leaves out older backups where each would cost a request */
+export async function scanFulls(
+  archive: Archive,
+  epoch: Epoch,
+  signal: AbortSignal,
+  which: 'all' | 'recent' = 'all',
+): Promise<Fulls> {
+  const [{ store }, number] = [archive, epoch.document.epoch];
+  const listed = await Array.fromAsync(store.list(fullsPrefix(number), { signal }));
+  const sizes = new Map(listed.map(({ key, sizeBytes }) => [key, sizeBytes]));
+  const all = listed.filter(({ key }) => fullOf(key) !== null);
+  const wanted = which === 'all' ? all : recentOf(all);
+  const read = async (object: ListedObject): Promise<readonly (Full | DamagedFull)[]> => {
+    const name = fullOf(object.key) ?? '';
     try {
-      const document = await loadDocument(archive, key, fullDocumentSchema, signal);
-      assertPlace(key, archive, epoch, name, document);
-      sound.push(await withRevisions(archive, { name, document }, signal));
+      const document = await loadDocument(archive, object, fullDocumentSchema, signal);
+      assertPlace(object.key, archive, epoch, name, document);
+      const listedBytes = sizes.get(fullDataKey(number, name));
+      return [await withRevisions(archive, { name, document, listedBytes }, signal)];
     } catch (error) {
-      if (isDamage(error)) damaged.push({ name, error });
+      if (isDamage(error)) return [{ name, error }];
       // Ignore a backup that was deleted after it was listed.
-      else if (!(error instanceof ArchiveError && error.code === 'missing')) throw error;
+      if (error instanceof ArchiveError && error.code === 'missing') return [];
+      throw error;
     }
-  }
-  return { sound, damaged };
+  };
+  const found = (await Array.fromAsync(mapAhead(wanted, callsAtOnce(store), read))).flat();
+  const sound = found.filter((one) => 'document' in one);
+  const isPartial = wanted.length < all.length;
+  if (isPartial && sound.length === 0) return await scanFulls(archive, epoch, signal);
+  return { sound, damaged: found.filter((one) => 'error' in one), isPartial };
+}
+
+/** A name has the time of a scheduler's clock, so a backup counts as old only if the store's clock agrees (rule H2). */
+function recentOf(byName: readonly ListedObject[]): readonly ListedObject[] {
+  if (byName.some(({ storedAtMs }) => storedAtMs === undefined)) return byName;
+  const newest = byName
+    .toSorted((one, other) => (one.storedAtMs ?? 0) - (other.storedAtMs ?? 0))
+    .slice(-RECENT_FULLS);
+  return byName.slice(byName.findIndex((object) => newest.includes(object)));
 }
 
 /**
@@ -216,12 +245,12 @@ export async function listFulls(
 /** Finds out, without reading the data of a full backup, whether it is missing or cut short. */
 export async function lossOfData(
   archive: Archive,
-  { name, document }: Full,
+  { name, document, listedBytes }: Full,
   signal: AbortSignal,
 ): Promise<ArchiveError | null> {
   const key = fullDataKey(document.epoch, name);
-  const sizeBytes = await sizeOf(archive, key, signal);
   const expectedBytes = storedBytesOf(document);
+  const sizeBytes = listedBytes === expectedBytes ? listedBytes : await sizeOf(archive, key, signal);
   if (sizeBytes === expectedBytes) return null;
   if (sizeBytes !== null)
     return new ArchiveError('corrupt', `${key} has ${sizeBytes} bytes, expected ${expectedBytes}`);

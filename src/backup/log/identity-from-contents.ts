@@ -17,7 +17,7 @@ export interface Identity {
   readonly archiveId: string;
   readonly clusterId: string;
   readonly lineage: Lineage;
-  /** The format of one of the oldest objects. An upgraded archive may therefore need its upgrade again. */
+  /** The format of the object that was read. An upgraded archive may therefore need its upgrade again. */
   readonly version: ArchiveFormat;
 }
 
@@ -33,13 +33,16 @@ export async function identityFromContents(
   epoch: number,
   signal: AbortSignal,
 ): Promise<Identity | null> {
+  // The newest backups are the last that a lifecycle rule freezes.
+  const fulls = (await Array.fromAsync(store.list(fullsPrefix(epoch), { signal }))).toReversed();
+  const segments = store.list(logPrefix(epoch), { expected: READ_MAX, signal });
   const kinds = [
-    { prefix: fullsPrefix(epoch), isOne: (key: string) => fullOf(key) !== null, read: readFullDocument },
-    { prefix: logPrefix(epoch), isOne: (key: string) => sequenceOf(key) !== null, read: readHeader },
+    { objects: fulls, isOne: (key: string) => fullOf(key) !== null, read: readFullDocument },
+    { objects: segments, isOne: (key: string) => sequenceOf(key) !== null, read: readHeader },
   ];
-  for (const { prefix, isOne, read } of kinds) {
+  for (const { objects, isOne, read } of kinds) {
     let count = 0;
-    for await (const { key } of store.list(prefix, { signal })) {
+    for await (const { key } of objects) {
       if (!isOne(key)) continue;
       const found = await unlessDamaged(async () => await read(store, key, signal));
       if (found?.lineage != null && found.epoch === epoch) return { ...found, lineage: found.lineage };

@@ -2,7 +2,7 @@ import { ArchiveError, isDamage } from '../errors.ts';
 import type { SegmentHeader } from '../format/documents.ts';
 import { logPrefix, segmentKey } from '../format/object-keys.ts';
 import type { Archive, Epoch } from './archive.ts';
-import { findBounds } from './log-search.ts';
+import { findBounds, SEGMENTS_LOOKED_BACK } from './log-search.ts';
 import { type LogPosition, segmentItems, sizeOf, startOfLog } from './log-segments.ts';
 
 export interface LogEnd {
@@ -44,12 +44,19 @@ export async function hasGrown(
   return false;
 }
 
-/** How many segments to check for a readable header, backwards from the end of the log. */
-export const SEGMENTS_LOOKED_BACK = 16;
-
-/** Finds the end of an epoch's log and reads the last segment. Takes about 40 requests even for a very long log. */
-export async function findLogEnd(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<LogEnd> {
-  const bounds = await findBounds(archive, epoch, signal);
+/**
+ * Finds the end of an epoch's log and reads the last segment.
+ * @param known a segment that existed a short while ago, which shortens the search
+ */
+export async function findLogEnd(
+  archive: Archive,
+  epoch: Epoch,
+  signal: AbortSignal,
+  known = 1,
+): Promise<LogEnd> {
+  const from = known - SEGMENTS_LOOKED_BACK;
+  const near = from > 1 ? await findBounds(archive, epoch, signal, from) : null;
+  const bounds = near ?? (await findBounds(archive, epoch, signal));
   const nextSequence = (bounds?.last ?? 0) + 1;
   const start = { position: startOfLog(epoch), header: null, nextSequence, tornTail: null };
   if (bounds === null) return start;

@@ -1,12 +1,13 @@
 import { ArchiveError, isDamage } from '../errors.ts';
 import type { Batch } from '../format/batch.ts';
 import type { Proof, SegmentEnd, SegmentHeader } from '../format/documents.ts';
-import { segmentKey } from '../format/object-keys.ts';
+import { type LogBounds, segmentKey } from '../format/object-keys.ts';
 import type { SegmentItem } from '../format/segment.ts';
 import type { Archive, Epoch } from './archive.ts';
 import type { SegmentOffset, TornTail } from './log-end.ts';
-import { boundsUpTo, findBounds, type LogBounds, readableSegmentOf } from './log-search.ts';
+import { boundsUpTo, findBounds, segmentOf } from './log-search.ts';
 import { type LogPosition, type OpenSegment, segmentGone, sizeOf, startOfLog } from './log-segments.ts';
+import { NEWEST_SEGMENTS_LOOSE, remembering } from './segment-bytes.ts';
 import { createOpener } from './segment-opener.ts';
 
 export type LogItem =
@@ -50,13 +51,15 @@ export async function* readLog(
   if (bounds === null && end !== undefined)
     throw segmentGone(archive, segmentKey(epoch.document.epoch, end.sequence));
   if (bounds === null) return;
+  const isOnlyNewest = end === undefined && bounds.last - bounds.first < NEWEST_SEGMENTS_LOOSE;
+  const read = isOnlyNewest ? epoch : remembering(epoch);
   const first =
     options.first ??
-    (from === undefined ? bounds.first : await readableSegmentOf(archive, epoch, bounds, from, signal));
+    (from === undefined ? bounds.first : await segmentOf(archive, read, bounds, from, signal));
   let dropped: OpenSegment | null = null;
   /** The first missing segment. It is reported only after the intact segments before it have been read. */
   let gone: number | null = null;
-  const segments = validSegments(archive, epoch, { ...bounds, first, end }, signal, {
+  const segments = validSegments(archive, read, { ...bounds, first, end }, signal, {
     onDropped: (segment) => {
       dropped = segment;
     },

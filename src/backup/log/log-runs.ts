@@ -1,21 +1,15 @@
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import type { SegmentHeader } from '../format/documents.ts';
-import { segmentKey } from '../format/object-keys.ts';
+import { type LogBounds, segmentKey } from '../format/object-keys.ts';
 import type { Archive, Epoch } from './archive.ts';
+import { missingWithin, segmentFrom } from './log-listing.ts';
 import { type Moment, revisionByTime } from './log-moments.ts';
 import { readLog } from './log-reader.ts';
-import {
-  boundsUpTo,
-  type LogBounds,
-  lastExisting,
-  readableSegmentOf,
-  segmentFrom,
-  segmentOf,
-  segmentsThrough,
-} from './log-search.ts';
-import { headerOf, type LogPosition, segmentItems, sizeOf } from './log-segments.ts';
+import { boundsUpTo, firstReadable, lastNearStart, lastReadable, segmentOf, splitAt } from './log-search.ts';
+import { headerOf, type LogPosition, segmentItems } from './log-segments.ts';
 import { type LogPart, momentsAround } from './log-times.ts';
+import { remembering } from './segment-bytes.ts';
 
 /** A contiguous range of revisions in the log. */
 export interface LogRun {
@@ -26,9 +20,9 @@ export interface LogRun {
 }
 
 /**
- * Lists the log's contiguous revision ranges up to `end`, oldest first. A range ends at a gap or at an unreadable
- * segment header. This function reads only a few headers per range, even in a long log. So it overlooks
- * most missing segments: see {@link findHoles}.
+ * Lists the log's contiguous revision ranges up to `end`, oldest first. A range ends at a gap, and leaves out
+ * unreadable segments at its two ends. This function reads only a few headers per range, even in a long log. So it
+ * overlooks the missing segments in between: see {@link findHoles}.
  */
 export async function listRuns(
   archive: Archive,
@@ -46,22 +40,23 @@ export async function listRuns(
    */
   let ceiling = end.lastRevision;
   while (sequence >= bounds.first) {
-    const newest = await headerOf(archive, epoch, sequence, signal);
-    if (newest === null) {
-      if (sequence === bounds.first) break;
-      sequence = await lastExisting(archive, epoch, { ...bounds, last: sequence - 1 }, signal);
-      last = earlierOf(await lastRevisionOf(archive, epoch, sequence, signal), ceiling);
-      continue;
-    }
-    const first = await firstOfRun(archive, epoch, bounds, newest, signal);
+    const newest = await lastReadable(archive, epoch, { ...bounds, last: sequence }, signal);
+    if (newest === null) break;
+    if (newest.sequence < sequence)
+      last = earlierOf(await lastRevisionOf(archive, epoch, newest.sequence, signal), ceiling);
+    // Each gap raises the base. Most logs have none but at their start.
+    const isEarly = (header: SegmentHeader): boolean => BigInt(header.base) < BigInt(newest.base);
+    const within = { ...bounds, last: newest.sequence, isEarly, search: lastNearStart };
+    const split = await splitAt(archive, epoch, within, signal);
+    const first = split.after ?? newest;
     const { base, firstRevision, gap, previous } = first;
     // If older segments were pruned or are unreadable, the range starts later than the header's `base`.
     const after = gap === null ? laterOf(BigInt(base), BigInt(firstRevision) - 1n) : BigInt(base);
     if (last > after) runs.unshift({ after, last });
     sequence = previous.sequence;
-    if (sequence < bounds.first) break;
+    if (split.before === null || sequence < bounds.first) break;
     // End the preceding range before the gap starts, because a revision in the gap may be only partly logged.
-    if (gap !== null) ceiling = earlierOf(ceiling, BigInt(gap.from) - 1n);
+    if (gap !== null) ceiling = earlierOf(ceiling, (await startOfGaps(archive, epoch, first, signal)) - 1n);
     const before =
       gap === null ? await lastRevisionOf(archive, epoch, sequence, signal) : BigInt(previous.lastRevision);
     last = earlierOf(before, ceiling);
@@ -89,23 +84,35 @@ export async function findHoles(
   const bounds = await boundsUpTo(archive, epoch, end, signal);
   if (bounds === null) return [];
   const holes: LogHole[] = [];
-  let before = await readableSegmentOf(archive, epoch, bounds, span.after + 1n, signal);
+  const first = (await segmentOf(archive, epoch, bounds, span.after + 1n, signal)) + 1;
   const stop =
     span.last < end.lastRevision ? await segmentOf(archive, epoch, bounds, span.last, signal) : bounds.last;
-  for await (const sequence of segmentsThrough(archive, epoch, { first: before + 1, last: stop }, signal)) {
-    if (sequence > before + 1 && before < bounds.last) {
-      const header = await headerOf(archive, epoch, sequence, signal);
-      if (header === null) continue;
-      const last = BigInt(header.previous.lastRevision);
-      const after = earlierOf((await lastRevisionOf(archive, epoch, before, signal)) || span.after, last);
-      // Pruning deletes the oldest segments first, so it leaves none before a hole.
-      const wasPruned = (await sizeOf(archive, segmentKey(epoch.document.epoch, before), signal)) === null;
-      if (!wasPruned) holes.push({ after, last, key: segmentKey(epoch.document.epoch, before + 1) });
-    }
-    before = sequence;
-    if (before > stop) break;
+  const listed = { first, last: Math.min(stop + 1, bounds.last) };
+  for await (const missing of missingWithin(archive, epoch, listed, signal)) {
+    const following = { first: missing.last + 1, last: Math.max(missing.last + 1, bounds.last) };
+    const header = await firstReadable(archive, epoch, following, signal);
+    if (header === null) break;
+    const last = BigInt(header.previous.lastRevision);
+    const after = earlierOf(
+      (await lastRevisionOf(archive, epoch, missing.first - 1, signal)) || span.after,
+      last,
+    );
+    if (await isHole(archive, epoch, missing, signal))
+      holes.push({ after, last, key: segmentKey(epoch.document.epoch, missing.first) });
   }
   return holes;
+}
+
+/** Pruning leaves no segment before those that it has deleted, and a listing may skip one that is created meanwhile. */
+export async function isHole(
+  archive: Archive,
+  epoch: Epoch,
+  { first }: LogBounds,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const exists = async (sequence: number): Promise<boolean> =>
+    (await segmentFrom(archive, epoch, sequence, signal)) === sequence;
+  return first > 1 && !(await exists(first)) && (await exists(first - 1));
 }
 
 /** Returns the revision after which the log has no gaps. @param header the last segment's header */
@@ -116,7 +123,7 @@ export async function baseOfLog(
   end: LogPosition,
   signal: AbortSignal,
 ): Promise<bigint> {
-  const runs = await listRuns(archive, epoch, end, signal);
+  const runs = await listRuns(archive, remembering(epoch), end, signal);
   // Use the later of the two values. `runs` does not show a gap at the end of the log, and `header.base` does not show
   // that old segments were pruned.
   return laterOf(BigInt(header.base), runs.at(-1)?.after ?? 0n);
@@ -170,31 +177,24 @@ export async function timeOf(
   return null;
 }
 
-/** Returns the header of the first segment in the contiguous range that ends with `newest`. */
-async function firstOfRun(
+/** A test restore that was running when a gap was recorded may add an earlier gap, which does not raise the base. */
+const LATE_GAP_SEGMENTS = 64;
+
+/** Returns the first revision of this segment's gap, and of those that were recorded soon after it. */
+async function startOfGaps(
   archive: Archive,
   epoch: Epoch,
-  bounds: LogBounds,
-  newest: SegmentHeader,
+  first: SegmentHeader,
   signal: AbortSignal,
-): Promise<SegmentHeader> {
-  const { base } = newest;
-  const within = { ...bounds, last: newest.sequence };
-  const begins = await segmentOf(archive, epoch, within, BigInt(base) + 1n, signal);
-  let header = await headerOf(archive, epoch, begins, signal);
-  // The range may begin in a segment that is missing.
-  if (header?.base !== base) {
-    const next = await segmentFrom(archive, epoch, begins + 1, signal);
-    header = await headerOf(archive, epoch, Math.min(next ?? within.last, within.last), signal);
+): Promise<bigint> {
+  let start = BigInt(first.firstRevision);
+  for (let ahead = 0; ahead < LATE_GAP_SEGMENTS; ahead += 1) {
+    const header = await headerOf(archive, epoch, first.sequence + ahead, signal);
+    if (header?.base !== first.base) break;
+    if (first.gap?.reason !== 'lost' && header.firstRevision !== first.firstRevision) break;
+    start = earlierOf(start, BigInt(header.gap?.from ?? start));
   }
-  // The binary search may have found a segment of another range. In that case, walk backwards from `newest`.
-  if (header?.base !== base) header = newest;
-  while (header.gap === null && header.previous.sequence >= bounds.first) {
-    const before = await headerOf(archive, epoch, header.previous.sequence, signal);
-    if (before === null) return header;
-    header = before;
-  }
-  return header;
+  return start;
 }
 
 async function lastRevisionOf(

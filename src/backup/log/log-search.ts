@@ -1,15 +1,18 @@
-import { logPrefix, segmentKey, sequenceOf } from '../format/object-keys.ts';
+import type { SegmentHeader } from '../format/documents.ts';
+import { type LogBounds, logPrefix, segmentKey } from '../format/object-keys.ts';
+import { PAGE_KEYS_MAX } from '../store/store-port.ts';
 import type { Archive, Epoch } from './archive.ts';
+import { loosePage, packFrom, packsFrom, segmentFrom } from './log-listing.ts';
 import { headerOf, type LogPosition, sizeOf } from './log-segments.ts';
 
-export interface LogBounds {
-  readonly first: number;
-  readonly last: number;
-}
+/** How many unreadable segments in a row are tried one by one. */
+export const SEGMENTS_LOOKED_BACK = 16;
+/** A search widens by this factor until it has passed its target. */
+const WIDENING = 16;
 
 /**
- * Returns the first and last segment numbers, or `null` if the log is empty. Segments in between may be missing. Only a
- * listing shows that nothing follows, but it costs more than asking for one object. So it has the last word.
+ * Returns the first and last segment numbers, or `null` if the log is empty. Segments in between may be missing.
+ * @param lowest a segment that existed a short while ago. Earlier ones are ignored.
  */
 export async function findBounds(
   archive: Archive,
@@ -17,14 +20,34 @@ export async function findBounds(
   signal: AbortSignal,
   lowest = 1,
 ): Promise<LogBounds | null> {
-  const first = await segmentFrom(archive, epoch, lowest, signal);
-  if (first === null) return null;
-  const exists = async (sequence: number): Promise<boolean> =>
-    (await sizeOf(archive, segmentKey(epoch.document.epoch, sequence), signal)) !== null;
-  const goesOn = async (sequence: number): Promise<boolean> =>
-    (await segmentFrom(archive, epoch, sequence, signal)) !== null;
-  const last = await lastFrom(first, exists);
-  return { first, last: (await goesOn(last + 1)) ? await lastFrom(last + 1, goesOn) : last };
+  const loose = await looseBounds(archive, epoch, lowest, signal);
+  if (lowest > 1 && loose?.first === lowest) return loose;
+  const pack = await packFrom(archive, epoch, lowest, signal);
+  if (pack === null) return loose;
+  // The newest segments are never packed, but they may be lost.
+  let last = loose?.last ?? pack.last;
+  for await (const later of packsFrom(archive, epoch, last + 1, signal)) last = Math.max(last, later.last);
+  return { first: Math.max(lowest, Math.min(pack.first, loose?.first ?? pack.first)), last };
+}
+
+/** Only a listing shows that nothing follows. If it does not end within a page, asking for single objects skips ahead. */
+async function looseBounds(
+  archive: Archive,
+  epoch: Epoch,
+  lowest: number,
+  signal: AbortSignal,
+): Promise<LogBounds | null> {
+  const [count, stride] = [PAGE_KEYS_MAX, PAGE_KEYS_MAX / 2];
+  let first: number | undefined;
+  for (let last = lowest - 1; ; ) {
+    const page = await loosePage(archive, epoch, { first: last + 1, count }, signal);
+    const listed = page.at(-1) ?? last;
+    first ??= page[0];
+    if (page.length < count) return first === undefined ? null : { first, last: listed };
+    const exists = async (strides: number): Promise<boolean> =>
+      (await sizeOf(archive, segmentKey(epoch.document.epoch, listed + strides * stride), signal)) !== null;
+    last = listed + stride * (await lastNearStart({ first: 0, last: 2 ** 30 }, exists));
+  }
 }
 
 /** Returns the bounds of the log up to a known position, or `null` if no segment is left there. */
@@ -34,106 +57,62 @@ export async function boundsUpTo(
   end: LogPosition,
   signal: AbortSignal,
 ): Promise<LogBounds | null> {
-  const first = await segmentFrom(archive, epoch, 1, signal);
+  const find = (): Promise<number | null> => segmentFrom(archive, epoch, 1, signal);
+  const first = await (epoch.memory?.of(logPrefix(epoch.document.epoch), find, () => 0) ?? find());
   return first === null || first > end.sequence ? null : { first, last: end.sequence };
 }
 
-async function lastFrom(first: number, isEarly: (sequence: number) => Promise<boolean>): Promise<number> {
-  let step = 1;
-  while (await isEarly(first + step)) step *= 2;
-  return await lastSegment({ first: first + Math.floor(step / 2), last: first + step - 1 }, isEarly);
-}
-
-/** Yields the numbers of the segments that exist, starting at `first`. S3 needs one request for a thousand of them. */
-export async function* segmentsFrom(
-  archive: Archive,
-  { document: { epoch } }: Epoch,
-  first: number,
-  signal: AbortSignal,
-): AsyncGenerator<number, void, undefined> {
-  const after = segmentKey(epoch, first - 1);
-  for await (const { key } of archive.store.list(logPrefix(epoch), { after, signal })) {
-    const sequence = sequenceOf(key);
-    if (sequence !== null && key === segmentKey(epoch, sequence)) yield sequence;
-  }
-}
-
-/** The number of keys that S3 lists in one request. A busy cluster leaves 600 such pages a week. */
-const PAGE_SEGMENTS = 1000;
-const PAGES_AT_ONCE = 16;
-
-/** Like {@link segmentsFrom}, but lists several pages at once until it has reached `last`. */
-export async function* segmentsThrough(
-  archive: Archive,
-  epoch: Epoch,
-  { first, last }: LogBounds,
-  signal: AbortSignal,
-): AsyncGenerator<number, void, undefined> {
-  const pageFrom = async (from: number): Promise<readonly number[]> => {
-    const found: number[] = [];
-    const end = from + PAGE_SEGMENTS;
-    for await (const sequence of segmentsFrom(archive, epoch, from, signal)) {
-      if (sequence < end) found.push(sequence);
-      if (sequence >= end - 1) break;
-    }
-    return found;
-  };
-  // On a mount that hangs, each request would block one of the process's few threads.
-  const atOnce = archive.store.growing === null ? PAGES_AT_ONCE : 1;
-  let next = first;
-  while (next + PAGE_SEGMENTS <= last) {
-    const length = Math.min(atOnce, Math.floor((last - next) / PAGE_SEGMENTS));
-    const starts = Array.from({ length }, (_, at) => next + at * PAGE_SEGMENTS);
-    yield* (await Promise.all(starts.map(pageFrom))).flat();
-    next += length * PAGE_SEGMENTS;
-  }
-  yield* segmentsFrom(archive, epoch, next, signal);
-}
-
-/** Returns `first` if that segment exists, otherwise the next one that does, or `null`. */
-export async function segmentFrom(
-  archive: Archive,
-  epoch: Epoch,
-  first: number,
-  signal: AbortSignal,
-): Promise<number | null> {
-  for await (const sequence of segmentsFrom(archive, epoch, first, signal)) return sequence;
-  return null;
-}
-
-/** Returns the last segment within `bounds` that exists. Falls back to the first segment. */
-export async function lastExisting(
+/**
+ * Returns the first readable header within `bounds`, or `null`. Millions of segments may be frozen, or be pruned just
+ * ahead of the search. So after a few tries it leaps, and may then overlook readable segments between unreadable ones.
+ */
+export async function firstReadable(
   archive: Archive,
   epoch: Epoch,
   bounds: LogBounds,
   signal: AbortSignal,
-): Promise<number> {
-  if ((await sizeOf(archive, segmentKey(epoch.document.epoch, bounds.last), signal)) !== null)
-    return bounds.last;
-  const isEarly = async (sequence: number): Promise<boolean> =>
-    ((await segmentFrom(archive, epoch, sequence, signal)) ?? Number.POSITIVE_INFINITY) <= bounds.last;
-  return await lastSegment(bounds, isEarly);
+): Promise<SegmentHeader | null> {
+  const read = (sequence: number): Promise<SegmentHeader | null> =>
+    headerOf(archive, epoch, sequence, signal);
+  const { last } = bounds;
+  let { first } = bounds;
+  for (let tries = 0; tries < SEGMENTS_LOOKED_BACK && first <= last; tries += 1) {
+    const header = await read(first);
+    if (header !== null || first === last) return header;
+    first = (await segmentFrom(archive, epoch, first + 1, signal)) ?? last + 1;
+  }
+  let found: SegmentHeader | null = null;
+  await lastNearStart({ first: first - 1, last }, async (sequence) => {
+    const header = await read(sequence);
+    found = header ?? found;
+    return header === null;
+  });
+  return found;
+}
+
+/** The mirror image of {@link firstReadable}. */
+export async function lastReadable(
+  archive: Archive,
+  epoch: Epoch,
+  bounds: LogBounds,
+  signal: AbortSignal,
+): Promise<SegmentHeader | null> {
+  const read = (sequence: number): Promise<SegmentHeader | null> =>
+    headerOf(archive, epoch, sequence, signal);
+  const { first } = bounds;
+  let { last } = bounds;
+  for (let tries = 0; tries < SEGMENTS_LOOKED_BACK && first <= last; tries += 1) {
+    const [header, unread] = [await read(last), last];
+    if (header !== null) return header;
+    const isEarly = async (sequence: number): Promise<boolean> =>
+      ((await segmentFrom(archive, epoch, sequence, signal)) ?? unread) < unread;
+    last = await lastSegment({ first: first - 1, last: unread - 1 }, isEarly);
+  }
+  if (last < first) return null;
+  return await read(await lastSegment({ first, last }, async (sequence) => (await read(sequence)) !== null));
 }
 
 /** Finds the last readable segment that starts at or before `revision`. Falls back to the first segment. */
-export async function readableSegmentOf(
-  archive: Archive,
-  epoch: Epoch,
-  bounds: LogBounds,
-  revision: bigint,
-  signal: AbortSignal,
-): Promise<number> {
-  const { first } = bounds;
-  const found = await segmentOf(archive, epoch, bounds, revision, signal);
-  let last = found;
-  while (last > first && (await headerOf(archive, epoch, last, signal)) === null) last -= 1;
-  return last === found ? found : await readableSegmentOf(archive, epoch, { first, last }, revision, signal);
-}
-
-/**
- * Finds the segment that contains `revision`, or the last one before it if that segment is missing. The search may
- * overshoot if some segment headers are unreadable.
- */
 export async function segmentOf(
   archive: Archive,
   epoch: Epoch,
@@ -141,29 +120,61 @@ export async function segmentOf(
   revision: bigint,
   signal: AbortSignal,
 ): Promise<number> {
-  const found = await lastSegment(bounds, async (sequence) => {
-    let header = await headerOf(archive, epoch, sequence, signal);
-    if (header === null) {
-      const next = await segmentFrom(archive, epoch, sequence, signal);
-      if (next === null || next > bounds.last) return false;
-      if (next > sequence) header = await headerOf(archive, epoch, next, signal);
-    }
-    // If the header is unreadable, continue the search in the later segments.
-    return header === null || BigInt(header.firstRevision) <= revision;
-  });
+  const isEarly = (header: SegmentHeader): boolean => BigInt(header.firstRevision) <= revision;
+  const { before, after } = await splitAt(
+    archive,
+    epoch,
+    { ...bounds, isEarly, search: lastSegment },
+    signal,
+  );
+  const found = before?.sequence ?? bounds.first;
   // A takeover skips an empty segment if the one before it has grown. The revision is then in that earlier segment.
-  const next = found < bounds.last ? await headerOf(archive, epoch, found + 1, signal) : null;
-  return Math.max(bounds.first, next?.previous.sequence ?? found);
+  return Math.max(bounds.first, Math.min(found, after?.previous.sequence ?? found));
 }
 
-/** Binary-searches for the last segment that satisfies `isEarly`. Falls back to the first segment. */
+/** Finds the readable headers on the two sides of the point at which `isEarly` stops being true. */
+export async function splitAt(
+  archive: Archive,
+  epoch: Epoch,
+  wanted: LogBounds & {
+    readonly isEarly: (header: SegmentHeader) => boolean;
+    readonly search: typeof lastSegment;
+  },
+  signal: AbortSignal,
+): Promise<{ readonly before: SegmentHeader | null; readonly after: SegmentHeader | null }> {
+  const found: { before: SegmentHeader | null; after: SegmentHeader | null } = { before: null, after: null };
+  let { last } = wanted;
+  await wanted.search({ first: wanted.first - 1, last }, async (first) => {
+    if (first <= (found.before?.sequence ?? 0)) return true;
+    const header = await firstReadable(archive, epoch, { first, last }, signal);
+    const isEarly = header !== null && wanted.isEarly(header);
+    if (isEarly) found.before = header;
+    else [found.after, last] = [header ?? found.after, first - 1];
+    return isEarly;
+  });
+  return found;
+}
+
+/**
+ * Finds the last segment that satisfies `isEarly`, or else the first. It searches from the end, so that its cost follows
+ * the distance from there, and not the length of the log.
+ */
 export async function lastSegment(
-  bounds: LogBounds,
+  { first, last }: LogBounds,
   isEarly: (sequence: number) => Promise<boolean>,
 ): Promise<number> {
-  let [low, high] = [bounds.first, bounds.last + 1];
-  while (high - low > 1) {
-    const middle = Math.floor((low + high) / 2);
+  const isLate = async (count: number): Promise<boolean> => !(await isEarly(last + 1 - count));
+  return last - (await lastNearStart({ first: 0, last: last - first }, isLate));
+}
+
+/** Like {@link lastSegment}, but searches from the start. */
+export async function lastNearStart(
+  { first, last }: LogBounds,
+  isEarly: (sequence: number) => Promise<boolean>,
+): Promise<number> {
+  let [low, high] = [first, last + 1];
+  for (let step = 1; high - low > 1; step *= WIDENING) {
+    const middle = Math.min(low + step, high > last ? last : Math.floor((low + high) / 2));
     if (await isEarly(middle)) low = middle;
     else high = middle;
   }

@@ -3,8 +3,9 @@ import { ArchiveError, isDamage } from '../errors.ts';
 import type { ArchiveFormat, Gap, Lineage, SegmentHeader } from '../format/documents.ts';
 import { segmentKey } from '../format/object-keys.ts';
 import { readSegment, type SegmentItem } from '../format/segment.ts';
-import { ArchiveStoreError } from '../store/store-port.ts';
+import { isNotFound } from '../store/store-port.ts';
 import type { Archive, Epoch } from './archive.ts';
+import { type SegmentRead, segmentBytes } from './segment-bytes.ts';
 
 /** A position in the log, at the end of a frame. The hash covers the entire log up to this position. */
 export interface LogPosition {
@@ -72,16 +73,20 @@ export async function* segmentItems(
   epoch: Epoch,
   sequence: number,
   signal: AbortSignal,
-  stops?: ReadonlySet<bigint>,
+  { stops, ...read }: Omit<SegmentRead, 'signal'> & { readonly stops?: ReadonlySet<bigint> } = {},
 ): AsyncGenerator<SegmentItem, void, undefined> {
   const key = segmentKey(epoch.document.epoch, sequence);
   try {
-    for await (const item of readSegment(key, archive.store.read(key, { signal }), stops)) {
+    for await (const item of readSegment(
+      key,
+      segmentBytes(archive, epoch, sequence, { ...read, signal }),
+      stops,
+    )) {
       if (item.kind === 'header') assertPlace(key, archive, epoch, sequence, item.header);
       yield item;
     }
   } catch (error) {
-    if (error instanceof ArchiveStoreError && error.code === 'not-found') throw segmentGone(archive, key);
+    if (isNotFound(error)) throw segmentGone(archive, key);
     throw error;
   }
 }
@@ -159,13 +164,12 @@ export async function openSegment(
   archive: Archive,
   epoch: Epoch,
   sequence: number,
-  signal: AbortSignal,
+  { signal, ...read }: SegmentRead,
 ): Promise<OpenSegment | null> {
   const key = segmentKey(epoch.document.epoch, sequence);
-  if ((await sizeOf(archive, key, signal)) === null) return null;
   const stops = new Set<bigint>();
-  const again = () => segmentItems(archive, epoch, sequence, signal, stops);
-  const items = again();
+  const again = () => segmentItems(archive, { ...epoch, memory: undefined }, sequence, signal, { stops });
+  const items = segmentItems(archive, epoch, sequence, signal, { ...read, stops });
   const close = async (): Promise<void> => void (await items.return());
   const shared = { key, sequence, items, stops, again, close };
   try {
@@ -190,7 +194,7 @@ export async function headerOf(
   sequence: number,
   signal: AbortSignal,
 ): Promise<SegmentHeader | null> {
-  const segment = await openSegment(archive, epoch, sequence, signal);
+  const segment = await openSegment(archive, epoch, sequence, { signal });
   await segment?.close();
   return segment?.header ?? null;
 }

@@ -1,9 +1,12 @@
+import { mapAhead } from '../../base/map-ahead.ts';
 import { ArchiveError } from '../errors.ts';
+import type { LogBounds } from '../format/object-keys.ts';
+import { callsAtOnce } from '../store/store-port.ts';
 import type { Archive, Epoch } from './archive.ts';
 import { isFromFuture, type Moment, SKEW_MS } from './log-moments.ts';
 import { readLog } from './log-reader.ts';
-import { boundsUpTo, type LogBounds, lastSegment, segmentFrom, segmentOf } from './log-search.ts';
-import { headerOf, type LogPosition, segmentItems } from './log-segments.ts';
+import { boundsUpTo, firstReadable, lastSegment, segmentOf } from './log-search.ts';
+import { type LogPosition, segmentItems } from './log-segments.ts';
 
 /** The initial part of an epoch's log, ending at revision `limit` and log position `end`. */
 export interface LogPart {
@@ -13,7 +16,8 @@ export interface LogPart {
 }
 
 /** Controls the sampling density. At a distance of d segments from the target, samples are d / SPREAD apart. */
-const SPREAD = 8;
+const SPREAD = { near: 8, far: 2 };
+const NEAR_SEGMENTS = 1024;
 /** After clock jumps, several segments can match the requested time. At most this many are read in full. */
 const PLACES_MAX = 4;
 
@@ -30,7 +34,8 @@ export async function momentsAround(
   const all = await boundsUpTo(archive, epoch, end, signal);
   if (all === null) return [];
   const last = limit < end.lastRevision ? await segmentOf(archive, epoch, all, limit, signal) : all.last;
-  const bounds = { first: all.first, last };
+  const oldest = await firstReadable(archive, epoch, { ...all, last }, signal);
+  const bounds = { first: oldest?.sequence ?? last, last };
   const seen = new Map<number, Promise<Moment | null>>();
   const firstMomentOf = async (sequence: number): Promise<Moment | null> => {
     const moment = seen.get(sequence) ?? firstMomentFrom(archive, epoch, { first: sequence, last }, signal);
@@ -44,7 +49,7 @@ export async function momentsAround(
     return moment !== null && (moment.atMs <= atMs || isFromFuture(moment, nowMs));
   };
   const samples = samplesAround(await lastSegment(bounds, isEarly), bounds);
-  await Promise.all(samples.map(firstMomentOf));
+  for await (const _ of mapAhead(samples, callsAtOnce(archive.store), firstMomentOf));
   const jumps = await findJumps(samples, async (sequence) => (await firstMomentOf(sequence))?.atMs ?? null);
   const probed = inOrder([...samples, ...jumps.flatMap((jump) => [jump, jump + 1])]);
   const places: number[] = [];
@@ -110,7 +115,7 @@ function samplesAround(centre: number, { first, last }: LogBounds): readonly num
   const samples = [first, centre, last];
   for (let distance = 1; distance <= last - first; ) {
     samples.push(centre - distance, centre + distance);
-    distance += Math.ceil(distance / SPREAD);
+    distance += Math.ceil(distance / (distance < NEAR_SEGMENTS ? SPREAD.near : SPREAD.far));
   }
   return inOrder(samples.filter((sample) => sample >= first && sample <= last));
 }
@@ -126,8 +131,9 @@ async function* momentsIn(
   end: LogPosition,
   signal: AbortSignal,
 ): AsyncGenerator<Moment, void, undefined> {
-  const header = await headerOf(archive, epoch, sequence, signal);
-  const from = header === null ? undefined : BigInt(header.firstRevision);
+  const header = await firstReadable(archive, epoch, { first: sequence, last: end.sequence }, signal);
+  if (header === null) return;
+  const from = BigInt(header.firstRevision);
   try {
     for await (const item of readLog(archive, epoch, { from, end, signal })) {
       if (item.kind !== 'batch') continue;
@@ -158,7 +164,8 @@ async function firstMomentFrom(
       }
     } catch (error) {
       if (!(error instanceof ArchiveError)) throw error;
-      sequence = ((await segmentFrom(archive, epoch, sequence + 1, signal)) ?? last + 1) - 1;
+      const next = await firstReadable(archive, epoch, { first: sequence + 1, last }, signal);
+      sequence = (next?.sequence ?? last + 1) - 1;
     }
   }
   return null;

@@ -9,7 +9,7 @@ import {
   type SegmentItem,
 } from '../format/segment.ts';
 import { ArchiveStoreError, type GrowingObject } from '../store/store-port.ts';
-import { lineageOf, openArchive } from './archive.ts';
+import { lineageOf, renewIdentity, reopenArchive } from './archive.ts';
 import { findLogEnd } from './log-end.ts';
 import {
   type LogPosition,
@@ -18,6 +18,7 @@ import {
   type SegmentAuthor,
   startOfLog,
 } from './log-segments.ts';
+import { LEASE_WEIGHT_BYTES } from './log-weight.ts';
 
 export interface LogWriterOptions extends SegmentAuthor {
   /** The segment size at which the writer stops appending and starts a new segment. */
@@ -101,6 +102,7 @@ export class LogWriter {
     for (let rest = this.#missingOf(batch); rest !== null; rest = this.#missingOf(batch)) {
       const written = rest;
       await this.#write((encoder) => encoder.batch(written), batchSizeBytes(written) + HEADER_ROOM_BYTES);
+      this.#writtenBytes += written.leases.length * LEASE_WEIGHT_BYTES;
     }
   }
 
@@ -137,7 +139,7 @@ export class LogWriter {
       const claimed = await this.#createSegment(null, NOTHING);
       // Never append to this segment: another takeover may have found it empty, and be about to skip it.
       await this.#releaseSegment();
-      end = await findLogEnd(archive, epoch, this.#signal);
+      end = await findLogEnd(archive, epoch, this.#signal, nextSequence);
       // The takeover succeeded if the log ends with the segment just created. The previous writer will notice that
       // segment after its next append, and will then stop.
       if (end.position.hash === claimed?.hash) return;
@@ -173,7 +175,8 @@ export class LogWriter {
     const { archive } = this.#options;
     await this.#releaseSegment();
     // Re-check the archive's ID, because the directory may have been emptied or replaced by a different mount.
-    await openArchive(archive.store, { archiveId: archive.id, owner: archive.owner }, this.#signal);
+    const { damage } = await reopenArchive(archive, this.#signal);
+    if (damage !== null) await renewIdentity(archive, this.#signal);
     if ((await this.#createSegment(gap, encode)) === null) await this.#adoptSegment(this.#nextSequence);
   }
 

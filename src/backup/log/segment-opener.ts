@@ -1,6 +1,6 @@
+import { type LogBounds, segmentKey } from '../format/object-keys.ts';
 import type { Archive, Epoch } from './archive.ts';
-import type { LogBounds } from './log-search.ts';
-import { type OpenSegment, openSegment } from './log-segments.ts';
+import { type OpenSegment, openSegment, sizeOf } from './log-segments.ts';
 
 const AHEAD_MAX = 24;
 
@@ -12,8 +12,8 @@ export interface SegmentOpener {
 }
 
 /**
- * Opens segments ahead of their reader if the store cannot append, because it then has many small ones, and each takes
- * two requests. The further the reader has come, the more are opened, so that a short read wastes few requests.
+ * Opens segments ahead of their reader if the store cannot append, because it then has many small ones.
+ * The further the reader has come, the more are opened, so that a short read wastes few requests.
  */
 export function createOpener(
   archive: Archive,
@@ -24,11 +24,15 @@ export function createOpener(
   const ahead = new Map<number, Promise<OpenSegment | null>>();
   return {
     open: async (sequence) => {
-      const wanted = ahead.get(sequence) ?? openSegment(archive, epoch, sequence, signal);
+      // A segment that is newer than the reader is in no pack, so its absence needs no listing.
+      const key = segmentKey(epoch.document.epoch, sequence);
+      if (sequence > last && (await sizeOf(archive, key, signal)) === null) return null;
+      const read = { signal, isInRow: sequence - first > AHEAD_MAX };
+      const wanted = ahead.get(sequence) ?? openSegment(archive, epoch, sequence, read);
       ahead.delete(sequence);
       const count = archive.store.growing === null ? Math.min(AHEAD_MAX, sequence - first - 1) : 0;
       for (let next = sequence + ahead.size + 1; next <= Math.min(last, sequence + count); next += 1) {
-        const opening = openSegment(archive, epoch, next, signal);
+        const opening = openSegment(archive, epoch, next, read);
         // A failure is thrown when its turn comes.
         opening.catch(() => undefined);
         ahead.set(next, opening);

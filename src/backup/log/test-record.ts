@@ -3,7 +3,7 @@ import { uint64Text } from '../../protocol/identifiers.ts';
 import { decodeDocument, encodeDocument } from '../format/documents.ts';
 import { TESTS_KEY } from '../format/object-keys.ts';
 import { ArchiveStoreError, readWhole } from '../store/store-port.ts';
-import { type Archive, openArchive } from './archive.ts';
+import { type Archive, reopenArchive } from './archive.ts';
 
 const FORMAT = 'etcd-mesos tests';
 const BYTES_MAX = 1024 * 1024;
@@ -57,7 +57,7 @@ export async function putTestRecord(archive: Archive, whole: TestRecord, signal:
     obstacle: whole.obstacle && cut(whole.obstacle),
   };
   // The directory may have been emptied, or replaced by a different mount.
-  await openArchive(archive.store, { archiveId: archive.id, owner: archive.owner }, signal);
+  await reopenArchive(archive, signal);
   const bytes = encodeDocument({ format: FORMAT, version: 1, record });
   await archive.store.put(TESTS_KEY, bytes, { ifAbsent: false, signal });
 }

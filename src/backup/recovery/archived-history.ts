@@ -2,14 +2,15 @@ import { describeError } from '../../base/errors.ts';
 import { countOf } from '../../base/quantities.ts';
 import { watchDefectsOf } from '../../protocol/etcd-versions.ts';
 import { type EtcdBackend, openBackend } from '../backend/backend.ts';
+import { UNKNOWN_LEASE_TTL_SECONDS } from '../backend/logged-leases.ts';
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
-import { type SpliceBatch, UNKNOWN_LEASE_TTL_SECONDS } from '../backend/splice.ts';
+import type { SpliceBatch } from '../backend/splice.ts';
 import type { Proof } from '../format/documents.ts';
 import { fullDataKey } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, verifyFull } from '../log/full.ts';
 import { databaseFile } from '../log/full-data.ts';
-import type { Ancestry } from '../restore/ancestry.ts';
+import { type Ancestry, olderFulls } from '../restore/ancestry.ts';
 import { changesAfter, type LogNotes } from '../restore/archive-source.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import {
@@ -62,6 +63,10 @@ export class ArchivedHistory {
     return (
       this.ancestry.runs.find(({ after, last }) => after <= revision && revision < last)?.last ?? revision
     );
+  }
+
+  async olderFulls(): Promise<readonly Full[]> {
+    return await olderFulls(this.archive, this.ancestry, this.#signal);
   }
 
   /** Yields the consecutive revisions after `after`, up to `to`. Stops early if the log is damaged. */

@@ -7,7 +7,7 @@ import { type Full, revisionOf } from '../log/full.ts';
 import { findAncestry } from '../restore/ancestry.ts';
 import { copyFull } from '../restore/archive-source.ts';
 import type { RestoreProgress } from '../restore/restore-options.ts';
-import { planRestore } from '../restore/restore-plan.ts';
+import { planRestore, type RestorePlan } from '../restore/restore-plan.ts';
 import { parseTarget } from '../restore/restore-target.ts';
 import type { ArchiveStore } from '../store/store-port.ts';
 import { ArchivedHistory } from './archived-history.ts';
@@ -25,6 +25,12 @@ const VERIFY_HINT = 'Run `etcd-mesos backup verify` to see what can be restored.
 interface Candidate {
   readonly full: Full;
   readonly to: bigint;
+}
+
+interface Candidates {
+  readonly recent: readonly Candidate[];
+  /** Costs a request for each backup, so it is called only after a failure. */
+  readonly older: () => Promise<readonly Candidate[]>;
 }
 
 /** What it takes to build a database from a backup. Without `etcdVersion`, data of any known version is accepted. */
@@ -66,12 +72,12 @@ export async function fromArchive(
   if (target.kind === 'head')
     return await fromHead(await openHistory(ports.archive, point.epoch, ports, note), ports);
   const archive = await openArchive(ports.archive, ANY_ARCHIVE, signal);
-  const { ancestry, fulls, revision } = await planRestore(archive, target, {
+  const { ancestry, fulls, older, revision } = await planRestore(archive, target, {
     epoch: point.epoch,
     nowMs,
     signal,
   });
-  const candidates = fulls.map((full) => ({ full, to: revision }));
+  const candidates = candidatesFrom({ fulls, older }, (full) => [{ full, to: revision }]);
   return await fromBackups(new ArchivedHistory(archive, ancestry, note, signal), candidates, revision, ports);
 }
 
@@ -91,21 +97,33 @@ export function noteShortfall({ ancestry, note }: ArchivedHistory, { copy }: Sou
 }
 
 /** Lists the full backups, newest first. Each is paired with the last revision that can be restored from it. */
-export function candidatesOf(history: ArchivedHistory): readonly Candidate[] {
-  return history.ancestry.fulls
-    .map((full) => ({ full, to: history.reachFrom(revisionOf(full)) }))
-    .toReversed();
+export function candidatesOf(
+  history: ArchivedHistory,
+  suits: (one: Candidate) => boolean = () => true,
+): Candidates {
+  const fulls = history.ancestry.fulls.toReversed();
+  const older = async (): Promise<readonly Full[]> => (await history.olderFulls()).toReversed();
+  return candidatesFrom({ fulls, older }, (full) =>
+    [{ full, to: history.reachFrom(revisionOf(full)) }].filter(suits),
+  );
+}
+
+function candidatesFrom(
+  { fulls, older }: Pick<RestorePlan, 'fulls' | 'older'>,
+  of: (full: Full) => readonly Candidate[],
+): Candidates {
+  return { recent: fulls.flatMap(of), older: async () => ((await older?.()) ?? []).flatMap(of) };
 }
 
 /** Restores the first candidate that is intact, reaches revision `atLeast` and matches the recorded hash. */
 export async function fromBackups(
   history: ArchivedHistory,
-  candidates: readonly Candidate[],
+  candidates: Candidates,
   atLeast: bigint,
   ports: BuildPorts,
 ): Promise<SourceData> {
   const { damaged, epoch } = history.ancestry;
-  const queue = [...candidates];
+  const queue = [...candidates.recent];
   let firstError: Error | undefined;
   for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
     const { full, to } = next;
@@ -115,6 +133,7 @@ export async function fromBackups(
       return data;
     } catch (error) {
       if (!isDataError(error)) throw error;
+      if (firstError === undefined) queue.push(...(await candidates.older()));
       firstError ??= error;
       history.note(
         `Revision ${to} could not be restored from full backup ${full.name}: ${describeError(error)}.`,

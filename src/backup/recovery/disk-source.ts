@@ -113,10 +113,8 @@ async function preferLaterBackup(
   const atLeast = laterOf(backend.revision, disk.committedRevision + 1n);
   // If the disk has no uncommitted revisions, a backup that is older than the disk's data reaches no further.
   const hasTail = disk.committedRevision < backend.revision;
-  const candidates = candidatesOf(history).filter(
-    ({ full, to }) => (hasTail ? to : revisionOf(full)) >= atLeast,
-  );
-  if (candidates.length === 0) return disk;
+  const candidates = candidatesOf(history, ({ full, to }) => (hasTail ? to : revisionOf(full)) >= atLeast);
+  if (candidates.recent.length === 0) return disk;
   const auth = await readAuthState(backend);
   try {
     const data = await fromBackups(history, candidates, atLeast, ports);

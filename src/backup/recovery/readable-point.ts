@@ -3,7 +3,7 @@ import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { whyBeyondArchive } from '../history/archive-end.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
-import { planRestore } from '../restore/restore-plan.ts';
+import { fullsToTry, planRestore } from '../restore/restore-plan.ts';
 import { parseTarget } from '../restore/restore-target.ts';
 import { ArchivedHistory } from './archived-history.ts';
 import { checkVersion } from './suitability.ts';
@@ -32,9 +32,9 @@ export async function whyUnreadable(
     const plan = await planRestore(archive, parsed, { epoch, nowMs, signal });
     const beyond = whyBeyondArchive(parsed, plan, knownRevision);
     if (beyond !== null) return beyond;
-    const { ancestry, fulls, revision } = plan;
+    const { ancestry, revision } = plan;
     const history = new ArchivedHistory(archive, ancestry, (note) => notes.push(note), signal);
-    for (const full of fulls) {
+    for await (const full of fullsToTry(plan)) {
       if (!(await isReadable(history, full, etcdVersions))) continue;
       let reached = revisionOf(full);
       for await (const { revisions } of history.changes(reached, revision))

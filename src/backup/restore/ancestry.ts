@@ -1,7 +1,8 @@
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
-import { byRevision, type DamagedFull, type Full, lossOfData, revisionOf, scanFulls } from '../log/full.ts';
+import { byRevision, type DamagedFull, type Full, revisionOf, scanFulls } from '../log/full.ts';
 import { findLogEnd } from '../log/log-end.ts';
+import { LogMemory } from '../log/log-memory.ts';
 import type { Moment } from '../log/log-moments.ts';
 import { type LogItem, readLog } from '../log/log-reader.ts';
 import { findHoles, type LogHole, type LogRun, listRuns, revisionAt, timeOf } from '../log/log-runs.ts';
@@ -23,7 +24,9 @@ export interface Ancestry {
   readonly holes: readonly LogHole[];
   /** The full backups, sorted by revision and then by start time. */
   readonly fulls: readonly Full[];
-  /** The full backups whose `full.json` is unreadable, and those that {@link withoutLosses} has taken out of `fulls`. */
+  /** Whether there are older backups than `fulls`, which {@link withAllFulls} would add. */
+  readonly isPartial: boolean;
+  /** The full backups whose `full.json` is unreadable, and those that `withoutLosses` has taken out of `fulls`. */
   readonly damaged: readonly DamagedFull[];
   /** The latest revision in any log or full backup, or 0 if nothing is archived. */
   readonly head: bigint;
@@ -39,8 +42,9 @@ export interface Branch<E extends Pick<Epoch, 'document'> = Epoch> {
 const NO_LIMIT = 2n ** 63n - 1n;
 
 /**
- * Loads an epoch and its ancestors without reading their entire logs. Rejects with a {@link RestoreError}: `bad-target`
- * if the epoch does not exist, or `unreachable` if its `epoch.json` is damaged.
+ * Loads an epoch and its ancestors for one piece of work, without reading their entire logs, or all of their backups.
+ * Rejects with a {@link RestoreError}: `bad-target` if the epoch does not exist,
+ * or `unreachable` if its `epoch.json` is damaged.
  * @param number the epoch number, or `null` for the latest epoch
  */
 export async function findAncestry(
@@ -51,22 +55,67 @@ export async function findAncestry(
   const epochs = await scanEpochs(archive, signal);
   const epoch = chooseEpoch(archive, epochs, number);
   const { header, position } = await findLogEnd(archive, epoch, signal);
-  const branches = branchesOf(epoch, epochs.sound, header === null ? null : position);
+  const memory = new LogMemory();
+  const branches = branchesOf(epoch, epochs.sound, header === null ? null : position).map((branch) => ({
+    ...branch,
+    epoch: { ...branch.epoch, memory },
+  }));
   const runs: LogRun[] = [];
-  const fulls: Full[] = [];
-  const damaged: DamagedFull[] = [];
   for (const branch of branches) {
-    if (branch.end !== null) {
-      addRuns(runs, branch, await listRuns(archive, branch.epoch, branch.end, signal));
-    }
-    const found = await scanFulls(archive, branch.epoch, signal);
-    fulls.push(...found.sound.filter((full) => revisionOf(full) <= branch.limit));
-    damaged.push(...found.damaged);
+    if (branch.end !== null) addRuns(runs, branch, await listRuns(archive, branch.epoch, branch.end, signal));
   }
-  fulls.sort(byRevision);
+  const found = await fullsOf(archive, branches, 'recent', signal);
   // The newest header also knows of revisions whose segments are lost.
   const logged = header !== null && position.lastRevision > BigInt(header.base) ? position.lastRevision : 0n;
-  return { epoch, branches, runs, holes: [], fulls, damaged, head: laterOf(headOf(runs, fulls), logged) };
+  const ancestry = {
+    epoch,
+    branches,
+    runs,
+    holes: [],
+    ...found,
+    head: laterOf(headOf(runs, found.fulls), logged),
+  };
+  const reachesEnd = found.fulls.some((full) => revisionOf(full) >= BigInt(header?.base ?? 0));
+  return reachesEnd ? ancestry : await withAllFulls(archive, ancestry, signal);
+}
+
+export async function withAllFulls(
+  archive: Archive,
+  ancestry: Ancestry,
+  signal: AbortSignal,
+): Promise<Ancestry> {
+  if (!ancestry.isPartial) return ancestry;
+  const found = await fullsOf(archive, ancestry.branches, 'all', signal);
+  return { ...ancestry, ...found, head: laterOf(ancestry.head, headOf(ancestry.runs, found.fulls)) };
+}
+
+/** Returns the backups that {@link findAncestry} has left unread, for when none of the newest is usable. */
+export async function olderFulls(
+  archive: Archive,
+  ancestry: Ancestry,
+  signal: AbortSignal,
+): Promise<readonly Full[]> {
+  const { fulls } = await withAllFulls(archive, ancestry, signal);
+  return fulls.filter((full) => ancestry.fulls.every(({ name }) => name !== full.name));
+}
+
+async function fullsOf(
+  archive: Archive,
+  branches: readonly Branch[],
+  which: 'all' | 'recent',
+  signal: AbortSignal,
+): Promise<Pick<Ancestry, 'fulls' | 'damaged' | 'isPartial'>> {
+  const fulls: Full[] = [];
+  const damaged: DamagedFull[] = [];
+  let isPartial = false;
+  for (const { epoch, limit } of branches.toReversed()) {
+    const found = await scanFulls(archive, epoch, signal, which);
+    fulls.unshift(...found.sound.filter((full) => revisionOf(full) <= limit));
+    damaged.unshift(...found.damaged);
+    ({ isPartial } = found);
+    if (isPartial) break;
+  }
+  return { fulls: fulls.sort(byRevision), damaged, isPartial };
 }
 
 /**
@@ -95,23 +144,6 @@ export async function withHoles(
     }
   }
   return { ...ancestry, runs, holes };
-}
-
-/** Takes out everything that the store's index shows to be lost: the data of full backups, and segments. */
-export async function withoutLosses(
-  archive: Archive,
-  ancestry: Ancestry,
-  signal: AbortSignal,
-): Promise<Ancestry> {
-  const fulls: Full[] = [];
-  const damaged = [...ancestry.damaged];
-  for (const full of ancestry.fulls) {
-    const error = await lossOfData(archive, full, signal);
-    if (error === null) fulls.push(full);
-    else damaged.push({ name: full.name, error });
-  }
-  const span = { after: fulls.map(revisionOf)[0] ?? ancestry.head, last: ancestry.head };
-  return await withHoles(archive, { ...ancestry, fulls, damaged }, span, signal);
 }
 
 /**
@@ -204,8 +236,11 @@ export async function revisionAtTime(
   const isKnown = (full: Full): boolean =>
     full.document.finishedAtMs === atMs || (full.document.finishedAtMs < atMs && revisionOf(full) >= begin);
   // Prefer the log's timestamps, because a full backup may have been taken while the clock was wrong.
+  const { fulls } = ancestry.fulls.some(isKnown)
+    ? ancestry
+    : await withAllFulls(archive, ancestry, options.signal);
   const newest =
-    ancestry.fulls
+    fulls
       .filter(isKnown)
       .map(revisionOf)
       .findLast((revision) => !isLogged(ancestry, revision)) ?? null;

@@ -3,8 +3,8 @@ import { createReplayClient } from '../../etcd/replay-client.ts';
 import { createStreamClient } from '../../etcd/stream-client.ts';
 import { watchDefectsOf } from '../../protocol/etcd-versions.ts';
 import { isAuthEnabledIn } from '../backend/backend.ts';
+import { UNKNOWN_LEASE_TTL_SECONDS } from '../backend/logged-leases.ts';
 import { checkedDatabase, databaseIn } from '../backend/snapshot-file.ts';
-import { UNKNOWN_LEASE_TTL_SECONDS } from '../backend/splice.ts';
 import { openBolt } from '../bolt/reader.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Proof } from '../format/documents.ts';
@@ -14,6 +14,7 @@ import { type EtcdHost, type EtcdPrograms, type PrivateEtcd, withPrivateEtcd } f
 import { copyWithLeases, type LeaseTimes, leaseTimes, replay, writeReplayBase } from './replay.ts';
 import { RestoreError } from './restore-error.ts';
 import type { RestoredSnapshot, RestoreOptions } from './restore-options.ts';
+import { fullsToTry } from './restore-plan.ts';
 import {
   collectProofs,
   createProofCollection,
@@ -44,7 +45,7 @@ export interface ReplayOptions extends RestoreOptions {
 export async function restoreByReplay(options: ReplayOptions): Promise<RestoredSnapshot> {
   const { plan, programs } = options;
   const skipped = [...plan.skipped];
-  for (const full of plan.fulls) {
+  for await (const full of fullsToTry(plan)) {
     try {
       const { base, ...original } = await makeBase(options, full);
       const { file, report } = await withPrivateEtcd(

@@ -10,13 +10,15 @@ import {
   epochAtTime,
   findAncestry,
   isLogged,
+  olderFulls,
   revisionAtTime,
   timeOfRevision,
+  withAllFulls,
   withHoles,
-  withoutLosses,
 } from './ancestry.ts';
 import type { RestoreProgram } from './data-directory.ts';
 import { findGapAfter } from './gap-at-time.ts';
+import { withoutLosses } from './losses.ts';
 import { RestoreError } from './restore-error.ts';
 import { type RestoreTarget, timeText } from './restore-target.ts';
 
@@ -26,8 +28,10 @@ export interface RestorePlan {
   readonly revision: bigint;
   /** When the target revision was archived, or `null` if unknown. */
   readonly atMs: number | null;
-  /** The full backups that can be used to restore the target revision, newest first. Never empty. */
+  /** Full backups that can be used to restore the target revision, newest first. Never empty. */
   readonly fulls: readonly Full[];
+  /** Finds further ones. See {@link fullsToTry}. */
+  readonly older?: (() => Promise<readonly Full[]>) | undefined;
   readonly skipped: readonly SkippedFull[];
 }
 
@@ -71,8 +75,11 @@ export async function planRestore(
   }
   const epoch =
     options.epoch ?? (target.kind === 'time' ? await epochAtTime(archive, target.atMs, signal) : null);
-  const found = await findAncestry(archive, epoch, signal);
-  const revision = await revisionFor(archive, found, target, { nowMs, signal });
+  const recent = await findAncestry(archive, epoch, signal);
+  const revision = await revisionFor(archive, recent, target, { nowMs, signal });
+  const usableIn = (known: Ancestry): readonly Full[] =>
+    revision === null ? [] : fullsFor(known, revision).filter((full) => startedByTarget(full, target));
+  const found = usableIn(recent).length > 0 ? recent : await withAllFulls(archive, recent, signal);
   const start = found.fulls.findLast(
     (full) => revisionOf(full) <= (revision ?? 0n) && startedByTarget(full, target),
   );
@@ -81,8 +88,7 @@ export async function planRestore(
     revision === null || start === undefined
       ? found
       : await withHoles(archive, found, { after: revisionOf(start), last: revision + 1n }, signal);
-  const fulls =
-    revision === null ? [] : fullsFor(ancestry, revision).filter((full) => startedByTarget(full, target));
+  const fulls = usableIn(ancestry);
   const [newest] = fulls;
   if (revision === null || newest === undefined) {
     throw unreachable(ancestry, target, revision, await restorableRanges(archive, ancestry, signal));
@@ -90,14 +96,23 @@ export async function planRestore(
   const atMs = await timeOfRevision(archive, ancestry, revision, signal);
   if (target.kind === 'time' && atMs !== target.atMs)
     await refuseGap(archive, ancestry, { revision, atMs: target.atMs }, signal);
-  return { ancestry, revision, atMs, fulls, skipped: damagedAfter(newest, ancestry) };
+  const older = async (): Promise<readonly Full[]> =>
+    usableIn({ ...ancestry, fulls: await olderFulls(archive, ancestry, signal) });
+  return { ancestry, revision, atMs, fulls, older, skipped: damagedAfter(newest, ancestry) };
+}
+
+/** Yields all full backups that a plan can start from, newest first. The older ones are read only when it comes to them. */
+export async function* fullsToTry({ fulls, older }: RestorePlan): AsyncGenerator<Full, void, undefined> {
+  yield* fulls;
+  yield* (await older?.()) ?? [];
 }
 
 /**
  * Removes a full backup from the plan if its etcd minor version is newer than that of `program`. If no backup remains,
- * throws an {@link EtcdBinaryError} (`refused`) that states the required version.
+ * rejects with an {@link EtcdBinaryError} (`refused`) that states the required version.
  */
-export function onlyReadableBy(program: RestoreProgram, plan: RestorePlan): RestorePlan {
+export async function onlyReadableBy(program: RestoreProgram, recent: RestorePlan): Promise<RestorePlan> {
+  const plan = { ...recent, fulls: await Array.fromAsync(fullsToTry(recent)), older: undefined };
   const minorOf = ({ document }: Full): number => readEtcdVersion(document.etcdVersion)?.minor ?? 0;
   const fulls = plan.fulls.filter((full) => minorOf(full) <= program.minor);
   if (fulls.length === plan.fulls.length) return plan;
@@ -118,15 +133,16 @@ export function onlyReadableBy(program: RestoreProgram, plan: RestorePlan): Rest
 }
 
 /**
- * Lists the restorable revision ranges of an epoch and its ancestors, oldest first. Checks that every object exists
- * that they need, but does not read the data.
+ * Lists the restorable revision ranges of an epoch and its ancestors, oldest first. Leaves out what
+ * {@link withoutLosses} finds, but does not read the data.
  */
 export async function restorableRanges(
   archive: Archive,
   ancestry: Ancestry,
   signal: AbortSignal,
 ): Promise<readonly RestorableRange[]> {
-  return await rangesIn(archive, await withoutLosses(archive, ancestry, signal), signal);
+  const all = await withAllFulls(archive, ancestry, signal);
+  return await rangesIn(archive, await withoutLosses(archive, all, signal), signal);
 }
 
 /** Returns the end of the last of the {@link restorableRanges}, without listing the log before the newest backup. */
@@ -136,10 +152,14 @@ export async function lastRestorable(
   signal: AbortSignal,
 ): Promise<Pick<RestorableRange, 'to' | 'toMs'> | undefined> {
   for (const full of ancestry.fulls.toReversed()) {
-    const [range] = await restorableRanges(archive, { ...ancestry, fulls: [full] }, signal);
+    const [range] = await restorableRanges(archive, { ...ancestry, fulls: [full], isPartial: false }, signal);
     if (range !== undefined) return range;
   }
-  return undefined;
+  if (!ancestry.isPartial) return undefined;
+  const fulls = (await olderFulls(archive, ancestry, signal)).filter(
+    ({ document }) => document.revision !== null,
+  );
+  return await lastRestorable(archive, { ...ancestry, fulls, isPartial: false }, signal);
 }
 
 /** @param ancestry the result of {@link withoutLosses} */

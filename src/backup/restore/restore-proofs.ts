@@ -32,6 +32,9 @@ export interface Disagreement {
  */
 export const PROOF_LOOKBACK_REVISIONS = 10_000n;
 
+/** A hash is logged when the member has computed it, which takes less than this. */
+const HASHING_MS_MAX = 15 * 60_000;
+
 /** A set of HashKV results from the log. A result that is added twice is stored only once. */
 export interface ProofCollection {
   add(proof: Proof): void;
@@ -55,7 +58,8 @@ export function createProofCollection(): ProofCollection {
 
 /**
  * Collects the recorded hashes for revisions `from` through `to`. Reads the log beyond `to`, because a hash may be
- * logged long after its revision. Stops at the first hash of a later revision, or when a read fails.
+ * logged long after its revision. Stops at the first hash of a later revision, when none can follow any more, or when a
+ * read fails.
  */
 export async function collectProofs(
   into: ProofCollection,
@@ -63,8 +67,13 @@ export async function collectProofs(
   ancestry: Ancestry,
   { from, to, signal }: { readonly from: bigint; readonly to: bigint; readonly signal: AbortSignal },
 ): Promise<void> {
+  let passedAtMs: number | undefined;
   try {
     for await (const item of readLogs(archive, ancestry, from, signal)) {
+      if (item.kind === 'batch' && item.position.lastRevision > to) {
+        passedAtMs ??= item.times.at(-1);
+        if (item.batch.atMs - (passedAtMs ?? 0) > HASHING_MS_MAX) return;
+      }
       if (item.kind !== 'proof') continue;
       if (BigInt(item.proof.revision) > to) return;
       into.add(item.proof);

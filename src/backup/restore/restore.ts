@@ -38,5 +38,5 @@ export async function restoreSnapshot(
     });
   }
   const programs = await options.findPrograms();
-  return await restoreByReplay({ ...options, programs, plan: onlyReadableBy(programs.restore, plan) });
+  return await restoreByReplay({ ...options, programs, plan: await onlyReadableBy(programs.restore, plan) });
 }

@@ -10,7 +10,7 @@ import type { Full } from '../log/full.ts';
 import { changesAfter, copyFull, type LogNotes, noUsableFull } from './archive-source.ts';
 import { RestoreError } from './restore-error.ts';
 import type { RestoredSnapshot, RestoreOptions, RestoreProgress } from './restore-options.ts';
-import type { RestorePlan, SkippedFull } from './restore-plan.ts';
+import { fullsToTry, type RestorePlan, type SkippedFull } from './restore-plan.ts';
 import {
   collectProofs,
   compareProofs,
@@ -49,7 +49,7 @@ export async function restoreWith(write: SnapshotWriter, options: RestoreOptions
   const skipped = [...plan.skipped];
   let disproved: { readonly full: Full; readonly proofs: ProofReport } | null = null;
   let unknownSchema: BackendError | null = null;
-  for (const full of plan.fulls) {
+  for await (const full of fullsToTry(plan)) {
     try {
       const { file, report } = await restoreFrom(write, full, options, skipped);
       const [first] = report.proofs.disagreeing;

@@ -7,7 +7,7 @@ import { TICKET_HEADER } from '../../protocol/recovery/ticket.ts';
 import type { InitialSnapshot } from '../recovery/build-ports.ts';
 import { boundedStream } from './bounded-store.ts';
 import { GATEWAY_PATH, type GatewayCall, type GatewayFile, PAGE_KEYS, unframed } from './gateway-wire.ts';
-import { type ArchiveStore, ArchiveStoreError } from './store-port.ts';
+import { type ArchiveStore, ArchiveStoreError, PAGE_KEYS_MAX } from './store-port.ts';
 
 export interface GatewayOptions {
   readonly transport: HttpTransport;
@@ -18,10 +18,15 @@ type Target = GatewayOptions & { readonly file: GatewayFile };
 
 /** A request fails if the scheduler sends nothing for this long. */
 const STALL_MS = 60_000;
-const ANSWER_BYTES_MAX = 64 * 1024;
+const ANSWER_BYTES_MAX = 1024 * 1024;
 
 const sizeSchema = z.number().nullable();
-const keysSchema = z.array(z.string());
+const listedSchema = z.object({
+  key: z.string(),
+  sizeBytes: z.number().optional(),
+  storedAtMs: z.number().optional(),
+});
+const pageSchema = z.array(z.union([z.string(), listedSchema]));
 const descriptionSchema = z.object({ kind: z.enum(['file', 'archive']), sizeBytes: sizeSchema });
 
 /** Returns a read-only store that reads the cluster's archive through the scheduler. */
@@ -55,11 +60,13 @@ function storeOf(target: Target): ArchiveStore {
       return sizeBytes === null ? null : { key, sizeBytes };
     },
     async *list(prefix, options) {
-      for (let after = options.after ?? null; ; ) {
-        const keys = await ask(target, { kind: 'list', prefix, after }, keysSchema, options.signal);
-        yield* keys.map((key) => ({ key }));
-        if (keys.length < PAGE_KEYS) return;
-        after = keys.at(-1) ?? null;
+      let after = options.after ?? null;
+      for (let count = options.expected ?? PAGE_KEYS_MAX; ; count = PAGE_KEYS_MAX) {
+        const page = await ask(target, { kind: 'list', prefix, after, count }, pageSchema, options.signal);
+        const objects = page.map((one) => (typeof one === 'string' ? { key: one } : one));
+        yield* objects;
+        if (page.length < (typeof page[0] === 'string' ? PAGE_KEYS : count)) return;
+        after = objects.at(-1)?.key ?? null;
       }
     },
   };

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import { describeError } from '../../base/errors.ts';
 import { ArchiveError } from '../errors.ts';
-import { ArchiveStoreError, isKey } from './store-port.ts';
+import { ArchiveStoreError, isKey, PAGE_KEYS_MAX } from './store-port.ts';
 
 /*
  * Members have no credentials for the archive, so they read it through a gateway in the scheduler. A response is a
@@ -12,7 +12,7 @@ import { ArchiveStoreError, isKey } from './store-port.ts';
  */
 
 export const GATEWAY_PATH = '/v1/recovery-source';
-/** The number of keys in a full page of a listing. */
+/** The number of keys in a full page of a listing without `count`. */
 export const PAGE_KEYS = 64;
 
 const key = z.string().refine(isKey);
@@ -35,6 +35,8 @@ export const gatewayCallSchema = z.discriminatedUnion('kind', [
     kind: z.literal('list'),
     prefix: z.string().refine((prefix) => isKey(`${prefix}a`)),
     after: z.string().nullable(),
+    /** Asks for this many objects. Releases before 0.5 neither send it nor heed it, and list only keys. */
+    count: z.number().int().min(1).max(PAGE_KEYS_MAX).optional(),
   }),
 ]);
 export type GatewayCall = z.infer<typeof gatewayCallSchema>;

@@ -14,10 +14,17 @@ import {
   SEAL_TAG_BYTES,
   type Seal,
 } from './sealing.ts';
-import { type ArchiveStore, ArchiveStoreError, assertWithin, type ReadOptions } from './store-port.ts';
+import {
+  type ArchiveStore,
+  ArchiveStoreError,
+  assertWithin,
+  type ReadOptions,
+  readRange,
+} from './store-port.ts';
 
 /** The number of decrypted frames (1 MiB each) to cache. Successive range reads often need the same frames. */
 const FRAMES_KEPT = 16;
+const FRAMES_AT_ONCE = 8;
 const OBJECTS_KEPT = 64;
 
 interface SealedObject {
@@ -38,8 +45,9 @@ export class SealedReader {
     this.#key = key;
   }
 
-  read(name: string, { range, signal }: ReadOptions): AsyncIterable<Uint8Array> {
-    return range === undefined ? this.#readAll(name, signal) : this.#readRange(name, range, signal);
+  read(name: string, options: ReadOptions): AsyncIterable<Uint8Array> {
+    const { range, signal } = options;
+    return range === undefined ? this.#readAll(name, options) : this.#readRange(name, range, signal);
   }
 
   /** Returns `null` if the object does not exist. */
@@ -86,8 +94,8 @@ export class SealedReader {
     }
   }
 
-  async *#readAll(name: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    const sealed = new ContentReader(this.#store.read(name, { signal }));
+  async *#readAll(name: string, options: ReadOptions): AsyncGenerator<Uint8Array> {
+    const sealed = new ContentReader(this.#store.read(name, options));
     try {
       const header = await sealed.read(SEAL_HEADER_BYTES);
       const seal = openSeal(this.#key, name, header, this.#describe(name));
@@ -111,43 +119,47 @@ export class SealedReader {
     assertWithin(name, range, object.sizeBytes);
     const end = range.offset + range.length;
     if (object.seal.shape === 'growing') {
-      yield* cutOut(this.#readAll(name, signal), range.offset, end);
+      yield* cutOut(this.#readAll(name, { signal }), range.offset, end);
       return;
     }
     keep(this.#objects, name, object, OBJECTS_KEPT);
     for (let offset = range.offset; offset < end; ) {
       const number = Math.floor(offset / SEAL_FRAME_BYTES);
-      const startBytes = number * SEAL_FRAME_BYTES;
-      const frame = await this.#frame(name, object, number, signal);
-      const part = frame.subarray(offset - startBytes, end - startBytes);
-      offset += part.byteLength;
-      yield part;
+      const count = Math.min(FRAMES_AT_ONCE, Math.ceil(end / SEAL_FRAME_BYTES) - number);
+      for await (const frame of this.#framesFrom(name, object, { number, count }, signal)) {
+        const part = frame.subarray(offset % SEAL_FRAME_BYTES).subarray(0, end - offset);
+        offset += part.byteLength;
+        yield part;
+      }
     }
   }
 
-  /** Returns the plaintext of one frame of a non-appendable object. */
-  async #frame(name: string, object: SealedObject, number: number, signal: AbortSignal) {
-    const kept = this.#frames.get(`${name}#${number}`);
-    if (kept !== undefined) return kept;
-    const leftBytes = object.sizeBytes - number * SEAL_FRAME_BYTES;
-    const length = Math.min(leftBytes, SEAL_FRAME_BYTES) + SEAL_TAG_BYTES;
-    const sealed = await this.#bytesAt(name, frameAt(number), length, signal);
-    const plain = object.seal.open(number, sealed, leftBytes <= SEAL_FRAME_BYTES);
-    if (plain === null) {
-      this.forget(name);
-      throw this.#altered(name, number);
+  /** Yields the plaintext of up to `count` frames of a non-appendable object, with at most one request. */
+  async *#framesFrom(
+    name: string,
+    { seal, sizeBytes }: SealedObject,
+    { number: first, count }: { readonly number: number; readonly count: number },
+    signal: AbortSignal,
+  ): AsyncGenerator<Uint8Array, void, undefined> {
+    const kept = this.#frames.get(`${name}#${first}`);
+    if (kept !== undefined) return yield kept;
+    const plainBytes = Math.min(sizeBytes - first * SEAL_FRAME_BYTES, count * SEAL_FRAME_BYTES);
+    const offset = frameAt(first);
+    const sealed = await this.#bytesAt(name, offset, plainBytes + count * SEAL_TAG_BYTES, signal);
+    for (let number = first; number < first + count; number += 1) {
+      const frame = sealed.subarray(frameAt(number) - offset, frameAt(number + 1) - offset);
+      const plain = seal.open(number, frame, sizeBytes <= (number + 1) * SEAL_FRAME_BYTES);
+      if (plain === null) {
+        this.forget(name);
+        throw this.#altered(name, number);
+      }
+      keep(this.#frames, `${name}#${number}`, plain, FRAMES_KEPT);
+      yield plain;
     }
-    keep(this.#frames, `${name}#${number}`, plain, FRAMES_KEPT);
-    return plain;
   }
 
   async #bytesAt(name: string, offset: number, length: number, signal: AbortSignal): Promise<Uint8Array> {
-    const content = new ContentReader(this.#store.read(name, { range: { offset, length }, signal }));
-    try {
-      return await content.read(length);
-    } finally {
-      await content.close();
-    }
+    return await readRange(this.#store, name, { offset, length }, signal);
   }
 
   #describe(name: string): string {

@@ -1,6 +1,13 @@
 import { ContentReader } from './content-reader.ts';
 import { SealedReader } from './sealed-reader.ts';
-import { type ArchiveKey, createSeal, encodeMark, SEAL_FRAME_BYTES, type Seal } from './sealing.ts';
+import {
+  type ArchiveKey,
+  createSeal,
+  encodeMark,
+  plainSizeOf,
+  SEAL_FRAME_BYTES,
+  type Seal,
+} from './sealing.ts';
 import { type ArchiveStore, ArchiveStoreError, type ObjectContent } from './store-port.ts';
 
 /**
@@ -13,10 +20,11 @@ import { type ArchiveStore, ArchiveStoreError, type ObjectContent } from './stor
  * Truncation is tolerated in objects that are written by appending, because a crash can interrupt an append.
  */
 export function sealedStore(store: ArchiveStore, key: ArchiveKey): ArchiveStore {
-  const { growing } = store;
+  const { growing, removeAll, isConditional } = store;
   const reader = new SealedReader(store, key);
   return {
     place: store.place,
+    isConditional,
     put: async (name, content, options) => {
       let sizeBytes = 0;
       const sealed = sealWhole(createSeal(key, name, 'whole'), content, (bytes) => {
@@ -36,7 +44,16 @@ export function sealedStore(store: ArchiveStore, key: ArchiveKey): ArchiveStore 
       });
       return object === null ? null : { key: name, sizeBytes: object.sizeBytes };
     },
-    list: (prefix, options) => store.list(prefix, options),
+    async *list(prefix, options) {
+      for await (const { sizeBytes, ...listed } of store.list(prefix, options))
+        yield sizeBytes === undefined ? listed : { ...listed, sizeBytes: plainSizeOf(sizeBytes) ?? 0 };
+    },
+    removeAll:
+      removeAll &&
+      (async (names, signal) => {
+        for (const name of names) reader.forget(name);
+        await removeAll(names, signal);
+      }),
     remove: async (name, signal) => {
       await store.remove(name, signal).finally(() => reader.forget(name));
     },

@@ -26,6 +26,10 @@ export interface ArchiveStore {
   list(prefix: string, options: ListOptions): AsyncIterable<ListedObject>;
   /** Safe to call more than once. */
   remove(key: string, signal: AbortSignal): Promise<void>;
+  /** Removes up to {@link PAGE_KEYS_MAX} objects in any order. Absent if that is no quicker than one by one. */
+  readonly removeAll?: ((keys: readonly string[], signal: AbortSignal) => Promise<void>) | undefined;
+  /** `false` if `ifAbsent` is checked in a separate request, so that two calls that race may both succeed. */
+  readonly isConditional?: boolean | undefined;
   /** The API for appendable objects, or `null` if the store (such as S3) does not support appending. */
   readonly growing: GrowingObjects | null;
 }
@@ -37,14 +41,24 @@ export interface PutOptions {
 }
 export interface ReadOptions {
   readonly range?: { readonly offset: number; readonly length: number };
+  /** A small object's {@link ListedObject.version}. A store that has read this version may answer from memory. */
+  readonly version?: string | undefined;
   readonly signal: AbortSignal;
 }
 export interface ListOptions {
   readonly after?: string;
+  /** How many keys the caller expects to take. It only sets the size of the first request. */
+  readonly expected?: number | undefined;
   readonly signal: AbortSignal;
 }
+/** The optional fields are present if the store lists them at no cost. */
 export interface ListedObject {
   readonly key: string;
+  readonly sizeBytes?: number | undefined;
+  /** By the store's own clock. */
+  readonly storedAtMs?: number | undefined;
+  /** Of a small object. It changes whenever the object does. */
+  readonly version?: string | undefined;
 }
 export interface StoredObject extends ListedObject {
   readonly sizeBytes: number;
@@ -89,6 +103,30 @@ export function throwIfAborted(signal: AbortSignal): void {
   if (signal.aborted) throw new ArchiveStoreError('aborted', 'the archive request was aborted');
 }
 
+/** The number of keys that S3 lists or deletes in one request. */
+export const PAGE_KEYS_MAX = 1000;
+
+/** A directory gets one call at a time, because on a mount that hangs each would block one of the few file threads. */
+export const callsAtOnce = ({ growing }: ArchiveStore): number => (growing === null ? 16 : 1);
+
+export const isNotFound = (error: unknown): error is ArchiveStoreError =>
+  error instanceof ArchiveStoreError && error.code === 'not-found';
+
+/** Removes objects with as few requests as the store allows, and yields how many each has removed. */
+export async function* removeObjects(
+  store: ArchiveStore,
+  keys: readonly string[],
+  signal: AbortSignal,
+): AsyncGenerator<number, void, undefined> {
+  const size = store.removeAll === undefined ? 1 : PAGE_KEYS_MAX;
+  for (let at = 0; at < keys.length; at += size) {
+    const some = keys.slice(at, at + size);
+    if (some.length > 1) await store.removeAll?.(some, signal);
+    else for (const key of some) await store.remove(key, signal);
+    yield some.length;
+  }
+}
+
 const KEY_CHARACTERS_MAX = 512;
 const KEY = /^[a-z0-9][a-z0-9._-]*(\/[a-z0-9][a-z0-9._-]*)*$/;
 
@@ -121,21 +159,31 @@ export function assertWithin(key: string, range: ReadOptions['range'], sizeBytes
 export async function readWhole(
   store: ArchiveStore,
   key: string,
-  limits: { readonly bytesMax: number; readonly signal: AbortSignal },
+  { bytesMax, ...options }: ReadOptions & { readonly bytesMax: number },
 ): Promise<Buffer> {
   const parts: Uint8Array[] = [];
   let sizeBytes = 0;
-  for await (const part of store.read(key, { signal: limits.signal })) {
+  for await (const part of store.read(key, options)) {
     sizeBytes += part.byteLength;
-    if (sizeBytes > limits.bytesMax) {
+    if (sizeBytes > bytesMax) {
       throw new ArchiveStoreError(
         'unsuitable',
-        `${key} in ${store.place} exceeds the limit of ${limits.bytesMax} bytes`,
+        `${key} in ${store.place} exceeds the limit of ${bytesMax} bytes`,
       );
     }
     parts.push(part);
   }
   return Buffer.concat(parts, sizeBytes);
+}
+
+/** Rejects with `not-found` if the object is missing, or ends too early. */
+export async function readRange(
+  store: ArchiveStore,
+  key: string,
+  { offset, length }: NonNullable<ReadOptions['range']>,
+  signal: AbortSignal,
+): Promise<Buffer> {
+  return await readWhole(store, key, { range: { offset, length }, bytesMax: length, signal });
 }
 
 /** Returns the content as a stream, even if it was passed as a buffer. */

@@ -7,14 +7,15 @@ import {
   type InflateRaw,
   type ZstdDecompress,
 } from 'node:zlib';
-import { describeError } from '../../base/errors.ts';
+import { describeError, hasCode } from '../../base/errors.ts';
 import { ArchiveError } from '../errors.ts';
 import { ContentReader } from './content-reader.ts';
 
 type Bytes = AsyncGenerator<Uint8Array, void, undefined>;
 
 const GZIP_MAGIC = '1f8b';
-const ZSTD_MAGIC = '28b52ffd';
+/** A frame, or a skippable frame, with which `pzstd` begins (RFC 8878). */
+const ZSTD_MAGIC = /^(28b52ffd|5.2a4d18)$/;
 /*
  * The zip format is specified in PKWARE's APPNOTE.TXT, section 4.3. The file may be a download, so it is read from the
  * front, without its central directory.
@@ -37,7 +38,7 @@ export async function* unpacked(file: AsyncIterable<Uint8Array>): Bytes {
   const input = new ContentReader(file);
   try {
     if (await startsWith(input, GZIP_MAGIC)) yield* inflated(input, createGunzip(), 'gzip');
-    else if (await startsWith(input, ZSTD_MAGIC)) yield* zstdFrames(input);
+    else if (ZSTD_MAGIC.test((await input.peek(4)).toString('hex'))) yield* zstdFrames(input);
     else if (await startsWith(input, ENTRY_MAGIC)) yield* unzipped(input);
     else yield* input.parts();
   } finally {
@@ -81,6 +82,12 @@ async function* inflated(
   try {
     yield* inflater as AsyncIterable<Uint8Array>;
   } catch (error) {
+    if (hasCode(error, 'ZSTD_error_frameParameter_windowTooLarge')) {
+      throw new ArchiveError(
+        'unsupported',
+        'the zstd file needs more than 128 MiB of memory; unpack it with `zstd -d --long=31`, and specify the snapshot itself',
+      );
+    }
     if (!hasInputFailed) throw damaged(format, describeError(error));
   }
   await feeding;

@@ -21,7 +21,7 @@ export async function estimateSaving(
   epoch: Epoch,
   signal: AbortSignal,
 ): Promise<FormatSaving | null> {
-  const full = (await scanFulls(archive, epoch, signal)).sound.at(-1);
+  const full = (await scanFulls(archive, epoch, signal, 'recent')).sound.at(-1);
   if (full === undefined) return null;
   return {
     fullShare: await shareOfFull(archive, full, signal),

@@ -1,51 +1,48 @@
-import {
-  EPOCHS_PREFIX,
-  epochKey,
-  epochWithin,
-  fullOf,
-  segmentKey,
-  sequenceOf,
-} from '../format/object-keys.ts';
-import type { Archive } from '../log/archive.ts';
+import { epochKey, epochPrefix, fullOf, packOf, segmentKey, sequenceOf } from '../format/object-keys.ts';
+import { type Archive, type Epoch, type Epochs, epochNumbers } from '../log/archive.ts';
+import { missingWithin } from '../log/log-listing.ts';
+import { isHole } from '../log/log-runs.ts';
+import { findBounds } from '../log/log-search.ts';
 import type { Problem } from './survey.ts';
 
 /**
  * Lists the entire archive to find missing objects. A missing `epoch.json` makes its epoch unusable, and a missing
  * segment cuts off the rest of the log. Concurrent pruning causes no false positives, because pruning deletes the
  * oldest segments first and `epoch.json` last.
- * @param known the numbers of the epochs whose `epoch.json` was read or reconstructed
  */
-export async function findMissing(
+export async function* findMissing(
   archive: Archive,
-  known: ReadonlySet<number>,
+  { sound }: Epochs,
   signal: AbortSignal,
-): Promise<readonly Problem[]> {
-  const { store } = archive;
-  const problems: Problem[] = [];
-  const exists = async (key: string): Promise<boolean> => (await store.head(key, signal)) !== null;
-  let epoch = 0;
-  let sequence = 0;
-  for await (const { key } of store.list(EPOCHS_PREFIX, { signal })) {
-    const [number, next] = [epochWithin(key), sequenceOf(key)];
-    // Skip everything except log segments, `full.json` and `epoch.json`. Other files may belong to unfinished backups.
-    if (number === null || (next === null && fullOf(key) === null && key !== epochKey(number))) continue;
-    if (number !== epoch) {
-      [epoch, sequence] = [number, 0];
-      if (!known.has(epoch) && key !== epochKey(epoch) && !(await exists(epochKey(epoch)))) {
-        const problem = 'is missing, so this epoch cannot be restored';
-        problems.push({ object: epochKey(epoch), problem });
-      }
-    }
-    if (next === null) continue;
-    const missing = segmentKey(epoch, sequence + 1);
-    // A listing may skip a segment that is created while it runs.
-    const isSkipped = sequence > 0 && next > sequence + 1 && !(await exists(missing));
-    if (isSkipped && (await exists(segmentKey(epoch, sequence)))) {
-      const which = next === sequence + 2 ? 'is' : `and all segments up to ${next - 1} are`;
-      const problem = `${which} missing, so a restore cannot reach segment ${next} or any later one`;
-      problems.push({ object: missing, problem });
-    }
-    sequence = next;
+): AsyncGenerator<Problem, void, undefined> {
+  for await (const number of epochNumbers(archive.store, signal)) {
+    const epoch = sound.find(({ document }) => document.epoch === number);
+    if (epoch !== undefined) yield* holesOf(archive, epoch, signal);
+    else if (await isOrphaned(archive, number, signal))
+      yield { object: epochKey(number), problem: 'is missing, so this epoch cannot be restored' };
   }
-  return problems;
+}
+
+async function isOrphaned({ store }: Archive, epoch: number, signal: AbortSignal): Promise<boolean> {
+  for await (const { key } of store.list(epochPrefix(epoch), { signal })) {
+    // Other files may belong to unfinished backups.
+    if ((sequenceOf(key) ?? packOf(key) ?? fullOf(key)) !== null)
+      return (await store.head(epochKey(epoch), signal)) === null;
+  }
+  return false;
+}
+
+async function* holesOf(
+  archive: Archive,
+  epoch: Epoch,
+  signal: AbortSignal,
+): AsyncGenerator<Problem, void, undefined> {
+  const bounds = await findBounds(archive, epoch, signal);
+  if (bounds === null) return;
+  for await (const { first, last } of missingWithin(archive, epoch, bounds, signal)) {
+    if (!(await isHole(archive, epoch, { first, last }, signal))) continue;
+    const which = first === last ? 'is' : `and all segments up to ${last} are`;
+    const problem = `${which} missing, so a restore cannot reach segment ${last + 1} or any later one`;
+    yield { object: segmentKey(epoch.document.epoch, first), problem };
+  }
 }

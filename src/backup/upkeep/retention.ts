@@ -5,18 +5,23 @@ import {
   fullDataKey,
   fullDataOf,
   fullKey,
+  fullOf,
   fullsPrefix,
+  type LogBounds,
   segmentKey,
   startOfFull,
 } from '../format/object-keys.ts';
-import { type Archive, type Epoch, listEpochs } from '../log/archive.ts';
+import { type Archive, type Epoch, listEpochs, loadEpoch } from '../log/archive.ts';
 import { type Full, listFulls, revisionOf } from '../log/full.ts';
 import { storedBytesOf } from '../log/full-data.ts';
-import { findLogEnd, SEGMENTS_LOOKED_BACK } from '../log/log-end.ts';
+import { findLogEnd } from '../log/log-end.ts';
+import { loosePage, packFrom, packsFrom } from '../log/log-listing.ts';
 import { baseOfLog } from '../log/log-runs.ts';
-import { findBounds, type LogBounds, segmentOf } from '../log/log-search.ts';
+import { findBounds, SEGMENTS_LOOKED_BACK, segmentOf } from '../log/log-search.ts';
 import { headerOf } from '../log/log-segments.ts';
+import { remembering } from '../log/segment-bytes.ts';
 import { boundedStore } from '../store/bounded-store.ts';
+import { PAGE_KEYS_MAX, removeObjects } from '../store/store-port.ts';
 import {
   type EpochHoldings,
   type HeldFull,
@@ -106,7 +111,7 @@ export async function planRemovals(
   const removed = all.filter((full) => isSound(full) && !keeping.fulls.has(full));
   const logs: RemovedSegments[] = [];
   for (const epoch of sound) {
-    const segments = await segmentsToRemove(archive, epoch, epochs, keeping, signal);
+    const segments = await segmentsToRemove(archive, remembering(epoch), epochs, keeping, signal);
     if (segments !== null) logs.push({ epoch: epoch.document.epoch, ...segments });
   }
   return {
@@ -134,8 +139,9 @@ async function heldFullsOf(
 ): Promise<readonly HeldFull[]> {
   const fulls: HeldFull[] = [];
   for (const full of await listFulls(archive, epoch, signal)) {
-    const stored = await archive.store.head(fullDataKey(epoch.document.epoch, full.name), signal);
-    fulls.push({ full, isStored: stored?.sizeBytes === storedBytesOf(full.document) });
+    const key = fullDataKey(epoch.document.epoch, full.name);
+    const sizeBytes = full.listedBytes ?? (await archive.store.head(key, signal))?.sizeBytes;
+    fulls.push({ full, isStored: sizeBytes === storedBytesOf(full.document) });
   }
   return fulls;
 }
@@ -159,9 +165,10 @@ async function leftoversOf(
   const data = new Set<string>();
   for await (const { key } of archive.store.list(fullsPrefix(number), { signal })) {
     const name = fullDataOf(key);
-    if (name !== null) data.add(name);
+    // A backup's `full.json` is listed right after its data.
+    if (name === null) data.delete(fullOf(key) ?? '');
+    else data.add(name);
   }
-  for (const { name } of await listFulls(archive, epoch, signal)) data.delete(name);
   return [...data]
     .filter((name) => startOfFull(name) < nowMs - LEFTOVER_AGE_MS)
     .map((name) => fullDataKey(number, name));
@@ -188,37 +195,66 @@ async function segmentsToRemove(
   const forks = epochs.flatMap(({ document: { parent } }) =>
     parent?.epoch === number && parent.logEnd !== null ? [parent.logEnd.sequence] : [],
   );
-  const last = Math.min(holding, bounds.last - NEWEST_SEGMENTS_KEPT + 1, ...forks) - 1;
+  const needed = Math.min(holding, bounds.last - NEWEST_SEGMENTS_KEPT + 1, ...forks);
+  if (needed <= bounds.first) return null;
+  const last = Math.min(needed, (await packFrom(archive, epoch, needed, signal))?.first ?? needed) - 1;
   return last < bounds.first ? null : { first: bounds.first, last };
 }
 
 /**
- * Yields the keys to delete, ordered so that an interruption leaves the archive consistent. A backup's `full.json`
- * comes before its snapshot. Segments are deleted oldest first, and `epoch.json` is deleted last.
+ * Yields the keys to delete in groups, ordered so that an interruption leaves the archive consistent. A backup's
+ * `full.json` comes before its snapshot. Segments are deleted oldest first, and `epoch.json` is deleted last.
  */
-export function* removalsOf(plan: RemovalPlan): Generator<string, void, undefined> {
-  for (const { epoch, name } of plan.fulls) {
-    yield fullKey(epoch, name);
-    yield fullDataKey(epoch, name);
+export async function* removalsOf(
+  archive: Archive,
+  plan: RemovalPlan,
+  signal: AbortSignal,
+): AsyncGenerator<readonly string[], void, undefined> {
+  for (const { epoch, name } of plan.fulls) yield* [[fullKey(epoch, name)], [fullDataKey(epoch, name)]];
+  for (const segments of plan.logs) {
+    const epoch = await loadEpoch(archive, segments.epoch, signal);
+    if (epoch !== null) yield* objectsOf(archive, epoch, segments, signal);
   }
-  for (const { epoch, first, last } of plan.logs) {
-    for (let sequence = first; sequence <= last; sequence += 1) yield segmentKey(epoch, sequence);
+  yield plan.leftovers;
+  for (const epoch of plan.epochs) yield [epochKey(epoch)];
+}
+
+/** Yields the keys of the loose segments and the packs within `bounds`. A pack follows the loose segments that it holds. */
+async function* objectsOf(
+  archive: Archive,
+  epoch: Epoch,
+  bounds: LogBounds,
+  signal: AbortSignal,
+): AsyncGenerator<readonly string[], void, undefined> {
+  for (let { first } = bounds; first <= bounds.last; ) {
+    const page = await loosePage(archive, epoch, { first, count: PAGE_KEYS_MAX }, signal);
+    const last = Math.min(bounds.last, page[PAGE_KEYS_MAX - 1] ?? bounds.last);
+    const objects = page.map((sequence) => ({
+      key: segmentKey(epoch.document.epoch, sequence),
+      last: sequence,
+    }));
+    for await (const pack of packsFrom(archive, epoch, first, signal)) {
+      if (pack.first > last) break;
+      objects.push(pack);
+    }
+    const due = objects.filter((object) => object.last <= last);
+    yield due.sort((one, other) => one.last - other.last).map(({ key }) => key);
+    first = last + 1;
   }
-  yield* plan.leftovers;
-  for (const epoch of plan.epochs) yield epochKey(epoch);
 }
 
 /** Deletes the objects in the plan and returns their count. Safe to interrupt and to retry. */
 export async function removePlanned(
   archive: Archive,
   plan: RemovalPlan,
-  options: { readonly onProgress?: (removed: number) => void; readonly signal: AbortSignal },
+  { onProgress, signal }: { readonly onProgress?: (removed: number) => void; readonly signal: AbortSignal },
 ): Promise<number> {
   let removed = 0;
-  for (const key of removalsOf(plan)) {
-    await archive.store.remove(key, options.signal);
-    removed += 1;
-    options.onProgress?.(removed);
+  for await (const keys of removalsOf(archive, plan, signal)) {
+    for await (const count of removeObjects(archive.store, keys, signal)) {
+      removed += count;
+      onProgress?.(removed);
+    }
   }
   return removed;
 }

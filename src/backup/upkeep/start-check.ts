@@ -31,7 +31,7 @@ export async function startNewest(
 ): Promise<StartCheck> {
   const { host, signal } = options;
   const newest = await planRestore(archive, { kind: 'head' }, { nowMs: host.clock.wallMs(), signal });
-  const plan = onlyReadableBy(programs.restore, newest);
+  const plan = await onlyReadableBy(programs.restore, newest);
   // Accept hash mismatches here, because the preceding archive verification has already reported them.
   const { file, report } = await restoreAsRecovery({ ...options, archive, plan, acceptsMismatch: true });
   const backend = await openBackend(databaseIn(file));

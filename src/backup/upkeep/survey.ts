@@ -5,7 +5,8 @@ import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archiv
 import { type DamagedFull, scanFulls } from '../log/full.ts';
 import { findLogEnd, type TornTail } from '../log/log-end.ts';
 import { baseOfLog, describeHole } from '../log/log-runs.ts';
-import { findAncestry, withoutLosses } from '../restore/ancestry.ts';
+import { findAncestry, withAllFulls } from '../restore/ancestry.ts';
+import { type OlderLog, withoutLosses } from '../restore/losses.ts';
 import { rangesIn } from '../restore/restore-plan.ts';
 
 /** An overview of an archive for text or JSON output. Building the overview does not read entire logs. */
@@ -25,7 +26,9 @@ export interface EpochSurvey {
   /** The full backups that are unusable because their `full.json` is damaged, or their data is missing or cut short. */
   readonly damaged: readonly DamageSurvey[];
   /** The segments that are missing from this epoch's own log. */
-  readonly holes: readonly Problem[];
+  readonly holes: readonly (Problem & { readonly afterRevision: string })[];
+  /** Present if the log is too long to be listed whole. Before this revision, more segments may be missing. */
+  readonly listedFrom?: string;
   /** `null` if the epoch has no readable log. */
   readonly log: LogSurvey | null;
   /** The restorable revision ranges of this epoch and its ancestors, oldest first. */
@@ -62,21 +65,29 @@ export interface Problem {
 }
 
 /** Summarizes an archive from its metadata. Damage in one epoch does not hide the others. */
-export async function surveyArchive(archive: Archive, signal: AbortSignal): Promise<ArchiveSurvey> {
+export async function surveyArchive(
+  archive: Archive,
+  signal: AbortSignal,
+  older: OlderLog = [],
+): Promise<ArchiveSurvey> {
   const found = await scanEpochs(archive, signal);
   const epochs: EpochSurvey[] = [];
   const problems = found.damaged.map(damagedEpoch);
   for (const epoch of found.sound) {
     const { sound, damaged } = await scanFulls(archive, epoch, signal);
-    const { unusable, ...history } = await surveyHistory(archive, epoch, signal).catch((error: unknown) => {
-      if (!isDamage(error)) throw error;
-      problems.push({ object: logPrefix(epoch.document.epoch), problem: error.message });
-      return { log: null, restorable: [], holes: [], unusable: damaged };
-    });
+    const { unusable, ...history } = await surveyHistory(archive, epoch, older, signal).catch(
+      (error: unknown) => {
+        if (!isDamage(error)) throw error;
+        problems.push({ object: logPrefix(epoch.document.epoch), problem: error.message });
+        return { log: null, restorable: [], holes: [], unusable: damaged };
+      },
+    );
     const lost = unusable.filter(({ name }) => sound.some((full) => full.name === name));
     epochs.push({
       document: epoch.document,
-      fulls: sound.filter((full) => lost.every(({ name }) => name !== full.name)),
+      fulls: sound
+        .filter((full) => lost.every(({ name }) => name !== full.name))
+        .map(({ name, document }) => ({ name, document })),
       damaged: [...damaged, ...lost].map(({ name, error }) => ({ name, problem: error.message })),
       ...history,
     });
@@ -88,14 +99,18 @@ export async function surveyArchive(archive: Archive, signal: AbortSignal): Prom
 async function surveyHistory(
   archive: Archive,
   epoch: Epoch,
+  older: OlderLog,
   signal: AbortSignal,
 ): Promise<
-  Pick<EpochSurvey, 'log' | 'restorable' | 'holes'> & { readonly unusable: readonly DamagedFull[] }
+  Pick<EpochSurvey, 'log' | 'restorable' | 'holes' | 'listedFrom'> & {
+    readonly unusable: readonly DamagedFull[];
+  }
 > {
   // Read the end first. If the log grew after the ranges were read, it would seem to end in a gap.
   const log = await surveyLog(archive, epoch, signal);
   const number = epoch.document.epoch;
-  const ancestry = await withoutLosses(archive, await findAncestry(archive, number, signal), signal);
+  const all = await withAllFulls(archive, await findAncestry(archive, number, signal), signal);
+  const { listedFrom, ...ancestry } = await withoutLosses(archive, all, signal, older);
   const restorable = (await rangesIn(archive, ancestry, signal)).map((range) => ({
     ...range,
     from: String(range.from),
@@ -103,8 +118,14 @@ async function surveyHistory(
   }));
   const holes = ancestry.holes
     .filter(({ key }) => key.startsWith(logPrefix(number)))
-    .map((hole) => ({ object: hole.key, problem: describeHole(hole) }));
-  return { log, restorable, holes, unusable: ancestry.damaged };
+    .map((hole) => ({ object: hole.key, problem: describeHole(hole), afterRevision: String(hole.after) }));
+  return {
+    log,
+    restorable,
+    holes,
+    unusable: ancestry.damaged,
+    ...(listedFrom !== undefined && { listedFrom: String(listedFrom) }),
+  };
 }
 
 async function surveyLog(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<LogSurvey | null> {
@@ -129,7 +150,7 @@ export async function findFull(archive: Archive, name: string, signal: AbortSign
   for (const epoch of (await scanEpochs(archive, signal)).sound) {
     const { sound, damaged } = await scanFulls(archive, epoch, signal);
     const full = sound.find((candidate) => candidate.name === name);
-    if (full !== undefined) return full;
+    if (full !== undefined) return { name, document: full.document };
     const unreadable = damaged.find((candidate) => candidate.name === name);
     if (unreadable !== undefined) throw unreadable.error;
   }

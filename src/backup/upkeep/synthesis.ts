@@ -3,7 +3,7 @@ import type { ReadableFile } from '../bolt/file-port.ts';
 import { ArchiveError } from '../errors.ts';
 import { type Full, putFull, revisionOf } from '../log/full.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
-import { planRestore } from '../restore/restore-plan.ts';
+import { fullsToTry, planRestore, type RestorePlan } from '../restore/restore-plan.ts';
 import type { RestoreReport } from '../restore/restore-report.ts';
 import { restoreBySplice } from '../restore/splice-restore.ts';
 
@@ -34,7 +34,7 @@ export async function synthesizeFull(options: SynthesisOptions): Promise<Synthes
   if (present !== undefined) return { full: present, report: null };
   const { file, report } = await restoreBySplice({ ...options, plan });
   try {
-    const source = sourceOf(report, plan.fulls);
+    const source = await sourceOf(report, plan);
     const { memberId, etcdVersion, generation } = source.document;
     const about = { memberId, etcdVersion, revisionAtLeast: report.revision, madeFrom: source.name };
     const reason = `built from full backup ${source.name} and the log`;
@@ -49,11 +49,10 @@ export async function synthesizeFull(options: SynthesisOptions): Promise<Synthes
   }
 }
 
-function sourceOf({ full }: RestoreReport, fulls: readonly Full[]): Full {
-  const source = fulls.find(({ name, document }) => name === full.name && document.epoch === full.epoch);
-  if (source === undefined)
-    throw new ArchiveError('missing', `full backup ${full.name} is no longer in the archive`);
-  return source;
+async function sourceOf({ full }: RestoreReport, plan: RestorePlan): Promise<Full> {
+  for await (const one of fullsToTry(plan))
+    if (one.name === full.name && one.document.epoch === full.epoch) return one;
+  throw new ArchiveError('missing', `full backup ${full.name} is no longer in the archive`);
 }
 
 async function* piecesOf(file: ReadableFile): AsyncGenerator<Uint8Array, void, undefined> {

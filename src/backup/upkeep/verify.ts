@@ -1,15 +1,16 @@
 import { describeError } from '../../base/errors.ts';
+import { earlierOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
 import { ARCHIVE_KEY, epochKey, fullKey, logPrefix } from '../format/object-keys.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
-import { type Full, readFull, revisionOf, scanFulls } from '../log/full.ts';
+import { byRevision, type Full, readFull, revisionOf, scanFulls } from '../log/full.ts';
 import { hasGrown, type SegmentOffset, type TornTail } from '../log/log-end.ts';
+import { missingWithin, segmentFrom } from '../log/log-listing.ts';
 import { readLog } from '../log/log-reader.ts';
-import { segmentFrom, segmentsFrom } from '../log/log-search.ts';
 import { sizeOf } from '../log/log-segments.ts';
 import { readReports } from '../log/recovery-reports.ts';
-import { findAncestry } from '../restore/ancestry.ts';
+import { type Ancestry, findAncestry } from '../restore/ancestry.ts';
 import { restoreAsRecovery } from '../restore/recovery-restore.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import { planRestore, type RestorePlan } from '../restore/restore-plan.ts';
@@ -86,8 +87,7 @@ export async function verifyArchive(archive: Archive, options: VerifyOptions): P
   const epochs = await scanEpochs(archive, signal);
   verifier.addProblems([...epochs.damaged.map(damagedEpoch), ...rebuiltDocuments(archive, epochs)]);
   for (const epoch of epochs.sound) await verifier.verifyEpoch(epoch);
-  const known = new Set(epochs.sound.map(({ document }) => document.epoch));
-  verifier.addProblems(await findMissing(archive, known, signal));
+  verifier.addProblems(await Array.fromAsync(findMissing(archive, epochs, signal)));
   verifier.addProblems((await readReports(archive, signal)).damaged);
   const { place } = archive.store;
   if (epochs.sound.length > 0) await verifier.verifyNewestRevision();
@@ -129,11 +129,7 @@ class Verifier {
         problem: error.message,
       })),
     );
-    const restorable: Restorable[] = [];
-    for (const full of fulls?.sound ?? []) {
-      const isIntact = await this.#checkFull(full, async () => await this.#readFull(full));
-      if (isIntact !== null) restorable.push(await this.#restoreToLogEnd(full, log.runs));
-    }
+    const restorable = await this.#restoreEach(number, fulls?.sound ?? [], log.runs);
     const { batches, revisions, events, proofs, gaps } = log;
     const runs = log.runs.map((run) => ({ ...run, from: String(run.from), to: String(run.to) }));
     const verified = { epoch: number, batches, revisions, events, proofs, gaps, runs, restorable };
@@ -183,11 +179,10 @@ class Verifier {
       return true;
     } catch (error) {
       if (!(error instanceof ArchiveError && error.code === 'missing') || first === undefined) throw error;
-      let expected = first;
-      for await (const sequence of segmentsFrom(this.#archive, epoch, first, signal)) {
-        if (sequence === expected) expected += 1;
-        else if (expected === first) break;
-        else return await this.#tally(epoch, log, sequence);
+      const rest = { first, last: Number.POSITIVE_INFINITY };
+      for await (const missing of missingWithin(this.#archive, epoch, rest, signal)) {
+        if (missing.first === first) break;
+        return await this.#tally(epoch, log, missing.last + 1);
       }
       throw error;
     }
@@ -211,16 +206,30 @@ class Verifier {
     return true;
   }
 
-  async #restoreToLogEnd(full: Full, runs: readonly TalliedRun[]): Promise<Restorable> {
-    const from = revisionOf(full);
-    const to = runs.find((run) => run.from <= from + 1n && run.to > from)?.to ?? from;
-    const { epoch } = full.document;
-    const key = fullKey(epoch, full.name);
-    const proofs = await this.#checkFull(full, async () => {
-      const ancestry = await findAncestry(this.#archive, epoch, this.#options.signal);
-      return await this.#restore(key, { ancestry, revision: to, atMs: null, fulls: [full], skipped: [] });
-    });
-    return { full: full.name, fromRevision: String(from), toRevision: String(to), proofs };
+  /** Restores each intact backup only up to the next one, so that the log is read once more, and not once for each. */
+  async #restoreEach(
+    epoch: number,
+    fulls: readonly Full[],
+    runs: readonly TalliedRun[],
+  ): Promise<readonly Restorable[]> {
+    const intact: Full[] = [];
+    for (const full of fulls) if (await this.#checkFull(full, () => this.#readFull(full))) intact.push(full);
+    intact.sort(byRevision);
+    const starts = intact.map(revisionOf);
+    const restorable: Restorable[] = [];
+    let ancestry: Ancestry | undefined;
+    for (const [at, full] of intact.entries()) {
+      const from = revisionOf(full);
+      const to = runs.find((run) => run.from <= from + 1n && run.to > from)?.to ?? from;
+      const next = starts[at + 1] ?? to;
+      const proofs = await this.#checkFull(full, async () => {
+        ancestry ??= await findAncestry(this.#archive, epoch, this.#options.signal);
+        const plan = { ancestry, revision: earlierOf(to, next), atMs: null, fulls: [full], skipped: [] };
+        return await this.#restore(fullKey(epoch, full.name), plan);
+      });
+      restorable.push({ full: full.name, fromRevision: String(from), toRevision: String(to), proofs });
+    }
+    return restorable;
   }
 
   /** Runs a test restore, checks all recorded hashes and discards the output. */

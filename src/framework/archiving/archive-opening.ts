@@ -1,5 +1,5 @@
 import { ArchiveError, isDamage } from '../../backup/errors.ts';
-import { type EpochDocument, FORMAT_VERSION } from '../../backup/format/documents.ts';
+import type { EpochDocument } from '../../backup/format/documents.ts';
 import {
   type Archive,
   beginEpoch,
@@ -68,7 +68,7 @@ export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): 
       ? await openKnown(input, known, signal)
       : await openNew(input, known?.id ?? null, signal);
   await assertNewestEpoch(found, input.record, signal);
-  const archive = input.format === FORMAT_VERSION ? await upgradeArchive(found, signal) : found;
+  const archive = await upgradeArchive(found, input.format ?? found.format, signal);
   const claimed = { id: archive.id, place: input.place, made: true };
   const isOthers = known === null || input.isFirst;
   const record = await input.claim(

@@ -7,7 +7,7 @@ import {
   gatewayFileSchema,
   PAGE_KEYS,
 } from '../../backup/store/gateway-wire.ts';
-import { type ArchiveStore, partsOf } from '../../backup/store/store-port.ts';
+import { type ArchiveStore, type ListedObject, partsOf } from '../../backup/store/store-port.ts';
 import { jsonOf } from '../../base/body.ts';
 import { describeError } from '../../base/errors.ts';
 import type { HttpRequest, HttpResponse } from '../../base/ports.ts';
@@ -106,15 +106,15 @@ async function* answer(
 
 async function pageOf(
   store: ArchiveStore,
-  { prefix, after }: GatewayCall & { kind: 'list' },
+  { prefix, after, count }: GatewayCall & { kind: 'list' },
   signal: AbortSignal,
-): Promise<readonly string[]> {
-  const keys: string[] = [];
-  for await (const { key } of store.list(prefix, after === null ? { signal } : { after, signal })) {
-    keys.push(key);
-    if (keys.length === PAGE_KEYS) break;
+): Promise<readonly (string | ListedObject)[]> {
+  const page: (string | ListedObject)[] = [];
+  const expected = count ?? PAGE_KEYS;
+  for await (const object of store.list(prefix, { after: after ?? '', expected, signal })) {
+    if (page.push(count === undefined ? object.key : object) === expected) break;
   }
-  return keys;
+  return page;
 }
 
 const jsonBytes = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));

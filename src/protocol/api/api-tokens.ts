@@ -70,5 +70,6 @@ function tokenOf(words: readonly string[]): ApiToken | string {
 function looksGenerated(word: string): boolean {
   if (word.length < SECRET_CHARACTERS_MIN) return false;
   const changes = word.match(/\d(?=[A-Za-z])|[A-Za-z](?=\d)|[a-z](?=[A-Z])/g)?.length ?? 0;
-  return /^[\da-f-]+$/i.test(word) || changes >= word.length / 5;
+  const isHostName = /^[a-z\d]{1,12}([-.][a-z\d]{1,12})+$/.test(word);
+  return /^[\da-f-]+$/i.test(word) || (!isHostName && changes >= word.length / 5);
 }

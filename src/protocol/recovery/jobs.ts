@@ -170,7 +170,7 @@ export const recoveryStatusSchema = z.object({
 });
 export type RecoveryStatus = z.infer<typeof recoveryStatusSchema>;
 
-export const NEWEST_ARCHIVE_FORMAT = 2;
+export const NEWEST_ARCHIVE_FORMAT = 3;
 
 /** The recovery status of a supervisor that has never run a job or seen a quorum. */
 export const NO_RECOVERY_WORK: RecoveryStatus = {

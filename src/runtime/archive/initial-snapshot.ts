@@ -92,7 +92,7 @@ function unusable(place: string, error: unknown): OptionsError {
   const hint =
     error instanceof ArchiveError && KEY_CODES.has(error.code)
       ? `Set ${KEY_OPTION} to that archive’s key file. If the archive is not encrypted, remove the option.`
-      : 'Specify a file from `etcdctl snapshot save` or a copy of member/snap/db (plain, gzip or zip), or an archive with a full backup.';
+      : 'Specify a file from `etcdctl snapshot save` or a copy of member/snap/db (plain, gzip, zstd or zip), or an archive with a full backup.';
   return new OptionsError([
     { code: 'bad-value', where: '--initial-snapshot', message, hint: ownHint ?? hint },
   ]);

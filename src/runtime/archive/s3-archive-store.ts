@@ -3,6 +3,7 @@ import { DeleteObjectCommand } from '@aws-sdk/client-s3';
 import { type ArchiveStore, ArchiveStoreError, assertKey } from '../../backup/store/store-port.ts';
 import { S3Bucket } from './s3-bucket.ts';
 import { connectS3, IDLE_MS_MAX, type S3Location } from './s3-client.ts';
+import { listBucket } from './s3-listing.ts';
 import { S3Uploads } from './s3-uploads.ts';
 
 export interface S3ArchiveStore extends ArchiveStore {
@@ -55,7 +56,11 @@ export async function openS3ArchiveStore(
         assertKey(key);
         return await bucket.head(key, callSignal);
       },
-      list: (prefix, options) => bucket.list(prefix, options),
+      list: (prefix, options) => listBucket(bucket, prefix, options),
+      removeAll: async (keys, callSignal) => {
+        for (const key of keys) assertKey(key);
+        await bucket.removeAll(keys, callSignal);
+      },
       remove: async (key, callSignal) => {
         assertKey(key);
         await bucket.remove(key, callSignal);

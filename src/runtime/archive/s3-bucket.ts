@@ -1,22 +1,26 @@
+import { createHash } from 'node:crypto';
 import {
   DeleteObjectCommand,
+  DeleteObjectsCommand,
   GetObjectCommand,
   type GetObjectCommandOutput,
   HeadObjectCommand,
-  ListObjectsV2Command,
+  InvalidObjectState,
   type S3Client,
 } from '@aws-sdk/client-s3';
 import pRetry from 'p-retry';
+import { ArchiveError } from '../../backup/errors.ts';
 import {
   ArchiveStoreError,
   assertWithin,
-  type ListedObject,
-  type ListOptions,
+  isNotFound,
   type ReadOptions,
   type StoredObject,
   throwIfAborted,
 } from '../../backup/store/store-port.ts';
 import { assert } from '../../base/assert.ts';
+import { mapAhead } from '../../base/map-ahead.ts';
+import { keepNewest } from '../../base/newest-entries.ts';
 import type { S3Connection, S3Location } from './s3-client.ts';
 import { codeOf, storeError } from './s3-errors.ts';
 
@@ -24,6 +28,9 @@ import { codeOf, storeError } from './s3-errors.ts';
 const RETRIES = 5;
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 5_000;
+const REMOVALS_AT_ONCE = 16;
+/** A busy cluster has this many `full.json` after a year. */
+const KNOWN_MAX = 4096;
 
 /** Accesses the objects under one prefix of a bucket. Methods reject with an {@link ArchiveStoreError}. */
 export class S3Bucket {
@@ -35,6 +42,9 @@ export class S3Bucket {
   /** Says in a failure's message where the request went. */
   readonly #where: string;
   readonly #adapt: S3Connection['adapt'];
+  /** Small objects by key and version. */
+  readonly #known = new Map<string, Buffer>();
+  #removesMany = true;
 
   constructor({ client, proxy, adapt }: S3Connection, { bucket, prefix }: S3Location) {
     this.client = client;
@@ -73,7 +83,13 @@ export class S3Bucket {
       });
     } catch (error) {
       throwIfAborted(signal);
-      throw storeError(`${failure} in ${this.#where}`, error);
+      if (!(error instanceof InvalidObjectState)) throw storeError(`${failure} in ${this.#where}`, error);
+      // Readers work round a damaged object, and so they must round this one.
+      const where = `the storage class ${error.StorageClass ?? 'of a cold tier'}`;
+      throw new ArchiveError('corrupt', `${failure} in ${this.name}: it is frozen in ${where}`, {
+        cause: error,
+        hint: 'Restore the object from that class, and check the bucket’s lifecycle rules against docs/s3.md.',
+      });
     }
   }
 
@@ -84,19 +100,53 @@ export class S3Bucket {
         return { key, sizeBytes: found.ContentLength ?? 0 };
       });
     } catch (error) {
-      if (error instanceof ArchiveStoreError && error.code === 'not-found') return null;
+      if (isNotFound(error)) return null;
       throw error;
     }
   }
 
   async remove(key: string, signal: AbortSignal): Promise<void> {
-    await this.request(`${key} could not be removed`, signal, async () => {
-      await this.client.send(new DeleteObjectCommand(this.at(key)), { abortSignal: signal });
-    });
+    try {
+      await this.request(`${key} could not be removed`, signal, async () => {
+        await this.client.send(new DeleteObjectCommand(this.at(key)), { abortSignal: signal });
+      });
+    } catch (error) {
+      if (!isNotFound(error)) throw error;
+    }
+  }
+
+  /** Not every server deletes many objects in one request. Whatever it has not deleted is removed one by one. */
+  async removeAll(keys: readonly string[], signal: AbortSignal): Promise<void> {
+    if (this.#removesMany && (await this.#removeAtOnce(keys, signal))) return;
+    for await (const _ of mapAhead(keys, REMOVALS_AT_ONCE, (key) => this.remove(key, signal)));
+  }
+
+  async #removeAtOnce(keys: readonly string[], signal: AbortSignal): Promise<boolean> {
+    const Delete = { Objects: keys.map((key) => ({ Key: this.prefix + key })), Quiet: true };
+    try {
+      const { Errors = [] } = await this.request('objects could not be removed', signal, async () => {
+        const command = withContentMd5(new DeleteObjectsCommand({ Bucket: this.bucket, Delete }));
+        return await this.client.send(command, { abortSignal: signal });
+      });
+      // A server that does not know the request may take it for another, and answer with 200.
+      return Errors.length === 0 && (await this.head(keys.at(-1) ?? '', signal)) === null;
+    } catch (error) {
+      throwIfAborted(signal);
+      if (error instanceof ArchiveStoreError && error.code === 'unsuitable') this.#removesMany = false;
+      return false;
+    }
+  }
+
+  async *read(key: string, options: ReadOptions): AsyncGenerator<Uint8Array> {
+    if (options.version === undefined) return yield* this.#download(key, options);
+    const name = `${key} ${options.version}`;
+    const bytes = this.#known.get(name) ?? Buffer.concat(await Array.fromAsync(this.#download(key, options)));
+    keepNewest(this.#known.set(name, bytes), KNOWN_MAX);
+    yield bytes;
   }
 
   /** Streams an object. If the connection breaks, the download resumes at the current offset. */
-  async *read(key: string, { range, signal }: ReadOptions): AsyncGenerator<Uint8Array> {
+  async *#download(key: string, { range, signal }: ReadOptions): AsyncGenerator<Uint8Array> {
     const failure = `${key} cannot be read`;
     if (range?.length === 0) {
       const found = await this.head(key, signal);
@@ -143,27 +193,19 @@ export class S3Bucket {
       }
     }
   }
+}
 
-  async *list(prefix: string, { after, signal }: ListOptions): AsyncGenerator<ListedObject> {
-    let ContinuationToken: string | undefined;
-    do {
-      const token = ContinuationToken;
-      const page = await this.request('the archive cannot be listed', signal, async () => {
-        const command = new ListObjectsV2Command({
-          Bucket: this.bucket,
-          Prefix: this.prefix + prefix,
-          ContinuationToken: token,
-          StartAfter: after === undefined ? undefined : this.prefix + after,
-        });
-        return await this.client.send(command, { abortSignal: signal });
-      });
-      for (const { Key = '' } of page.Contents ?? []) {
-        const key = Key.slice(this.prefix.length);
-        if (!key.startsWith('.')) yield { key };
-      }
-      ContinuationToken = page.NextContinuationToken;
-    } while (ContinuationToken !== undefined);
-  }
+/** Many servers insist on this header for a deletion, and do not know the checksum that the client sends instead. */
+function withContentMd5(command: DeleteObjectsCommand): DeleteObjectsCommand {
+  command.middlewareStack.add(
+    (next) => (call) => {
+      const { headers, body } = call.request as { headers: Record<string, string>; body: string };
+      headers['content-md5'] = createHash('md5').update(body).digest('base64');
+      return next(call);
+    },
+    { step: 'build' },
+  );
+  return command;
 }
 
 function totalSizeOf({ ContentRange, ContentLength }: GetObjectCommandOutput): number {

@@ -42,7 +42,8 @@ const CONNECT_MS_MAX = 5_000;
 export const REQUEST_MS_MAX = 60_000;
 /** The socket idle timeout. A server can be silent for minutes while it receives or assembles a large object. */
 export const IDLE_MS_MAX = 5 * 60_000;
-const CONNECTIONS_MAX = 16;
+/** Callers limit their own requests. A limit on open connections would let a reader starve the writer, or itself. */
+const IDLE_CONNECTIONS_MAX = 32;
 
 /** @param idleMsMax the socket idle timeout */
 export async function connectS3(place: S3Location, idleMsMax: number): Promise<S3Connection> {
@@ -54,7 +55,7 @@ export async function connectS3(place: S3Location, idleMsMax: number): Promise<S
   const proxy = server && proxyFor(server, place.bucket, process.env);
   // Only the agent's own timeout closes the connection to a proxy that never answers.
   const viaProxy = proxy === null ? null : { proxyEnv: proxy.proxyEnv, timeout: idleMsMax };
-  const pool = { keepAlive: true, maxSockets: CONNECTIONS_MAX, ...viaProxy };
+  const pool = { keepAlive: true, maxFreeSockets: IDLE_CONNECTIONS_MAX, ...viaProxy };
   const client = new S3Client({
     region: async () => await Promise.resolve(region),
     forcePathStyle: place.pathStyle,
@@ -70,7 +71,7 @@ export async function connectS3(place: S3Location, idleMsMax: number): Promise<S
       requestTimeout: REQUEST_MS_MAX,
       socketTimeout: idleMsMax,
       throwOnRequestTimeout: true,
-      ...(viaProxy === null ? {} : { httpAgent: new PlainAgent(pool) }),
+      httpAgent: new PlainAgent(pool),
       httpsAgent: new Agent({
         ...pool,
         ...(isPlain ? {} : { secureContext: trustedContext(place.caCertificates) }),

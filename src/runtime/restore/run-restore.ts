@@ -74,7 +74,7 @@ export async function restoreTo(
   const isNamed = output.kind === 'data-directory' && programs.etcdutl !== undefined;
   const program = isNamed ? await findRestoreProgram(programs.etcdutl) : null;
   const found = await planRestore(archive, target, { epoch, nowMs: Date.now(), signal });
-  const plan = program === null ? found : onlyReadableBy(program, found);
+  const plan = program === null ? found : await onlyReadableBy(program, found);
   const open = await openOutput(place, request);
   try {
     if (request.checksRoom) await assertFreeSpace(plan, output.kind, open.written);

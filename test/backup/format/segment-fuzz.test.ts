@@ -30,7 +30,12 @@ fuzzTest(
   'a segment is decoded, or rejected with a clear error, whatever its frames contain',
   { read: 0.01, corrupt: 0.01 },
   async () => {
-    const bases = (await sampleSegments(1)).map((bytes) => [...createFrameDecoder('sample')(bytes)]);
+    const bases = (await sampleSegments(1)).map((bytes) =>
+      [...createFrameDecoder('sample')(bytes)].map(({ kind, read }) => ({
+        kind,
+        payload: read((payload) => payload),
+      })),
+    );
     return async (random, reach) => {
       const frames = alteredFrames(random.pick(bases), random);
       reach(await readAll(encoded(frames), random).catch(refusal));

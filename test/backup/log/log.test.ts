@@ -403,7 +403,7 @@ describe('an archive', () => {
     const store = createMemoryArchiveStore();
     await sampleArchive(store);
     const text = store.objects.get('archive.json')?.toString() ?? '';
-    store.objects.set('archive.json', Buffer.from(text.replace(/"version": \d/, '"version": 3')));
+    store.objects.set('archive.json', Buffer.from(text.replace(/"version": \d/, '"version": 4')));
     await expect(openArchive(store, { archiveId: null, owner: null }, never)).rejects.toMatchObject({
       code: 'unsupported',
     });

@@ -297,7 +297,7 @@ test('a restore from a damaged log reports the last readable revision', async ()
   expect(bytes.equals(await snapshotAt(last))).toBe(true);
 });
 
-test('verifying an archive test-restores every full backup to the end of its log', async () => {
+test('verifying an archive test-restores every full backup up to the next intact one', async () => {
   const place = await archived([await proofAt(BASE + 10n), await proofAt(BASE + 20n, { hash: 1 })]);
   const newer = await full(place, await snapshotAt(BASE + 15n));
   const damaged = await full(place, await snapshotAt(BASE + 16n));
@@ -310,9 +310,8 @@ test('verifying an archive test-restores every full backup to the end of its log
     { full: newer.name, toRevision: String(HEAD), proofs: { agreeing: 1 } },
   ]);
   expect(problems.map(({ problem }) => problem)).toEqual([
-    expect.stringContaining('reported hash 1'),
-    expect.stringContaining('reported hash 1'),
     expect.stringContaining(damaged.name),
+    expect.stringContaining('reported hash 1'),
   ]);
   const survey = await surveyArchive(place.archive, never);
   expect(survey.epochs[0]?.restorable).toMatchObject([

@@ -109,7 +109,7 @@ fuzzTest(
     if (plan.fulls.length > 0) reach('full backups are removed');
     if (plan.epochs.length > 0) reach('epochs are removed');
     const gone = new Set(plan.fulls.map(({ name }) => name));
-    const keys = [...removalsOf(plan)];
+    const keys = (await Array.fromAsync(removalsOf(archive, plan, never))).flat();
     const stops = new Set([
       0,
       keys.length,

@@ -38,6 +38,8 @@ async function sixtyDays({ upgradeOnDay = 60 } = {}) {
   return { store, archive, epoch, fulls };
 }
 
+const NOTHING = { fulls: [], logs: [], epochs: [], leftovers: [] };
+
 test('an epoch that a restore has abandoned stays restorable for the retention period', async () => {
   const archive = await createArchive(
     createMemoryArchiveStore(),
@@ -127,9 +129,9 @@ describe('pruning a 60-day archive', () => {
 
   test('keeps everything if the policy covers the entire archive', async () => {
     const { plan } = await pruned({ keepFulls: 60, keepMs: 0 });
-    expect([...removalsOf(plan)]).toEqual([]);
+    expect(plan).toMatchObject(NOTHING);
     const young = await pruned({ keepFulls: 1, keepMs: 60 * DAY_MS });
-    expect([...removalsOf(young.plan)]).toEqual([]);
+    expect(young.plan).toMatchObject(NOTHING);
   });
 
   test('deletes nothing on a second run', async () => {
@@ -160,7 +162,7 @@ describe('the backup for rolling back an etcd upgrade', () => {
       { nowMs, signal: never },
     );
     expect(back).toMatchObject({ revision: 290n, fulls: [{ name: fulls[29] }] });
-    expect([...removalsOf(await planRemovals(archive, policy, nowMs, never))]).toEqual([]);
+    expect(await planRemovals(archive, policy, nowMs, never)).toMatchObject(NOTHING);
   });
 
   test('is not used to restore to a later time whose log was pruned', async () => {
@@ -201,7 +203,7 @@ describe('an unusable full backup', () => {
     for (const to of [650n, 655n]) {
       if (to > 650n) await log.write({ atMs: 1, leases: [], revisions: sampleRevisions(651n, to) });
       const plan = await planRemovals(archive, policy, 60 * DAY_MS, never);
-      expect([...removalsOf(plan)]).toEqual([]);
+      expect(plan).toMatchObject(NOTHING);
       expect(plan.held).toContain('the latest revision of the newest epoch cannot be restored');
     }
     await putFull(archive, epoch, 650n, 60);
@@ -213,7 +215,10 @@ describe('an unusable full backup', () => {
     const leftover = (day: number): string => fullDataKey(1, fullName(day * DAY_MS, 2));
     for (const day of [10, 58.9, 59.5]) await store.put(leftover(day), Buffer.alloc(7), put);
     const plan = await planRemovals(archive, { keepFulls: 100, keepMs: 0 }, 60 * DAY_MS, never);
-    expect([...removalsOf(plan)]).toEqual([leftover(10), leftover(58.9)]);
+    expect((await Array.fromAsync(removalsOf(archive, plan, never))).flat()).toEqual([
+      leftover(10),
+      leftover(58.9),
+    ]);
   });
 });
 

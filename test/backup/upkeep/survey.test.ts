@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { segmentKey } from '../../../src/backup/format/object-keys.ts';
-import { segmentsThrough } from '../../../src/backup/log/log-search.ts';
+import { looseFrom } from '../../../src/backup/log/log-listing.ts';
 import { findAncestry } from '../../../src/backup/restore/ancestry.ts';
 import { RestoreError } from '../../../src/backup/restore/restore-error.ts';
 import { lastRestorable, planRestore } from '../../../src/backup/restore/restore-plan.ts';
@@ -75,6 +75,6 @@ test('a long log is listed whole, several pages at once', async () => {
   const kept = Array.from({ length: 5200 }, (_, at) => at + 1).filter(isKept);
   for (const sequence of kept) store.objects.set(segmentKey(1, sequence), Buffer.alloc(0));
   const listed: number[] = [];
-  for await (const one of segmentsThrough(archive, epoch, { first: 6, last: 5100 }, never)) listed.push(one);
+  for await (const one of looseFrom(archive, epoch, { first: 6, last: 5100 }, never)) listed.push(one);
   expect(listed).toEqual(kept.slice(5));
 });

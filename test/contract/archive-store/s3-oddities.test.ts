@@ -443,3 +443,64 @@ test('the credentials file is read again when the credentials expire', async () 
     await rm(directory, { recursive: true });
   }
 });
+
+const KEYS = ['a', 'b', 'c'];
+const keysIn = async (bucket: S3ArchiveStore, after = ''): Promise<string[]> =>
+  (await Array.fromAsync(bucket.list('', { after, signal: never }))).map(({ key }) => key);
+const page = (response: Response, keys: readonly string[], more: string): true =>
+  xml(
+    response,
+    200,
+    `<ListBucketResult>${more}${keys.map((key) => `<Contents><Key>${key}</Key></Contents>`).join('')}</ListBucketResult>`,
+  );
+const truncated = (is: boolean): string => `<IsTruncated>${is}</IsTruncated>`;
+
+test.for(['', 'stale'])('a listing ends at a last page that has the token "%s"', async (token) => {
+  const bucket = await open();
+  quirk = (_, response) =>
+    page(response, KEYS, `${truncated(false)}<NextContinuationToken>${token}</NextContinuationToken>`);
+  expect(await keysIn(bucket)).toEqual(KEYS);
+});
+
+test('a listing goes on after a page that is cut short but has no token', async () => {
+  const bucket = await open();
+  quirk = ({ query }, response) => {
+    const left = KEYS.filter((key) => key > (query.get('start-after') ?? ''));
+    return page(response, left.slice(0, 1), truncated(left.length > 1));
+  };
+  expect(await keysIn(bucket)).toEqual(KEYS);
+});
+
+test.for([
+  ['ignores start-after', KEYS, truncated(false)],
+  ['repeats a page', ['c', 'd'], truncated(true)],
+  ['repeats its token', [], `${truncated(true)}<NextContinuationToken>t</NextContinuationToken>`],
+] as const)('a listing fails on a server that %s', async ([, keys, more]) => {
+  const bucket = await open();
+  quirk = (_, response) => page(response, keys, more);
+  await expect(keysIn(bucket, 'b')).rejects.toMatchObject({ code: 'unsuitable' });
+});
+
+test.for([
+  ['refuses that', (response: Response): true => reject(response, 501, 'NotImplemented')],
+  ['only pretends to', (response: Response): true => page(response, [], '')],
+] as const)('many objects are deleted, also missing ones, if the server %s', async ([, answer]) => {
+  const bucket = await open();
+  for (const key of KEYS.slice(1)) objects.set(key, Buffer.of(1));
+  quirk = ({ method, key, query }, response) =>
+    query.has('delete')
+      ? answer(response)
+      : method === 'DELETE' && !objects.has(key) && reject(response, 404, 'NoSuchKey');
+  await bucket.removeAll?.(KEYS, never);
+  expect(objects.size).toBe(0);
+});
+
+test('a frozen object counts as damaged, and its storage class is named', async () => {
+  const bucket = await open();
+  quirk = (_, response) =>
+    xml(response, 403, '<Error><Code>InvalidObjectState</Code><StorageClass>GLACIER</StorageClass></Error>');
+  await expect(readWhole(bucket, 'a', { bytesMax: 9, signal: never })).rejects.toMatchObject({
+    code: 'corrupt',
+    message: expect.stringContaining('GLACIER'),
+  });
+});

@@ -38,6 +38,7 @@ const PERMISSION_OF: Readonly<Record<string, string>> = {
   CompleteMultipartUpload: 's3:PutObject',
   AbortMultipartUpload: 's3:AbortMultipartUpload',
   DeleteObject: 's3:DeleteObject',
+  DeleteObjects: 's3:DeleteObject',
   ListMultipartUploads: 's3:ListBucketMultipartUploads',
 };
 

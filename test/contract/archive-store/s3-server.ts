@@ -1,14 +1,24 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { S3Location } from '../../../src/runtime/archive/s3-client.ts';
 import { findProgram } from '../../needs.ts';
+import { makeCertificates } from '../../runtime/certificates.ts';
 import { freePorts, until } from '../../wait.ts';
+import { type S3Front, startS3Front } from './s3-front.ts';
 
 /** A versitygw S3 server backed by a directory. `scripts/check` builds versitygw if Go is installed. */
 export interface S3Server {
+  /** The way that users take. */
+  readonly front: S3Front;
+  readonly caFile: string;
+  /** Gives a command or a scheduler the credentials and the CA. */
+  readonly environment: Readonly<Record<string, string>>;
+  at(prefix: string): S3Location;
+  /** The server's own port, for a proxy that injects faults. */
   readonly port: number;
   readonly bucket: string;
   /** The directory that contains the buckets. */
@@ -43,7 +53,15 @@ export async function startS3Server(program: string, flags: readonly string[] = 
     await ended;
     child = spawn(
       program,
-      ['--quiet', '--port', `127.0.0.1:${port}`, ...flags, 'posix', join(directory, 'objects')],
+      [
+        '--quiet',
+        '--keep-alive',
+        '--port',
+        `127.0.0.1:${port}`,
+        ...flags,
+        'posix',
+        join(directory, 'objects'),
+      ],
       {
         stdio: 'ignore',
         env: { ROOT_ACCESS_KEY: credentials.accessKeyId, ROOT_SECRET_KEY: credentials.secretAccessKey },
@@ -53,7 +71,21 @@ export async function startS3Server(program: string, flags: readonly string[] = 
     await until('the S3 server accepts connections', 20_000, async () => await isOpen(port));
   };
   await start();
+  const { ca, key, certificate: cert, remove } = await makeCertificates('IP:127.0.0.1');
+  await remove();
+  const [front, caFile] = [await startS3Front(port, { key, cert }), join(directory, 'ca.pem')];
+  await writeFile(caFile, ca);
+  const common = { bucket: 'bucket', region: 'us-east-1', pathStyle: true, caCertificates: ca, credentials };
   return {
+    front,
+    caFile,
+    environment: {
+      AWS_ACCESS_KEY_ID: credentials.accessKeyId,
+      AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey,
+      AWS_EC2_METADATA_DISABLED: 'true',
+      NODE_EXTRA_CA_CERTS: caFile,
+    },
+    at: (prefix) => ({ ...common, prefix, endpoint: front.endpoint }),
     port,
     bucket: 'bucket',
     directory: join(directory, 'objects'),
@@ -63,6 +95,7 @@ export async function startS3Server(program: string, flags: readonly string[] = 
     close: async () => {
       child.kill('SIGKILL');
       await ended;
+      await front.close();
       await rm(directory, { recursive: true, force: true });
     },
   };

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import dns from 'node:dns';
 import { mkdtemp, readdir, rm, utimes, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage } from 'node:http';
@@ -32,6 +32,7 @@ describe.skipIf(program === null)('S3', () => {
   let prefixes = 0;
   beforeAll(async () => {
     server = await startS3Server(program ?? '');
+    server.front.latencyMs = 1;
   });
   afterAll(async () => {
     for (const store of stores) store.close();
@@ -39,13 +40,7 @@ describe.skipIf(program === null)('S3', () => {
     await server.close();
   });
   const locationOf = (more: Partial<S3Location> = {}): S3Location => ({
-    bucket: server.bucket,
-    prefix: '',
-    endpoint: `http://127.0.0.1:${server.port}`,
-    region: 'us-east-1',
-    pathStyle: true,
-    caCertificates: null,
-    credentials: server.credentials,
+    ...server.at(''),
     ...more,
   });
   const open = async (location: S3Location): Promise<S3ArchiveStore> => {
@@ -65,6 +60,35 @@ describe.skipIf(program === null)('S3', () => {
     const location = locationOf({ prefix: `deep/sealed-${prefixes}` });
     const sealed = async () => sealedStore(await open(location), sampleKey);
     return { store: await sealed(), reopen: sealed };
+  });
+
+  test('reads a log of large segments while some answers are slow, beside two other readers', async () => {
+    const place = await sampleArchive(await open(locationOf({ prefix: 'uneven' })));
+    const writer = await sampleWriter(place, 1);
+    for (let revision = 1n; revision <= 80n; revision += 1n) {
+      const events = [randomBytes(revision % 30n === 0n ? 1_500_000 : 100_000)];
+      await writer.write({ atMs: 1, leases: [], revisions: [{ revision, events }] });
+    }
+    server.front.latencyMs = 20;
+    const read = await Promise.all([1, 2, 3].map(() => contentOf(place)));
+    server.front.latencyMs = 1;
+    expect(read.map(({ revisions }) => revisions.length)).toEqual([80, 80, 80]);
+  });
+
+  test('deletes many objects at once, and reads a listed version only once', async () => {
+    const [store, keys] = [await open(locationOf({ prefix: 'many' })), ['a', 'b', 'c', 'd', 'e']];
+    const write = (key: string, text: string) =>
+      store.put(key, Buffer.from(text), { ifAbsent: false, signal: never });
+    const readListed = async (): Promise<string[]> =>
+      await Array.fromAsync(store.list('', { signal: never }), async ({ key, version }) =>
+        String(await readWhole(store, key, { version, bytesMax: 9, signal: never })),
+      );
+    for (const key of keys) await write(key, key);
+    await readListed();
+    await write('e', 'f');
+    server.front.answers = 0;
+    await store.removeAll?.(keys.slice(0, 3), never);
+    expect([await readListed(), server.front.answers]).toEqual([['d', 'f'], 4]);
   });
 
   test('detects support for conditional writes when the store is opened', async () => {

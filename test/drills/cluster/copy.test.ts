@@ -233,12 +233,7 @@ test('a copy is made from the cluster’s encrypted archive in S3, and from a co
   skipUnless(context, program !== null, 'an S3 server');
   const s3 = await startS3Server(program ?? '');
   onTestFinished(s3.close);
-  const { accessKeyId, secretAccessKey } = s3.credentials;
-  const aws = {
-    AWS_ACCESS_KEY_ID: accessKeyId,
-    AWS_SECRET_ACCESS_KEY: secretAccessKey,
-    AWS_EC2_METADATA_DISABLED: 'true',
-  };
+  const aws = s3.environment;
   for (const [name, value] of Object.entries(aws)) vi.stubEnv(name, value);
   onTestFinished(() => void vi.unstubAllEnvs());
   const [work, keyFile] = [newWorkDirectory(), join(newWorkDirectory(), 'key')];
@@ -246,7 +241,7 @@ test('a copy is made from the cluster’s encrypted archive in S3, and from a co
   const cluster = await clusterWithData(
     context,
     `--archive=s3://${s3.bucket}/etcd`,
-    `--archive-s3-endpoint=http://127.0.0.1:${s3.port}`,
+    `--archive-s3-endpoint=${s3.front.endpoint}`,
     '--archive-s3-path-style',
     `--archive-key-file=${keyFile}`,
   );
