@@ -1,4 +1,4 @@
-import { ARCHIVER_LIMITS } from '../src/backup/archiver/archiver.ts';
+import { ARCHIVER_LIMITS } from '../src/backup/archiver/archiver-limits.ts';
 import type { ArchiveFormat } from '../src/backup/format/documents.ts';
 import type { RevisionEvents } from '../src/backup/format/events.ts';
 import { beginEpoch, createArchive } from '../src/backup/log/archive.ts';

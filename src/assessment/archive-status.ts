@@ -44,6 +44,17 @@ export function archiveSummary(archive: PublishedArchive | null): Phrase {
   return [`${place}: `, trouble, ...cause(trouble.tone), archivedRevision === '0' ? '' : `; ${extent}`];
 }
 
+/** Says where the backups of an uninstalled cluster end. */
+export function archiveEndsOf(archive: PublishedArchive | null): readonly string[] {
+  const endOf = ({ place, lagMs }: PublishedArchive | PublishedCopy, revision: string): string =>
+    revision === '0'
+      ? `the backups in ${place} may lack the last writes; etcd-mesos backup list shows where they end`
+      : `the backups in ${place} end at revision ${revision}${lagMs === 0 ? '' : ', and lack the last writes'}`;
+  if (archive === null) return [];
+  const { archivedRevision, copy } = archive;
+  return [endOf(archive, archivedRevision), ...(copy ? [endOf(copy, copy.copiedRevision)] : [])];
+}
+
 /** Says nothing about the archive itself until it has been opened. */
 export function archiveDetails(archive: PublishedArchive, atMs: number): readonly StatusLine[] {
   const { copy } = archive;
@@ -53,6 +64,7 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
       : [
           statusLine('copy', ...copySummary(copy)),
           verdictLine('test of the copy', lastTestOf(copy, atMs), copy.lastVerification, atMs),
+          ...listingLines('copy’s listing', copy, atMs),
         ];
   if (archive.id === null) return copyLines;
   const { seenRevision, archivedRevision, waitingBytes, spooledBytes, fullWanted, nextFullAtMs } = archive;
@@ -68,10 +80,7 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
     statusLine('next full backup', nextFullAtMs === null ? '' : timeOf(nextFullAtMs)),
     statusLine('last hash', lastHashOf(archive, atMs)),
     verdictLine('last test restore', lastTestOf(archive, atMs), archive.lastVerification, atMs),
-    // An older scheduler does not say what it has found.
-    ...(archive.lastSurvey === undefined
-      ? []
-      : [verdictLine('last listing', surveyOf(archive), archive.lastSurvey, atMs)]),
+    ...listingLines('last listing', archive, atMs),
     statusLine('format', savingOf(archive)),
     ...gapsAfterFirstBackup(archive).map((gap) => {
       const history = isClosedGap(archive, gap) ? '; a later full backup has closed the gap' : '';
@@ -108,6 +117,15 @@ function lastHashOf({ lastProof }: PublishedArchive, atMs: number): string {
   return lastProof === null ? 'none' : `revision ${lastProof.revision}, ${ageOf(atMs, lastProof.atMs)}`;
 }
 
+/** An older scheduler does not say what it has found. */
+function listingLines(
+  label: string,
+  place: PublishedArchive | PublishedCopy,
+  atMs: number,
+): readonly StatusLine[] {
+  return place.lastSurvey === undefined ? [] : [verdictLine(label, surveyOf(place), place.lastSurvey, atMs)];
+}
+
 function verdictLine(
   label: string,
   { standing, text }: Verdict,
@@ -142,7 +160,7 @@ export function testDelayOf(
   return `the test restore that was due at ${timeOf(nextTestAtMs)} has not run`;
 }
 
-export function surveyOf({ lastSurvey: last }: PublishedArchive): Verdict {
+export function surveyOf({ lastSurvey: last }: PublishedArchive | PublishedCopy): Verdict {
   if (last?.problem != null) return { standing: 'warning', text: 'the archive cannot be read' };
   if (last?.reachesPresent === false)
     return { standing: 'bad', text: 'parts are missing, so the present state cannot be restored' };

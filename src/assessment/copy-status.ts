@@ -14,14 +14,21 @@ const PROBLEM_STATES: Readonly<Record<Exclude<PublishedCopy['state'], 'following
 };
 
 /** The state of the archive's copy in one line. */
-export function copySummary({ place, state, problem, copiedRevision, lagMs }: PublishedCopy): Phrase {
+export function copySummary(copy: PublishedCopy): Phrase {
+  const { place, state, problem, copiedRevision, lagMs, isFed, lastSurvey } = copy;
   const lag = lagMs === 0 ? '' : `, ${formatAge(lagMs)} behind`;
-  const extent = `copied up to revision ${copiedRevision}${lag}`;
+  const extent = `copied up to revision ${copiedRevision}${isFed ? ' straight from the members' : ''}${lag}`;
   const cause = problem === null ? '' : ` (${problem})`;
   const isKnown = copiedRevision !== '0';
   if (state !== 'following')
     return [`${place}: `, PROBLEM_STATES[state], cause, isKnown ? `; ${extent}` : ''];
   if (!isKnown) return [`${place}: `, highlight('waiting for a full backup', 'warning'), cause];
+  if (lastSurvey?.reachesPresent === false)
+    return [
+      `${place}: `,
+      highlight('parts are missing, so it cannot restore the present state', 'warning'),
+      cause,
+    ];
   return [`${place}: `, highlight(extent, lagMs < COPY_LAG_MS_MAX ? 'good' : 'warning'), cause];
 }
 

@@ -3,6 +3,7 @@ import { countOf, formatBytes } from '../base/quantities.ts';
 import type { RunningRecovery } from '../protocol/api/recoveries.ts';
 import type { PublishedView } from '../protocol/api/view.ts';
 import type { RecoveryReport, WriteLoss } from '../protocol/record/recovery.ts';
+import { REVISION_BUMP } from '../protocol/recovery/jobs.ts';
 import type { RecoveryChoice } from '../protocol/recovery/outlook.ts';
 import { timeOf } from './archive-status.ts';
 import { type Highlight, highlight, type StatusLine, statusLine } from './phrase.ts';
@@ -36,7 +37,7 @@ export function totalMsOf({ times }: RecoveryReport): number {
 /**
  * The result of a recovery in a few words.
  * @param loss `null` if the recovery was cancelled
- * @param isLossFound whether an old disk has shown changes that were lost
+ * @param isLossFound see {@link isLossCertain}
  */
 export function verdictOf(loss: WriteLoss | null, isLossFound = false): Highlight {
   if (loss === null) return highlight('cancelled', 'warning');
@@ -68,6 +69,20 @@ export function diskWithLostChanges({ result, lateDisks }: RecoveryReport): Late
   return disks.toSorted((left, right) => changesOn(right) - changesOn(left))[0];
 }
 
+/** Returns the revisions that the old cluster had committed and the new one lacks, or `null` if none is known. */
+function lostRevisionsOf({ result }: RecoveryReport): string | null {
+  if (result?.loss.kind !== 'possible') return null;
+  const [known, recovered] = [BigInt(result.knownRevision), BigInt(result.file.revision)];
+  // A larger step may be no write, but only the raise of an earlier recovery.
+  return known > recovered && known - recovered < REVISION_BUMP
+    ? `revisions ${recovered + 1n} to ${known}`
+    : null;
+}
+
+export function isLossCertain(report: RecoveryReport): boolean {
+  return lostRevisionsOf(report) !== null || diskWithLostChanges(report) !== undefined;
+}
+
 type LateDisk = RecoveryReport['lateDisks'][number];
 
 /** Describes a recovery's result. What an old disk has shown since then takes the place of what was only possible. */
@@ -76,7 +91,10 @@ export function describeOutcome(report: RecoveryReport): string {
   if (result === null) return reason;
   const disk = diskWithLostChanges(report);
   const overlap = describeOverlap(report);
-  if (disk?.found == null) return [describeLoss(result), ...(overlap === null ? [] : [overlap])].join('. ');
+  const revisions = lostRevisionsOf(report);
+  const certain = revisions === null ? '' : `${revisions} are lost; in all, `;
+  if (disk?.found == null)
+    return [certain + describeLoss(result), ...(overlap === null ? [] : [overlap])].join('. ');
   const { slot, hostname, found } = disk;
   const lost = `the old disk of ${slot} on ${hostname} has ${countOf(found.changes, 'change')}, up to revision ${found.revision}, that the new cluster lacks`;
   const verdict = hadStopped(report) ? 'Two clusters did not run' : 'It is unknown whether two clusters ran';

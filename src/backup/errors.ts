@@ -32,3 +32,7 @@ const DAMAGE: ReadonlySet<ArchiveError['code']> = new Set(['corrupt', 'wrong-key
  */
 export const isDamage = (error: unknown): error is ArchiveError =>
   error instanceof ArchiveError && DAMAGE.has(error.code);
+
+/** Whether an archive could not be opened because of its key. */
+export const isKeyError = (error: unknown): boolean =>
+  error instanceof ArchiveError && ['encrypted', 'not-encrypted', 'wrong-key'].includes(error.code);

@@ -35,6 +35,8 @@ async function main(args: readonly string[]): Promise<void> {
   const typed = words.find(
     (word, at) => !word.startsWith('-') && word !== 'help' && words[at - 1] !== '--name',
   );
+  // Each of two mounts that hang can block three of Node's file threads. This counts only before the first file access.
+  if (typed === 'scheduler') process.env['UV_THREADPOOL_SIZE'] ??= '10';
   if (isDcos) (await import('./dcos/subcommand.ts')).becomeSubcommand(program, entries, typed);
   const loaded = await entries.find(({ name }) => name === typed)?.load();
   for (const entry of entries) {

@@ -1,3 +1,4 @@
+import { archiveEndsOf } from '../assessment/archive-status.ts';
 import type { Full } from '../backup/log/full.ts';
 import { describeError } from '../base/errors.ts';
 import {
@@ -178,10 +179,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
       mesos.view.subscribed ? null : `not subscribed to a Mesos master: ${mesos.view.problem}`,
   });
 
-  const packing = authorities?.packing;
-  const opensKeys = packing && (async (bytes: Uint8Array) => (await packing.unpack(bytes, [])) !== null);
-  const archiving =
-    access === null ? NO_ARCHIVING : createArchiving({ ...common, access, report, opensKeys });
+  const archiving = access === null ? NO_ARCHIVING : createArchiving({ ...common, access, report });
   const firstStartCheck = createFirstStartCheck({ config, ports, log }, onChange);
   const parts: PassParts = {
     ...common,
@@ -201,7 +199,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     drills: createDrillKeeper({ ...ports, onChange }),
     firstStartCheck,
     authorityKeeper: createAuthorityKeeper({ ...common, authorities }),
-    tlsArchiver: createTlsArchiver({ ...common, authorities, commands, archiving: access && archiving }),
+    tlsArchiver: createTlsArchiver({ ...common, authorities, commands, places: archiving.places }),
     deliverPassword: createPasswordDelivery({ ...ports, orders }),
     deliveries: createDeliveries({ ...common, authorities, orders }),
   };
@@ -263,7 +261,10 @@ async function run(parts: RunParts, signal: AbortSignal): Promise<SchedulerEnd> 
   const work = [mesos.run(inner), runPasses(parts, inner).finally(() => ended.abort()), archiving.run(inner)];
   try {
     await Promise.all(work);
-    return mesos.isRemoved ? await removeState(parts, signal) : 'stopped';
+    if (!mesos.isRemoved) return 'stopped';
+    for (const text of archiveEndsOf(archiving.view()))
+      monitor.report({ slot: null, text, reason: 'the backups are kept' });
+    return await removeState(parts, signal);
   } finally {
     ended.abort();
     await Promise.allSettled(work);

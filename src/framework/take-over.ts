@@ -45,7 +45,7 @@ async function startOf(
     if (config.uninstall !== null) return null;
     const found = await firstStart(input, signal);
     const mustRestore = config.bootstrap === 'restore' && found.isEmpty === true;
-    const first = mustRestore ? await startFromArchive(found.record, ports, signal) : found;
+    const first = mustRestore ? await startFromArchive(found.record, input, signal) : found;
     if (first.isEmpty === true) await input.archiving.assertNoArchive(signal);
     const record = await withInitialSnapshot(first.record, input, signal);
     await refuseFrozen(null, { config, store: ports.store, log });

@@ -5,7 +5,7 @@ import { type HttpRequest, HttpTransportError, type StateStore, StateStoreError 
 import { SCHEDULER_PATH } from '../mesos/scheduler-stream.ts';
 import { MembersError } from '../protocol/members-port.ts';
 import { type Authorities, AuthorityError } from '../protocol/tls/authority.ts';
-import type { ArchiveAccess } from './archiving/archive-access.ts';
+import type { PlaceAccess } from './archiving/archive-access.ts';
 import type { SchedulerPorts } from './scheduler.ts';
 
 /** A scheduler's term: the period during which it is the active scheduler. */
@@ -23,7 +23,7 @@ export interface ActingTime {
 
 export interface TermPorts {
   readonly ports: SchedulerPorts;
-  /** Resolves when all operations started through `ports` have finished. */
+  /** Resolves when all operations started through `ports` have finished, except those on the archive and its copy. */
   settled(): Promise<void>;
 }
 
@@ -40,19 +40,21 @@ export function portsWithin(ports: SchedulerPorts, time: ActingTime): TermPorts 
   const { transport, members, store, archive, authorities } = ports;
   const { fence } = ports.recovery;
   const inFlight = new Set<Promise<unknown>>();
-  const beginIf =
-    (may: () => boolean): Begin =>
-    async (error, work) => {
-      if (!may()) throw error('this scheduler is no longer active');
-      const begun = work();
-      inFlight.add(begun);
-      try {
-        return await begun;
-      } finally {
-        inFlight.delete(begun);
-      }
-    };
-  const begin = beginIf(() => !over.aborted && time.holds());
+  const begin: Begin = async (error, work) => {
+    if (over.aborted || !time.holds()) throw error(NOT_ACTIVE);
+    const begun = work();
+    inFlight.add(begun);
+    try {
+      return await begun;
+    } finally {
+      inFlight.delete(begun);
+    }
+  };
+  // The next term does not wait for these calls, because a place may hang (rule H5).
+  const whileLeading: Begin = async (error, work) => {
+    if (!time.leads()) throw error(NOT_ACTIVE);
+    return await work();
+  };
 
   return {
     ports: {
@@ -88,19 +90,18 @@ export function portsWithin(ports: SchedulerPorts, time: ActingTime): TermPorts 
         clear: async () => await begin(notStored, async () => await store.clear()),
       },
       authorities: authorities === undefined ? undefined : authoritiesWithin(authorities, begin),
-      archive:
-        archive === null
-          ? null
-          : archiveWithin(
-              archive,
-              beginIf(() => time.leads()),
-            ),
+      archive: archive && {
+        ...placeWithin(archive, whileLeading),
+        copy: archive.copy && placeWithin(archive.copy, whileLeading),
+      },
     },
     async settled() {
       while (inFlight.size > 0) await Promise.allSettled(inFlight);
     },
   };
 }
+
+const NOT_ACTIVE = 'this scheduler is no longer active';
 
 const either = (signal: AbortSignal, over: AbortSignal): AbortSignal => AbortSignal.any([signal, over]);
 
@@ -118,14 +119,14 @@ async function assertStoreAnswers(store: StateStore, signal: AbortSignal): Promi
   }
 }
 
-/** Starts `work` only if this scheduler is still active, and tracks the work until it finishes. */
+/** Starts `work` only if this scheduler is still active. */
 type Begin = <T>(error: (message: string) => Error, work: () => Promise<T>) => Promise<T>;
 
 /**
- * Wraps the archive so that it becomes read-only when the term ends. A suspended process may still write when it
+ * Wraps a place so that it becomes read-only when the term ends. A suspended process may still write when it
  * resumes, but it cannot overwrite a segment that a newer scheduler has created. See `docs/contributing/archive.md`.
  */
-function archiveWithin(archive: ArchiveAccess, begin: Begin): ArchiveAccess {
+function placeWithin<Access extends PlaceAccess>(archive: Access, begin: Begin): Access {
   return {
     ...archive,
     open: async (signal, options) => {
@@ -136,9 +137,13 @@ function archiveWithin(archive: ArchiveAccess, begin: Begin): ArchiveAccess {
 }
 
 function storeWithin(store: ArchiveStore, begin: Begin): ArchiveStore {
-  const { growing } = store;
+  const { growing, removeAll, isConditional } = store;
   return {
     place: store.place,
+    isConditional,
+    removeAll:
+      removeAll &&
+      (async (keys, signal) => await begin(notWritten, async () => await removeAll(keys, signal))),
     read: (key, options) => store.read(key, options),
     head: async (key, signal) => await store.head(key, signal),
     list: (prefix, options) => store.list(prefix, options),

@@ -191,6 +191,14 @@ export interface ObservedArchive {
   readonly lagMs?: number;
   /** The latest full backup that this scheduler has verified, if any. */
   readonly verifiedFull: VerifiedFull | null;
+  /** Present during an uninstall. */
+  readonly closing?: {
+    readonly waitedMs: number;
+    /** The archiver needs nothing more from the members up to this revision. */
+    readonly receivedRevision: string;
+    /** Whether a place has all that was received, and no other is still taking it. */
+    readonly isStored: boolean;
+  };
 }
 
 export interface VerifiedFull {

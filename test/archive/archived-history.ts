@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ArchiverLimits } from '../../src/backup/archiver/archiver.ts';
+import type { ArchiverLimits } from '../../src/backup/archiver/archiver-limits.ts';
 import type { RevisionEvents } from '../../src/backup/format/events.ts';
 import { type ArchiveStore, readWhole } from '../../src/backup/store/store-port.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';

@@ -1,4 +1,4 @@
-import type { ArchiverLimits } from '../../src/backup/archiver/archiver.ts';
+import type { ArchiverLimits } from '../../src/backup/archiver/archiver-limits.ts';
 import { loadEpoch, openArchive } from '../../src/backup/log/archive.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { archiveEtcd } from '../archive/archiving.ts';

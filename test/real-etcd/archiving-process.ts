@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import type { ArchiverLimits } from '../../src/backup/archiver/archiver.ts';
+import type { ArchiverLimits } from '../../src/backup/archiver/archiver-limits.ts';
 
 /** An archiver in its own process, so that a test can kill it. */
 export interface ArchiverProcess {

@@ -78,7 +78,7 @@ export async function serveArchive(context: TestContext, archive: Archive): Prom
   const gateway = createGateway({
     tickets,
     record: () => current,
-    archiving: { open: () => Promise.resolve(archive) },
+    archiving: { openSource: () => Promise.resolve(archive) },
     recovery: { initialSnapshot: null },
   });
   // The tickets of the other jobs are signed at time 0, and all orders must agree on the scheduler's clock.

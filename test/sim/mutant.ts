@@ -90,6 +90,9 @@ export interface Modules {
   'src/reconcile/members/unknown-tasks.ts': typeof import('../../src/reconcile/members/unknown-tasks.ts');
   'src/reconcile/pass.ts': typeof import('../../src/reconcile/pass.ts');
   'src/reconcile/quorum.ts': typeof import('../../src/reconcile/quorum.ts');
+  'src/reconcile/places/best-place.ts': typeof import('../../src/reconcile/places/best-place.ts');
+  'src/reconcile/places/last-copies.ts': typeof import('../../src/reconcile/places/last-copies.ts');
+  'src/reconcile/places/without-record.ts': typeof import('../../src/reconcile/places/without-record.ts');
   'src/reconcile/recovery/fates.ts': {
     hasEnded(pass: Pass, seat: DraftSeat): boolean;
     voucherOf(pass: Pass, seat: DraftSeat): string | null;

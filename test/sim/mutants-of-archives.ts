@@ -62,19 +62,9 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     name: 'unreachable-archive-is-empty',
     about: 'at a first start, an archive that cannot be reached counts as empty',
     replace: {
-      'src/framework/archiving/archive-opening.ts': {
-        assertNothingArchived: (original) => async (of, signal) => {
-          const away = new AbortController();
-          const onProblem = (problem: string | null): void => {
-            if (problem === null) of.onProblem(null);
-            else away.abort();
-          };
-          try {
-            await original({ ...of, onProblem }, AbortSignal.any([signal, away.signal]));
-          } catch (error) {
-            if (!away.signal.aborted) throw error;
-          }
-        },
+      'src/reconcile/places/without-record.ts': {
+        objectionToFirstStart: (original) => (places) =>
+          original(places.filter(({ kind }) => kind !== 'unreadable')),
       },
     },
   },

@@ -23,7 +23,7 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-copy-damaged': row('warning', 'data', 'CopyStalled', {
     meaning:
-      'A test restore of the copy has failed. A new full backup starts by itself. The warning lasts until that test passes.',
+      'A test restore of the copy has failed, or parts of it are missing. A new full backup starts by itself if it is needed. The warning lasts until that test passes, and the missing parts are back or pruned.',
     remedy: 'Locate the damage with `backup verify` on the copy.',
     next: TEST_NOW,
   }),
@@ -69,7 +69,13 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-refused': row('grave', 'data', 'ArchiveStalled', {
     meaning: 'The archive belongs to another cluster, is missing, is damaged, or has another writer.',
-    remedy: 'Nothing is archived until you fix the cause in the message.',
+    remedy: 'Only a copy gets new backups until you fix the cause in the message.',
+    next: CHECK,
+  }),
+  'archive-spool-kept': row('warning', 'data', 'Warning', {
+    meaning:
+      'The [spool](backup.md#the-spool) has files that cannot be read, or whose revisions the archive lacks and cannot take.',
+    remedy: 'Bring back the archive or the key that they belong to. To give them up, delete them.',
     next: CHECK,
   }),
   'archive-unfollowed': row('warning', 'data', 'Warning', {
@@ -78,7 +84,8 @@ export const ARCHIVE_PROBLEMS = {
     next: CHECK,
   }),
   'archive-unread': row('warning', 'data', 'Warning', {
-    meaning: 'The scheduler failed to list the archive, so nothing is known to be restorable.',
+    meaning:
+      'The scheduler failed to list the archive or its copy, so nothing there is known to be restorable.',
     remedy: 'Fix the cause in the message.',
     next: TEST_NOW,
   }),

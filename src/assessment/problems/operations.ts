@@ -86,7 +86,7 @@ export const OPERATION_PROBLEMS = {
     meaning: 'An [uninstall](uninstall.md) was cancelled.',
   }),
   'uninstall-stops-members': row('warning', 'data', 'Blocked', {
-    meaning: 'An [uninstall](uninstall.md) is stopping the members.',
+    meaning: 'An [uninstall](uninstall.md) is archiving the last writes, and stopping the members.',
   }),
   'uninstall-waits': row('warning', 'data', 'Blocked', {
     meaning: 'An [uninstall](uninstall.md) waits for a confirmation.',

@@ -8,6 +8,7 @@ import type { Full } from '../log/full.ts';
 import type { SegmentAuthor } from '../log/log-segments.ts';
 import { type LogEntry, LogWriter } from '../log/log-writer.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
+import { ARCHIVER_LIMITS, type ArchiverLimits } from './archiver-limits.ts';
 import { type ArchiverStatus, backlogOf, createLagMeter } from './archiver-status.ts';
 import { watchAuth } from './auth-watch.ts';
 import { FullTaker, type FullTakerOptions } from './full-taker.ts';
@@ -18,7 +19,8 @@ import { Pruner } from './pruner.ts';
 import { RestoreTester, type VerificationOptions } from './restore-tester.ts';
 import { type ArchiveSource, RevisionWatcher } from './revision-watcher.ts';
 import { Shutdown } from './shutdown.ts';
-import type { SpoolStorage } from './spool.ts';
+import type { Spool, SpoolStorage } from './spool.ts';
+import type { Stretch } from './spool-files.ts';
 import { openSpool } from './spool-recovery.ts';
 import { StoreRetry } from './store-retry.ts';
 
@@ -46,6 +48,10 @@ export interface Archiver {
    * read the spool at startup.
    */
   flush(): bigint | null;
+  /** Returns what has reached neither the store nor the spool. */
+  inMemory(): readonly Stretch[];
+  /** `null` unless a spool has been opened. */
+  readonly spool: Pick<Spool, 'kept'> | null;
   /**
    * Resolves once the archiver has shut down. During shutdown, the archiver has a few seconds to flush pending
    * revisions. Rejects with an `ArchiveError` on a fatal error, typically `fenced` because another scheduler has taken
@@ -90,42 +96,6 @@ export interface ArchiverOptions {
   readonly limits?: Partial<ArchiverLimits>;
 }
 
-export interface ArchiverLimits {
-  /** How long to batch revisions before writing them. Use 0 only if the archive store supports appending. */
-  readonly segmentMs: number;
-  /** A batch is written immediately once it reaches this size. */
-  readonly batchBytesMax: number;
-  /** The size of the memory buffer. When the buffer is full, entries spill to disk or the watch is paused. */
-  readonly waitingBytesMax: number;
-  /** The segment size at which the log writer stops appending and starts a new segment. */
-  readonly segmentBytesMax: number;
-  /** The segment age at which the log writer stops appending and starts a new segment. */
-  readonly segmentAgeMsMax: number;
-  /** The maximum interval between proofs (recorded HashKV results). */
-  readonly proofMs: number;
-  /** How long a new archiver waits before it makes up for a missed test restore. Repairs of the cluster come first. */
-  readonly testCatchUpMs: number;
-  /** How often to check whether etcd's users or roles have changed. */
-  readonly authMs: number;
-  /** A full backup is due once the log has grown by this many bytes. `null` disables the limit. */
-  readonly logBytesPerFull: number | null;
-  /** The store is considered unavailable if it has not responded within this time. */
-  readonly silenceMsMax: number;
-}
-
-export const ARCHIVER_LIMITS: ArchiverLimits = {
-  segmentMs: 1000,
-  batchBytesMax: 4 * 1024 * 1024,
-  waitingBytesMax: 64 * 1024 * 1024,
-  segmentBytesMax: 64 * 1024 * 1024,
-  segmentAgeMsMax: 10 * 60 * 1000,
-  proofMs: 5 * 60 * 1000,
-  testCatchUpMs: 60 * 1000,
-  authMs: 5 * 1000,
-  logBytesPerFull: 1024 * 1024 * 1024,
-  silenceMsMax: 10 * 1000,
-};
-
 /** Archives until `signal` aborts, or until another scheduler has taken over. */
 export function startArchiver(options: ArchiverOptions, signal: AbortSignal): Archiver {
   return new RunningArchiver(options, signal);
@@ -144,6 +114,7 @@ class RunningArchiver implements Archiver {
   readonly #pruner: Pruner;
   readonly #tester: RestoreTester;
   readonly #lagOf: (oldestAtMs: number | null) => number;
+  spool: Spool | null = null;
   #log: LogWriter | null = null;
   #queue: LogQueue | null = null;
   #watcher: RevisionWatcher | null = null;
@@ -209,6 +180,13 @@ class RunningArchiver implements Archiver {
   flush(): bigint | null {
     this.#queue?.hurry();
     return this.#watcher?.status().seenRevision ?? null;
+  }
+
+  inMemory(): readonly Stretch[] {
+    return (this.#queue?.inMemory() ?? []).map((stretch) => ({
+      ...this.#options.epoch.document,
+      ...stretch,
+    }));
   }
 
   status(): ArchiverStatus {
@@ -316,7 +294,7 @@ class RunningArchiver implements Archiver {
       if (place === null) return null;
       const options = { ...author, place, logger };
       const { spool, gaps, problem } = await openSpool(options, lastRevision, this.#shutdown.stopping);
-      this.#spoolProblem = problem;
+      [this.spool, this.#spoolProblem] = [spool, problem];
       for (const gap of gaps) this.#onGap(gap);
       const onLost = (): bigint => {
         this.#watcher?.rewind(log.position.lastRevision);

@@ -7,6 +7,7 @@ import type { RevisionEvents } from '../format/events.ts';
 import type { LogEntry } from '../log/log-writer.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import type { Spool } from './spool.ts';
+import type { Stretch } from './spool-files.ts';
 
 export interface LogQueueOptions {
   /** The size of the memory buffer. The archiver stops reading from etcd while the buffer is full. */
@@ -177,6 +178,23 @@ export class LogQueue {
     await spooling?.spool.close();
   }
 
+  /** Returns the batches and gaps that wait in memory, oldest first. */
+  inMemory(): readonly Pick<Stretch, 'gap' | 'after' | 'last' | 'entries'>[] {
+    const stretches = [];
+    for (let items = this.#items; ; ) {
+      const entry = this.#firstInMemory(items);
+      if (entry === null) return stretches;
+      const [last, count] = [
+        lastRevisionOf(entry),
+        entry.kind === 'batch' ? entry.batch.revisions.length : 0,
+      ];
+      const gap = entry.kind === 'gap' ? entry.gap : null;
+      if (entry.kind !== 'proof')
+        stretches.push({ gap, after: last - BigInt(count), last, entries: () => (gap ? [] : [entry]) });
+      items = items.slice(count || 1);
+    }
+  }
+
   get isEmpty(): boolean {
     return this.#items.length === 0 && !this.#isSpooled;
   }
@@ -220,13 +238,13 @@ export class LogQueue {
   }
 
   /** Returns the oldest entry in memory, combining consecutive revisions into one batch. */
-  #firstInMemory(): LogEntry | null {
-    const [first] = this.#items;
+  #firstInMemory(items: readonly Item[] = this.#items): LogEntry | null {
+    const [first] = items;
     if (first?.kind !== 'revision') return first ?? null;
     const revisions: ArchivedRevision[] = [];
     const leases: LeaseGrant[] = [];
     let sizeBytes = 0;
-    for (const item of this.#items) {
+    for (const item of items) {
       if (item.kind !== 'revision' || sizeBytes >= this.#options.batchBytesMax) break;
       // End the batch if the clock went backwards, because no revision may be older than the batch's timestamp.
       if (item.atMs < first.atMs) break;
@@ -259,7 +277,7 @@ export class LogQueue {
       return await spooling.spool.peek(signal);
     } catch (error) {
       if (signal.aborted) return null;
-      this.#noteProblem(spooling, 'the revisions buffered in the spool were lost', error);
+      this.#noteProblem(spooling, 'cannot read the spool', error);
       await spooling.spool.clear();
       this.#items = [];
       [this.#itemsBytes, this.#markers] = [0, 0];

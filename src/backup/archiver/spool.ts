@@ -47,6 +47,8 @@ interface OpenFile {
  * so every byte is verified on read. Use `openSpool` to create an instance.
  */
 export class Spool {
+  /** The sizes of the files that are not in the queue, by name. Whoever deletes such a file takes it off this list. */
+  readonly kept = new Map<string, number>();
   readonly #options: SpoolOptions;
   /** The spool files, oldest first. */
   readonly #files: SpoolFile[];
@@ -58,12 +60,17 @@ export class Spool {
   #readBytes = 0;
   #head: LogEntry | null = null;
 
-  /** Resumes from the `files` left by a previous archiver. `lastRevision` is the newest revision in those files. */
-  constructor(options: SpoolOptions, files: readonly SpoolFile[], lastRevision: bigint | null) {
+  /** Resumes from the files left by a previous archiver. `lastRevision` is the newest revision in the queued ones. */
+  constructor(
+    options: SpoolOptions,
+    { queued, kept }: Readonly<Record<'queued' | 'kept', readonly SpoolFile[]>>,
+    lastRevision: bigint | null,
+  ) {
     this.#options = options;
-    this.#files = [...files];
+    this.#files = [...queued];
     this.#lastRevision = lastRevision;
-    this.#nextNumber = Number(files.at(-1)?.key ?? 0) + 1;
+    this.#nextNumber = Math.max(Number(queued.at(-1)?.key ?? 0), Number(kept.at(-1)?.key ?? 0)) + 1;
+    for (const { key, sizeBytes } of kept) this.kept.set(key, sizeBytes);
   }
 
   get sizeBytes(): number {
@@ -87,7 +94,8 @@ export class Spool {
    */
   async add(entry: LogEntry, before: bigint): Promise<boolean> {
     const entryBytes = entry.kind === 'batch' ? batchSizeBytes(entry.batch) : 0;
-    if (this.sizeBytes + entryBytes + FILE_ROOM_BYTES > this.#options.place.bytesMax) return false;
+    const usedBytes = [...this.kept.values()].reduce((sum, bytes) => sum + bytes, this.sizeBytes);
+    if (usedBytes + entryBytes + FILE_ROOM_BYTES > this.#options.place.bytesMax) return false;
     // A gap requires a new file because gaps are recorded in the file header.
     const isFull = (this.#writing?.file.sizeBytes ?? 0) >= FILE_BYTES_MAX;
     if (isFull || entry.kind === 'gap') await this.#closeFile();
@@ -116,11 +124,11 @@ export class Spool {
     this.#head = null;
   }
 
-  /** Deletes all spool files. Errors are ignored because leftover files are harmless. */
+  /** Empties the queue, but keeps its files. They may be readable later, and be the last copy by then. */
   async clear(): Promise<void> {
     await this.close();
     [this.#head, this.#lastRevision] = [null, null];
-    for (const { key } of this.#files.splice(0)) await this.#remove(key);
+    for (const { key, sizeBytes } of this.#files.splice(0)) this.kept.set(key, sizeBytes);
   }
 
   /** Closes the spool without deleting its files. The spool must not be used afterwards. */
@@ -158,7 +166,7 @@ export class Spool {
       this.#files.push(this.#writing.file);
       return this.#writing;
     } catch (error) {
-      await this.#remove(key);
+      if (!(error instanceof ArchiveStoreError && error.code === 'exists')) await this.#remove(key);
       throw error;
     }
   }

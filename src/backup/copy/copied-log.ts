@@ -1,5 +1,5 @@
 import type { Clock, Ids } from '../../base/ports.ts';
-import { ARCHIVER_LIMITS } from '../archiver/archiver.ts';
+import { ARCHIVER_LIMITS } from '../archiver/archiver-limits.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
 import type { SegmentHeader } from '../format/documents.ts';
 import { segmentKey } from '../format/object-keys.ts';
@@ -10,7 +10,7 @@ import { headerOf, sizeOf, startOfLog } from '../log/log-segments.ts';
 import { type LogEntry, LogWriter } from '../log/log-writer.ts';
 import type { PlacedEntry } from './log-entries.ts';
 
-const WRITER_PREFIX = 'copy-';
+export const WRITER_PREFIX = 'copy-';
 
 export const isCopied = ({ writer }: SegmentHeader): boolean => writer.startsWith(WRITER_PREFIX);
 

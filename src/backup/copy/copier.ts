@@ -1,4 +1,5 @@
-import { scanEpochs } from '../log/archive.ts';
+import { isDamage } from '../errors.ts';
+import { type Epoch, scanEpochs } from '../log/archive.ts';
 import { putReport, readReports } from '../log/recovery-reports.ts';
 import { copyKeys } from './copy-keys.ts';
 import { type CopierOptions, EpochCopier } from './epoch-copier.ts';
@@ -21,15 +22,17 @@ export class Copier {
   }
 
   async copyAll(): Promise<void> {
-    const { from, to, onDamage, opensKeys } = this.#options;
+    const { from, to, onDamage, skipsKeys } = this.#options;
     const signal = this.#signal;
     await this.current?.assertUnchanged();
-    const problem = await copyKeys({ from: from.store, to: to.store }, opensKeys, signal);
+    const problem = skipsKeys ? null : await copyKeys({ from: from.store, to: to.store }, signal);
     if (problem !== null) onDamage(problem);
     const { sound, damaged } = await scanEpochs(from, signal);
     for (const { error } of damaged) onDamage(error.message);
     // An epoch is copied to its end before the next begins. So earlier ones are complete, or were pruned from the copy.
     const reached = this.current?.epoch ?? (await scanEpochs(to, signal)).sound.at(-1);
+    if (this.current === null && reached?.document.epoch === sound.at(-1)?.document.epoch)
+      await this.#finishLog(sound.at(-2));
     for (const epoch of sound) {
       const number = epoch.document.epoch;
       if (number < (reached?.document.epoch ?? 0)) continue;
@@ -45,6 +48,19 @@ export class Copier {
   /** Never rejects. */
   async close(): Promise<void> {
     await this.current?.close();
+  }
+
+  /** A scheduler whose archive is away begins the next epoch in the copy, which may lack the end of the one before. */
+  async #finishLog(ended: Epoch | undefined): Promise<void> {
+    const copied = (await scanEpochs(this.#options.to, this.#signal)).sound;
+    if (!ended || copied.every(({ document }) => document.clusterId !== ended.document.clusterId)) return;
+    try {
+      const copier = await EpochCopier.open(this.#options, ended, this.#signal);
+      await copier.copyLog({ stopsAtGap: false }).finally(() => copier.close());
+    } catch (error) {
+      // Damage in an old epoch must not keep the present from being copied.
+      if (!isDamage(error)) throw error;
+    }
   }
 
   async #copyReports(): Promise<void> {

@@ -21,8 +21,8 @@ export interface CopierOptions {
   readonly onDamage: (problem: string) => void;
   readonly onProgress?: (progress: VerifyProgress) => void;
   readonly onFull?: (full: Full) => void;
-  /** See `copyKeys`. */
-  readonly opensKeys?: ((bytes: Uint8Array) => Promise<boolean>) | undefined;
+  /** A scheduler writes the CAs' keys to each place itself. */
+  readonly skipsKeys?: true;
 }
 
 /** How the reason of an epoch's final full backup begins. The backup is deleted if its restore is cancelled. */
@@ -77,6 +77,10 @@ export class EpochCopier {
     if (this.#newestFull === undefined) return 0n;
     const full = revisionOf(this.#newestFull);
     return laterOf(this.#reached, full < this.#log.base ? full : laterOf(full, this.#log.lastRevision));
+  }
+
+  get newestFull(): Full | undefined {
+    return this.#newestFull;
   }
 
   /** Whether the log has a gap that no full backup follows. */

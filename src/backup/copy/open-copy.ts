@@ -1,4 +1,4 @@
-import { ArchiveError } from '../errors.ts';
+import { ArchiveError, isKeyError } from '../errors.ts';
 import type { SegmentHeader } from '../format/documents.ts';
 import { type Archive, createArchive, type Epoch, openArchive, scanEpochs } from '../log/archive.ts';
 import { findBounds, SEGMENTS_LOOKED_BACK } from '../log/log-search.ts';
@@ -6,8 +6,11 @@ import { headerOf } from '../log/log-segments.ts';
 import type { ArchiveStore } from '../store/store-port.ts';
 import { isCopied } from './copied-log.ts';
 
-const KEY_CODES: ReadonlySet<ArchiveError['code']> = new Set(['encrypted', 'not-encrypted', 'wrong-key']);
+const NO_COPY = 'is not a copy: a scheduler archives to it';
 const EMPTY_PLACE = 'Copy to an empty place, or to an earlier copy of this archive.';
+
+type Identity = Pick<Archive, 'id' | 'owner' | 'createdAtMs'>;
+type Target = { readonly store: ArchiveStore; readonly keyHint: string };
 
 /**
  * Opens the copy of `from` in a store, or creates it with the same ID. Rejects with an {@link ArchiveError} if the store
@@ -16,29 +19,56 @@ const EMPTY_PLACE = 'Copy to an empty place, or to an earlier copy of this archi
  */
 export async function openCopy(
   from: Archive,
-  { store, keyHint }: { readonly store: ArchiveStore; readonly keyHint: string },
+  { store, keyHint }: Target,
+  signal: AbortSignal,
+): Promise<Archive> {
+  const to = await openOrCreate(from, { store, keyHint }, signal);
+  const [theirs, ours] = [await lastWriteOf(from, signal), await lastWriteOf(to, signal)];
+  if (ours.epoch > theirs.epoch)
+    throw refusal(store, `has reached epoch ${ours.epoch}, which ${from.store.place} lacks`);
+  if (ours.epoch < theirs.epoch || ours.header === null) return to;
+  const { writer, sequence, generation } = ours.header;
+  if (writer === theirs.header?.writer && sequence === theirs.header.sequence)
+    throw refusal(store, `is the same archive as ${from.store.place}, file for file`);
+  // What a scheduler has written may become a copy once a later scheduler has moved on to `from`.
+  const isLeft = theirs.header !== null && !isCopied(theirs.header) && theirs.header.generation > generation;
+  if (isCopied(ours.header) || isLeft) return to;
+  throw refusal(store, NO_COPY);
+}
+
+/** Like {@link openCopy}, for the scheduler of this generation while it cannot open the archive. */
+export async function openCopyAlone(
+  of: Identity & { readonly generation: number },
+  target: Target,
+  signal: AbortSignal,
+): Promise<Archive> {
+  const to = await openOrCreate(of, target, signal);
+  const { header } = await lastWriteOf(to, signal);
+  if (header === null || isCopied(header) || header.generation < of.generation) return to;
+  throw refusal(to.store, NO_COPY);
+}
+
+async function openOrCreate(
+  from: Identity,
+  { store, keyHint }: Target,
   signal: AbortSignal,
 ): Promise<Archive> {
   const { id: archiveId, owner, createdAtMs: atMs } = from;
   const to = await openArchive(store, { archiveId: null, owner: null }, signal).catch((error: unknown) => {
     if (!(error instanceof ArchiveError)) throw error;
     if (error.code === 'missing') return createArchive(store, { archiveId, owner, atMs }, signal);
-    throw KEY_CODES.has(error.code) ? new ArchiveError(error.code, error.message, { hint: keyHint }) : error;
+    throw isKeyError(error) ? new ArchiveError(error.code, error.message, { hint: keyHint }) : error;
   });
-  const refusal = (code: ArchiveError['code'], why: string): ArchiveError =>
-    new ArchiveError(code, `${store.place} ${why}`, { hint: EMPTY_PLACE });
-  if (to.id !== archiveId) throw refusal('other-archive', `holds archive ${to.id}, not ${archiveId}`);
-  const [theirs, ours] = [await lastWriteOf(from, signal), await lastWriteOf(to, signal)];
-  if (ours.epoch > theirs.epoch)
-    throw refusal('other-owner', `has reached epoch ${ours.epoch}, which ${from.store.place} lacks`);
-  if (ours.epoch < theirs.epoch || ours.header === null) return to;
-  const { writer, sequence, generation } = ours.header;
-  if (writer === theirs.header?.writer && sequence === theirs.header.sequence)
-    throw refusal('other-owner', `is the same archive as ${from.store.place}, file for file`);
-  // What a scheduler has written may become a copy once a later scheduler has moved on to `from`.
-  const isLeft = theirs.header !== null && !isCopied(theirs.header) && theirs.header.generation > generation;
-  if (isCopied(ours.header) || isLeft) return to;
-  throw refusal('other-owner', 'is not a copy: a scheduler archives to it');
+  if (to.id === archiveId) return to;
+  throw refusal(store, `holds archive ${to.id}, not ${archiveId}`, 'other-archive');
+}
+
+function refusal(
+  { place }: ArchiveStore,
+  why: string,
+  code: ArchiveError['code'] = 'other-owner',
+): ArchiveError {
+  return new ArchiveError(code, `${place} ${why}`, { hint: EMPTY_PLACE });
 }
 
 async function lastWriteOf(

@@ -9,8 +9,12 @@ import { type ArchiveStore, ArchiveStoreError, throwIfAborted } from './store-po
  */
 export function boundedStore(store: ArchiveStore, clock: Clock, callMsMax: number): ArchiveStore {
   const limit = { place: store.place, clock, callMsMax };
+  const { removeAll } = store;
   return {
     ...store,
+    removeAll:
+      removeAll &&
+      (async (keys, signal) => await limited(limit, signal, async (within) => await removeAll(keys, within))),
     head: async (key, signal) =>
       await limited(limit, signal, async (within) => await store.head(key, within)),
     remove: async (key, signal) =>

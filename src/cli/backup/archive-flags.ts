@@ -36,6 +36,7 @@ export function addAccessOptions(command: Command): Command {
       'PEM file with CA certificates to trust in addition to the system CAs',
       parsePath,
     )
+    .option('--s3-credentials-file <file>', 'AWS credentials file with one profile of any name', parsePath)
     .option('--key-file <file>', 'File with the key of an encrypted archive', parsePath)
     .option('--json', 'Print the result as JSON');
 }

@@ -58,7 +58,8 @@ async function copy(from: string, to: string, flags: CopyFlags): Promise<void> {
     s3Region: flags.toS3Region,
     s3PathStyle: flags.toS3PathStyle,
     s3CaFile: flags.toS3CaFile,
-    s3CredentialsFile: flags.toS3CredentialsFile,
+    s3CredentialsFile: flags.toS3CredentialsFile ?? flags.s3CredentialsFile,
+    optionPrefix: '--to-',
     keyFile: flags.decrypt === true ? undefined : (flags.toKeyFile ?? flags.keyFile),
   };
   const progress = progressOn(process.stderr, { isWanted: flags.json !== true });

@@ -69,6 +69,7 @@ function archiveOptions({ location = {}, view }: Circumstances): Options {
     's3-region': s3Region,
     's3-path-style': s3PathStyle,
     's3-ca-file': s3CaFile,
+    's3-credentials-file': location.s3CredentialsFile,
     'key-file': keyFile,
   };
 }

@@ -23,7 +23,7 @@ export function undoCommand(flags: HistoryFlags, scope: CommandScope, options: O
   const archiveOptions: Options = {
     archive: archive === process.env['ETCD_MESOS_ARCHIVE'] ? undefined : archive,
     ...{ 's3-endpoint': s3Endpoint, 's3-region': s3Region, 's3-path-style': flags.s3PathStyle },
-    ...{ 's3-ca-file': s3CaFile, 'key-file': keyFile },
+    ...{ 's3-ca-file': s3CaFile, 's3-credentials-file': flags.s3CredentialsFile, 'key-file': keyFile },
   };
   const connection = missingOptions('backup undo', knownCircumstances());
   return `etcd-mesos backup undo ${argumentsText(scope, { ...options, ...archiveOptions }, connection)}`;

@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { archiveEndsOf } from '../../assessment/archive-status.ts';
 import type { PublishedPlan } from '../../protocol/api/view.ts';
 import { dcosMode, howToRemoveService } from '../common/dcos-mode.ts';
 import { printLine } from '../common/output.ts';
@@ -57,6 +58,7 @@ async function uninstall(flags: Flags): Promise<void> {
     for (const line of steps.filter((step) => !printed.includes(step))) printLine(line);
     printed = steps;
     if (view.uninstall?.done === true) {
+      for (const line of archiveEndsOf(view.archive)) printLine(line);
       for (const line of view.uninstall.skipped) printLine(`not released: ${line}`);
       printLine(
         `the cluster is uninstalled; ${dcosMode() === null ? 'stop the scheduler now' : howToRemoveService(view.framework.name)}`,

@@ -5,7 +5,7 @@ import {
   describeOutcome,
   describeRequester,
   describeStep,
-  diskWithLostChanges,
+  isLossCertain,
   totalMsOf,
   verdictOf,
 } from '../../assessment/recovery-status.ts';
@@ -103,7 +103,7 @@ export function renderReport(report: RecoveryReport, paint: Paint): string {
 }
 
 function verdictOfReport(report: RecoveryReport): Highlight {
-  return verdictOf(report.result?.loss ?? null, diskWithLostChanges(report) !== undefined);
+  return verdictOf(report.result?.loss ?? null, isLossCertain(report));
 }
 
 const durationText = (ms: number): string => (ms < 60_000 ? `${(ms / 1000).toFixed(2)}s` : formatAge(ms));

@@ -20,7 +20,7 @@ const NONE_FOUND =
 
 /** The output of `etcd-mesos status --direct`. */
 export function renderDirectStatus(found: DirectStatus, paint: Paint): string {
-  const { name, quorum, sources, members, archive } = printableAll(found);
+  const { name, quorum, sources, members, archive, copy } = printableAll(found);
   const summary = [
     ...sources.map(({ source, failed, message }) =>
       failed
@@ -28,6 +28,7 @@ export function renderDirectStatus(found: DirectStatus, paint: Paint): string {
         : statusLine(source, message),
     ),
     statusLine('archive', describeArchive(archive)),
+    ...(copy === undefined ? [] : [statusLine('copy', describeArchive(copy))]),
   ];
   const problems = members.flatMap(({ slot, hostname, problem }) =>
     problem === null ? [] : [statusLine(slot ?? hostname, problem)],

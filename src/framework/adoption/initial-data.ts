@@ -1,18 +1,25 @@
-import { loadEpoch } from '../../backup/log/archive.ts';
+import { backoffMs } from '../../base/backoff.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Authorities } from '../../protocol/tls/authority.ts';
-import { newRecovery } from '../../reconcile/recovery/new-recovery.ts';
+import {
+  keysToRestore,
+  type Obstacle,
+  objectionToFirstStart,
+  placeToRestore,
+  type SeenKeys,
+} from '../../reconcile/places/without-record.ts';
+import { BY_BOOTSTRAP_RESTORE, newRecovery } from '../../reconcile/recovery/new-recovery.ts';
 import { tlsFromArchive } from '../../reconcile/tls/archived-state.ts';
+import { newTlsRecord } from '../../reconcile/tls/wanted-state.ts';
 import type { ArchiveAccess } from '../archiving/archive-access.ts';
-import { archiveIn, openToRead } from '../archiving/archive-opening.ts';
-import { chooseSource } from '../archiving/stand-in.ts';
+import { type Look, lookAt, placesIn } from '../archiving/places.ts';
 import type { SchedulerConfig } from '../config.ts';
 import type { RecoveryPorts } from '../recovery/recovery-ports.ts';
 import { SchedulerError } from '../scheduler-error.ts';
-import { readArchivedTls } from '../tls/tls-archiver.ts';
+import { lookAtKeys } from '../tls/tls-archiver.ts';
 import type { FirstStart } from './first-start.ts';
-import { BY_BOOTSTRAP_RESTORE, isUnconfirmed } from './seats-found-in-offers.ts';
+import { isUnconfirmed } from './seats-found-in-offers.ts';
 
 /* To start a cluster with existing data, the scheduler adds a pending recovery to the first cluster record. */
 
@@ -64,19 +71,32 @@ export async function withInitialSnapshot(
 /** Applies `--bootstrap=restore`. The returned record describes the archived cluster, with all its members lost. */
 export async function startFromArchive(
   fresh: ClusterRecord,
-  { archive: access, authorities, clock, ids }: InitialDataPorts,
+  { config: { spec }, ports }: { readonly config: SchedulerConfig; readonly ports: InitialDataPorts },
   signal: AbortSignal,
 ): Promise<FirstStart> {
-  if (access === null) throw nothingToRestore('--archive is not set');
-  const { place } = access;
-  const openFirst = async () => await archiveIn(await openToRead(access, clock, signal), signal);
-  const input = { access, clock, record: null, openFirst, copiedRevision: 0n };
-  const { archive, end, why } = await chooseSource(input, signal);
-  if (archive === null) throw nothingToRestore(`${place} holds no archive`);
-  const { newestEpoch: number, restorable } = end;
-  const newest = restorable === null ? null : await loadEpoch(archive, number, signal);
-  if (newest === null) throw nothingToRestore(`${place} holds no usable full backup`);
-  const { owner: cluster, id } = archive;
+  const { archive: access, authorities, clock, ids } = ports;
+  if (access === null)
+    throw cannotRestore({
+      message: '--archive is not set',
+      hint: 'Set --archive to the archive of the lost cluster.',
+    });
+  const looks = await lookAtAll(access, clock, signal);
+  const source = placeToRestore(looks.map(({ seen }) => seen));
+  if ('message' in source) throw cannotRestore(source);
+  // The new epoch's number must be new to every place, even to one whose last epoch restores nothing.
+  const { number, clusterId } = looks
+    .flatMap(({ seen }) => (seen.kind === 'holds' ? seen.epochs : []))
+    .reduce((one, other) => (other.number > one.number ? other : one));
+  const { owner: cluster, archiveId: id } = source;
+  const found = new Map<string, SeenKeys>();
+  for (const { seen, archive } of looks)
+    if (archive !== null)
+      found.set(seen.name, (await lookAtKeys(archive.store, authorities?.packing, [], signal)).seen);
+  // A place that lags may still have the CA of a cluster that has been opened since.
+  const isOpen = spec.tls?.isRequired !== true && found.get(source.name)?.kind === 'absent';
+  const keys = keysToRestore(isOpen ? [] : [...found.values()]);
+  if (keys.kind === 'unreadable' && access.restoresWithNewCa !== true)
+    throw cannotRestore({ message: keys.problem, hint: ORDER_KEY_HINT });
   const recovery = newRecovery({
     cluster,
     epoch: number + 1,
@@ -85,23 +105,62 @@ export async function startFromArchive(
     freshId: ids.uuid(),
     wallMs: clock.wallMs(),
   });
-  const { clusterId } = newest.document;
-  const packing = authorities?.packing;
-  const archived = packing && (await readArchivedTls(archive.store, packing, [], signal));
   const record: ClusterRecord = {
     ...fresh,
-    ...(archived && { tls: tlsFromArchive(archived) }),
+    ...(keys.kind !== 'absent' && {
+      tls: keys.kind === 'holds' ? tlsFromArchive(keys.tls) : newTlsRecord(false),
+    }),
     cluster,
     epoch: { ...fresh.epoch, number, source: { kind: 'adopted' }, phase: 'formed', clusterId },
     // If only the copy is left, the archive is created again with its ID, so that the copy goes on.
-    archive: { id, place, made: why === null },
+    archive: { id, place: access.place, made: found.has('archive') },
     recovery: { ...recovery, choice: 'archive' },
   };
-  return { record, text: `restoring cluster ${cluster} from epoch ${number} in ${archive.store.place}` };
+  return {
+    record,
+    text: `restoring cluster ${cluster} from epoch ${source.end.newestEpoch} in ${source.place}`,
+  };
 }
 
-function nothingToRestore(why: string): SchedulerError {
-  return new SchedulerError('nothing-to-adopt', `--bootstrap=restore is set, but ${why}`, {
-    hint: 'Set --archive to the archive of the lost cluster, or remove --bootstrap to create a new cluster.',
-  });
+const ORDER_KEY_HINT =
+  'It holds the cluster’s CA. Put the lost cluster’s order key into --order-key-file, in place of any key that this ' +
+  'start has created, and start again. If that key is lost for good or the CA is damaged, add --restore-with-new-ca.';
+
+function cannotRestore({ message, hint }: Required<Obstacle>): SchedulerError {
+  return new SchedulerError('nothing-to-adopt', `--bootstrap=restore is set, but ${message}`, { hint });
+}
+
+async function lookAtAll(access: ArchiveAccess, clock: Clock, signal: AbortSignal): Promise<readonly Look[]> {
+  const looks = await Promise.all(
+    placesIn(access, clock, null).map((place) => lookAt(place, { clock }, signal)),
+  );
+  signal.throwIfAborted();
+  return looks;
+}
+
+const RETRY_FIRST_MS = 1_000;
+const RETRY_MAX_MS = 30_000;
+
+/**
+ * Resolves once every place is known to be empty. Rejects with a {@link SchedulerError} (`not-a-first-start`) if one is
+ * not, and when `signal` aborts.
+ */
+export async function awaitEmptyPlaces(
+  options: Pick<InitialDataPorts, 'clock' | 'log'> & {
+    readonly access: ArchiveAccess;
+    /** Called with the reason for waiting, and with `null` at the end. */
+    readonly onProblem: (problem: string | null) => void;
+  },
+  signal: AbortSignal,
+): Promise<void> {
+  const { access, clock, log, onProblem } = options;
+  for (let tries = 1; ; tries += 1) {
+    const objection = objectionToFirstStart((await lookAtAll(access, clock, signal)).map(({ seen }) => seen));
+    if (objection === null) return onProblem(null);
+    const { message, hint } = objection;
+    if (hint !== undefined) throw new SchedulerError('not-a-first-start', message, { hint });
+    onProblem(message);
+    log.warn('waiting for the archive to become readable before creating a cluster', { error: message });
+    await clock.sleep(backoffMs(tries, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
+  }
 }

@@ -3,6 +3,7 @@ import { OLD_DISKS_MAX } from '../../protocol/record/recovery.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { adoptingEpoch } from '../../reconcile/cluster/adopting.ts';
 import { isDestroying } from '../../reconcile/cluster/uninstall.ts';
+import { BY_BOOTSTRAP_RESTORE } from '../../reconcile/recovery/new-recovery.ts';
 import type { AgentOffer } from '../placement/agent-offers.ts';
 import { type FoundSeat, isVacated, recordedSeat, reservationsIn } from './found-seats.ts';
 
@@ -73,9 +74,6 @@ function asAdopting(record: ClusterRecord, found: readonly FoundSeat[], wallMs: 
 export function isUnconfirmed({ epoch, seats, leaving }: ClusterRecord): boolean {
   return epoch.phase === 'preparing' && epoch.attempt === 1 && seats.length + leaving.length === 0;
 }
-
-/** `Recovery.by` of a recovery that this option has started. */
-export const BY_BOOTSTRAP_RESTORE = '--bootstrap=restore';
 
 /** Whether `--bootstrap=restore` has created the cluster record, and no member has been placed yet. */
 export function isUnplacedRestore({ recovery, seats, leaving }: ClusterRecord): boolean {

@@ -1,4 +1,5 @@
-import type { ArchiverLimits, ArchiverOptions } from '../../backup/archiver/archiver.ts';
+import type { ArchiverOptions } from '../../backup/archiver/archiver.ts';
+import type { ArchiverLimits } from '../../backup/archiver/archiver-limits.ts';
 import type { SpoolStorage } from '../../backup/archiver/spool.ts';
 import type { ArchiveFormat } from '../../backup/format/documents.ts';
 import type { Archive } from '../../backup/log/archive.ts';
@@ -6,30 +7,18 @@ import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import type { ArchiveVerification } from '../../backup/upkeep/scheduled-verification.ts';
 import type { Schedule } from '../../protocol/options/schedule.ts';
 
-export interface ArchiveAccess {
-  /** The archive location for use in messages. It contains no credentials. */
+/** The way to the archive, or to its copy. */
+export interface PlaceAccess {
+  /** The location for use in messages. It contains no credentials. */
   readonly place: string;
-  /** The archive ID from `--archive-given-up`, or `null`. That archive is permanently lost and may be replaced. */
-  readonly givenUp: string | null;
-  /** The format from `--archive-format`. If absent, a new archive gets the newest one, and another keeps its own. */
-  readonly format?: ArchiveFormat | undefined;
+  /** Name the options and files that give this place's key, and the access to its storage. */
+  readonly settings?: { readonly key: string; readonly storage: string };
   /**
    * Opens the archive store for writing, or rejects with an `ArchiveStoreError`. Safe to call repeatedly.
    * @param options.mayBeReadOnly accept a store that can only be read, for example because its disk is full
    */
   open(signal: AbortSignal, options?: { readonly mayBeReadOnly: boolean }): Promise<ArchiveStore>;
-  /** Connects to a member's client port. */
-  readonly connect: ArchiverOptions['connect'];
-  /**
-   * Opens the spool, which buffers data while the store is unavailable. Resolves with `null` if data is buffered only
-   * in memory. Rejects with an `ArchiveStoreError`.
-   */
-  readonly openSpool: () => Promise<SpoolStorage | null>;
-  /** If so, the next scheduler will not find the spool. */
-  readonly isSpoolInSandbox?: boolean;
   readonly limits: Partial<ArchiverLimits>;
-  /** The full backup schedule. If `null`, full backups are taken only when needed or requested. */
-  readonly fullSchedule: Schedule | null;
   /** Removes the backups that are old at `confirmedMs`. If `null`, all backups are kept. */
   readonly retain: ((archive: Archive, confirmedMs: number, signal: AbortSignal) => Promise<void>) | null;
   /** Verifies a new full backup. */
@@ -40,16 +29,31 @@ export interface ArchiveAccess {
     readonly schedule: Schedule | null;
     readonly run: (archive: Archive, signal: AbortSignal) => Promise<ArchiveVerification>;
   } | null;
+}
+
+export interface ArchiveAccess extends PlaceAccess {
+  /** `--restore-with-new-ca` */
+  readonly restoresWithNewCa?: boolean;
+  /** The archive ID from `--archive-given-up`, or `null`. That archive is permanently lost and may be replaced. */
+  readonly givenUp: string | null;
+  /** The format from `--archive-format`. If absent, a new archive gets the newest one, and another keeps its own. */
+  readonly format?: ArchiveFormat | undefined;
+  /** Connects to a member's client port. */
+  readonly connect: ArchiverOptions['connect'];
+  /**
+   * Opens the spool, which buffers data while the store is unavailable. Resolves with `null` if data is buffered only
+   * in memory. Rejects with an `ArchiveStoreError`.
+   */
+  readonly openSpool: () => Promise<SpoolStorage | null>;
+  /** If so, the next scheduler will not find the spool. */
+  readonly isSpoolInSandbox?: boolean;
+  /** The full backup schedule. If `null`, full backups are taken only when needed or requested. */
+  readonly fullSchedule: Schedule | null;
   readonly copy?: CopyAccess | undefined;
 }
 
-/** The place of `--archive-copy`. Reads of its stores have a timeout. */
-export interface CopyAccess {
-  readonly place: string;
-  open(signal: AbortSignal): Promise<ArchiveStore>;
-  openToRead(signal: AbortSignal): Promise<ArchiveStore>;
+/** The place of `--archive-copy`. */
+export interface CopyAccess extends PlaceAccess {
   /** Opens the first archive for reading, with connections that the archiver does not need. */
   openFirst(signal: AbortSignal): Promise<ArchiveStore>;
-  readonly retain: NonNullable<ArchiveAccess['retain']>;
-  readonly verification: NonNullable<ArchiveAccess['verification']>;
 }

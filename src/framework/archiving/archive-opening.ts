@@ -5,21 +5,16 @@ import {
   beginEpoch,
   createArchive,
   type Epoch,
-  listEpochs,
   loadEpoch,
   openArchive,
   scanEpochs,
   upgradeArchive,
 } from '../../backup/log/archive.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
-import { boundedStore } from '../../backup/store/bounded-store.ts';
-import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
-import { backoffMs } from '../../base/backoff.ts';
-import { withDeadline } from '../../base/deadline.ts';
-import { describeError } from '../../base/errors.ts';
-import type { Clock, Ids, Logger } from '../../base/ports.ts';
+import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import type { Clock, Ids } from '../../base/ports.ts';
 import type { ArchiveRecord, ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import { SchedulerError } from '../scheduler-error.ts';
+import { isForeignEpoch } from '../../reconcile/places/best-place.ts';
 import type { ArchiveAccess } from './archive-access.ts';
 import type { ArchiveClaim } from './archive-claim.ts';
 import { dropCancelledFulls } from './final-full.ts';
@@ -45,6 +40,8 @@ export interface OpeningInput {
   readonly claim: (claim: ArchiveClaim, signal: AbortSignal) => Promise<ClusterRecord>;
   /** Returns the ID of an archive of this cluster of which only the copy is left. */
   readonly copiedId?: (signal: AbortSignal) => Promise<string | undefined>;
+  /** Called before the epoch is created, which fixes where its parent's log ends. */
+  readonly beforeEpoch: (archive: Archive, signal: AbortSignal) => Promise<void>;
   readonly clock: Clock;
   readonly ids: Ids;
 }
@@ -75,45 +72,42 @@ export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): 
     { archive: claimed, writtenBy: isOthers ? await writtenBy(archive, input.record, signal) : 0 },
     signal,
   );
-  const parent = await parentOf(archive, input.record, signal);
-  const { source, openedAtMs } = input.record.epoch;
-  // Use the actual start time of a restored epoch, because a point-in-time restore selects the epoch by this value. The
-  // current time could be much later if the archive was unavailable.
-  const atMs = source.kind === 'restored' ? Math.floor(openedAtMs) : clock.wallMs();
-  const epoch = await beginEpoch(archive, { ...epochOf(input.record), parent, atMs }, signal);
+  if ((await loadEpoch(archive, input.record.epoch.number, signal)) === null)
+    await input.beforeEpoch(archive, signal);
+  const epoch = await beginOwnEpoch(archive, input.record, clock, signal);
   await dropCancelledFulls(archive, epoch, record, signal);
   return { archive, epoch, record };
 }
 
-const READ_MS = 30_000;
-
-/** Opens the store for reading. A timeout applies to this call and to every later read. */
-export async function openToRead(
-  access: ArchiveAccess,
+/** Creates or opens the record's epoch. Rejects if the archive has another cluster under its number. */
+export async function beginOwnEpoch(
+  archive: Archive,
+  record: ClusterRecord,
   clock: Clock,
   signal: AbortSignal,
-): Promise<ArchiveStore> {
-  return boundedStore(
-    await withDeadline(clock, READ_MS, signal, (within) => access.open(within, { mayBeReadOnly: true })),
-    clock,
-    READ_MS,
-  );
+): Promise<Epoch> {
+  const parent = await parentOf(archive, record, signal);
+  const { source, openedAtMs } = record.epoch;
+  // Use the actual start time of a restored epoch, because a point-in-time restore selects the epoch by this value. The
+  // current time could be much later if the archive was unavailable.
+  const atMs = source.kind === 'restored' ? Math.floor(openedAtMs) : clock.wallMs();
+  return await beginEpoch(archive, { ...epochOf(record), parent, atMs }, signal);
 }
 
-type ReadingInput = Pick<OpeningInput, 'store' | 'givenUp' | 'record'>;
+type ReadingInput = Pick<OpeningInput, 'store' | 'givenUp' | 'record'> & { readonly mustExist: boolean };
 
 /** Opens the cluster's archive without changing anything. Returns `null` if the archive has never been created. */
 export async function findOwnArchive(input: ReadingInput, signal: AbortSignal): Promise<Archive | null> {
   const { store, record, givenUp } = input;
   const known = record.archive?.id === givenUp ? null : record.archive;
-  if (known?.made !== true && (await archiveIn(store, signal)) === null) return null;
+  if (!(known && input.mustExist) && (await archiveIn(store, signal)) === null) return null;
   const archive = await openArchive(store, { archiveId: known?.id ?? null, owner: record.cluster }, signal);
   if (record.epoch.clusterId !== null) await assertOwnEpoch(archive, record, signal);
   return archive;
 }
 
 /** Rejects if the archive has a newer epoch, which means that this scheduler's cluster record predates a recovery. */
-async function assertNewestEpoch(
+export async function assertNewestEpoch(
   archive: Archive,
   { epoch }: ClusterRecord,
   signal: AbortSignal,
@@ -136,15 +130,16 @@ async function assertNewestEpoch(
  */
 async function parentOf(
   archive: Archive,
-  { epoch: { number, source } }: ClusterRecord,
+  record: ClusterRecord,
   signal: AbortSignal,
 ): Promise<EpochDocument['parent']> {
+  const { number, source } = record.epoch;
   if (source.kind !== 'restored' || source.parent === null) return null;
   if ((await loadEpoch(archive, number, signal)) !== null) return null;
   const fork = { epoch: source.parent.epoch, forkRevision: source.parent.revision };
   try {
     const parent = await loadEpoch(archive, fork.epoch, signal);
-    if (parent === null) return null;
+    if (parent === null || isForeignEpoch(record, { ...parent.document, number: fork.epoch })) return null;
     const { header, position } = await findLogEnd(archive, parent, signal);
     return {
       ...fork,
@@ -220,7 +215,11 @@ async function assertOwnEpoch(archive: Archive, record: ClusterRecord, signal: A
 }
 
 /** Returns the scheduler generation that last wrote to the epoch's log, or 0 if the log is empty. */
-async function writtenBy(archive: Archive, record: ClusterRecord, signal: AbortSignal): Promise<number> {
+export async function writtenBy(
+  archive: Archive,
+  record: ClusterRecord,
+  signal: AbortSignal,
+): Promise<number> {
   const epoch = await loadEpoch(archive, record.epoch.number, signal);
   if (epoch === null) return 0;
   return (await findLogEnd(archive, epoch, signal)).header?.generation ?? 0;
@@ -230,69 +229,4 @@ function epochOf({ epoch }: ClusterRecord): { readonly epoch: number; readonly c
   if (epoch.clusterId === null)
     throw new Error(`epoch ${epoch.number} has no cluster ID because the etcd cluster has not formed yet`);
   return { epoch: epoch.number, clusterId: epoch.clusterId };
-}
-
-/** The initial and maximum retry delays while the archive storage is unavailable. */
-const RETRY_FIRST_MS = 1_000;
-const RETRY_MAX_MS = 30_000;
-
-/**
- * Rejects with a {@link SchedulerError} (`not-a-first-start`) if an archive already exists. An archive shows that there
- * was an earlier cluster, which must not be replaced by an empty one. If the storage is unreadable, the check is
- * retried until `signal` aborts.
- */
-export async function assertNothingArchived(
-  options: {
-    readonly access: ArchiveAccess;
-    readonly clock: Clock;
-    readonly log: Logger;
-    /** Called with an error message if the store cannot be read, and with `null` once a read succeeds. */
-    readonly onProblem: (problem: string | null) => void;
-  },
-  signal: AbortSignal,
-): Promise<void> {
-  const { access, clock, log, onProblem } = options;
-  for (let tries = 1; ; tries += 1) {
-    signal.throwIfAborted();
-    try {
-      const archive = await archiveIn(await access.open(signal), signal);
-      onProblem(null);
-      if (archive === null) return;
-      throw notFirst(
-        access,
-        `archive ${archive.id} of cluster ${archive.owner}: ${await contentOf(archive, signal)}`,
-      );
-    } catch (error) {
-      if (error instanceof ArchiveError) throw notFirst(access, `an archive: ${describeError(error)}`);
-      if (!(error instanceof ArchiveStoreError)) throw error;
-      signal.throwIfAborted();
-      onProblem(
-        `cannot check whether the archive holds data from an earlier cluster: ${describeError(error)}`,
-      );
-      log.warn('waiting for the archive to become readable before creating a cluster', {
-        error: describeError(error),
-      });
-    }
-    await clock.sleep(backoffMs(tries, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
-  }
-}
-
-async function contentOf(archive: Archive, signal: AbortSignal): Promise<string> {
-  const newest = (await listEpochs(archive, signal)).at(-1);
-  if (newest === undefined) return 'the archive is empty';
-  const { position } = await findLogEnd(archive, newest, signal);
-  return `the archive ends at revision ${position.lastRevision} of epoch ${newest.document.epoch}`;
-}
-
-export function notFirst(access: Pick<ArchiveAccess, 'place'>, found: string): SchedulerError {
-  return new SchedulerError(
-    'not-a-first-start',
-    `no cluster record is stored, but ${access.place} holds ${found}`,
-    {
-      hint:
-        'Start the scheduler with the state of the cluster that wrote this archive, ' +
-        'or with --bootstrap=restore to recover that cluster from the archive. ' +
-        'A new cluster needs a separate --archive, even with --bootstrap=new.',
-    },
-  );
 }

@@ -1,5 +1,6 @@
 import type { Archiver } from '../../backup/archiver/archiver.ts';
 import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
+import type { KnownFull } from '../../backup/archiver/full-taker.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { ObservedArchive } from '../../reconcile/observation.ts';
@@ -29,6 +30,10 @@ export class ArchivingStatus {
   /** Whether an archiver has already run and stopped since this scheduler became active. */
   get isResumed(): boolean {
     return this.#last !== null;
+  }
+
+  get archiver(): Archiver | undefined {
+    return this.state.kind === 'archiving' ? this.state.archiver : undefined;
   }
 
   /** Returns the archiver's statistics, or `null` if no archiver has been started yet. */
@@ -91,18 +96,7 @@ function publishedOf(
     seenRevision: String(numbers?.seenRevision ?? 0n),
     waitingBytes: numbers?.waitingBytes ?? 0,
     spooledBytes: numbers?.spooledBytes ?? 0,
-    lastFull:
-      lastFull === null
-        ? null
-        : {
-            name: lastFull.name,
-            revision: lastFull.document.revision ?? lastFull.document.revisionAtLeast,
-            startedAtMs: lastFull.document.startedAtMs,
-            sizeBytes: lastFull.document.sizeBytes,
-            verifiedAtMs: lastFull.verifiedAtMs,
-            ...(lastFull.failedTest && { failedTest: lastFull.failedTest }),
-            hasUnknownFormat: lastFull.document.revision === null,
-          },
+    lastFull: lastFull && publishedFull(lastFull),
     fullWanted: numbers?.fullWanted ?? null,
     nextFullAtMs: numbers?.nextFullAtMs ?? null,
     lastProof: lastProof === null ? null : { revision: lastProof.revision, atMs: lastProof.atMs },
@@ -110,6 +104,18 @@ function publishedOf(
     nextTestAtMs: numbers?.nextTestAtMs ?? null,
     testObstacle: numbers?.testObstacle ?? null,
     gaps: [...(numbers?.gaps ?? [])],
+  };
+}
+
+export function publishedFull(lastFull: KnownFull): PublishedArchive['lastFull'] {
+  return {
+    name: lastFull.name,
+    revision: lastFull.document.revision ?? lastFull.document.revisionAtLeast,
+    startedAtMs: lastFull.document.startedAtMs,
+    sizeBytes: lastFull.document.sizeBytes,
+    verifiedAtMs: lastFull.verifiedAtMs,
+    ...(lastFull.failedTest && { failedTest: lastFull.failedTest }),
+    hasUnknownFormat: lastFull.document.revision === null,
   };
 }
 

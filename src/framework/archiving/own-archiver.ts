@@ -1,8 +1,8 @@
-import { ARCHIVER_LIMITS, type Archiver, startArchiver } from '../../backup/archiver/archiver.ts';
+import { type Archiver, startArchiver } from '../../backup/archiver/archiver.ts';
+import { ARCHIVER_LIMITS } from '../../backup/archiver/archiver-limits.ts';
 import { type HeadStart, startHeadStart } from '../../backup/archiver/head-start.ts';
 import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
 import { reportIfUnresponsive } from '../../backup/archiver/store-retry.ts';
-import { FORMAT_VERSION } from '../../backup/format/documents.ts';
 import type { Full } from '../../backup/log/full.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import { estimateSaving } from '../../backup/upkeep/format-saving.ts';
@@ -124,7 +124,7 @@ export async function keepFormatKnown(
 ): Promise<void> {
   const { format } = archive;
   status.format = { format };
-  if (format === FORMAT_VERSION) return;
+  if (format > 1) return;
   for (let tries = 1; !signal.aborted; tries += 1) {
     try {
       const saving = await estimateSaving(archive, epoch, signal);

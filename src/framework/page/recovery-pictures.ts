@@ -4,7 +4,7 @@ import {
   describeOutcome,
   describeRequester,
   describeStep,
-  diskWithLostChanges,
+  isLossCertain,
   totalMsOf,
   verdictOf,
 } from '../../assessment/recovery-status.ts';
@@ -41,7 +41,7 @@ export function runningSteps({ plans }: PublishedView): Html {
 
 function reportHtml(report: RecoveryReport, isOpen: boolean): Html {
   const { id, kind, by, decidedAtMs, result, times } = report;
-  const verdict = verdictOf(result?.loss ?? null, diskWithLostChanges(report) !== undefined);
+  const verdict = verdictOf(result?.loss ?? null, isLossCertain(report));
   const totalMs = totalMsOf(report);
   let doneMs = 0;
   const rows = times.map(({ step, tookMs }) => {

@@ -121,13 +121,14 @@ function copyOf({ view }: PageData, copy: PublishedCopy): Finding {
   const tested =
     last === null ? 'No test restore yet' : `Test restore ${result} ${agoOf(view.atMs - last.atMs)}`;
   const level = isMeasured && copy.copiedRevision !== '0' ? 'Up to date' : 'Lag unknown';
+  const lag = copy.lagMs === 0 ? level : `${formatAge(copy.lagMs)} behind`;
   return {
     standing: worstOf([
       ...tones,
-      test.standing === 'bad' ? 'warning' : test.standing,
+      ...[test, surveyOf(copy)].map(({ standing }) => (standing === 'bad' ? 'warning' : standing)),
       isMeasured ? 'good' : 'unknown',
     ]),
-    value: copy.lagMs === 0 ? level : `${formatAge(copy.lagMs)} behind`,
+    value: copy.lastSurvey?.reachesPresent === false ? 'Incomplete' : lag,
     detail: `${sentenceOf(plainText(copySummary({ ...copy, problem: null, lagMs: 0 }).slice(1)))} ${tested}.`,
   };
 }

@@ -8,15 +8,15 @@ import { findAncestry } from '../../backup/restore/ancestry.ts';
 import { lastRestorable, planRestore } from '../../backup/restore/restore-plan.ts';
 import { parseTarget, withAbsoluteTime } from '../../backup/restore/restore-target.ts';
 import { withDeadline } from '../../base/deadline.ts';
+import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { RestorePreview, RestoreQuery } from '../../protocol/api/recoveries.ts';
 import { untestedOf } from '../../protocol/etcd-versions.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Observation } from '../../reconcile/observation.ts';
-import type { ArchiveEnd } from '../../reconcile/recovery/requests.ts';
+import { type ArchiveEnd, NO_ARCHIVE_END, type Survey } from '../../reconcile/recovery/requests.ts';
 import type { Archiving } from '../archiving/archiving.ts';
 
-const EMPTY: ArchiveEnd = { newestEpoch: 0, highestRevision: '0', restorable: null };
 const RESOLVE_MS = 25_000;
 
 /** Like `archiving.open`, but rejects with an {@link ArchiveError} (`missing`) if the cluster has no archive. */
@@ -31,16 +31,9 @@ export async function requireArchive(
   });
 }
 
-/** A restore never reads the copy, because it must store the present data in the archive first. */
-export function copyFor({ copy }: Pick<Archiving, 'copy'>, { recovery }: ClusterRecord): Archiving['copy'] {
-  return recovery?.kind === 'restore' ? undefined : copy;
-}
-
-/** @param archive `null` if no archive has been created */
-export async function findArchiveEnd(archive: Archive | null, signal: AbortSignal): Promise<ArchiveEnd> {
-  if (archive === null) return EMPTY;
+export async function findArchiveEnd(archive: Archive, signal: AbortSignal): Promise<ArchiveEnd> {
   const { sound, damaged } = await scanEpochs(archive, signal);
-  if (sound.length + damaged.length === 0) return EMPTY;
+  if (sound.length + damaged.length === 0) return NO_ARCHIVE_END;
   const ancestry = await findAncestry(archive, null, signal);
   const revisions = [ancestry.head];
   for (const epoch of sound.slice(0, -1)) {
@@ -66,7 +59,7 @@ export async function findArchiveEnd(archive: Archive | null, signal: AbortSigna
 }
 
 /**
- * Returns a function that surveys the archive. For a restore that has yet to stop the members, it also finds out, once,
+ * Returns a function that surveys the places. For a restore that has yet to stop the members, it also finds out, once,
  * whether the chosen point and the members' own data can be read.
  */
 export function surveyFor(
@@ -74,11 +67,13 @@ export function surveyFor(
     record: { recovery, epoch, outage },
     seen,
   }: { readonly record: ClusterRecord; readonly seen: Pick<Observation, 'members'> },
-  clock: Clock,
-): (
-  archive: Archive | null,
-  signal: AbortSignal,
-) => Promise<ArchiveEnd & { readonly pointProblem?: string }> {
+  {
+    archiving,
+    clock,
+  }: { readonly archiving: Pick<Archiving, 'open' | 'flush' | 'survey' | 'view'>; readonly clock: Clock },
+): (signal: AbortSignal) => Promise<Survey> {
+  const isRestore = recovery?.kind === 'restore';
+  let rounds = 0;
   let point = recovery?.step === 'read-logs' ? recovery.point : null;
   const etcdVersions = [...seen.members.values()].flatMap(({ status }) => status?.program ?? []);
   const [untested] = etcdVersions.flatMap((version) => untestedOf(version) ?? []);
@@ -86,7 +81,12 @@ export function surveyFor(
     point === null || untested === undefined
       ? null
       : `the members’ data has an unknown format, and cannot be archived first: ${untested}`;
-  return async (archive, signal) => {
+  return async (signal) => {
+    // Any other recovery reads the waiting revisions where they are, and only lets an archive that works take them first.
+    const flushed =
+      isRestore || archiving.view()?.state !== 'away' ? archiving.flush(signal) : Promise.resolve();
+    const writeProblem = await flushed.then(() => null, describeError);
+    const archive = point && (await archiving.open(signal));
     if (archive !== null && point !== null) {
       const knownRevision = BigInt(point.epoch === epoch.number ? (outage?.knownRevision ?? 0) : 0);
       pointProblem ??= await whyUnreadable(archive, point, {
@@ -97,8 +97,12 @@ export function surveyFor(
       });
       point = null;
     }
-    const end = await findArchiveEnd(archive, signal);
-    return pointProblem === null ? end : { ...end, pointProblem };
+    rounds += 1;
+    return {
+      places: await archiving.survey(signal, rounds === 1),
+      ...(isRestore && writeProblem !== null && { writeProblem }),
+      ...(pointProblem !== null && { pointProblem }),
+    };
   };
 }
 

@@ -15,7 +15,6 @@ import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-recor
 import { TICKET_HEADER, TicketError } from '../../protocol/recovery/ticket.ts';
 import { servesPlain } from '../../protocol/tls/member-tls.ts';
 import type { Archiving } from '../archiving/archiving.ts';
-import { copyFor, requireArchive } from './archive-queries.ts';
 import type { RecoveryPorts, RecoverySource } from './recovery-ports.ts';
 import type { Tickets } from './tickets.ts';
 
@@ -31,7 +30,7 @@ export interface GatewayParts {
   /** Returns `null` while the scheduler is starting. */
   readonly record: () => ClusterRecord | null;
   readonly tickets: Pick<Tickets, 'open'>;
-  readonly archiving: Pick<Archiving, 'open' | 'copy'>;
+  readonly archiving: Pick<Archiving, 'openSource'>;
   readonly recovery: Pick<RecoveryPorts, 'initialSnapshot'>;
 }
 
@@ -45,7 +44,8 @@ export function createGateway(parts: GatewayParts): Gateway {
     const call = gatewayCallSchema.safeParse(jsonOf(query.get('call') ?? '')).data;
     if (file === undefined || call === undefined)
       return refusal(400, 'the query parameter file or call is invalid');
-    if ('key' in call && call.key === TLS_KEY) return refusal(403, 'members do not get the keys of the CAs');
+    if ('key' in call && call.key.startsWith(TLS_KEY))
+      return refusal(403, 'members do not get the keys of the CAs');
     const record = parts.record();
     if (record === null) return refusal(503, 'the scheduler is starting');
     const ticket = headers[TICKET_HEADER] ?? '';
@@ -75,11 +75,8 @@ async function openSource(
   file: GatewayFile,
   signal: AbortSignal,
 ): Promise<RecoverySource> {
-  if (file === 'archive') {
-    const copy = copyFor(archiving, record);
-    const chosen = copy?.chosen() ?? (await copy?.choose(signal));
-    return { kind: 'archive', store: (chosen?.archive ?? (await requireArchive(archiving, signal))).store };
-  }
+  if (file === 'archive')
+    return { kind: 'archive', store: (await archiving.openSource(record, signal)).store };
   if (recovery.initialSnapshot === null) throw new Error('--initial-snapshot is not set');
   return await recovery.initialSnapshot.open(signal);
 }

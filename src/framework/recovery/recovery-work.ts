@@ -11,16 +11,17 @@ import type { Decision } from '../../reconcile/decision.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 import type {
   AddressState,
-  ArchiveEnd,
   PowerState,
   RecoveryObservation,
   RecoveryRequests,
+  Survey,
 } from '../../reconcile/recovery/requests.ts';
 import type { Archiving } from '../archiving/archiving.ts';
 import { storeFinalFull } from '../archiving/final-full.ts';
+import { unreadable } from '../archiving/places.ts';
 import type { Monitor } from '../view/monitor.ts';
 import { probeAddresses } from './address-probe.ts';
-import { copyFor, requireArchive, surveyFor } from './archive-queries.ts';
+import { requireArchive, surveyFor } from './archive-queries.ts';
 import type { RecoveryPorts } from './recovery-ports.ts';
 import { RequestedWork, type Work } from './requested-work.ts';
 import type { Tickets } from './tickets.ts';
@@ -44,7 +45,7 @@ export interface RecoveryWorkParts {
   readonly log: Logger;
   readonly members: Members;
   readonly recovery: Pick<RecoveryPorts, 'probe' | 'fence' | 'checkPower'>;
-  readonly archiving: Pick<Archiving, 'open' | 'flush' | 'copy'>;
+  readonly archiving: Pick<Archiving, 'open' | 'flush' | 'survey' | 'view'>;
   readonly tickets: Pick<Tickets, 'issue'>;
   readonly monitor: Pick<Monitor, 'report'>;
   readonly audit: (entry: object) => Promise<void>;
@@ -57,7 +58,6 @@ interface Probed {
   readonly atMs: number;
 }
 type Outcome = { readonly problem: string | null };
-type Surveyed = ArchiveEnd | { readonly problem: string };
 
 const PROBE_INTERVAL_MS = 1_000;
 /** Probe results and a pass's requests expire at this age. They get this old only if the scheduler has stalled. */
@@ -80,7 +80,7 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
   const probes = new RequestedWork<Probed>(onChange);
   const powers = new RequestedWork<PowerState>(onChange);
   const fences = new RequestedWork<Outcome>(onChange);
-  const surveys = new RequestedWork<Surveyed>(onChange);
+  const surveys = new RequestedWork<Survey>(onChange);
   const files = new RequestedWork<Outcome>(onChange);
   let passedAtMs = 0;
   const isRecent = (atMs: number): boolean => clock.monotonicMs() - atMs < AGE_MS_MAX;
@@ -180,20 +180,21 @@ function fencing(
   };
 }
 
-function surveying({ archiving, clock }: RecoveryWorkParts, pass: RecoveryPass): Work<Surveyed> {
+function surveying({ archiving, clock }: RecoveryWorkParts, pass: RecoveryPass): Work<Survey> {
   return async (publish, signal) => {
-    const survey = surveyFor(pass, clock);
-    const copy = copyFor(archiving, pass.record);
+    const survey = surveyFor(pass, { archiving, clock });
     for (let failures = 0; !signal.aborted; ) {
-      try {
-        const writeProblem = await problemOf(archiving.flush(signal));
-        const end = (await copy?.choose(signal))?.end ?? (await survey(await archiving.open(signal), signal));
-        publish(writeProblem === null ? end : { ...end, writeProblem });
-        failures = writeProblem === null ? 0 : failures + 1;
-      } catch (error) {
-        publish({ problem: describeError(error) });
-        failures += 1;
-      }
+      const found = await survey(signal).catch(
+        (error: unknown): Survey => ({
+          places: [{ name: 'archive', place: '--archive', ...unreadable(error, {}) }],
+        }),
+      );
+      publish(found);
+      // What waits moves on as soon as its place takes writes again.
+      const isSettled = found.places.every((one) =>
+        one.kind === 'holds' ? !one.hasWaiting : one.kind === 'absent',
+      );
+      failures = isSettled && found.writeProblem === undefined ? 0 : failures + 1;
       const retryMs = backoffMs(failures, ARCHIVE_RETRY_FIRST_MS, ARCHIVE_RETRY_MAX_MS);
       await clock.sleep(failures === 0 ? SURVEY_INTERVAL_MS : retryMs, signal);
     }

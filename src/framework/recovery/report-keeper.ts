@@ -7,10 +7,11 @@ import { type Clock, type Logger, type StateStore, StateStoreError } from '../..
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { type RecoveryReport, reportSchema } from '../../protocol/record/recovery.ts';
 import type { Archiving } from '../archiving/archiving.ts';
+import type { Place } from '../archiving/places.ts';
 import { RequestedWork, type Work } from './requested-work.ts';
 
 /**
- * Copies recovery reports in the background to the state store's log and to the archive. The copies are needed because
+ * Copies recovery reports in the background to the state store's log and to each place. The copies are needed because
  * the cluster record holds only the latest reports. Every new scheduler checks the copies again, so a crash cannot lose
  * a report, and reads those in the archive, which outlives the state.
  */
@@ -26,7 +27,7 @@ export interface ReportKeeper {
 
 export interface ReportKeeperParts {
   readonly store: Pick<StateStore, 'read' | 'append'>;
-  readonly archiving: Pick<Archiving, 'open'>;
+  readonly archiving: Pick<Archiving, 'places'>;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -59,12 +60,15 @@ export function createReportKeeper({ store, archiving, clock, log }: ReportKeepe
       });
     }
   };
-  const toArchive: Copy = async (reports, signal) => {
-    const archive = await archiving.open(signal);
-    if (archive === null) return;
-    for (const report of reports) await putReport(archive, report, signal);
-    archived = (await readReports(archive, signal)).reports;
-  };
+  const toPlace =
+    (place: Place): Copy =>
+    async (reports, signal) => {
+      const archive = await place.open(signal);
+      if (archive === null) return;
+      for (const report of reports) await putReport(archive, report, signal);
+      const found = (await readReports(archive, signal)).reports;
+      archived = withArchived(found);
+    };
   /** Runs the copy attempts one after another, so that an outdated report is never written after a newer version. */
   const inRounds = (copy: Copy): Work<never> => {
     let round = Promise.resolve();
@@ -88,7 +92,7 @@ export function createReportKeeper({ store, archiving, clock, log }: ReportKeepe
   };
   const places = [
     { id: 'log', work: inRounds(toLog) },
-    { id: 'archive', work: inRounds(toArchive) },
+    ...archiving.places.map((place) => ({ id: place.name, work: inRounds(toPlace(place)) })),
   ];
   // The archive orders reports by a clock that may have jumped, so it only adds those that the state lacks.
   const withArchived = (own: readonly RecoveryReport[]): readonly RecoveryReport[] => [
@@ -100,7 +104,7 @@ export function createReportKeeper({ store, archiving, clock, log }: ReportKeepe
     passed: ({ cluster, recoveries, archive }) => {
       current = recoveries;
       const version = JSON.stringify([cluster, recoveries, archive]);
-      const needed = places.filter(({ id }) => id === 'archive' || recoveries.length > 0);
+      const needed = places.filter(({ id }) => id !== 'log' || recoveries.length > 0);
       copies.follow(needed.map((place) => ({ ...place, version })));
     },
     list: async () => {

@@ -81,7 +81,9 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
       return named.every(isKnown) ? held : undefined;
     },
     passed(record, seen) {
-      if (authorities === undefined || isBusy || isUninstalling(record)) return Number.POSITIVE_INFINITY;
+      // An uninstall needs the keys for as long as there are members whose last writes can be archived.
+      if (authorities === undefined || isBusy || (isUninstalling(record) && record.seats.length === 0))
+        return Number.POSITIVE_INFINITY;
       if (record.tls === undefined && settledFor === null) return Number.POSITIVE_INFINITY;
       const isComplete = namesAll(record, seen);
       const basis = basisOf(record.tls, isComplete);

@@ -1,30 +1,32 @@
-import { isDamage } from '../../backup/errors.ts';
+import { keysIn, setKeysAside } from '../../backup/copy/copy-keys.ts';
 import { TLS_KEY } from '../../backup/format/object-keys.ts';
-import { type ArchiveStore, readWhole } from '../../backup/store/store-port.ts';
+import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import { withDeadline } from '../../base/deadline.ts';
+import { DAY_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
-import { RECORD_BYTES_MAX } from '../../protocol/record/stored-record.ts';
-import { type ArchivedTls, archivedTlsSchema } from '../../protocol/record/tls-record.ts';
+import { archivedTlsSchema } from '../../protocol/record/tls-record.ts';
 import type { Authorities, KeyPacking } from '../../protocol/tls/authority.ts';
 import type { Observation } from '../../reconcile/observation.ts';
-import type { Archiving } from '../archiving/archiving.ts';
+import { mayOverwriteKeys } from '../../reconcile/places/last-copies.ts';
+import { PLACE_WORDS } from '../../reconcile/places/sight.ts';
+import type { SeenKeys } from '../../reconcile/places/without-record.ts';
+import type { Place } from '../archiving/places.ts';
 import type { CommandQueue } from '../command-queue.ts';
 import { namesAll } from './authority-keeper.ts';
 
-/** Keeps a copy of the CAs' keys and of the list of certificates in the archive, and takes back what was lost. */
+/** Keeps a copy of the CAs' keys and of the list of certificates in each place, and takes back what was lost. */
 export interface TlsArchiver {
   /** Call this with the stored record. Returns the time until it must be called again. */
   passed(record: ClusterRecord, seen: Pick<Observation, 'members'>, signal: AbortSignal): number;
-  /** Why the archive has no current copy, or `null`. */
+  /** Why no place has a current copy, or `null`. */
   problem(): string | null;
 }
 
 export interface TlsArchiverOptions {
   readonly authorities: Authorities | undefined;
-  /** `null` if no archive is configured. */
-  readonly archiving: Pick<Archiving, 'open' | 'copy'> | null;
+  readonly places: readonly Place[];
   readonly commands: Pick<CommandQueue, 'submit'>;
   readonly clock: Clock;
   readonly log: Logger;
@@ -36,50 +38,84 @@ const CHECK_MS = 60_000;
 const RETRY_MS = 5_000;
 const ATTEMPT_MS_MAX = 60_000;
 
-/** Takes the keys among `ids` from the archive. Returns `null` if it has no copy that this order key opens. */
-export async function readArchivedTls(
+/** Looks at a place's keys, and takes those among `ids`. Rejects if the storage fails. */
+export async function lookAtKeys(
   store: ArchiveStore,
-  packing: KeyPacking,
+  packing: KeyPacking | undefined,
   ids: readonly string[],
   signal: AbortSignal,
-): Promise<ArchivedTls | null> {
-  if ((await store.head(TLS_KEY, signal)) === null) return null;
-  const bytes = await readWhole(store, TLS_KEY, { bytesMax: 2 * RECORD_BYTES_MAX, signal }).catch(
-    (error: unknown) => {
-      if (isDamage(error)) return null;
-      throw error;
-    },
-  );
-  const note = bytes && (await packing.unpack(bytes, ids));
-  return note === null ? null : archivedTlsSchema.parse(JSON.parse(note));
+): Promise<{ readonly seen: SeenKeys; readonly bytes: Buffer | null }> {
+  const bytes = await keysIn(store, signal);
+  if (bytes === null) return { seen: { kind: 'absent' }, bytes };
+  const note = await packing?.unpack(bytes, ids);
+  if (note != null) return { seen: { kind: 'holds', tls: archivedTlsSchema.parse(JSON.parse(note)) }, bytes };
+  const key = packing === undefined ? 'without --order-key-file' : `with the order key ${packing.keyFile}`;
+  return {
+    seen: { kind: 'unreadable', problem: `${TLS_KEY} in ${store.place} cannot be opened ${key}` },
+    bytes,
+  };
 }
 
 export function createTlsArchiver(options: TlsArchiverOptions): TlsArchiver {
-  const { authorities, archiving, commands, clock, log } = options;
+  const { authorities, places } = options;
   const packing = authorities?.packing;
-  if (authorities === undefined || packing === undefined || archiving === null)
+  if (authorities === undefined || packing === undefined || places.length === 0)
     return { passed: () => Number.POSITIVE_INFINITY, problem: () => NO_COPY };
+  const shared: Shared = { ...options, authorities, packing, packed: null };
+  // Each place has its own keeper, so that none can hold up another.
+  const keepers = places.map((place) => keeperOf(place, shared));
+  return {
+    passed: (record, seen, signal) => Math.min(...keepers.map((one) => one.passed(record, seen, signal))),
+    problem: () => {
+      const problems = keepers.map((one) => one.problem());
+      if (!packing.isKeyApart) return NO_COPY;
+      return problems.includes(null) ? null : problems.join('; ');
+    },
+  };
+}
+
+interface Shared extends TlsArchiverOptions {
+  readonly authorities: Authorities;
+  readonly packing: KeyPacking;
+  /** The newest state and its bytes, so that all places get the same file. */
+  packed: { readonly state: string; readonly bytes: Uint8Array } | null;
+}
+
+function keeperOf(place: Place, shared: Shared): TlsArchiver {
+  const { authorities, packing, commands, clock, log } = shared;
   let problem: string | null = null;
   let hasRecalled = false;
   let settledFor: string | null = null;
   let dueMs = 0;
+  /** A bucket gets the keys again every day, so that no lifecycle rule freezes or deletes them. */
+  let renewalMs = 0;
 
-  /** Returns whether the archive is up to date. */
+  const put = async (store: ArchiveStore, bytes: Uint8Array, signal: AbortSignal): Promise<true> => {
+    await store.put(TLS_KEY, bytes, { ifAbsent: false, signal });
+    renewalMs = clock.monotonicMs() + DAY_MS;
+    return true;
+  };
+
+  /** Returns whether the place is up to date. */
   const settle = async (
-    { tls }: ClusterRecord,
+    { tls, recovery }: ClusterRecord,
     isComplete: boolean,
     signal: AbortSignal,
   ): Promise<boolean> => {
-    const store = (await archiving.open(signal))?.store;
+    const store = (await place.open(signal))?.store;
     if (store === undefined) return false;
     const ids = tls?.authorities.map(({ id }) => id) ?? [];
-    const archived = await readArchivedTls(store, packing, ids, signal);
+    const { seen, bytes } = await lookAtKeys(store, packing, ids, signal);
+    const archived = seen.kind === 'holds' ? seen.tls : null;
     if (tls?.signer == null) {
-      if (tls === undefined && archived !== null && isComplete) await store.remove(TLS_KEY, signal);
+      if (tls === undefined && archived !== null && isComplete && recovery === null)
+        await store.remove(TLS_KEY, signal);
       return true;
     }
-    const state = archivedTlsSchema.parse({ ...tls, atMs: archived?.atMs ?? 0 });
-    const isSame = JSON.stringify(state) === JSON.stringify(archived);
+    const state = archivedTlsSchema.parse({ ...tls, atMs: 0 });
+    const text = JSON.stringify(state);
+    const isSame = text === JSON.stringify({ ...archived, atMs: 0 });
+    if (isSame && bytes !== null) shared.packed ??= { state: text, bytes };
     if (archived !== null && !isSame && !hasRecalled) {
       await commands.submit({ kind: 'certificate', verb: 'recall', archived });
       hasRecalled = true;
@@ -87,20 +123,14 @@ export function createTlsArchiver(options: TlsArchiverOptions): TlsArchiver {
     }
     hasRecalled = true;
     // A record with a lower revision may be an old copy, which has yet to learn from the members.
-    if (isSame || (tls.revision < (archived?.revision ?? 0) && !isComplete)) return true;
+    if (tls.revision < (archived?.revision ?? 0) && !isComplete) return true;
+    if (isSame && bytes !== null)
+      return store.growing !== null || clock.monotonicMs() < renewalMs || (await put(store, bytes, signal));
     if (!authorities.held().some(({ id }) => id === tls.signer?.id)) return false;
     const note = JSON.stringify({ ...state, atMs: clock.wallMs() });
-    await store.put(TLS_KEY, packing.pack(ids, note), { ifAbsent: false, signal });
-    return true;
-  };
-
-  /** Runs beside {@link settle}, so that neither place can hold up the other. */
-  const recallFromCopy = async ({ tls }: ClusterRecord, signal: AbortSignal): Promise<void> => {
-    if (tls?.signer == null || authorities.held().some(({ id }) => id === tls.signer?.id)) return;
-    const store = (await archiving.copy?.open(signal))?.store;
-    const ids = tls.authorities.map(({ id }) => id);
-    const archived = store && (await readArchivedTls(store, packing, ids, signal));
-    if (archived != null) await commands.submit({ kind: 'certificate', verb: 'recall', archived });
+    if (!mayOverwriteKeys(seen, tls)) await setKeysAside(store, bytes, signal);
+    if (shared.packed?.state !== text) shared.packed = { state: text, bytes: packing.pack(ids, note) };
+    return await put(store, shared.packed.bytes, signal);
   };
 
   return {
@@ -115,12 +145,8 @@ export function createTlsArchiver(options: TlsArchiverOptions): TlsArchiver {
           log.warn('the ca’s key is not archived', { problem: why });
         problem = why;
         dueMs = clock.monotonicMs() + (isDone ? CHECK_MS : RETRY_MS);
-        options.onChange();
+        shared.onChange();
       };
-      withDeadline(clock, ATTEMPT_MS_MAX, signal, (within) => recallFromCopy(record, within)).catch(
-        (error: unknown) =>
-          log.warn('failed to look for the ca’s key in the copy', { problem: describeError(error) }),
-      );
       withDeadline(
         clock,
         ATTEMPT_MS_MAX,
@@ -128,10 +154,11 @@ export function createTlsArchiver(options: TlsArchiverOptions): TlsArchiver {
         async (within) => await settle(record, isComplete, within),
       ).then(
         (isDone) => finish(isDone, null),
-        (error: unknown) => finish(false, `the archive cannot be used: ${describeError(error)}`),
+        (error: unknown) =>
+          finish(false, `${PLACE_WORDS[place.name]} cannot be used: ${describeError(error)}`),
       );
       return Number.POSITIVE_INFINITY;
     },
-    problem: () => (packing.isKeyApart ? problem : NO_COPY),
+    problem: () => problem,
   };
 }

@@ -8,6 +8,7 @@ import {
   type PublishedArchive,
   type PublishedCopy,
 } from '../../protocol/api/archive-view.ts';
+import type { PlaceName } from '../../protocol/record/recovery.ts';
 
 /** Returns warnings about archive problems that could cause data loss or prevent a restore. */
 export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: number): readonly Finding[] {
@@ -25,7 +26,10 @@ export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: numbe
         message: `revisions ${from} to ${to} are missing from the archive's log (${reason}). You cannot restore to any point from revision ${from} until the next full backup`,
       }),
     ),
-    ...surveyWarnings(archive, gaps.length > 0),
+    ...surveyWarnings('archive', archive, gaps.length > 0 || archive.lastFull?.hasUnknownFormat === true),
+    ...(archive.keptSpool === undefined
+      ? []
+      : [{ code: 'archive-spool-kept', message: archive.keptSpool } as const]),
     ...testWarnings(archive, nowMs),
     ...fullWarnings(archive, nowMs),
     ...(archive.copy === undefined ? [] : copyWarningsOf(archive.copy, nowMs)),
@@ -61,22 +65,27 @@ function stateWarnings({
   return [{ code: 'archive-behind', message: `the archive is ${formatAge(lagMs)} behind the cluster${why}` }];
 }
 
-function surveyWarnings(archive: PublishedArchive, hasOpenGap: boolean): readonly Finding[] {
-  const { lastSurvey, lastFull, place } = archive;
+/** @param isExplained whether another warning says why the present state cannot be restored */
+function surveyWarnings(
+  name: PlaceName,
+  archive: PublishedArchive | PublishedCopy,
+  isExplained: boolean,
+): readonly Finding[] {
+  const { lastSurvey, place } = archive;
+  const ofCopy = name === 'copy' ? 'archive-copy-damaged' : null;
   if (lastSurvey == null) return [];
   const { problem, damage, reachesPresent } = lastSurvey;
   const found: Finding[] = [];
-  // A state, a gap and an unknown format have warnings of their own.
   if (problem !== null && isInUse(archive)) {
-    const message = `the archive ${place} cannot be read, so it is not known what it can restore: ${problem}`;
+    const message = `the ${name} ${place} cannot be read, so it is not known what it can restore: ${problem}`;
     found.push({ code: 'archive-unread', message });
   }
-  if (reachesPresent === false && !hasOpenGap && lastFull?.hasUnknownFormat !== true) {
-    const message = 'parts of the archive are missing, so it cannot restore the present state';
-    found.push({ code: 'archive-incomplete', message });
+  if (reachesPresent === false && !isExplained) {
+    const message = `parts of the ${name} are missing, so it cannot restore the present state`;
+    found.push({ code: ofCopy ?? 'archive-incomplete', message });
   }
   if (damage.length > 0)
-    found.push({ code: 'archive-damaged', message: `the archive is damaged: ${firstOf(damage)}` });
+    found.push({ code: ofCopy ?? 'archive-damaged', message: `the ${name} is damaged: ${firstOf(damage)}` });
   return found;
 }
 
@@ -129,5 +138,5 @@ function copyWarningsOf(copy: PublishedCopy, nowMs: number): readonly Finding[] 
       message: `a test restore of the copy ${place} has failed: ${failure}`,
     });
   if (delay !== null) found.push({ code: 'archive-untested', message: `in the copy ${place}, ${delay}` });
-  return found;
+  return [...found, ...surveyWarnings('copy', copy, false)];
 }

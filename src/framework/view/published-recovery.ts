@@ -1,5 +1,10 @@
 import type { Finding } from '../../assessment/problems.ts';
-import { describeOutcome, diskWithLostChanges, totalMsOf } from '../../assessment/recovery-status.ts';
+import {
+  describeOutcome,
+  diskWithLostChanges,
+  isLossCertain,
+  totalMsOf,
+} from '../../assessment/recovery-status.ts';
 import { formatAge } from '../../base/duration.ts';
 import {
   NO_RECOVERY,
@@ -71,7 +76,7 @@ function summaryOf(report: RecoveryReport): PublishedRecovery['last'] {
     tookMs: totalMsOf(report),
     loss: result?.loss ?? null,
     ...(result?.estimateMs === undefined ? {} : { estimateMs: result.estimateMs }),
-    ...(diskWithLostChanges(report) === undefined ? {} : { isLossFound: true }),
+    ...(isLossCertain(report) ? { isLossFound: true } : {}),
   };
 }
 

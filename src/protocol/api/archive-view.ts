@@ -25,8 +25,21 @@ const verificationSchema = z
   })
   .nullable();
 
+const surveySchema = z
+  .object({
+    atMs: wallMs,
+    /** Why the archive could not be read then. `damage` is then that of the survey before. */
+    problem: z.string().nullable(),
+    /** The first few objects that are damaged or missing. */
+    damage: z.array(z.string()),
+    /** Whether the newest revision can be restored, or `null` if the survey cannot tell. */
+    reachesPresent: z.boolean().nullable(),
+  })
+  .nullable()
+  .optional();
+
 /**
- * - `waiting`: nothing can be copied, because the archive is not in use.
+ * - `waiting`: the archive is not in use, and the members do not feed the copy yet.
  * - `starting`: the copy is being opened, or catches up for the first time.
  * - `following`: what is archived is being copied.
  * - `away`: the last attempt has failed, and another follows.
@@ -46,6 +59,9 @@ const copyViewSchema = z.object({
   lastVerification: verificationSchema,
   nextTestAtMs: wallMs.nullable(),
   testObstacle: z.string().nullable(),
+  lastSurvey: surveySchema,
+  /** Present while new revisions come straight from the members, because the archive takes none. */
+  isFed: z.literal(true).optional(),
   /** Present during an outage if a recovery reads the copy. It says why. */
   standsIn: z.string().optional(),
 });
@@ -105,18 +121,9 @@ export const archiveViewSchema = z.object({
   /** Why the test restore that is due cannot run. */
   testObstacle: z.string().nullable().optional(),
   /** What `backup list` would have shown when the scheduler last looked, or `null` until it has. */
-  lastSurvey: z
-    .object({
-      atMs: wallMs,
-      /** Why the archive could not be read then. `damage` is then that of the survey before. */
-      problem: z.string().nullable(),
-      /** The first few objects that are damaged or missing. */
-      damage: z.array(z.string()),
-      /** Whether the newest revision can be restored, or `null` if the survey cannot tell. */
-      reachesPresent: z.boolean().nullable(),
-    })
-    .nullable()
-    .optional(),
+  lastSurvey: surveySchema,
+  /** Present if the spool has files that are not on their way to the archive. It says why. */
+  keptSpool: z.string().optional(),
   /** The most recent gaps in the revision log. Includes only gaps found since the archiver started. */
   gaps: z.array(z.object({ reason: z.string(), from: z.string(), to: z.string() })),
   /** Present if `--archive-copy` is set. */
@@ -130,5 +137,5 @@ export function gapsAfterFirstBackup({ gaps }: PublishedArchive): PublishedArchi
 }
 
 /** In any other state, the archive is not open yet, or is known to be in trouble. */
-export const isInUse = ({ state }: PublishedArchive): boolean =>
+export const isInUse = ({ state }: Pick<PublishedArchive, 'state'>): boolean =>
   state === 'following' || state === 'no-member';

@@ -94,6 +94,15 @@ export const ARCHIVE_OPTIONS = {
     about: 'ID of a permanently lost archive. Setting this allows the scheduler to create a new archive.',
     changes: 'restart',
   }),
+  restoreWithNewCa: option({
+    name: 'restore-with-new-ca',
+    kind: switchKind,
+    initial: 'false',
+    about:
+      'Lets --bootstrap=restore make a new CA if the order key does not open the archived one. ' +
+      'Clients without a proxy then need new certificates.',
+    changes: 'restart',
+  }),
   archiveFormat: option({
     name: 'archive-format',
     kind: oneOfNumbersKind([1, 2]),
@@ -137,6 +146,15 @@ export const ARCHIVE_OPTIONS = {
     mayBeAbsent: true,
     otherwise: 'only the system’s CAs are trusted',
     about: 'PEM file with CA certificates for the S3 server. They are trusted in addition to the system CAs.',
+    changes: 'restart',
+  }),
+  archiveS3CredentialsFile: option({
+    name: 'archive-s3-credentials-file',
+    kind: pathKind,
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'the credentials that the AWS CLI would use',
+    about: 'AWS credentials file with one profile of any name.',
     changes: 'restart',
   }),
   archiveKeyFile: option({

@@ -61,6 +61,9 @@ const kindSchema = z.enum(['quorum-loss', 'restore', 'initial-snapshot']);
 export const SOURCE_CHOICES = ['all', 'disks', 'archive'] as const;
 export type SourceChoice = (typeof SOURCE_CHOICES)[number];
 
+const placeSchema = z.enum(['archive', 'copy']);
+export type PlaceName = z.infer<typeof placeSchema>;
+
 /**
  * The steps before the new epoch is stored. Only a `restore` has the step `archive-disks`, which archives the members'
  * data before it is replaced.
@@ -103,6 +106,19 @@ export const recoverySchema = z.strictObject({
   members: z.array(memberEvidenceSchema).max(32),
   /** The sources that turned out to be unusable. `source` is a seat ID, `archive` or `initial-snapshot`. */
   rejected: z.array(z.strictObject({ source: z.string().min(1), problem: z.string() })).max(34),
+  /** The place that this attempt reads, what it promised, and what the report says about it. Default: the archive. */
+  read: z
+    .strictObject({
+      place: placeSchema,
+      epoch: z.number().int().min(0),
+      revision: uint64Text,
+      notes: z.array(z.string()).max(3),
+    })
+    .optional(),
+  /** The last revision that a build got from each place that turned out to be damaged, or 0. */
+  reached: z.partialRecord(placeSchema, uint64Text).optional(),
+  /** The new epoch begins above this revision. Set if the sources may have missed earlier recoveries (invariant S7). */
+  floor: uint64Text.optional(),
   /** Each attempt has its own cluster token. */
   attempt: z.number().int().min(1),
   token: z.string().min(1),

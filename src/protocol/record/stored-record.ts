@@ -142,7 +142,10 @@ function from7(old: Fields): Fields {
 }
 
 function needsSchema8(record: ClusterRecord): boolean {
+  const { read, reached, floor } = record.recovery ?? {};
   return (
+    read?.place === 'copy' ||
+    (reached ?? floor) !== undefined ||
     record.rollout?.target.etcd.flags !== undefined ||
     record.space?.relief?.forcedBy !== undefined ||
     seatsOf(record).some(
@@ -151,7 +154,9 @@ function needsSchema8(record: ClusterRecord): boolean {
   );
 }
 
-function inOlderSchema(record: ClusterRecord): Fields {
+function inOlderSchema(whole: ClusterRecord): Fields {
+  // A recovery that names no place reads the archive.
+  const record = { ...whole, recovery: whole.recovery && { ...whole.recovery, read: undefined } };
   return needsSchema6(record)
     ? { ...record, schemaVersion: needsSchema7(record) ? 7 : 6 }
     : inSchema5(record);

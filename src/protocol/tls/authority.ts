@@ -71,6 +71,8 @@ export interface Authorities {
 
 /** Encrypts CA keys with the order key, together with a note. */
 export interface KeyPacking {
+  /** The file of the order key, for messages. */
+  readonly keyFile: string;
   /** Whether the order key is outside the state directory, and so can outlast it. */
   readonly isKeyApart: boolean;
   /** Leaves out the keys that are not held. */

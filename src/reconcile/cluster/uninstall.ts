@@ -1,8 +1,9 @@
+import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
 import { unknownTasks } from '../members/unknown-tasks.ts';
-import { block, type DraftSeat, evidenceOf, type Pass, retire, wakeWithin } from '../pass.ts';
+import { block, type DraftSeat, evidenceOf, freshStatus, type Pass, retire, wakeWithin } from '../pass.ts';
 import { releaseLeavingSeats } from './release.ts';
 
 /*
@@ -70,6 +71,11 @@ function describeArchive({ seen, record }: Pass, membership: Membership | null):
  */
 export function continueUninstall(pass: Pass): boolean {
   pass.record.disruption = null;
+  if (awaitsArchive(pass)) {
+    wakeWithin(pass, 250);
+    block(pass, 'uninstall-stops-members', null, 'the last writes are being archived, for up to a minute');
+    return false;
+  }
   if (!isDestroying(pass.record) && !canDestroy(pass)) {
     stopMembers(pass);
     return false;
@@ -90,6 +96,23 @@ export function continueUninstall(pass: Pass): boolean {
   const left = pass.record.leaving.length + mesos.strays.length + tasks.length;
   if (left > 0) wakeWithin(pass, 1000);
   return mesos.subscribed && left === 0;
+}
+
+const LAST_WRITES_MS = 60_000;
+
+/** The members run until the archiver has caught up with them, and their volumes stay until it has stored it all (H4). */
+function awaitsArchive(pass: Pass): boolean {
+  const { record, seen } = pass;
+  if (seen.archive === null || record.epoch.phase !== 'formed' || record.seats.length === 0) return false;
+  const { waitedMs = 0, receivedRevision = '0', isStored = false } = seen.archive.closing ?? {};
+  if (waitedMs >= LAST_WRITES_MS) return false;
+  const running = record.seats.filter(
+    ({ task }) => evidenceOf(pass, task)?.kind === 'alive' || seen.mesos.unanswered.has(task),
+  );
+  if (running.length === 0) return !isStored;
+  const statuses = running.flatMap((seat) => freshStatus(pass, seat) ?? []);
+  const revision = highestUint64(['0', ...statuses.flatMap(({ probe }) => probe?.revision ?? [])]);
+  return revision === '0' ? statuses.length < running.length : compareUint64(receivedRevision, revision) < 0;
 }
 
 /**

@@ -21,6 +21,7 @@ import { cancelRecovery, openRecovery, startNextAttempt } from '../recovery/life
 import { mayBeApproved } from '../recovery/lost-quorum.ts';
 import { hasConfirmedQuorum, newOutage, vouchFor } from '../recovery/outage.ts';
 import { PAUSED } from '../recovery/policy.ts';
+import { placeToRead } from '../recovery/read-place.ts';
 import { describePoint } from '../recovery/report-text.ts';
 import { archiveProblemOf, isArchiveUnread } from '../recovery/sources.ts';
 import { noteApproval } from '../recovery/stops.ts';
@@ -111,16 +112,20 @@ function approveRecovery(pass: Pass, membership: Membership | null, command: Rec
     maxLossMs: acceptedLossMs(pass, choice),
   };
   if (recovery !== null) switchSource(pass, recovery, choice);
-  const { id } =
+  // A new recovery has no survey of its own yet.
+  const read = recovery?.builder == null ? placeToRead(pass) : undefined;
+  const approved =
     recovery === null
       ? openRecovery(pass, fates, { kind: 'quorum-loss', ...approval })
       : Object.assign(recovery, approval);
-  return { ...done(`recovering from ${choice.keeps}`), recovery: id };
+  if (read !== undefined) approved.read = read;
+  return { ...done(`recovering from ${choice.keeps}`), recovery: approved.id };
 }
 
 /** Starts the recovery's build again if the operator has chosen another source, or wants to retry a source. */
 function switchSource(pass: Pass, recovery: Recovery, { source, retry }: RecoveryChoice): void {
   if (recovery.step === 'read-logs' || (recovery.choice === source && retry === undefined)) return;
+  delete recovery.reached;
   if (source === 'archive') recovery.rejected = recovery.rejected.filter((one) => one.source !== source);
   else if (source === 'disks' || retry === true) recovery.rejected = [];
   startNextAttempt(pass, recovery);

@@ -21,7 +21,7 @@ export interface Staleness {
 export function staleness(pass: Pass): Staleness {
   const { number } = pass.record.epoch;
   const seats = everySeatOf(pass);
-  const archived = archiveEndOf(pass)?.newestEpoch ?? 0;
+  const archived = archiveEndOf(pass)?.latestEpoch ?? 0;
   const ahead = seats.find((seat) => (freshStatus(pass, seat)?.fence.epoch ?? 0) > number);
   const member = ahead === undefined ? null : `${nameOf(ahead)} belongs to a later epoch`;
   const isMember = ({ task, agentId }: UnknownTask): boolean =>

@@ -13,8 +13,9 @@ import { countedMsOf, countStall, jobIdOf, nextEpochOf, startNextAttempt } from 
 import { type Founder, objectionToNewEpoch, startEpoch } from './new-epoch.ts';
 import { candidatesOf, mayAnotherFound, mayFound } from './new-seats.ts';
 import { maySkipDisk, sourceOf } from './old-source-choice.ts';
+import { turnToOtherPlace } from './read-place.ts';
 import { cancelled, dropsAuthentication, recovering } from './situation.ts';
-import { excessOf, knownRevisionOf, lossOfRecovery } from './write-loss.ts';
+import { excessOf, knownRevisionOf, lossOfRecovery, revisionToExceed } from './write-loss.ts';
 
 /* The later steps of a recovery: one member builds the data file, the others fetch it, and all write their drafts. */
 
@@ -42,7 +43,8 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
   if (recovery.builder === null) return stalled('waiting for a member to be launched');
   const seat = builderOf(pass, recovery);
   if (seat === undefined || liveStatus(pass, seat) === null) return awaitBuilder(pass, recovery, fates);
-  const raiseAbove = lossOfRecovery(pass, recovery).kind === 'complete' ? null : knownRevisionOf(pass);
+  const raiseAbove =
+    lossOfRecovery(pass, recovery).kind === 'complete' ? null : revisionToExceed(pass, recovery);
   const outcome = runJob(pass, seat, jobIdOf(recovery, 'build'), {
     kind: 'build',
     source: source.job,
@@ -60,7 +62,7 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
     if (!countStall(pass, recovery)) return recovering(message);
     if (isDisk && !maySkipDisk(pass, recovery)) return { state: 'asking', message };
   }
-  if (isDisk || outcome.state === 'unusable')
+  if (isDisk || (outcome.state === 'unusable' && !turnToOtherPlace(pass, recovery, '0')))
     recovery.rejected.push({ source: source.id, problem: outcome.problem });
   // An approval of any loss was given for the source that has just failed. A corrupt disk needs its own approval.
   if (isDisk && pass.record.seats.some(isCorrupt)) recovery.maxLossMs ??= pass.spec.recovery.maxLossMs;

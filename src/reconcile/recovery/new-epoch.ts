@@ -107,7 +107,8 @@ function parentOf(
   { revision }: DataFile,
 ): { epoch: number; revision: string } | null {
   if (!rulesOf(recovery).hasOldCluster) return null;
-  const archived = sourceSeatOf(recovery) === null ? archiveEndOf(pass)?.newestEpoch : undefined;
+  const archived =
+    sourceSeatOf(recovery) === null ? (recovery.read?.epoch ?? archiveEndOf(pass)?.newestEpoch) : undefined;
   return {
     epoch: recovery.point?.epoch ?? recovery.builder?.earlierEpoch ?? archived ?? pass.record.epoch.number,
     revision,

@@ -1,6 +1,9 @@
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import { tokenOf } from '../cluster/formation.ts';
 
+/** `Recovery.by` of a recovery that this option has started. */
+export const BY_BOOTSTRAP_RESTORE = '--bootstrap=restore';
+
 export interface NewRecovery extends Pick<Recovery, 'kind' | 'by'> {
   readonly cluster: string;
   /** The number of the epoch that the recovery will start. */

@@ -59,12 +59,14 @@ function earlierSource({ seen }: Pass, disk: EarlierDisk, addArchive: boolean): 
 }
 
 /** Returns the source that every member can read. */
-function sharedSourceOf(pass: Pass, { kind, choice, point }: Recovery): BuildSource | null {
+function sharedSourceOf(pass: Pass, { kind, choice, point, read }: Recovery): BuildSource | null {
   if (kind === 'initial-snapshot') return { kind };
   if (choice === 'disks') return null;
   if (point !== null) return { kind: 'archive', ...point };
   const end = archiveEndOf(pass);
-  return end?.restorable == null ? null : { kind: 'archive', epoch: end.newestEpoch, target: 'head' };
+  return end?.restorable == null
+    ? null
+    : { kind: 'archive', epoch: read?.epoch ?? end.newestEpoch, target: 'head' };
 }
 
 /**

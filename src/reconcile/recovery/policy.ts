@@ -15,7 +15,7 @@ import { FENCING_MS, fenceHosts, isDueForFencing, killFrozen, killSilent } from 
 import { openRecovery } from './lifecycle.ts';
 import { hasFailedToElect, isBeyondRepair, isQuorumLost, whoMayStillRun } from './lost-quorum.ts';
 import type { Situation } from './situation.ts';
-import { archiveProblemOf, isArchiveUnread, requestSurvey, unstoredRevisionsOf } from './sources.ts';
+import { archiveProblemOf, isArchiveUnread, requestSurvey, unreadBeside } from './sources.ts';
 import { stoppedAtMsOf } from './stops.ts';
 import { mayHaveQuorumWithout } from './voters.ts';
 import { choicesOf, excessOf } from './write-loss.ts';
@@ -62,9 +62,9 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
       untested === undefined
         ? 'no member’s disk can be read'
         : `the members’ data has an unknown format (${untested})`;
-    return { state: 'stuck', message: `${disks}, and ${problem ?? archive}` };
+    return { state: 'stuck', message: `${disks}, and ${problem ?? unreadBeside(pass) ?? archive}` };
   }
-  const objection = problem ?? unstoredRevisionsOf(pass) ?? objectionToActingAlone(pass, fates, best.loss);
+  const objection = problem ?? objectionToActingAlone(pass, fates, best.loss);
   if (objection !== null) return { state: 'asking', message: objection };
   if (due.length > 0) {
     const hasBegun = due.every(({ seat }) => seat.lost !== null);

@@ -13,14 +13,9 @@ import { archiveDisks, readLogs } from './old-data.ts';
 import { describeEarlierDisks } from './old-sources.ts';
 import { hasConfirmedQuorum, requestPowerChecks, trackOutage } from './outage.ts';
 import { considerRecovery, PAUSED, unknownMemberOf } from './policy.ts';
+import { followPlaces } from './read-place.ts';
 import { cancelled, publishSituation, recovering, type Situation } from './situation.ts';
-import {
-  archiveEndOf,
-  archiveProblemOf,
-  isArchiveUnread,
-  requestSurvey,
-  unstoredRevisionsOf,
-} from './sources.ts';
+import { archiveProblemOf, isArchiveUnread, requestSurvey, surveyOf } from './sources.ts';
 
 /** Detects a lost quorum and advances the recovery. See docs/contributing/spec/recovery.md. */
 export function recover(pass: Pass, membership: Membership | null): void {
@@ -107,7 +102,7 @@ const STEPS: Readonly<Record<RecoveryStep, Step>> = {
 
 /** The archive is a source, and also shows whether another scheduler has started a later epoch (invariant S6). */
 function archiveObstacle(pass: Pass, recovery: Recovery): StepOutcome | null {
-  const { choice, step, by, point } = recovery;
+  const { choice, step } = recovery;
   if (!rulesOf(recovery).needArchive.includes(step)) return null;
   if (isArchiveUnread(pass)) {
     const problem = archiveProblemOf(pass);
@@ -115,9 +110,8 @@ function archiveObstacle(pass: Pass, recovery: Recovery): StepOutcome | null {
     if (problem === null) return (step === 'read-logs' ? recovering : stalled)('reading the archive');
     if (choice !== 'disks') return stalled(problem, 'asking');
   }
-  const pointProblem = archiveEndOf(pass)?.pointProblem;
+  const { pointProblem, writeProblem } = surveyOf(pass) ?? {};
   if (pointProblem !== undefined && step === 'read-logs') return cancelled(pointProblem);
-  // An operator who approves a recovery has seen that these revisions are missing. One who asks for a point has not.
-  const unstored = by === null || point !== null ? unstoredRevisionsOf(pass) : null;
-  return unstored === null ? null : stalled(unstored, 'asking');
+  if (writeProblem === undefined) return followPlaces(pass, recovery);
+  return stalled(`buffered revisions cannot be stored, and would be lost: ${writeProblem}`, 'asking');
 }

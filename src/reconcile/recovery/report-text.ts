@@ -2,15 +2,12 @@ import { seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { nameOf, type Pass } from '../pass.ts';
-import { archiveEndOf, isSourceCorrupt, rankedDisks, sourceSeatOf, unstoredRevisionsOf } from './sources.ts';
+import { isSourceCorrupt, rankedDisks, sourceSeatOf } from './sources.ts';
 
 /** Explains which source a recovery used, and which sources it skipped. */
 export function describeChoice(pass: Pass, recovery: Recovery): string {
   const skipped = recovery.rejected.map(({ problem }) => `Not usable: ${problem}`);
-  const standsIn = recovery.choice === 'disks' ? undefined : archiveEndOf(pass)?.standsIn;
-  if (standsIn !== undefined) skipped.push(`The archive’s copy was read, because ${standsIn}`);
-  if (unstoredRevisionsOf(pass) !== null)
-    skipped.push('Buffered revisions were not used, because the archive accepted no writes');
+  if (recovery.choice !== 'disks') skipped.push(...(recovery.read?.notes ?? []));
   if (isSourceCorrupt(pass, recovery)) skipped.push('The data on that disk was known to be corrupt');
   return [describeSource(pass, recovery), ...skipped].join('. ');
 }

@@ -1,5 +1,6 @@
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
+import type { SeenPlace } from '../places/sight.ts';
 
 /*
  * A recovery needs some work that is neither an order nor a Mesos call. Each pass repeats its requests for such work.
@@ -13,7 +14,7 @@ export interface RecoveryRequests {
   readonly power: readonly Seat[];
   /** The seats whose hosts should be switched off with `--fence-command`. A failed command is retried with backoff. */
   readonly fence: readonly Seat[];
-  /** Store all buffered revisions, then find the end of the archive (a "survey"). Each new ID starts a new survey. */
+  /** Store all buffered revisions, then look at every place (a "survey"). Each new ID starts a new survey. */
   readonly survey: string | null;
   /** Download this data file from the seat's supervisor, and archive it as a full backup of the current epoch. */
   readonly archiveFile: { readonly id: string; readonly seat: Seat; readonly file: DataFile } | null;
@@ -51,9 +52,13 @@ export interface ArchiveEnd {
   readonly restorable: { readonly revision: string; readonly atMs: number | null } | null;
   /** Absent if no archive has been created. */
   readonly format?: number;
-  /** Set if all this is about the archive's copy, which may lag. It says why the copy is read. */
-  readonly standsIn?: string;
-  /** Set if the archive accepts no writes. The archive may then lack revisions that the scheduler has buffered. */
+}
+
+export const NO_ARCHIVE_END: ArchiveEnd = { newestEpoch: 0, highestRevision: '0', restorable: null };
+
+export interface Survey {
+  readonly places: readonly SeenPlace[];
+  /** Set if the archive accepts no writes, which a restore needs. */
   readonly writeProblem?: string;
   /** Set if a restore that has not stopped the members yet could not be completed. */
   readonly pointProblem?: string;
@@ -67,7 +72,7 @@ export interface RecoveryObservation {
   /** The results of the requested fence commands, keyed by seat ID. `problem` is `null` after exit code 0. */
   readonly fenced: ReadonlyMap<string, { readonly problem: string | null }>;
   /** The result of the latest survey. A failed survey is retried for as long as the passes keep requesting it. */
-  readonly survey: ({ readonly id: string } & (ArchiveEnd | { readonly problem: string })) | null;
+  readonly survey: ({ readonly id: string } & Survey) | null;
   /** The final result of the latest `archiveFile` request. */
   readonly archivedFile: { readonly id: string; readonly problem: string | null } | null;
 }

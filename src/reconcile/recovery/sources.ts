@@ -3,7 +3,9 @@ import type { LogPosition } from '../../protocol/member-status.ts';
 import type { MemberEvidence, Recovery } from '../../protocol/record/recovery.ts';
 import { isCorrupt } from '../losses.ts';
 import type { Pass } from '../pass.ts';
-import type { ArchiveEnd } from './requests.ts';
+import { type BestPlace, bestPlace } from '../places/best-place.ts';
+import { describeUnreadable } from '../places/sight.ts';
+import type { Survey } from './requests.ts';
 
 /* The data that a recovery can start from: the members' disks and the archive (invariant S6). */
 
@@ -16,25 +18,26 @@ export function requestSurvey(pass: Pass): void {
   if (pass.seen.archive !== null) pass.requests = { ...pass.requests, survey: surveyIdOf(pass) };
 }
 
-/** Returns `null` if there is no archive or it has not been read. */
-export function archiveEndOf(pass: Pass): ArchiveEnd | null {
+export function surveyOf(pass: Pass): Survey | null {
   const { survey } = pass.seen.recovery;
-  return survey === null || survey.id !== surveyIdOf(pass) || 'problem' in survey ? null : survey;
+  return survey?.id === surveyIdOf(pass) ? survey : null;
 }
 
-/** Returns why the configured archive cannot be read, or `null` if no attempt to read it has failed. */
+export const placesOf = (pass: Pass): Survey['places'] => surveyOf(pass)?.places ?? [];
+
+/** Returns the end of the best place, or `null` if there is no archive or it has not been read. */
+export function archiveEndOf(pass: Pass): BestPlace | null {
+  return surveyOf(pass) && bestPlace(placesOf(pass), pass.record.recovery?.reached);
+}
+
+/** Returns why no place can be used, or `null` if one can, or if no attempt to read one has failed. */
 export function archiveProblemOf(pass: Pass): string | null {
-  const { survey } = pass.seen.recovery;
-  const hasFailed = survey !== null && survey.id === surveyIdOf(pass) && 'problem' in survey;
-  return hasFailed ? `the archive cannot be read: ${survey.problem}` : null;
+  return archiveEndOf(pass) === null ? describeUnreadable(placesOf(pass)) : null;
 }
 
-/**
- * Returns why buffered revisions may be missing from the archive. Recovering without those revisions needs approval.
- */
-export function unstoredRevisionsOf(pass: Pass): string | null {
-  const problem = archiveEndOf(pass)?.writeProblem;
-  return problem === undefined ? null : `buffered revisions cannot be stored, and would be lost: ${problem}`;
+/** Names the places beside the archive that cannot be read, and that a recovery would do without (rule E7). */
+export function unreadBeside(pass: Pass): string | null {
+  return describeUnreadable(placesOf(pass).filter(({ name }) => name !== 'archive'));
 }
 
 export function isArchiveUnread(pass: Pass): boolean {

@@ -3,12 +3,14 @@ import { untestedOf } from '../../protocol/etcd-versions.ts';
 import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import type { Recovery, WriteLoss } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
+import { timesOf } from '../clocks.ts';
 import { isCorrupt } from '../losses.ts';
 import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
+import { PLACE_WORDS } from '../places/sight.ts';
 import { isTooOldForRecovery } from '../versions/older-supervisors.ts';
 import type { MemberFate } from './fates.ts';
 import { earlierDiskChoices } from './old-sources.ts';
-import { archiveEndOf, disksCoveredBy, isRejected, sourceSeatOf, unstoredRevisionsOf } from './sources.ts';
+import { archiveEndOf, disksCoveredBy, isRejected, sourceSeatOf, unreadBeside } from './sources.ts';
 import { stoppedAtMsOf } from './stops.ts';
 import { areVotersKnown, mayHaveQuorumWithout } from './voters.ts';
 
@@ -65,6 +67,22 @@ export function knownRevisionOf(pass: Pass): string {
   ]);
 }
 
+const FLOOR_SINCE_MS = Date.UTC(2026, 0, 1);
+const FLOOR_MAX = 2 ** 52;
+
+/**
+ * Returns the revision above which a new epoch must begin if writes may be lost. A record that was rebuilt and has never
+ * seen a quorum may not know of earlier recoveries. Only the date outgrows those: by one revision a microsecond.
+ */
+export function revisionToExceed(pass: Pass, recovery: Recovery): string {
+  const { source, voters } = pass.record.epoch;
+  if (source.kind === 'adopted' && voters === undefined) {
+    const sinceMs = Math.floor(timesOf(pass.seen).commonMs) - FLOOR_SINCE_MS;
+    recovery.floor ??= String(Math.min(Math.max(0, sinceMs * 1000), FLOOR_MAX));
+  }
+  return highestUint64([knownRevisionOf(pass), recovery.floor ?? '0']);
+}
+
 /**
  * Returns the possible write loss for the recovery's chosen source. The result is final once the data file is built.
  */
@@ -96,9 +114,10 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
   const revision = archiveEndOf(pass)?.restorable?.revision ?? null;
   const names = usable.map(({ seat }) => nameOf(seat)).join(', ');
   const onDisk = usable.length === 1 ? `the disk of ${names}` : `the most advanced disk of ${names}`;
-  const without = unstoredRevisionsOf(pass) === null ? '' : ', but not the revisions that are still buffered';
-  const place = archiveEndOf(pass)?.standsIn === undefined ? 'the archive' : 'the archive’s copy';
-  const archived = `${place} up to revision ${revision}${without}`;
+  const { name = 'archive', hasWaiting = false } = archiveEndOf(pass) ?? {};
+  const unread = unreadBeside(pass);
+  const place = `${PLACE_WORDS[name]}${hasWaiting ? ' and the spool' : ''}`;
+  const archived = `${place} up to revision ${revision}${unread === null ? '' : ` (${unread})`}`;
   const choices: RecoveryChoice[] = usable.length === 0 ? [...earlierDiskChoices(pass)] : [];
   if (usable.length > 0 && archiveEndOf(pass) !== null) {
     const keeps = `${onDisk}, plus ${revision === null ? 'any later revisions in the archive' : archived}`;

@@ -29,6 +29,8 @@ export interface ArchiveLocation {
   readonly s3CredentialsFile?: string | undefined;
   /** The file that contains the archive's encryption key. */
   readonly keyFile?: string | undefined;
+  /** How the options of this place begin, for hints. Default: `--`. */
+  readonly optionPrefix?: string | undefined;
 }
 
 /** Opens an archive read-only. Rejects with an `ArchiveError`, `ArchiveStoreError` or `StartError`. */
@@ -103,7 +105,13 @@ export async function openArchiveStore(
     caCertificates,
     credentials,
   };
-  return await openS3ArchiveStore({ ...s3, pathStyle: place.s3PathStyle === true }, signal, options);
+  return await openS3ArchiveStore({ ...s3, pathStyle: place.s3PathStyle === true }, signal, options).catch(
+    (cause: unknown) => {
+      if (!(cause instanceof ArchiveStoreError) || cause.hint === undefined) throw cause;
+      const hint = cause.hint.replaceAll('--s3-', `${place.optionPrefix ?? '--'}s3-`);
+      throw new ArchiveStoreError(cause.code, cause.message, { cause: cause.cause, hint });
+    },
+  );
 }
 
 async function certificatesIn(file: string): Promise<string> {

@@ -22,7 +22,7 @@ import { OptionsError } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { isHttpUrl } from '../../protocol/options/recovery-options.ts';
 import { isInS3, openArchiveStore, readArchiveKey } from './archive-place.ts';
-import { placeOf } from './scheduler-archive.ts';
+import { placeOf } from './scheduler-places.ts';
 
 const STALL_MS = 60_000;
 const CHUNK_BYTES = 1024 * 1024;

@@ -9,9 +9,11 @@ export async function readCredentialsFile(file: string): Promise<S3Credentials> 
     throw new ArchiveStoreError('denied', `${file} cannot be read: ${describeError(cause)}`, { cause });
   });
   const valuesOf = (name: string): readonly string[] =>
-    [...text.matchAll(new RegExp(`^[ \\t]*aws_${name}[ \\t]*=[ \\t]*(\\S+)`, 'gim'))].map(
-      ([, value = '']) => value,
-    );
+    [
+      ...text.matchAll(
+        new RegExp(`^[ \\t]*(?:export[ \\t]+)?aws_${name}[ \\t]*=[ \\t]*(["']?)(\\S+)\\1`, 'gim'),
+      ),
+    ].map(([, , value = '']) => value);
   const [accessKeyId, ...others] = valuesOf('access_key_id');
   const [[secretAccessKey], [sessionToken]] = [valuesOf('secret_access_key'), valuesOf('session_token')];
   if (accessKeyId !== undefined && secretAccessKey !== undefined && others.length === 0)

@@ -52,18 +52,18 @@ const STATUS_CODES: Readonly<Record<number, Code>> = {
 
 const HINTS: Partial<Readonly<Record<Code, string>>> = {
   denied:
-    'Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the files in ~/.aws, or the instance role. ' +
-    'docs/backup.md lists the required permissions.',
+    'Credentials come from --s3-credentials-file, or else from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the files ' +
+    'in ~/.aws, or the instance role. docs/backup.md lists the required permissions.',
   full: 'Free some space, or keep fewer backups.',
 };
 const NOT_REACHED =
-  'Check the S3 server address in --s3-endpoint (--archive-s3-endpoint for the scheduler). ' +
+  'Check the S3 server address in --s3-endpoint. ' +
   'If the way there leads through a proxy, check HTTPS_PROXY and NO_PROXY.';
 const WRONG_TIME =
   'Correct the clock of this machine. S3 rejects requests if the clock is more than 15 minutes off.';
 const WRONG_LOCATION = 'Check the name and the region of the bucket.';
 const NOT_TRUSTED =
-  'Specify the CA of the S3 server with --s3-ca-file (--archive-s3-ca-file for the scheduler). ' +
+  'Specify the CA of the S3 server with --s3-ca-file. ' +
   'Also check that the host name matches the server’s certificate.';
 /** Errors that indicate a wrong bucket name or region. */
 const LOCATION_ERRORS: ReadonlySet<string> = new Set([

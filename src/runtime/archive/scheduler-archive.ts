@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import type { Archive } from '../../backup/log/archive.ts';
@@ -8,30 +7,36 @@ import { RestoreError } from '../../backup/restore/restore-error.ts';
 import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
 import type { ArchiveKey } from '../../backup/store/sealing.ts';
-import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { cautiousClock, retain } from '../../backup/upkeep/retention.ts';
 import { verifyNewest } from '../../backup/upkeep/scheduled-verification.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { createStreamClient } from '../../etcd/stream-client.ts';
-import type { ArchiveAccess, CopyAccess } from '../../framework/archiving/archive-access.ts';
+import type { ArchiveAccess, PlaceAccess } from '../../framework/archiving/archive-access.ts';
 import { ARCHIVE_OPTIONS } from '../../protocol/options/archive-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { scheduleOf } from '../../protocol/options/schedule.ts';
+import type { PlaceName } from '../../protocol/record/recovery.ts';
 import type { Connector } from '../http/connector.ts';
 import { freeBytesAt, sizeText } from '../machine/free-space.ts';
 import { notWritable, withWorkDirectory } from '../machine/local-work-directory.ts';
-import { assertDirectory, makeDirectory } from '../machine/make-directory.ts';
+import { makeDirectory } from '../machine/make-directory.ts';
 import { StartError } from '../start-error.ts';
-import { type ArchiveLocation, isInS3, openArchiveStore, readArchiveKey } from './archive-place.ts';
+import { overlap } from './copy-archive.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
-import { copyAccessOf } from './scheduler-copy.ts';
+import { openerOf, placeOf } from './scheduler-places.ts';
 
 /** Subdirectories of the state directory. */
 const SPOOL_DIRECTORY = 'spool';
-const VERIFICATION_DIRECTORY = 'verification';
-const COPY_TEST_DIRECTORY = 'copy-verification';
-const TEST_RESTORE_DIRECTORY = 'test-restore';
+/** For the tests of the newest revision, and of new full backups. */
+const TEST_DIRECTORIES = {
+  archive: ['verification', 'test-restore'],
+  copy: ['copy-verification', 'copy-test-restore'],
+} as const;
+/** The copy is tested this long after the archive, so that the two tests do not need the disk at once. */
+const TEST_LATER_MS = 30.5 * 60_000;
+/** The copy may be in S3 although the archive is not. */
+const COPY_SEGMENT_MS_MIN = 1_000;
 /** The copier reads the growing segment from its beginning in every round. */
 const SHORT_SEGMENTS = { segmentAgeMsMax: 60_000, segmentBytesMax: 16 * 1024 * 1024 };
 /** The space that a test restore must leave for the scheduler's state and spool. */
@@ -50,42 +55,27 @@ export async function archiveAccessOf(
 ): Promise<ArchiveAccess | null> {
   if (options.archive === null) return null;
   const place = placeOf(options.archive, options);
-  await assertNoFile(options.archive);
-  const { archiveKeyFile } = options;
-  const key = archiveKeyFile === null ? null : await readArchiveKey('--archive-key-file', archiveKeyFile);
-  let opened: ArchiveStore | null = null;
-  const open = async (readOnly: boolean, signal: AbortSignal): Promise<ArchiveStore> => {
-    const store = await openArchiveStore(place, { readOnly }, signal);
-    return key === null ? store : sealedStore(store, key);
-  };
-  const ageClock = cautiousClock(clock);
-  const verifyIn =
-    (directory: string): CopyAccess['verification']['run'] =>
-    async (archive, signal) =>
-      await workIn(
-        path.join(options.stateDir, directory),
-        async (work) => await verifyNewest(archive, { work, nowMs: clock.wallMs(), signal }),
-      );
-  const { archiveCopy } = options;
-  const verify = verifyIn(COPY_TEST_DIRECTORY);
+  const second = options.archiveCopy === null ? null : placeOf(options.archiveCopy, options, 'archiveCopy');
+  if (second !== null && overlap(second, place)) {
+    throw new StartError('archive-unusable', `--archive-copy ${second.archive} is not apart from --archive`, {
+      hint: 'Choose a place that neither is the archive, nor contains it, nor lies within it.',
+    });
+  }
+  const { key, ...first } = await openerOf(place, 'archive', clock);
   return {
+    ...first,
+    ...upkeepOf('archive', options, clock),
     copy:
-      archiveCopy === null
+      second === null
         ? undefined
-        : await copyAccessOf({ ...options, archiveCopy }, { place, key }, { clock, verify }),
-    place: place.archive,
+        : {
+            ...(await openerOf(second, 'archiveCopy', clock)),
+            ...upkeepOf('copy', options, clock),
+            openFirst: first.openToRead,
+          },
+    restoresWithNewCa: options.restoreWithNewCa === 'true',
     givenUp: options.archiveGivenUp,
     format: ([1, 2] as const).find((format) => format === options.archiveFormat),
-    open: async (signal, { mayBeReadOnly } = { mayBeReadOnly: false }) => {
-      try {
-        opened ??= await open(false, signal);
-        return opened;
-      } catch (error) {
-        if (!mayBeReadOnly || !(error instanceof ArchiveStoreError)) throw error;
-        const refuse = (): Promise<never> => Promise.reject(error);
-        return { ...(await open(true, signal).catch(refuse)), put: refuse, remove: refuse, growing: null };
-      }
-    },
     connect: (url) => createStreamClient(connector.etcd(url), clock, connector.http),
     openSpool: async () => {
       const store = await openDirectoryArchiveStore(path.join(options.stateDir, SPOOL_DIRECTORY));
@@ -96,29 +86,46 @@ export async function archiveAccessOf(
       };
     },
     isSpoolInSandbox: sandboxKey !== null,
+    fullSchedule: scheduleOf(options.archiveFullSchedule),
+  };
+}
+
+function upkeepOf(
+  name: PlaceName,
+  options: SchedulerOptions,
+  clock: Clock,
+): Pick<PlaceAccess, 'limits' | 'retain' | 'verification' | 'testRestore'> {
+  const { archiveCopy, archiveKeepFulls: keepFulls, stateDir } = options;
+  const isCopy = name === 'copy';
+  const keepMs = (isCopy ? options.archiveCopyKeepMs : null) ?? options.archiveKeepMs;
+  const ageClock = cautiousClock(clock);
+  const [schedule, laterMs] = [scheduleOf(options.archiveVerifySchedule), isCopy ? TEST_LATER_MS : 0];
+  const [newest, fulls] = TEST_DIRECTORIES[name];
+  return {
     limits: {
-      segmentMs: options.archiveSegmentIntervalMs,
+      segmentMs: Math.max(options.archiveSegmentIntervalMs, isCopy ? COPY_SEGMENT_MS_MIN : 0),
       proofMs: options.archiveProofIntervalMs,
       logBytesPerFull: logBytesPerFullOf(options),
       ...(archiveCopy !== null && SHORT_SEGMENTS),
     },
-    fullSchedule: scheduleOf(options.archiveFullSchedule),
-    retain: async (archive, confirmedMs, signal) => {
-      const policy = { keepFulls: options.archiveKeepFulls, keepMs: options.archiveKeepMs };
-      await retain(archive, policy, { clock: ageClock, confirmedMs, signal });
-    },
+    retain: async (archive, confirmedMs, signal) =>
+      void (await retain(archive, { keepFulls, keepMs }, { clock: ageClock, confirmedMs, signal })),
     verification: {
-      schedule: scheduleOf(options.archiveVerifySchedule),
-      run: verifyIn(VERIFICATION_DIRECTORY),
+      schedule: schedule && { ...schedule, nextMs: (ms) => schedule.nextMs(ms - laterMs) + laterMs },
+      run: async (archive, signal) =>
+        await workIn(
+          path.join(stateDir, newest),
+          async (work) => await verifyNewest(archive, { work, nowMs: clock.wallMs(), signal }),
+        ),
     },
     testRestore: async (archive, full, signal) =>
-      await testRestoreIn(path.join(options.stateDir, TEST_RESTORE_DIRECTORY), archive, full, signal),
+      await testRestoreIn(path.join(stateDir, fulls), archive, full, signal),
   };
 }
 
 /** Removes the spool and verification files from the state directory. This is idempotent. */
 export async function removeArchivingFiles({ stateDir }: Pick<SchedulerOptions, 'stateDir'>): Promise<void> {
-  for (const name of [SPOOL_DIRECTORY, VERIFICATION_DIRECTORY, COPY_TEST_DIRECTORY, TEST_RESTORE_DIRECTORY]) {
+  for (const name of [SPOOL_DIRECTORY, ...Object.values(TEST_DIRECTORIES).flat()]) {
     await rm(path.join(stateDir, name), { recursive: true, force: true });
   }
 }
@@ -165,31 +172,6 @@ async function testRestoreIn(
     if (!(error instanceof RestoreError)) throw error;
     return describeError(error);
   }
-}
-
-/** Rejects if the path is not a directory. A path that does not exist is accepted, since it may be mounted later. */
-async function assertNoFile(archive: string): Promise<void> {
-  if (isInS3(archive) || !existsSync(archive)) return;
-  try {
-    await assertDirectory(archive);
-  } catch (cause) {
-    throw new StartError('archive-unusable', `--archive cannot be used: ${describeError(cause)}`, {
-      cause,
-      hint: 'Use a separate directory, or s3://bucket/prefix.',
-    });
-  }
-}
-
-export function placeOf(archive: string, options: SchedulerOptions): ArchiveLocation {
-  if (!isInS3(archive)) return { archive: path.resolve(archive) };
-  const { archiveS3Endpoint: endpoint, archiveS3Region: region, archiveS3CaFile: caFile } = options;
-  return {
-    archive,
-    ...(region === null ? {} : { s3Region: region }),
-    ...(endpoint === null ? {} : { s3Endpoint: endpoint }),
-    ...(options.archiveS3PathStyle === 'true' ? { s3PathStyle: true } : {}),
-    ...(caFile === null ? {} : { s3CaFile: caFile }),
-  };
 }
 
 /**

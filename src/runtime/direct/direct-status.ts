@@ -1,3 +1,4 @@
+import { orAborted } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { ClientIdentity } from '../../etcd/port.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
@@ -7,7 +8,7 @@ import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
 import { FRESH_MS } from '../../reconcile/observation.ts';
 import { type ArchiveSurvey, openArchiveToRead, surveyArchive } from '../archive/archive-place.ts';
-import { placeOf } from '../archive/scheduler-archive.ts';
+import { placeOf } from '../archive/scheduler-places.ts';
 import { createConnector } from '../http/connector.ts';
 import { readSecretText } from '../machine/secret-file.ts';
 import { readConfigFile } from '../scheduler/config-file.ts';
@@ -22,6 +23,8 @@ export interface DirectStatus {
   readonly members: readonly DirectMember[];
   /** `null` if no archive is configured. */
   readonly archive: ArchiveSurvey | { readonly problem: string } | null;
+  /** Present if the archive has a copy. */
+  readonly copy?: DirectStatus['archive'];
 }
 
 export interface DirectMember extends MemberAddress {
@@ -47,16 +50,17 @@ export async function readDirectStatus(
   supervisors: readonly string[],
 ): Promise<DirectStatus> {
   const options = await readDirectOptions(inputs);
-  const [{ sources, addresses, orderKey }, archive] = await Promise.all([
+  const [{ sources, addresses, orderKey }, archive, copy] = await Promise.all([
     findMembers(options, supervisors, inputs.environment['MESOS_SANDBOX']),
-    readArchive(options),
+    readArchive(options, 'archive'),
+    readArchive(options, 'archiveCopy'),
   ]);
   const members = await Promise.all(
     addresses.map(async (address) => await askMember(address, orderKey, inputs.environment)),
   );
   const withoutQuorum = members.some(({ status }) => status !== null) ? 'unconfirmed' : 'unknown';
   const quorum = members.some(({ hasQuorum }) => hasQuorum) ? 'confirmed' : withoutQuorum;
-  return { name: options.frameworkName, quorum, sources, members, archive };
+  return { name: options.frameworkName, quorum, sources, members, archive, ...(copy && { copy }) };
 }
 
 /** Resolves the scheduler's options. `masterUrls` is empty if no master is configured. */
@@ -126,13 +130,19 @@ async function readIdentity(environment: Environment): Promise<ClientIdentity> {
   };
 }
 
-async function readArchive(options: SchedulerOptions): Promise<DirectStatus['archive']> {
-  const { archive, archiveKeyFile: keyFile } = options;
+async function readArchive(
+  options: SchedulerOptions,
+  of: 'archive' | 'archiveCopy',
+): Promise<DirectStatus['archive']> {
+  const archive = options[of];
   if (archive === null) return null;
   const signal = AbortSignal.timeout(ARCHIVE_TIMEOUT_MS);
   try {
-    const place = { ...placeOf(archive, options), ...(keyFile === null ? {} : { keyFile }) };
-    return await surveyArchive(await openArchiveToRead(place, signal), signal);
+    const opened = openArchiveToRead(placeOf(archive, options, of), signal);
+    return await orAborted(
+      signal,
+      opened.then((found) => surveyArchive(found, signal)),
+    );
   } catch (error) {
     return { problem: signal.aborted ? timedOut(archive, ARCHIVE_TIMEOUT_MS) : describeError(error) };
   }

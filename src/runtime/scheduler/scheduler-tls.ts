@@ -54,7 +54,7 @@ export function createSchedulerTls(
       const authorities = createAuthorities(
         keys,
         clock,
-        orderKeyFile === null ? undefined : { orderKey: keptKey, isKeyApart },
+        orderKeyFile === null ? undefined : { orderKey: keptKey, isKeyApart, keyFile: orderKeyFile },
       );
       const isRequired = options.tls === 'required';
       identities = createOwnIdentities({

@@ -40,7 +40,7 @@ const AUTHORITY_LIFETIME_MS = 3650 * 86_400_000;
 const CHAIN_MAX = 3;
 
 /** The order key, if it is in a file. */
-interface Sealing extends Pick<KeyPacking, 'isKeyApart'> {
+interface Sealing extends Pick<KeyPacking, 'isKeyApart' | 'keyFile'> {
   readonly orderKey: () => OrderKey;
 }
 
@@ -99,10 +99,10 @@ export function createAuthorities(
 function packingOf(
   held: Map<string, Held>,
   keys: AuthorityKeys,
-  { orderKey, isKeyApart }: Sealing,
+  { orderKey, ...facts }: Sealing,
 ): KeyPacking {
   return {
-    isKeyApart,
+    ...facts,
     pack(ids, note) {
       const texts = [...held].flatMap(([id, { text }]) => (ids.includes(id) ? [[id, text]] : []));
       return sealPack({ keys: Object.fromEntries(texts), note }, orderKey());

@@ -183,7 +183,7 @@ test('if a spool is altered while it is in use, its revisions are read from the 
   await expectAll(world);
 });
 
-test('the spool of another archive is dropped', async () => {
+test('the spool of another archive is kept, and never archived', async () => {
   const world = await createWorld();
   const first = world.begin();
   await level(world, first);
@@ -196,14 +196,12 @@ test('the spool of another archive is dropped', async () => {
   other.member.write(5);
   const run = start(other.member, place, { clock: other.clock, spool: spoolIn(world.spool) });
   await level(other, run);
-  expect(world.spool.objects.size).toBe(0);
-  expect(run.archiver.status().problem).toContain(
-    'discarding 0000000001 because it is from another archive or epoch (archive a1, epoch 1)',
-  );
+  expect([...world.spool.objects.keys()]).toEqual(['0000000001']);
+  expect(run.archiver.spool?.kept.has('0000000001')).toBe(true);
   await run.stop();
 });
 
-test('garbage in the spool is reported and never archived, and removed if it has the name of a spool file', async () => {
+test('garbage in the spool is set aside, and never archived', async () => {
   for (const name of ['0000000001', '0000000002', '0000000900', 'notes.txt']) {
     const world = await createWorld();
     const first = world.begin();
@@ -217,10 +215,12 @@ test('garbage in the spool is reported and never archived, and removed if it has
     world.isAway = false;
     const second = world.begin({ generation: 2 });
     await level(world, second);
-    expect(second.archiver.status().problem).toMatch(new RegExp(`^the spool memory: .*${name}`));
+    if (name === 'notes.txt')
+      expect(second.archiver.status().problem).toMatch(/^the spool memory: .*notes.txt/);
+    else expect(second.archiver.spool?.kept.has(name)).toBe(true);
     await second.stop();
     await expectAll(world);
-    expect([...world.spool.objects.keys()]).toEqual(name === 'notes.txt' ? [name] : []);
+    expect([...world.spool.objects.keys()]).toEqual([name]);
   }
 });
 

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { whyUnreadable } from '../../../src/backup/recovery/readable-point.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../../src/backup/restore/restore-target.ts';
+import { NO_ARCHIVING } from '../../../src/framework/archiving/archiving.ts';
 import { findArchiveEnd, surveyFor } from '../../../src/framework/recovery/archive-queries.ts';
 import { clock } from '../../wait.ts';
 import { ModelArchive, puts, snapshotOf } from '../recovery/model-archive.ts';
@@ -112,8 +113,10 @@ describe('before a restore stops the members', () => {
     const problemAt = async (step: string, program: string) => {
       const record = { epoch: { number: 1 }, recovery: { step, point: { epoch: 1, target: '15' } } };
       const pass = { record, seen: { members: new Map([['seat-1', { status: { program } }]]) } };
-      return (await surveyFor(pass as unknown as Parameters<typeof surveyFor>[0], clock)(archive, never))
-        .pointProblem;
+      const archiving = { ...NO_ARCHIVING, open: () => Promise.resolve(archive) };
+      return (
+        await surveyFor(pass as unknown as Parameters<typeof surveyFor>[0], { archiving, clock })(never)
+      ).pointProblem;
     };
     expect(await problemAt('read-logs', '3.7.5')).toBeUndefined();
     expect(await problemAt('read-logs', '3.8.0')).toContain('unknown format');

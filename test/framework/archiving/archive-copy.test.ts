@@ -5,9 +5,11 @@ import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
 import type { CopyAccess } from '../../../src/framework/archiving/archive-access.ts';
 import { archiveWarningsOf } from '../../../src/framework/view/archive-warnings.ts';
 import { scheduleOf } from '../../../src/protocol/options/schedule.ts';
+import { bestPlace } from '../../../src/reconcile/places/best-place.ts';
 import { meaningOf } from '../../backup/copy/sample-history.ts';
 import { failingStore } from '../../backup/failing-store.ts';
 import { never, sampleArchive } from '../../backup/sample-log.ts';
+import { readBackOnly } from '../../backup/test-restores.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { status } from '../fake-master.ts';
 import { FORMED, world } from './archiving-world.ts';
@@ -41,7 +43,8 @@ function setUp() {
   const copy: CopyAccess = {
     place: '/mnt/copy',
     open: () => Promise.resolve(store),
-    openToRead: () => Promise.resolve(store),
+    limits: { segmentMs: 0 },
+    testRestore: readBackOnly,
     openFirst: () => Promise.resolve(all.store),
     retain: () => {
       faults.pruned += 1;
@@ -70,7 +73,7 @@ function setUp() {
     codes: () => archiveWarningsOf(kept.archiving.view(), all.clock.wallMs()).map(({ code }) => code),
     choose: async () => {
       let isDone = false;
-      const choice = (kept.archiving.copy ?? expect.unreachable()).choose(never);
+      const choice = kept.archiving.survey(never, true).then(bestPlace);
       void Promise.allSettled([choice]).then(() => {
         isDone = true;
       });
@@ -95,27 +98,30 @@ test('the copy follows the archive within seconds, and is tested at once', async
   );
 });
 
-test.for(['fails', 'hangs'])('a copy that %s delays nothing, is reported, and catches up', async (fault) => {
-  const { clock, member, faults, kept, archived, view, copied, until, codes, choose } = setUp();
-  await copied();
-  const back = Promise.withResolvers<void>();
-  Object.assign(faults, fault === 'fails' ? { fails: true } : { hangs: back.promise });
-  member.write(5);
-  await archived(kept);
-  await until(() => view().lagMs > 3 * MINUTE_MS);
-  expect(codes()).toEqual(['archive-copy-stalled']);
-  expect(faults.hung).toBe(fault === 'hangs' ? 1 : 0);
-  const startMs = clock.monotonicMs();
-  expect(await choose()).toMatchObject({
-    why: null,
-    end: { restorable: { revision: String(member.revision) } },
-  });
-  expect(clock.monotonicMs() - startMs).toBeLessThan(1_000);
-  Object.assign(faults, { fails: false, hangs: null });
-  back.resolve();
-  await copied();
-  expect(codes()).toEqual([]);
-});
+test.for(['fails', 'hangs'])(
+  'a copy that %s delays no backup, is reported, and catches up',
+  async (fault) => {
+    const { clock, member, faults, kept, archived, view, copied, until, codes, choose } = setUp();
+    await copied();
+    const back = Promise.withResolvers<void>();
+    Object.assign(faults, fault === 'fails' ? { fails: true } : { hangs: back.promise });
+    member.write(5);
+    await archived(kept);
+    await until(() => view().lagMs > 3 * MINUTE_MS);
+    expect(codes()).toEqual(['archive-copy-stalled']);
+    expect(faults.hung).toBe(fault === 'hangs' ? 1 : 0);
+    const startMs = clock.monotonicMs();
+    expect(await choose()).toMatchObject({
+      name: 'archive',
+      restorable: { revision: String(member.revision) },
+    });
+    expect(clock.monotonicMs() - startMs).toBeLessThan(fault === 'hangs' ? 6_000 : 1_000);
+    Object.assign(faults, { fails: false, hangs: null });
+    back.resolve();
+    await copied();
+    expect(codes()).toEqual([]);
+  },
+);
 
 test('archiving ends while the copy hangs', async () => {
   const { clock, member, faults, kept, copied, until } = setUp();
@@ -185,8 +191,8 @@ describe('a recovery reads the copy if the archive', () => {
     kept.members = () => [];
     for (const key of store.objects.keys()) if (isLost(key)) store.objects.delete(key);
     expect(await choose()).toMatchObject({
-      why: expect.stringContaining(why),
-      end: { restorable: { revision: String(member.revision) } },
+      standsIn: expect.stringContaining(why),
+      restorable: { revision: String(member.revision) },
     });
     expect(codes()).toContain('archive-copy-used');
   });
@@ -196,6 +202,6 @@ describe('a recovery reads the copy if the archive', () => {
     await copied();
     kept.stop.abort();
     for (const { objects } of [store, second]) objects.clear();
-    await expect(choose()).rejects.toThrow('holds no archive');
+    expect(await choose()).toBeNull();
   });
 });

@@ -142,6 +142,7 @@ test('the window follows the archiver, but not across a gap that the survey has 
 
 test('the second place is good only while it follows, and once it has passed a test', () => {
   const passed = { atMs: NOW_MS, revision: '9', proofsCompared: 0, problems: [] };
+  const lastSurvey = { atMs: 1, problem: null, damage: [], reachesPresent: true };
   const copied = (changes: Partial<PublishedCopy>): string | undefined => {
     const copy = {
       place: '/copy',
@@ -151,9 +152,11 @@ test('the second place is good only while it follows, and once it has passed a t
       lagMs: 0,
     } as const;
     const tests = { lastVerification: passed, nextTestAtMs: null, testObstacle: null };
-    return verdictsOf(archive({ copy: { ...copy, ...tests, ...changes } }))[3];
+    return verdictsOf(archive({ copy: { ...copy, ...tests, lastSurvey, ...changes } }))[3];
   };
   expect(copied({})).toBe('good: Up to date');
+  expect(copied({ lastSurvey: null })).toBe('unknown: Up to date');
+  expect(copied({ lastSurvey: { ...lastSurvey, reachesPresent: false } })).toBe('warning: Incomplete');
   expect(copied({ lastVerification: null })).toBe('unknown: Up to date');
   expect(copied({ lastVerification: { ...passed, problems: ['damaged'] } })).toBe('warning: Up to date');
   expect(copied({ lagMs: HOUR_MS })).toBe('warning: 1h behind');

@@ -53,7 +53,7 @@ async function served() {
   const gateway = createGateway({
     tickets,
     record: () => current,
-    archiving: { open: () => Promise.resolve(archive) },
+    archiving: { openSource: () => Promise.resolve(archive) },
     recovery: { initialSnapshot: { place: 'a.db', check: () => Promise.resolve(), open } },
   });
   const transport = createHttpTransport();

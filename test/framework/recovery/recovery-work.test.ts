@@ -4,7 +4,9 @@ import type { PortAnswer, RecoveryPorts } from '../../../src/framework/recovery/
 import { createRecoveryWork } from '../../../src/framework/recovery/recovery-work.ts';
 import { supervisorUrlOf } from '../../../src/protocol/launch.ts';
 import type { DataFile } from '../../../src/protocol/recovery/jobs.ts';
+import { newRecovery } from '../../../src/reconcile/recovery/new-recovery.ts';
 import { NO_REQUESTS, NO_RESULTS, type RecoveryRequests } from '../../../src/reconcile/recovery/requests.ts';
+import { seenPlace } from '../../reconcile/places/seen-places.ts';
 import { silentLogger } from '../../silent-logger.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { createFakeMembers, RECOVERY_PORTS, status } from '../fake-master.ts';
@@ -14,7 +16,7 @@ import { OUTAGE } from '../sample-recovery.ts';
 const SEAT = seat();
 const RECORD = record({ epoch: { ...record().epoch, clusterId: 'abc' }, outage: OUTAGE });
 
-function world(ports: Partial<RecoveryPorts>, archiving = NO_ARCHIVING) {
+function world(ports: Partial<RecoveryPorts>, archiving = NO_ARCHIVING, current = RECORD) {
   const clock = createVirtualClock({ settleTurns: 3 });
   const members = createFakeMembers(clock.sleep);
   const audited: object[] = [];
@@ -33,7 +35,7 @@ function world(ports: Partial<RecoveryPorts>, archiving = NO_ARCHIVING) {
   const request = async (requests: Partial<RecoveryRequests>, forMs = 10) => {
     for (let leftMs = forMs; leftMs > 0; leftMs -= 5_000) {
       work.passed({
-        record: RECORD,
+        record: current,
         seen: { members: new Map() },
         decision: { requests: { ...NO_REQUESTS, ...requests } },
       });
@@ -125,22 +127,33 @@ test('a power check is repeated while it is requested, and only a changed answer
 test('a failed survey is retried, but archiving a file is given up', async () => {
   let isAway = true;
   const open = () => (isAway ? Promise.reject(new Error('away')) : Promise.resolve(null));
-  const { request } = world({}, { ...NO_ARCHIVING, open });
+  const survey = async () => [seenPlace('archive', await open())];
+  const { request } = world({}, { ...NO_ARCHIVING, open, survey });
   const requests = { survey: 's', archiveFile: { id: 'f', seat: SEAT, file: { sha256: 'a' } as DataFile } };
-  expect(await request(requests)).toMatchObject({ survey: { id: 's', problem: 'away' }, archivedFile: null });
+  expect(await request(requests)).toMatchObject({
+    survey: { id: 's', places: [{ kind: 'unreadable', problem: 'away' }] },
+    archivedFile: null,
+  });
   await request(requests, 4_000);
   isAway = false;
   expect(await request(requests, 10_000)).toMatchObject({
-    survey: { id: 's', newestEpoch: 0 },
+    survey: { id: 's', places: [{ kind: 'absent' }] },
     archivedFile: { id: 'f', problem: 'away' },
   });
 });
 
-test('an archive that accepts no writes is still surveyed', async () => {
+test('a restore learns that the archive accepts no writes', async () => {
   const flush = vi.fn(() => Promise.resolve()).mockRejectedValueOnce(new Error('disk full'));
-  const { request } = world({}, { ...NO_ARCHIVING, flush });
+  const recovery = newRecovery({
+    cluster: 'c',
+    epoch: 2,
+    kind: 'restore',
+    by: 'ann',
+    freshId: 'a',
+    wallMs: 1,
+  });
+  const { request } = world({}, { ...NO_ARCHIVING, flush }, { ...RECORD, recovery });
   expect((await request({ survey: 's' })).survey).toMatchObject({
-    newestEpoch: 0,
     writeProblem: 'disk full',
   });
   expect((await request({ survey: 's' }, 2_000)).survey).not.toHaveProperty('writeProblem');

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { reportKey } from '../../../src/backup/format/object-keys.ts';
+import type { Archive } from '../../../src/backup/log/archive.ts';
 import { putReport, readReports } from '../../../src/backup/log/recovery-reports.ts';
 import { createReportKeeper } from '../../../src/framework/recovery/report-keeper.ts';
 import { failingStore } from '../../backup/failing-store.ts';
@@ -10,11 +11,15 @@ import { createMemoryStore } from '../../sim/memory-store.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { cancelledRestore, record } from '../fixtures.ts';
 
+const archivingOf = (archive: Archive) => ({
+  places: [{ name: 'archive', place: 'memory', open: () => Promise.resolve(archive) }] as const,
+});
+
 test('reports reach the log and the archive despite an outage, a restart and damage', async () => {
   const [clock, store, objects] = [createVirtualClock(), createMemoryStore(), createMemoryArchiveStore()];
   let isAway = false;
   const { archive } = await sampleArchive(failingStore(objects, () => isAway));
-  const parts = { store, clock, log: silentLogger, archiving: { open: () => Promise.resolve(archive) } };
+  const parts = { store, clock, log: silentLogger, archiving: archivingOf(archive) };
   const [first, changed] = [cancelledRestore(), cancelledRestore({ reason: 'changed' })];
   const keeper = createReportKeeper(parts);
   isAway = true;
@@ -52,7 +57,7 @@ test('a scheduler that has lost its state knows the reports in the archive, once
   const { archive } = await sampleArchive(failingStore(createMemoryArchiveStore(), () => isAway));
   const earlier = cancelledRestore({ id: 'earlier', decidedAtMs: 9 });
   await putReport(archive, earlier, never);
-  const archiving = { open: () => Promise.resolve(archive) };
+  const archiving = archivingOf(archive);
   const keeper = createReportKeeper({ store, clock, log: silentLogger, archiving });
   onTestFinished(keeper.stop);
   isAway = true;

@@ -437,6 +437,8 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
   },
   archiveS3Region: { good: [['eu-central-1', 'eu-central-1']], bad: ['', 'EU Central'], with: IN_S3 },
   archiveS3PathStyle: { good: [['true', 'true']], bad: ['yes'], with: IN_S3 },
+  archiveS3CredentialsFile: { good: [['/aws', '/aws']], bad: [''], with: IN_S3 },
+  restoreWithNewCa: { good: [['true', 'true']], bad: ['yes'], with: IN_DIRECTORY },
   archiveS3CaFile: { good: [['/ca.pem', '/ca.pem']], bad: [''], with: IN_S3 },
   archiveKeyFile: { good: [['/key', '/key']], bad: [''], with: IN_DIRECTORY },
   archiveSegmentIntervalMs: {

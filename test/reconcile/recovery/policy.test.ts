@@ -198,17 +198,6 @@ describe('approval', () => {
     world.untilEpoch(2);
   });
 
-  test('buffered revisions that cannot be stored are given up only on request', () => {
-    const world = new RecoveryWorld({ hasArchive: true });
-    world.archiveEnd = { ...world.archiveEnd, writeProblem: 'disk full' };
-    world.loseAgents('etcd-0', 'etcd-1', 'etcd-2');
-    world.run(60_000);
-    expectUntouched(world, 'asking', /buffered revisions cannot be stored.*disk full/);
-    expect(world.approve().message).toContain('not the revisions that are still buffered');
-    world.untilEpoch(2);
-    expect(world.record.recoveries.at(-1)?.reason).toContain('Buffered revisions were not used');
-  });
-
   test('data without authentication is never used unasked if the cluster had it enabled', () => {
     const world = new RecoveryWorld({ hasArchive: true });
     world.asksForUser = 'always';

@@ -20,7 +20,9 @@ import {
   type ArchiveEnd,
   NO_REQUESTS,
   type PowerState,
+  type Survey,
 } from '../../../src/reconcile/recovery/requests.ts';
+import { seenPlace } from '../places/seen-places.ts';
 import { type SmallMember, SmallWorld } from '../small-world.ts';
 
 /**
@@ -45,6 +47,11 @@ export class RecoveryWorld extends SmallWorld {
     highestRevision: '100',
     restorable: { revision: '100', atMs: this.nowMs },
   };
+  /** `null` stands for an empty copy. */
+  copyEnd: RecoveryWorld['archiveEnd'] | null = null;
+  /** How far a build gets in a place whose data is damaged. */
+  readonly intactUpTo = new Map<string, string>();
+  restoreProblems: Omit<Survey, 'places'> = {};
   fenceProblem: string | null = null;
   archivingProblem: string | null = null;
   readonly #work = new Map<string, RecoveryStatus>();
@@ -133,7 +140,14 @@ export class RecoveryWorld extends SmallWorld {
           power.map(({ id, hostname }) => [id, { answer: this.power.get(hostname) ?? 'unknown' }]),
         ),
         fenced: new Map(fence.map(({ id }) => [id, { problem: this.fenceProblem }])),
-        survey: survey === null ? null : { id: survey, ...this.archiveEnd },
+        survey:
+          survey === null
+            ? null
+            : {
+                id: survey,
+                places: [seenPlace('archive', this.archiveEnd), seenPlace('copy', this.copyEnd)],
+                ...this.restoreProblems,
+              },
         archivedFile: archiveFile && { id: archiveFile.id, problem: this.archivingProblem },
       },
     };
@@ -203,7 +217,9 @@ export class RecoveryWorld extends SmallWorld {
   }
 
   #fileOf(onDisk: string, { source, raiseAbove }: Job & { kind: 'build' }): Omit<DataFile, 'sha256'> {
-    const head = 'problem' in this.archiveEnd ? '0' : this.archiveEnd.highestRevision;
+    const place = this.record.recovery?.read?.place ?? 'archive';
+    const end = place === 'copy' ? this.copyEnd : this.archiveEnd;
+    const head = this.intactUpTo.get(place) ?? (end === null || 'problem' in end ? '0' : end.highestRevision);
     const target = source.kind === 'archive' && source.target !== 'head' ? source.target : head;
     const diskRevision = 'addArchive' in source ? onDisk : null;
     const archiveRevision = !('addArchive' in source) || source.addArchive ? target : null;

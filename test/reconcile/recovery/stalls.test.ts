@@ -30,8 +30,7 @@ describe('a step that keeps failing', () => {
 
 test('a restore stops no member if its backup cannot be read', () => {
   const world = restoring();
-  const restorable = { revision: '100', atMs: null };
-  world.archiveEnd = { newestEpoch: 1, highestRevision: '100', restorable, pointProblem: 'a damaged backup' };
+  world.restoreProblems = { pointProblem: 'a damaged backup' };
   world.run(3_000);
   expect(world.report).toMatchObject({ state: 'cancelled', reason: 'a damaged backup' });
   expect(world.story).toEqual([]);

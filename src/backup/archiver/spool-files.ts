@@ -1,0 +1,96 @@
+import { describeError } from '../../base/errors.ts';
+import { ArchiveError } from '../errors.ts';
+import type { Gap, SegmentHeader } from '../format/documents.ts';
+import { readSegment } from '../format/segment.ts';
+import type { Epoch } from '../log/archive.ts';
+import type { LogEntry } from '../log/log-writer.ts';
+import { type ArchiveStore, ArchiveStoreError } from '../store/store-port.ts';
+import type { SpoolFile } from './spool.ts';
+
+/** A stretch of an epoch's log that waits in a spool file or in memory. */
+export interface Stretch extends Pick<SegmentHeader, 'archiveId' | 'epoch' | 'clusterId'> {
+  /** The gap that the stretch follows. */
+  readonly gap: Gap | null;
+  /** It has every revision after this one, up to `last`. */
+  readonly after: bigint;
+  readonly last: bigint;
+  /** Yields the same batches and proofs on every call, or throws an {@link ArchiveStoreError}. */
+  entries(signal: AbortSignal): AsyncIterable<LogEntry> | Iterable<LogEntry>;
+}
+
+export interface FoundFile extends SpoolFile {
+  /** What can be read of the file, and the revision before its gap. */
+  readonly stretch: (Stretch & { readonly before: bigint }) | null;
+  /** Why the rest cannot be read. An entry that a crash has cut off is no problem. */
+  readonly problem: string | null;
+}
+
+export function belongsTo({ document }: Epoch, { archiveId, epoch, clusterId }: Stretch): boolean {
+  return archiveId === document.archiveId && epoch === document.epoch && clusterId === document.clusterId;
+}
+
+/** Reads the spool's files, oldest first, and changes nothing. `others` are the names of all other files. */
+export async function readSpoolFiles(
+  store: ArchiveStore,
+  signal: AbortSignal,
+  isWanted: (key: string) => boolean = () => true,
+): Promise<{ readonly files: readonly FoundFile[]; readonly others: readonly string[] }> {
+  const files: FoundFile[] = [];
+  const others: string[] = [];
+  for await (const { key } of store.list('', { signal })) {
+    if (!/^\d{10}$/.test(key)) others.push(key);
+    else if (isWanted(key)) files.push(await readFile(store, key, signal));
+  }
+  return { files, others };
+}
+
+async function readFile(store: ArchiveStore, key: string, signal: AbortSignal): Promise<FoundFile> {
+  const file: SpoolFile = { key, atMs: null, sizeBytes: 0 };
+  let header: SegmentHeader | null = null;
+  let problem: string | null = null;
+  let last = 0n;
+  try {
+    for await (const item of readSegment(key, store.read(key, { signal }))) {
+      if (item.kind === 'header') ({ header } = item);
+      if (item.kind === 'batch') file.atMs ??= item.batch.atMs;
+      [file.sizeBytes, last] = [item.sizeBytes, item.lastRevision];
+    }
+  } catch (error) {
+    // A running archiver deletes each file that it has stored.
+    const isGone = error instanceof ArchiveStoreError && error.code === 'not-found';
+    if (!isGone && !(error instanceof ArchiveError)) throw error;
+    problem = isGone ? null : describeError(error);
+  }
+  if (header === null) return { ...file, stretch: null, problem };
+  const { archiveId, epoch, clusterId, gap, firstRevision, previous } = header;
+  const revisions = { before: BigInt(previous.lastRevision), after: BigInt(firstRevision) - 1n, last };
+  const entries = (within: AbortSignal): AsyncIterable<LogEntry> => entriesOf(store, file, last, within);
+  return { ...file, problem, stretch: { archiveId, epoch, clusterId, gap, ...revisions, entries } };
+}
+
+async function* entriesOf(
+  store: ArchiveStore,
+  { key, sizeBytes }: SpoolFile,
+  last: bigint,
+  signal: AbortSignal,
+): AsyncGenerator<LogEntry, void, undefined> {
+  try {
+    for await (const item of readSegment(key, store.read(key, { signal }))) {
+      if (item.lastRevision > last) break;
+      if (item.kind === 'batch' || item.kind === 'proof') yield item;
+      if (item.sizeBytes === sizeBytes) return;
+    }
+    throw new ArchiveError('corrupt', `${key} has changed`);
+  } catch (cause) {
+    // Any other code would tell a reader that these revisions are lost. They may be in the archive by now.
+    throw new ArchiveStoreError('unavailable', `cannot read the spool: ${describeError(cause)}`, { cause });
+  }
+}
+
+/** Returns the gap that a log which ends at `end` must record before it takes the stretch. */
+export function gapBefore({ gap, after }: Stretch, end: bigint): Gap | null {
+  if (gap?.reason === 'lost' && BigInt(gap.from) <= end && after >= end) return gap;
+  return after > end
+    ? { reason: gap?.reason ?? 'compacted', from: String(end + 1n), to: String(after) }
+    : null;
+}

@@ -1,0 +1,123 @@
+import { readSpoolFiles, type Stretch } from '../../backup/archiver/spool-files.ts';
+import { withWaiting } from '../../backup/archiver/spool-overlay.ts';
+import { ArchiveError, isKeyError } from '../../backup/errors.ts';
+import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
+import { RestoreError } from '../../backup/restore/restore-error.ts';
+import { boundedStore, limited } from '../../backup/store/bounded-store.ts';
+import { ArchiveStoreError } from '../../backup/store/store-port.ts';
+import { describeError } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { PlaceName } from '../../protocol/record/recovery.ts';
+import { isForeignEpoch } from '../../reconcile/places/best-place.ts';
+import type { SeenPlace, SeenStore, Unreadable } from '../../reconcile/places/sight.ts';
+import { findArchiveEnd } from '../recovery/archive-queries.ts';
+import type { ArchiveAccess, PlaceAccess } from './archive-access.ts';
+import { archiveIn, findOwnArchive } from './archive-opening.ts';
+
+/* Looks at every place in the same way, and changes none. `src/reconcile/places/` draws the conclusions. */
+
+export interface Place extends Pick<PlaceAccess, 'place' | 'settings'> {
+  readonly name: PlaceName;
+  /** Resolves with `null` if the place is empty. A timeout applies to this call and to every later read. */
+  open(signal: AbortSignal, limitMs?: number): Promise<Archive | null>;
+}
+
+const READ_MS = 30_000;
+
+/** @param recordOf gives the record that the places must match. `null` accepts the archive of any cluster. */
+export function placesIn(
+  access: ArchiveAccess,
+  clock: Clock,
+  recordOf: ((signal: AbortSignal) => Promise<ClusterRecord>) | null,
+): readonly [Place, ...Place[]] {
+  const placeOf = (name: PlaceName, own: PlaceAccess): Place => ({
+    ...own,
+    name,
+    open: async (signal, callMsMax = READ_MS) => {
+      const record = await recordOf?.(signal);
+      return await limited({ place: own.place, clock, callMsMax }, signal, async (within) => {
+        const store = boundedStore(await own.open(within, { mayBeReadOnly: true }), clock, READ_MS);
+        if (record === undefined) return await archiveIn(store, within);
+        // The record proves only that the archive was created.
+        const mustExist = name === 'archive' && record.archive?.made === true;
+        return await findOwnArchive({ store, givenUp: access.givenUp, record, mustExist }, within);
+      });
+    },
+  });
+  return [placeOf('archive', access), ...(access.copy ? [placeOf('copy', access.copy)] : [])];
+}
+
+export interface Look {
+  readonly seen: SeenStore;
+  /** What a recovery reads there. */
+  readonly archive: Archive | null;
+}
+
+export interface LookOptions {
+  readonly clock: Clock;
+  readonly record?: ClusterRecord;
+  readonly waiting?: readonly Stretch[];
+  /** How long the place may take to answer at all. */
+  readonly limitMs?: number | undefined;
+}
+
+/** Never rejects. */
+export async function lookAt(place: Place, options: LookOptions, signal: AbortSignal): Promise<Look> {
+  const { clock, record, waiting = [], limitMs } = options;
+  const named = { name: place.name, place: place.place };
+  try {
+    const stored = await place.open(signal, limitMs);
+    if (stored === null) return { seen: { ...named, kind: 'absent' }, archive: null };
+    const { sound } = await scanEpochs(stored, signal);
+    const epochs = sound.map(({ document: { epoch: number, clusterId, parent } }) => ({
+      number,
+      clusterId,
+      forkRevision: parent?.forkRevision ?? '0',
+    }));
+    const [epoch, newest] = [sound.at(-1), epochs.at(-1)];
+    if (record && newest && isForeignEpoch(record, newest))
+      throw new ArchiveError(
+        'other-owner',
+        `epoch ${newest.number} in ${place.place} belongs to another cluster`,
+      );
+    const archive = epoch ? await withWaiting({ archive: stored, epoch, clock }, waiting, signal) : stored;
+    const holdings = { archiveId: stored.id, owner: stored.owner, epochs, hasWaiting: archive !== stored };
+    return {
+      seen: { ...named, ...holdings, kind: 'holds', end: await findArchiveEnd(archive, signal) },
+      archive,
+    };
+  } catch (error) {
+    return { seen: { ...named, ...unreadable(error, place) }, archive: null };
+  }
+}
+
+/** Returns what the spool holds, and an entry for the list of places if any of it cannot be read. Never rejects. */
+export async function lookAtSpool(
+  { openSpool }: ArchiveAccess,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<{ readonly stretches: readonly Stretch[]; readonly seen: readonly SeenPlace[] }> {
+  try {
+    const spool = await limited({ place: 'the spool', clock, callMsMax: READ_MS }, signal, openSpool);
+    const files = spool
+      ? (await readSpoolFiles(boundedStore(spool.store, clock, READ_MS), signal)).files
+      : [];
+    const [problem] = files.flatMap((file) => file.problem ?? []);
+    const stretches = files.flatMap(({ stretch }) => stretch ?? []);
+    return { stretches, seen: problem === undefined ? [] : [{ name: 'spool', kind: 'unreadable', problem }] };
+  } catch (error) {
+    return { stretches: [], seen: [{ name: 'spool', ...unreadable(error, {}) }] };
+  }
+}
+
+/** Describes a failure, with the settings that may have caused it. */
+export function unreadable(error: unknown, { settings }: Pick<PlaceAccess, 'settings'>): Unreadable {
+  const isStorage = error instanceof ArchiveStoreError;
+  const setting = isKeyError(error) ? settings?.key : isStorage && settings?.storage;
+  const isContent = error instanceof ArchiveError || error instanceof RestoreError;
+  const refusal =
+    isStorage && (error.code === 'denied' || error.code === 'unsuitable') ? 'access' : undefined;
+  const problem = `${describeError(error)}${setting ? ` (check ${setting})` : ''}`;
+  return { kind: 'unreadable', problem, cause: isContent ? 'content' : refusal };
+}

@@ -1,0 +1,48 @@
+import type { PlaceName } from '../../protocol/record/recovery.ts';
+import type { ArchiveEnd } from '../recovery/requests.ts';
+
+/** What was seen in a place that may hold data or a key. "Cannot read" is never "is not there" (rule E7). */
+export type Sight<Content> =
+  | { readonly kind: 'absent' }
+  | Unreadable
+  | ({ readonly kind: 'holds' } & Content);
+
+export interface Unreadable {
+  readonly kind: 'unreadable';
+  readonly problem: string;
+  /** Set if the place has answered: `content` if what it holds cannot be opened, `access` if it has refused us. */
+  readonly cause?: 'content' | 'access' | undefined;
+}
+
+export interface Holdings {
+  readonly archiveId: string;
+  readonly owner: string;
+  /** Oldest first. `forkRevision` is the last revision that an epoch has taken from its parent, or 0. */
+  readonly epochs: readonly {
+    readonly number: number;
+    readonly clusterId: string;
+    readonly forkRevision: string;
+  }[];
+  readonly end: ArchiveEnd;
+  /** Whether `end` includes revisions that wait in the spool or in memory. */
+  readonly hasWaiting: boolean;
+}
+
+export type SeenStore = { readonly name: PlaceName; readonly place: string } & Sight<Holdings>;
+export type HoldingPlace = SeenStore & { readonly kind: 'holds' };
+/** The spool restores nothing alone. What it holds is part of the places that it continues. */
+export type SeenPlace = SeenStore | ({ readonly name: 'spool' } & Unreadable);
+
+export const PLACE_WORDS: Readonly<Record<SeenPlace['name'], string>> = {
+  archive: 'the archive',
+  copy: 'the archive’s copy',
+  spool: 'the spool',
+};
+
+/** Names each place that cannot be read, with the cause. Returns `null` if all can. */
+export function describeUnreadable(places: readonly SeenPlace[]): string | null {
+  const texts = places.flatMap((one) =>
+    one.kind === 'unreadable' ? `${PLACE_WORDS[one.name]} cannot be read: ${one.problem}` : [],
+  );
+  return texts.length === 0 ? null : texts.join('; ');
+}
