@@ -25,6 +25,8 @@ export const PREVIOUS: Release = {
 };
 /** The first release that can close a cluster. */
 export const WITH_TLS: Release = { name: '0.3', commit: 'c6a646a7', optionTable: PREVIOUS.optionTable };
+/** The first release with archive format 2, and with a copy. */
+export const WITH_COPY: Release = { name: '0.4', commit: '1c75a9cb', optionTable: PREVIOUS.optionTable };
 export const RELEASES: readonly Release[] = [FIRST, PREVIOUS];
 
 /** Builds a release and returns its entry script. */

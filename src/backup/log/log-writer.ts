@@ -176,7 +176,8 @@ export class LogWriter {
     await this.#releaseSegment();
     // Re-check the archive's ID, because the directory may have been emptied or replaced by a different mount.
     const { damage } = await reopenArchive(archive, this.#signal);
-    if (damage !== null) await renewIdentity(archive, this.#signal);
+    // Reconstructing it for each segment takes several requests, but is no reason to stop.
+    if (damage !== null) await renewIdentity(archive, this.#signal).catch(() => undefined);
     if ((await this.#createSegment(gap, encode)) === null) await this.#adoptSegment(this.#nextSequence);
   }
 

@@ -33,6 +33,8 @@ export class Packer {
   readonly #epoch: Epoch;
   /** Nothing is left to do before this segment. */
   #next = 1;
+  /** The last segment that the last step has seen. */
+  reached = 0;
 
   constructor(archive: Archive, epoch: Epoch) {
     this.#archive = archive;
@@ -52,9 +54,10 @@ export class Packer {
     const [archive, epoch] = [this.#archive, this.#epoch];
     const count = PACK_SEGMENTS + NEWEST_SEGMENTS_LOOSE;
     const loose = await loosePage(archive, epoch, { first: this.#next, count }, signal);
+    this.reached = loose.at(-1) ?? this.reached;
     const first = loose.find((sequence, at) => loose[at + LEFT_MAX] === sequence + LEFT_MAX);
     this.#next = first ?? loose.at(-LEFT_MAX) ?? this.#next;
-    if (first === undefined || (loose.at(-1) ?? 0) < this.dueAt) return loose.length === count;
+    if (first === undefined || this.reached < this.dueAt) return loose.length === count;
     const found = await packFrom(archive, epoch, first, signal);
     const pack = found !== null && found.first <= first ? found : await this.#make(first, found, signal);
     if (pack === null) return true;

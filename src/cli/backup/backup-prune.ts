@@ -5,6 +5,7 @@ import type { RemovalPlan } from '../../runtime/archive/archive-place.ts';
 import { integerParser } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import { type ArchiveFlags, addArchiveOptions } from './archive-flags.ts';
+import { progressOn } from './progress.ts';
 
 interface PruneFlags extends ArchiveFlags {
   readonly keepFulls: number;
@@ -15,6 +16,7 @@ interface PruneFlags extends ArchiveFlags {
 
 const DEFAULT_FULLS = 7;
 const DEFAULT_DAYS = 30;
+const FEW_OBJECTS = 1000;
 const never = new AbortController().signal;
 
 /** Registers `etcd-mesos backup prune`. The scheduler also prunes the archive after each full backup. */
@@ -47,7 +49,13 @@ export function registerPrune(command: Command): void {
         for (const damaged of plan.damagedEpochs) process.stdout.write(`${describeDamagedEpoch(damaged)}\n`);
         process.stdout.write(renderPlan(plan, policy.keepMs, yes));
       }
-      const removedObjects = yes ? await removePlanned(archive, plan, { signal: never }) : 0;
+      const progress = progressOn(process.stderr, { isWanted: !isJson });
+      const onProgress = (done: number): void => {
+        if (done > FEW_OBJECTS) progress.step({ step: 'deleting', done, total: null, unit: 'objects' });
+      };
+      const removedObjects = yes
+        ? await removePlanned(archive, plan, { onProgress, signal: never }).finally(() => progress.end())
+        : 0;
       if (isJson) process.stdout.write(`${prettyJson({ ...plan, removedObjects })}\n`);
       else if (yes) process.stdout.write(`${countOf(removedObjects, 'object')} deleted\n`);
     });

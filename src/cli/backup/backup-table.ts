@@ -34,7 +34,7 @@ export function renderSurvey(found: ArchiveSurvey, paint: Paint): string {
 const linesOf = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
 
 function epochLines(
-  { document, fulls, damaged, holes, log, restorable }: EpochSurvey,
+  { document, fulls, damaged, holes, log, restorable, listedFrom }: EpochSurvey,
   paint: Paint,
 ): readonly string[] {
   const { epoch, clusterId, parent, createdAtMs } = document;
@@ -52,6 +52,11 @@ function epochLines(
       ({ name, problem }) => `  full backup ${name}  ${paint(`cannot be used: ${problem}`, 'red')}`,
     ),
     log === null ? `  ${paint('no log', 'yellow')}` : `  log: ${revisionsIn(log)}`,
+    ...(listedFrom === undefined
+      ? []
+      : [
+          `  ${paint(`segments before revision ${listedFrom} were not listed, and may be missing: add --all`, 'yellow')}`,
+        ]),
     ...holes.map(({ problem }) => `  ${paint(problem, 'red')}`),
     ...(restorable.length === 0 ? [`  ${paint('nothing can be restored', 'red')}`] : []),
     ...restorable.map(({ from, to, fromMs, toMs }) =>

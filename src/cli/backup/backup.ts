@@ -17,9 +17,10 @@ export function register(command: Command): void {
   registerSchedulerCommands(command);
   addArchiveOptions(command.command('list'))
     .description('List the full backups, and the revisions that can be restored')
-    .action(async (flags: ArchiveFlags) => {
+    .option('--all', 'Look for missing segments in the whole log, however many requests that takes')
+    .action(async (flags: ArchiveFlags & { readonly all?: true }) => {
       const [archive, { surveyArchive, renderSurvey }, paint] = await open(flags);
-      const survey = await surveyArchive(archive, never);
+      const survey = await surveyArchive(archive, never, flags.all ? 'all' : []);
       print(flags, survey, () => renderSurvey(survey, paint));
     });
   addArchiveOptions(command.command('show'))

@@ -14,7 +14,7 @@ export interface ProgressStep {
   readonly done: number;
   /** `null` if the total is unknown. */
   readonly total: number | null;
-  readonly unit: 'bytes' | 'revisions' | 'hashes' | 'keys';
+  readonly unit: 'bytes' | 'revisions' | 'hashes' | 'keys' | 'objects';
 }
 
 export interface ProgressStream {

@@ -221,6 +221,7 @@ test.for([
   ['alice.smith@example.com 5c1f0b7e9a3d48e2b6c47d10f8a92e35 destroy', 'looks like the token'],
   ['kubernetes-production q7Zr2LmX9aTb4VdK8sWe1HnP read', 'looks like the token'],
   ['"5c1f0b7e9a3d48e2b6c47d10f8a92e35" bob read', 'quotation marks'],
+  ['correct-horse-battery-staple k8s-prod-eu1a-cp01 proxy', null],
   ['correct-horse-battery-staple kube-apiserver-prod-01 proxy', null],
   ['5c1f0b7e9a3d48e2b6c47d10f8a92e35 0b7e9a3d-48e2-b6c4-7d10-f8a92e355c1f read', null],
 ] as const)('the roles line %s is refused for: %s', ([line, why]) => {
