@@ -143,7 +143,8 @@ function contentsOf(
       const events: Uint8Array[] = [];
       for (let left = fields.varint(); left > 0; left -= 1) events.push(fields.take(fields.varint()));
       if (events.length === 0) throw invalid(name, `revision ${revision} has no event`);
-      return { revision, events, atMs };
+      // An array that has grown keeps room for 17 events, and most revisions have one.
+      return { revision, events: events.slice(), atMs };
     });
     return { leases, revisions };
   });
