@@ -8,7 +8,6 @@ import { zstdCompressSync } from 'node:zlib';
 import { type RevisionEvents, readEvent } from '../src/backup/format/events.ts';
 import type { ArchiveStore } from '../src/backup/store/store-port.ts';
 import { never } from '../test/backup/sample-log.ts';
-import { startS3Proxy } from '../test/contract/archive-store/s3-proxy.ts';
 import { type ArchivePlace, openPlace, placeIn, startBenchS3 } from './archive-place.ts';
 import { putEvent } from './backend-data.ts';
 import { snapshotRestoreProgram } from './bench-etcd.ts';
@@ -24,7 +23,7 @@ const LATENCY_MS = 20;
 export const archiveLog: Benchmark = async (repeats, note) => {
   const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
   const s3 = await startBenchS3();
-  const slow = await startS3Proxy(s3.port, () => 'pass', LATENCY_MS);
+  s3.front.latencyMs = 0;
   const results: BenchResult[] = [];
   try {
     for (const format of [1, 2] as const) {
@@ -44,19 +43,17 @@ export const archiveLog: Benchmark = async (repeats, note) => {
       const fromS3 = {
         args: [
           `--archive=s3://${s3.bucket}/log-${count}`,
-          `--s3-endpoint=${slow.endpoint}`,
+          `--s3-endpoint=${s3.front.endpoint}`,
           '--s3-path-style',
         ],
-        environment: {
-          AWS_ACCESS_KEY_ID: s3.credentials.accessKeyId,
-          AWS_SECRET_ACCESS_KEY: s3.credentials.secretAccessKey,
-        },
+        environment: s3.environment,
       };
+      s3.front.latencyMs = LATENCY_MS;
       results.push(...(await timesOf(directory, count, repeats, fromS3)));
+      s3.front.latencyMs = 0;
     }
     return results;
   } finally {
-    await slow.close();
     await s3.close();
     await rm(directory, { recursive: true, force: true });
   }

@@ -5,6 +5,7 @@ import { beginEpoch, createArchive } from '../src/backup/log/archive.ts';
 import { putFull, revisionOf } from '../src/backup/log/full.ts';
 import { LogWriter } from '../src/backup/log/log-writer.ts';
 import type { ArchiveStore, GrowingObjects } from '../src/backup/store/store-port.ts';
+import { packAll } from '../test/backup/aged-archive.ts';
 import { never } from '../test/backup/sample-log.ts';
 import { clock } from '../test/wait.ts';
 import { benchBinary } from './bench-etcd.ts';
@@ -23,7 +24,7 @@ export interface ArchiveContent {
  * otherwise one segment per second.
  */
 export async function writeArchive(store: ArchiveStore, content: ArchiveContent): Promise<void> {
-  const { format, full, writes, count, perSecond } = content;
+  const { format = store.growing === null ? 3 : 2, full, writes, count, perSecond } = content;
   let atMs = clock.wallMs() - (1000 * count) / perSecond - 1000;
   const then = { ...clock, wallMs: () => Math.floor(atMs), monotonicMs: () => atMs };
   const quick = { ...store, growing: store.growing && withOneSync(store) };
@@ -45,6 +46,7 @@ export async function writeArchive(store: ArchiveStore, content: ArchiveContent)
     revisions = [];
   }
   await writer.close();
+  if (format === 3) await packAll(author);
 }
 
 /** Stores a growing object only when it is closed, because a sync for each of a million writes would take too long. */

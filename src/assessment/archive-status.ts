@@ -7,6 +7,7 @@ import {
 } from '../protocol/api/archive-view.ts';
 import { copySummary } from './copy-status.ts';
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
+import { storageLines } from './storage-status.ts';
 
 const PROBLEM_STATES: Readonly<Record<Exclude<PublishedArchive['state'], 'following'>, Highlight>> = {
   waiting: { text: 'waiting for the cluster to form', tone: 'warning' },
@@ -63,6 +64,7 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
       ? []
       : [
           statusLine('copy', ...copySummary(copy)),
+          ...storageLines('copy’s storage', copy.storage),
           verdictLine('test of the copy', lastTestOf(copy, atMs), copy.lastVerification, atMs),
           ...listingLines('copy’s listing', copy, atMs),
         ];
@@ -82,6 +84,7 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
     verdictLine('last test restore', lastTestOf(archive, atMs), archive.lastVerification, atMs),
     ...listingLines('last listing', archive, atMs),
     statusLine('format', savingOf(archive)),
+    ...storageLines('storage', archive.storage),
     ...gapsAfterFirstBackup(archive).map((gap) => {
       const history = isClosedGap(archive, gap) ? '; a later full backup has closed the gap' : '';
       return statusLine('missing', `revisions ${gap.from} to ${gap.to} (${gap.reason})${history}`);
@@ -165,6 +168,11 @@ export function surveyOf({ lastSurvey: last }: PublishedArchive | PublishedCopy)
   if (last?.reachesPresent === false)
     return { standing: 'bad', text: 'parts are missing, so the present state cannot be restored' };
   if (last?.damage.length) return { standing: 'warning', text: 'parts are damaged or missing' };
+  if (last?.reachesPresent && last.isPartial)
+    return {
+      standing: 'good',
+      text: 'nothing is missing since the last full backup; older segments are listed in turn',
+    };
   if (last?.reachesPresent) return { standing: 'good', text: 'no backup or segment is missing' };
   return { standing: 'unknown', text: 'what can be restored is not known yet' };
 }

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, type TestContext, test } from 'vitest';
-import { openArchive } from '../../src/backup/log/archive.ts';
+import { openArchive, upgradeArchive } from '../../src/backup/log/archive.ts';
 import { retain } from '../../src/backup/upkeep/retention.ts';
 import { DAY_MS, HOUR_MS } from '../../src/base/duration.ts';
 import { readPin } from '../../src/protocol/artifact-pin.ts';
@@ -330,6 +330,20 @@ test.for(sampleOf([...RELEASES, WITH_TLS]))(
     await scheduler.stop();
 
     ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT, '--archive-format=2'));
+    await until(
+      'a held upgrade',
+      PHASE_MS_MAX,
+      async () => (await scheduler.view()).archive?.storage?.heldFormat,
+    );
+    await scheduler.stop();
+    // Release 0.4 did not wait for the members.
+    const store = await openDirectoryArchiveStore(archive);
+    const opened = await upgradeArchive(
+      await openArchive(store, { archiveId: null, owner: null }, never),
+      2,
+      never,
+    );
+    ({ scheduler, cluster } = await takeOver(trial, cluster, CURRENT));
     await write('upgraded');
     expect((await scheduler.view()).archive).toMatchObject({ format: 2 });
     expect(verifyByRelease().stderr).toMatch(/newer (release|one)/);
@@ -349,11 +363,6 @@ test.for(sampleOf([...RELEASES, WITH_TLS]))(
     await trial.command('backup', 'now');
     await scheduler.stop();
 
-    const opened = await openArchive(
-      await openDirectoryArchiveStore(archive),
-      { archiveId: null, owner: null },
-      never,
-    );
     const confirmedMs = clock.wallMs() + DAY_MS;
     const later = { clock: { ...clock, wallMs: () => confirmedMs }, confirmedMs, signal: never };
     await retain(opened, { keepFulls: 1, keepMs: HOUR_MS }, later);

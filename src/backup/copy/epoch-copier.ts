@@ -53,7 +53,7 @@ export class EpochCopier {
     const epoch = await beginEpoch(archive, { epoch: number, clusterId, parent, atMs }, signal);
     const log = await CopiedLog.open({ archive, epoch, clock, ids }, signal);
     const copier = new EpochCopier(options, { original, epoch, log }, signal);
-    for (const full of (await scanFulls(archive, epoch, signal)).sound.toSorted(byRevision)) {
+    for (const full of (await scanFulls(archive, epoch, signal, 'recent')).sound.toSorted(byRevision)) {
       if ((await lossOfData(archive, full, signal)) === null) copier.#newestFull = full;
     }
     return copier;
@@ -155,7 +155,9 @@ export class EpochCopier {
     for await (const { key } of from.store.list(fullsPrefix(this.epoch.document.epoch), { signal }))
       listed += key;
     if (listed === this.#listed) return;
-    const { sound, damaged } = await scanFulls(from, this.#original, signal);
+    const recent = await scanFulls(from, this.#original, signal, 'recent');
+    const isEnough = !recent.isPartial || recent.sound.some(({ name }) => name === this.#newestFull?.name);
+    const { sound, damaged } = isEnough ? recent : await scanFulls(from, this.#original, signal);
     for (const { error } of damaged) onDamage(error.message);
     for (const full of sound.toSorted(byRevision)) {
       if (this.#newestFull !== undefined && byRevision(full, this.#newestFull) <= 0) continue;

@@ -1,5 +1,5 @@
 import { ArchiveError, isKeyError } from '../errors.ts';
-import type { SegmentHeader } from '../format/documents.ts';
+import type { ArchiveFormat, SegmentHeader } from '../format/documents.ts';
 import { type Archive, createArchive, type Epoch, openArchive, scanEpochs } from '../log/archive.ts';
 import { findBounds, SEGMENTS_LOOKED_BACK } from '../log/log-search.ts';
 import { headerOf } from '../log/log-segments.ts';
@@ -10,19 +10,20 @@ const NO_COPY = 'is not a copy: a scheduler archives to it';
 const EMPTY_PLACE = 'Copy to an empty place, or to an earlier copy of this archive.';
 
 type Identity = Pick<Archive, 'id' | 'owner' | 'createdAtMs'>;
-type Target = { readonly store: ArchiveStore; readonly keyHint: string };
+interface Target {
+  readonly store: ArchiveStore;
+  readonly keyHint: string;
+  /** Chooses the format of a new copy. The default is 2. */
+  readonly forNew?: (store: ArchiveStore, signal: AbortSignal) => Promise<ArchiveFormat>;
+}
 
 /**
  * Opens the copy of `from` in a store, or creates it with the same ID. Rejects with an {@link ArchiveError} if the store
  * holds anything that a copier must not continue.
  * @param keyHint says how to pass the copy's key
  */
-export async function openCopy(
-  from: Archive,
-  { store, keyHint }: Target,
-  signal: AbortSignal,
-): Promise<Archive> {
-  const to = await openOrCreate(from, { store, keyHint }, signal);
+export async function openCopy(from: Archive, target: Target, signal: AbortSignal): Promise<Archive> {
+  const [{ store }, to] = [target, await openOrCreate(from, target, signal)];
   const [theirs, ours] = [await lastWriteOf(from, signal), await lastWriteOf(to, signal)];
   if (ours.epoch > theirs.epoch)
     throw refusal(store, `has reached epoch ${ours.epoch}, which ${from.store.place} lacks`);
@@ -50,15 +51,22 @@ export async function openCopyAlone(
 
 async function openOrCreate(
   from: Identity,
-  { store, keyHint }: Target,
+  { store, keyHint, forNew }: Target,
   signal: AbortSignal,
 ): Promise<Archive> {
   const { id: archiveId, owner, createdAtMs: atMs } = from;
-  const to = await openArchive(store, { archiveId: null, owner: null }, signal).catch((error: unknown) => {
-    if (!(error instanceof ArchiveError)) throw error;
-    if (error.code === 'missing') return createArchive(store, { archiveId, owner, atMs }, signal);
-    throw isKeyError(error) ? new ArchiveError(error.code, error.message, { hint: keyHint }) : error;
-  });
+  const to = await openArchive(store, { archiveId: null, owner: null }, signal).catch(
+    async (error: unknown) => {
+      if (!(error instanceof ArchiveError)) throw error;
+      if (error.code === 'missing')
+        return await createArchive(
+          store,
+          { archiveId, owner, atMs, format: await forNew?.(store, signal) },
+          signal,
+        );
+      throw isKeyError(error) ? new ArchiveError(error.code, error.message, { hint: keyHint }) : error;
+    },
+  );
   if (to.id === archiveId) return to;
   throw refusal(store, `holds archive ${to.id}, not ${archiveId}`, 'other-archive');
 }

@@ -41,6 +41,10 @@ export class Packer {
     this.#epoch = epoch;
   }
 
+  get packedUpTo(): number {
+    return Math.max(0, packRangeOf(this.#next).first - 1);
+  }
+
   /** There is no work until the log has reached this segment. */
   get dueAt(): number {
     return packRangeOf(this.#next).last + NEWEST_SEGMENTS_LOOSE;

@@ -36,7 +36,7 @@ export interface ArchiveAccess extends PlaceAccess {
   readonly restoresWithNewCa?: boolean;
   /** The archive ID from `--archive-given-up`, or `null`. That archive is permanently lost and may be replaced. */
   readonly givenUp: string | null;
-  /** The format from `--archive-format`. If absent, a new archive gets the newest one, and another keeps its own. */
+  /** The format from `--archive-format`. See `FormatChoice`. */
   readonly format?: ArchiveFormat | undefined;
   /** Connects to a member's client port. */
   readonly connect: ArchiverOptions['connect'];

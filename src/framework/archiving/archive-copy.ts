@@ -10,6 +10,7 @@ import { isFormed } from './archive-writer.ts';
 import { publishedFull, verificationOf } from './archiving-status.ts';
 import { CopyFeeder } from './copy-feeder.ts';
 import { CopyFollower, type CopyOptions, type CopyProgress } from './copy-follower.ts';
+import { FormatKeeper } from './format-keeper.ts';
 import { Lag } from './lag.ts';
 import { unreadable } from './places.ts';
 
@@ -34,6 +35,7 @@ const PASSING: ReadonlySet<ArchiveError['code']> = new Set(['fenced', 'missing']
 export class ArchiveCopy {
   readonly #options: ArchiveCopyOptions;
   readonly #watch: ArchiveWatch;
+  readonly #format: FormatKeeper;
   #source: CopyFollower | CopyFeeder;
   /** Aborts when the source changes. */
   #turn = new AbortController();
@@ -50,7 +52,12 @@ export class ArchiveCopy {
     this.#options = options;
     this.#lag = new Lag(options.clock);
     this.#source = this.#newFollower();
-    this.#watch = watchArchive({ ...options.place, view: () => this.#asArchive() }, options.clock, ended);
+    const [view, onUpgrade] = [() => this.#asArchive(), () => this.#turn.abort()];
+    this.#watch = watchArchive({ ...options.place, view }, options.clock, ended, options.housekeeping);
+    this.#format = new FormatKeeper(
+      { ...options, view, segmentMs: options.own.limits.segmentMs, onUpgrade },
+      ended,
+    );
   }
 
   get feeder(): Archiver | undefined {
@@ -73,6 +80,7 @@ export class ArchiveCopy {
       this.#turn.abort();
     }
     this.#watch.tick();
+    this.#format.tick();
     const { lastSurvey, state } = this.view();
     if (state !== 'following' || lastSurvey?.reachesPresent !== false || lastSurvey.atMs === this.#mendedAtMs)
       return;
@@ -84,6 +92,7 @@ export class ArchiveCopy {
     const { state, problem, revision, tests } = this.#progress();
     return {
       place: this.#options.own.place,
+      ...this.#format.published(),
       state,
       problem,
       ...(this.feeder && { isFed: true }),

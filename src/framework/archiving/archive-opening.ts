@@ -8,16 +8,15 @@ import {
   loadEpoch,
   openArchive,
   scanEpochs,
-  upgradeArchive,
 } from '../../backup/log/archive.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import type { Clock, Ids } from '../../base/ports.ts';
 import type { ArchiveRecord, ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { isForeignEpoch } from '../../reconcile/places/best-place.ts';
-import type { ArchiveAccess } from './archive-access.ts';
 import type { ArchiveClaim } from './archive-claim.ts';
 import { dropCancelledFulls } from './final-full.ts';
+import type { FormatChoice } from './format-choice.ts';
 
 /*
  * The input for opening an archive. The archive's ID is saved in the cluster record before the archive is created. If
@@ -31,7 +30,7 @@ export interface OpeningInput {
   readonly place: string;
   /** The archive ID from `--archive-given-up`, or `null`. */
   readonly givenUp: string | null;
-  readonly format: ArchiveAccess['format'];
+  readonly formats: Pick<FormatChoice, 'forNew'>;
   /** The stored cluster record. The cluster must already have formed. */
   readonly record: ClusterRecord;
   /** True if this scheduler has not archived anything since it became active. */
@@ -60,12 +59,11 @@ export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): 
   const { clock, givenUp } = input;
   const named = input.record.archive;
   const known = named?.id === givenUp ? null : named;
-  const found =
+  const archive =
     known?.made === true
       ? await openKnown(input, known, signal)
       : await openNew(input, known?.id ?? null, signal);
-  await assertNewestEpoch(found, input.record, signal);
-  const archive = await upgradeArchive(found, input.format ?? found.format, signal);
+  await assertNewestEpoch(archive, input.record, signal);
   const claimed = { id: archive.id, place: input.place, made: true };
   const isOthers = known === null || input.isFirst;
   const record = await input.claim(
@@ -178,7 +176,7 @@ function movedError(place: string, known: ArchiveRecord): ArchiveError {
 
 /** Creates the archive if it does not exist. `intended` is the archive ID chosen by an earlier attempt, if any. */
 async function openNew(input: OpeningInput, intended: string | null, signal: AbortSignal): Promise<Archive> {
-  const { store, place, format, record, clock, ids } = input;
+  const { store, place, formats, record, clock, ids } = input;
   const owner = record.cluster;
   const found = await archiveIn(store, signal);
   if (found !== null) {
@@ -188,6 +186,7 @@ async function openNew(input: OpeningInput, intended: string | null, signal: Abo
   }
   const archiveId = intended ?? (await input.copiedId?.(signal)) ?? ids.uuid();
   await input.claim({ archive: { id: archiveId, place, made: false }, writtenBy: 0 }, signal);
+  const format = await formats.forNew(store, signal);
   return await createArchive(store, { archiveId, owner, format, atMs: clock.wallMs() }, signal);
 }
 

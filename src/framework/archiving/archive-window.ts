@@ -1,10 +1,12 @@
 import { laterOf } from '../../backup/backend/revision-key.ts';
 import type { Archive } from '../../backup/log/archive.ts';
+import { revisionOf } from '../../backup/log/full.ts';
 import { type ArchiveSurvey, surveyArchive } from '../../backup/upkeep/survey.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
+import type { Housekeeping } from './housekeeping.ts';
 
 /** What `etcd-mesos backup list` would have shown at `atMs`, or why the archive could not be read. */
 export type ArchiveWindow = { readonly atMs: number } & (
@@ -22,6 +24,19 @@ function damageIn(window: ArchiveWindow | null): readonly string[] {
   return [...damaged, ...epochs.flatMap((epoch) => [...epoch.damaged, ...epoch.holes])].map(
     ({ problem }) => problem,
   );
+}
+
+const epochsOf = (window: ArchiveWindow | null): ArchiveSurvey['epochs'] =>
+  window === null || 'problem' in window ? [] : window.survey.epochs;
+
+/** Of a log that is too long to be listed whole: the known holes, and the stretch after each full backup in turn. */
+function olderToList(window: ArchiveWindow | null, turn: number): readonly bigint[] {
+  const fulls = epochsOf(window).flatMap((epoch) => epoch.fulls);
+  const holes = epochsOf(window)
+    .flatMap((epoch) => epoch.holes)
+    .slice(0, DAMAGE_SHOWN_MAX);
+  const full = fulls.at(-1 - (turn % fulls.length));
+  return [...holes.map(({ afterRevision }) => BigInt(afterRevision)), ...(full ? [revisionOf(full)] : [])];
 }
 
 /**
@@ -53,6 +68,8 @@ const FRESH_MS = 60_000;
 const FRESH_MS_MAX = 3_600_000;
 /** A large archive takes many requests, so the pause is also this many times as long as the survey was. */
 const PAUSE_FACTOR = { asked: 10, unasked: 200 };
+/** Listings of a bucket cost money. While all is well, the pause is this share of the time that it has been watched. */
+const BILLED_PAUSE_SHARE = 1 / 4;
 /** The pause if the archive's backups or gaps have changed. */
 const PAUSE_MS = 5_000;
 const SURVEY_MS = 10 * 60_000;
@@ -74,7 +91,11 @@ export function watchArchive(
   archiving: { open(signal: AbortSignal): Promise<Archive | null>; view(): PublishedArchive },
   clock: Clock,
   ended: AbortSignal,
+  housekeeping: Pick<Housekeeping, 'calm'> = { calm: ended },
 ): ArchiveWatch {
+  let turn = 0;
+  const bornAtMs = clock.monotonicMs();
+  let isBilled = false;
   let known: ArchiveWindow | null = null;
   let damage: readonly string[] = [];
   let last = { version: '', endedAtMs: Number.NEGATIVE_INFINITY, tookMs: 0 };
@@ -86,10 +107,14 @@ export function watchArchive(
 
   const read = async (before: PublishedArchive): Promise<void> => {
     const [atMs, startedAtMs] = [clock.wallMs(), clock.monotonicMs()];
+    const within = housekeeping.calm.aborted ? ended : AbortSignal.any([ended, housekeeping.calm]);
+    const older = olderToList(known, turn);
+    turn += 1;
     const look = async (): Promise<ArchiveWindow | null> =>
-      await withDeadline(clock, SURVEY_MS, ended, async (signal) => {
+      await withDeadline(clock, SURVEY_MS, within, async (signal) => {
         const archive = await archiving.open(signal);
-        return archive && { atMs, before, survey: await surveyArchive(archive, signal) };
+        isBilled = archive?.store.growing === null;
+        return archive && { atMs, before, survey: await surveyArchive(archive, signal, older) };
       });
     let tookMs = 0;
     [isReading, wasAway, hungAt] = [true, false, null];
@@ -101,15 +126,17 @@ export function watchArchive(
       damage = damageIn(known).filter((one) => suspected.includes(one));
       tookMs = clock.monotonicMs() - startedAtMs;
     } catch (error) {
+      isReading = false;
+      if (within.aborted) return;
       known = { atMs, problem: describeError(error) };
       if (clock.monotonicMs() - startedAtMs >= HUNG_MS) hungAt = progressOf(archiving.view());
     }
     last = { version: versionOf(before), endedAtMs: clock.monotonicMs(), tookMs };
     isReading = false;
   };
-  const isDue = (view: PublishedArchive, factor: number): boolean => {
+  const isDue = (view: PublishedArchive, factor: number, pauseMs = 0): boolean => {
     if (view.id === null || isReading || progressOf(view) === hungAt) return false;
-    const freshMs = Math.min(Math.max(FRESH_MS, factor * last.tookMs), FRESH_MS_MAX);
+    const freshMs = Math.min(Math.max(FRESH_MS, pauseMs, factor * last.tookMs), FRESH_MS_MAX);
     const hasChanged = versionOf(view) !== last.version || (wasAway && isInUse(view));
     return clock.monotonicMs() - last.endedAtMs >= (hasChanged ? PAUSE_MS : freshMs);
   };
@@ -120,12 +147,21 @@ export function watchArchive(
   return {
     tick: () => {
       const view = archiving.view();
+      const isSound = known !== null && !('problem' in known) && damage.length === 0;
+      const pauseMs = isBilled && isSound ? (clock.monotonicMs() - bornAtMs) * BILLED_PAUSE_SHARE : 0;
       if (!isInUse(view)) wasAway = true;
-      else if (view.lastFull !== null && isDue(view, PAUSE_FACTOR.unasked)) start(view);
+      else if (
+        !housekeeping.calm.aborted &&
+        view.lastFull !== null &&
+        isDue(view, PAUSE_FACTOR.unasked, pauseMs)
+      )
+        start(view);
     },
     window: async () => {
       const view = archiving.view();
-      if (isDue(view, PAUSE_FACTOR.asked)) start(view);
+      // In an outage, the page gets the last survey, if there is one.
+      const isWelcome = !housekeeping.calm.aborted || known === null || 'problem' in known;
+      if (isWelcome && isDue(view, PAUSE_FACTOR.asked)) start(view);
       await waiting;
       return known;
     },
@@ -135,6 +171,7 @@ export function watchArchive(
         problem: 'problem' in known && !wasAway ? known.problem : null,
         damage: damage.slice(0, DAMAGE_SHOWN_MAX),
         reachesPresent: reachesPresent(known, archive, epoch),
+        ...(epochsOf(known).some(({ listedFrom }) => listedFrom !== undefined) && { isPartial: true }),
       },
   };
 }

@@ -11,6 +11,8 @@ import type { ClaimStore } from './archive-claim.ts';
 import { type OpeningInput, openOwnArchive } from './archive-opening.ts';
 import { ArchivingStatus } from './archiving-status.ts';
 import { cancelledRestores } from './final-full.ts';
+import type { FormatChoice } from './format-choice.ts';
+import type { Housekeeping } from './housekeeping.ts';
 import { keepSpoolSettled, settleSpool } from './kept-spool.ts';
 import { endOf, keepFormatKnown, openStore, startOwnArchiver, startOwnHeadStart } from './own-archiver.ts';
 import { type Place, unreadable } from './places.ts';
@@ -21,6 +23,8 @@ export interface WriterOptions {
   readonly ids: Ids;
   readonly log: Logger;
   readonly report: (text: string, reason: string) => void;
+  readonly formats: FormatChoice;
+  readonly housekeeping: Housekeeping;
   readonly members: () => readonly ArchiveSource[];
   /** Waits for a time that a second clock confirms. */
   readonly confirmedMs: (signal: AbortSignal) => Promise<number>;
@@ -89,7 +93,7 @@ export class ArchiveWriter {
     // Also restart the archiver after a cancelled restore. The restore's final backup must be deleted, and this happens
     // when the archive is reopened.
     if (isNewEpoch || cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1))
-      this.#restartNow();
+      this.restartNow();
     if (record.epoch.token !== before.epoch.token) {
       this.#headStart?.take();
       this.#headStart = startOwnHeadStart(record, this.#options, ended);
@@ -99,7 +103,7 @@ export class ArchiveWriter {
   async flush(signal: AbortSignal): Promise<void> {
     const { access, clock } = this.#options;
     if (!isFormed(await this.#options.claims.firstPass((pass) => pass.record, signal))) return;
-    if (this.#isBackingOff) this.#restartNow();
+    if (this.#isBackingOff) this.restartNow();
     let progress = { revision: '', atMs: 0 };
     // Wait only for the revisions received so far, because a running cluster keeps producing new ones.
     for (let last: bigint | null = null; ; ) {
@@ -122,7 +126,7 @@ export class ArchiveWriter {
     }
   }
 
-  #restartNow(): void {
+  restartNow(): void {
     const { status } = this;
     if (status.state.kind === 'archiving') status.ended(status.state.archiver);
     // Keep the `refused` state if another scheduler has fenced the archiver, because that archiver never restarts.
@@ -133,7 +137,7 @@ export class ArchiveWriter {
 
   /** Opens the store and runs one archiver until it stops. */
   async #archive(status: ArchivingStatus, signal: AbortSignal): Promise<void> {
-    const { access, clock, ids, report, claims, copy } = this.#options;
+    const { access, clock, ids, report, claims, copy, formats } = this.#options;
     if (status.state.kind === 'waiting') status.state = { kind: 'waiting', problem: null };
     const formed = await claims.firstPass(({ record }) => (isFormed(record) ? record : null), signal);
     if (status.state.kind === 'waiting') status.state = { kind: 'starting', problem: null };
@@ -141,7 +145,7 @@ export class ArchiveWriter {
       status.state = { kind: 'away', problem };
     };
     const store = await openStore(access, clock, onSilence, signal);
-    const { place, givenUp, format } = access;
+    const { place, givenUp } = access;
     const isFirst = !status.isResumed;
     const claim: OpeningInput['claim'] = async (next, within) => await claims.store(next, within);
     // Only a scheduler that has lost its state can have forgotten an archive.
@@ -153,7 +157,7 @@ export class ArchiveWriter {
     const beforeEpoch: OpeningInput['beforeEpoch'] = async (archive, within) =>
       void (await settleSpool({ ...spool, archive }, null, within));
     const opened = await openOwnArchive(
-      { store, place, givenUp, format, record: formed, isFirst, claim, copiedId, beforeEpoch, clock, ids },
+      { store, place, givenUp, formats, record: formed, isFirst, claim, copiedId, beforeEpoch, clock, ids },
       signal,
     );
     signal.throwIfAborted();

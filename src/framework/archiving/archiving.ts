@@ -24,6 +24,9 @@ import { type ArchivePass, ClaimStore } from './archive-claim.ts';
 import { ArchiveCopy } from './archive-copy.ts';
 import { type ArchiveWatch, watchArchive } from './archive-window.ts';
 import { ArchiveWriter, type WriterOptions } from './archive-writer.ts';
+import { FormatChoice } from './format-choice.ts';
+import { FormatKeeper } from './format-keeper.ts';
+import { Housekeeping } from './housekeeping.ts';
 import { type Look, lookAt, lookAtSpool, type Place, placesIn } from './places.ts';
 import { createVerifiedFulls, type VerifiedFulls } from './verified-fulls.ts';
 
@@ -109,6 +112,8 @@ class ClusterArchiving implements ConfiguredArchiving {
   readonly #options: ArchivingOptions;
   readonly #claims: ClaimStore;
   readonly #watch: ArchiveWatch;
+  readonly #housekeeping = new Housekeeping();
+  readonly #format: FormatKeeper;
   readonly #writer: ArchiveWriter;
   readonly #copy: ArchiveCopy | undefined;
   readonly #ended = new AbortController();
@@ -119,27 +124,40 @@ class ClusterArchiving implements ConfiguredArchiving {
   #uninstallingSinceMs: number | null = null;
 
   constructor(options: ArchivingOptions) {
-    const { access, clock } = options;
+    const [{ clock }, housekeeping] = [options, this.#housekeeping];
+    const access = housekeeping.around(options.access);
     const claims = new ClaimStore(options.onChange);
     this.#options = options;
     this.#claims = claims;
     this.#fulls = this.#newFulls();
     this.places = placesIn(access, clock, this.#record);
-    this.#watch = watchArchive(this, clock, this.#ended.signal);
+    this.#watch = watchArchive(this, clock, this.#ended.signal, housekeeping);
     const [, copy] = this.places;
     const shared: WriterOptions = {
       ...options,
+      access,
+      housekeeping,
+      formats: new FormatChoice(access.format, claims, clock),
       members: () => (claims.newest === null ? [] : sourcesOf(claims.newest)),
       confirmedMs: async (signal) => await claims.firstPass(({ seen }) => timesOf(seen).confirmedMs, signal),
       firstFullTaker: () => this.#fulls.add,
     };
     this.#writer = new ArchiveWriter({ ...shared, claims, copy });
     const first = (): PublishedArchive => this.#writer.status.published(access);
+    const onUpgrade = (): void => this.#writer.restartNow();
+    const { segmentMs } = access.limits;
+    this.#format = new FormatKeeper(
+      { ...shared, place: this, view: first, segmentMs, onUpgrade },
+      this.#ended.signal,
+    );
     const fullNow = async (reason: string): Promise<Full> => await this.fullNow(reason);
     this.#copy =
       copy &&
       access.copy &&
-      new ArchiveCopy({ ...shared, own: access.copy, place: copy, first, fullNow }, this.#ended.signal);
+      new ArchiveCopy(
+        { ...shared, own: housekeeping.around(access.copy), place: copy, first, fullNow },
+        this.#ended.signal,
+      );
   }
 
   readonly window: ArchiveWatch['window'] = async () => await this.#watch.window();
@@ -165,10 +183,12 @@ class ClusterArchiving implements ConfiguredArchiving {
     this.#uninstallingSinceMs = isUninstalling(record)
       ? (this.#uninstallingSinceMs ?? this.#options.clock.monotonicMs())
       : null;
+    this.#housekeeping.passed(record);
     this.#claims.passed(pass);
     this.#writer.passed(before, record, this.#ended.signal);
     this.#writer.status.noteClusterRevision(clusterRevisionOf(pass));
     this.#watch.tick();
+    this.#format.tick();
     this.#copy?.passed(record, clusterRevisionOf(pass));
     // Ignore the pass's request for a full backup if another full backup finished while the pass was running.
     if (decision.fullWanted === null || seen.archive?.verifiedFull !== this.#fulls.newest) return;
@@ -248,6 +268,7 @@ class ClusterArchiving implements ConfiguredArchiving {
     const [view, standsIn] = [status.published(this.#options.access), this.#standsIn];
     return {
       ...view,
+      ...this.#format.published(),
       ...(keptSpool !== null && { keptSpool }),
       ...(this.#copy && { copy: { ...this.#copy.view(), ...(standsIn && { standsIn }) } }),
       lastSurvey: this.#watch.published(view, this.#claims.newest?.record.epoch.number ?? 0),

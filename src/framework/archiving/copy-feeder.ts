@@ -94,7 +94,7 @@ export class CopyFeeder {
     };
     const archive = await openCopyAlone(
       identity,
-      { store: await own.open(signal), keyHint: KEY_HINT },
+      { store: await own.open(signal), keyHint: KEY_HINT, forNew: this.#options.formats.forNew },
       signal,
     );
     await assertNewestEpoch(archive, record, signal);

@@ -38,6 +38,8 @@ interface FollowerOptions extends CopyOptions {
 const PAUSE = { factor: 3, msMin: 1_000, msMax: 15_000 };
 /** Most rounds copy only the log. Everything is copied this often, and in each round for a while after a change. */
 const ALL_MS = 60_000;
+/** A round that reads a bucket costs as much as four segments. Steady writes get one for this many, after a first few. */
+const BUCKET_ROUNDS = { segments: 16, few: 30, allMs: 10 * 60_000 };
 const AFTER_CHANGE_MS = 10_000;
 const CATCH_UP_MS = 5 * 60_000;
 const DAMAGE_REPORTED_MAX = 20;
@@ -80,7 +82,11 @@ export class CopyFollower {
       { archiveId: first().id, owner: null },
       signal,
     );
-    const to = await openCopy(from, { store: await access.open(signal), keyHint: KEY_HINT }, signal);
+    const to = await openCopy(
+      from,
+      { store: await access.open(signal), keyHint: KEY_HINT, forNew: this.#options.formats.forNew },
+      signal,
+    );
     const onFull = (): void => {
       this.#news.full = true;
     };
@@ -95,14 +101,22 @@ export class CopyFollower {
     );
     onFull();
     let last = { archived: '', version: '', changedMs: 0, allMs: 0 };
+    const isBilled = from.store.growing === null;
+    const roundMs = isBilled
+      ? BUCKET_ROUNDS.segments * Math.min(1000, this.#options.access.limits.segmentMs ?? 0)
+      : 0;
+    const allMs = roundMs > 0 ? BUCKET_ROUNDS.allMs : ALL_MS;
+    let paidUntilMs = 0;
     try {
       while (!signal.aborted) {
         const [view, startMs] = [first(), clock.monotonicMs()];
         const { epoch, recoveries } = this.#options.record() ?? {};
         const version = JSON.stringify([view.lastFull?.name, view.gaps.at(-1), epoch?.number, recoveries]);
         if (version !== last.version) last = { ...last, version, changedMs: startMs };
-        const wantsAll = last.allMs < last.changedMs + AFTER_CHANGE_MS || startMs - last.allMs >= ALL_MS;
-        if (isInUse(view) && (wantsAll || view.archivedRevision !== last.archived)) {
+        const wantsAll = last.allMs < last.changedMs + AFTER_CHANGE_MS || startMs - last.allMs >= allMs;
+        const isAffordable = paidUntilMs <= startMs + BUCKET_ROUNDS.few * roundMs;
+        if (isInUse(view) && (wantsAll || (isAffordable && view.archivedRevision !== last.archived))) {
+          if (isAffordable) paidUntilMs = Math.max(paidUntilMs, startMs) + roundMs;
           const isDone = !wantsAll && (await copier.current?.copyLog({ stopsAtGap: true })) === true;
           if (!isDone) await this.#copyAll(copier, to, signal);
           last = { ...last, archived: view.archivedRevision, allMs: isDone ? last.allMs : startMs };

@@ -43,7 +43,7 @@ export async function findArchiveEnd(archive: Archive, signal: AbortSignal): Pro
       // Damage in an old epoch must not block a recovery from the newest one.
       if (!isDamage(error)) throw error;
     }
-    revisions.push(...(await scanFulls(archive, epoch, signal)).sound.map(revisionOf));
+    revisions.push(...(await scanFulls(archive, epoch, signal, 'recent')).sound.map(revisionOf));
   }
   // Include the end of the log, which may be a gap. The revisions in a gap existed, but were not archived.
   revisions.push(ancestry.branches.at(-1)?.end?.lastRevision ?? 0n);

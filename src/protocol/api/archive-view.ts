@@ -15,6 +15,22 @@ export const ARCHIVE_STATES = ['waiting', 'starting', 'following', 'no-member', 
 const formatSavingSchema = z.object({ fullShare: z.number(), logShare: z.number().nullable() });
 export type FormatSaving = z.infer<typeof formatSavingSchema>;
 
+/** How a place stores its log. Absent for a directory, unless an upgrade waits. */
+const storageSchema = z.object({
+  format: z.number().int(),
+  /** The format of `--archive-format`, while the place waits for every member to be able to read it. */
+  heldFormat: z.number().int().optional(),
+  /** Whether the server refuses a second writer atomically. */
+  canFence: z.boolean(),
+  /** Without packs: how many segments there are, and about how many objects they would be in packs. */
+  unpacked: z.object({ segments: z.number(), objects: z.number() }).optional(),
+  /** With packs: the segment of the newest epoch that packing has reached. */
+  packedUpTo: z.number().optional(),
+  /** Why the last attempt to upgrade or to pack has failed. */
+  problem: z.string().optional(),
+});
+export type PublishedStorage = z.infer<typeof storageSchema>;
+
 const verificationSchema = z
   .object({
     atMs: wallMs,
@@ -34,6 +50,8 @@ const surveySchema = z
     damage: z.array(z.string()),
     /** Whether the newest revision can be restored, or `null` if the survey cannot tell. */
     reachesPresent: z.boolean().nullable(),
+    /** Present if the log before the last full backup was too long, so that only a part of it was listed. */
+    isPartial: z.literal(true).optional(),
   })
   .nullable()
   .optional();
@@ -50,6 +68,7 @@ export const COPY_STATES = ['waiting', 'starting', 'following', 'away', 'refused
 /** The state of `--archive-copy`. The fields that the archive has too mean the same. */
 const copyViewSchema = z.object({
   place: z.string(),
+  storage: storageSchema.optional(),
   state: z.enum(COPY_STATES),
   problem: z.string().nullable(),
   /** The newest revision of this epoch that a full backup and the log lead to in the copy, or 0 if none is known. */
@@ -77,6 +96,7 @@ export const archiveViewSchema = z.object({
   format: z.number().int().optional(),
   /** Present if the archive has format 1. */
   saving: formatSavingSchema.optional(),
+  storage: storageSchema.optional(),
   state: z.enum(ARCHIVE_STATES),
   /** A human-readable description of the current problem, or `null` if there is none. */
   problem: z.string().nullable(),

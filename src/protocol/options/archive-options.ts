@@ -17,7 +17,7 @@ import { NO_SCHEDULE, parseSchedule } from './schedule.ts';
 const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 
-export const S3_LOCATION = /^s3:\/\/[a-z0-9][a-z0-9.-]{1,62}(\/[^\s]*)?$/;
+export const S3_LOCATION = /^s3:\/\/[A-Za-z0-9][\w.-]{1,254}(\/[^\s]*)?$/;
 
 /** An archive location, which is either a directory or an S3 bucket. */
 export const archiveLocationKind: OptionKind<string> = {
@@ -105,13 +105,13 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveFormat: option({
     name: 'archive-format',
-    kind: oneOfNumbersKind([1, 2]),
+    kind: oneOfNumbersKind([1, 2, 3]),
     initial: null,
     mayBeAbsent: true,
-    otherwise: 'a new archive gets format 2, and an existing one keeps its format',
+    otherwise: 'a new archive gets format 3 in S3 and 2 in a directory, and an existing one keeps its format',
     about:
-      'Format 2 is much smaller, but releases before 0.4 cannot read it. 2 upgrades an existing archive, ' +
-      'which cannot be undone. 1 creates a new archive in format 1.',
+      'Format 2 is much smaller, and needs release 0.4. Format 3 packs the log in S3 into few objects, and needs 0.5. ' +
+      'The archive and its copy are upgraded once every member can read the format. That cannot be undone.',
     changes: 'restart',
   }),
   archiveS3Endpoint: option({

@@ -3,6 +3,7 @@ import { Copier } from '../../backup/copy/copier.ts';
 import type { CopierOptions } from '../../backup/copy/epoch-copier.ts';
 import { openCopy } from '../../backup/copy/open-copy.ts';
 import { ArchiveError } from '../../backup/errors.ts';
+import type { ArchiveFormat } from '../../backup/format/documents.ts';
 import { findAncestry } from '../../backup/restore/ancestry.ts';
 import { lastRestorable } from '../../backup/restore/restore-plan.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
@@ -51,7 +52,13 @@ export async function copyArchive(
   const key = keyFile === undefined ? null : await readArchiveKey('--to-key-file', keyFile);
   const store = await openArchiveStore(places.to, { readOnly: false }, signal);
   const keyHint = 'Pass the copy’s key in --to-key-file, or --decrypt if it has none.';
-  const to = await openCopy(from, { store: key === null ? store : sealedStore(store, key), keyHint }, signal);
+  // The members are not known here, but they read the original.
+  const forNew = (): Promise<ArchiveFormat> => Promise.resolve(from.format === 3 && isInS3(place) ? 3 : 2);
+  const to = await openCopy(
+    from,
+    { store: key === null ? store : sealedStore(store, key), keyHint, forNew },
+    signal,
+  );
   const problems = new Set<string>();
   let fullsCopied = 0;
   const copier = new Copier(

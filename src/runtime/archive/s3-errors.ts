@@ -53,7 +53,7 @@ const STATUS_CODES: Readonly<Record<number, Code>> = {
 const HINTS: Partial<Readonly<Record<Code, string>>> = {
   denied:
     'Credentials come from --s3-credentials-file, or else from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the files ' +
-    'in ~/.aws, or the instance role. docs/backup.md lists the required permissions.',
+    'in ~/.aws, or the instance role. docs/s3.md lists the required permissions.',
   full: 'Free some space, or keep fewer backups.',
 };
 const NOT_REACHED =

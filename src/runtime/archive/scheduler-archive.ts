@@ -75,7 +75,7 @@ export async function archiveAccessOf(
           },
     restoresWithNewCa: options.restoreWithNewCa === 'true',
     givenUp: options.archiveGivenUp,
-    format: ([1, 2] as const).find((format) => format === options.archiveFormat),
+    format: ([1, 2, 3] as const).find((format) => format === options.archiveFormat),
     connect: (url) => createStreamClient(connector.etcd(url), clock, connector.http),
     openSpool: async () => {
       const store = await openDirectoryArchiveStore(path.join(options.stateDir, SPOOL_DIRECTORY));

@@ -18,7 +18,6 @@ const SLOW_DOWN =
 export async function startS3Proxy(
   targetPort: number,
   outcomeOf: (incoming: IncomingMessage) => S3Outcome,
-  latencyMs = 0,
 ): Promise<S3Proxy> {
   const statuses: number[] = [];
   const server = createServer((incoming, response) => {
@@ -35,7 +34,7 @@ export async function startS3Proxy(
       const { statusCode = 500 } = received;
       statuses.push(statusCode);
       received.on('error', () => response.destroy());
-      setTimeout(() => received.pipe(response.writeHead(statusCode, received.headers)), latencyMs);
+      received.pipe(response.writeHead(statusCode, received.headers));
     });
     incoming.on('error', () => upstream.destroy());
     if (outcome === 'pass') {

@@ -10,7 +10,7 @@ import { openS3ArchiveStore } from '../../../src/runtime/archive/s3-archive-stor
 import { type S3Proxy, startS3Proxy } from './s3-proxy.ts';
 import { type S3Server, s3ServerProgram, startS3Server } from './s3-server.ts';
 
-/** Tests the permissions listed in docs/backup.md against an S3 server that enforces them. */
+/** Tests the permissions listed in docs/s3.md against an S3 server that enforces them. */
 
 interface Policy {
   readonly Statement: readonly { readonly Action: readonly string[]; readonly Resource: string }[];
@@ -19,8 +19,8 @@ interface Policy {
 const program = s3ServerProgram();
 const never = new AbortController().signal;
 const user = { accessKeyId: 'scheduler', secretAccessKey: 'schedulersecret' };
-const text = await readFile(join(import.meta.dirname, '../../../docs/backup.md'), 'utf8');
-const [, listed = ''] = /### Rights.*?```json\n(.*?)```/s.exec(text) ?? [];
+const text = await readFile(join(import.meta.dirname, '../../../docs/s3.md'), 'utf8');
+const [, listed = ''] = /## Rights.*?```json\n(.*?)```/s.exec(text) ?? [];
 const policy = JSON.parse(listed) as Policy;
 const permissions = policy.Statement.flatMap(({ Action }) => Action);
 const table = [...text.matchAll(/^\| `(s3:\w+)` \| (?:objects|bucket) \| \S/gm)].map(

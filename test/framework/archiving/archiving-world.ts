@@ -2,6 +2,7 @@ import { onTestFinished } from 'vitest';
 import type { ArchiveAccess } from '../../../src/framework/archiving/archive-access.ts';
 import { type ConfiguredArchiving, createArchiving } from '../../../src/framework/archiving/archiving.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
+import { NO_RECOVERY_WORK } from '../../../src/protocol/recovery/jobs.ts';
 import type { MemberState } from '../../../src/reconcile/decision.ts';
 import { createFakeMember, FAKE_CLUSTER, type FakeMember } from '../../backup/fake-member.ts';
 import { readBackOnly } from '../../backup/test-restores.ts';
@@ -28,7 +29,11 @@ export const memberOn = (id: string, changes: Partial<MemberState> = {}): Member
   memberId: 'm1',
   role: 'voter',
   healthy: true,
-  status: status({ phase: 'running', probe: probe({ memberId: 'm1', leaderId: 'm0' }) }),
+  status: status({
+    phase: 'running',
+    recovery: NO_RECOVERY_WORK,
+    probe: probe({ memberId: 'm1', leaderId: 'm0' }),
+  }),
   ...changes,
 });
 

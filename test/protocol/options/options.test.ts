@@ -414,7 +414,7 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
       ['s3://bucket', 's3://bucket'],
       ['s3://my.bucket/etcd/prod', 's3://my.bucket/etcd/prod'],
     ],
-    bad: ['', 's3://', 's3://Bucket/x', 's3:///x', 'https://bucket/x', 's3://bucket/a b'],
+    bad: ['', 's3://', 's3://a:b/x', 's3:///x', 'https://bucket/x', 's3://bucket/a b'],
   },
   archiveGivenUp: { good: [['9f2c-1', '9f2c-1']], bad: ['', 'a b', 'a/b'], with: IN_DIRECTORY },
   archiveFormat: {
@@ -422,7 +422,7 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
       ['1', 1],
       ['2', 2],
     ],
-    bad: ['0', '3', 'zstd'],
+    bad: ['0', '4', 'zstd'],
     with: IN_DIRECTORY,
   },
   archiveS3Endpoint: {

@@ -1,0 +1,151 @@
+import { FORMAT_VERSION } from '../../backup/format/documents.ts';
+import { PACK_SEGMENTS } from '../../backup/format/object-keys.ts';
+import {
+  type Archive,
+  type Epoch,
+  renewIdentity,
+  scanEpochs,
+  upgradeArchive,
+} from '../../backup/log/archive.ts';
+import { findBounds } from '../../backup/log/log-search.ts';
+import { Packer } from '../../backup/upkeep/packer.ts';
+import { backoffMs } from '../../base/backoff.ts';
+import { HOUR_MS } from '../../base/duration.ts';
+import { describeError } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { isInUse, type PublishedArchive, type PublishedStorage } from '../../protocol/api/archive-view.ts';
+import type { FormatChoice } from './format-choice.ts';
+import type { Housekeeping } from './housekeeping.ts';
+import type { Place } from './places.ts';
+
+export interface FormatKeeperOptions {
+  readonly place: Pick<Place, 'open'>;
+  readonly view: () => PublishedArchive;
+  /** The shortest time between two segments. */
+  readonly segmentMs: number | undefined;
+  /** Makes the place's writer open it again. */
+  readonly onUpgrade: () => void;
+  readonly formats: FormatChoice;
+  readonly housekeeping: Housekeeping;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+const RETRY_FIRST_MS = 10_000;
+/** The log is listed at most once for this many segments. */
+const SEGMENTS_MIN = 25;
+
+/** Upgrades a place when it may, packs its log, and renews the documents that all its backups depend on. */
+export class FormatKeeper {
+  readonly #options: FormatKeeperOptions;
+  readonly #ended: AbortSignal;
+  #archive: Archive | null = null;
+  /** One for each epoch that may have work left, the newest first. */
+  #packers: readonly Packer[] = [];
+  #found: Pick<PublishedStorage, 'unpacked' | 'packedUpTo' | 'problem'> = {};
+  /** The newest full backup when the place was last opened. */
+  #openedAfter: string | undefined;
+  /** The next pack cannot be complete before the log has both. */
+  #due: { readonly revision: bigint; readonly atMs: number } | null = null;
+  #notBeforeMs = 0;
+  #failures = 0;
+
+  constructor(options: FormatKeeperOptions, ended: AbortSignal) {
+    this.#ended = ended;
+    this.#options = options;
+  }
+
+  /** Starts the work that is due. */
+  tick(): void {
+    const [view, nowMs] = [this.#options.view(), this.#options.clock.monotonicMs()];
+    if (!isInUse(view) || view.lastFull === null || nowMs < this.#notBeforeMs || this.#ended.aborted) return;
+    const [archive, due] = [this.#archive, this.#due];
+    if (archive !== null && this.#options.formats.forExisting(archive).allowed > archive.format)
+      this.#openedAfter = undefined;
+    const hasGrown = due !== null && nowMs >= due.atMs && BigInt(view.archivedRevision) >= due.revision;
+    if (hasGrown || view.lastFull.name !== this.#openedAfter)
+      void this.#work(view.lastFull.name, this.#ended);
+  }
+
+  /** Returns nothing for a directory in which all is as it was asked for. */
+  published(): { readonly storage?: PublishedStorage } {
+    const archive = this.#archive;
+    if (archive === null) return {};
+    const { asked } = this.#options.formats.forExisting(archive);
+    if (archive.store.growing !== null && asked <= archive.format) return {};
+    const heldFormat = asked > archive.format ? asked : undefined;
+    return {
+      storage: {
+        format: archive.format,
+        heldFormat,
+        canFence: archive.store.isConditional !== false,
+        ...this.#found,
+      },
+    };
+  }
+
+  async #work(lastFull: string, ended: AbortSignal): Promise<void> {
+    const { housekeeping, clock, log } = this.#options;
+    this.#notBeforeMs = Number.POSITIVE_INFINITY;
+    try {
+      await housekeeping.run(ended, async (signal) => {
+        if (lastFull !== this.#openedAfter) await this.#open(signal);
+        this.#openedAfter = lastFull;
+        await this.#pack(signal);
+      });
+      [this.#notBeforeMs, this.#failures] = [0, 0];
+      this.tick();
+    } catch (error) {
+      if (ended.aborted) return;
+      this.#failures += 1;
+      this.#notBeforeMs = clock.monotonicMs() + backoffMs(this.#failures, RETRY_FIRST_MS, HOUR_MS);
+      this.#openedAfter = undefined;
+      this.#found = { ...this.#found, problem: describeError(error) };
+      log.warn('the upkeep of the archive has failed; retrying', { problem: describeError(error) });
+    }
+  }
+
+  async #open(signal: AbortSignal): Promise<void> {
+    const { place, formats, onUpgrade } = this.#options;
+    const found = await place.open(signal);
+    [this.#archive, this.#packers, this.#found] = [found, [], {}];
+    if (found === null) return;
+    const archive = await upgradeArchive(found, formats.forExisting(found).allowed, signal);
+    this.#archive = archive;
+    if (archive !== found) onUpgrade();
+    await renewIdentity(archive, signal);
+    if (archive.store.growing !== null) return;
+    const epochs = (await scanEpochs(archive, signal)).sound.toReversed();
+    if (archive.format === FORMAT_VERSION) this.#packers = epochs.map((epoch) => new Packer(archive, epoch));
+    else this.#found = { unpacked: await unpackedIn(archive, epochs, signal) };
+  }
+
+  async #pack(signal: AbortSignal): Promise<void> {
+    const { clock, view, segmentMs = 0 } = this.#options;
+    const [newest, ...older] = this.#packers;
+    const before = { revision: BigInt(view().archivedRevision), atMs: clock.monotonicMs() };
+    this.#due = null;
+    if (newest === undefined) return;
+    // One step at a time, so that an old archive's hours of packing show their progress, and let the rest go on.
+    const hasMore = await newest.step(signal);
+    if (!hasMore && (await older[0]?.step(signal)) === false) this.#packers = [newest, ...older.slice(1)];
+    const lacking = hasMore || older.length > 0 ? 0 : Math.max(SEGMENTS_MIN, newest.dueAt - newest.reached);
+    this.#due = { revision: before.revision + BigInt(lacking), atMs: before.atMs + lacking * segmentMs };
+    this.#found = { packedUpTo: newest.packedUpTo };
+  }
+}
+
+async function unpackedIn(
+  archive: Archive,
+  epochs: readonly Epoch[],
+  signal: AbortSignal,
+): Promise<PublishedStorage['unpacked']> {
+  let [segments, objects] = [0, 0];
+  for (const epoch of epochs) {
+    const bounds = await findBounds(archive, epoch, signal);
+    const count = bounds === null ? 0 : bounds.last - bounds.first + 1;
+    segments += count;
+    objects += Math.floor(count / PACK_SEGMENTS) + (count % PACK_SEGMENTS);
+  }
+  return { segments, objects };
+}

@@ -1,0 +1,159 @@
+import { once } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { archiveDetails } from '../../../src/assessment/archive-status.ts';
+import { openArchive } from '../../../src/backup/log/archive.ts';
+import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
+import { HOUR_MS } from '../../../src/base/duration.ts';
+import type { CopyAccess } from '../../../src/framework/archiving/archive-access.ts';
+import { Housekeeping } from '../../../src/framework/archiving/housekeeping.ts';
+import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
+import { CountingBucket } from '../../backup/counting-bucket.ts';
+import { never, sampleArchive } from '../../backup/sample-log.ts';
+import { readBackOnly } from '../../backup/test-restores.ts';
+import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
+import { status } from '../fake-master.ts';
+import { FORMED, type Kept, memberOn, world } from './archiving-world.ts';
+
+const OUTAGE = { id: 'outage' } as ClusterRecord['outage'];
+const WAIT_MS = 600_000;
+const formatOf = async (store: ArchiveStore) =>
+  (await openArchive(store, { archiveId: null, owner: null }, never)).format;
+const shown = ({ archiving }: Kept): string => JSON.stringify(archiveDetails(archiving.view(), 0));
+
+function reading(archiveFormat: number): Kept['members'] {
+  const member = memberOn('etcd-0-seat');
+  const recovery = { ...(member.status?.recovery ?? expect.fail('no recovery')), archiveFormat };
+  return () => [{ ...member, status: status({ ...member.status, recovery }) }];
+}
+
+function copyTo(store: ArchiveStore, first: ArchiveStore): CopyAccess {
+  const opening = { open: () => Promise.resolve(store), openFirst: () => Promise.resolve(first) };
+  return {
+    ...opening,
+    place: 'copy',
+    limits: {},
+    retain: null,
+    verification: null,
+    testRestore: readBackOnly,
+  };
+}
+
+test('a new place gets packs only if it is a bucket', async () => {
+  const { begin, store, clock } = world();
+  const copy = new CountingBucket().store;
+  const kept = begin(FORMED, { copy: copyTo(copy, store) });
+  await clock.runUntil(() => kept.archiving.view().copy?.state === 'following', WAIT_MS);
+  expect([await formatOf(store), await formatOf(copy)]).toEqual([2, 3]);
+});
+
+test('an archive is packed once the operator has asked and the members can read it, but not during an outage', async () => {
+  const { begin, store, clock, member, archived } = world(createMemoryArchiveStore({ grows: false }));
+  const copy = new CountingBucket().store;
+  const start = (record: ClusterRecord, format?: 3): Kept => {
+    const kept = begin(
+      { ...record, epoch: { ...record.epoch, phase: 'go' } },
+      { format, copy: copyTo(copy, store) },
+    );
+    return Object.assign(kept, { record, members: reading(2) });
+  };
+  const first = start(FORMED);
+  await clock.runUntil(() => first.archiving.view().copy?.state === 'following', WAIT_MS);
+  for (let count = 0; count < 560; count += 1) {
+    member.write(1);
+    await archived(first);
+  }
+  first.members = reading(3);
+  void first.archiving.fullNow('a test');
+  await clock.runUntil(
+    () => /--archive-format 3 would pack them into about \d\d objects/.test(shown(first)),
+    WAIT_MS,
+  );
+  first.stop.abort();
+
+  const kept = start(first.record, 3);
+  await clock.runUntil(() => shown(kept).includes('format 3 waits until every member'), WAIT_MS);
+  const calm = kept.record;
+  kept.record = { ...calm, outage: OUTAGE };
+  kept.members = reading(3);
+  const [sinceMs, survey] = [clock.monotonicMs(), kept.archiving.view().lastSurvey];
+  await clock.runUntil(() => clock.monotonicMs() > sinceMs + 90_000, WAIT_MS);
+  expect([await formatOf(store), await formatOf(copy), kept.archiving.view().lastSurvey]).toEqual([
+    2,
+    2,
+    survey,
+  ]);
+
+  kept.record = calm;
+  await clock.runUntil(() => shown(kept).includes('packed up to segment 499'), WAIT_MS);
+  await clock.runUntil(() => kept.archiving.view().copy?.storage?.format === 3, WAIT_MS);
+  expect(store.objects.size).toBeLessThan(100);
+  member.write(1);
+  await archived(kept);
+});
+
+test('an outage interrupts the pruning, which begins anew after it', async () => {
+  const housekeeping = new Housekeeping();
+  let runs = 0;
+  const retain: CopyAccess['retain'] = async (_archive, _ms, signal) => {
+    runs += 1;
+    if (runs === 1) await once(signal, 'abort').then(() => signal.throwIfAborted());
+  };
+  const { archive } = await sampleArchive(createMemoryArchiveStore());
+  const pruned = housekeeping
+    .around({ ...copyTo(archive.store, archive.store), retain })
+    .retain(archive, 0, never);
+  housekeeping.passed({ ...FORMED, outage: OUTAGE });
+  await setImmediate();
+  expect(runs).toBe(1);
+  housekeeping.passed(FORMED);
+  await pruned;
+  expect(runs).toBe(2);
+});
+
+test('the status says when the server cannot fence', async () => {
+  const { begin, clock } = world({ ...createMemoryArchiveStore({ grows: false }), isConditional: false });
+  const kept = begin(FORMED);
+  await clock.runUntil(() => kept.archiving.view().storage !== undefined, WAIT_MS);
+  expect(shown(kept)).toContain('the server cannot fence');
+});
+
+test('at a segment a second, the upkeep costs under a fifth of the log’s own writes, and the copy under a third', async () => {
+  const { begin, clock, member } = world();
+  const [first, second, copiers] = [new CountingBucket(), new CountingBucket(), { GET: 0, LIST: 0 }];
+  const counted = <T>(kind: keyof typeof copiers, result: T): T => {
+    copiers[kind] += 1;
+    return result;
+  };
+  const read: ArchiveStore = {
+    ...first.store,
+    head: (...call) => counted('GET', first.store.head(...call)),
+    read: (...call) => counted('GET', first.store.read(...call)),
+    list: (...call) => counted('LIST', first.store.list(...call)),
+  };
+  const limits = { segmentMs: 1000 };
+  const copy = { ...copyTo(second.store, read), limits };
+  const kept = begin(FORMED, { open: () => Promise.resolve(first.store), limits, copy }, 5000);
+  const writeFor = async (seconds: number): Promise<void> => {
+    for (let count = 0; count < seconds; count += 1) {
+      member.write(1);
+      await clock.runUntil(
+        () => kept.archiving.observe().archivedRevision === String(member.revision),
+        WAIT_MS,
+      );
+    }
+  };
+  await clock.runUntil(() => clock.monotonicMs() > HOUR_MS, 2 * HOUR_MS);
+  await writeFor(100);
+  Object.assign(copiers, { GET: 0, LIST: 0 });
+  await first.cost(() => second.cost(() => writeFor(1500)));
+  // At Amazon, a listing costs as much as a write, a read 8% of that, and a deletion nothing.
+  const share = ({ GET = 0, LIST = 0, PUT = 0 }): number => (PUT + LIST + 0.08 * GET) / 1500;
+  const [upkeep, copied] = [
+    share(first.requests) - share(copiers) - 1,
+    share(copiers) + share(second.requests),
+  ];
+  console.log(first.requests, copiers, second.requests, { upkeep, copied });
+  expect([upkeep < 1 / 5, copied < 1 / 3]).toEqual([true, true]);
+  expect(first.objectCount).toBeLessThan(600);
+});
