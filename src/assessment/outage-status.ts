@@ -19,8 +19,13 @@ export function riskLines({ state, choices: [best], mayRecover }: RecoveryOutloo
   return [statusLine('at risk', `in a recovery now, ${describeLoss(best)}`)];
 }
 
-export const MESOS_IS_SLOW =
-  'A dead host counts as unreachable once Mesos reports it, which takes 75 seconds by default, or after --reseed-timeout.';
+export function deadHostDelayText({ pingTimeoutMs }: RecoveryOutlook): string {
+  const time =
+    pingTimeoutMs === undefined
+      ? '75 seconds by default and 300 on DC/OS'
+      : `${pingTimeoutMs / 1000} seconds on this cluster`;
+  return `A dead host counts as unreachable once Mesos reports it, which takes ${time}, or after --reseed-timeout.`;
+}
 
 /** The hosts that must be confirmed as off before a recovery. */
 export function unreachableHostsOf({ members }: RecoveryOutlook): readonly string[] {
@@ -73,7 +78,8 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
   };
 }
 
-function whyNoRecovery({ mayRecover, members }: RecoveryOutlook): string {
+function whyNoRecovery(outlook: RecoveryOutlook): string {
+  const { mayRecover, members } = outlook;
   if (mayRecover) return 'There is nothing to recover from until a member’s host or the archive is back.';
   const orphans = members.flatMap(({ isOrphan, hostname }) => (isOrphan === true ? hostname : []));
   if (orphans.length > 0) {
@@ -82,7 +88,7 @@ function whyNoRecovery({ mayRecover, members }: RecoveryOutlook): string {
       'If the supervisor cannot come back, no recovery can start until you stop that etcd.'
     );
   }
-  return `No recovery can start yet.${members.some(({ fate }) => fate === 'silent') ? ` ${MESOS_IS_SLOW}` : ''}`;
+  return `No recovery can start yet.${members.some(({ fate }) => fate === 'silent') ? ` ${deadHostDelayText(outlook)}` : ''}`;
 }
 
 export function fateLines({ members }: RecoveryOutlook): readonly StatusLine[] {

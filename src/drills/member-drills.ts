@@ -98,7 +98,7 @@ export const MEMBER_DRILLS: readonly Drill<CopyFaults>[] = [
     sizeMin: 3,
     repair: 'new-member',
     timeouts: [{ option: 'unreachable-timeout', skipped: true }],
-    note: 'Mesos adds the time to miss the agent, 75 s by default. Marking the agent as gone, as the drill does, ends both waits.',
+    note: 'Mesos adds the time to miss the agent: the master’s --agent_ping_timeout times --max_agent_ping_timeouts, which is 300 s on DC/OS. Marking the agent as gone, as the drill does, ends both waits.',
     play: (scene) => loseHost(scene, scene.leader),
   },
   {

@@ -198,6 +198,7 @@ export function observe(input: {
     freshId: input.freshId,
     mesos: {
       subscribed: view.subscribed,
+      pingTimeoutMs: view.pingTimeoutMs,
       unanswered: new Set(unansweredTasks(view, record).map(({ task }) => task)),
       tasks: taskEvidenceOf(view, record, wallMs),
       offered: offeredSeats(offers, record, input.role),

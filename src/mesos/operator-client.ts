@@ -37,6 +37,8 @@ export interface OperatorClient {
   getTasks(signal: AbortSignal): Promise<OperatorTasks>;
   /** Uses `GET /roles` because `/api/v1` does not report quota consumption. */
   getRoles(signal: AbortSignal): Promise<readonly MasterRole[]>;
+  /** How long an agent must be silent before the master calls it unreachable. */
+  getPingTimeoutMs(signal: AbortSignal): Promise<number>;
 }
 
 export interface OperatorClientOptions {
@@ -90,7 +92,22 @@ export function createOperatorClient(options: OperatorClientOptions): OperatorCl
       const response = parseObject('/roles', await request({ path: '/roles', method: 'GET' }, signal));
       return checked<{ readonly roles: readonly MasterRole[] }>('/roles', response, rolesShape).roles;
     },
+    getPingTimeoutMs: async (signal) =>
+      pingTimeoutMsOf(parseObject('/flags', await request({ path: '/flags', method: 'GET' }, signal))),
   };
+}
+
+const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, secs: 1e3, mins: 6e4, hrs: 36e5, days: 864e5 };
+
+function pingTimeoutMsOf({ flags }: Record<string, unknown>): number {
+  const shown = isRecord(flags) ? flags : {};
+  // Mesos shows a flag under the name by which it was set.
+  const each = shown['agent_ping_timeout'] ?? shown['slave_ping_timeout'];
+  const count = shown['max_agent_ping_timeouts'] ?? shown['max_slave_ping_timeouts'];
+  const [, amount, unit = ''] = /^([\d.]+)([a-z]+)$/.exec(String(each)) ?? [];
+  const totalMs = Math.round(Number(amount) * Number(UNIT_MS[unit]) * Number(count));
+  if (Number.isSafeInteger(totalMs) && totalMs > 0) return totalMs;
+  throw new MesosError('malformed-record', 'the response to /flags has no ping timeout');
 }
 
 async function requestAt(

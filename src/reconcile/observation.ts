@@ -135,6 +135,8 @@ export interface Observation {
   readonly mesos: {
     /** Whether the scheduler is connected to the Mesos event stream. */
     readonly subscribed: boolean;
+    /** How long after its last contact with a host the master calls it unreachable, if that is known. */
+    readonly pingTimeoutMs?: number | undefined;
     /**
      * Tasks that are in the cluster record, but that the master has not reported since the scheduler last subscribed.
      */

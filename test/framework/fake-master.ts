@@ -58,6 +58,7 @@ export function createFakeMaster(): FakeMaster {
   };
   const transport = createMemoryTransport(({ url, body }) => {
     if (url.endsWith('/roles')) return { status: 200, body: JSON.stringify(answers.get('/roles') ?? {}) };
+    if (url.endsWith('/flags')) return { status: 403, body: '' };
     const call = JSON.parse(body ?? '{}') as Call | Subscribe;
     if (url.endsWith('/api/v1')) return answerOperator(call.type, answers.get(call.type) ?? known(call.type));
     if (call.type !== 'SUBSCRIBE') {

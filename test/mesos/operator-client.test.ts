@@ -113,6 +113,16 @@ describe('the operator client', () => {
     expect(world.network.requests.at(-1)).toMatchObject({ method: 'GET', url: `${M1}/roles` });
   });
 
+  it.for([
+    [{ agent_ping_timeout: '15secs', max_slave_ping_timeouts: '20' }, 300_000],
+    [{ slave_ping_timeout: '1.5mins', max_agent_ping_timeouts: '2' }, 180_000],
+    [{ agent_ping_timeout: '15', max_agent_ping_timeouts: '5' }, null],
+    [null, null],
+  ] as const)('reads the flags %j as a ping timeout of %s ms', async ([flags, expected]) => {
+    const world = start((network) => network.serve(M1, json({ flags })));
+    expect(await world.client.getPingTimeoutMs(world.signal).catch(() => null)).toBe(expected);
+  });
+
   it('accepts a response from a master that has no data yet', async () => {
     const world = start((network) => network.serve(M1, json({ type: 'GET_AGENTS' })));
     expect(await world.client.getAgents(world.signal)).toEqual({ agents: [], recovered_agents: [] });

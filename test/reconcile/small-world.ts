@@ -119,6 +119,7 @@ export class SmallWorld {
   readonly maintenance = new Map<string, number>();
   /** Tasks that the master has not reported in this subscription. */
   readonly unanswered = new Set<string>();
+  pingTimeoutMs: number | undefined;
   strays: Stray[] = [];
   /** How long the unresponsive members have been unresponsive. */
   silentMs = 1_000;
@@ -157,6 +158,7 @@ export class SmallWorld {
       freshId: `${this.passes}`.padStart(8, '0'),
       mesos: {
         subscribed: true,
+        pingTimeoutMs: this.pingTimeoutMs,
         unanswered: new Set(this.unanswered),
         tasks: new Map(this.tasks),
         offered: new Map(this.offered),

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { standInText } from '../../assessment/copy-status.ts';
-import { fateLines, MESOS_IS_SLOW, unreachableHostsOf } from '../../assessment/outage-status.ts';
+import { deadHostDelayText, fateLines, unreachableHostsOf } from '../../assessment/outage-status.ts';
 import { statusLine } from '../../assessment/phrase.ts';
 import { describeLoss, verdictOf } from '../../assessment/recovery-status.ts';
 import { printable } from '../../base/printable-text.ts';
@@ -66,7 +66,10 @@ async function recover(flags: Flags): Promise<void> {
   stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
   if (!outlook.mayRecover) {
     throw new RecoveryCommandError('nothing-to-recover', `no recovery can start yet: ${outlook.message}`, {
-      hint: outlook.state === 'waiting' ? `Try again later. ${MESOS_IS_SLOW}` : 'Nothing was changed.',
+      hint:
+        outlook.state === 'waiting'
+          ? `Try again later. ${deadHostDelayText(outlook)}`
+          : 'Nothing was changed.',
     });
   }
   const choice = choose(outlook, flags.source);

@@ -2,7 +2,7 @@ import { describeError } from '../../base/errors.ts';
 import { remember } from '../../base/newest-entries.ts';
 import type { Logger, Random } from '../../base/ports.ts';
 import { MesosError } from '../../mesos/errors.ts';
-import type { OperatorClientOptions } from '../../mesos/operator-client.ts';
+import { createOperatorClient, type OperatorClientOptions } from '../../mesos/operator-client.ts';
 import { type ConnectionEvent, SchedulerConnection } from '../../mesos/scheduler-connection.ts';
 import type { Call, FrameworkInfo } from '../../mesos/wire.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
@@ -88,7 +88,7 @@ export class MesosDriver {
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        await this.#connect().run(signal);
+        await this.#connect(signal).run(signal);
       } catch (error) {
         if (!(error instanceof MesosError) || error.code !== 'framework-removed') throw error;
         if (this.#options.mayRegisterAgain()) await this.#forgetFramework(error.message, signal);
@@ -173,7 +173,18 @@ export class MesosDriver {
     return this.#options.ports.clock.monotonicMs();
   }
 
-  #connect(): SchedulerConnection {
+  /** A master may hide its flags, so nothing waits for them. */
+  async #readPingTimeout(signal: AbortSignal): Promise<void> {
+    const { ports } = this.#options;
+    try {
+      const pingTimeoutMs = await createOperatorClient(ports).getPingTimeoutMs(signal);
+      this.#view = { ...this.#view, pingTimeoutMs };
+    } catch (error) {
+      ports.log.debug('failed to read the master’s ping timeout', { error: describeError(error) });
+    }
+  }
+
+  #connect(signal: AbortSignal): SchedulerConnection {
     const { ports, frameworkInfo, record } = this.#options;
     const { clock, log } = ports;
     this.#connection = new SchedulerConnection({
@@ -188,6 +199,7 @@ export class MesosDriver {
       onEvent: (event) => {
         const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
         this.#view = reduceView(this.#view, event, now);
+        if (event.kind === 'subscribed') void this.#readPingTimeout(signal);
         this.#options.onEvent(event);
         this.#options.onChange();
       },

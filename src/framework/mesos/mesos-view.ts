@@ -26,6 +26,8 @@ export interface MesosView {
   /** The ID of the most recently removed framework, or `null` if Mesos has not removed any. */
   readonly removedFrameworkId: string | null;
   readonly master: MasterInfo | null;
+  /** From the master's flags, if it has shown them. */
+  readonly pingTimeoutMs?: number;
   /** The number of successful subscriptions so far. */
   readonly subscriptions: number;
   /** When the latest subscription started, in monotonic time. */

@@ -44,6 +44,8 @@ export const outlookSchema = z.object({
   isReadingArchive: z.boolean().default(false),
   /** Whether the scheduler would accept an approval that confirms all unreachable hosts as off. */
   mayRecover: z.boolean().default(true),
+  /** How long Mesos takes to call a dead host unreachable. Absent if the master does not tell. */
+  pingTimeoutMs: z.number().optional(),
   members: z.array(
     z.object({
       slot: slotName,

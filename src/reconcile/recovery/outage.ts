@@ -200,7 +200,7 @@ function noteContact(pass: Pass, outage: Outage, fates: readonly MemberFate[]): 
   else outage.quorum = isQuorum(pass, seatIdsOf(fates.filter(isRunning))) ? 'possible' : 'impossible';
   const states = [before, outage.quorum];
   if (!states.includes('serving') && !states.includes('unseen')) return;
-  const contactMs = states.includes('serving') ? wallMs : wallMs - PING_TIMEOUT_MS;
+  const contactMs = states.includes('serving') ? wallMs : wallMs - (mesos.pingTimeoutMs ?? PING_TIMEOUT_MS);
   if (contactMs - outage.servedUntilMs >= (before === outage.quorum ? JITTER_MS : 0))
     outage.servedUntilMs = contactMs;
 }

@@ -86,6 +86,7 @@ export function publishSituation(
     archiveRead: archiveEndOf(pass) !== null,
     isReadingArchive: isArchiveUnread(pass) && archiveProblemOf(pass) === null,
     mayRecover: contradictionOf(pass) === null && !lacksAuthority(pass) && mayBeApproved(pass, fates),
+    pingTimeoutMs: pass.seen.mesos.pingTimeoutMs,
     members: fates.map(({ seat, status, fate, evidence }) => ({
       slot: seat.slot,
       hostname: seat.hostname,

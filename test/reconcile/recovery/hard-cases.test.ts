@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { deadHostDelayText } from '../../../src/assessment/outage-status.ts';
 import { tarballId, writePin } from '../../../src/protocol/artifact-pin.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { RecoveryWorld } from './recovery-world.ts';
@@ -296,6 +297,18 @@ test('the loss bound includes a long time in which only Mesos could reach the me
     message: expect.stringMatching(/up to 1h/),
     choices: [{ estimateMs: expect.closeTo(58.5 * 60_000, -5) }],
   });
+});
+
+test('the estimate and the advice use the master’s own ping timeout', () => {
+  const world = new RecoveryWorld({ hasArchive: true });
+  world.pingTimeoutMs = 300_000;
+  for (const member of world.members.values()) member.up = false;
+  for (let minute = 0; minute < 10; minute += 1) world.step(60_000);
+  world.loseAgents('etcd-0', 'etcd-1', 'etcd-2');
+  world.run(5_000);
+  const outlook = world.last?.outlook;
+  expect(outlook?.choices).toMatchObject([{ estimateMs: expect.closeTo(4.75 * 60_000, -5) }]);
+  expect(outlook && deadHostDelayText(outlook)).toContain('300 seconds on this cluster');
 });
 
 test('a recovery stops asking for approval of a data file whose disk is gone', () => {

@@ -6,7 +6,7 @@ import type { MasterInput } from '../state/master-io.ts';
 import type { Framework, Master } from '../state/master-state.ts';
 import { MESOS_BUILD } from '../state/mesos-build.ts';
 import { answerOperator } from './operator-calls.ts';
-import { showRoles, showSlaves, showState, showTasks } from './state-endpoints.ts';
+import { showFlags, showRoles, showSlaves, showState, showTasks } from './state-endpoints.ts';
 
 type Request = Extract<MasterInput, { kind: 'request' }>;
 
@@ -52,6 +52,8 @@ function route(master: Master, request: Request): Reply | Streaming {
       return json(showTasks(master, principal));
     case '/roles':
       return json(showRoles(master));
+    case '/flags':
+      return json({ flags: showFlags(master.config) });
     case '/version':
       return json(MESOS_BUILD);
     case '/health':
@@ -69,6 +71,7 @@ const REALMS: ReadonlyMap<string, Realm> = new Map([
   ['/slaves', 'readonly'],
   ['/tasks', 'readonly'],
   ['/roles', 'readonly'],
+  ['/flags', 'readonly'],
 ]);
 
 function unauthorized(realm: Realm | null): Reply {

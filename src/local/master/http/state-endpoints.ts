@@ -212,7 +212,7 @@ function showStatus({ state, timestamp, labels, container_status, healthy }: Tas
 }
 
 /** Returns the master's flags. Flags that the local Mesos does not use are shown with Mesos's defaults. */
-function showFlags(config: MasterConfig): Readonly<Record<string, string>> {
+export function showFlags(config: MasterConfig): Readonly<Record<string, string>> {
   return {
     ...DEFAULT_FLAGS,
     agent_ping_timeout: duration(config.agentPingTimeoutMs),

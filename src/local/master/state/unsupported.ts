@@ -63,7 +63,7 @@ const UNSUPPORTED: readonly Unsupported[] = [
     answer: NOT_IMPLEMENTED,
   },
   {
-    what: 'HTTP endpoints other than `/api/v1`, `/api/v1/scheduler`, `/state`, `/slaves`, `/tasks`, `/roles`, `/redirect`, `/version` and `/health`',
+    what: 'HTTP endpoints other than `/api/v1`, `/api/v1/scheduler`, `/state`, `/slaves`, `/tasks`, `/roles`, `/flags`, `/redirect`, `/version` and `/health`',
     answer: '404',
   },
   { what: 'Protobuf instead of JSON', answer: NOT_IMPLEMENTED },
