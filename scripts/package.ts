@@ -4,7 +4,7 @@ import { parseArgs } from 'node:util';
 import { describeError } from '../src/base/errors.ts';
 import { readSmallFile } from '../src/runtime/machine/text-file.ts';
 import { parseAddresses } from './package/addresses.ts';
-import { checkOptions } from './package/check-options.ts';
+import { checkOptions, secretStoreNotes } from './package/check-options.ts';
 import { checkInputs, DEFAULT_SECRETS, makeSecrets } from './package/kubernetes-inputs.ts';
 import { nextSteps, publish, refuseSecondSecrets } from './package/next-steps.ts';
 import { parseOptionsFile } from './package/options-file.ts';
@@ -56,8 +56,9 @@ async function run(): Promise<string> {
     if (Object.keys(values).length > 1)
       throw new Error(`--check cannot be combined with other options\n\n${USAGE}`);
     const bytes = await readSmallFile(userPath(values.check));
-    const warnings = checkOptions(parseOptionsFile(bytes, values.check));
-    return [...warnings.map((warning) => `warning: ${warning}`), `${values.check} is valid\n`].join('\n');
+    const options = parseOptionsFile(bytes, values.check);
+    const warnings = checkOptions(options).map((warning) => `warning: ${warning}`);
+    return [...warnings, ...secretStoreNotes(options), `${values.check} is valid\n`].join('\n');
   }
   if (values.assets === undefined) throw new Error(`--assets is missing\n\n${USAGE}`);
   for (const option of ['output', 'kubernetes', 'secrets'] as const) {

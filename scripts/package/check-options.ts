@@ -1,31 +1,18 @@
-import { findOption } from '../../src/protocol/options/option-names.ts';
-import { OptionsError, resolveOptions } from '../../src/protocol/options/option-sources.ts';
-import { optionSpec } from '../../src/protocol/options/options.ts';
-import { RENAMED_KEYS } from './old-keys.ts';
-import { inPackageTerms } from './properties.ts';
+import { readAppOptions } from '../../src/runtime/dcos/app-options.ts';
+import { appTemplate } from './app-template.ts';
 import { render } from './render.ts';
-import { EXAMPLE_DOWNLOADS } from './universe-files.ts';
+import { EXAMPLE_DOWNLOADS, NEEDS_SECRET_STORE } from './universe-files.ts';
 
 /** Validates package options as Cosmos and then the scheduler would. Returns the warnings, or throws the problems. */
 export function checkOptions(options: unknown): readonly string[] {
-  const { env } = render(options, EXAMPLE_DOWNLOADS);
-  try {
-    return resolveOptions({ argv: [], environment: env, file: null }).warnings.map(reword);
-  } catch (error) {
-    if (!(error instanceof OptionsError)) throw error;
-    throw new Error(reword(`${error.message}\n${error.hint}`));
-  }
+  const read = readAppOptions(render(options, EXAMPLE_DOWNLOADS).env, appTemplate());
+  if ('problems' in read) throw new Error(read.problems);
+  return read.warnings;
 }
 
-/** Replaces flags and environment variables with package keys. */
-function reword(message: string): string {
-  const withFlags = message
-    .replaceAll(/ \(--\S+ is set by .*\)$/gm, '')
-    .replaceAll(/ETCD_MESOS_\w+ or /g, '')
-    .replaceAll(/\b[A-Z]+(_[A-Z0-9]+)+\b/g, (name) => {
-      const old = RENAMED_KEYS.find(({ variable }) => variable === name)?.old;
-      const found = findOption('environment', name);
-      return old ?? (found === null ? name : `--${optionSpec(found.option).name}`);
-    });
-  return inPackageTerms(withFlags);
+/** Returns a note if the options work only on DC/OS Enterprise. */
+export function secretStoreNotes(options: unknown): readonly string[] {
+  return Object.keys(render(options, EXAMPLE_DOWNLOADS).secrets).length === 0
+    ? []
+    : [`note: ${NEEDS_SECRET_STORE}`];
 }

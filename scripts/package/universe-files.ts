@@ -120,6 +120,7 @@ function metadata(): object {
       'For production, set service.tls to "required". The older etcd.tls_enabled and service.virtual_network_enabled ' +
         'must not be true. Use scheduler.mem instead of etcd.mem, and scheduler.webui_url instead of ' +
         'etcd.admin-port and etcd.dns-suffix. To list the valid options, run: dcos package describe etcd --config',
+      NEEDS_SECRET_STORE,
       'The dcos etcd command exists only for Linux. On macOS and Windows, install with --app.',
       'A cluster of package version 0.0.2, 0.0.3 or 0.1.0-3.3.12 cannot be updated in place. ' +
         'See docs/migrate.md in the etcd-mesos repository.',
@@ -128,14 +129,22 @@ function metadata(): object {
       'etcd is starting. Follow its progress with `dcos etcd status`, or open /service/<service.name>/ on your cluster.',
       'There are no backups until you set archive.s3_url or archive.directory.',
       'Unless service.tls is "required", anyone who can reach a member can read and write every key.',
+      "An agent's file API serves the members' volumes, with their data and keys, and may serve mounted secrets. " +
+        'Close it with --authenticate_http_readonly and the ACL access_sandboxes. See docs/security.md.',
       'Commands that change the cluster need the token from service.api_token_secret or service.api_token.',
       'The manual is docs/dcos.md in the etcd-mesos repository.',
     ].join('\n'),
     postUninstallNotes:
       "The scheduler is deleting the members' data and releasing their resources. DC/OS removes the scheduler " +
-      'when it has finished. Backups in the archive are kept.',
+      'when it has finished. Backups in the archive are kept.\n' +
+      'Until then, an install says "Package is already installed". The uninstall waits 20 minutes for a dead agent. ' +
+      'To follow it, run: dcos package install etcd --cli --yes && dcos etcd status',
   };
 }
+
+export const NEEDS_SECRET_STORE =
+  'Options that end in _secret need the secret store of DC/OS Enterprise, or scheduler.secrets_directory. ' +
+  'Without either, the install fails with "Object is not valid".';
 
 function etcdVersion(): string {
   const file = path.resolve(import.meta.dirname, '../../docker/etcd/go.mod');

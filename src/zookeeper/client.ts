@@ -1,4 +1,4 @@
-import { orAborted, startDeadline } from '../base/deadline.ts';
+import { orAborted, startDeadline, withDeadline } from '../base/deadline.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
 import { type Connection, openConnection, type ServerAddress, type Sockets } from './connection.ts';
 import { isCode, ZooKeeperError } from './errors.ts';
@@ -30,7 +30,8 @@ const CLOSE_MS = 1_000;
  * the connection is lost, and starts a new session when the current session expires.
  */
 export function createZooKeeper(options: ZooKeeperOptions): ZooKeeper {
-  const { clock, log } = options;
+  const { clock } = options;
+  let { log } = options;
   const stop = new AbortController();
   let live: LiveSession | null = null;
   let lastError: ZooKeeperError | null = null;
@@ -89,9 +90,8 @@ export function createZooKeeper(options: ZooKeeperOptions): ZooKeeper {
   };
 
   const run = async (): Promise<void> => {
-    await tryInTurn(options, stop.signal, tryServer, () =>
-      log.warn('zookeeper unreachable', { reason: lastError?.message }),
-    );
+    const onUnreachable = (): void => log.warn('zookeeper unreachable', { reason: lastError?.message });
+    await tryInTurn(options, stop.signal, tryServer, onUnreachable);
     // A connection may have been established while the client was closing.
     live?.end();
   };
@@ -117,10 +117,11 @@ export function createZooKeeper(options: ZooKeeperOptions): ZooKeeper {
     },
     async close() {
       if (stop.signal.aborted) return;
+      // The server ends the connection of a session that is being closed, which is no failure.
+      log = { ...log, warn: () => undefined };
       const ending = live;
-      const deadline = startDeadline(clock, CLOSE_MS, stop.signal);
-      await orAborted(deadline.signal, ending?.requestClose() ?? Promise.resolve()).catch(() => undefined);
-      deadline.release();
+      const request = async (): Promise<void> => await ending?.requestClose();
+      await withDeadline(clock, CLOSE_MS, stop.signal, request).catch(() => undefined);
       stop.abort(closed());
       ending?.end();
       notify();

@@ -19,11 +19,13 @@ export interface AdminRouter {
 /**
  * @param upstream returns the URL of the service's scheduler, or a status for the router to respond with
  * @param cosmos the URL of the package manager
+ * @param marathon returns Marathon's answer for a path, or `null` for a 404
  */
 export async function startAdminRouter(
   service: string,
   upstream: () => string | number,
   cosmos?: string,
+  marathon?: (path: string) => object | null,
 ): Promise<AdminRouter> {
   const certificates = await makeCertificates('IP:127.0.0.1');
   const { key, certificate: cert, caFile } = certificates;
@@ -37,6 +39,8 @@ export async function startAdminRouter(
       else response.writeHead(status, { location: '/elsewhere' }).end(`<html><h1>${status}</h1></html>`);
     };
     if (headers.authorization !== `token=${LOGIN}`) return refuse(401);
+    const known = marathon?.(/^\/service\/marathon(.*)/.exec(path)?.[1] ?? '');
+    if (known) return void response.end(JSON.stringify(known));
     const isForService = path.startsWith(`${prefix}/`);
     const target = isForService ? upstream() : (cosmos ?? 404);
     if (typeof target === 'number') return refuse(target);

@@ -1,12 +1,14 @@
 import { execFile } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Hono } from 'hono';
 import { afterAll, beforeAll, beforeEach, describe, expect, type TestContext, test } from 'vitest';
 import { merge } from '../../scripts/package/render.ts';
+import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { type ApiServer, startApiServer } from '../../src/runtime/scheduler/api-server.ts';
 import { PROGRAM } from '../built-program.ts';
+import { sampleArchive, sampleView } from '../framework/sample-view.ts';
 import { lacks } from '../needs.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
 import { type AdminRouter, startAdminRouter } from './admin-router.ts';
@@ -23,6 +25,16 @@ const DEFAULTS = { node: { count: 3, mem: 2048 } };
 const INSTALLED = { service: { name: '/team/etcd' }, node: { mem: 4096 } };
 const DCOS_ETCD = ['--as-dcos-subcommand', '--name=/team/etcd'];
 
+const packaged = (name: string): Buffer => readFileSync(join(import.meta.dirname, '../../package', name));
+const PACKAGE = {
+  version: '1.0',
+  config: JSON.parse(`${packaged('config.json')}`) as object,
+  resource: JSON.parse(`${packaged('resource.json')}`) as object,
+  marathon: { v2AppMustacheTemplate: packaged('marathon.json.mustache').toString('base64') },
+};
+
+/** `null` while the scheduler is down, as it is after a bad option. */
+let view: PublishedView | null;
 let stored: object | null;
 let failure: Response | null;
 
@@ -35,11 +47,11 @@ const cosmos = new Hono().post('/cosmos/service/:action', async ({ req }) => {
     return refusal('not_valid', 'wrong media type');
   }
   const { appId, options = {}, replace, packageVersion = '1.0' } = await req.json<Request>();
-  if (failure !== null) return failure;
+  if (failure !== null && action === 'update') return failure;
   if (appId !== '/team/etcd') return refusal('MarathonAppNotFound', `no app ${appId}`);
   const answer = (fields: object) =>
     Response.json({
-      package: { version: '1.0' },
+      package: PACKAGE,
       resolvedOptions: stored && merge(DEFAULTS, stored),
       ...fields,
     });
@@ -49,6 +61,8 @@ const cosmos = new Hono().post('/cosmos/service/:action', async ({ req }) => {
   stored = replace ? options : merge(stored ?? {}, options);
   return answer({ marathonDeploymentId: 'deployment-1' });
 });
+
+cosmos.get('/v1/view', () => Response.json(view));
 
 function refusal(type: string, message: string, data: object | null = null): Response {
   return Response.json({ type, message, data }, { status: 400 });
@@ -67,11 +81,11 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
 
   beforeAll(async () => {
     server = await startApiServer(() => cosmos, { listen: '127.0.0.1', port: 0 });
-    // The scheduler is down, as it is after a bad option.
-    router = await startAdminRouter('team/etcd', () => 502, `http://127.0.0.1:${server.port}`);
+    const url = `http://127.0.0.1:${server.port}`;
+    router = await startAdminRouter('team/etcd', () => (view === null ? 502 : url), url);
   });
   beforeEach(() => {
-    [stored, failure] = [INSTALLED, null];
+    [stored, failure, view] = [INSTALLED, null, null];
     router.requests.length = 0;
   });
   afterAll(async () => {
@@ -102,9 +116,45 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
     expect(JSON.stringify(router.requests)).not.toContain('secret');
   });
 
+  test.for([
+    [{ etcd: { quota_backend_bytes: 2 ** 33 } }, /node\.disk/],
+    [{ service: { user: 'etcd' } }, /service\.user cannot be changed from nobody to etcd/],
+    [{ scheduler: { zk: 'zk://zk.example/other' } }, /scheduler\.zk cannot be changed/],
+  ] as const)(
+    '%j would end the scheduler, and is sent only with --no-check',
+    async ([options, message], context) => {
+      view = sampleView();
+      const command = ['update', 'start', optionsFile(context, JSON.stringify(options))];
+      const { code, stderr } = await dcosEtcd(...command);
+      expect([code, stderr, stored]).toEqual([1, expect.stringMatching(message), INSTALLED]);
+      expect(stderr).not.toMatch(/NODE_DISK|ETCD_MESOS_|--disk/);
+      await dcosEtcd(...command, '--no-check');
+      expect(stored).toMatchObject(options);
+    },
+  );
+
+  test('a forbidden change that has ended the scheduler can be taken back', async (context) => {
+    stored = merge(INSTALLED, { service: { user: 'etcd' } });
+    const file = optionsFile(context, '{"service": {"user": "nobody"}}');
+    expect(await dcosEtcd('update', 'start', file)).toMatchObject({ code: 0, stderr: '' });
+  });
+
+  test('an update warns that it loses the buffered revisions', async (context) => {
+    view = sampleView({
+      archive: sampleArchive({ state: 'away', archivedRevision: '7', seenRevision: '90' }),
+    });
+    expect(await dcosEtcd('update', 'start', optionsFile(context, '{}'))).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('revisions 8 to 90 are not archived yet, and a restart loses'),
+    });
+  });
+
   test('update start without package options goes to the scheduler', async () => {
     await dcosEtcd('update', 'start');
-    expect(router.requests).toMatchObject([{ line: 'POST /service/team/etcd/v1/plans/update/start' }]);
+    expect(router.requests).toMatchObject([
+      { line: 'POST /service/team/etcd/v1/plans/update/start' },
+      { line: 'GET /service/marathon/v2/apps/team/etcd' },
+    ]);
   });
 
   test('package-versions lists the versions, and --package-version asks for one', async () => {
@@ -156,6 +206,7 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
     [401, 'dcos auth login'],
     [403, 'Ask an administrator'],
     [200, 'may have been applied'],
+    [502, 'is down or restarting'],
     [504, 'may have been applied'],
   ] as const)('a page with the status %i is explained', async ([status, hint], context) => {
     failure = new Response('<html><h1>A page</h1></html>', { status });
@@ -164,7 +215,7 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
       stdout: '',
       stderr: expect.stringContaining(hint),
     });
-    expect(router.requests).toHaveLength(1);
+    expect(router.requests.filter(({ line }) => line.endsWith('/update'))).toHaveLength(1);
   });
 
   test('describe fails for an unknown service, and for one without stored options', async () => {

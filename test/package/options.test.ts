@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { checkOptions } from '../../scripts/package/check-options.ts';
+import { checkOptions, secretStoreNotes } from '../../scripts/package/check-options.ts';
 import { OFFERED_OPTIONS } from '../../scripts/package/package-keys.ts';
 import { CURRENT_PROPERTIES } from '../../scripts/package/properties.ts';
 import { resolveOptions } from '../../src/protocol/options/option-sources.ts';
@@ -121,4 +121,10 @@ test('the examples in docs/dcos.md are valid', () => {
   const examples = [...page.matchAll(/```json\n([^`]+)```/g)];
   expect(examples).not.toEqual([]);
   for (const [, json = ''] of examples) expect(checkOptions(JSON.parse(json))).toEqual([]);
+});
+
+test('--check says what happens to a secret on a cluster without a secret store', () => {
+  const service = { api_roles_secret: 'roles' };
+  expect(secretStoreNotes({ service })).toEqual([expect.stringContaining('Object is not valid')]);
+  expect(secretStoreNotes({ service, scheduler: { secrets_directory: '/etc/secrets' } })).toEqual([]);
 });

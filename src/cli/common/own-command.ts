@@ -1,5 +1,6 @@
 import { realpathSync } from 'node:fs';
 import path from 'node:path';
+import { quote } from '../../base/shell-quote.ts';
 import { knownCircumstances, missingOptions } from './advised-options.ts';
 import { dcosMode, withOwnCommands } from './dcos-mode.ts';
 import { unlessFoundAnyway } from './scheduler-flags.ts';
@@ -15,7 +16,9 @@ export function commandLineFor(scheduler: string, command: string): string {
 function ownProgram(): string {
   const shortest = (file: string): string => {
     const relative = path.relative(process.cwd(), file);
-    return relative.startsWith('..') ? file : relative;
+    if (relative.startsWith('..')) return quote(file);
+    // Without a slash, the shell would search PATH.
+    return quote(relative.includes('/') ? relative : `./${relative}`);
   };
   const entry = process.argv[1] ?? '';
   // In a release build, the launcher script is next to the entry file.

@@ -9,12 +9,13 @@ export KUBECONFIG="${DCOS_KUBECTL_KUBECONFIG:-${HOME-}/.kube/etcd-mesos/admin.ya
 
 # These commands need no cluster.
 case ${1-help} in help | options | completion | config | kustomize | plugin) exec "$lib/kubectl" "$@" ;; esac
-kubeconfig=$KUBECONFIG
+kubeconfig=$KUBECONFIG has_server=
 for word; do
   case $word in
   --) break ;;
   -h | --help | --client | --client=true) exec "$lib/kubectl" "$@" ;;
   --kubeconfig | --kubeconfig=*) kubeconfig= ;;
+  -s | -s=* | --server | --server=*) has_server=yes ;;
   esac
 done
 if [ -n "$kubeconfig" ] && [ ! -f "$kubeconfig" ]; then
@@ -23,16 +24,17 @@ if [ -n "$kubeconfig" ] && [ ! -f "$kubeconfig" ]; then
   exit 1
 fi
 
-server=$("$lib/seccomp-shim" "$lib/node" "$lib/node" "$lib/kubectl-server.mjs" </dev/null)
+server= name=kubernetes
+[ -n "$has_server" ] || server=$("$lib/seccomp-shim" "$lib/node" "$lib/node" "$lib/kubectl-server.mjs" </dev/null)
 # The certificate cannot name every agent, but it always has the name `kubernetes`. Our flags go before the user's first
 # flag: a plugin's name must come before them, and a `--` after them.
 for word; do
   shift
-  if [ -n "$server" ] && [ "${word#-}" != "$word" ]; then
-    set -- "$@" --server="$server" --tls-server-name=kubernetes
-    server=
+  if [ -n "$name" ] && [ "${word#-}" != "$word" ]; then
+    set -- "$@" ${server:+--server="$server"} --tls-server-name="$name"
+    name=
   fi
   set -- "$@" "$word"
 done
-if [ -n "$server" ]; then set -- "$@" --server="$server" --tls-server-name=kubernetes; fi
+if [ -n "$name" ]; then set -- "$@" --server="$server" --tls-server-name="$name"; fi
 exec "$lib/kubectl" "$@"

@@ -1,7 +1,9 @@
 import { type Command, Option } from 'commander';
 import { describeError } from '../../base/errors.ts';
+import { printable } from '../../base/printable-text.ts';
 import { describeService, updateService } from '../../runtime/http/cosmos.ts';
 import { readPackageOptions } from '../../runtime/machine/package-options.ts';
+import { confirm } from '../common/confirm.ts';
 import { selectedService } from '../common/dcos-mode.ts';
 import { prettyJson, printLine } from '../common/output.ts';
 
@@ -11,6 +13,7 @@ export interface PackageUpdateFlags {
   readonly options?: string;
   readonly packageVersion?: string;
   readonly replace?: true;
+  readonly check?: boolean;
   readonly json?: true;
 }
 
@@ -24,6 +27,7 @@ export function addPackageUpdate(update: Command, start: Command): void {
     ),
     new Option('--package-version <version>', 'Restart the scheduler from this version of the package'),
     new Option('--replace', 'Drop the stored options instead of merging --options into them'),
+    new Option('--no-check', 'Send the options even if the scheduler seems unable to start with them'),
   ]) {
     start.addOption(option.conflicts(ofScheduler));
   }
@@ -52,7 +56,16 @@ export async function updatePackage(flags: PackageUpdateFlags, start: Command): 
       : await readPackageOptions(file).catch((error: unknown) =>
           start.error(`error: --options ${file} cannot be used: ${describeError(error)}`),
         );
-  const response = await updateService(await selectedService(), { options, packageVersion, replace });
+  const [service, update] = [await selectedService(), { options, packageVersion, replace }];
+  if (flags.check !== false) {
+    const { checkUpdate } = await import('../../runtime/dcos/update-check.ts');
+    const { warnings, loss } = await checkUpdate(service, update);
+    for (const warning of [warnings, loss ?? []].flat())
+      process.stderr.write(`warning: ${printable(warning)}\n`);
+    // A script cannot answer, and its update may be what repairs the archive.
+    if (loss !== null && process.stdin.isTTY && !(await confirm('Restart the scheduler now?', {}))) return;
+  }
+  const response = await updateService(service, update);
   if (flags.json === true) process.stdout.write(`${prettyJson(response)}\n`);
   else
     printLine('Update started. Once the scheduler has restarted, follow it with etcd-mesos update status.');

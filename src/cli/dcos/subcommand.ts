@@ -1,8 +1,10 @@
 import { type Command, CommanderError, Option } from 'commander';
 import { OPTIONS } from '../../protocol/options/options.ts';
+import { explainAbsence } from '../../runtime/dcos/absent-scheduler.ts';
 import { adminRouterRoute } from '../../runtime/http/admin-router.ts';
 import type { DcosService } from '../../runtime/http/cosmos.ts';
 import { configuredCluster, configuredService } from '../../runtime/http/dcos-settings.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
 import type { CommandEntry } from '../commands.ts';
 import { enterDcosMode, withOwnCommands } from '../common/dcos-mode.ts';
 import { parserOf } from '../common/option-values.ts';
@@ -68,11 +70,17 @@ export function becomeSubcommand(
     const [cluster, name] = await Promise.all([configuredCluster(process.env), chosenService()]);
     return { cluster, name: name ?? DEFAULT_SERVICE };
   };
+  let hasWaited = false;
   enterDcosMode({
+    hasWaited: () => hasWaited,
     service: findService,
     route: async () => {
-      const { cluster, name } = await findService();
-      return adminRouterRoute(cluster, name);
+      const service = await findService();
+      const onAbsence = explainAbsence(service, createSystemClock(), (notice) => {
+        hasWaited = true;
+        process.stderr.write(`${notice}\n`);
+      });
+      return { ...adminRouterRoute(service.cluster, service.name), onAbsence };
     },
     reword: (message) => {
       // After an invalid option, `permissions` suggests `scheduler --help`. But `dcos etcd` has no `scheduler` command.

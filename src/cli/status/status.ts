@@ -1,7 +1,10 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { assessed } from '../../assessment/assess.ts';
 import { baseOf, hasPort, parseHttpAddress } from '../../base/http-address.ts';
+import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { paintFor } from '../common/colours.ts';
+import { dcosMode } from '../common/dcos-mode.ts';
 import { prettyJson } from '../common/output.ts';
 import { commandLineFor } from '../common/own-command.ts';
 import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
@@ -43,8 +46,7 @@ export function register(command: Command): void {
       if (flags.direct === true) return await printDirectStatus(command, flags);
       if (flags.member !== undefined) command.error('error: --member needs --direct');
       const client = await connect(flags);
-      // Up to release 0.3, a scheduler that is stuck publishes what it saw last.
-      const view = assessed(await client.view());
+      const view = await settledView(client);
       const { renderStatus } = await import('./status-table.ts');
       const text =
         flags.json === true
@@ -57,6 +59,19 @@ export function register(command: Command): void {
       process.stdout.write(text);
       process.exitCode = view.health.state === 'healthy' ? 0 : 1;
     });
+}
+
+/** How many seconds a scheduler that has just started gets to find or form its cluster. */
+const SETTLING_SECONDS_MAX = 90;
+
+async function settledView(client: SchedulerClient): Promise<ReturnType<typeof assessed>> {
+  for (let seconds = 0; ; seconds += 1) {
+    // Up to release 0.3, a scheduler that is stuck publishes what it saw last.
+    const view = assessed(await client.view());
+    const isSettling = dcosMode()?.hasWaited() && ['forming', 'unknown'].includes(view.health.state);
+    if (!isSettling || seconds === SETTLING_SECONDS_MAX) return view;
+    await createSystemClock().sleep(1000);
+  }
 }
 
 async function printDirectStatus(command: Command, { json, member = [] }: Flags): Promise<void> {

@@ -51,6 +51,7 @@ interface DcosRequest {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
+  readonly timeoutMs?: number;
 }
 
 interface NoResponse {
@@ -63,7 +64,7 @@ interface NoResponse {
 /** Sends a request with the user's login to a component of DC/OS. If there is no response, throws `errorOf(…)`. */
 export async function askDcos(
   cluster: DcosCluster,
-  { path, ...request }: DcosRequest,
+  { path, timeoutMs = TIMEOUT_MS, ...request }: DcosRequest,
   errorOf: (failure: NoResponse) => Error,
 ): Promise<{ readonly status: number; readonly text: string }> {
   const { headers, hints } = adminRouterRoute(cluster, '');
@@ -72,14 +73,14 @@ export async function askDcos(
       ...request,
       url: cluster.url + path,
       headers: { ...headers(null), ...request.headers },
-      signal: AbortSignal.timeout(TIMEOUT_MS),
+      signal: AbortSignal.timeout(timeoutMs),
     });
     return { status, text: (await readBody(body, RESPONSE_BYTES_MAX)).text };
   } catch (cause) {
     const failure = cause instanceof HttpTransportError ? cause : null;
     const reason =
       failure?.code === 'aborted'
-        ? `no response within ${TIMEOUT_MS / 1000} s`
+        ? `no response within ${timeoutMs / 1000} s`
         : reasonOf(failure?.cause ?? cause);
     const trustHint = failure?.code === 'untrusted' ? hints.untrusted : undefined;
     throw errorOf({
@@ -89,6 +90,13 @@ export async function askDcos(
       mayHaveArrived: trustHint === undefined,
     });
   }
+}
+
+/** Advice for an unexpected response from a component of DC/OS. */
+export function hintForStatus(status: number): string {
+  return status >= 500
+    ? 'That part of DC/OS is down or restarting, as it is while ZooKeeper is away. Running tasks go on. Try again later.'
+    : 'Check that core.dcos_url is the cluster’s https:// URL.';
 }
 
 export function notLoggedIn(): SchedulerClientError {

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import { CodedError } from '../../base/errors.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
-import { askDcos, type DcosCluster, FIND_SERVICE, notLoggedIn } from './admin-router.ts';
+import { askDcos, type DcosCluster, FIND_SERVICE, hintForStatus, notLoggedIn } from './admin-router.ts';
 
 /* A client for Cosmos, the DC/OS package manager, which stores the options that a service was installed with. */
 
@@ -27,12 +27,19 @@ export interface ServiceUpdate {
 }
 
 const descriptionSchema = z.object({
-  package: z.object({ version: z.string() }),
+  package: z.object({
+    version: z.string(),
+    config: z.record(z.string(), z.unknown()).nullish(),
+    resource: z.unknown().optional(),
+    /** The template is in base64. */
+    marathon: z.object({ v2AppMustacheTemplate: z.string() }).nullish(),
+  }),
   upgradesTo: z.array(z.string()),
   downgradesTo: z.array(z.string()),
   /** The stored options and the package's defaults. Missing if the app was not created by Cosmos. */
   resolvedOptions: z.record(z.string(), z.unknown()).nullish(),
 });
+export type ServiceDescription = z.infer<typeof descriptionSchema>;
 const updateSchema = z.object({ marathonDeploymentId: z.string() });
 const errorSchema = z.object({ type: z.string(), message: z.string(), data: z.unknown().optional() });
 
@@ -56,7 +63,7 @@ const HINTS = new Map([
   ['VersionUpgradeNotSupportedInOpen', 'See “Update” in docs/dcos.md for how to install a new release.'],
 ]);
 
-export async function describeService(service: DcosService): Promise<z.infer<typeof descriptionSchema>> {
+export async function describeService(service: DcosService): Promise<ServiceDescription> {
   return await call(service, 'describe', {}, descriptionSchema);
 }
 
@@ -98,7 +105,7 @@ async function call<T>(
     'unexpected-response',
     `the DC/OS package manager responded with status ${status}: ${reason}`,
     {
-      hint: `Check that core.dcos_url is the cluster’s https:// URL.${cautionFor(action)}`,
+      hint: hintForStatus(status) + cautionFor(action),
     },
   );
 }

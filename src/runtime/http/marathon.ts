@@ -2,58 +2,100 @@ import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import { CodedError } from '../../base/errors.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
-import { askDcos, type DcosCluster, notLoggedIn } from './admin-router.ts';
+import { quote } from '../../base/shell-quote.ts';
+import { askDcos, type DcosCluster, hintForStatus, notLoggedIn } from './admin-router.ts';
 import { createHttpTransport } from './http-transport.ts';
 
-/** `dcos kubectl` cannot find the Kubernetes control plane. */
-class MarathonError extends CodedError<
-  'unreachable' | 'refused' | 'no-app' | 'no-task' | 'unexpected-response'
+/** Marathon cannot tell where an app runs. */
+export class MarathonError extends CodedError<
+  | 'unreachable'
+  /** The Admin Router's certificate is not trusted. */
+  | 'untrusted'
+  | 'refused'
+  | 'no-app'
+  | 'no-task'
+  | 'unexpected-response'
 > {}
 
+const TIMEOUT_MS = 10_000;
 const PROBE_TIMEOUT_MS = 5_000;
 
-const tasksSchema = z.object({
-  tasks: z.array(z.object({ state: z.string(), host: z.string(), ports: z.array(z.int()).default([]) })),
+export const tasksSchema = z.object({
+  tasks: z.array(
+    z.object({
+      id: z.string().default('TASK_ID'),
+      state: z.string(),
+      host: z.string(),
+      ports: z.array(z.int()).default([]),
+      startedAt: z.string().nullish(),
+    }),
+  ),
 });
+export type MarathonTask = z.infer<typeof tasksSchema>['tasks'][number];
 
-/** Returns the URL of kube-apiserver, which has the first port of the Marathon app. Prefers a copy that is ready. */
-export async function findControlPlane(cluster: DcosCluster, app: string): Promise<string> {
-  const urls = (await tasksOf(cluster, app)).flatMap(({ state, host, ports: [port] }) =>
-    state === 'TASK_RUNNING' && port !== undefined ? [`https://${host}:${port}`] : [],
-  );
-  const [first] = urls;
-  if (first === undefined) {
-    throw new MarathonError('no-task', `Marathon has no running task of ${app}`, {
-      hint: `The control plane may still be starting. Try again in a minute, or run dcos marathon debug details ${app}.`,
-    });
-  }
-  // Marathon lists the task of a dead agent as running for more than a minute.
-  return urls.length === 1 ? first : await Promise.any(urls.map(whenReady)).catch(() => first);
+const appSchema = z.object({
+  app: tasksSchema.extend({
+    instances: z.int().default(1),
+    version: z.string().optional(),
+    lastTaskFailure: z
+      .object({
+        taskId: z.string(),
+        state: z.string().optional(),
+        message: z.string().default(''),
+        version: z.string().optional(),
+      })
+      .nullish(),
+  }),
+});
+export type MarathonApp = z.infer<typeof appSchema>['app'];
+
+export async function tasksOf(cluster: DcosCluster, app: string): Promise<readonly MarathonTask[]> {
+  return (await ask(cluster, app, '/tasks', tasksSchema)).tasks;
 }
 
-/** This request carries no credentials. kubectl verifies the certificate. */
-async function whenReady(url: string): Promise<string> {
-  const { status } = await createHttpTransport({ isInsecure: true }).request({
-    method: 'GET',
-    url: `${url}/readyz`,
-    headers: {},
-    signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
-  });
-  // Without anonymous access, kube-apiserver answers 401.
-  if (status >= 500) throw new Error(`${url} is not ready`);
-  return url;
+export async function appOf(cluster: DcosCluster, app: string): Promise<MarathonApp> {
+  return (await ask(cluster, app, '', appSchema)).app;
 }
 
-async function tasksOf(cluster: DcosCluster, app: string): Promise<z.infer<typeof tasksSchema>['tasks']> {
+/** Marathon also says this of the task of a dead host, until Mesos gives that host up. */
+export const isRunning = ({ state, ports }: MarathonTask): boolean =>
+  state === 'TASK_RUNNING' && ports.length > 0;
+
+export function deadHostAdvice(silent: readonly MarathonTask[]): string {
+  return [
+    'Marathon keeps the task of a dead host until Mesos gives the host up, which takes five minutes on DC/OS.',
+    ...silent.map(({ id, host }) => `If ${host} is down, run: dcos marathon task stop --wipe ${quote(id)}`),
+  ].join('\n');
+}
+
+/** Asks a task directly, without credentials. Returns the status, or `null` if there is no response. */
+export async function probe(url: string): Promise<number | null> {
+  const transport = createHttpTransport({ isInsecure: true });
+  const request = { method: 'GET', url, headers: {}, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) } as const;
+  const response = await transport.request(request).catch(() => null);
+  await transport.close();
+  return response?.status ?? null;
+}
+
+async function ask<T>(cluster: DcosCluster, app: string, part: string, schema: z.ZodType<T>): Promise<T> {
   const id = app.replace(/^\//, '').split('/').map(encodeURIComponent).join('/');
   const { status, text } = await askDcos(
     cluster,
-    { method: 'GET', path: `/service/marathon/v2/apps/${id}/tasks`, headers: { accept: 'application/json' } },
-    ({ reason, cause, hint }) =>
-      new MarathonError('unreachable', `cannot reach Marathon at ${cluster.url}: ${reason}`, { cause, hint }),
+    {
+      method: 'GET',
+      path: `/service/marathon/v2/apps/${id}${part}`,
+      headers: { accept: 'application/json' },
+      timeoutMs: TIMEOUT_MS,
+    },
+    ({ reason, cause, hint, mayHaveArrived }) => {
+      const message = `cannot reach Marathon at ${cluster.url}: ${reason}`;
+      return mayHaveArrived
+        ? new MarathonError('unreachable', message, { cause, hint })
+        : new MarathonError('untrusted', message, { cause, hint });
+    },
   );
-  const answer = tasksSchema.safeParse(jsonOf(text));
-  if (status === 200 && answer.success) return answer.data.tasks;
+  const answer = schema.safeParse(jsonOf(text));
+  if (status === 200 && answer.success) return answer.data;
   if (status === 401) throw notLoggedIn();
   if (status === 403) {
     throw new MarathonError('refused', `DC/OS does not let you read the Marathon app ${app}`, {
@@ -68,6 +110,6 @@ async function tasksOf(cluster: DcosCluster, app: string): Promise<z.infer<typeo
   throw new MarathonError(
     'unexpected-response',
     `Marathon responded with status ${status}: ${responseExcerpt(text)}`,
-    { hint: 'Check that core.dcos_url is the cluster’s https:// URL.' },
+    { hint: hintForStatus(status) },
   );
 }

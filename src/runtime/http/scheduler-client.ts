@@ -2,7 +2,7 @@ import { hostname, userInfo } from 'node:os';
 import pRetry from 'p-retry';
 import type * as z from 'zod';
 import { readBody } from '../../base/body.ts';
-import { CodedError, describeError, hintOf } from '../../base/errors.ts';
+import { CodedError, describeError, hasCode, hintOf } from '../../base/errors.ts';
 import { HttpTransportError } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { OPERATOR_HEADER } from '../../protocol/api/answers.ts';
@@ -71,6 +71,11 @@ export interface SchedulerRoute {
   };
   /** Explains a failed response that did not come from a scheduler. Returns `null` for an unexpected status. */
   readonly proxyError?: (status: number, method: string) => SchedulerClientError | null;
+  /**
+   * Is called if no active scheduler has answered. Resolves when the request is worth repeating, and otherwise rejects
+   * with the best explanation.
+   */
+  readonly onAbsence?: (error: SchedulerClientError, mayRepeat: boolean) => Promise<void>;
 }
 
 function directRoute(url: string): SchedulerRoute {
@@ -114,11 +119,17 @@ export function createSchedulerClient(
   const channel = typeof target === 'string' ? directChannel(given) : async () => given;
   const send = async (request: ApiRequest): Promise<string> => {
     if (tokenError !== undefined && request.method !== 'GET') throw tokenError;
-    const { status, body, role, problem } = await sendWithRetries(channel, route, request, retries).catch(
-      (error: unknown) => {
-        throw error instanceof Error && isUntrusted(error.cause) ? (tokenError ?? error) : error;
-      },
-    );
+    const again = async (error: SchedulerClientError, isUndelivered: boolean): Promise<string> => {
+      if (route.onAbsence === undefined) throw error;
+      await route.onAbsence(error, isUndelivered || request.method !== 'POST');
+      return await send(request);
+    };
+    const response = await sendWithRetries(channel, route, request, retries).catch((error: unknown) => {
+      if (error instanceof SchedulerClientError && hasCode(error.cause, 'aborted')) return error;
+      throw error instanceof Error && isUntrusted(error.cause) ? (tokenError ?? error) : error;
+    });
+    if (response instanceof SchedulerClientError) return await again(response, false);
+    const { status, body, role, problem } = response;
     if (role !== undefined) onLearned?.({ role });
     if (status === 200 || status === 202 || status === 208) return body;
     if (request.method === 'OPTIONS' && status !== 401 && status !== 403) return body;
@@ -127,7 +138,9 @@ export function createSchedulerClient(
       throw new SchedulerClientError('refused', problem.message, {
         hint: hintOf(problem, 'Check the token.'),
       });
-    throw errorIn(route, request, { status, body });
+    const error = errorIn(route, request, { status, body });
+    if (status === 403 || !['unreachable', 'not-ready'].includes(error.code)) throw error;
+    return await again(error, status === 404);
   };
   const text = (path: string): Promise<string> => send({ method: 'GET', path, body: null });
   const read = async <T>(path: string, schema: z.ZodType<T>): Promise<T> => {

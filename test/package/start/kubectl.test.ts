@@ -18,24 +18,33 @@ const KUBECTL = `#!/bin/sh
 printf '%s\\n' "$KUBECONFIG" "$@"
 [ "$1" != apply ] || { cat; exit 7; }
 `;
-const FLAGS = ['--server=https://10.0.0.7:31005', '--tls-server-name=kubernetes'];
-const running = (host: string, port: number): object => ({ state: 'TASK_RUNNING', host, ports: [port, 1] });
+const [PORT = 0, DEAD_PORT = 0] = await freePorts(2);
+const FLAGS = [`--server=https://127.0.0.1:${PORT}`, '--tls-server-name=kubernetes'];
+const running = (host: string, port: number): object => ({
+  id: 'kube.1',
+  state: 'TASK_RUNNING',
+  host,
+  ports: [port, 1],
+});
 const isSkipped = process.arch !== 'x64' || lacks('openssl', 'unzip');
 
 let home: string;
 let router: AdminRouter;
 let marathon: Server;
+let apiserver: Server;
+let isMarathonAway = false;
 const apps = new Map<string, readonly object[]>([
   [
     'kubernetes',
-    [{ state: 'TASK_UNREACHABLE', host: '10.0.0.6', ports: [31000] }, running('10.0.0.7', 31005)],
+    [{ state: 'TASK_UNREACHABLE', host: '10.0.0.6', ports: [31000] }, running('127.0.0.1', PORT)],
   ],
+  ['dead', [running('127.0.0.1', DEAD_PORT)]],
   ['starting', [{ state: 'TASK_STAGING', host: '10.0.0.7', ports: [31000] }]],
 ]);
 const kubeconfig = (): string => path.join(home, '.kube/etcd-mesos/admin.yaml');
 
-async function listen(server: Server): Promise<number> {
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+async function listen(server: Server, port = 0): Promise<number> {
+  await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
   return (server.address() as AddressInfo).port;
 }
 
@@ -72,12 +81,17 @@ describe.skipIf(isSkipped)('dcos kubectl', () => {
       response.writeHead(tasks === undefined ? 404 : 200).end(JSON.stringify({ tasks }));
     });
     const url = `http://127.0.0.1:${await listen(marathon)}`;
-    router = await startAdminRouter('marathon', () => url);
+    router = await startAdminRouter('marathon', () => (isMarathonAway ? 502 : url));
+    const { key, certificate: cert, remove } = await makeCertificates('DNS:kubernetes');
+    await remove();
+    apiserver = createServer({ key, cert }, (_request, response) => response.end());
+    await listen(apiserver, PORT);
   });
 
   afterAll(async () => {
     await router.close();
     marathon.close();
+    apiserver.close();
     await rm(home, { recursive: true });
   });
 
@@ -111,6 +125,29 @@ describe.skipIf(isSkipped)('dcos kubectl', () => {
       expect(lines).toEqual(['/none', ...args]);
     },
   );
+
+  test('uses the last address while Marathon is away', async (context) => {
+    await dcosKubectl(['get']);
+    isMarathonAway = true;
+    context.onTestFinished(() => {
+      isMarathonAway = false;
+    });
+    expect(await dcosKubectl(['get'])).toMatchObject({ code: 0, lines: [kubeconfig(), 'get', ...FLAGS] });
+    expect((await dcosKubectl(['get'], { DCOS_KUBECTL_SERVICE_NAME: 'new' })).stderr).toContain(
+      'is down or restarting',
+    );
+  });
+
+  test('does not ask Marathon if the user names a server', async () => {
+    const own = ['--server', 'https://api.example'];
+    const { lines } = await dcosKubectl(['get', ...own], { DCOS_ACS_TOKEN: 'expired' });
+    expect(lines).toEqual([kubeconfig(), 'get', FLAGS[1], ...own]);
+  });
+
+  test('says how to replace the task of a dead host', async () => {
+    const { stderr } = await dcosKubectl(['get'], { DCOS_KUBECTL_SERVICE_NAME: 'dead' });
+    expect(stderr).toContain('dcos marathon task stop --wipe kube.1');
+  });
 
   test('chooses the copy that is ready, although Marathon lists others as running', async (context) => {
     const certificates = await makeCertificates('DNS:kubernetes');

@@ -1,0 +1,86 @@
+import { formatDuration } from '../../base/duration.ts';
+import type { Clock } from '../../base/ports.ts';
+import { responseExcerpt } from '../../base/printable-text.ts';
+import { quote } from '../../base/shell-quote.ts';
+import type { DcosService } from '../http/cosmos.ts';
+import { appOf, deadHostAdvice, isRunning, type MarathonApp, probe } from '../http/marathon.ts';
+import { SchedulerClientError, type SchedulerRoute } from '../http/scheduler-client.ts';
+
+/* Asks Marathon why no scheduler answers through the Admin Router. */
+
+const WAIT_MS_MAX = 120_000;
+const RETRY_MS = 2_000;
+/** A new task needs its election, and the router keeps an old address for up to 30 seconds. */
+const STARTING_MS = 90_000;
+
+/** Waits for a scheduler that is starting, and tells `onWait` once. Keeps the router's error if Marathon cannot tell. */
+export function explainAbsence(
+  { cluster, name }: DcosService,
+  clock: Clock,
+  onWait: (notice: string) => void,
+): NonNullable<SchedulerRoute['onAbsence']> {
+  let untilMs: number | null = null;
+  return async (error, mayRepeat) => {
+    const app = await appOf(cluster, name).catch(() => null);
+    if (app === null) throw error;
+    const absent = (why: string, advice: string): SchedulerClientError =>
+      new SchedulerClientError('unreachable', `no scheduler of ${name} answers: ${why}`, {
+        cause: error,
+        hint:
+          advice +
+          (mayRepeat
+            ? ''
+            : '\nThe command may have been executed. Check etcd-mesos status before you retry.'),
+      });
+    if (app.instances === 0) throw absent('its app is suspended', `Run: dcos marathon app start ${name}`);
+    const running = app.tasks.filter(isRunning);
+    const settled = running.filter(
+      ({ startedAt }) => !startedAt || clock.wallMs() - Date.parse(startedAt) > STARTING_MS,
+    );
+    const failure = settled.length === 0 ? failureOf(app) : null;
+    if (failure?.isOwnExit) throw absent(failure.why, failure.advice);
+    if (settled.length < app.instances && mayRepeat) {
+      if (untilMs === null)
+        onWait(`Marathon is starting a scheduler; waiting up to ${formatDuration(WAIT_MS_MAX)} for it`);
+      untilMs ??= clock.monotonicMs() + WAIT_MS_MAX;
+      if (clock.monotonicMs() < untilMs) return await clock.sleep(RETRY_MS);
+    }
+    if (failure !== null) throw absent(failure.why, failure.advice);
+    if (running.length === 0)
+      throw absent(
+        'Marathon has not started one yet',
+        `To see what it waits for, run: dcos marathon debug details ${name}`,
+      );
+    if (error.code === 'not-ready') throw error;
+    const answers = await Promise.all(
+      settled.map(({ host, ports }) => probe(`http://${host}:${ports[0]}/v1/liveness`)),
+    );
+    const silent = settled.filter((_, at) => answers[at] === null);
+    if (silent.length === 0) throw error;
+    throw absent(
+      'the Admin Router uses the first task that Marathon calls running, even if a standby has taken over',
+      deadHostAdvice(silent),
+    );
+  };
+}
+
+interface Failure {
+  /** Whether the task has failed by itself, so that the next one will probably fail too. */
+  readonly isOwnExit: boolean;
+  readonly why: string;
+  readonly advice: string;
+}
+
+/** Marathon keeps the last failure after an update has mended it. */
+function failureOf({ lastTaskFailure, version: current }: MarathonApp): Failure | null {
+  if (lastTaskFailure == null) return null;
+  const { taskId, state = 'TASK_FAILED', message, version = current } = lastTaskFailure;
+  if (version !== current) return null;
+  return {
+    isOwnExit: /^TASK_(FAILED|ERROR)$/.test(state) && !/signal|status 1\d\d/.test(message),
+    why: `its last task has ended with "${responseExcerpt(message)}", and Marathon keeps starting new ones`,
+    advice:
+      `For the reason, run: dcos task log --completed ${quote(taskId)} stderr\n` +
+      'To correct an option, run: etcd-mesos update start --options=FILE',
+  };
+}

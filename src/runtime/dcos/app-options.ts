@@ -1,0 +1,38 @@
+import { findOption } from '../../protocol/options/option-names.ts';
+import { OptionsError, type ResolvedOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
+
+/** Reads the variables of the package's app as the scheduler would. The messages name the package's keys. */
+export function readAppOptions(
+  environment: Readonly<Record<string, string>>,
+  template: string,
+): Pick<ResolvedOptions, 'options' | 'warnings'> | { readonly problems: string } {
+  try {
+    const { options, warnings } = resolveOptions({ argv: [], environment, file: null });
+    return { options, warnings: warnings.map((warning) => withPackageKeys(warning, template)) };
+  } catch (error) {
+    if (!(error instanceof OptionsError)) throw error;
+    return { problems: withPackageKeys(`${error.message}\n${error.hint}`, template) };
+  }
+}
+
+/** Replaces flags and variables with the keys from which the template fills them. */
+export function withPackageKeys(message: string, template: string): string {
+  const settings = [...template.matchAll(/^\s*"([A-Z0-9_]+)": "(.*)/gm)].map(
+    ([, variable = '', value = '']) => {
+      const keys = [...value.matchAll(/\{\{\{(.*?)\}\}\}/g)].map(([, key = '']) => key);
+      const option = findOption('environment', variable)?.option;
+      // A key comes after its old name. Only the members' image falls back to the keys of something else.
+      return { variable, option, key: keys.at(option === 'artifactImage' ? 0 : -1) };
+    },
+  );
+  return message
+    .replaceAll(/ \(--\S+ is set by .*\)$|ETCD_MESOS_\w+ or /gm, '')
+    .replaceAll(/--([a-z][a-z0-9-]*)|\b[A-Z]+(?:_[A-Z0-9]+)+\b/g, (name, flag: string | undefined) => {
+      const found = flag === undefined ? findOption('environment', name) : findOption('flag', flag);
+      if (found === null) return name;
+      if (found.option === 'archive') return 'the archive';
+      if (found.option === 'archiveCopy') return 'the archive’s copy';
+      const own = settings.filter(({ option }) => option === found.option);
+      return (own.find(({ variable }) => variable === name) ?? own[0])?.key ?? name;
+    });
+}

@@ -1,0 +1,104 @@
+import * as z from 'zod';
+import { jsonOf } from '../../base/body.ts';
+import { CodedError } from '../../base/errors.ts';
+import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import { optionSpec, type SchedulerOptions } from '../../protocol/options/options.ts';
+import { adminRouterRoute } from '../http/admin-router.ts';
+import {
+  type DcosService,
+  describeService,
+  type ServiceDescription,
+  type ServiceUpdate,
+} from '../http/cosmos.ts';
+import { createSchedulerClient } from '../http/scheduler-client.ts';
+import { readAppOptions, withPackageKeys } from './app-options.ts';
+import { defaultsOf, type JsonObject, merge, renderTemplate } from './package-template.ts';
+
+/* Cosmos checks only the schema of an update. Marathon then ends every old scheduler first, and rolls nothing back. */
+
+/** `dcos etcd update start` has not sent the options, because the scheduler would exit. */
+class UpdateCheckError extends CodedError<'would-not-start'> {}
+
+export interface UpdateRisks {
+  readonly warnings: readonly string[];
+  /** What the restart would lose, or `null`. */
+  readonly loss: string | null;
+}
+
+const appSchema = z.object({ env: z.record(z.string(), z.string()) });
+
+/** Rejects if the scheduler could not start after the update. It need not be running now. */
+export async function checkUpdate(service: DcosService, update: ServiceUpdate): Promise<UpdateRisks> {
+  const [description, view] = await Promise.all([
+    describeService(service),
+    createSchedulerClient(adminRouterRoute(service.cluster, service.name))
+      .view()
+      .catch(() => null),
+  ]);
+  return { warnings: checkOptions(description, update, view), loss: lossOf(view) };
+}
+
+function checkOptions(
+  { package: { config, resource, marathon }, resolvedOptions }: ServiceDescription,
+  { options = {}, replace }: ServiceUpdate,
+  view: PublishedView | null,
+): readonly string[] {
+  const template = Buffer.from(marathon?.v2AppMustacheTemplate ?? '', 'base64').toString();
+  const read = (given: JsonObject): ReturnType<typeof readAppOptions> | null => {
+    const values = { ...merge(defaultsOf(config ?? {}), given), resource };
+    const { data: app } = appSchema.safeParse(jsonOf(renderTemplate(template, values)));
+    return app === undefined ? null : readAppOptions(app.env, template);
+  };
+  const after = read(replace ? options : merge(resolvedOptions ?? {}, options));
+  if (after === null) return ['the options were not checked, because they do not render the package’s app'];
+  if ('problems' in after) throw wouldNotStart(after.problems);
+  // Unless a scheduler runs with them, the stored options may be the mistake that this update takes back.
+  const before =
+    resolvedOptions && view?.members.some(({ seat }) => seat !== null) ? read(resolvedOptions) : null;
+  const changes = before && 'options' in before ? forbiddenChanges(before.options, after.options) : [];
+  if (changes.length > 0) throw wouldNotStart(withPackageKeys(changes.join('\n'), template));
+  return after.warnings;
+}
+
+function forbiddenChanges(before: SchedulerOptions, after: SchedulerOptions): readonly string[] {
+  const fixed = (options: SchedulerOptions): SchedulerOptions => ({
+    ...options,
+    // ZooKeeper's servers may change.
+    zkState: parseZooKeeperUrl(options.zkState ?? '')?.path ?? null,
+  });
+  const [old, wanted] = [fixed(before), fixed(after)];
+  const changed = (['storage', 'role', 'user', 'zkState'] as const).filter((key) => old[key] !== wanted[key]);
+  const removed = (['orderKeyFile', 'zkAuthFile'] as const).filter(
+    (key) => old[key] !== null && wanted[key] === null,
+  );
+  return [
+    ...changed.map((key) => `--${optionSpec(key).name} cannot be changed from ${old[key]} to ${wanted[key]}`),
+    ...removed.map(
+      (key) => `--${optionSpec(key).name} cannot be removed, because the cluster’s state needs it`,
+    ),
+  ];
+}
+
+function wouldNotStart(problems: string): UpdateCheckError {
+  return new UpdateCheckError(
+    'would-not-start',
+    `the scheduler would not start with these options:\n${problems}`,
+    {
+      hint: 'Nothing was changed. If the check is wrong, for example about another release, add --no-check.',
+    },
+  );
+}
+
+/** The package's scheduler always has its spool in the sandbox. */
+function lossOf(view: PublishedView | null): string | null {
+  if (view?.archive == null) return null;
+  const { state, spooledBytes, archivedRevision, seenRevision } = view.archive;
+  const first = BigInt(archivedRevision) + 1n;
+  if (first > BigInt(seenRevision) || (spooledBytes === 0 && state !== 'away' && state !== 'refused'))
+    return null;
+  return (
+    `revisions ${first} to ${seenRevision} are not archived yet, and a restart loses the scheduler’s buffer of them. ` +
+    'Those that etcd has compacted can then never be restored to. If you can, repair the archive first.'
+  );
+}
