@@ -1,8 +1,8 @@
 #!/bin/bash
 # Runs a Kubernetes control plane whose state is in an etcd-mesos cluster. See docs/kubernetes.md for the variables.
 #
-# It keeps nothing on this host, so Marathon can restart it anywhere. The script ends when kube-apiserver exits. The
-# other programs are restarted in place, because the controllers exit whenever etcd is away for more than ten seconds.
+# It keeps nothing on this host, so Marathon can restart it anywhere. But a new task needs etcd's scheduler for its
+# certificate, so every program is restarted in place.
 set -euo pipefail
 
 fail() {
@@ -38,6 +38,9 @@ done
 for program in etcd-mesos kube-apiserver kube-controller-manager kube-scheduler; do
   command -v "$program" >/dev/null || fail "$program is neither in $PWD nor in PATH"
 done
+! command -v konnectivity-server >/dev/null || for port in "${tunnel_ports[@]#*=}"; do
+  ((port >= 1024 && port <= 49151)) || fail "Konnectivity takes only ports from 1024 to 49151, but was given $port"
+done
 
 # The kubeconfig files name the secrets by relative paths, so that the directory's name needs no quoting.
 mkdir -p config
@@ -57,13 +60,17 @@ done
 # for that, because it also signs for nodes and users.
 sed '/BEGIN CERTIFICATE/,/END CERTIFICATE/!d; /END CERTIFICATE/q' "$secrets/apiserver.pem" >config/front-proxy.crt
 
-# Runs a program until this job is terminated. Gives up if etcd-mesos reports bad options or a port in use.
+# Runs a program until this job is terminated. Gives up on bad options or a port in use. kube-apiserver has no exit code
+# for these, so it is given up if its first three starts all fail at once.
 keep_running() {
+  local starts=0 refusals=0 since
   trap 'kill $(jobs -p) 2>/dev/null; wait; exit 0' TERM
   while :; do
+    since=$SECONDS starts=$((starts + 1))
     "$@" &
     wait $! && code=0 || code=$?
-    case $1:$code in etcd-mesos:2 | etcd-mesos:4) exit "$code" ;; esac
+    ((code != 1 || SECONDS - since > 10)) || refusals=$((refusals + 1))
+    case $1:$code:$starts:$refusals in etcd-mesos:[24]:* | kube-apiserver:1:3:3) exit "$code" ;; esac
     printf 'control-plane: %s exited with %s and is restarted\n' "$1" "$code" >&2
     sleep 1
   done
@@ -174,7 +181,7 @@ else
     'webhooks and aggregated APIs work only if this host has a route to Services' >&2
 fi
 
-kube-apiserver --etcd-servers="$etcd_url" --etcd-prefix="${KUBE_ETCD_PREFIX:-/registry}" \
+keep_running kube-apiserver --etcd-servers="$etcd_url" --etcd-prefix="${KUBE_ETCD_PREFIX:-/registry}" \
   --secure-port="$api_port" --service-cluster-ip-range="$service_range" --shutdown-send-retry-after \
   --tls-cert-file="$secrets/apiserver.pem" --tls-private-key-file="$secrets/apiserver.pem" \
   --kubelet-client-certificate="$secrets/apiserver.pem" --kubelet-client-key="$secrets/apiserver.pem" \

@@ -27,6 +27,8 @@ route_mark=171
 alias=169.254.171.1
 server=$alias:443
 [[ ! $servers =~ ^[^,]+$ ]] || server=$servers
+# A program notices that its connection was reset only when it sends something. By default, that can take 30 seconds.
+export HTTP2_READ_IDLE_TIMEOUT_SECONDS=3
 # Mesos fetches programs into the sandbox, and unpacks containerd's archive into bin/.
 PATH=$PWD:$PWD/bin:$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin
 
@@ -41,8 +43,8 @@ ask_master() {
 
 # ask_api HOST:PORT CERTIFICATE PATH CURL_ARGUMENT... Wherever kube-apiserver runs, its certificate names `kubernetes`.
 ask_api() {
-  curl -fs --noproxy '*' --max-time 5 --connect-to "::$1" --cacert "$secrets/ca.crt" --cert "$2" \
-    "https://kubernetes$3" "${@:4}"
+  curl -fs --noproxy '*' --connect-timeout 2 --max-time 5 --connect-to "::$1" --cacert "$secrets/ca.crt" \
+    --cert "$2" "https://kubernetes$3" "${@:4}"
 }
 
 # --- Outside the namespaces ---
@@ -58,7 +60,7 @@ agent_labels() {
 }
 
 # wrap_runc CGROUP. With cgroups v1, the kernel refuses a CPU limit above that of an enclosing cgroup. So a container
-# with such a limit is created without it, and the enclosing one holds.
+# with such a limit is created or resized without it, and the enclosing one holds.
 wrap_runc() {
   local group=$1
   until grep -qs '^[0-9]' "$group/cpu.cfs_quota_us"; do
@@ -67,10 +69,16 @@ wrap_runc() {
   done
   install -D /dev/stdin "$state/bin/runc" <<END
 #!/bin/bash
+fit='if (.cpu.quota // 0) / (.cpu.period // 100000) > $(<"$group/cpu.cfs_quota_us") / $(<"$group/cpu.cfs_period_us")
+  then .cpu.quota = -1 else . end'
 for argument; do
-  [ "\$previous" != --bundle ] || ! config=\$(jq -e 'select(.linux.resources.cpu | (.quota // 0) / (.period // 100000)
-    > $(<"$group/cpu.cfs_quota_us") / $(<"$group/cpu.cfs_period_us")) | del(.linux.resources.cpu.quota)' "\$argument/config.json") ||
-    [ -z "\$config" ] || printf '%s\n' "\$config" >"\$argument/config.json"
+  case \$previous=\$argument in
+    --bundle=*)
+      config=\$(jq ". as \\\$given | .linux.resources |= (\$fit) | select(. != \\\$given)" "\$argument/config.json")
+      [ -z "\$config" ] || printf '%s\n' "\$config" >"\$argument/config.json"
+      ;;
+    *--resources=-) exec <<<"\$(jq "\$fit")" ;;
+  esac
   previous=\$argument
 done
 PATH=\${PATH#*:} exec runc "\$@"
@@ -95,7 +103,8 @@ make_cgroups() {
     printf '%s:%s:%s\n' "$controllers" "$mount" "$group" >>"$state/cgroups"
     case $controllers in
       '')
-        sed 's/[a-z_]\+/+&/g' "$group/../cgroup.controllers" >"$group/../cgroup.subtree_control"
+        grep -owE 'cpu|cpuset|hugetlb|memory|pids' "$group/../cgroup.controllers" | sed 's/^/+/' | xargs \
+          >"$group/../cgroup.subtree_control"
         for file in memory.max cpu.max cpu.weight; do
           [ -n "$path" ] || [ ! -e "$task/$file" ] || cat "$task/$file" >"$group/$file"
         done
@@ -271,12 +280,12 @@ users: [{ name: node, user: { client-certificate: $2, client-key: $2 } }]
 END
 }
 
-# keep_running PROGRAM starts it unless it is running. Pods outlive a restart of each of the programs.
+# keep_running PROGRAM ARGUMENT... starts it unless it is running. Pods outlive a restart of each of the programs.
 keep_running() {
-  if [ -e "$state/stop" ] || kill -0 "${pids[$1]:-}" 2>/dev/null; then return; fi
-  say "starting $1"
-  "run_$1" 9>&- &
-  pids[$1]=$!
+  if [ -e "$state/stop" ] || kill -0 "${pids[$*]:-}" 2>/dev/null; then return; fi
+  say "starting $*"
+  "run_$1" "${@:2}" 9>&- &
+  pids[$*]=$!
 }
 
 end_program() { kill "-$1" "${pids[$2]:-}" 2>/dev/null || true; }
@@ -291,28 +300,40 @@ run_kube-proxy() {
     --metrics-bind-address=127.0.0.1:32049 --oom-score-adj="$(cat /proc/self/oom_score_adj)" "${proxy_args[@]}"
 }
 
-# Opens the tunnel through which kube-apiserver reaches kubelets, Services and pods.
-run_konnectivity-agent() {
-  ends=$(probe "$place" --ipv4)
-  read -r _ ip _ <<<"$ends"
-  port=$(places_of tunnel | awk -F : -v host="${place%:*}" '$1 == host { port = $2 } END { print port }') || true
-  ask_api "$server" "$secrets/bootstrap.pem" /api/v1/namespaces/kube-system/serviceaccounts/etcd-mesos-tunnel/token \
-    --header 'Content-Type: application/json' --data '{ "spec": { "audiences": ["tunnel"] } }' |
-    jq -j .status.token >"$state/tunnel.token"
+# run_tunnel HOST IP PORT opens the tunnel through which one kube-apiserver reaches kubelets, Services and pods. It ends
+# when it has been without a connection for 15 seconds, because that control plane may have moved.
+run_tunnel() {
+  files=$(mktemp -d "$state/tunnel.XXXXXX")
+  trap 'kill -KILL $(jobs -p) 2>/dev/null || true; rm -rf -- "$files"' EXIT
+  # All agents have the same ports, each at a loopback address of its own.
+  own=127.$((BASHPID / 65536 + 1)).$((BASHPID / 256 % 256)).$((BASHPID % 256))
+  port=$3
+  [ -z "$servers" ] || port=$(listed_planes | awk -v host="$1" '$3 == host || $4 == host { print $2; exit }') || true
+  # Behind a load balancer, the agent finds every control plane by connecting again and again.
+  [ "$server" != "$servers" ] || balanced=(--sync-forever --sync-interval=5s)
+  renew_token "$files/token"
   # The agent has no option for the name in the server's certificate, so it gets a list of hosts of its own.
-  { echo "$ip kubernetes" && cat /etc/hosts; } >"$state/hosts"
+  { echo "$2 kubernetes" && cat /etc/hosts; } >"$files/hosts"
   # shellcheck disable=SC2016
-  NO_PROXY='*' exec unshare --mount --propagation slave sh -c 'mount --bind "$0" /etc/hosts && exec "$@"' "$state/hosts" \
-    konnectivity-agent --proxy-server-host=kubernetes --proxy-server-port="${port:-8132}" --ca-cert="$secrets/ca.crt" \
-    --service-account-token-path="$state/tunnel.token" --agent-identifiers="ipv4=$address" --keepalive-time=40s --v=0 \
-    --health-server-host=127.0.0.1 --health-server-port=32093 --admin-server-port=32094
+  NO_PROXY='*' unshare --mount --propagation slave sh -c 'mount --bind "$0" /etc/hosts && exec "$@"' "$files/hosts" \
+    konnectivity-agent --proxy-server-host=kubernetes --proxy-server-port="${port:-$3}" --ca-cert="$secrets/ca.crt" \
+    --service-account-token-path="$files/token" --agent-identifiers="ipv4=$address" --keepalive-time=40s --v=0 \
+    --health-server-host="$own" --health-server-port=32093 --admin-bind-address="$own" --admin-server-port=32094 \
+    "${balanced[@]}" &
+  due=$((SECONDS + 15))
+  while sleep 5 && kill -0 $! 2>/dev/null; do
+    status=$(curl -s --noproxy '*' --max-time 5 --output /dev/null --write-out '%{http_code}' "$own:32093/readyz") || true
+    [ "$status" = 503 ] || due=$((SECONDS + 15))
+    [ "$SECONDS" -lt "$due" ] || break
+    [ "$SECONDS" -lt "$token_due" ] || renew_token "$files/token" || true
+  done
 }
 
-# Restarts an agent that stays without its tunnel, because its token may have expired, or the tunnel's port changed.
-follow_tunnel() {
-  status=$(curl -s --noproxy '*' --max-time 5 --output /dev/null --write-out '%{http_code}' 127.0.0.1:32093/readyz)
-  [ "$status" = 503 ] || tunnel_due=$((SECONDS + 15))
-  [ "$SECONDS" -lt "$tunnel_due" ] || end_program KILL konnectivity-agent
+# renew_token FILE. A tunnel's token lasts an hour.
+renew_token() {
+  ask_api "$server" "$secrets/bootstrap.pem" /api/v1/namespaces/kube-system/serviceaccounts/etcd-mesos-tunnel/token \
+    --header 'Content-Type: application/json' --data '{ "spec": { "audiences": ["tunnel"] } }' |
+    jq -j .status.token >"$1.new" && mv "$1.new" "$1" && token_due=$((SECONDS + 1200))
 }
 
 # Gives new pods the address of the Service kube-dns, as soon as there is one.
@@ -323,48 +344,91 @@ follow_dns() {
   [ "${current:-$dns}" = "$dns" ] || { dns=$current && end_program TERM kubelet; }
 }
 
-# set_rules TABLE HOOK RULE... replaces the node's firewall rules at this hook.
+# set_chain TABLE CHAIN RULE...
+set_chain() { printf '%s\n' "*$1" ":$2 -" "${@:3}" COMMIT | sed "s/^-/-A $2 -/" | iptables-restore --wait --noflush; }
+
+# set_rules TABLE HOOK RULE... replaces the node's firewall rules at the end of this hook.
 set_rules() {
   local chain=KUBE-MESOS-$2
-  printf '%s\n' "*$1" ":$chain -" "${@:3}" COMMIT | sed "s/^-/-A $chain -/" | iptables-restore --wait --noflush &&
+  set_chain "$1" "$chain" "${@:3}" &&
     { iptables --wait -t "$1" -C "$2" -j "$chain" 2>/dev/null || iptables --wait -t "$1" -A "$2" -j "$chain"; }
 }
 
-# Prints each HOST:PORT of the control plane's port with this name. Marathon names a task after the reversed ID of its app.
-places_of() {
+# put_first TABLE HOOK keeps the rules for the control plane before those of kube-proxy.
+put_first() {
+  local jump="$2 -j KUBE-MESOS-API" jumps
+  jumps=$(iptables --wait -t "$1" -S "$2" | grep -e '-j KUBE-')
+  [[ $jumps == "-A $jump"* ]] ||
+    printf '%s\n' "*$1" "$(sed -n "s/^-A $jump/-D $jump/p" <<<"$jumps")" "-I $jump" COMMIT | iptables-restore --wait --noflush
+}
+
+# Prints API_PORT TUNNEL_PORT HOST... for each control plane. Marathon names a task after the reversed ID of its app.
+listed_planes() {
   # shellcheck disable=SC2016
-  ask_master -r --arg name "$1" --arg app "${KUBE_CONTROL_PLANE_APP:-kubernetes}" '.slaves as $agents | .frameworks[].tasks[]
+  ask_master -r --arg app "${KUBE_CONTROL_PLANE_APP:-kubernetes}" '.slaves as $agents | .frameworks[].tasks[]
     | select(.state == "TASK_RUNNING" and .name == ($app | split("/") - [""] | reverse | join(".")))
-    | .slave_id as $id | (.discovery.ports.ports[]? | select(.name == $name).number) as $port
-    | $agents[] | select(.id == $id) | "\((.pid | sub(".*@"; "") | sub(":[0-9]+$"; "")), .hostname):\($port)"'
+    | .slave_id as $id | ([.discovery.ports.ports[]? | { (.name // ""): .number }] | add | select(.api)) as $ports
+    | $agents[] | select(.id == $id) | (.pid | sub(".*@"; "") | sub(":[0-9]+$"; "")) as $ip
+    | "\($ports.api) \($ports.tunnel // 8132) \([$ip] + ([.hostname] - [$ip]) | join(" "))"'
+}
+
+# The control planes are remembered, so that the node needs no master to change between them.
+find_planes() {
+  local listed
+  [ -z "$servers" ] && listed=$(listed_planes) && [ -n "$listed" ] && planes=$listed
 }
 
 # Prints both ends of the connection if kube-apiserver is ready at HOST:PORT.
 probe() {
-  ask_api "$1" "$secrets/bootstrap.pem" /readyz --output /dev/null \
-    --write-out '%{local_ip} %{remote_ip} %{remote_port}' "${@:2}"
+  ask_api "$1" "$secrets/bootstrap.pem" /readyz --ipv4 --output /dev/null --write-out '%{remote_ip} %{local_ip}'
 }
 
-# Points the alias at a kube-apiserver that is ready, and resets the connections to others. Fails if none is ready.
+# Prints API_PORT TUNNEL_PORT HOST IP LOCAL_IP for each control plane that is ready. A dead one delays no other.
+ready_planes() {
+  while read -r port tunnel hosts; do
+    for host in $hosts; do ends=$(probe "$host:$port") && echo "$port $tunnel $host $ends" && break; done &
+  done <<<"$planes"
+  wait
+}
+
+# Points the alias and the Service kubernetes at a kube-apiserver that is ready, and resets the connections to others.
+# kube-proxy would know only one port for all of them, and keep a dead one for 25 seconds. Fails if none is ready.
 follow_control_plane() {
-  probe "$server" >/dev/null && return
-  places=${servers//,/ }
-  [ -n "$places" ] || places=$(places_of api | xargs)
-  for candidate in $places; do
-    ends=$(probe "$candidate" --ipv4) || continue
-    place=$candidate
-    [ "$place" != "$server" ] || return 0
-    read -r from ip port <<<"$ends"
-    say "the control plane is at $place"
-    end_program KILL konnectivity-agent
+  local port host ip from target translations=() resets=()
+  ready=$(ready_planes)
+  [ -n "$ready" ] || { find_planes && ready=$(ready_planes); }
+  if [ -z "$ready" ]; then
+    host=$(awk 'NF { print $NF ":" $1 }' <<<"$planes" | xargs)
+    say "no kube-apiserver is ready and has a certificate from our CA; tried: ${host:-nothing, none is running}"
+    return 1
+  fi
+  [ "$server" != "$servers" ] || return 0
+  grep -qxF -e "$place" <<<"$ready" || place=$(shuf -n 1 <<<"$ready")
+  if [ "$pointed" != "$place $service" ] || ! probe "$server" >/dev/null; then
+    read -r port _ host ip from <<<"$place"
+    say "the control plane is at $host:$port"
+    for target in "$alias" $service; do
+      translations+=("-p tcp -d $target --dport 443 -j DNAT --to-destination $ip:$port")
+      resets+=("-p tcp -m conntrack --ctorigdst $target --ctdir ORIGINAL -j REJECT --reject-with tcp-reset")
+    done
     ip route replace "$alias" dev lo src "$from" proto "$route_mark" &&
-      set_rules nat OUTPUT "-p tcp -d $alias -j DNAT --to-destination $ip:$port" &&
-      set_rules filter OUTPUT "-p tcp -d $ip --dport $port -j RETURN" \
-        "-p tcp -m conntrack --ctorigdst $alias --ctdir ORIGINAL -j REJECT --reject-with tcp-reset"
-    return
-  done
-  say "no kube-apiserver is ready and has a certificate from our CA; tried: ${places:-nothing, none is running}"
-  return 1
+      set_chain nat KUBE-MESOS-API "${translations[@]}" &&
+      set_chain filter KUBE-MESOS-API "-p tcp -d $ip --dport $port -j RETURN" "${resets[@]}" || return
+    pointed="$place $service"
+  fi
+  put_first nat OUTPUT && put_first nat PREROUTING && put_first filter OUTPUT && put_first filter FORWARD ||
+    { pointed='' && return 1; }
+}
+
+# Learns the address of the Service kubernetes. The masters' state is large, so it is read only if that Service has more
+# control planes than this node.
+follow_service() {
+  local count slices=/apis/discovery.k8s.io/v1/namespaces/default/endpointslices
+  [ -n "$service" ] ||
+    service=$(ask_api "$server" "$identity" /api/v1/namespaces/default/services/kubernetes | jq -r .spec.clusterIP)
+  count=$(ask_api "$server" "$identity" "$slices?fieldSelector=metadata.name=kubernetes" |
+    jq '[.items[].endpoints[]?] | length') || return
+  [ "$count" -le "$(wc -l <<<"$ready")" ] || { find_planes && follow_control_plane; }
 }
 
 # A Node that an earlier task has left keeps its labels when the kubelet registers.
@@ -423,8 +487,8 @@ follow_nodes() {
 
 inside() {
   declare -A pids
-  found='' uid='' routed='' place=$server dns=${KUBE_CLUSTER_DNS:-} tunnel_due=0 misses=0
-  tunnel=$(! command -v konnectivity-agent >/dev/null || echo konnectivity-agent)
+  found='' uid='' routed='' ready='' place='' pointed='' service='' dns=${KUBE_CLUSTER_DNS:-} misses=0
+  planes=$(tr , '\n' <<<"$servers" | sed -E 's/(.*):(.*)/\2 8132 \1/')
   # Only the outer process holds the other end of this pipe, so the node ends when that is killed.
   trap 'exit 137' USR1
   (trap '' TERM INT HUP && ! read -ru 8 && kill -USR1 1 && kill -KILL -1) &
@@ -439,8 +503,11 @@ inside() {
   done
   until [ -e "$state/stop" ]; do
     # Mesos sends SIGTERM to every process of a task, so any command may fail here.
-    { follow_control_plane && found=yes && follow_dns && follow_tunnel && follow_nodes; } || true
-    for program in containerd ${found:+kubelet} ${uid:+kube-proxy $tunnel}; do keep_running "$program"; done
+    { follow_control_plane && found=yes && follow_dns && follow_nodes && follow_service; } || true
+    for program in containerd ${found:+kubelet} ${uid:+kube-proxy}; do keep_running "$program"; done
+    if [ -n "$uid" ] && [ -n "$ready" ] && command -v konnectivity-agent >/dev/null; then
+      while read -r _ port host ip _; do keep_running tunnel "$host" "$ip" "$port"; done <<<"$ready"
+    fi
     for _ in {1..5}; do [ -e "$state/stop" ] || sleep 1 || true; done
   done
   kill -TERM -1 || true

@@ -11,8 +11,8 @@ import { IMAGE } from './image.ts';
 import { HUB_ADDRESS, hostOf } from './machine.ts';
 
 /*
- * Stands in for Marathon inside private-machine.sh. It runs the command of an app as a Mesos task, with Marathon's
- * variables and discovery info. It uses no container, checks no health and restarts nothing.
+ * Marathon's side towards Mesos, inside private-machine.sh. It runs the command of an app as a Mesos task, with Marathon's
+ * variables and discovery info, but without a container. test/package/marathon.ts adds restarts and deployments.
  */
 
 const LAUNCH_MS_MAX = 120_000;
@@ -60,8 +60,6 @@ export interface Marathon {
   readonly masterAddress: string;
   /** Starts a task on the agent of this name, and waits until it runs. An isolated task is a node. */
   launch(app: App, hostname: string, options?: { readonly isolated: boolean }): Promise<Task>;
-  /** Answers `GET /v2/apps/ID/tasks`. */
-  tasksOf(appId: string): { readonly tasks: readonly object[] };
   close(): Promise<void>;
 }
 
@@ -126,11 +124,6 @@ export function startMarathon(options: MarathonOptions): Marathon {
       };
       return { id, appId: app.id, host: hostname, ports: launch.ports ?? [], ended: ended.promise, kill };
     },
-    tasksOf: (appId) => ({
-      tasks: [...launches]
-        .filter(([, { app, ports }]) => ports && partsOf(app.id).join('/') === partsOf(appId).join('/'))
-        .map(([id, { hostname, ports }]) => ({ id, host: hostname, ports, state: 'TASK_RUNNING' })),
-    }),
     close,
   };
 }

@@ -8,13 +8,16 @@ type Options = Readonly<Record<string, unknown>>;
 const appSchema = z.looseObject({
   id: z.string(),
   cmd: z.string(),
+  instances: z.int(),
+  constraints: z.array(z.array(z.string())),
+  upgradeStrategy: z.object({ minimumHealthCapacity: z.number(), maximumOverCapacity: z.number() }),
   cpus: z.number(),
   mem: z.number(),
   taskKillGracePeriodSeconds: z.int(),
   env: z.record(z.string(), z.string()),
   fetch: z.array(z.object({ uri: z.string() })),
   portDefinitions: z.array(z.object({ name: z.string() })),
-  healthChecks: z.tuple([z.object({ path: z.string() })]),
+  healthChecks: z.tuple([z.object({ protocol: z.string(), path: z.string(), portIndex: z.int() })]),
   secrets: z.record(z.string(), z.object({ source: z.string() })),
   container: z.object({
     volumes: z.array(z.object({ containerPath: z.string(), secret: z.string().optional() })),

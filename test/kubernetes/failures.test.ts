@@ -14,6 +14,7 @@ import {
   skipWithoutKubernetes,
   startControlPlane,
 } from './control-plane.ts';
+import { isRunning } from './processes.ts';
 
 /* One control plane goes through every failure in turn. It is told only the framework's name and the master. */
 
@@ -73,6 +74,20 @@ test('kube-apiserver keeps its objects and its watchers through every failure', 
   for (const [name, failure] of Object.entries(failures)) await survive(name, failure);
   expect(plane.pids('kube-apiserver')).toEqual(apiserver);
 
+  await survive('every program of the control plane is killed while the scheduler is away', async () => {
+    await trial.scheduler().kill();
+    const programs = ['--listen-client-urls', '--etcd-servers', '--secure-port=0', '--uds-name'].flatMap(
+      plane.pids,
+    );
+    for (const pid of programs) process.kill(pid, 'SIGKILL');
+    await until('the programs to end', PHASE_MS_MAX, () => !programs.some(isRunning));
+    await until(
+      'kube-apiserver',
+      PHASE_MS_MAX,
+      async () => (await plane.api.request('GET', '/readyz')).status === 200,
+    );
+    startScheduler();
+  });
   await survive('the control plane is killed and started elsewhere', async () => {
     await plane.kill();
     plane = await startControlPlane(context, app, place);

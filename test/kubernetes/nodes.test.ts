@@ -70,6 +70,15 @@ test('pods run on nodes that are Mesos tasks, and end with them', async (context
     'cat /sys/fs/cgroup/cpu.max || cat /sys/fs/cgroup/cpu/kubepods/*/*/*/cpu.cfs_quota_us /sys/fs/cgroup/cpu/cpu.cfs_quota_us';
   expect(await trial.kubectl('exec', 'client', '--', 'sh', '-c', `${ownLimit}; true`)).toMatch(/^50000\b/m);
   expect(await onHost('node-1', 'ss', '-Hltn')).not.toMatch(/:102(49|56) /);
+  // A resize gives runc the high CPU limit again.
+  const resized = { spec: { containers: [{ name: 'main', resources: { limits: { memory: '96Mi' } } }] } };
+  await trial.kubectl('patch', 'pod/web', '--subresource=resize', '-p', JSON.stringify(resized));
+  await trial.kubectl(
+    'wait',
+    'pod/web',
+    '--timeout=3m',
+    '--for=jsonpath={.status.containerStatuses[0].resources.limits.memory}=96Mi',
+  );
   await expectNetwork(trial, web, plane);
   await expectResources(trial, first);
   await expectIdentity(trial, first, plane);

@@ -1,8 +1,6 @@
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify, stripVTControlCharacters } from 'node:util';
@@ -10,9 +8,10 @@ import { expect, type TestContext } from 'vitest';
 import { packKubectlCli } from '../../scripts/dcos-cli.ts';
 import { IMAGE, type Image, layerOf, makeImages, SERVE } from '../../scripts/kubernetes/image.ts';
 import { hostOf, IN_PRIVATE_MACHINE, missingForNodes } from '../../scripts/kubernetes/machine.ts';
-import { type Marathon, startMarathon, type Task } from '../../scripts/kubernetes/marathon.ts';
+import { startMarathon, type Task } from '../../scripts/kubernetes/marathon.ts';
 import {
   downloadsFrom,
+  type KubernetesApp,
   renderKubernetes,
   renderKubernetesNode,
 } from '../../scripts/package/kubernetes-app.ts';
@@ -21,6 +20,7 @@ import { startAdminRouter } from '../cli/admin-router.ts';
 import { agentNames, smallAgents } from '../e2e/small-agents.ts';
 import { skipUnless, skipWithout } from '../needs.ts';
 import { releaseFrom } from '../operations/releases.ts';
+import { keepApps, type MarathonApps } from '../package/marathon.ts';
 import { type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
 import { until } from '../wait.ts';
 import { KUBERNETES_DIR, makeSecretsFor, programOf } from './control-plane.ts';
@@ -31,11 +31,12 @@ import { createKubeClient, type KubeClient } from './kube-client.ts';
 /** The timeout for a step. Kubernetes takes a minute to give a node up, and the machine may be busy. */
 export const STEP_MS_MAX = 240_000;
 export const PODS = '/api/v1/namespaces/default/pods';
+export const PLANE_APP = 'team/kubernetes';
+const PLANE_HOSTS = ['control-1', 'control-2', 'control-3'];
 /** The disks are too small for etcd. */
 const AGENT = { cpus: 2, memMb: 8192, diskMb: 100 };
 const AGENTS = [
-  { ...AGENT, hostname: 'control-1' },
-  { ...AGENT, hostname: 'control-2' },
+  ...PLANE_HOSTS.map((hostname) => ({ ...AGENT, hostname })),
   { ...AGENT, hostname: 'node-1', zone: 'aws/east', attributes: { rack: 'r1', path: '/no/label' } },
   { ...AGENT, hostname: 'node-2', zone: 'west', attributes: { rack: 'r2' } },
 ];
@@ -51,7 +52,11 @@ export interface Pod {
   };
 }
 
+type Apps = MarathonApps<KubernetesApp, Task>;
+
 export interface PodTrial {
+  /** Keeps the control plane running. Nodes are single tasks, so that a test can look at what they leave. */
+  readonly apps: Apps;
   readonly etcd: RecoveryTrial;
   readonly secrets: string;
   /** A client of the control plane that was started last. */
@@ -62,7 +67,9 @@ export interface PodTrial {
   create(...objects: readonly object[]): Promise<void>;
   /** Starts etcd's scheduler with further options. The previous one must have exited. */
   readonly startScheduler: (...args: readonly string[]) => unknown;
+  /** Deploys the app anew, with one copy. */
   startControlPlane(hostname: string): Promise<Task>;
+  scaleControlPlane(instances: number): Promise<readonly Task[]>;
   startNode(hostname: string, options?: object): Promise<Task>;
   agentOf(task: Task): number;
   /** The process that runs the app's command. */
@@ -72,7 +79,11 @@ export interface PodTrial {
 }
 
 /** Runs the current test again in a private machine, because a process cannot move into one. */
-export async function runInPrivateMachine(context: TestContext): Promise<void> {
+export async function runInPrivateMachine(
+  context: TestContext,
+  programs: readonly string[] = [],
+): Promise<void> {
+  skipUnless(context, programs.map(programOf).every(existsSync), `${programs.join(', ')} in KUBERNETES_DIR`);
   skipWithout(context, 'etcd', 'unzip');
   releaseFrom(context, 5);
   skipUnless(context, process.arch === 'x64', 'x86-64, for dcos kubectl');
@@ -106,9 +117,10 @@ export async function startPodTrial(
   context: TestContext,
   members: number,
   images: readonly Image[] = [],
+  pings: { readonly agentPingTimeoutMs?: number; readonly agentPingTimeoutsMax?: number } = {},
 ): Promise<PodTrial> {
   const agents = [...AGENTS, ...smallAgents(agentNames(members === 1 ? 1 : members + 1))];
-  const etcd = await startRecoveryTrial(context, { agents });
+  const etcd = await startRecoveryTrial(context, { agents, ...pings });
   const { directory, mesos } = etcd;
   const binary = releaseFrom(context, 5).path;
   const startScheduler = (...args: readonly string[]): unknown =>
@@ -122,12 +134,18 @@ export async function startPodTrial(
   const { masterUrl } = mesos;
   const marathon = startMarathon({ masterUrl, programs: programOf, secrets, image, env: { PATH } });
   context.onTestFinished(marathon.close);
-  const kubectl = await installKubectl(context, marathon, directory, secrets);
+  let hosts: readonly string[] = [];
+  const apps: Apps = keepApps(context, {
+    hosts: () => hosts,
+    launch: (app: KubernetesApp, host) => marathon.launch(app, host),
+  });
+  const kubectl = await installKubectl(context, apps, directory, secrets);
   await etcd.settled('etcd');
 
   let api: KubeClient;
   const agentOf = ({ host }: Task): number => agents.findIndex(({ hostname }) => hostname === host);
   return {
+    apps,
     etcd,
     secrets,
     kubectl,
@@ -143,9 +161,12 @@ export async function startPodTrial(
       await kubectl('create', '--validate=false', '-f', file);
     },
     startControlPlane: async (hostname) => {
-      const kubernetes = { name: 'team/kubernetes', 'etcd-mesos-framework-name': 'etcd', 'etcd-tls': true };
+      const kubernetes = { name: PLANE_APP, 'etcd-mesos-framework-name': 'etcd', 'etcd-tls': true };
       const app = renderKubernetes({ kubernetes, mesos: { master: mesos.masterAddress } }, downloads);
-      const task = await marathon.launch(app, hostname);
+      hosts = [hostname];
+      apps.put(app);
+      const [task] = await apps.deployed(PLANE_APP);
+      hosts = [];
       api = createKubeClient(task.ports[0] ?? 0, secrets);
       await until('the control plane', STEP_MS_MAX, async () => {
         await api.json('GET', '/api/v1/namespaces/default/serviceaccounts/default');
@@ -153,9 +174,14 @@ export async function startPodTrial(
       });
       return task;
     },
+    scaleControlPlane: (instances) => {
+      hosts = PLANE_HOSTS;
+      apps.scaleUp(PLANE_APP, instances);
+      return apps.deployed(PLANE_APP);
+    },
     startNode: (hostname, options) => {
       const node = {
-        'control-plane': 'team/kubernetes',
+        'control-plane': PLANE_APP,
         cpus: 1,
         mem: 1024,
         labels: 'team=blue',
@@ -176,32 +202,17 @@ export async function startPodTrial(
   };
 }
 
-/** Returns the variables with which `dcos kubectl` finds this Marathon. */
-export async function routeToMarathon(context: TestContext, marathon: Marathon): Promise<NodeJS.ProcessEnv> {
-  const server = createServer(({ url = '' }, response) => {
-    response.end(JSON.stringify(marathon.tasksOf(/^\/v2\/apps\/(.*)\/tasks$/.exec(url)?.[1] ?? '')));
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const router = await startAdminRouter(
-    'marathon',
-    () => `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
-  );
-  context.onTestFinished(async () => {
-    await router.close();
-    server.close();
-  });
-  return router.environment;
-}
-
-async function installKubectl(context: TestContext, marathon: Marathon, directory: string, secrets: string) {
+async function installKubectl(context: TestContext, apps: Apps, directory: string, secrets: string) {
+  const router = await startAdminRouter('etcd', () => 404, undefined, apps.answer);
+  context.onTestFinished(router.close);
   await packKubectlCli(join(directory, 'cli.zip'), join(KUBERNETES_DIR, 'kubectl'));
   execFileSync('unzip', ['-q', 'cli.zip', '-d', 'cli'], { cwd: directory });
   const env = {
-    ...(await routeToMarathon(context, marathon)),
+    ...router.environment,
     PATH: '/usr/bin:/bin',
     HOME: directory,
     DCOS_KUBECTL_KUBECONFIG: join(secrets, 'admin.yaml'),
-    DCOS_KUBECTL_SERVICE_NAME: 'team/kubernetes',
+    DCOS_KUBECTL_SERVICE_NAME: PLANE_APP,
   };
   return (...args: readonly string[]): Promise<string> =>
     run([join(directory, 'cli/bin/dcos-kubectl'), 'kubectl', ...args], env);

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, globSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { basename, dirname, join } from 'node:path';
@@ -9,37 +9,28 @@ import { expect, type TestContext, test } from 'vitest';
 import { BUSYBOX, IMAGE, makeImages, SERVE } from '../../scripts/kubernetes/image.ts';
 import { isInPrivateMachine } from '../../scripts/kubernetes/machine.ts';
 import { type Marathon, startMarathon } from '../../scripts/kubernetes/marathon.ts';
-import { render } from '../../scripts/package/kubernetes-app.ts';
+import { type KubernetesApp, render } from '../../scripts/package/kubernetes-app.ts';
 import { KUBECTL_ZIP, TUNNEL_PROGRAMS } from '../../scripts/package/kubernetes-files.ts';
 import { quote } from '../../src/base/shell-quote.ts';
 import { PROGRAM } from '../built-program.ts';
 import { startAdminRouter } from '../cli/admin-router.ts';
-import type { SchedulerProcess } from '../e2e/scheduler-process.ts';
 import { agentNames } from '../e2e/small-agents.ts';
 import { commandBlocks } from '../manual/command-blocks.ts';
 import { lacksZooKeeper, skipUnless } from '../needs.ts';
 import { type MarathonApp, renderApp } from '../package/cosmos.ts';
-import { AGENT, awaitMembers, startTestDcos, type TestDcos } from '../package/start/test-dcos.ts';
+import { keepApps } from '../package/marathon.ts';
+import { AGENT, routeToEtcd, startTestDcos, type TestDcos } from '../package/start/test-dcos.ts';
 import { writeScript } from '../runtime/artifact/fake-parts.ts';
 import { until } from '../wait.ts';
-import { KUBERNETES_DIR, programOf } from './control-plane.ts';
-import {
-  coreDnsImage,
-  imageIn,
-  PODS,
-  routeToMarathon,
-  runInPrivateMachine,
-  STEP_MS_MAX,
-} from './pod-trial.ts';
+import { KUBERNETES_DIR } from './control-plane.ts';
+import { coreDnsImage, imageIn, onHost, PODS, runInPrivateMachine, STEP_MS_MAX } from './pod-trial.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const NODE = 'kubernetes-node';
 
 test('the commands of the README lead from a closed etcd to a pod with DNS, which kube-apiserver reaches', async (context) => {
-  const programs = [...TUNNEL_PROGRAMS, 'coredns'];
-  skipUnless(context, programs.map(programOf).every(existsSync), `${programs.join(', ')} in KUBERNETES_DIR`);
   skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
-  if (!isInPrivateMachine) return await runInPrivateMachine(context);
+  if (!isInPrivateMachine) return await runInPrivateMachine(context, [...TUNNEL_PROGRAMS, 'coredns']);
   const dcos = await startTestDcos(context, [
     ...agentNames(3).map((hostname) => ({ ...AGENT, hostname })),
     // The agents for the two apps are named after them, and their disks are too small for etcd.
@@ -85,17 +76,21 @@ async function attachShell(
   });
   context.onTestFinished(marathon.close);
 
-  let etcd: { readonly app: MarathonApp; readonly task: SchedulerProcess } | undefined;
-  const launch = async (name: string, file: string): Promise<unknown> => {
+  const apps = keepApps(context, {
+    hosts: ({ id }: KubernetesApp) => [`${id}-1`],
+    launch: (app, host) => marathon.launch(app, host, { isolated: app.id === NODE }),
+    passes: async (url, { host }) => (await onHost(host, 'curl', '-ksm5', '--noproxy', '*', url)) === 'ok',
+  });
+  let etcd: MarathonApp | undefined;
+  /** Like Cosmos, this waits for no task. */
+  const launch = async (name: string, file: string): Promise<void> => {
     const options = JSON.parse(file === '' ? '{}' : readFileSync(at(file), 'utf8')) as Record<
       string,
       unknown
     >;
-    if (name !== 'etcd') return await launchPublished(dcos, marathon, home, name, options);
-    await etcd?.task.stop();
-    const app = etcd?.app ?? renderApp(options);
-    etcd = { app, task: await dcos.deploy(app) };
-    return await awaitMembers(etcd.task);
+    if (name !== 'etcd') return apps.put(publishedApp(dcos, marathon, home, name, options));
+    etcd ??= renderApp(options);
+    dcos.marathon.put(etcd);
   };
   const cosmos = createServer(({ url = '' }, response) => {
     const [, name = '', file = ''] = url.split('/');
@@ -105,7 +100,12 @@ async function attachShell(
     );
   });
   await once(cosmos.listen(0, '127.0.0.1'), 'listening');
-  const router = await startAdminRouter('etcd', () => etcd?.task.apiUrl()?.replace('http', 'https') ?? 404);
+  const router = await startAdminRouter(
+    'etcd',
+    () => routeToEtcd(dcos),
+    undefined,
+    (path) => dcos.marathon.answer(path) ?? apps.answer(path),
+  );
   context.onTestFinished(async () => {
     cosmos.close();
     await router.close();
@@ -132,7 +132,7 @@ async function attachShell(
     'marathon app restart') ${ask}/$4 ;;
     'etcd '*) shift && exec env ${envOf(router.environment)} etcd-mesos --as-dcos-subcommand "$@" ;;
     'kubectl '*) unzip -qn www/etcd/${KUBECTL_ZIP} -d cli &&
-      exec env ${envOf(await routeToMarathon(context, marathon))} cli/bin/dcos-kubectl "$@" ;;
+      exec env ${envOf(router.environment)} cli/bin/dcos-kubectl "$@" ;;
     *) exit 64 ;;
     esac`,
   );
@@ -141,13 +141,13 @@ async function attachShell(
 }
 
 /** Renders the package that the README has published. The task gets its secrets from the store. */
-async function launchPublished(
+function publishedApp(
   { mesos, secretsDirectory }: TestDcos,
   marathon: Marathon,
   home: string,
   name: string,
   options: Record<string, unknown>,
-): Promise<unknown> {
+): KubernetesApp {
   const files = globSync(join(home, `www/etcd/repo/packages/K/${name}/*/*`));
   const app = render(
     Object.fromEntries(files.map((file) => [basename(file), readFileSync(file, 'utf8')])),
@@ -161,7 +161,5 @@ async function launchPublished(
     name === NODE
       ? { KUBE_MESOS_MASTER: marathon.masterAddress }
       : { ETCD_MESOS_MASTER: mesos.masterAddress };
-  return await marathon.launch({ ...app, env: { ...app.env, ...masters } }, `${name}-1`, {
-    isolated: name === NODE,
-  });
+  return { ...app, env: { ...app.env, ...masters } };
 }

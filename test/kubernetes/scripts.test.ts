@@ -90,3 +90,29 @@ test.for([
   const { status, stderr } = spawnSync(programOf('node.sh'), options);
   expect([status, `${stderr}`]).toEqual([2, expect.stringContaining(message)]);
 });
+
+test.for([
+  [{}, 1, /(unknown flag.*){3}/s],
+  [{ PORT_TUNNEL: '49152' }, 2, /Konnectivity takes only ports from 1024 to 49151/],
+] as const)(
+  'with %j and a bad flag, the control plane’s task fails with %i',
+  ([variables, code, message], context) => {
+    skipWithout(context, 'openssl', 'bash');
+    const cwd = temporaryDirectory(context);
+    makeSecrets(cwd, 'secrets');
+    const script = (name: string, text: string): void =>
+      writeFileSync(join(cwd, name), `#!/bin/sh\n${text}`, { mode: 0o755 });
+    for (const name of [
+      'etcd-mesos',
+      'kube-controller-manager',
+      'kube-scheduler',
+      'kubectl',
+      'konnectivity-server',
+    ])
+      script(name, '[ "$2" = status ] || exec sleep 60');
+    script('kube-apiserver', 'echo unknown flag >&2; exit 1');
+    const env = { PATH: '/usr/bin:/bin', ETCD_MESOS_FRAMEWORK_NAME: 'etcd', ...variables };
+    const { status, stderr } = spawnSync(programOf('control-plane.sh'), { cwd, env, timeout: 60_000 });
+    expect([status, `${stderr}`]).toEqual([code, expect.stringMatching(message)]);
+  },
+);

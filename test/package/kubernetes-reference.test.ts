@@ -135,3 +135,11 @@ test('the control plane refuses to start without any one of its secrets', (conte
     ]);
   }
 });
+
+test('the ports are fixed only with port-prefix', () => {
+  expect(renderKubernetes({ kubernetes: { instances: 2 } })).not.toHaveProperty('requirePorts');
+  expect(renderKubernetes({ kubernetes: { 'port-prefix': 3144 } })).toMatchObject({
+    requirePorts: true,
+    portDefinitions: Array.from({ length: 8 }, (_, at) => ({ port: 31_440 + at })),
+  });
+});

@@ -61,15 +61,16 @@ async function expectWorking(dcos: TestDcos, options: object): Promise<void> {
     'zk-auth': 'etcd:password',
     password: 'password',
   });
-  const app = renderApp(options);
+  const app = { ...renderApp(options), instances: 2 };
   await awaitMembers(await dcos.deploy(app));
-  const standby = await dcos.deploy(app);
-  const args = ['backup', 'now', `--scheduler=${standby.apiUrl()}`];
-  await until('a backup succeeds', WAIT_MS_MAX, async () => {
-    const { code, stderr } = await runCli(args, { ETCD_MESOS_API_TOKEN: API_TOKEN }, null, WAIT_MS_MAX);
-    expect(code, stderr).toBe(0);
-    return true;
-  });
+  for (const { scheduler } of dcos.marathon.running(app.id)) {
+    const args = ['backup', 'now', `--scheduler=${scheduler.apiUrl()}`];
+    await until('a backup succeeds', WAIT_MS_MAX, async () => {
+      const { code, stderr } = await runCli(args, { ETCD_MESOS_API_TOKEN: API_TOKEN }, null, WAIT_MS_MAX);
+      expect(code, stderr).toBe(0);
+      return true;
+    });
+  }
 }
 
 async function startS3(

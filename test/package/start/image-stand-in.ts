@@ -20,15 +20,19 @@ export interface ImageStandIn {
 const MOUNT = `for place in /opt /var/lib; do mount -t overlay -o "lowerdir=$1$place:$place" overlay $place || exit; done
 cd "$2" && shift 2 && exec "$@"`;
 
-export async function buildImageStandIn(context: TestContext, directory: string): Promise<ImageStandIn> {
+export async function buildImageStandIn(
+  context: TestContext,
+  directory: string,
+  root = ROOT,
+): Promise<ImageStandIn> {
   skipWithout(context, 'etcd', 'etcdctl', 'unshare', 'mount');
   skipUnless(context, ...HAS_SECCOMP);
-  const dockerfile = await readFile(path.join(ROOT, 'docker/Dockerfile'), 'utf8');
+  const dockerfile = await readFile(path.join(root, 'docker/Dockerfile'), 'utf8');
   const last = (instruction: string): string =>
     [...dockerfile.matchAll(new RegExp(`^${instruction} (.*)$`, 'gm'))].at(-1)?.[1] ?? '';
 
   const files = path.join(directory, 'opt/etcd-mesos');
-  await promisify(execFile)(process.execPath, [path.join(ROOT, 'scripts/image-files.ts'), files]);
+  await promisify(execFile)(process.execPath, [path.join(root, 'scripts/image-files.ts'), files]);
   for (const name of ['etcd', 'etcdctl'])
     await symlink(findProgram(name) ?? '', path.join(files, 'bin', name));
   await mkdir(path.join(directory, last('WORKDIR')), { recursive: true });

@@ -32,7 +32,10 @@ test('an installation survives the uninstall of another one, and the loss of its
   await removed.kill();
   await uninstall(dcos, removedApp, removed);
   await kept.kill();
-  expect((await awaitMembers(await dcos.deploy(keptApp))).cluster).toBe(cluster);
+  const next = await until('Marathon to start another task', WAIT_MS_MAX, () =>
+    dcos.marathon.running(keptApp.id).find(({ scheduler }) => scheduler !== kept),
+  );
+  expect((await awaitMembers(next.scheduler)).cluster).toBe(cluster);
   expect((await reservationsOfMaster(dcos.mesos, transport)).size).toBe(3);
 });
 
@@ -40,7 +43,6 @@ test('a service whose state is at the former default path keeps it until it is u
   const dcos = await startTestDcos(context);
   const former = await dcos.deploy(renderApp({ scheduler: { zk: 'zk://master.mesos:2181/etcd' } }));
   const before = await awaitMembers(former);
-  await former.stop();
 
   const app = renderApp({});
   const updated = await dcos.deploy(app);
@@ -66,7 +68,6 @@ test('an installation whose members fit on no agent can be uninstalled', async (
 /** Follows Cosmos' ServiceUninstaller, which removes the app as soon as both of its conditions hold. */
 async function uninstall(dcos: TestDcos, app: MarathonApp, running: SchedulerProcess): Promise<void> {
   const idsBefore = (await frameworkIds(running).catch(() => null)) ?? [];
-  await running.stop();
   const scheduler = await dcos.deploy({ ...app, env: { ...app.env, SDK_UNINSTALL: 'true' } });
   await until('Cosmos would remove the app', WAIT_MS_MAX, async () => {
     const plan = await fetch(`${scheduler.apiUrl()}/${app.labels['DCOS_COMMONS_API_VERSION']}/plans/deploy`);
@@ -74,7 +75,7 @@ async function uninstall(dcos: TestDcos, app: MarathonApp, running: SchedulerPro
     expect((await frameworkIds(scheduler)) ?? idsBefore).toEqual(idsBefore);
     return true;
   });
-  await scheduler.stop();
+  await dcos.marathon.remove(app.id);
 }
 
 async function frameworkIds(scheduler: SchedulerProcess): Promise<readonly string[] | null> {

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { chmod, cp, glob, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { chmod, cp, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir, userInfo } from 'node:os';
 import path from 'node:path';
 import { expect, type TestContext } from 'vitest';
@@ -15,14 +15,17 @@ import { UNDER_SECCOMP } from '../../seccomp.ts';
 import { clock, freePorts, until } from '../../wait.ts';
 import { startZooKeeper } from '../../zookeeper-server.ts';
 import type { MarathonApp } from '../cosmos.ts';
+import { keepApps, type MarathonApps, type Task } from '../marathon.ts';
 import { buildImageStandIn, type ImageStandIn } from './image-stand-in.ts';
 
 export const WAIT_MS_MAX = 200_000;
 export const AGENT = { cpus: 4, memMb: 8192, diskMb: 16_384 } as const;
 const POLL_MS = 250;
 
-/** Packing the tarball takes several CPU seconds, so only the first scheduler of a test file has to do it. */
-const tarballCache: Record<string, Buffer> = {};
+export interface SchedulerTask extends SchedulerProcess {
+  readonly sandbox: string;
+}
+type KeptScheduler = Task & { readonly scheduler: SchedulerTask };
 
 /**
  * The parts of DC/OS that a rendered app needs. Apps and the members' tasks run under its seccomp profile. The agents
@@ -30,16 +33,19 @@ const tarballCache: Record<string, Buffer> = {};
  */
 export interface TestDcos {
   readonly mesos: LocalCluster;
+  readonly marathon: MarathonApps<MarathonApp, KeptScheduler>;
   readonly image: ImageStandIn;
   readonly directory: string;
   /** The directory that stands in for the secret store. */
   readonly secretsDirectory: string;
+  /** Makes the image of this name from another built checkout. Every other name stands for `image`. */
+  addImage(name: string, root: string): Promise<void>;
   addSecrets(secrets: Readonly<Record<string, string>>): Promise<void>;
   /**
-   * Starts one task of the app from the image with a new sandbox, and waits until it passes Marathon's checks.
+   * Gives the app to Marathon, waits for the deployment and for an active scheduler, and returns the first task.
    * @param caFile the CA bundle that DC/OS Enterprise would provide
    */
-  deploy(app: MarathonApp, caFile?: string): Promise<SchedulerProcess>;
+  deploy(app: MarathonApp, caFile?: string): Promise<SchedulerTask>;
 }
 
 export async function startTestDcos(
@@ -66,35 +72,69 @@ export async function startTestDcos(
   );
   context.onTestFinished(async () => await mesos.close());
   const secretsDirectory = path.join(directory, 'secrets');
+  const images = new Map<string, ImageStandIn>();
+  let bundle: string | undefined;
+  const launch = async (app: MarathonApp): Promise<KeptScheduler> => {
+    const sandbox = await mkdtemp(path.join(directory, 'sandbox-'));
+    if (bundle !== undefined) await cp(bundle, path.join(sandbox, '.ssl/ca-bundle.crt'));
+    await provideVolumes(app, sandbox, secretsDirectory);
+    const [port = 0] = await freePorts(1);
+    const { environment, enter, entrypoint } = images.get(app.container.docker.image) ?? image;
+    const env = {
+      ...environment,
+      ...withZooKeeper(app.env, zooKeeper.address),
+      ...taskVariables(app, sandbox, port),
+      TMPDIR: await mkdtemp(path.join(directory, 'tmp-')),
+    };
+    const [program, ...args] = [...enter, ...entrypoint, ...app.args];
+    const child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
+    const scheduler = { ...watchScheduler(child, sandbox), sandbox };
+    const ended = scheduler.ended.then(({ code, stderr }) => {
+      if (code) console.log(stderr);
+      const how = code === null ? 'terminated with signal Killed' : `exited with status ${code}`;
+      return { state: code === 0 ? 'TASK_FINISHED' : 'TASK_FAILED', message: `Command ${how}` };
+    });
+    return { scheduler, host: '127.0.0.1', ports: [port], ended, kill: scheduler.stop };
+  };
+  const launches: Promise<KeptScheduler>[] = [];
+  context.onTestFinished(async () => {
+    for (const task of launches) await (await task).scheduler.kill();
+  });
+  const marathon = keepApps(context, {
+    hosts: () => agents.map(({ hostname }) => hostname),
+    launch: (app: MarathonApp) => {
+      const task = launch(app);
+      launches.push(task);
+      return task;
+    },
+  });
   return {
     mesos,
+    marathon,
     image,
     directory,
     secretsDirectory,
+    addImage: async (name, root) =>
+      void images.set(
+        name,
+        await buildImageStandIn(context, path.join(directory, `image-${images.size}`), root),
+      ),
     addSecrets: async (secrets) => await writeFiles(secretsDirectory, secrets),
     deploy: async (app, caFile) => {
-      const sandbox = await mkdtemp(path.join(directory, 'sandbox-'));
-      if (caFile !== undefined) await cp(caFile, path.join(sandbox, '.ssl/ca-bundle.crt'));
-      await provideVolumes(app, sandbox, secretsDirectory);
-      await writeFiles(sandbox, tarballCache);
-      const [port = 0] = await freePorts(1);
-      const env = {
-        ...image.environment,
-        ...withZooKeeper(app.env, zooKeeper.address),
-        ...taskVariables(app, sandbox, port),
-      };
-      const [program, ...args] = [...image.enter, ...image.entrypoint, ...app.args];
-      const child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
-      const scheduler = watchScheduler(child, sandbox);
-      context.onTestFinished(async () => await scheduler.kill());
+      bundle = caFile;
+      marathon.put(app);
+      const [{ scheduler }] = await marathon.deployed(app.id);
       await awaitView('the scheduler serves its API', scheduler, () => true);
-      await keepTarball(sandbox);
-      for (const check of [...app.healthChecks, ...app.readinessChecks]) {
-        expect((await fetch(`http://127.0.0.1:${port}${check.path}`)).status).toBe(200);
-      }
+      expect((await fetch(`${scheduler.apiUrl()}${app.readinessChecks[0].path}`)).status).toBe(200);
       return scheduler;
     },
   };
+}
+
+/** Like the real router, this one uses the first running task of the app `etcd`, healthy or not. */
+export function routeToEtcd({ marathon }: TestDcos): string | number {
+  const [task] = marathon.running('etcd');
+  return task === undefined ? 404 : `https://${task.host}:${task.ports[0]}`;
 }
 
 /** Returns an environment for agents whose `sh`, which starts every task, runs under the seccomp profile. Nodes ask for none. */
@@ -127,16 +167,7 @@ async function awaitView(
   });
 }
 
-async function keepTarball(sandbox: string): Promise<void> {
-  for await (const name of glob('state/artifacts/*.{json,gz}', { cwd: sandbox })) {
-    tarballCache[name] ??= await readFile(path.join(sandbox, name));
-  }
-}
-
-async function writeFiles(
-  directory: string,
-  files: Readonly<Record<string, string | Buffer>>,
-): Promise<void> {
+async function writeFiles(directory: string, files: Readonly<Record<string, string>>): Promise<void> {
   for (const [name, content] of Object.entries(files)) {
     const file = path.join(directory, name);
     await mkdir(path.dirname(file), { recursive: true });

@@ -60,7 +60,6 @@ test('with service.tls the package comes up closed, and is managed and uninstall
   expect((await put(...identity, '--command-timeout=60s')).stdout).toBe('OK\n');
 
   // Cosmos still asks over HTTPS when the CA is already gone.
-  await scheduler.stop();
   scheduler = await dcos.deploy({ ...app, env: { ...app.env, SDK_UNINSTALL: 'true' } });
   await until('the uninstall', WAIT_MS_MAX, async () => (await scheduler.view()).uninstall?.done);
   const cosmos = createHttpTransport({ isInsecure: true });
