@@ -137,6 +137,9 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
     secret: 'the password of etcd’s user root, for a cluster with authentication but without TLS',
   },
   compactKeepRevisions: { key: 'etcd.compact_keep' },
+  defragmentThreshold: { key: 'etcd.defragment_threshold' },
+  defragmentWindow: { key: 'etcd.defragment_window' },
+  etcdFlags: { key: 'etcd.flags' },
 
   archive: {
     key: 'archive.s3_url',

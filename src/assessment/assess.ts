@@ -20,6 +20,8 @@ export interface Assessment {
   readonly health: PublishedView['health'];
   /** Whether clients are known to be served. */
   readonly isServing: boolean;
+  /** The alarms because of which etcd refuses writes. A cluster that has one is not called healthy. */
+  readonly alarms: readonly string[];
   /** Why what was observed is out of date, or `null` if it is current. */
   readonly blindness: Problem | null;
   readonly problems: readonly Problem[];
@@ -28,17 +30,21 @@ export interface Assessment {
 export function assess(view: PublishedView): Assessment {
   const problems = problemsIn(view);
   const blindness = problems.find(({ blinds }) => blinds) ?? null;
+  const alarms = [...new Set(view.members.flatMap((member) => member.alarms.map(({ alarm }) => alarm)))];
+  const state = view.health.state === 'healthy' && alarms.length > 0 ? 'degraded' : view.health.state;
   const health: Assessment['health'] =
-    blindness === null ? view.health : { ...view.health, state: 'unknown', healthyVoters: 0, leader: null };
+    blindness === null
+      ? { ...view.health, state }
+      : { ...view.health, state: 'unknown', healthyVoters: 0, leader: null };
   // Members whose disks hang still name a leader, so the quorum does not count as lost although none of them serves.
   const isServing = ['healthy', 'degraded', 'needs-user'].includes(health.state) && health.healthyVoters > 0;
-  return { health, isServing, blindness, problems };
+  return { health, isServing, alarms, blindness, problems };
 }
 
 /** Takes back what is out of date, so that no reader of the JSON mistakes it for the present. */
 export function assessed(view: PublishedView): PublishedView {
   const { health, blindness } = assess(view);
-  if (blindness === null) return view;
+  if (blindness === null) return { ...view, health };
   const members = view.members.map((member) => ({
     wasHealthy: member.healthy,
     ...member,

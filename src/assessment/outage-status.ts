@@ -36,6 +36,12 @@ export const hostOffOption = (host: string): string => `--host-off ${quote(host)
 
 /** Never returns a command that the scheduler would refuse. */
 export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextStep {
+  const starved = view.warnings.find(({ code }) => code === 'out-of-memory');
+  if (starved !== undefined && outlook.members.every(({ fate }) => fate !== 'unreachable'))
+    return {
+      advice: `Memory is short: ${starved.message}. Restart the scheduler with a larger --mem, which needs no quorum. Then:`,
+      command: 'status',
+    };
   if (outlook.state === 'recovering') {
     const progress =
       outlook.needsAgent === true
@@ -67,15 +73,29 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
   const consent = outlook.dropsAuthentication === true ? ['--allow-no-authentication'] : [];
   const hosts = unreachableHostsOf(outlook);
   const repair = isArchiveBroken ? 'If you can, repair the archive first, and ask status again. ' : '';
-  const condition =
-    hosts.length === 0
-      ? 'If a majority comes back with its disks, nothing is lost. Otherwise run this.'
-      : 'Unreachable members may be serving clients behind a broken network. If their hosts come back, nothing is ' +
-        'lost. Otherwise make sure that they are off, and run this. Their agents can still return later.';
   return {
-    advice: `${first}${repair}${condition} It shows a preview and asks:`,
+    advice: `${first}${repair}${conditionOf(outlook)} It shows a preview and asks:`,
     command: ['recover', ...source, ...consent, ...hosts.map(hostOffOption)].join(' '),
   };
+}
+
+/** Says what must be true before the operator runs `recover`. */
+function conditionOf({ members }: RecoveryOutlook): string {
+  const unreachable = members.filter(({ fate }) => fate === 'unreachable');
+  if (unreachable.length === 0)
+    return 'If a majority comes back with its disks, nothing is lost. Otherwise run this.';
+  const oldAddresses = unreachable.flatMap(({ oldAddress }) => oldAddress ?? []);
+  if (oldAddresses.length === 0)
+    return (
+      'Unreachable members may be serving clients behind a broken network. If their hosts come back, nothing is ' +
+      'lost. Otherwise make sure that they are off, and run this. Their agents can still return later.'
+    );
+  const others =
+    oldAddresses.length < unreachable.length ? ' and that the other unreachable hosts are off' : '';
+  return (
+    'Hosts are back with their disks, at new addresses. Leave them on. Make sure that no member still runs at ' +
+    `${oldAddresses.join(', ')}${others}, and run this.`
+  );
 }
 
 function whyNoRecovery(outlook: RecoveryOutlook): string {

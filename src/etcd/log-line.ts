@@ -29,6 +29,13 @@ export function reportsDiskFull(line: string): boolean {
   return line.includes('no space left on device');
 }
 
+/** Whether etcd rejects its command line. `text` is from an {@link ExitReasonTracker}. */
+export function reportsBadFlag(text: string): boolean {
+  return /^(flag provided but|invalid (boolean )?value |failed to verify flags|error verifying flags)/.test(
+    text,
+  );
+}
+
 /**
  * Whether the line is about a failed TLS handshake. Such a line quotes text that any stranger can choose, so it must
  * not be interpreted.
@@ -57,7 +64,8 @@ export function createExitReasonTracker(): ExitReasonTracker {
       const entry = parseObject(line);
       const text = (entry === null ? line : textOf(entry)).slice(0, LOG_TEXT_MAX);
       if (text.trim() !== '') last = text;
-      if (entry === null ? FATAL_LINE.test(line) : FATAL_LEVELS.includes(entry['level'])) fatal ??= text;
+      const isFatal = entry === null ? FATAL_LINE.test(line) : FATAL_LEVELS.includes(entry['level']);
+      if (isFatal || reportsBadFlag(text)) fatal ??= text;
     },
     text: () => fatal ?? last,
   };
@@ -65,8 +73,8 @@ export function createExitReasonTracker(): ExitReasonTracker {
 
 /** The fatal levels in etcd's JSON (zap) log lines. */
 const FATAL_LEVELS: readonly unknown[] = ['dpanic', 'panic', 'fatal'];
-/** Matches fatal errors printed by the Go runtime or by etcd's flag parser. */
-const FATAL_LINE = /^(panic:|fatal error:|runtime:|etcd: |flag provided|error verifying flags)/;
+/** Matches fatal errors printed by the Go runtime or by etcd before it has a logger. */
+const FATAL_LINE = /^(panic:|fatal error:|runtime:|etcd: )/;
 
 function textOf(entry: Readonly<Record<string, unknown>>): string {
   const error = typeof entry['error'] === 'string' ? `: ${entry['error']}` : '';

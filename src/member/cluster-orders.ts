@@ -2,7 +2,7 @@ import { type EtcdClient, EtcdError } from '../etcd/port.ts';
 import { includesAddress } from '../protocol/launch.ts';
 import type { EtcdMember } from '../protocol/member-status.ts';
 import type { OrderBody } from '../protocol/orders.ts';
-import type { HandoverNotice } from './handover-notice.ts';
+import type { ProxyNotice } from './proxy-notice.ts';
 
 export type ClusterOrder = OrderBody & {
   readonly kind: `member-${'add' | 'remove' | 'promote' | 'update'}` | 'move-leader' | 'downgrade';
@@ -18,7 +18,7 @@ export const CLUSTER_ORDER_MS_MAX = 8_000;
 export async function changeCluster(
   client: EtcdClient,
   { kind, args }: ClusterOrder,
-  notice: HandoverNotice,
+  notice: ProxyNotice,
   signal: AbortSignal,
 ): Promise<string | null> {
   switch (kind) {

@@ -13,9 +13,9 @@ import { TICKET_HEADER, TicketError } from '../protocol/recovery/ticket.ts';
 import type { MemberLogs } from '../protocol/shareable-log.ts';
 import { serveBothSchemes } from './both-schemes.ts';
 import { limitConnections } from './connection-limit.ts';
-import { PROXIES_MAX } from './handover-notice.ts';
 import { rejectingMalformed } from './malformed-request.ts';
 import type { PortGuard } from './port-guard.ts';
+import { PROXIES_MAX } from './proxy-notice.ts';
 import { DataFileError, type ServedFile } from './recovery/data-file-server.ts';
 import { written } from './response-writing.ts';
 import type { Supervisor } from './supervisor.ts';
@@ -125,7 +125,7 @@ function createHandler(
     waiting[share] += 1;
     try {
       const signal = AbortSignal.any([gone.signal, closing]);
-      const next = await supervisor.waitStatus(wait.after, wait.waitMs, signal, proxy);
+      const next = await supervisor.waitStatus(wait.after, wait.waitMs, signal, proxy, query.has('moving'));
       respond(response, 200, toProtocolVersion(next, clientProtocol));
     } finally {
       waiting[share] -= 1;

@@ -10,6 +10,7 @@ import { commandOf, type EtcdCommandOptions, setupOf } from './etcd-command.ts';
 import { EtcdMonitor, type PollResult, UNSETTLED_MS } from './etcd-monitor.ts';
 import { EtcdProcess, type LastExit } from './etcd-process.ts';
 import { checkPollResult, type MemberView, type Work } from './member-decisions.ts';
+import { type OperatorFlags, operatorFlagsOf, withoutRejected } from './operator-flags.ts';
 import { describeHolder, type Orphans, type PortHolder } from './orphans.ts';
 import type { PasswordHolder } from './password-holder.ts';
 import type { ExitDecision } from './restart-policy.ts';
@@ -55,6 +56,7 @@ export class MemberEtcd {
   /** Describes etcd's last exit. Cleared once etcd is serving again. */
   #exitTrouble: string | null = null;
   #portHolders: readonly PortHolder[] = [];
+  #flags: OperatorFlags;
   #isClosing = false;
   /** What the latest etcd process was started with. */
   #setup: TlsSetup = setupOf(undefined);
@@ -64,6 +66,7 @@ export class MemberEtcd {
   constructor(options: MemberEtcdOptions, volume: VolumeState, onChange: () => void) {
     this.#options = options;
     this.#volume = volume;
+    this.#flags = operatorFlagsOf(options.launch.etcd.flags);
     this.#onChange = onChange;
     this.process = new EtcdProcess({
       clock: options.clock,
@@ -98,7 +101,16 @@ export class MemberEtcd {
 
   status(): Pick<
     StatusDraft,
-    'etcd' | 'probe' | 'needsUser' | 'program' | 'portsTaken' | 'differs' | 'openFilesMax' | 'tls' | 'login'
+    | 'etcd'
+    | 'probe'
+    | 'needsUser'
+    | 'program'
+    | 'portsTaken'
+    | 'differs'
+    | 'openFilesMax'
+    | 'tls'
+    | 'login'
+    | 'flagProblem'
   > {
     const { state, pid, restarts, lastExit, servesPeers } = this.process;
     const version = this.#options.etcdVersion.text;
@@ -110,6 +122,7 @@ export class MemberEtcd {
       probe: this.#running?.monitor.probe() ?? null,
       needsUser: this.#running?.monitor.needsUser() ?? null,
       program: version,
+      flagProblem: this.#flags.problem,
       openFilesMax: this.#options.openFilesMax,
       portsTaken: this.#portHolders.map(({ port }) => port),
       differs: state === 'backing-off' && reportsInconsistency(lastExit?.line ?? ''),
@@ -160,7 +173,8 @@ export class MemberEtcd {
     await this.process.stop(STOP_GRACE_MS);
     await this.process.start((hasServed) => {
       this.#setup = setupOf(this.#options.credentials);
-      return commandOf(this.#options, work, hasServed);
+      const command = commandOf(this.#options, work, hasServed);
+      return { ...command, args: [...command.args, ...this.#flags.used] };
     });
   }
 
@@ -297,6 +311,7 @@ export class MemberEtcd {
     await this.#volume.readData();
     if (decision.kind === 'removed') await this.#volume.markRemoved();
     if (decision.kind !== 'restart') return;
+    this.#flags = withoutRejected(this.#flags, line);
     const how = code === null ? `with ${signal ?? 'no signal'}` : `with code ${code}`;
     const full = reportsDiskFull(line)
       ? 'the volume’s disk is full (free up space or use a larger disk); '

@@ -10,10 +10,10 @@ import {
 import type { Order, OrderKind, OrderProblem, Receipt } from '../protocol/orders.ts';
 import { CLUSTER_ORDER_MS_MAX, changeCluster, VotersError } from './cluster-orders.ts';
 import { DeliveryError } from './credentials.ts';
-import type { HandoverNotice } from './handover-notice.ts';
 import { REFUSAL_OF, type Work, workFor } from './member-decisions.ts';
 import type { MemberEtcd } from './member-etcd.ts';
 import { compareFences, receiptOf } from './order-check.ts';
+import type { ProxyNotice } from './proxy-notice.ts';
 import type { DataFileServer } from './recovery/data-file-server.ts';
 import { JobError, type JobRunner } from './recovery/job-runner.ts';
 import { type SpaceOrder, spaceOrderMsMax, withDone, workOnSpace } from './space-orders.ts';
@@ -27,7 +27,7 @@ export interface OrderWorkOptions {
   readonly etcd: MemberEtcd;
   readonly jobs: JobRunner;
   readonly dataFiles: DataFileServer;
-  readonly notice: HandoverNotice;
+  readonly notice: ProxyNotice;
   readonly killSelf?: (() => void) | undefined;
   /** Called when the status may have changed. */
   readonly onChange: () => void;
@@ -49,8 +49,9 @@ export class OrderWork {
     this.#options = options;
   }
 
-  status(): Pick<MemberStatus, 'busy' | 'space' | 'handover'> {
-    return { busy: this.#busy, space: this.#space, handover: this.#options.notice.current };
+  status(): Pick<MemberStatus, 'busy' | 'space' | 'handover' | 'isPausing'> {
+    const { current: handover, isPausing } = this.#options.notice;
+    return { busy: this.#busy, space: this.#space, handover, ...(isPausing && { isPausing }) };
   }
 
   /** Stores the order's epoch and generation (`fence`), then executes the order. Never rejects. */
@@ -146,13 +147,13 @@ export class OrderWork {
           memberId: await changeCluster(client, work, this.#options.notice, signal),
         }));
       case 'defragment':
+        if (work.args.run === this.#space.defragmented)
+          return done('this defragmentation has already completed');
+        return await this.#options.notice.withoutClients(() => this.#workOnSpace(work));
       case 'compact':
       case 'disarm':
       case 'hash-kv':
       case 'measure-space':
-        if (work.kind === 'defragment' && work.args.run === this.#space.defragmented) {
-          return done('this defragmentation has already completed');
-        }
         return await this.#workOnSpace(work);
     }
   }

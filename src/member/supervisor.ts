@@ -5,11 +5,11 @@ import type { MemberStatus } from '../protocol/member-status.ts';
 import type { DataFileRequest } from '../protocol/members-port.ts';
 import type { Receipt, SignedOrder } from '../protocol/orders.ts';
 import { NEWEST_ARCHIVE_FORMAT } from '../protocol/recovery/jobs.ts';
-import { HandoverNotice } from './handover-notice.ts';
 import { phaseOf } from './member-decisions.ts';
 import { MemberEtcd, type MemberEtcdOptions, VOLUME_RETRY_MS } from './member-etcd.ts';
 import { createOrderQueue } from './order-queue.ts';
 import { OrderWork } from './order-work.ts';
+import { ProxyNotice } from './proxy-notice.ts';
 import { DataFileServer, type ServedFile } from './recovery/data-file-server.ts';
 import { JobRunner, type JobWork } from './recovery/job-runner.ts';
 import { createStatusBoard, type StatusDraft } from './status-board.ts';
@@ -31,9 +31,16 @@ export interface Supervisor {
   status(): MemberStatus;
   /**
    * Resolves with the status once its sequence number differs from `after`, or when `waitMs` elapses.
-   * @param proxy the caller's ID, if it is a proxy that wants notice of a handover
+   * @param proxy the caller's ID, if it is a proxy that wants notices
+   * @param isMoving whether that proxy is still moving connections away from this member
    */
-  waitStatus(after: number, waitMs: number, signal: AbortSignal, proxy?: string): Promise<MemberStatus>;
+  waitStatus(
+    after: number,
+    waitMs: number,
+    signal: AbortSignal,
+    proxy?: string,
+    isMoving?: boolean,
+  ): Promise<MemberStatus>;
   /** Executes an order. Orders run one at a time, first in, first out. */
   order(signed: SignedOrder): Promise<Receipt>;
   /** Begins a download of the data file. Rejects with a `TicketError` or a `DataFileError`. */
@@ -66,7 +73,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   const isEtcdDown = (): boolean => etcd.process.state === 'down';
   const jobs = new JobRunner({ clock, log, volume, loadJobs, isEtcdDown, onChange: publish });
   const dataFiles = new DataFileServer({ clock, log, cluster, schedulerKey, jobs, loadJobs });
-  const notice: HandoverNotice = new HandoverNotice(clock, () => status().sequence);
+  const notice: ProxyNotice = new ProxyNotice(clock, () => status().sequence);
   const work = new OrderWork({
     clock,
     log,
@@ -112,8 +119,8 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   return {
     ready: ready.promise,
     status,
-    async waitStatus(after, waitMs, signal, proxy) {
-      if (proxy !== undefined) notice.noteRequest(proxy, after);
+    async waitStatus(after, waitMs, signal, proxy, isMoving) {
+      if (proxy !== undefined) notice.noteRequest(proxy, after, isMoving);
       publish();
       await board.wait(after, waitMs, signal);
       return status();

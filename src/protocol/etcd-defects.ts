@@ -16,6 +16,8 @@ export interface EtcdDefect {
   readonly answer: 'refuse' | 'warn' | 'compare';
   /** Set if the bug can make a watch drop or alter events, which could leave the archive incomplete. */
   readonly affectsWatches?: true;
+  /** Set if a defragmentation can lose data. The scheduler then defragments only under NOSPACE, or when asked. */
+  readonly affectsDefragmentation?: true;
 }
 
 export interface PatchRange {
@@ -53,6 +55,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'defragmentation may corrupt the data',
     affected: { 4: { fixedIn: 4 } },
     answer: 'warn',
+    affectsDefragmentation: true,
   },
   {
     issue: 11652,
@@ -84,6 +87,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'a crash during defragmentation can make revisions inconsistent',
     affected: { 5: { fixedIn: 6 } },
     answer: 'warn',
+    affectsDefragmentation: true,
   },
   {
     issue: 14370,
@@ -169,6 +173,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     effect: 'defragmenting a member while it applies a snapshot may corrupt the data',
     affected: { 4: { fixedIn: 38 }, 5: { fixedIn: 23 }, 6: { fixedIn: 5 } },
     answer: 'warn',
+    affectsDefragmentation: true,
   },
   {
     issue: 20547,
@@ -248,5 +253,6 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
       'if the power fails after a defragmentation, the old database may come back without the later writes',
     affected: { 4: {}, 5: { fixedIn: 37 }, 6: { fixedIn: 18 }, 7: { fixedIn: 5 } },
     answer: 'warn',
+    affectsDefragmentation: true,
   },
 ];

@@ -60,7 +60,7 @@ export function judgeVersion(version: EtcdVersion): VersionVerdict {
     refusal: fatal.length === 0 ? null : describeRefusal(version, fatal),
     warnings: defects
       .filter(({ answer }) => answer !== 'compare')
-      .map((defect) => `etcd ${version.text}: ${describeDefect(defect)}${fixOf(defect, version)}`),
+      .map((defect) => warningOf(defect, version)),
   };
 }
 
@@ -90,6 +90,18 @@ export function watchDefectsOf(version: string): readonly string[] {
   return ETCD_DEFECTS.filter((defect) => defect.affectsWatches === true && affects(defect, parsed)).map(
     describeDefect,
   );
+}
+
+/** Describes the latest bug that makes a defragmentation risky in this version. Returns `null` if there is none. */
+export function defragmentDefectOf(version: string): string | null {
+  const parsed = readEtcdVersion(version);
+  if (parsed === null) return `the etcd version ${version} is unknown`;
+  const defect = ETCD_DEFECTS.findLast((one) => one.affectsDefragmentation === true && affects(one, parsed));
+  return defect === undefined ? null : warningOf(defect, parsed);
+}
+
+function warningOf(defect: EtcdDefect, version: EtcdVersion): string {
+  return `etcd ${version.text}: ${describeDefect(defect)}${fixOf(defect, version)}`;
 }
 
 function affects(defect: EtcdDefect, version: EtcdVersion): boolean {

@@ -5,6 +5,8 @@ import { peerSchemeOf, type Staged, servesPlain, servesTls } from './tls/member-
 
 /** The environment variable that passes a JSON-encoded {@link Launch} to a member's task. */
 export const LAUNCH_VARIABLE = 'ETCD_MESOS_LAUNCH';
+/** Passes the launch's `etcd.flags`, because the supervisors of earlier releases refuse a field that they do not know. */
+export const FLAGS_VARIABLE = 'ETCD_MESOS_LAUNCH_FLAGS';
 
 /**
  * The version of the scheduler-supervisor protocol, which covers statuses, orders and receipts. Schedulers also
@@ -87,6 +89,11 @@ export const launchSchema = z.strictObject({
   etcd: etcdOptions,
 });
 export type Launch = z.infer<typeof launchSchema>;
+
+/** Completes a launch with the value of {@link FLAGS_VARIABLE}. */
+export function withFlags(launch: Launch, flags: string | undefined): Launch {
+  return flags ? { ...launch, etcd: { ...launch.etcd, flags } } : launch;
+}
 
 /** The address fields that `Seat` and `Launch` have in common. */
 interface Located<Port extends keyof Launch['ports']> extends Staged {

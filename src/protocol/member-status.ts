@@ -175,6 +175,10 @@ export const memberStatusSchema = z.object({
    * the supervisor is too old to let proxies long-poll.
    */
   handover: z.number().int().nullable().optional(),
+  /** Set while proxies should keep their clients away, because work is about to stop etcd, or is stopping it. */
+  isPausing: z.literal(true).optional(),
+  /** Why etcd runs without some of the operator's flags, or else `null`. Absent if the supervisor is too old for them. */
+  flagProblem: z.string().nullable().optional(),
   /** Absent if the supervisor is too old for the `crash` order. */
   canCrash: z.literal(true).optional(),
   /** Absent if the supervisor is too old to take part in a recovery. */

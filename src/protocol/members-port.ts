@@ -37,6 +37,8 @@ export interface StatusWait {
   readonly waitMs: number;
   /** A proxy's random ID. The supervisor then waits for that proxy before it hands over the leadership. */
   readonly proxy?: string;
+  /** Whether the proxy is still moving connections away from the member. Work that stops etcd waits for that. */
+  readonly isMoving?: boolean;
 }
 
 export interface DataFileRequest {

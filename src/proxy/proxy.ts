@@ -83,6 +83,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
       ...{ clock, log, table, id },
       ask: (...request) => askMember(options, ...request),
       awaitAnswers: () => gateway.awaitAnswers(),
+      isMovingFrom: (member) => gateway.isMovingFrom(member),
     },
     ended.signal,
   );

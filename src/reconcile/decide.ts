@@ -13,6 +13,7 @@ import { continueDrill } from './drills/live-drill.ts';
 import { authenticationObstacle } from './members/etcd-authentication.ts';
 import { recordEvidence } from './members/evidence.ts';
 import { healthOf, type Membership, memberStatesOf, membershipOf } from './members/membership.ts';
+import { noteMemoryKills } from './members/memory-kills.ts';
 import { updateNameTasks } from './members/name-tasks.ts';
 import { correctOlderCopy } from './members/older-record.ts';
 import { staleness } from './members/staleness.ts';
@@ -40,6 +41,7 @@ import { rulesOf } from './recovery-kinds.ts';
 import { compactExpired } from './space/compaction.ts';
 import { maintainSpace } from './space/space.ts';
 import { deliverStates, excuseExpired, withoutEarlyStarts } from './tls/certificates.ts';
+import { cureMembers } from './updates/cures.ts';
 import { rollOut } from './updates/rollout.ts';
 import { rollTls, tendTls } from './updates/tls-rounds.ts';
 
@@ -54,6 +56,7 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   excuseExpired(pass);
   recordVoters(pass, membershipOf(pass));
   recordEvidence(pass);
+  noteMemoryKills(pass);
   if (isUninstalling(pass.record)) return decideUninstall(pass);
   const forming = pass.record.epoch.phase !== 'formed';
   // Do not bootstrap if a running member is missing from the cluster record. The record may be stale.
@@ -88,7 +91,10 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
     rollOut(pass, membership);
     rollTls(pass, membership);
   }
-  if (!isRecordStale) keepMembersRunning(pass, membership);
+  if (!isRecordStale) {
+    cureMembers(pass);
+    keepMembersRunning(pass, membership);
+  }
   updateNameTasks(pass, membership);
   removeUnknown(pass, membership);
   explainRequest(pass, membership);
@@ -103,6 +109,7 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
  */
 function decideDuringRecovery(pass: Pass, membership: Membership | null): Decision {
   releaseUnusedSeats(pass, membership);
+  cureMembers(pass);
   keepMembersRunning(pass, null);
   updateNameTasks(pass, membership);
   explainRequest(pass, membership);

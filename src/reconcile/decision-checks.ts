@@ -190,7 +190,11 @@ const forgottenCluster: Check = ({ before: { epoch: old }, after: { epoch } }) =
 const revivedSeat: Check = ({ before, after }) =>
   firstOf(before.seats, (seat) => {
     const isFinal = consequencesOf(seat)?.takenBackOn === null;
-    const isTakenBack = after.seats.some(({ id, lost }) => id === seat.id && lost === null);
+    // An agent that offers the volume at another address is not gone.
+    const isFound = (host: string): boolean => seat.lost?.cause === 'agent-gone' && host !== seat.host;
+    const isTakenBack = after.seats.some(
+      ({ id, lost, host }) => id === seat.id && lost === null && !isFound(host),
+    );
     return isFinal && isTakenBack
       ? `seat ${seat.id} would be used again although it is permanently lost: ${seat.lost?.message}`
       : null;

@@ -23,6 +23,8 @@ export type Want =
       readonly run: Pinned;
       /** The seat's new resources, applied if the agent has capacity. Omit to keep the current resources. */
       readonly resources?: Seat['resources'];
+      /** Set if the seat follows its volume to another address. */
+      readonly isElsewhere?: true;
       readonly reason: string;
     }
   /** Launch a name task, using the resources that the seat reserves for that task. */

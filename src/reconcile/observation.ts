@@ -1,5 +1,6 @@
 import type { EtcdOptions } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
+import type { DailyWindow } from '../protocol/options/daily-window.ts';
 import type { Seat, TaskEnd } from '../protocol/record/seat.ts';
 import type { Serving } from '../protocol/serving.ts';
 import type { TrustedAuthority } from '../protocol/tls/member-tls.ts';
@@ -27,6 +28,8 @@ export interface Spec {
   readonly autoCompactionRetentionMs: number;
   /** Number of recent revisions to keep when compacting after a NOSPACE alarm. Default 10000. */
   readonly compactKeepRevisions: number;
+  /** At which share of free space, and at which time of day, a member is defragmented. The default, 0, is never. */
+  readonly defragment?: { readonly freeShare: number; readonly window: DailyWindow | null };
   /** The tarball or image that members should run, encoded as in the cluster record. See `ArtifactPin`. */
   readonly artifact: string;
   /** Set if {@link artifact} is an image and the scheduler has no tarball for agents that cannot run the image. */
@@ -106,6 +109,8 @@ export interface OfferedSeat {
   readonly volume: boolean;
   /** Whether the offer includes all of the seat's reserved CPUs, memory, disk and ports. */
   readonly complete: boolean;
+  /** The address at which the whole seat is offered, if it is not the seat's. Such an offer is not `complete`. */
+  readonly elsewhere?: string;
 }
 
 /** The newest status of a supervisor. */

@@ -63,6 +63,22 @@ export function seatRelaunched(
   };
 }
 
+/** Returns the seat on the agent that has its volumes now. That agent has lost its tasks with its ID or its address. */
+export function seatOnAgent(
+  seat: Seat,
+  { id, address, hostname, host }: Readonly<Record<'id' | 'address' | 'hostname' | 'host', string>>,
+): Seat {
+  const next: Seat = { ...seat, agentId: id, agentAddress: address, hostname, host, nameTask: null };
+  if (host === seat.host) return next;
+  if (seat.data?.started === true) {
+    const { formerHost = seat.host, ...data } = seat.data;
+    next.data = formerHost === host ? data : { ...data, formerHost };
+  }
+  // The certificates name the old address. This makes them due for renewal, and keeps the key pinned.
+  if (seat.tls?.grant != null) next.tls = { ...seat.tls, grant: { ...seat.tls.grant, issuedAtMs: 0 } };
+  return next;
+}
+
 /** Gives an old disk's seat to a slot. The old data stays on the volume, and the slot's member will join next to it. */
 export function seatTakenOver(record: ClusterRecord, seat: Seat): ClusterRecord {
   return {

@@ -21,7 +21,7 @@ import { createPortGuard } from '../member/port-guard.ts';
 import { createProcOrphans } from '../member/proc-orphans.ts';
 import type { JobWork } from '../member/recovery/job-runner.ts';
 import { createSupervisor, type Supervisor, type SupervisorOptions } from '../member/supervisor.ts';
-import { LAUNCH_VARIABLE, type Launch, launchSchema } from '../protocol/launch.ts';
+import { FLAGS_VARIABLE, LAUNCH_VARIABLE, type Launch, launchSchema, withFlags } from '../protocol/launch.ts';
 import { ETCD_OWN_FILES, OPEN_FILES_ADVICE } from '../protocol/open-files.ts';
 import { parsePublicOrderKey } from '../protocol/signature.ts';
 import { removeProgram, runsFromVolume, withEtcdVerified } from './artifact/program-on-volume.ts';
@@ -48,7 +48,7 @@ export async function runMember(options: {
   readonly signal: AbortSignal;
 }): Promise<void> {
   const { workDirectory, environment } = options;
-  const launch = readLaunch(environment[LAUNCH_VARIABLE]);
+  const launch = withFlags(readLaunch(environment[LAUNCH_VARIABLE]), environment[FLAGS_VARIABLE]);
   const schedulerKey = parsePublicOrderKey(launch.schedulerKey);
   const recent = createRecentLogs();
   const log = createLogger({ level: 'info', onLine: recent.supervisor.add }).child({

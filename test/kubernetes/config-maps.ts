@@ -30,6 +30,8 @@ interface Ack {
 /** Writers that create and update ConfigMaps, and a watcher that follows them as an informer does. */
 export interface ConfigMaps {
   readonly acks: readonly Ack[];
+  /** The errors of the writes that were not acknowledged. */
+  readonly failures: readonly unknown[];
   awaitWrites(count?: number): Promise<void>;
   /** The longest time without an acknowledged write since the wall-clock time `sinceMs`. */
   longestPauseMs(sinceMs: number): number;
@@ -44,11 +46,12 @@ export async function startConfigMaps(
 ): Promise<ConfigMaps> {
   await api().json('POST', '/api/v1/namespaces', { metadata: { name: NAMESPACE } });
   const acks: Ack[] = [];
+  const failures: unknown[] = [];
   const watcher: Watcher = { version: 0n, cache: new Map(), events: new Set(), skipped: [], problems: [] };
   const stop = runUntilStopped(async (signal) => {
     await Promise.all([
       watch(api, watcher, signal),
-      ...Array.from({ length: writers }, (_, at) => write(api, at, acks, signal)),
+      ...Array.from({ length: writers }, (_, at) => write(api, at, { acks, failures }, signal)),
     ]);
   });
   context.onTestFinished(stop);
@@ -60,6 +63,7 @@ export async function startConfigMaps(
   };
   return {
     acks,
+    failures,
     awaitWrites,
     longestPauseMs: (sinceMs) => {
       const times = [sinceMs, ...acks.map(({ atMs }) => atMs).filter((atMs) => atMs > sinceMs)];
@@ -101,7 +105,12 @@ function isIn(objects: ReadonlyMap<string, ConfigMap>, { name, step, version }: 
   return Number(found.data?.step) > step || BigInt(found.metadata.resourceVersion) === version;
 }
 
-async function write(api: () => KubeClient, writer: number, acks: Ack[], signal: AbortSignal): Promise<void> {
+async function write(
+  api: () => KubeClient,
+  writer: number,
+  { acks, failures }: { readonly acks: Ack[]; readonly failures: unknown[] },
+  signal: AbortSignal,
+): Promise<void> {
   for (let count = 0; !signal.aborted; count += 1) {
     const name = `map-${writer}-${count}`;
     const send = async (method: string, path: string, step: number, metadata: object): Promise<ConfigMap> => {
@@ -112,8 +121,9 @@ async function write(api: () => KubeClient, writer: number, acks: Ack[], signal:
     try {
       const { metadata } = await send('POST', PATH, 0, { name });
       if (count % 2 === 0) await send('PUT', `${PATH}/${name}`, 1, metadata);
-    } catch {
+    } catch (error) {
       // The write may or may not have happened, so its object is not written again.
+      failures.push(error);
     }
     await clock.sleep(PAUSE_MS, signal);
   }

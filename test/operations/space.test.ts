@@ -115,7 +115,12 @@ test('a quota filled with live data is reported, and writes are rejected until a
   const blocked = view?.blocked.find(({ code }) => code === 'no-space')?.message;
   expect(blocked).toMatch(/etcd refuses writes: \d+ % of the quota is in use/);
   expect(await alarms()).toContain('NOSPACE');
-  expect(await trial.command('status')).toContain('nearly-full');
+  expect(blocked).toContain('Delete keys or raise --quota-backend-bytes, then run `etcd-mesos defragment`');
+  const { code, stdout } = await trial.cli('status');
+  expect([code, stdout.split('\n')[0]]).toEqual([1, 'etcd is degraded: it refuses writes (alarm NOSPACE)']);
+  expect(stdout).toContain('nearly-full');
+  for (const route of ['/healthz', '/v1/health'])
+    expect((await fetch(trial.apiUrl + route)).status).toBe(200);
   const shown = await trial.command('space');
   expect(shown).toMatch(/\d\d % +\d+ +bulk\//);
   expect(shown).toContain('NOSPACE on');
@@ -126,9 +131,6 @@ test('a quota filled with live data is reported, and writes are rejected until a
     'an operator frees space',
     async () => {
       await callEtcd('/v3/kv/deleterange', { key: base64('bulk/'), range_end: base64('bulk0') });
-      const { header } = await callEtcd('/v3/kv/range', { key: base64('bulk/') });
-      const { revision } = header as { revision: string };
-      await callEtcd('/v3/kv/compaction', { revision });
       await trial.command('defragment');
       await until(
         'the alarm is cleared',

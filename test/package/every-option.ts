@@ -40,6 +40,9 @@ const COMMON = {
     quota_backend_bytes: 67_108_864,
     auto_compaction_retention_hours: 1.5,
     compact_keep: 0,
+    defragment_threshold: 50,
+    defragment_window: '22:00-04:30',
+    flags: '--max-txn-ops=1024 --max-request-bytes=10485760',
   },
   archive: {
     key_secret: 'archive-key',

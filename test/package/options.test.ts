@@ -36,6 +36,7 @@ test('zeros, fractions, large numbers and special characters reach the scheduler
   expect(schedulerOptions(EVERY_OPTION.withPlainCredentials)).toMatchObject({
     killGraceMs: 0,
     compactKeepRevisions: 0,
+    etcdFlags: '--max-request-bytes=10485760 --max-txn-ops=1024',
     archiveSegmentIntervalMs: 500,
     autoCompactionRetentionMs: 5_400_000,
     archiveFullAfterBytes: 2 ** 33,

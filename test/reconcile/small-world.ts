@@ -134,6 +134,8 @@ export class SmallWorld {
   asksForUser: 'no' | 'for-changes' | 'always' = 'no';
   /** The bytes in use after a compaction. */
   compactedBytes: number | null = null;
+  /** A compaction of an earlier revision frees nothing. */
+  freedAtRevision = 0n;
   /** Defragmentations start, but never finish. */
   rewritesHang = false;
   /** Every agent offers the resources of a name task. */
@@ -350,7 +352,8 @@ export class SmallWorld {
       return;
     }
     if (want.kind === 'relaunch') {
-      if (!this.offered.has(want.seat)) return;
+      const offer = this.offered.get(want.seat);
+      if (offer === undefined || (offer.elsewhere !== undefined && !want.isElsewhere)) return;
       this.offered.delete(want.seat);
       const { task, run } = want;
       const resources = this.hasRoom ? want.resources : undefined;
@@ -514,7 +517,8 @@ export class SmallWorld {
         return;
       case 'compact':
         this.story.push(`to revision ${body.args.revision}`);
-        for (const one of this.members.values()) one.inUseBytes = this.compactedBytes ?? one.inUseBytes;
+        if (BigInt(body.args.revision) >= this.freedAtRevision)
+          for (const one of this.members.values()) one.inUseBytes = this.compactedBytes ?? one.inUseBytes;
         member.space = { ...member.space, compacted: body.args.revision };
         return;
       case 'disarm':

@@ -175,6 +175,49 @@ function fill(world: SmallWorld, part: number, inUse: number): void {
   world.alarms = [{ memberId: idOf(world, 'etcd-0'), alarm: 'NOSPACE' }];
 }
 
+const compactions = (world: SmallWorld): number[] =>
+  world.story.flatMap((line) => /^to revision (\d+)/.exec(line)?.[1] ?? []).map(Number);
+
+/** Fills the quota with live keys, and returns what the operator is told. */
+function fillUntilAdvised(world: SmallWorld): string {
+  fill(world, 1, 0.95);
+  const advice = (): string => blocked(world).find((line) => line.startsWith('no-space')) ?? '';
+  world.until(() => advice() !== '', 200);
+  return advice();
+}
+
+/** Deletes most keys in one revision. As in etcd, only a compaction of that revision frees their space. */
+function deleteKeys(world: SmallWorld): void {
+  for (const member of world.members.values()) member.applied = 50_001n;
+  world.freedAtRevision = 50_001n;
+  world.compactedBytes = 0.1 * QUOTA_BYTES;
+}
+
+describe('the periodic compaction, while the archive fails,', () => {
+  it.for([
+    { does: 'keeps what is not archived', part: 0.7, archive: { lagMs: 60_000 }, to: 30_000 },
+    { does: 'passes what is in the spool', part: 0.1, archive: { spooledRevision: '35000' }, to: 35_000 },
+    { does: 'waits briefly near the quota', part: 0.85, archive: { lagMs: 9_000 }, to: 30_000 },
+    { does: 'then passes what nobody holds', part: 0.85, archive: { lagMs: 10_000 }, to: 40_000 },
+  ])('$does', ({ part, archive, to }) => {
+    const world = wholeWorld();
+    world.member('etcd-1').sizeBytes = part * QUOTA_BYTES;
+    world.archive = { archivedRevision: '30000', verifiedFull: null, ...archive };
+    world.expiredRevision = '40000';
+    world.step();
+    expect(compactions(world)).toEqual([to]);
+  });
+});
+
+it('a defragmentation that waits for a member does not stop the periodic compaction', () => {
+  const world = wholeWorld();
+  tell(world, defragment());
+  world.member('etcd-2').up = false;
+  world.expiredRevision = '40000';
+  world.step();
+  expect(compactions(world)).toEqual([40_000]);
+});
+
 describe('a NOSPACE alarm', () => {
   it('defragmentation alone clears the alarm if it frees enough space', () => {
     const world = wholeWorld();
@@ -211,12 +254,12 @@ describe('a NOSPACE alarm', () => {
     expect(world.story[0]).not.toContain('etcd-0');
   });
 
-  it('unarchived revisions are never compacted', () => {
+  it('a failed archive delays the compaction only for a bounded time', () => {
     const world = wholeWorld();
     world.archive = { archivedRevision: '1234', verifiedFull: null };
     fill(world, 1, 0.95);
-    world.until(() => world.story.some((line) => line.startsWith('to revision')), 60, 1_000);
-    expect(world.story).toContain('to revision 1234');
+    world.until(() => compactions(world).length > 0, 12, 1_000);
+    expect(compactions(world)).toEqual([40_000]);
   });
 
   it('compaction waits briefly for a lagging archive to catch up', () => {
@@ -230,21 +273,75 @@ describe('a NOSPACE alarm', () => {
     expect(world.story).toContain('to revision 40000');
   });
 
-  it('compaction is retried once the archive has caught up', () => {
+  it('the latest revisions are compacted too if keeping them frees too little', () => {
     const world = wholeWorld();
-    world.archive = { archivedRevision: '1234', verifiedFull: null };
     fill(world, 1, 0.95);
-    world.until(() => world.record.space?.relief?.stage === 'fruitless', 60, 1_000);
-    for (let step = 0; step < 150; step += 1) world.step(1_000);
-    expect(world.record.space?.relief?.stage).toBe('fruitless');
-    world.archive = { archivedRevision: '2345', verifiedFull: null };
-    world.until(() => world.story.includes('to revision 2345'), 60, 1_000);
+    world.until(() => compactions(world).length > 0);
+    world.compactedBytes = 0.2 * QUOTA_BYTES;
+    world.until(() => world.alarms.length === 0, 120);
+    expect(compactions(world)).toEqual([40_000, 50_000]);
+  });
+
+  it.for([
+    { size: 3, down: 0 },
+    { size: 3, down: 1 },
+    { size: 5, down: 1 },
+    { size: 1, down: 0 },
+  ])('the advice to delete keys works as printed, with $down of $size members down', ({ size, down }) => {
+    const world = wholeWorld(size);
+    if (down > 0) world.member('etcd-1').up = false;
+    const advice = fillUntilAdvised(world);
+    deleteKeys(world);
+    expect(tell(world, defragment(null, advice.includes('defragment --force'))).outcome).toBe('done');
+    world.until(() => world.alarms.length === 0, 200);
+    expect(compactions(world).at(-1)).toBe(50_001);
+  });
+
+  it.for([1, 3])('the advice to raise the quota works as printed, with %i members', (size) => {
+    const world = wholeWorld(size);
+    const advice = fillUntilAdvised(world);
+    world.spec = { ...world.spec, etcd: { ...world.spec.etcd, quotaBytes: 2 * QUOTA_BYTES } };
+    const update = {
+      kind: 'plan',
+      plan: 'update',
+      verb: 'start',
+      step: null,
+      force: true,
+      by: 'alice',
+    } as const;
+    expect(tell(world, advice.includes('update start --force') ? update : defragment()).outcome).toBe('done');
+    world.until(() => world.alarms.length === 0, 60, 1_000);
+  });
+
+  it('deleted keys are noticed without a command, but endless deletions cause no endless defragmentation', () => {
+    const world = wholeWorld();
+    fillUntilAdvised(world);
+    deleteKeys(world);
+    world.until(() => world.alarms.length === 0, 150, 1_000);
+    const expiring = wholeWorld();
+    fill(expiring, 1, 0.95);
+    for (let step = 0; step < 400; step += 1) {
+      for (const member of expiring.members.values()) member.applied += 1n;
+      expiring.step(5_000);
+    }
+    expect(compactions(expiring)).toHaveLength(6);
+  });
+
+  it('--force counts for one attempt only', () => {
+    const world = wholeWorld(1);
+    fillUntilAdvised(world);
+    tell(world, defragment(null, true));
+    world.until(() => world.record.space?.relief?.stage === 'fruitless');
+    world.story.length = 0;
+    deleteKeys(world);
+    for (let step = 0; step < 60; step += 1) world.step(5_000);
+    expect(actionLog(world)).toEqual(['compact etcd-0', 'to revision']);
   });
 
   it('a database full of live data waits for the operator to free space', () => {
     const world = wholeWorld();
     fill(world, 1, 0.95);
-    world.until(() => world.record.space?.relief?.stage === 'fruitless');
+    world.until(() => world.record.space?.relief?.stage === 'fruitless', 120);
     const after = world.story.length;
     for (let step = 0; step < 20; step += 1) world.step(1_000);
     expect(world.story.length).toBe(after);
@@ -270,14 +367,6 @@ describe('a NOSPACE alarm', () => {
     world.alarms.push({ memberId: idOf(world, 'etcd-1'), alarm: 'CORRUPT' });
     for (let step = 0; step < 10; step += 1) world.step(1_000);
     expect(actionLog(world).filter((deed) => deed.startsWith('defragment'))).toEqual([]);
-  });
-
-  it('causes no compaction if all revisions are to be kept', () => {
-    const world = wholeWorld();
-    world.spec = { ...world.spec, compactKeepRevisions: 60_000 };
-    fill(world, 1, 0.95);
-    world.until(() => world.record.space?.relief?.stage === 'fruitless');
-    expect(actionLog(world)).toEqual([]);
   });
 
   it('is not resolved before a member that was down is defragmented too', () => {

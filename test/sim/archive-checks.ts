@@ -60,6 +60,8 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
   const reported = new Map<string, bigint>();
   /** The archive ID, once a stored cluster record has marked the archive as created. */
   let createdId: string | null = null;
+  /** The highest revision that an archiver had received while it used its spool. */
+  let spooled = 0;
 
   const checkOwner = (storage: MemoryArchiveStore, key: string): void => {
     const known = record()?.archive ?? null;
@@ -138,6 +140,7 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
     published: (archive) => {
       if (archive === null || archive.id === null) return;
       if (archive.lastFull !== null) checkLastFull(archive.lastFull);
+      if (archive.spooledBytes > 0) spooled = Math.max(spooled, Number(archive.seenRevision));
       const revision = BigInt(archive.archivedRevision);
       if (revision > (reported.get(archive.id) ?? 0n)) reported.set(archive.id, revision);
     },
@@ -153,7 +156,7 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
       createdId = null;
     },
     compacted: (revision) => {
-      const archived = Math.max(0, ...[...reported.values()].map(Number));
+      const archived = Math.max(spooled, ...[...reported.values()].map(Number));
       if (options.storage() === null || revision <= archived) return;
       onViolation(`revision ${revision} was compacted, but only ${archived} is archived`);
     },

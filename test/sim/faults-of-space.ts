@@ -34,7 +34,7 @@ export const SPACE_FAULTS: readonly Fault[] = [
       };
       await during(world, fill(world, keyOf));
       await undoAfter(random.between(0, 60_000), () => {
-        say('an operator deletes the large values and compacts the history');
+        say('an operator deletes the large values and defragments, as status advises');
         void clear(world, keys);
       });
     },
@@ -100,19 +100,16 @@ async function fill(world: World, keyOf: (count: number) => string): Promise<voi
   }
 }
 
-/** Deletes the keys and compacts the history. Retries, because other faults may have cost the cluster its quorum. */
+/** Deletes the keys and defragments. Retries, because other faults may have cost the cluster its quorum. */
 async function clear(world: World, keys: readonly string[]): Promise<void> {
   for (const key of keys) await retry(world, async (client) => await client.delete(key, never()));
-  await retry(world, async (client) => {
-    const { revision } = await client.status(never());
-    await client.compact(revision, false, never());
-  });
+  world.send({ kind: 'defragment', slot: null, by: 'operator', force: world.record()?.seats.length === 1 });
 }
 
 async function retry(world: World, work: (client: ModelEtcdClient) => Promise<void>): Promise<void> {
   for (let tries = 0; tries < TRIES_MAX && !world.ended; tries += 1) {
     const code = await attempt(world, work);
-    if (code === 'done' || code === 'compacted') return;
+    if (code === 'done') return;
     await world.clock.sleep(RETRY_DELAY_MS);
   }
 }

@@ -30,6 +30,7 @@ import { alarmsOf, exceedsQuota, hasAlarm, inUseOf } from './model-store.ts';
 import { createModelVersions, versionOfProgram } from './model-versions.ts';
 import type { RandomStream } from './prng.ts';
 import type { SimTls, TlsParty } from './sim-tls.ts';
+import { swapHosts } from './swapped-hosts.ts';
 import type { VirtualClock } from './virtual-clock.ts';
 
 /**
@@ -46,6 +47,8 @@ export interface ModelEtcd {
   hasData(host: string, path: string): boolean;
   /** Removes every data directory at or under this path. */
   erase(host: string, path: string): void;
+  /** Exchanges the files of two hosts. */
+  swap(one: string, other: string): void;
   /** Copies every data directory at or under this path. */
   copyOf(host: string, path: string): DataCopy;
   /** Overwrites the data directories with their copies. */
@@ -798,6 +801,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     restore: (copy) => {
       for (const [key, data] of copy) directories.set(key, copyOfData(data));
     },
+    swap: (one, other) => swapHosts(directories, one, other),
     createFounder,
     install: (host, path, data) => void directories.set(directoryKey(host, path), data),
     dataUnder: (host, path) => keysUnder(host, path).map((key) => directories.get(key) as DataDirectory),

@@ -107,8 +107,8 @@ export interface Modules {
   'src/reconcile/recovery/sources.ts': typeof import('../../src/reconcile/recovery/sources.ts');
   'src/reconcile/recovery/stops.ts': typeof import('../../src/reconcile/recovery/stops.ts');
   'src/reconcile/recovery/write-loss.ts': typeof import('../../src/reconcile/recovery/write-loss.ts');
+  'src/reconcile/space/compaction.ts': typeof import('../../src/reconcile/space/compaction.ts');
   'src/reconcile/space/space.ts': {
-    compactionTarget(pass: Pass, membership: Membership): string | null;
     disarmAlarms(pass: Pass, membership: Membership, relief: unknown, fills: readonly unknown[]): void;
     windowOf(pass: Pass, membership: Membership): bigint;
   };

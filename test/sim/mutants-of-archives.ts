@@ -117,13 +117,10 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'compacted-beyond-the-archive',
-    about: 'a full database is compacted beyond what is archived',
-    fault: 'archive unreachable, and the database full',
+    about: 'a database that has room is compacted beyond what is archived',
+    fault: 'archive unreachable',
     replace: {
-      'src/reconcile/space/space.ts': {
-        compactionTarget: (original) => (pass, membership) =>
-          original({ ...pass, seen: { ...pass.seen, archive: null } }, membership),
-      },
+      'src/reconcile/space/compaction.ts': { heldRevisionOf: () => (_pass, revision) => revision },
     },
   },
 ];

@@ -52,7 +52,7 @@ export type DisasterName = (typeof DISASTER_NAMES)[number];
 /**
  * `faults` injects random faults, and `disasters` a random disaster with random complications. `tls` switches, renews and
  * replaces certificates under random faults. `harm` makes the scheduler's host sick while clients are watched.
- * Every other name stands for one fixed
+ * `cure` has members that crash until an option changes, and hosts with new addresses. Every other name stands for one fixed
  * course of events, in which the seed only varies the cluster and the timing.
  */
 export const SCENARIO_NAMES = [
@@ -60,6 +60,7 @@ export const SCENARIO_NAMES = [
   'disasters',
   'tls',
   'harm',
+  'cure',
   'stray-reservation',
   'recovery-forgotten',
   'store-fails',

@@ -1,5 +1,6 @@
 import { assert } from '../../src/base/assert.ts';
 import { describeCrash } from './crash-point.ts';
+import { cureScriptOf } from './cure-run.ts';
 import { FAULTS, faultsIn, losesData } from './faults.ts';
 import { ARCHIVE_THEME, startWithUnusableArchive } from './faults-of-archives.ts';
 import { startMessageFaults } from './faults-of-network.ts';
@@ -169,6 +170,7 @@ function scriptOf({ scenario = 'faults', seed, storage, fault }: ScenarioOptions
         play({ ...run, disturb: () => inject(run, { lost: 0 }), strike: () => endWithDisaster(run) }),
     };
   }
+  if (scenario === 'cure') return cureScriptOf(seed, chance);
   if (scenario === 'harm') return harmScriptOf(seed, chance);
   if (scenario === 'stray-reservation')
     return { world: { size: 3, hosts: 4, latencyMs: 1 }, play: leaveStrayReservation };

@@ -8,7 +8,7 @@ import { type EtcdOptions, etcdOptions } from '../../src/protocol/launch.ts';
 import type { Spec } from '../../src/reconcile/observation.ts';
 import { RECOVERY_SPEC } from '../reconcile/recovery-spec.ts';
 import { USUAL_VERSION } from './model-versions.ts';
-import { workDirectoryOf } from './sim-mesos.ts';
+import { WORK_DIRECTORY } from './sim-mesos.ts';
 
 /* Configuration of the agents and schedulers of a simulated world. */
 
@@ -24,7 +24,7 @@ export const LAUNCH_TIMEOUT_MS = 100_000;
 
 export function describeAgent(host: string, index: number, storage: SimStorage): AgentDescription {
   const disks = [3_000, 5_000].map((value, at): Resource => {
-    const root = `${workDirectoryOf(host)}/disks/${at}`;
+    const root = `${WORK_DIRECTORY}/disks/${at}`;
     return {
       name: 'disk',
       type: 'SCALAR',

@@ -5,6 +5,7 @@ import { createMemoryDisk, type MemoryDisk } from './memory-volume.ts';
 import type { ModelEtcd } from './model-etcd.ts';
 import type { DataDirectory } from './model-raft.ts';
 import { createModelData, type ModelDataOptions } from './recovery/model-data.ts';
+import { swapHosts } from './swapped-hosts.ts';
 
 /** The persistent volumes of all hosts, with the files of the supervisors and etcd's data. */
 export interface SimDisk {
@@ -17,6 +18,8 @@ export interface SimDisk {
    * use while they are copied or restored.
    */
   copyOf(host: string, path: string): () => void;
+  /** Exchanges the files of two hosts. */
+  swap(one: string, other: string): void;
   /** Deletes etcd's data directories at or under this path. The supervisors' files remain. */
   loseData(host: string, path: string): void;
   /** Sets whether the data under this path appears corrupt to supervisors. See {@link MemoryDisk.setSuspect}. */
@@ -43,8 +46,12 @@ export interface DiskObserver {
 export function createSimDisk(etcd: ModelEtcd, observer?: DiskObserver): SimDisk {
   const disks = new Map<string, MemoryDisk>();
   const keyOf = (host: string, path: string) => `${host}:${path}`;
-  const make = (host: string, path: string) =>
-    createMemoryDisk({ path, dataPresent: (directory) => etcd.hasData(host, directory) });
+  const make = (host: string, path: string): MemoryDisk => {
+    // The host may get another address.
+    const hostNow = (): string => [...disks].find(([, one]) => one === disk)?.[0].split(':')[0] ?? host;
+    const disk = createMemoryDisk({ path, dataPresent: (directory) => etcd.hasData(hostNow(), directory) });
+    return disk;
+  };
   const diskAt = (host: string, path: string): MemoryDisk => {
     const disk = disks.get(keyOf(host, path)) ?? make(host, path);
     if (!disks.has(keyOf(host, path))) disk.lose();
@@ -80,6 +87,7 @@ export function createSimDisk(etcd: ModelEtcd, observer?: DiskObserver): SimDisk
         etcd.restore(data);
       };
     },
+    swap: (one, other) => swapHosts(disks, one, other),
     loseData: etcd.erase,
     setSuspect: (host, path, suspect) => {
       const top = keyOf(host, path);

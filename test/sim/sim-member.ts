@@ -4,7 +4,13 @@ import type { ContainerSpec } from '../../src/local/containers/container-runtime
 import { createJobWork } from '../../src/member/recovery/job-work.ts';
 import { createSupervisor, type Supervisor } from '../../src/member/supervisor.ts';
 import { parseEtcdVersion } from '../../src/protocol/etcd-versions.ts';
-import { LAUNCH_VARIABLE, type Launch, launchSchema } from '../../src/protocol/launch.ts';
+import {
+  FLAGS_VARIABLE,
+  LAUNCH_VARIABLE,
+  type Launch,
+  launchSchema,
+  withFlags,
+} from '../../src/protocol/launch.ts';
 import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import type { Receipt, SignedOrder } from '../../src/protocol/orders.ts';
 import { parsePublicOrderKey } from '../../src/protocol/signature.ts';
@@ -15,7 +21,7 @@ import type { RandomStream } from './prng.ts';
 import type { SimRecovery } from './recovery/sim-recovery.ts';
 import type { TaskProcess } from './sim-containers.ts';
 import type { SimDisk } from './sim-disk.ts';
-import { workDirectoryOf } from './sim-mesos.ts';
+import { WORK_DIRECTORY } from './sim-mesos.ts';
 import { createSimOrphans } from './sim-orphans.ts';
 import type { SimTls } from './sim-tls.ts';
 
@@ -44,7 +50,14 @@ export interface SimMember extends TaskProcess {
   readonly onExit: Set<() => void>;
 }
 
+/** Says what is killed soon after etcd has started. `limitMb` is the memory that the task allows etcd. */
+export type Sickness = (member: {
+  readonly launch: Launch;
+  readonly limitMb: number;
+}) => 'etcd' | 'task' | null;
+
 export interface SimMemberOptions {
+  readonly sickness?: Sickness;
   readonly host: string;
   readonly spec: ContainerSpec;
   readonly clock: Clock;
@@ -64,7 +77,7 @@ export interface SimMemberOptions {
 /** Returns the volume path. With `sandbox` storage, creates a sandbox directory and returns its path instead. */
 function volumePathOf({ host, spec, disk }: SimMemberOptions, launch: Launch): string {
   if (launch.storage !== 'sandbox') return spec.volumes[0]?.hostPath ?? `${host}/no-volume`;
-  const path = `${workDirectoryOf(host)}/sandboxes/${launch.task}`;
+  const path = `${WORK_DIRECTORY}/sandboxes/${launch.task}`;
   disk.create(host, path);
   return path;
 }
@@ -97,6 +110,14 @@ export function startSimMember(options: SimMemberOptions): SimMember {
       });
       if (!killable.alive && !orphaned) child.signal('SIGKILL');
       children.add(child);
+      const victim = options.sickness?.({
+        launch,
+        limitMb: Number.parseInt(variableOf(spec, 'GOMEMLIMIT') ?? '', 10),
+      });
+      if (victim != null) {
+        const strike = () => (victim === 'etcd' ? child.signal('SIGKILL') : kill({ orphan: false }));
+        void clock.sleep(options.random.between(1, 150)).then(strike);
+      }
       void child.exit.then(() => children.delete(child));
       return {
         ...child,
@@ -251,6 +272,10 @@ export function startSimMember(options: SimMemberOptions): SimMember {
 }
 
 function launchOf(spec: ContainerSpec): Launch {
-  const variable = spec.command.environment?.variables.find(({ name }) => name === LAUNCH_VARIABLE);
-  return launchSchema.parse(JSON.parse(variable?.value ?? 'null'));
+  const launch = launchSchema.parse(JSON.parse(variableOf(spec, LAUNCH_VARIABLE) ?? 'null'));
+  return withFlags(launch, variableOf(spec, FLAGS_VARIABLE));
+}
+
+function variableOf({ command }: ContainerSpec, variable: string): string | undefined {
+  return command.environment?.variables.find(({ name }) => name === variable)?.value;
 }

@@ -62,6 +62,8 @@ export interface SimAgent {
   stop(): void;
   /** Deletes the work directory, so that the agent registers with a new ID on its next start. */
   wipe(): void;
+  /** The state in the work directory. It may be replaced while the agent is down. */
+  checkpoint: AgentCheckpoint | null;
   /** Delivers a container runtime event to the agent. Events are queued while the agent process is down. */
   containerEvent(containerId: string, event: ContainerEvent): void;
 }
@@ -364,7 +366,7 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
       if (machine !== null) return;
       machine = createAgentMachine({
         description,
-        workDirectory: workDirectoryOf(host),
+        workDirectory: WORK_DIRECTORY,
         ids,
         recovered: checkpoint,
       });
@@ -392,6 +394,12 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
         (checkpoint?.totalResources ?? []).filter((resource) => (resource.reservations ?? []).length > 0),
       start,
       stop,
+      get checkpoint() {
+        return checkpoint;
+      },
+      set checkpoint(next) {
+        checkpoint = next;
+      },
       wipe: () => {
         checkpoint = null;
         missed = [];
@@ -470,9 +478,7 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
   };
 }
 
-export function workDirectoryOf(host: string): string {
-  return `/agents/${host}`;
-}
+export const WORK_DIRECTORY = '/agent';
 
 interface MasterRequest {
   readonly method: string;

@@ -67,6 +67,7 @@ export function startSimProxy(world: World, { scheduler, config, members }: SimP
     {
       ...{ clock, log, table, id: 'proxy' },
       ask: (...request) => askMember({ clock, members, openEtcd, keeper }, ...request),
+      isMovingFrom: () => false,
       awaitAnswers: () => Promise.resolve(),
     },
     signal,

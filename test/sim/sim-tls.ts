@@ -6,6 +6,7 @@ import {
   type MemoryAuthorities,
   readMemoryCertificate,
 } from './memory-authorities.ts';
+import { swapHosts } from './swapped-hosts.ts';
 import type { VirtualClock } from './virtual-clock.ts';
 
 /**
@@ -21,6 +22,8 @@ export interface SimTls {
   load(host: string, caFile: string): TlsParty | null;
   /** Whether both sides accept each other's certificates now. */
   accept(one: TlsParty | null, other: TlsParty | null): boolean;
+  /** Exchanges the files of two hosts. */
+  swap(one: string, other: string): void;
   /** Deletes the keys and certificates on a host. */
   loseFiles(host: string): void;
   /** Makes every delivery to these hosts fail, and no other. */
@@ -92,6 +95,7 @@ export function createSimTls(clock: VirtualClock): SimTls {
     accept: (one, other) =>
       trustEachOther(one, other) &&
       [one, other].every((party) => party !== null && isValid(party.certificate())),
+    swap: (one, other) => swapHosts(volumes, one, other),
     loseFiles: (host) => {
       for (const place of volumes.keys()) if (place.startsWith(`${host}:`)) volumes.delete(place);
     },

@@ -30,11 +30,12 @@ function check(inUse: number, space: Partial<SpaceRecord> | null = null) {
   });
 }
 
-test('reports a compaction that leaves too few revisions, but only if the database is full', () => {
-  expect(check(0, {}).done(ordered('compact', { revision: '90' }))).toBeNull();
-  expect(check(0, {}).done(ordered('compact', { revision: '91' }))).toMatch(
-    /newest is 100, and 10 must be kept/,
-  );
+test('reports a compaction that leaves too few revisions, unless keeping them has freed too little', () => {
+  const relieving = { relief: {} } as SpaceRecord;
+  const [freed, full] = [check(0, relieving), check(990_000, relieving)];
+  for (const one of [freed, full]) expect(one.done(ordered('compact', { revision: '90' }))).toBeNull();
+  expect(freed.done(ordered('compact', { revision: '91' }))).toMatch(/newest is 100, and 10 must be kept/);
+  expect(full.done(ordered('compact', { revision: '91' }))).toBeNull();
   expect(check(0).done(ordered('compact', { revision: '91' }))).toBeNull();
 });
 

@@ -1,7 +1,7 @@
 import { orderSchema, type SignedOrder } from '../../src/protocol/orders.ts';
 import type { SpaceRecord } from '../../src/protocol/record/open-changes.ts';
 import type { EtcdProcess } from './model-etcd.ts';
-import { inUseOf } from './model-store.ts';
+import { hasAlarm, inUseOf } from './model-store.ts';
 
 /** The fraction of the quota above which only an operator may disarm the alarm. */
 const FULL = 0.8;
@@ -18,20 +18,34 @@ export interface SpaceCheckOptions {
 export interface SpaceCheck {
   /** Called when a supervisor has executed an order. Returns the violation, or `null` if there is none. */
   done(signed: SignedOrder): string | null;
+  /** Whether a database is so near its quota that a compaction need not wait for the archive. */
+  isNearlyFull(): boolean;
 }
 
 export function createSpaceCheck({ running, space, keepRevisions }: SpaceCheckOptions): SpaceCheck {
+  /** Whether a database has stayed full after a compaction that kept the revisions. */
+  let hasKeepingFailed = false;
   return {
+    isNearlyFull: () =>
+      [...running()].some(
+        ({ data, commandLine }) =>
+          hasAlarm(data.store, 'NOSPACE') || data.store.fileBytes >= FULL * commandLine.quotaBytes,
+      ),
     done(signed) {
       const order = orderSchema.parse(JSON.parse(signed.order));
       const all = [...running()];
       if (order.kind === 'compact') {
         // Routine compaction goes by age (--auto-compaction-retention), so it need not keep a minimum number of
         // revisions.
-        if (space() === null) return null;
+        if (space()?.relief == null) return null;
         const newest = Math.max(0, ...all.map(({ data }) => data.store.revision));
         const { revision } = order.args;
-        return Number(revision) <= newest - keepRevisions
+        const keeps = Number(revision) <= newest - keepRevisions;
+        if (keeps)
+          hasKeepingFailed = all.some(
+            ({ data, commandLine }) => inUseOf(data.store) >= FULL * commandLine.quotaBytes,
+          );
+        return keeps || hasKeepingFailed
           ? null
           : `space violated: revision ${revision} was compacted, but the newest is ${newest}, and ${keepRevisions} must be kept`;
       }

@@ -11,6 +11,7 @@ import type { RecoveryFaults } from './recovery/sim-recovery.ts';
 import type { SickHost } from './sick-host.ts';
 import type { SimArchive } from './sim-archive.ts';
 import type { SimOptions } from './sim-config.ts';
+import type { Sickness } from './sim-member.ts';
 import type { SimClient } from './sim-proxy.ts';
 import type { SimScheduler } from './sim-scheduler.ts';
 import type { DownPlan } from './sim-schedulers.ts';
@@ -144,6 +145,10 @@ export interface World {
   loseHost(host: string): string | null;
   /** Starts a new agent with an empty disk at the address of a lost host. */
   rebuild(host: string): void;
+  /** Exchanges the addresses and names of two hosts that are off. Their agents may come back with new IDs. */
+  swapAddresses(one: string, other: string, keepsIds: boolean): void;
+  /** Decides about every etcd that starts from now on. */
+  setSickness(sickness: Sickness): void;
   markGone(agentId: string | null): Promise<void>;
   /** Sends MARK_AGENT_GONE for every agent whose disk was lost. */
   markWipedGone(): Promise<void>;

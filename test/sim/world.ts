@@ -44,9 +44,9 @@ import {
 } from './sim-config.ts';
 import { createSimContainers, type SimContainers } from './sim-containers.ts';
 import { createSimDisk } from './sim-disk.ts';
-import { type SimMember, startSimMember } from './sim-member.ts';
+import { type Sickness, type SimMember, startSimMember } from './sim-member.ts';
 import { createSimMembers } from './sim-members.ts';
-import { createSimMesos, MASTER_HOST, workDirectoryOf } from './sim-mesos.ts';
+import { createSimMesos, MASTER_HOST, WORK_DIRECTORY } from './sim-mesos.ts';
 import { type SimName, startSimName } from './sim-name.ts';
 import { startSimProxy } from './sim-proxy.ts';
 import { createSimSchedulers, type SimSchedulers } from './sim-schedulers.ts';
@@ -128,7 +128,7 @@ export function createWorld(options: WorldOptions): World {
   const wiped = new Set<string>();
   /** A wiped agent's files stay on the host, but the agent that follows it has no such volume to offer. */
   const stranded = new Set<string>();
-  const dataOn = (host: string) => etcd.dataUnder(host, workDirectoryOf(host));
+  const dataOn = (host: string) => etcd.dataUnder(host, WORK_DIRECTORY);
   const members = new Set<SimMember>();
   const names = new Set<SimName>();
   const failures: string[] = [];
@@ -137,6 +137,7 @@ export function createWorld(options: WorldOptions): World {
   const slowDisks = new Map<string, number>();
   /** Members that are still running after their agent lost its state. */
   const abandoned = new Set<SimMember>();
+  let sickness: Sickness = () => null;
   let steps = 0;
   let ledger: Ledger | null = null;
   const bulk = chance.stream('bulk');
@@ -337,6 +338,7 @@ export function createWorld(options: WorldOptions): World {
       disk,
       tls,
       members,
+      sickness: (member) => sickness(member),
       downloads: recovery.memberPorts(host),
       log: story.logger(`member ${host.split('.').at(-1)}`),
       stopping: (process, why) => {
@@ -391,7 +393,7 @@ export function createWorld(options: WorldOptions): World {
         }
         if (done.kind === 'compact') {
           archiveChecks.published(schedulers.snapshot()?.archive ?? null);
-          archiveChecks.compacted(BigInt(done.args.revision));
+          if (!databases.isNearlyFull()) archiveChecks.compacted(BigInt(done.args.revision));
         }
       };
       const config = { ...currentConfig(), uninstall };
@@ -756,9 +758,9 @@ export function createWorld(options: WorldOptions): World {
     mastersFail: options.mastersFail === true,
     resetAgent: mesos.resetLink,
     deny: mesos.deny,
-    copyDisk: (host) => disk.copyOf(host, workDirectoryOf(host)),
-    loseData: (host) => disk.loseData(host, workDirectoryOf(host)),
-    suspectData: (host, suspect) => disk.setSuspect(host, workDirectoryOf(host), suspect),
+    copyDisk: (host) => disk.copyOf(host, WORK_DIRECTORY),
+    loseData: (host) => disk.loseData(host, WORK_DIRECTORY),
+    suspectData: (host, suspect) => disk.setSuspect(host, WORK_DIRECTORY, suspect),
     slowDisk: (host, byMs) => slowDisks.set(host, byMs),
     slowLaunch: (host, downloadMs) => containersOf(host).slowLaunch(downloadMs),
     hasDisk: (clusterId) =>
@@ -787,7 +789,7 @@ export function createWorld(options: WorldOptions): World {
       powerOff(host);
       drained.delete(host);
       containersOf(host).lost();
-      disk.remove(host, workDirectoryOf(host));
+      disk.remove(host, WORK_DIRECTORY);
       mesos.agentAt(host).wipe();
       if (agentId !== null) wiped.add(agentId);
       return agentId;
@@ -795,6 +797,24 @@ export function createWorld(options: WorldOptions): World {
     rebuild: (host) => {
       gone.delete(host);
       startAgent(host);
+    },
+    swapAddresses: (one, other, keepsIds) => {
+      for (const files of [disk, etcd, tls]) files?.swap(one, other);
+      const [left, right] = [mesos.agentAt(one), mesos.agentAt(other)];
+      for (const [agent, checkpoint] of [
+        [left, right.checkpoint],
+        [right, left.checkpoint],
+      ] as const) {
+        containersOf(agent.host).lost();
+        agent.wipe();
+        agent.checkpoint =
+          checkpoint && (keepsIds ? checkpoint : { ...checkpoint, agentId: null, tasks: [], operations: [] });
+        for (const { containerId } of agent.checkpoint?.tasks ?? [])
+          agent.containerEvent(containerId, { kind: 'executor-terminated' });
+      }
+    },
+    setSickness: (next) => {
+      sickness = next;
     },
     markGone,
     markWipedGone: async () => {

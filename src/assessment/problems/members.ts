@@ -8,6 +8,10 @@ const CROWDED = {
   next: { advice: 'To choose one:', command: 'pod status' },
 };
 const BACKS_OFF = { remedy: 'See the message, and the task’s `stderr`.' };
+const MORE_MEMORY = {
+  remedy: 'Restart the scheduler with a larger `--mem`.',
+  next: { advice: 'To see which members have it:', command: 'update status' },
+};
 
 export const MEMBER_PROBLEMS = {
   'agent-draining': row('warning', 'data', 'Blocked', {
@@ -19,10 +23,19 @@ export const MEMBER_PROBLEMS = {
     meaning: 'This scheduler lacks the member’s tarball. A copy on the volume is tried every minute.',
     remedy: 'Copy `artifacts` from the state directory of the scheduler that built it, and restart this one.',
   }),
+  'cure-lacks-room': row('warning', 'data', 'Blocked', {
+    meaning:
+      'A member is down, and its agent has no room for [the new CPUs or memory](update.md#members-that-are-down).',
+    remedy: 'Free resources on that agent, or ask for less. With a quorum, `pod replace` moves the member.',
+  }),
   'few-open-files': row('warning', 'service', 'Warning', {
     meaning:
       'The agent allows at most 1024 open files. etcd keeps 150, and clients wait once the rest are used.',
     remedy: 'Raise `LimitNOFILE` for the agent, restart it, then run `pod restart`.',
+  }),
+  'flag-not-used': row('warning', 'service', 'Warning', {
+    meaning: 'A member runs without some of [`--etcd-flags`](configure.md#flags-of-etcd).',
+    remedy: 'Correct the flag that etcd rejects, or run `update start` if the supervisor is too old.',
   }),
   'foreign-member': row('warning', 'data', 'Blocked', {
     meaning: 'etcd lists a member that the scheduler has not added.',
@@ -75,6 +88,11 @@ export const MEMBER_PROBLEMS = {
     meaning: '[Members have different data.](#members-have-different-data)',
     next: { advice: 'Take a backup before you change anything:', command: 'backup now' },
   }),
+  'memory-low': row('warning', 'service', 'Warning', {
+    meaning:
+      'etcd’s heap has been above 80 % of its memory for a minute, or Mesos has killed the member for memory in the last day.',
+    ...MORE_MEMORY,
+  }),
   'name-backs-off': row('warning', 'service', 'Blocked', {
     meaning: 'The task for the member’s DNS name keeps failing.',
     ...BACKS_OFF,
@@ -93,9 +111,15 @@ export const MEMBER_PROBLEMS = {
   'order-unanswered': row('warning', 'data', 'Blocked', {
     meaning: 'A supervisor does not answer a request.',
   }),
+  'out-of-memory': row('warning', 'data', 'Warning', {
+    meaning:
+      'A member is down, because it is killed for memory. [It gets more](update.md#members-that-are-down) even without a quorum.',
+    ...MORE_MEMORY,
+  }),
   'place-incomplete': row('warning', 'data', 'Blocked', {
-    meaning: 'The agent offers the member’s volume, but not its other resources.',
-    remedy: 'Release resources there.',
+    meaning:
+      'The agent offers the member’s volume, but not its other resources, or [at another address](recovery.md#hosts-with-new-addresses).',
+    remedy: 'Release resources there, or restore the address.',
     next: OFFERS,
   }),
   'quota-reached': row('warning', 'data', 'Blocked', {

@@ -66,7 +66,7 @@ export const OPERATION_PROBLEMS = {
   }),
   'no-space': row('grave', 'data', 'EtcdAlarm', {
     meaning: 'etcd rejects writes: [NOSPACE](space.md#nospace).',
-    remedy: 'Raise the quota, or delete keys.',
+    remedy: 'Delete keys or raise the quota, then run the command in the message.',
     next: SPACE,
   }),
   'older-supervisor': row('warning', 'service', 'Blocked', {

@@ -55,13 +55,17 @@ function resultSince(
         done.add(line.slot);
       }
     }
-    if (view.space?.defragment != null) return null;
+    const { defragment = null, relief = null } = view.space ?? {};
+    // Under NOSPACE, the scheduler goes on until the alarm is gone or it needs the operator again.
+    const needsOperator = view.blocked.some(({ code }) => code === 'no-space' || code === 'corrupt');
+    if (defragment !== null || (relief !== null && !needsOperator)) return null;
     const missing = slots.filter((name) => !done.has(name));
     if (isNew && missing.length > 0 && view.framework.generation === before.framework.generation) {
       return { isDone: false, text: `could not defragment ${missing.join(', ')}: see etcd-mesos status` };
     }
     const sizes = slots.map((name) => `${name} ${sizeIn(before, name)} → ${sizeIn(view, name)}`);
-    return { isDone: true, text: `defragmented: ${sizes.join(', ')}` };
+    const alarm = relief === null ? '' : '; etcd still refuses writes: see etcd-mesos status';
+    return { isDone: true, text: `defragmented: ${sizes.join(', ')}${alarm}` };
   };
 }
 

@@ -2,7 +2,7 @@ import { html } from 'hono/html';
 import { memberRow } from '../../assessment/cluster-status.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { PublishedMember } from '../../protocol/api/view.ts';
-import { QUOTA_WARNING_RATIO } from '../../reconcile/space/space.ts';
+import { QUOTA_WARNING_RATIO } from '../../reconcile/space/usage.ts';
 import { bar, chartRow, type Html, legend, mark, note, panel, tick } from './page-parts.ts';
 
 export function membersPanel(members: readonly PublishedMember[]): Html {

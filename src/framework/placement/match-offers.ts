@@ -27,6 +27,7 @@ import type { SeenValues } from './placement-rules.ts';
 import { NO_PORT_HISTORY, type PortHistory } from './port-history.ts';
 import { claimOf, resourcesToRelease, walVolumeId } from './seat-reservation.ts';
 import { resizedSeat } from './seat-resize.ts';
+import { withNewAddress } from './seats-with-new-agent.ts';
 
 /** Matches resource requests to offers. The caller must store the returned record before sending the ACCEPT calls. */
 
@@ -225,8 +226,10 @@ function firstOperations(matching: Matching, seat: Seat, placement: Placement): 
 }
 
 function relaunchMember(matching: Matching, want: Want & { kind: 'relaunch' }): boolean {
-  const { input, record } = matching;
-  const found = seatAndOffer(matching, want.seat);
+  const { input, offers } = matching;
+  const record =
+    want.isElsewhere === true ? withNewAddress(matching.record, want.seat, offers) : matching.record;
+  const found = seatAndOffer({ ...matching, record }, want.seat);
   if (found === null || found.offer.agent.host !== found.seat.host) return false;
   const { seat, offer } = found;
   const { task, run, resources } = want;

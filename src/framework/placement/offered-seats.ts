@@ -18,6 +18,13 @@ export function offeredSeats(
 ): ReadonlyMap<string, OfferedSeat> {
   const offered = new Map<string, OfferedSeat>();
   for (const seat of seatsOf(record)) {
+    const holder = offerWithVolumes(offers, seat);
+    if (holder !== undefined && holder.agent.host !== seat.host) {
+      // Only a supervisor can run there, because the member's peers know only the original address.
+      const fits = offeredSeat(holder, seat, role)?.found.complete === true;
+      offered.set(seat.id, { volume: true, complete: false, ...(fits && { elsewhere: holder.agent.host }) });
+      continue;
+    }
     const offer = offers.find((one) => one.agent.id === seat.agentId);
     const isLeaving = record.leaving.some((entry) => entry.seat === seat);
     if (offer === undefined || (!isLeaving && isNameShareAlone(offer, seat))) continue;
@@ -25,6 +32,17 @@ export function offeredSeats(
     if (found !== null) offered.set(seat.id, found.found);
   }
   return offered;
+}
+
+/** Finds the offer that has all of the seat's volumes. If a disk was cloned, the one at the seat's address wins. */
+export function offerWithVolumes(offers: readonly AgentOffer[], seat: Seat): AgentOffer | undefined {
+  const holders = offers.filter(({ resources }) => holdsVolumes(resources, seat));
+  return holders.find(({ agent }) => agent.host === seat.host) ?? holders[0];
+}
+
+export function holdsVolumes(resources: readonly Resource[], { volumeId, wal }: Seat): boolean {
+  const volumes = [volumeId, ...(wal === null ? [] : [wal.volumeId])];
+  return volumes.every((id) => resources.some(({ disk }) => disk?.persistence?.id === id));
 }
 
 /** Finds offered reservations that are labelled with this framework's name but are not in the cluster record. */
@@ -72,15 +90,13 @@ export function offeredSeat(
 ): { readonly found: OfferedSeat; readonly task: readonly Resource[]; readonly rest: AgentOffer } | null {
   const labelled = labelledFor(offer.resources, seat);
   if (labelled.length === 0) return null;
-  const volumes = [seat.volumeId, ...(seat.wal === null ? [] : [seat.wal.volumeId])];
-  const held = volumes.every((id) => labelled.some((resource) => resource.disk?.persistence?.id === id));
+  const held = holdsVolumes(labelled, seat);
   // Treat the volume as lost only if Mesos offers the seat's reserved disk without a persistent volume.
   const bare = labelled.some(({ name, disk }) => name === 'disk' && disk?.persistence === undefined);
   const volume = held || !bare;
   const filled = held ? fillSeat(labelled, seat, offer.pools, role) : null;
   return {
-    // The agent's address must be unchanged, because the member's peers know only the original address.
-    found: { volume, complete: filled !== null && offer.agent.host === seat.host },
+    found: { volume, complete: filled !== null },
     task: filled?.task ?? labelled,
     rest: { ...offer, pools: filled?.pools ?? offer.pools },
   };

@@ -1,7 +1,7 @@
 import type { ReservationInfo, Resource } from '../../mesos/wire.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { AgentOffer } from './agent-offers.ts';
-import { fillSeat, labelledFor } from './offered-seats.ts';
+import { fillSeat, holdsVolumes, labelledFor } from './offered-seats.ts';
 import { atLeast, minusScalar, rounded, scalarResource, sumOf, upTo } from './resources.ts';
 
 /** The resources to reserve or unreserve when a member is relaunched with different CPU or memory settings. */
@@ -51,7 +51,8 @@ export function resizedSeat(
       held = [...held, piece];
     }
   }
-  if (unreserve.length + reserve.length === 0) return null;
+  const isSame = wanted.cpus === seat.resources.cpus && wanted.memMb === seat.resources.memMb;
+  if (!holdsVolumes(labelled, seat) || (isSame && unreserve.length + reserve.length === 0)) return null;
   const filled = fillSeat(held, { ...seat, resources: { ...seat.resources, ...wanted } }, pools, role);
   if (filled === null) return null;
   return { unreserve, reserve, task: filled.task, rest: { ...offer, pools: filled.pools } };

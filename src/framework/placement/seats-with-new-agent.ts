@@ -1,13 +1,14 @@
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { seatOnAgent } from '../../reconcile/seats.ts';
 import type { AgentOffer } from './agent-offers.ts';
-import { labelledFor } from './offered-seats.ts';
+import { offerWithVolumes } from './offered-seats.ts';
 
 /**
  * Updates a seat's agent ID if the seat's volumes are now offered under a different agent ID. An agent gets a new ID
  * after it has unregistered, or after it has rebooted with different resources. The agent keeps its reservations and
- * volumes. The seat is updated only if the agent's address is unchanged, because the other members connect to that
- * address.
+ * volumes. A member's seat is updated only if the agent's address is unchanged, because the other members connect to
+ * that address.
  *
  * An abandoned seat normally stays abandoned, because its replacement may already have been launched. While the cluster
  * is being adopted, no replacements exist yet, so an abandoned seat is put back into use. An abandoned seat is also
@@ -23,11 +24,11 @@ export function withNewAgents(record: ClusterRecord, offers: readonly AgentOffer
     return isAdopting || (record.outage !== null && !isReplaced) ? returned(seat, offers) : seat;
   });
   const oldDisks = record.oldDisks.map((entry) => {
-    const seat = returned(entry.seat, offers);
+    const seat = returned(entry.seat, offers, true);
     return seat === entry.seat ? entry : { ...entry, seat };
   });
   const leaving = record.leaving.map((entry) => {
-    const seat = onNewAgent(entry.seat, offers);
+    const seat = onNewAgent(entry.seat, offers, true);
     return seat === entry.seat ? entry : { ...entry, seat };
   });
   const isSame =
@@ -37,22 +38,31 @@ export function withNewAgents(record: ClusterRecord, offers: readonly AgentOffer
   return isSame ? record : { ...record, seats, leaving, oldDisks };
 }
 
-function returned(seat: Seat, offers: readonly AgentOffer[]): Seat {
-  const updated = onNewAgent(seat, offers);
+/** Moves a member's seat to the address at which its volumes are offered, so that a supervisor can read them there. */
+export function withNewAddress(
+  record: ClusterRecord,
+  seatId: string,
+  offers: readonly AgentOffer[],
+): ClusterRecord {
+  const seats = record.seats.map((seat) => {
+    const agent = seat.id === seatId ? offerWithVolumes(offers, seat)?.agent : undefined;
+    if (agent === undefined) return seat;
+    // If hosts have swapped their addresses, each has looked like the other's successor.
+    return { ...seatOnAgent(seat, agent), lost: seat.lost?.cause === 'agent-gone' ? null : seat.lost };
+  });
+  return { ...record, seats };
+}
+
+function returned(seat: Seat, offers: readonly AgentOffer[], isAnywhere = false): Seat {
+  const updated = onNewAgent(seat, offers, isAnywhere);
   return updated === seat ? seat : { ...updated, lost: null };
 }
 
-function onNewAgent(seat: Seat, offers: readonly AgentOffer[]): Seat {
-  if (seat.storage !== 'persistent') return seat;
-  const offer = offers.find((one) => one.agent.host === seat.host && holdsVolumes(one, seat));
-  if (offer === undefined || offer.agent.id === seat.agentId) return seat;
-  const { id, address, hostname } = offer.agent;
-  // Clear `nameTask`, because an agent loses all its tasks when it registers with a new ID.
-  return { ...seat, agentId: id, agentAddress: address, hostname, nameTask: null };
-}
-
-function holdsVolumes(offer: AgentOffer, seat: Seat): boolean {
-  const held = labelledFor(offer.resources, seat).flatMap(({ disk }) => disk?.persistence?.id ?? []);
-  const volumes = [seat.volumeId, ...(seat.wal === null ? [] : [seat.wal.volumeId])];
-  return volumes.every((volume) => held.includes(volume));
+/** @param isAnywhere whether the address may change, because the seat has no member */
+function onNewAgent(seat: Seat, offers: readonly AgentOffer[], isAnywhere = false): Seat {
+  const agent = offerWithVolumes(offers, seat)?.agent;
+  if (agent === undefined) return seat;
+  const mayFollow = isAnywhere && (seat.taskEnd !== null || seat.lost !== null);
+  const isNew = agent.host === seat.host ? agent.id !== seat.agentId : mayFollow;
+  return isNew ? seatOnAgent(seat, agent) : seat;
 }

@@ -90,11 +90,14 @@ export function keptOffers(
       .filter((seat) => (seat.lost === null || isUninstalling(record)) && seen.mesos.offered.has(seat.id))
       .map((seat) => seat.agentId),
   );
+  const renumbered =
+    record.outage === null ? [] : record.seats.map(({ id }) => seen.mesos.offered.get(id)?.elsewhere);
   const strays = new Set(seen.mesos.strays.map(({ seat }) => seat));
   const isKnown = record.epoch.phase === 'formed';
   const kept = offers.filter(
     ({ agent, resources }) =>
       agents.has(agent.id) ||
+      renumbered.includes(agent.host) ||
       (isKnown && resources.some((resource) => strays.has(ownerOf(resource)?.seat ?? ''))),
   );
   return new Set(kept.flatMap((offer) => offer.offerIds));

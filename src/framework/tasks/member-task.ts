@@ -2,7 +2,7 @@ import type { CommandInfo, Resource, TaskInfo } from '../../mesos/wire.ts';
 import { isSameArtifact, readPin, sha256Of } from '../../protocol/artifact-pin.ts';
 import { DISCOVERY, PORT_PROTOCOL } from '../../protocol/dns-names.ts';
 import { IMAGE_LAYOUT } from '../../protocol/image-layout.ts';
-import { LAUNCH_VARIABLE, LAUNCH_VERSION, type Launch } from '../../protocol/launch.ts';
+import { FLAGS_VARIABLE, LAUNCH_VARIABLE, LAUNCH_VERSION, type Launch } from '../../protocol/launch.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { TARBALL_LAYOUT } from '../../protocol/tarball-layout.ts';
 import { withCredentials } from '../../protocol/uri-credentials.ts';
@@ -60,6 +60,7 @@ export function memberTaskInfoOf(input: MemberTaskInput): TaskInfo {
 /** Builds the launch configuration that is passed to the supervisor. */
 export function launchOf(input: MemberTaskInput): Launch {
   const { seat } = input;
+  const { flags: _, ...etcd } = seat.pinned.etcd;
   return {
     protocol: LAUNCH_VERSION,
     framework: input.owner.framework,
@@ -74,7 +75,7 @@ export function launchOf(input: MemberTaskInput): Launch {
     host: seat.host,
     ports: seat.ports,
     ...etcdIn(input.artifact),
-    etcd: seat.pinned.etcd,
+    etcd,
   };
 }
 
@@ -95,9 +96,11 @@ function etcdIn(artifact: MemberTaskInput['artifact']): Pick<Launch, 'etcdBinary
 function commandOf(input: MemberTaskInput): CommandInfo {
   const { artifact, seat } = input;
   const { supervisorHeapMb, etcdMb } = memorySharesOf(seat.resources.memMb);
+  const { flags } = seat.pinned.etcd;
   const environment = {
     variables: [
       { name: LAUNCH_VARIABLE, value: JSON.stringify(launchOf(input)) },
+      ...(flags === undefined ? [] : [{ name: FLAGS_VARIABLE, value: flags }]),
       { name: TASK_VARIABLE, value: seat.task },
       // The Go runtime in newer etcd versions honors this memory limit.
       { name: 'GOMEMLIMIT', value: `${etcdMb}MiB` },

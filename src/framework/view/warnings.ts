@@ -5,7 +5,7 @@ import { readPin } from '../../protocol/artifact-pin.ts';
 import { refusalOf } from '../../protocol/etcd-versions.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
-import { QUOTA_WARNING_RATIO } from '../../reconcile/space/space.ts';
+import { QUOTA_WARNING_RATIO } from '../../reconcile/space/usage.ts';
 import { describeDifference } from '../members/data-comparison.ts';
 import { archiveWarningsOf } from './archive-warnings.ts';
 import { formatWarningsOf } from './format-warnings.ts';
@@ -15,6 +15,7 @@ import {
   loopbackWarningsOf,
   openFilesWarningsOf,
 } from './host-warnings.ts';
+import { memoryKillWarningsOf } from './memory-warnings.ts';
 import { recoveryWarningsOf } from './published-recovery.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 import { tlsWarningsOf } from './tls-warnings.ts';
@@ -32,6 +33,8 @@ export function warningsOf(
     ...(record === null ? [] : [...concentrationsOf(record), ...unusedImagesOf(record)]),
     ...loopbackWarningsOf(members, urls),
     ...openFilesWarningsOf(snapshot),
+    ...memoryKillWarningsOf(snapshot),
+    ...unusedFlagsOf(snapshot),
     ...clockWarningsOf(snapshot),
     ...quotaWarningsOf(members, snapshot.uncompactedMs),
     ...defectiveMembersOf(members),
@@ -64,6 +67,16 @@ function unusedImagesOf({ seats }: ClusterRecord): readonly Finding[] {
     if (imageFailure === undefined || lost !== null) return [];
     const message = `${slot} uses the tarball because ${hostname} could not start the image: ${imageFailure}`;
     return [{ code: 'image-not-used', message, slot }];
+  });
+}
+
+function unusedFlagsOf({ record, decision }: SchedulerSnapshot): readonly Finding[] {
+  return (record?.seats ?? []).flatMap(({ id, slot, pinned }) => {
+    const status = decision?.members.find(({ seat }) => seat === id)?.status;
+    if (pinned.etcd.flags === undefined || status == null || status.flagProblem === null) return [];
+    const why =
+      status.flagProblem ?? 'its supervisor is too old for --etcd-flags; run etcd-mesos update start';
+    return [{ code: 'flag-not-used', message: `${slot}: ${why}`, slot }];
   });
 }
 

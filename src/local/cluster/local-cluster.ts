@@ -70,8 +70,8 @@ export interface LocalCluster {
   resumeAgent(index: number): void;
   /** Terminates the agent process. The agent's tasks keep running. */
   terminateAgent(index: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
-  /** Restarts the agent process with the same work directory. */
-  restartAgent(index: number): Promise<void>;
+  /** Restarts the agent process with the same work directory, and with another loopback address if `ip` is given. */
+  restartAgent(index: number, ip?: string): Promise<void>;
   /** Kills the agent, its executors and tasks, and all their descendants. */
   killHost(index: number): Promise<void>;
   /** Deletes the agent's work directory, including its volumes. Call {@link killHost} first. */
@@ -183,9 +183,9 @@ function agentActions(hostAt: (index: number) => LocalHost) {
     stopAgent: (index) => hostAt(index).signal('SIGSTOP'),
     resumeAgent: (index) => hostAt(index).signal('SIGCONT'),
     terminateAgent: (index, signal) => hostAt(index).terminate(signal),
-    restartAgent: async (index) => {
+    restartAgent: async (index, ip) => {
       await hostAt(index).terminate('SIGTERM');
-      await hostAt(index).start();
+      await hostAt(index).start(ip);
     },
     killHost: (index) => hostAt(index).kill(),
     wipe: (index) => hostAt(index).wipe(),

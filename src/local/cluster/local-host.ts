@@ -40,8 +40,8 @@ export interface LocalHost {
   readonly agent: LocalAgent;
   /** Returns the agent's latest ID, or `null` if it never registered. Works even if the work directory was deleted. */
   agentId(): string | null;
-  /** Starts the agent's process, and waits until the agent is registered. */
-  start(): Promise<void>;
+  /** Starts the agent's process, and waits until the agent is registered. It keeps its address unless `ip` is given. */
+  start(ip?: string): Promise<void>;
   signal(signal: NodeJS.Signals): void;
   /** Terminates the agent process but leaves its tasks running. */
   terminate(signal: 'SIGTERM' | 'SIGKILL'): Promise<void>;
@@ -69,7 +69,7 @@ export async function createLocalHost(
   const claimed = options.ports === undefined ? await choosePorts(hostname, world) : null;
   const ports = options.ports ?? [claimed?.begin ?? 0, claimed?.end ?? 0];
   const port = await programs.agentPort({ index, workDirectory: directory }, world.random);
-  const agent: LocalAgent = { hostname, ip: '127.0.0.1', port, ports, directory };
+  const agent = { hostname, ip: '127.0.0.1', port, ports, directory } satisfies LocalAgent;
   const marks = { ...world.variables, [HOST_VARIABLE]: mark };
   let identity: ProcessIdentity | null = null;
   let newestId: string | null = null;
@@ -81,7 +81,8 @@ export async function createLocalHost(
   return {
     agent,
     agentId,
-    start: async () => {
+    start: async (ip = agent.ip) => {
+      agent.ip = ip;
       const settings = { ...options, ...agent, workDirectory: directory, masterAddress: masters.address };
       const command = programs.agent({ ...settings, marks });
       const started = startRole(world, { command, home: directory, variables: marks });

@@ -1,4 +1,6 @@
 import { SECOND_MS } from '../../base/duration.ts';
+import { dailyWindowKind } from './daily-window.ts';
+import { etcdFlagsKind } from './etcd-flags.ts';
 import { durationKind, integerKind, sizeKind } from './option-kinds.ts';
 import { key, option, variable2019 } from './option-spec.ts';
 
@@ -44,6 +46,17 @@ export const ETCD_TUNING = {
     changes: 'update',
     aliases: [key('etcd.quota_backend_bytes')],
   }),
+  etcdFlags: option({
+    name: 'etcd-flags',
+    kind: etcdFlagsKind,
+    initial: null,
+    otherwise: 'none',
+    mayBeAbsent: true,
+    about:
+      'Further flags for etcd, such as --max-txn-ops=1024. Flags that the scheduler sets, or that endanger the ' +
+      'data, are refused. Anybody who can see the tasks in Mesos can read them.',
+    changes: 'update',
+  }),
   autoCompactionRetentionMs: option({
     name: 'auto-compaction-retention',
     kind: durationKind(0, undefined, 'h'),
@@ -59,8 +72,26 @@ export const ETCD_TUNING = {
     name: 'compact-keep',
     kind: integerKind(0, 1_000_000_000),
     initial: 10_000,
-    about: 'Number of recent revisions to keep when compacting after a NOSPACE alarm.',
+    about: 'Number of recent revisions to keep when compacting after a NOSPACE alarm, if that frees enough.',
     changes: 'restart',
     aliases: [],
+  }),
+  defragmentThreshold: option({
+    name: 'defragment-threshold',
+    kind: integerKind(0, 90),
+    initial: 0,
+    about:
+      'Percentage of free space in a member’s database file at which the member is defragmented; 0 waits for a ' +
+      'NOSPACE alarm. It needs three or more members.',
+    changes: 'restart',
+  }),
+  defragmentWindow: option({
+    name: 'defragment-window',
+    kind: dailyWindowKind,
+    initial: null,
+    otherwise: 'any time',
+    mayBeAbsent: true,
+    about: 'Time of day at which --defragment-threshold applies.',
+    changes: 'restart',
   }),
 } as const;

@@ -1,4 +1,5 @@
 import { excerpt } from '../../base/printable-text.ts';
+import { ETCD_TUNING } from './etcd-tuning.ts';
 import { type Entry, type Findings, type Given, parseRawOption, withoutValue } from './option-reading.ts';
 
 const ARGUMENTS_MAX = 1000;
@@ -60,7 +61,7 @@ export function splitFlags(argv: readonly string[], findings: Findings): readonl
     const name = match[2] ?? '';
     let text = match[3] ?? null;
     const next = argv[index + 1];
-    if (text === null && next !== undefined && !isFlag(next) && !takesNoValue(name)) {
+    if (text === null && next !== undefined && (!isFlag(next) || takesFlags(name)) && !takesNoValue(name)) {
       text = next;
       index += 1;
     }
@@ -72,6 +73,7 @@ export function splitFlags(argv: readonly string[], findings: Findings): readonl
 
 export const isConfig = (name: string): boolean => name === 'config' || name === '-config';
 const isFlag = (word: string): boolean => /^--?[A-Za-z]/.test(word);
+const takesFlags = (name: string): boolean => name === ETCD_TUNING.etcdFlags.name;
 /** Whether `name` is one of the boolean flags of the original etcd-mesos from 2015. */
 const takesNoValue = (name: string): boolean =>
   ['logtostderr', 'alsologtostderr', 'single-instance-per-slave'].includes(name);

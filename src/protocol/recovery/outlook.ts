@@ -55,6 +55,8 @@ export const outlookSchema = z.object({
       evidence: z.string(),
       /** Set if etcd responds, but neither its supervisor nor Mesos can stop it. */
       isOrphan: z.literal(true).optional(),
+      /** The member's address, if Mesos offers its disk at another one. */
+      oldAddress: z.string().optional(),
     }),
   ),
   /** The possible sources, best first. */

@@ -133,6 +133,13 @@ export class Gateway {
     }
   }
 
+  /** Whether clients have been asked to leave this member, and are still connected to it. */
+  isMovingFrom(member: KnownMember): boolean {
+    return [...this.#routes].some(
+      (route) => route.member === member && [...route.links].some((link) => link.isDraining),
+    );
+  }
+
   /** Resolves once the recent requests in flight are answered. */
   async awaitAnswers(): Promise<void> {
     const { clock } = this.#options;

@@ -20,6 +20,7 @@ export interface MemberChecksOptions {
   ) => Promise<MemberReport>;
   /** Resolves once the requests in flight are answered, or after a short time. */
   readonly awaitAnswers: () => Promise<void>;
+  readonly isMovingFrom: (member: KnownMember) => boolean;
 }
 
 /** The length of a long poll, or else the pause between two checks. Supervisors poll etcd at this same interval. */
@@ -44,11 +45,12 @@ export function createMemberChecks(options: MemberChecksOptions, signal: AbortSi
 }
 
 async function poll(member: KnownMember, options: MemberChecksOptions, signal: AbortSignal): Promise<void> {
-  const { clock, log, table, id, ask, awaitAnswers } = options;
+  const { clock, log, table, id, ask, awaitAnswers, isMovingFrom } = options;
   let logged: MemberState = 'unchecked';
   while (!signal.aborted && table.routing().members.includes(member)) {
     const after = latestReport(member)?.sequence ?? null;
-    const wait = after === null ? null : { after, waitMs: CHECK_EVERY_MS, proxy: id };
+    const wait =
+      after === null ? null : { after, waitMs: CHECK_EVERY_MS, proxy: id, isMoving: isMovingFrom(member) };
     const dueAtMs = clock.monotonicMs() + (wait?.waitMs ?? 0);
     const check = await withDeadline(clock, CHECK_MS_MAX + (wait?.waitMs ?? 0), signal, (within) =>
       ask(member.address, wait, within),

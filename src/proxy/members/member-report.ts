@@ -31,6 +31,8 @@ export interface MemberReport {
   readonly sequence: number | null;
   /** Set while the supervisor asks the proxies to hold their requests. */
   readonly handover: number | null;
+  /** Set while the supervisor asks the proxies to use other members. */
+  readonly isPausing?: true | undefined;
   /** Set if a supervisor says so. A member that serves both schemes is published as `http`. */
   readonly servesTls?: boolean;
 }
@@ -122,6 +124,7 @@ function reportOf(status: MemberStatus): MemberReport {
     raft: probe && raftOf(probe),
     sequence: status.handover === undefined ? null : status.sequence,
     handover: status.handover ?? null,
+    isPausing: status.isPausing,
     servesTls: servesTls({ tls: status.tls?.running ?? undefined }),
   };
 }

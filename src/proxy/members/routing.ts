@@ -65,11 +65,14 @@ export const latestReport = ({ check }: KnownMember): MemberReport | null =>
 export const servesTls = (member: KnownMember): boolean =>
   member.address.client.startsWith('https:') || latestReport(member)?.servesTls === true;
 
+const isDraining = (member: KnownMember): boolean =>
+  member.address.draining || latestReport(member)?.isPausing === true;
+
 export function stateOf(member: KnownMember, { followed, leadership, nowMs }: Routing): MemberState {
   const report = latestReport(member);
   if (report === null) return member.check === null ? 'unchecked' : 'unreachable';
   if (followed === null) return knowsLeader(report) ? 'unchecked' : 'no-leader';
-  const { seat, draining } = member.address;
+  const { seat } = member.address;
   if (report.cluster !== null && report.cluster !== followed.cluster) return 'other-cluster';
   // The supervisor's port now belongs to another member, whose client port may be different.
   if (seat !== null && report.seat !== seat) return 'unreachable';
@@ -80,7 +83,7 @@ export function stateOf(member: KnownMember, { followed, leadership, nowMs }: Ro
   if (nowMs - member.servedAtMs >= LEADERLESS_MS_MAX) return 'down';
   if (leadership.isDeposed(member)) return 'deposed';
   if (member.judge.verdict.isBlamed) return 'stalled';
-  return draining ? 'draining' : 'serving';
+  return isDraining(member) ? 'draining' : 'serving';
 }
 
 export const isUsable = (state: MemberState): boolean => state === 'serving' || state === 'draining';
@@ -90,7 +93,7 @@ export function pickMember(routing: Routing, tried: ReadonlySet<KnownMember>): K
   // Each entry outweighs all later ones. Lower is better.
   const rank = (member: KnownMember): readonly number[] => [
     Number(hasJustFailed(member, routing)),
-    Number(member.address.draining),
+    Number(isDraining(member)),
     Number(!member.isInView),
     Number(latestReport(member)?.health !== 'quorum'),
     Number(!member.isNear),
@@ -128,7 +131,7 @@ export function evictionOf(member: KnownMember, clusterId: string | null, routin
     (state === 'draining' ? stateOf(other, routing) === 'serving' : isUsable(stateOf(other, routing)));
   if (!routing.members.some(isBetter)) return null;
   if (state === 'stalled' || routing.nowMs - member.servedAtMs >= LEADERLESS_MS_MAX) return 'member-failing';
-  return member.address.draining || state === 'defragmenting' ? 'member-leaving' : null;
+  return isDraining(member) || state === 'defragmenting' ? 'member-leaving' : null;
 }
 
 const hasJustFailed = ({ failedAtMs }: KnownMember, { nowMs }: Routing): boolean =>

@@ -1,7 +1,7 @@
 import { abandonSeat, NOT_LISTED } from '../losses.ts';
 import { isRolledBackToEmpty } from '../members/find-loss.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
-import { type DraftSeat, freshStatus, type Pass, retire, seatsOf } from '../pass.ts';
+import { type DraftSeat, freshStatus, order, type Pass, retire, seatsOf } from '../pass.ts';
 import { closeIntent, continueIntent } from './current-intent.ts';
 import { isPrepared, orderPrepare } from './formation.ts';
 import { membersWithoutSeat, nextIntent } from './next-intent.ts';
@@ -15,6 +15,7 @@ export function repair(pass: Pass, membership: Membership): void {
   prepareSuccessors(pass, membership);
   resolveDuplicateSeats(pass, membership);
   abandonUnlisted(pass, membership);
+  stopUnlisted(pass, membership);
   countTimeWithoutSeat(pass, membership);
   closeIntent(pass, membership);
   pass.record.intent ??= nextIntent(pass, membership);
@@ -96,6 +97,15 @@ function abandonUnlisted(pass: Pass, membership: Membership): void {
       continue;
     if (freshStatus(pass, seat)?.phase !== 'stopped') continue;
     abandonSeat(seat, NOT_LISTED);
+  }
+}
+
+/** An etcd that crashes at every start never learns of its removal, so its supervisor would keep starting it. */
+function stopUnlisted(pass: Pass, membership: Membership): void {
+  for (const seat of pass.record.seats) {
+    if (seat.lost === null || freshStatus(pass, seat)?.phase !== 'backing-off') continue;
+    if (memberOf(membership, seat) === undefined)
+      order(pass, seat, { kind: 'stop', args: { graceMs: 0 } }, 'the member has been removed');
   }
 }
 

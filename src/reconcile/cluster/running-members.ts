@@ -22,12 +22,14 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { isPaused, isReplacementPaused } from '../paused-plans.ts';
+import { followDisk } from '../recovery/new-addresses.ts';
+import { curedRunOf } from '../updates/cures.ts';
 import {
   type Launchable,
   launchable,
-  nextRunOf,
   pinnedForSlot,
   runOfMovedMember,
+  runOfRestartedMember,
 } from '../versions/artifacts.ts';
 import { relaunchOf } from '../versions/image-fallback.ts';
 import { replaceOlderSupervisor } from '../versions/older-supervisors.ts';
@@ -40,6 +42,12 @@ export function keepMembersRunning(pass: Pass, membership: Membership | null): v
   const isKnown = pass.record.epoch.phase !== 'adopting';
   for (const slot of isKnown ? slotsOf(pass.record.size) : []) requestSeat(pass, slot);
   for (const seat of pass.record.seats) {
+    if (followDisk(pass, seat)) {
+      wantTask(pass, seat, 'the disk is needed for a recovery, and its host has another address', {
+        isElsewhere: true,
+      });
+      continue;
+    }
     if (seat.lost !== null && !isStillNeeded(pass, membership, seat)) continue;
     if (membership !== null) explainAbsence(pass, seat);
     if (seat.taskEnd !== null) requestRelaunch(pass, membership, seat);
@@ -130,27 +138,17 @@ function requestRelaunch(pass: Pass, membership: Membership | null, seat: DraftS
     wakeWithin(pass, waitMs);
     return;
   }
-  const { pinned, resources } = nextRunOf(pass, seat);
-  const next = relaunchOf(pass, seat, pinned);
-  if ('objection' in next) {
-    block(pass, 'artifact-missing', seat.slot, next.objection);
-    wakeWithin(pass, 1000);
-    return;
-  }
-  const over = `the task terminated: ${end.state}${end.message === '' ? '' : `, ${end.message}`}`;
-  const reason = withSubstitute(over, next);
-  // Add a suffix to keep task IDs unique when a slot has two seats.
-  const at = seatsOf(pass, seat.slot).indexOf(seat);
-  const { freshId } = pass.seen;
-  const task = taskIdOf(seat.slot, at === 0 ? freshId : `${freshId}-${at}`);
-  pass.wants.push({ kind: 'relaunch', seat: seat.id, task, run: next.run, resources, reason });
+  const reason = `the task terminated: ${end.state}${end.message === '' ? '' : `, ${end.message}`}`;
+  if (!wantTask(pass, seat, reason)) return;
   const offered = pass.seen.mesos.offered.get(seat.id);
   if (offered?.complete === true) return;
   wakeWithin(pass, 1000);
   if (offered !== undefined) {
-    const message =
-      `cannot relaunch on ${seat.hostname}: either the offer lacks some reserved resources, ` +
-      `or the agent's address is no longer ${seat.host}`;
+    const why =
+      offered.elsewhere === undefined
+        ? 'the offer lacks some reserved resources'
+        : `the agent's address is no longer ${seat.host}, but ${offered.elsewhere}`;
+    const message = `cannot relaunch on ${seat.hostname}: ${why}`;
     block(pass, 'place-incomplete', seat.slot, message);
   } else if (end.reason === 'REASON_AGENT_DRAINING') {
     const message = `${seat.hostname} is being drained and will not offer the volume until the agent is reactivated`;
@@ -159,6 +157,29 @@ function requestRelaunch(pass: Pass, membership: Membership | null, seat: DraftS
     const message = `waiting for ${seat.hostname} to offer the reserved resources for a relaunch; ${reason}`;
     block(pass, 'waits-for-volume', seat.slot, message);
   }
+}
+
+/** Asks for the seat's next task. Returns `false` if there is no program for it. */
+function wantTask(
+  pass: Pass,
+  seat: DraftSeat,
+  why: string,
+  where: { readonly isElsewhere?: true } = {},
+): boolean {
+  const { pinned, resources } = runOfRestartedMember(pass, seat) ?? curedRunOf(pass, seat) ?? seat;
+  const next = relaunchOf(pass, seat, pinned);
+  if ('objection' in next) {
+    block(pass, 'artifact-missing', seat.slot, next.objection);
+    wakeWithin(pass, 1000);
+    return false;
+  }
+  const reason = withSubstitute(why, next);
+  // Add a suffix to keep task IDs unique when a slot has two seats.
+  const at = seatsOf(pass, seat.slot).indexOf(seat);
+  const { freshId } = pass.seen;
+  const task = taskIdOf(seat.slot, at === 0 ? freshId : `${freshId}-${at}`);
+  pass.wants.push({ kind: 'relaunch', seat: seat.id, task, run: next.run, resources, ...where, reason });
+  return true;
 }
 
 /** Orders a waiting supervisor to start etcd if the member still belongs to the cluster (invariant S4). */

@@ -13,7 +13,8 @@ import {
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { leaderLast, type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, objectionToOrder, type Pass } from '../pass.ts';
-import { NO_SPACE_WORK, newRound } from '../space/space.ts';
+import { BY_SCHEDULER, newRound } from '../space/rounds.ts';
+import { NO_SPACE_WORK, retryRelief } from '../space/space.ts';
 
 /** Defragments the members' databases one at a time, leader last. */
 export interface DefragmentCommand {
@@ -38,9 +39,14 @@ export function applySpaceCommand(
   command: DefragmentCommand | DisarmCommand,
   context: CommandContext,
 ): AppliedCommand {
-  return answerCommand(record, context, (pass, membership) =>
-    command.kind === 'defragment' ? defragment(pass, membership, command) : disarm(pass, membership, command),
-  );
+  return answerCommand(record, context, (pass, membership) => {
+    if (command.kind === 'disarm') return disarm(pass, membership, command);
+    const answer = defragment(pass, membership, command);
+    const isForAll = command.slot === null || record.size === 1;
+    if (answer.outcome === 'done' && membership !== null)
+      retryRelief(pass, membership, command.force && isForAll ? command.by : null);
+    return answer;
+  });
 }
 
 function defragment(
@@ -53,7 +59,12 @@ function defragment(
   if (epoch.phase !== 'formed') return reject('the cluster has not formed yet');
   const refusal = authenticationObstacle(pass);
   if (refusal !== null) return reject(refusal);
-  const seats = pass.record.seats.filter((seat) => isSelected(membership, seat, slot));
+  // Under NOSPACE, the writes must not wait for a member that is down.
+  const isSkipped = (seat: DraftSeat): boolean =>
+    slot === null &&
+    space?.relief != null &&
+    membership?.witnesses.every((one) => one.seat !== seat) === true;
+  const seats = pass.record.seats.filter((seat) => isSelected(membership, seat, slot) && !isSkipped(seat));
   if (seats.length === 0)
     return reject(slot === null ? 'the cluster has no members' : `${slot} has no member`);
   const round = space?.round ?? null;
@@ -65,7 +76,9 @@ function defragment(
       return done(`defragmenting ${rest} even if the cluster temporarily loses quorum`);
     }
     if (isCovered) return already(`${round.by} has already requested defragmentation of ${rest}`);
-    return reject(`an earlier defragmentation of ${rest} is still pending (requested by ${round.by})`);
+    // An operator's request replaces what the scheduler has planned by itself.
+    if (round.by !== BY_SCHEDULER)
+      return reject(`an earlier defragmentation of ${rest} is still pending (requested by ${round.by})`);
   }
   for (const seat of seats) {
     const objection = objectionToOrder(pass, seat, 'defragment');

@@ -121,6 +121,8 @@ function hasAnswered({ phase, probe, needsUser }: MemberStatus): boolean {
 /** Reinstates an abandoned seat whose task or volume has reappeared, unless its last launch failed. */
 function reinstateIfReturned(pass: Pass, seat: DraftSeat): void {
   if (consequencesOf(seat)?.takenBackOn !== 'return' || seat.quickEnds > 0) return;
+  if (seat.data?.formerHost !== undefined || pass.seen.mesos.offered.get(seat.id)?.elsewhere !== undefined)
+    return;
   if (!isBeingReplaced(pass, seat)) reinstateSeat(seat);
 }
 

@@ -23,6 +23,7 @@ const PORT_TIMEOUT_MS = 60_000;
 /** Returns why the seat's host cannot run a member, or `null` if nothing shows that the host is at fault. */
 export function whyHostFails(pass: Pass, seat: DraftSeat): string | null {
   const { taskEnd, hostname } = seat;
+  if (seat.data?.formerHost !== undefined) return whyRenumbered(seat);
   const ports = freshStatus(pass, seat)?.portsTaken ?? [];
   if (ports.length > 0 && (seat.data?.started !== true || seat.absentMs >= PORT_TIMEOUT_MS)) {
     return `another process on ${hostname} is using port ${ports.join(', ')}`;
@@ -31,6 +32,12 @@ export function whyHostFails(pass: Pass, seat: DraftSeat): string | null {
   if (!hasFailedTooOften(seat) || !isWorthMoving(pass, seat)) return null;
   const times = seat.quickEnds === 1 ? 'once' : `${seat.quickEnds} times`;
   return `the task terminated ${times} shortly after launch on ${hostname}: ${taskEnd.message}`;
+}
+
+/** Peer URLs are never rewritten. Returns why the member therefore cannot run, or `null` if it has its address. */
+export function whyRenumbered({ data, host }: DraftSeat): string | null {
+  if (data?.formerHost === undefined) return null;
+  return `its peers know it at ${data.formerHost}, but its host now has the address ${host}`;
 }
 
 function whyDisabled(pass: Pass, seat: DraftSeat): string | null {

@@ -3,6 +3,7 @@ import type { OrderBody } from '../../protocol/orders.ts';
 import { consequencesOf } from '../losses.ts';
 import { block, type DraftSeat, freshStatus, type Pass, seatsOf, viewOf, wakeWithin } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
+import { hasUnstartedDraft } from './drafts.ts';
 import { type Membership, memberOf, witnessesOf } from './membership.ts';
 import { staleness } from './staleness.ts';
 import { isAwaited } from './timeouts.ts';
@@ -16,6 +17,7 @@ import { isAwaited } from './timeouts.ts';
  * campaign. If its log lacks the removal, the voters have longer logs and refuse to vote for it.
  */
 export function mayResume(pass: Pass, membership: Membership | null, seat: DraftSeat): boolean {
+  if (isOnlyRead(pass, seat)) return false;
   if (membership !== null) return memberOf(membership, seat) !== undefined;
   const task = taskOfPossibleSuccessor(pass);
   if (task !== null) {
@@ -32,6 +34,12 @@ export function mayResume(pass: Pass, membership: Membership | null, seat: Draft
   block(pass, 'member-in-doubt', seat.slot, message);
   wakeWithin(pass, 1000);
   return false;
+}
+
+/** No member runs at an address that its peers do not know. But a recovery's draft is only a source once it has run. */
+function isOnlyRead(pass: Pass, seat: DraftSeat): boolean {
+  const status = freshStatus(pass, seat);
+  return seat.data?.formerHost !== undefined && (status === null || !hasUnstartedDraft(pass, status));
 }
 
 /**
@@ -138,7 +146,8 @@ type Prospect = 'waiting' | 'starting' | 'silent' | 'leaderless' | 'none';
 function prospectOf(pass: Pass, seat: DraftSeat): Prospect {
   const status = freshStatus(pass, seat);
   if (status === null) return isAwaited(pass, seat) ? 'silent' : 'none';
-  if (seat.paused !== null || consequencesOf(seat)?.mayStartAgain === false) return 'none';
+  if (seat.paused !== null || isOnlyRead(pass, seat) || consequencesOf(seat)?.mayStartAgain === false)
+    return 'none';
   switch (status.phase) {
     case 'running':
     case 'backing-off': {

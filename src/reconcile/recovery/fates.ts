@@ -3,10 +3,10 @@ import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { Fate } from '../../protocol/recovery/outlook.ts';
 import { consequencesOf } from '../losses.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
-import { isDisabled } from '../members/failing-launches.ts';
+import { isDisabled, whyRenumbered } from '../members/failing-launches.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import type { MemberView } from '../observation.ts';
-import { type DraftSeat, evidenceOf, freshStatus, type Pass, viewOf } from '../pass.ts';
+import { type DraftSeat, evidenceOf, freshStatus, type Pass, seatsOf, viewOf } from '../pass.ts';
 
 /*
  * Determines the state ("fate") of each member while the cluster has no quorum. Three separate questions matter: does
@@ -19,6 +19,8 @@ export interface MemberFate extends Verdict {
   readonly status: MemberStatus | null;
   /** Whether the supervisor responds and has data of the current epoch. */
   readonly hasDisk: boolean;
+  /** Whether Mesos offers the disk at another address, where it can be read once the member is known to have stopped. */
+  readonly isElsewhere: boolean;
 }
 
 interface Verdict {
@@ -34,7 +36,7 @@ export function fatesOf(pass: Pass): readonly MemberFate[] {
       const status = liveStatus(pass, seat);
       const hasDisk = status !== null && hasCurrentData(pass, status);
       const verdict = status === null ? fateWithoutStatus(pass, seat) : fateByStatus(pass, seat, status);
-      return { seat, status, hasDisk, ...verdict };
+      return { seat, status, hasDisk, isElsewhere: newHostOf(pass, seat) !== null, ...verdict };
     });
 }
 
@@ -52,6 +54,8 @@ function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdic
   const { phase, dataProblem, identity } = status;
   if (hasUnstartedDraft(pass, status)) return { fate: 'present', evidence: 'etcd is about to start' };
   if (phase === 'removed') return { fate: 'broken', evidence: 'the member was removed from the cluster' };
+  const renumbered = whyRenumbered(seat);
+  if (renumbered !== null) return { fate: 'broken', evidence: renumbered };
   const { volumeTimeoutMs, recovery } = pass.spec;
   const problem = status.problem ?? `etcd cannot run (${phase})`;
   // Rely on `absentMs`, which keeps counting while a crash-looping etcd is briefly `running` after each start.
@@ -84,6 +88,13 @@ function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdic
 
 function fateWithoutStatus(pass: Pass, seat: DraftSeat): Verdict {
   const { taskEnd, lost, absentMs } = seat;
+  const newHost = newHostOf(pass, seat);
+  if (newHost !== null) {
+    const offer = `Mesos offers its volume at the new address ${newHost}`;
+    return hasStopped(pass, seat)
+      ? { fate: 'ended', evidence: offer }
+      : { fate: 'unreachable', evidence: `${offer}, but the member may still be running at ${seat.host}` };
+  }
   const voucher = voucherOf(pass, seat);
   if (voucher !== null) return { fate: 'gone', evidence: voucher };
   if (hasEnded(pass, seat)) {
@@ -164,8 +175,18 @@ export function keepsFailing({ quickEnds }: DraftSeat): boolean {
 }
 
 /** Whether Mesos is offering the seat, so that its supervisor will be relaunched in a moment. */
-export function isAboutToReturn({ seen }: Pass, seat: DraftSeat): boolean {
-  return seen.mesos.offered.get(seat.id)?.complete === true && !keepsFailing(seat) && !isDataGone(seat);
+export function isAboutToReturn(pass: Pass, seat: DraftSeat): boolean {
+  if (newHostOf(pass, seat) !== null) return true;
+  return pass.seen.mesos.offered.get(seat.id)?.complete === true && !keepsFailing(seat) && !isDataGone(seat);
+}
+
+/** Returns the other address at which a silent member's volume is offered in an outage, or `null` if there is none. */
+export function newHostOf(pass: Pass, seat: DraftSeat): string | null {
+  const host = pass.seen.mesos.offered.get(seat.id)?.elsewhere;
+  if (host === undefined || pass.record.outage === null || seat.data?.started !== true) return null;
+  if (liveStatus(pass, seat) !== null || isReportedAlive(pass, seat)) return null;
+  const isReplaced = seatsOf(pass, seat.slot).some((other) => other !== seat && other.data?.started === true);
+  return !isDataGone(seat) || (seat.lost?.cause === 'agent-gone' && !isReplaced) ? host : null;
 }
 
 function isDataGone(seat: DraftSeat): boolean {

@@ -6,7 +6,13 @@ import { isReportedAlive, liveStatus, type MemberFate, mayRunUnseen } from './fa
 
 /* Stops unresponsive members, so that the scheduler can be sure that they are not running. */
 
-export function isDueForFencing(pass: Pass, outage: Outage, { seat, fate }: MemberFate): boolean {
+export function isDueForFencing(
+  pass: Pass,
+  outage: Outage,
+  { seat, fate, isElsewhere }: MemberFate,
+): boolean {
+  // The command would switch off the host that has just brought the disk back.
+  if (isElsewhere) return false;
   const { hasFenceCommand, reseedTimeoutMs } = pass.spec.recovery;
   const address = pass.seen.recovery.addresses.get(seat.id);
   const isReported =

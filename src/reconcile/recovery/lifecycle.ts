@@ -25,11 +25,11 @@ export function openRecovery(pass: Pass, fates: readonly MemberFate[], request: 
     ...newRecovery({ ...request, cluster: record.cluster, epoch: nextEpochOf(pass), freshId, wallMs }),
     ...request,
     times: request.kind === 'quorum-loss' ? [{ step: 'detect', tookMs: detectMs }] : [],
-    members: fates.map(({ seat: { id, slot, hostname }, hasDisk, fate, evidence }) => ({
+    members: fates.map(({ seat: { id, slot, hostname }, hasDisk, isElsewhere, fate, evidence }) => ({
       slot,
       seat: id,
       hostname,
-      missing: !hasDisk && fate !== 'silent',
+      missing: !hasDisk && !isElsewhere && fate !== 'silent',
       evidence: evidence.slice(0, PROBLEM_LENGTH_MAX),
       log: null,
     })),

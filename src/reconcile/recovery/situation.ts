@@ -87,10 +87,11 @@ export function publishSituation(
     isReadingArchive: isArchiveUnread(pass) && archiveProblemOf(pass) === null,
     mayRecover: contradictionOf(pass) === null && !lacksAuthority(pass) && mayBeApproved(pass, fates),
     pingTimeoutMs: pass.seen.mesos.pingTimeoutMs,
-    members: fates.map(({ seat, status, fate, evidence }) => ({
+    members: fates.map(({ seat, status, fate, evidence, isElsewhere }) => ({
       slot: seat.slot,
       hostname: seat.hostname,
       agentId: seat.agentId,
+      ...(isElsewhere ? { oldAddress: seat.host } : {}),
       ...(fate === 'silent' && mayBeStarting(pass, seat) ? LAUNCHING : { fate, evidence }),
       ...(status === null && fate !== 'silent' && addresses.get(seat.id) === 'answers'
         ? { isOrphan: true }

@@ -108,7 +108,7 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
     .filter((member) => logOf(member)?.last !== null && !isRejected(recovery, member.seat.id));
   const usable = readable.filter(({ seat }) => !isCorrupt(seat));
   const intact = usable.filter(
-    (member) => member.status?.dataProblem === null && logOf(member)?.damage == null,
+    (member) => (member.isElsewhere || member.status?.dataProblem === null) && logOf(member)?.damage == null,
   );
   const disks = intact.map(({ seat }) => seat);
   const revision = archiveEndOf(pass)?.restorable?.revision ?? null;
@@ -151,11 +151,15 @@ export function choicesOf(pass: Pass, fates: readonly MemberFate[]): RecoveryCho
 }
 
 /** With a separate WAL volume, `data-missing` may mean that only the log is gone. The database is then usable. */
-function mayHoldData(pass: Pass, { seat, hasDisk, fate, status }: MemberFate): boolean {
+function mayHoldData(pass: Pass, { seat, hasDisk, isElsewhere, fate, status }: MemberFate): boolean {
   // An older supervisor cannot read its disk for a recovery, and replacing it would destroy its sandbox.
   if (seat.storage === 'sandbox' && status !== null && isTooOldForRecovery(pass, status, seat)) return false;
   if (untestedOf(status?.program ?? null) !== null) return false;
-  return fate === 'silent' || (hasDisk && (status?.dataProblem !== 'data-missing' || seat.wal !== null));
+  return (
+    fate === 'silent' ||
+    isElsewhere ||
+    (hasDisk && (status?.dataProblem !== 'data-missing' || seat.wal !== null))
+  );
 }
 
 /** Describes the loss if it exceeds `maxLossMs`. Returns `null` if the loss is acceptable. */

@@ -1,14 +1,27 @@
 import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import type { Membership } from '../members/membership.ts';
 import { order, type Pass } from '../pass.ts';
+import { isLarge, usagesOf } from './usage.ts';
 
-/** Compacts revisions older than the retention period, but never past the last archived revision. */
+/** How long a compaction that the quota calls for waits for the archiver. After that, serving wins (rule H5). */
+export const ARCHIVE_MS_MAX = 10_000;
+
+/** Returns `revision`, or the last one that the archive or the spool holds if that is lower. */
+export function heldRevisionOf({ seen: { archive } }: Pass, revision: string): string {
+  if (archive === null) return revision;
+  const held = highestUint64([archive.archivedRevision, archive.spooledRevision ?? '0']);
+  return compareUint64(held, revision) < 0 ? held : revision;
+}
+
+/** Compacts revisions older than the retention period. Those that are not archived are kept while the quota allows. */
 export function compactExpired(pass: Pass, membership: Membership): void {
   const { archive, expiredRevision } = pass.seen;
-  // Skip periodic compaction while a defragmentation or an alarm is being handled.
-  if (expiredRevision === null || pass.record.space !== null) return;
-  const bounds = [expiredRevision, archive?.archivedRevision ?? expiredRevision].toSorted(compareUint64);
-  const target = bounds[0] ?? '0';
+  const { space, disruption } = pass.record;
+  // A defragmentation that only waits must not stop the compaction, because it may wait for days.
+  const isBusy = space?.relief != null || space?.hashes != null || disruption?.kind === 'defragment';
+  if (expiredRevision === null || isBusy) return;
+  const isUrgent = usagesOf(membership).some(isLarge) && (archive?.lagMs ?? 0) >= ARCHIVE_MS_MAX;
+  const target = isUrgent ? expiredRevision : heldRevisionOf(pass, expiredRevision);
   const { revision } = membership.contact.probe;
   // Do not compact beyond the current revision. A target computed before a restore can exceed that revision.
   if (target === '0' || compareUint64(target, revision) > 0) return;

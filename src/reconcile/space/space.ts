@@ -1,46 +1,36 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { Probe } from '../../protocol/member-status.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
-import { objectionToDisruption, openDisruption } from '../cluster/disruption.ts';
-import { leaderLast, type Membership, type Witness } from '../members/membership.ts';
-import {
-  BUSY_WAKE_MS,
-  block,
-  type Draft,
-  type DraftSeat,
-  objectionToOrder,
-  order,
-  type Pass,
-  wakeWithin,
-} from '../pass.ts';
-import { compactTo } from './compaction.ts';
+import { riskToQuorum } from '../cluster/disruption.ts';
+import type { Membership } from '../members/membership.ts';
+import { BUSY_WAKE_MS, block, order, type Pass, wakeWithin } from '../pass.ts';
+import { ARCHIVE_MS_MAX, compactTo, heldRevisionOf } from './compaction.ts';
 import { handleCorruption, startMajorityUnchecked } from './corruption.ts';
+import { BY_SCHEDULER, type DraftSpace, defragmentNext, dropRound, newRound } from './rounds.ts';
+import { defragmentAtThreshold } from './threshold.ts';
+import { type DbUsage, isLarge, QUOTA_WARNING_RATIO, usagesOf } from './usage.ts';
 
 /*
  * Manages space in etcd's database. Members are defragmented one at a time. If the database is full, the scheduler
  * defragments and compacts it. If these steps free too little space, the scheduler reports the problem to operators.
  */
 
-/** While usage is above this fraction of the quota, the scheduler warns and does not disarm a NOSPACE alarm. */
-export const QUOTA_WARNING_RATIO = 0.8;
 /** Defragmentation is worthwhile only if at least this fraction of the database file is free. */
 const FRAGMENTED = 0.2;
 /** The maximum number of defragmentation rounds for one NOSPACE alarm. A round defragments each member at most once. */
 const ROUNDS_MAX = 6;
+/** Later rounds wait, because leases that keep expiring must not keep an update of the quota from its turn. */
+const PROMPT_ROUNDS_MAX = 3;
 /** Timeout for compacting and for disarming an alarm. */
 const STEP_MS_MAX = 120_000;
-/** How long to wait for the archive to catch up. After this time, only the archived revisions are compacted. */
-const ARCHIVE_MS_MAX = 10_000;
+/** The pause before an attempt that needs no defragmentation. */
+const DISARM_AGAIN_MS = 5_000;
 /** After a failed attempt to clear a NOSPACE alarm, usage must drop by this fraction to trigger another attempt. */
 const FREED = 0.1;
-/** Maximum number of failed defragmentations per round. */
-const FAILURES_MAX = 3;
-/** The name recorded as the requester of operations that the scheduler starts automatically. */
-export const BY_SCHEDULER = 'etcd-mesos';
+const RELIEF_REASON = 'etcd is rejecting writes because of a NOSPACE alarm';
 
 export const NO_SPACE_WORK: SpaceRecord = { round: null, relief: null, hashes: null, disarm: null };
 
-type DraftSpace = Draft<SpaceRecord>;
 type Relief = NonNullable<DraftSpace['relief']>;
 
 /** Advances any corruption check, alarm handling or defragmentation in progress. */
@@ -51,67 +41,12 @@ export function maintainSpace(pass: Pass, membership: Membership | null): void {
   if (membership !== null) {
     handleCorruption(pass, membership, space);
     disarmOnRequest(pass, membership, space);
+    defragmentAtThreshold(pass, membership, space);
     relieveNoSpace(pass, membership, space);
   } else startMajorityUnchecked(pass, space);
-  defragmentNext(pass, membership, space);
+  // Deleted keys take space until they are compacted, so the compaction goes first.
+  if (membership === null || !isCompacting(membership, space)) defragmentNext(pass, membership, space);
   if (Object.values(space).every((part) => part === null)) record.space = null;
-}
-
-/** Creates a round that defragments the member in each of the given slots once. */
-export function newRound(
-  pass: Pass,
-  options: Pick<NonNullable<SpaceRecord['round']>, 'by' | 'reason' | 'forced' | 'slots'>,
-): NonNullable<DraftSpace['round']> {
-  const { by, reason, forced, slots } = options;
-  const { freshId, wallMs: atMs } = pass.seen;
-  return { id: `round-${freshId}`, by, reason, forced, slots: [...slots], atMs, begun: 0 };
-}
-
-// ---- defragmentation ----
-
-function defragmentNext(pass: Pass, membership: Membership | null, space: DraftSpace): void {
-  const { round } = space;
-  if (round === null) return;
-  const seats = seatsWithMember(pass, round.slots);
-  round.slots = seats.filter((seat) => !wasDone(pass, round.id, seat)).map(({ slot }) => slot);
-  if (round.slots.length === 0) space.round = null;
-  else wakeWithin(pass, BUSY_WAKE_MS);
-  if (space.round === null || pass.record.disruption !== null) return;
-  const completed = pass.record.seats.filter((seat) => wasDone(pass, round.id, seat)).length;
-  if (round.begun - completed >= FAILURES_MAX) {
-    block(pass, 'defragment-given-up', null, `${round.slots.join(', ')} could not be defragmented`);
-    space.round = null;
-    return;
-  }
-  const [next] = leaderLast(membership, seatsWithMember(pass, round.slots));
-  if (next === undefined) return;
-  const objection =
-    objectionToOrder(pass, next, 'defragment') ??
-    (round.forced ? null : objectionToDisruption(pass, membership, next));
-  if (objection !== null) {
-    block(pass, 'defragment-waits', next.slot, `cannot defragment ${next.slot} yet: ${objection}`);
-    return;
-  }
-  const { by, reason, forced } = round;
-  openDisruption(pass, next, { id: runOf(round.id, next), kind: 'defragment', by, reason, forced });
-  round.begun += 1;
-}
-
-/** Returns the ID of a member's defragmentation in this round. The supervisor reports this ID on completion. */
-function runOf(roundId: string, { slot }: DraftSeat): string {
-  return `${roundId}-${slot}`;
-}
-
-function wasDone(pass: Pass, roundId: string, seat: DraftSeat): boolean {
-  const isOpen = pass.record.disruption?.seat === seat.id;
-  return !isOpen && pass.seen.members.get(seat.id)?.status?.space.defragmented === runOf(roundId, seat);
-}
-
-/** Returns the seats of the given slots, except seats that are abandoned or have no member. */
-function seatsWithMember(pass: Pass, slots: readonly string[]): DraftSeat[] {
-  return pass.record.seats.filter(
-    (seat) => slots.includes(seat.slot) && seat.lost === null && seat.data?.started === true,
-  );
 }
 
 // ---- alarms ----
@@ -138,26 +73,6 @@ function disarmOnRequest(pass: Pass, membership: Membership, space: DraftSpace):
 
 // ---- NOSPACE ----
 
-interface DbUsage {
-  readonly witness: Witness;
-  readonly sizeBytes: number;
-  readonly inUseBytes: number;
-  readonly quotaBytes: number;
-}
-
-function usagesOf({ witnesses, set }: Membership): DbUsage[] {
-  return witnesses
-    .filter(({ probe }) => set.voters.has(probe.memberId))
-    .map((witness) => ({
-      witness,
-      sizeBytes: witness.probe.dbSizeBytes,
-      inUseBytes: witness.probe.dbSizeInUseBytes,
-      quotaBytes: witness.seat.pinned.etcd.quotaBytes,
-    }));
-}
-
-const isLarge = ({ sizeBytes, quotaBytes }: DbUsage): boolean =>
-  sizeBytes >= QUOTA_WARNING_RATIO * quotaBytes;
 const isFragmented = ({ sizeBytes, inUseBytes }: DbUsage): boolean =>
   sizeBytes - inUseBytes >= FRAGMENTED * sizeBytes;
 
@@ -165,14 +80,17 @@ const isFragmented = ({ sizeBytes, inUseBytes }: DbUsage): boolean =>
 function relieveNoSpace(pass: Pass, membership: Membership, space: DraftSpace): void {
   if (alarmsOf(membership, 'NOSPACE').length === 0) {
     space.relief = null;
+    dropRound(pass, space, RELIEF_REASON);
     return;
   }
   space.relief ??= newRelief(pass);
   const { relief } = space;
   const usages = usagesOf(membership);
-  // While a CORRUPT alarm is active, postpone compaction until the corrupt member has been replaced.
-  const isHeld = alarmsOf(membership, 'CORRUPT').length > 0;
-  if (space.round !== null || usages.length === 0 || isHeld) return;
+  if (usages.length === 0 || isCorrupt(membership)) return;
+  if (space.round !== null && !isCompacting(membership, space)) {
+    awaitRound(pass, membership, space, space.round);
+    return;
+  }
   wakeWithin(pass, BUSY_WAKE_MS);
   switch (relief.stage) {
     case 'found':
@@ -185,7 +103,7 @@ function relieveNoSpace(pass: Pass, membership: Membership, space: DraftSpace): 
       return;
     case 'defragmented':
       if (usages.some(isLarge)) compact(pass, membership, relief);
-      else disarmAlarms(pass, membership, relief, usages);
+      else enterStage(relief, 'settled');
       return;
     case 'compacted':
       // Defragment every database that is near its quota, even if it does not appear fragmented. The reported usage may
@@ -199,21 +117,57 @@ function relieveNoSpace(pass: Pass, membership: Membership, space: DraftSpace): 
       const available = left.filter(({ witness }) => witness.seat.lost === null);
       if (available.length > 0 && relief.rounds < ROUNDS_MAX) beginRound(pass, space, available);
       // A fragmented database is on an abandoned seat. Keep the alarm active until the member returns or is replaced.
-      else if (available.length < left.length) blockNoSpace(pass, usages);
+      else if (available.length < left.length) blockNoSpace(pass, membership, EXHAUSTED);
+      else if (!isEnough(usages) && relief.rounds < PROMPT_ROUNDS_MAX && hasHistory(membership, relief))
+        aimAt(relief, membership.contact.probe.revision);
       else disarmAlarms(pass, membership, relief, usages);
       return;
     }
     case 'fruitless':
       relief.waitedMs += pass.seen.elapsedMs;
-      if (
-        wasFreed(relief, usages) ||
-        isDueAgain(relief, usages) ||
-        hasArchiveAdvanced(pass, membership, relief)
-      ) {
-        space.relief = newRelief(pass);
-      } else blockNoSpace(pass, usages);
+      if (wasFreed(relief, usages) || isDueAgain(relief, usages)) space.relief = newRelief(pass);
+      else if (relief.waitedMs >= STEP_MS_MAX && relief.rounds < ROUNDS_MAX && hasHistory(membership, relief))
+        aimAt(relief, compactionTarget(pass, membership, relief));
+      else blockNoSpace(pass, membership, EXHAUSTED);
       return;
   }
+}
+
+/**
+ * Under NOSPACE, an operator's defragmentation begins with a compaction of what was deleted since the last one.
+ * @param forcedBy who allows the attempt to defragment members that the quorum needs
+ */
+export function retryRelief(pass: Pass, membership: Membership, forcedBy: string | null): void {
+  const relief = pass.record.space?.relief;
+  if (relief == null) return;
+  if (forcedBy !== null) relief.forcedBy = forcedBy;
+  relief.rounds = 0;
+  if (relief.compactTo !== null || relief.stage === 'fruitless')
+    aimAt(relief, compactionTarget(pass, membership, relief));
+}
+
+/** While a CORRUPT alarm is active, compaction waits until the corrupt member has been replaced. */
+const isCorrupt = (membership: Membership): boolean => alarmsOf(membership, 'CORRUPT').length > 0;
+
+function isCompacting(membership: Membership, { relief }: DraftSpace): boolean {
+  if (relief === null || isCorrupt(membership)) return false;
+  return relief.stage === 'compacted' || (relief.stage === 'defragmented' && relief.compactTo !== null);
+}
+
+function awaitRound(
+  pass: Pass,
+  membership: Membership,
+  space: DraftSpace,
+  round: NonNullable<DraftSpace['round']>,
+): void {
+  if (pass.record.disruption !== null || round.forced) return;
+  const usages = usagesOf(membership);
+  const isUnsafe = ({ witness: { seat } }: DbUsage): boolean =>
+    round.slots.includes(seat.slot) && riskToQuorum(pass, membership, seat) !== null;
+  // The quota may have been raised meanwhile.
+  if (!usages.some(isLarge)) dropRound(pass, space, RELIEF_REASON);
+  else if (usages.some(isUnsafe))
+    blockNoSpace(pass, membership, 'a defragmentation would interrupt the quorum');
 }
 
 function newRelief(pass: Pass): Relief {
@@ -227,41 +181,41 @@ function enterStage(relief: Relief, stage: Relief['stage']): void {
 }
 
 function beginRound(pass: Pass, space: DraftSpace, usages: readonly DbUsage[]): void {
-  if (usages.length === 0) return;
+  if (usages.length === 0 || space.round !== null) return;
   if (space.relief !== null) space.relief.rounds += 1;
   const slots = usages.map(({ witness }) => witness.seat.slot);
   space.round = newRound(pass, {
-    by: BY_SCHEDULER,
-    reason: 'etcd is rejecting writes because of a NOSPACE alarm',
-    forced: false,
+    by: space.relief?.forcedBy ?? BY_SCHEDULER,
+    reason: RELIEF_REASON,
+    forced: space.relief?.forcedBy !== undefined,
     slots,
   });
 }
 
-/** Compacts etcd's history. Keeps the latest `compactKeepRevisions` revisions and any that are not archived yet. */
+function aimAt(relief: Relief, revision: string): void {
+  enterStage(relief, 'defragmented');
+  relief.compactTo = revision;
+}
+
+/** Whether there are revisions after the last compaction. Under NOSPACE, only deletions add any. */
+function hasHistory({ contact }: Membership, relief: Relief): boolean {
+  return compareUint64(contact.probe.revision, relief.compactTo ?? '0') > 0;
+}
+
 function compact(pass: Pass, membership: Membership, relief: Relief): void {
-  if (relief.compactTo === null && relief.waitedMs < ARCHIVE_MS_MAX && isArchiveBehind(pass, membership)) {
-    relief.waitedMs += pass.seen.elapsedMs;
-    return;
-  }
-  relief.compactTo ??= compactionTarget(pass, membership);
+  relief.compactTo ??= compactionTarget(pass, membership, relief);
   const { compactTo: revision } = relief;
-  if (revision === null) {
-    stopRelief(relief, usagesOf(membership));
-    return;
-  }
   relief.waitedMs += pass.seen.elapsedMs;
-  const reason = `compacting to clear a NOSPACE alarm, keeping at least the latest ${pass.spec.compactKeepRevisions} revisions`;
+  if (relief.waitedMs < ARCHIVE_MS_MAX && heldRevisionOf(pass, revision) !== revision) return;
+  const reason = 'compacting to clear a NOSPACE alarm';
   const isOver = relief.waitedMs >= STEP_MS_MAX || compactTo(pass, membership, revision, reason);
   if (isOver) enterStage(relief, 'compacted');
 }
 
-function compactionTarget(pass: Pass, membership: Membership): string | null {
-  const { archive } = pass.seen;
+/** Keeps the latest `compactKeepRevisions` revisions, unless there is nothing before them. */
+function compactionTarget(pass: Pass, membership: Membership, relief: Relief): string {
   const window = windowOf(pass, membership);
-  const bound = archive === null ? window : BigInt(archive.archivedRevision);
-  const target = window < bound ? window : bound;
-  return target > 0n ? target.toString() : null;
+  return window >= BigInt(relief.compactTo ?? 1) ? String(window) : membership.contact.probe.revision;
 }
 
 /** Returns the highest revision that can be compacted while keeping the latest `compactKeepRevisions` revisions. */
@@ -269,24 +223,23 @@ function windowOf(pass: Pass, { contact }: Membership): bigint {
   return BigInt(contact.probe.revision) - BigInt(pass.spec.compactKeepRevisions);
 }
 
-function isArchiveBehind(pass: Pass, membership: Membership): boolean {
-  const { archive } = pass.seen;
-  return archive !== null && BigInt(archive.archivedRevision) < windowOf(pass, membership);
-}
-
-function disarmAlarms(pass: Pass, membership: Membership, relief: Relief, usages: readonly DbUsage[]): void {
-  const isEnough = usages.every(
+function isEnough(usages: readonly DbUsage[]): boolean {
+  return usages.every(
     ({ inUseBytes, sizeBytes, quotaBytes }) =>
       inUseBytes < QUOTA_WARNING_RATIO * quotaBytes &&
       sizeBytes < quotaBytes * ((1 + QUOTA_WARNING_RATIO) / 2),
   );
+}
+
+function disarmAlarms(pass: Pass, membership: Membership, relief: Relief, usages: readonly DbUsage[]): void {
   relief.waitedMs += pass.seen.elapsedMs;
-  if (!isEnough || relief.waitedMs >= STEP_MS_MAX) stopRelief(relief, usages);
+  if (!isEnough(usages) || relief.waitedMs >= STEP_MS_MAX) stopRelief(relief, usages);
   else disarm(pass, membership, 'NOSPACE', `less than ${QUOTA_WARNING_RATIO * 100} % of the quota is in use`);
 }
 
 function stopRelief(relief: Relief, usages: readonly DbUsage[]): void {
   enterStage(relief, 'fruitless');
+  delete relief.forcedBy;
   relief.inUseBytes = Math.max(0, ...usages.map(({ inUseBytes }) => inUseBytes));
 }
 
@@ -298,20 +251,16 @@ function wasFreed(relief: Relief, usages: readonly DbUsage[]): boolean {
   );
 }
 
-/** Whether it is time to try clearing the alarm again. This applies only if there is enough free space. */
+/** Whether to try clearing the alarm again. This needs enough free space, as after the quota was raised. */
 function isDueAgain(relief: Relief, usages: readonly DbUsage[]): boolean {
   const isFree = usages.every(({ inUseBytes, quotaBytes }) => inUseBytes < QUOTA_WARNING_RATIO * quotaBytes);
-  return isFree && relief.waitedMs >= STEP_MS_MAX;
+  return isFree && relief.waitedMs >= (usages.some(isLarge) ? STEP_MS_MAX : DISARM_AGAIN_MS);
 }
 
-/** Whether a lagging archive has advanced, so that more revisions can now be compacted. */
-function hasArchiveAdvanced(pass: Pass, membership: Membership, { waitedMs, compactTo }: Relief): boolean {
-  if (pass.seen.archive === null || waitedMs < STEP_MS_MAX) return false;
-  const target = compactionTarget(pass, membership);
-  return target !== null && (compactTo === null || compareUint64(target, compactTo) > 0);
-}
+const EXHAUSTED = 'no more space can be freed automatically';
 
-function blockNoSpace(pass: Pass, usages: readonly DbUsage[]): void {
+function blockNoSpace(pass: Pass, membership: Membership, why: string): void {
+  const usages = usagesOf(membership);
   const full = usages.toSorted(
     (one, other) => other.inUseBytes / other.quotaBytes - one.inUseBytes / one.quotaBytes,
   );
@@ -319,12 +268,19 @@ function blockNoSpace(pass: Pass, usages: readonly DbUsage[]): void {
   if (worst === undefined) return;
   const { witness, inUseBytes, quotaBytes } = worst;
   const share = Math.round((100 * inUseBytes) / quotaBytes);
+  const isRisky = usages.some((usage) => riskToQuorum(pass, membership, usage.witness.seat) !== null);
+  const advice = isRisky
+    ? 'Delete the keys that you can spare, then run `etcd-mesos defragment --force`'
+    : 'Delete keys or raise --quota-backend-bytes, then run `etcd-mesos defragment`';
+  const alone =
+    membership.set.voters.size === 1
+      ? '. Or raise --quota-backend-bytes, then run `etcd-mesos update start --force`'
+      : '';
   block(
     pass,
     'no-space',
     witness.seat.slot,
-    `etcd refuses writes: ${share} % of the quota is in use, and no more space can be freed automatically. ` +
-      '`etcd-mesos space` shows the largest key prefixes. Delete keys or raise --quota-backend-bytes, ' +
-      'then run `etcd-mesos defragment`',
+    `etcd refuses writes: ${share} % of the quota is in use, and ${why}. ` +
+      `\`etcd-mesos space\` shows the largest key prefixes. ${advice}${alone}`,
   );
 }

@@ -78,6 +78,7 @@ export function rollOut(pass: Pass, membership: Membership | null): void {
   }
   finishStep(pass, membership, rollout);
   retryStep(pass, rollout);
+  stopAtRejectedFlag(pass, rollout);
   const cancelling = cancelUnwantedDowngrade(pass, membership, etcdIn(rollout));
   if (cancelling !== null) block(pass, 'update-waits', null, `cannot update the members: ${cancelling}`);
   else if (rollout.step === null) beginStep(pass, membership, rollout);
@@ -208,6 +209,15 @@ function failureOf(
   }
   if (waitedMs < pass.spec.updateStepTimeoutMs) return null;
   return `the member did not become healthy within ${Math.round(waitedMs / 1000)} s: ${detail}`;
+}
+
+/** A member serves without a flag that its etcd rejects, so its health does not show the failure. */
+function stopAtRejectedFlag(pass: Pass, rollout: Draft<Rollout>): void {
+  for (const seat of pass.record.seats) {
+    const message = freshStatus(pass, seat)?.flagProblem;
+    if (message != null && !isPinnedBehind(seat, rollout))
+      rollout.failed ??= { slot: seat.slot, message, atMs: pass.seen.wallMs };
+  }
 }
 
 /** Applies the latest configuration to a member that has not become healthy since its last update. */

@@ -116,7 +116,9 @@ export function isSamePinned(one: Pinned, other: Pinned): boolean {
 }
 
 export function isSameOptions(one: Pinned['etcd'], other: Pinned['etcd']): boolean {
-  return (Object.keys(one) as (keyof Pinned['etcd'])[]).every((name) => one[name] === other[name]);
+  return (Object.keys({ ...one, ...other }) as (keyof Pinned['etcd'])[]).every(
+    (name) => one[name] === other[name],
+  );
 }
 
 export interface Run {
@@ -124,13 +126,12 @@ export interface Run {
   readonly resources: Seat['resources'];
 }
 
-/** Returns the version and resources for the seat's next task. Only a restart by a rollout changes these values. */
-export function nextRunOf(pass: Pass, seat: DraftSeat): Run {
+/** If the rollout is restarting the seat's member, returns the new version and resources. Otherwise, returns `null`. */
+export function runOfRestartedMember(pass: Pass, seat: DraftSeat): Run | null {
   const { rollout, disruption } = pass.record;
-  const same = { pinned: seat.pinned, resources: seat.resources };
-  if (rollout === null || rollout.failed !== null) return same;
+  if (rollout === null || rollout.failed !== null) return null;
   if (disruption?.kind !== 'update' || disruption.seat !== seat.id || disruption.task !== seat.task)
-    return same;
+    return null;
   return updatedRun(pass, rollout, seat);
 }
 

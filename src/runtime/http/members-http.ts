@@ -25,7 +25,8 @@ export function createMembersHttp(http: HttpTransport, protocolVersion = PROTOCO
   return {
     async status(url, wait, signal) {
       const waitQuery = wait === null ? '' : `&after=${wait.after}&waitMs=${Math.round(wait.waitMs)}`;
-      const proxyQuery = wait?.proxy === undefined ? '' : `&proxy=${wait.proxy}`;
+      const proxyQuery =
+        wait?.proxy === undefined ? '' : `&proxy=${wait.proxy}${wait.isMoving === true ? '&moving' : ''}`;
       const query = `protocol=${protocolVersion}${waitQuery}${proxyQuery}`;
       const request = { method: 'GET', url: `${url}/v1/status?${query}`, headers: {}, signal } as const;
       const { value, date } = await send(http, request, memberStatusSchema);

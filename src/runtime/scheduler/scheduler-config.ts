@@ -14,7 +14,7 @@ export function schedulerConfigOf(
   member: MemberArtifact,
   { host, apiUrl, principal }: { readonly host: string; readonly apiUrl: string; readonly principal: string },
 ): SchedulerConfig {
-  const { heartbeatIntervalMs, electionTimeoutMs, quotaBytes, snapshotCount } = options;
+  const { heartbeatIntervalMs, electionTimeoutMs, quotaBytes, snapshotCount, etcdFlags: flags } = options;
   return {
     framework: {
       name: options.frameworkName,
@@ -47,11 +47,18 @@ export function schedulerConfigOf(
       killGraceMs: options.killGraceMs,
       autoCompactionRetentionMs: options.autoCompactionRetentionMs,
       compactKeepRevisions: options.compactKeepRevisions,
+      defragment: { freeShare: options.defragmentThreshold / 100, window: options.defragmentWindow },
       artifact: member.name,
       isImageOnly: member.artifact.kind === 'image',
       allowsUntestedEtcd: options.allowUntestedEtcd === 'true',
       kept: member.kept,
-      etcd: { heartbeatIntervalMs, electionTimeoutMs, quotaBytes, snapshotCount },
+      etcd: {
+        heartbeatIntervalMs,
+        electionTimeoutMs,
+        quotaBytes,
+        snapshotCount,
+        ...(flags ? { flags } : {}),
+      },
       resources: { cpus: options.cpus, memMb: options.memMb, diskMb: options.diskMb },
       allowsDrills: options.allowDrills === 'true',
       updateStrategy: options.updateStrategy,

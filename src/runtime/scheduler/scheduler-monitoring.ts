@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/ports.ts';
 import { fetchMetrics } from '../../etcd/metrics.ts';
+import { createHeapWatch } from '../../framework/view/memory-warnings.ts';
 import { createProxyReports, type ProxyReports } from '../../framework/view/proxy-reports.ts';
 import { createDiskWatch, type DiskWatch } from '../../framework/view/slow-disks.ts';
 import type { Diagnostics } from '../../protocol/api/diagnostics.ts';
@@ -29,15 +30,19 @@ export function createMonitoring(parts: {
   const { options, recentLog, connector, clock } = parts;
   const stop = new AbortController();
   let seats = (): readonly Seat[] => [];
+  const heaps = createHeapWatch(() => seats());
   const disks = createDiskWatch({
     clock,
     seats: () => seats(),
-    readMetrics: async (seat, signal) =>
-      await fetchMetrics(connector.http, securestClientUrlOf(seat), signal),
+    readMetrics: async (seat, signal) => {
+      const metrics = await fetchMetrics(connector.http, securestClientUrlOf(seat), signal);
+      heaps.note(seat, metrics);
+      return metrics;
+    },
   });
   const proxies = createProxyReports(clock);
   return {
-    warnings: () => [...disks.warnings(), ...proxies.warnings()],
+    warnings: () => [...disks.warnings(), ...heaps.warnings(), ...proxies.warnings()],
     noteProxy: proxies.note,
     diagnostics: async () => {
       const members = seats().map((seat) => ({

@@ -232,6 +232,15 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
     ],
     bad: ['-1', '1e4', 'all'],
   },
+  defragmentThreshold: { good: [['45', 45]], bad: ['-1', '91', '0.5'] },
+  defragmentWindow: {
+    good: [['22:00-04:30', { fromMs: 79_200_000, untilMs: 16_200_000 }]],
+    bad: ['2-4', '02:00-02:00', '25:00-03:00'],
+  },
+  etcdFlags: {
+    good: [['--max-txn-ops=1024  -enable-pprof', '--enable-pprof=true --max-txn-ops=1024']],
+    bad: ['--max-txn-ops 1024', '--data-dir=/a'],
+  },
   snapshotCount: { good: [['10000', 10_000]], bad: ['9', '1000001', '1e4'] },
   artifact: {
     good: [

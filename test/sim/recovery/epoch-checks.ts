@@ -7,7 +7,7 @@ import { LEDGER_PREFIX } from '../ledger.ts';
 import type { EtcdProcess, ModelEtcd } from '../model-etcd.ts';
 import { type DataDirectory, type RaftNode, votersOf } from '../model-raft.ts';
 import type { KeyStore } from '../model-store.ts';
-import { workDirectoryOf } from '../sim-mesos.ts';
+import { WORK_DIRECTORY } from '../sim-mesos.ts';
 import {
   type EpochFacts,
   type EpochRequest,
@@ -78,7 +78,7 @@ export class EpochChecks {
     this.#options = options;
     this.#wallOffsetMs = options.clock.wallMs() - options.clock.monotonicMs();
     this.#withdrawals = createWithdrawalCheck(options.clock, options.onViolation);
-    const dataOn = (host: string) => options.etcd().dataUnder(host, workDirectoryOf(host));
+    const dataOn = (host: string) => options.etcd().dataUnder(host, WORK_DIRECTORY);
     this.#lastCopies = new LastCopyCheck({ ...options, dataOn });
     this.founding = createFoundingChecks(options.onViolation);
   }
@@ -123,7 +123,7 @@ export class EpochChecks {
     const { clock, etcd, responds, spec, onViolation } = this.#options;
     const reachable = (this.#record?.seats ?? [])
       .filter(({ host }) => responds(host))
-      .flatMap(({ host }) => etcd().dataUnder(host, workDirectoryOf(host)))
+      .flatMap(({ host }) => etcd().dataUnder(host, WORK_DIRECTORY))
       .map((data) => storeAt(data, data.log.length).values);
     const write = this.#writes.find(
       ({ key, atMs, followsLie }) =>
@@ -256,7 +256,7 @@ export class EpochChecks {
       .filter(
         ({ id, host }) => responds(host) && members.some(({ seat, log }) => seat === id && log?.last != null),
       )
-      .flatMap(({ host }) => etcd().dataUnder(host, workDirectoryOf(host)))
+      .flatMap(({ host }) => etcd().dataUnder(host, WORK_DIRECTORY))
       .filter(({ clusterId }) => clusterId === oldId);
     const archivedRevision = await this.#options.archivedRevision(oldId);
     const hasClockJumped = Math.abs(clock.wallMs() - nowMs - this.#wallOffsetMs) > 1;

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { HandoverNotice, NOTICE_MS_MAX } from '../../src/member/handover-notice.ts';
+import { LEAVING_MS_MAX, NOTICE_MS_MAX, ProxyNotice } from '../../src/member/proxy-notice.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 
 /** The notice is published with the sequence number 8. */
 function world(...proxies: readonly string[]) {
   const clock = createVirtualClock();
-  const notice = new HandoverNotice(clock, () => 8);
+  const notice = new ProxyNotice(clock, () => 8);
   for (const proxy of proxies) notice.noteRequest(proxy, 7);
   const transfer = { hasBegun: false, ...Promise.withResolvers<void>() };
   const start = () =>
@@ -47,4 +47,22 @@ test('a proxy that has been dead for a while delays nothing', async () => {
   await clock.advance(4_000);
   void start();
   expect([notice.current, transfer.hasBegun]).toEqual([null, true]);
+});
+
+test.for([
+  { until: 'every proxy has left', leaves: true, tookMs: 1_000 },
+  { until: 'a proxy that stays has had its time', leaves: false, tookMs: LEAVING_MS_MAX },
+])('work that stops etcd waits until $until', async ({ leaves, tookMs }) => {
+  const { clock, notice } = world('a', 'b');
+  const sinceMs = clock.monotonicMs();
+  const done = notice.withoutClients(() =>
+    Promise.resolve([clock.monotonicMs() - sinceMs, notice.isPausing]),
+  );
+  notice.noteRequest('a', 8);
+  notice.noteRequest('b', 8, true);
+  await clock.advance(1_000);
+  notice.noteRequest('b', 8, !leaves);
+  await clock.settle();
+  await clock.advance(LEAVING_MS_MAX);
+  expect([await done, notice.isPausing]).toEqual([[tookMs, true], false]);
 });

@@ -1,0 +1,100 @@
+import { keepNewest } from '../base/newest-entries.ts';
+import type { Clock } from '../base/ports.ts';
+
+/** How many proxies can long-poll one supervisor. Further proxies get an immediate response, and no notice. */
+export const PROXIES_MAX = 64;
+/** How long a dead or frozen proxy can delay a handover. */
+export const NOTICE_MS_MAX = 500;
+/** A proxy asks at least twice a second. One that has not asked for this long is not waited for. */
+const LISTENING_MS = 3_000;
+
+/** How long the proxies get to leave. They end a client's last streams after five seconds. */
+export const LEAVING_MS_MAX = 7_000;
+
+interface ProxyRequest {
+  /** The sequence number of the status that the proxy has acted on. */
+  readonly after: number;
+  /** Whether it is still moving connections away from this member. */
+  readonly isMoving: boolean;
+  readonly atMs: number;
+}
+
+/**
+ * Tells the proxies before work that their clients would notice, and waits until they are ready. A notice is a field of
+ * the status, and a proxy answers with its next request for the status.
+ */
+export class ProxyNotice {
+  readonly #clock: Clock;
+  readonly #publish: () => number;
+  /** The latest request of each proxy. */
+  readonly #proxies = new Map<string, ProxyRequest>();
+  #count = 0;
+  #current: number | null = null;
+  #isPausing = false;
+  #onRequest: (() => void) | null = null;
+
+  /** @param publish publishes the status, and returns its sequence number */
+  constructor(clock: Clock, publish: () => number) {
+    this.#clock = clock;
+    this.#publish = publish;
+  }
+
+  /** The number of the handover in progress. */
+  get current(): number | null {
+    return this.#current;
+  }
+
+  get isPausing(): boolean {
+    return this.#isPausing;
+  }
+
+  noteRequest(proxy: string, after: number, isMoving = false): void {
+    this.#proxies.delete(proxy);
+    keepNewest(this.#proxies.set(proxy, { after, isMoving, atMs: this.#clock.monotonicMs() }), PROXIES_MAX);
+    this.#onRequest?.();
+  }
+
+  /**
+   * Starts `handOver` once the proxies hold new requests and have let the others finish, because etcd drops the writes
+   * that reach the leader meanwhile. The notice stands until it has ended.
+   */
+  during(handOver: () => Promise<void>): Promise<void> {
+    if (!this.#hasListeners()) return handOver();
+    this.#count += 1;
+    this.#current = this.#count;
+    return this.#announce(NOTICE_MS_MAX, () => true)
+      .then(handOver)
+      .finally(() => {
+        this.#current = null;
+        this.#publish();
+      });
+  }
+
+  /** Starts work that stops etcd once the proxies have moved their clients, and keeps them away until it ends (H6). */
+  async withoutClients<T>(work: () => Promise<T>): Promise<T> {
+    this.#isPausing = true;
+    try {
+      if (this.#hasListeners()) await this.#announce(LEAVING_MS_MAX, ({ isMoving }) => !isMoving);
+      return await work();
+    } finally {
+      this.#isPausing = false;
+      this.#publish();
+    }
+  }
+
+  #hasListeners(): boolean {
+    const sinceMs = this.#clock.monotonicMs() - LISTENING_MS;
+    for (const [proxy, { atMs }] of this.#proxies) if (atMs < sinceMs) this.#proxies.delete(proxy);
+    return this.#proxies.size > 0;
+  }
+
+  async #announce(limitMs: number, isReady: (request: ProxyRequest) => boolean): Promise<void> {
+    const sequence = this.#publish();
+    const ready = new AbortController();
+    this.#onRequest = () => {
+      if ([...this.#proxies.values()].every((one) => one.after >= sequence && isReady(one))) ready.abort();
+    };
+    await this.#clock.sleep(limitMs, ready.signal);
+    this.#onRequest = null;
+  }
+}

@@ -1,0 +1,111 @@
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { cannotStart } from '../members/failing-launches.ts';
+import { isMemoryKill } from '../members/memory-kills.ts';
+import { servesClients } from '../members/name-tasks.ts';
+import { block, type DraftSeat, evidenceOf, freshStatus, type Pass, seatById, wakeWithin } from '../pass.ts';
+import { isPaused } from '../paused-plans.ts';
+import { isSameOptions, type Run } from '../versions/artifacts.ts';
+import { differenceOf, forcedStep } from './update-target.ts';
+
+/*
+ * A member that is known to be down gets the configured CPUs, memory and etcd options in place (rule H7). It serves
+ * nobody, so this needs no quorum, and does not wait for other work. It keeps its seat and its version.
+ */
+
+type Cure = NonNullable<ClusterRecord['cures']>[string];
+
+/** Only a relaunch shows whether the agent has room by now. A task is not killed for that more often than this. */
+const ROOM_RETRY_MS = 60_000;
+
+/** Notes the members that need a cure, and ends the tasks whose etcd keeps crashing. */
+export function cureMembers(pass: Pass): void {
+  const cures = pass.record.seats.flatMap((seat) => {
+    const cure = nextCure(pass, seat);
+    if (cure === undefined) return [];
+    pursue(pass, seat, cure);
+    return [[seat.id, cure] as const];
+  });
+  if (cures.length === 0) delete pass.record.cures;
+  else pass.record.cures = Object.fromEntries(cures);
+}
+
+/** Returns what the seat's next task gets as a cure, or `null` if its last task needed none. */
+export function curedRunOf(pass: Pass, seat: DraftSeat): Run | null {
+  return pass.record.cures?.[seat.id]?.task === seat.task ? missingRunOf(pass, seat) : null;
+}
+
+function nextCure(pass: Pass, seat: DraftSeat): Cure | undefined {
+  const run = missingRunOf(pass, seat);
+  if (run === null) return undefined;
+  const { cpus, memMb } = run.resources;
+  const { task } = seat;
+  const noted = pass.record.cures?.[seat.id];
+  const isSame = noted?.cpus === cpus && noted.memMb === memMb;
+  if (isSame && isSameOptions(run.pinned.etcd, seat.pinned.etcd)) {
+    const lacksRoom = noted.lacksRoom || noted.task !== task;
+    return { ...noted, lacksRoom, task: isKnownDown(pass, seat) ? task : noted.task };
+  }
+  if (noted?.task !== task && !isKnownDown(pass, seat)) return undefined;
+  // The launches that failed without the cure neither delay it, nor count against the host.
+  seat.quickEnds = 0;
+  return { task, cpus, memMb, lacksRoom: false };
+}
+
+function pursue(pass: Pass, seat: DraftSeat, { cpus, memMb, lacksRoom }: Cure): void {
+  const { task, agentId, slot, hostname, resources } = seat;
+  const status = freshStatus(pass, seat);
+  if (lacksRoom && (status === null || !servesClients(status))) {
+    const message =
+      `${hostname} has no room for ${cpus} CPUs and ${memMb} MiB of memory, so the member still has ` +
+      `${resources.cpus} and ${resources.memMb} MiB. Free resources on that agent, or ask for less`;
+    block(pass, 'cure-lacks-room', slot, message);
+  }
+  if (seat.taskEnd !== null || evidenceOf(pass, task)?.kind !== 'alive' || !isKnownDown(pass, seat)) return;
+  wakeWithin(pass, 1000);
+  if (lacksRoom && Math.abs(pass.seen.wallMs - seat.launchedAtMs) < ROOM_RETRY_MS) return;
+  const reason = 'the member keeps failing, and its resources or etcd options have been changed';
+  pass.actions.push({ kind: 'kill', task, agentId, graceMs: pass.spec.killGraceMs, reason });
+}
+
+function isKnownDown(pass: Pass, seat: DraftSeat): boolean {
+  const { rollout, disruption, recovery } = pass.record;
+  if (cannotStart(pass, seat) || isMemoryKill(seat.taskEnd)) return true;
+  if (seat.taskEnd === null) {
+    // A recovery runs etcd on a copy of the data, within the same limits.
+    const status = recovery === null ? null : freshStatus(pass, seat);
+    const job = status?.phase === 'stopped' ? status.recovery?.job?.state : undefined;
+    return job === 'failed' || job === 'unusable';
+  }
+  // A task that has merely ended gets only what an update would bring it later.
+  const isUpdating = disruption?.kind === 'update' && disruption.seat === seat.id;
+  return seat.taskEnd.standing === 'ended' && rollout?.canary === 'none' && !isUpdating;
+}
+
+/** Returns `null` if the member lacks nothing that a cure may bring. */
+function missingRunOf(pass: Pass, seat: DraftSeat): Run | null {
+  const { record, spec } = pass;
+  // A new task would not have the data in the old one's sandbox.
+  if (seat.storage === 'sandbox' || seat.data?.started !== true) return null;
+  if (isPaused(record, 'update') || forcedStep(record, seat.slot) !== undefined) return null;
+  const onlyGrows = isInDoubt(pass);
+  const amountOf = (name: 'cpus' | 'memMb'): number =>
+    Math.max(spec.resources[name], onlyGrows ? seat.resources[name] : 0);
+  const resources = { ...seat.resources, cpus: amountOf('cpus'), memMb: amountOf('memMb') };
+  const pinned = onlyGrows ? seat.pinned : { ...seat.pinned, etcd: spec.etcd };
+  const { options, share } = differenceOf(seat, { ...pinned, resources });
+  return options || share ? { pinned, resources } : null;
+}
+
+/**
+ * Whether the configuration itself may do harm: a member has not come back since an update gave it these options, or
+ * nobody has confirmed them for an adopted cluster.
+ */
+function isInDoubt(pass: Pass): boolean {
+  const { rollout, disruption, epoch } = pass.record;
+  if (rollout === null) return epoch.source.kind === 'adopted';
+  if (rollout.failed !== null) return true;
+  const tried =
+    disruption?.kind === 'update' && disruption.begun ? seatById(pass, disruption.seat) : undefined;
+  if (tried === undefined || evidenceOf(pass, tried.task)?.kind === 'unreachable') return false;
+  return tried.task === disruption?.task || isSameOptions(tried.pinned.etcd, pass.spec.etcd);
+}

@@ -1,0 +1,34 @@
+import { expect, test } from 'vitest';
+import { etcdArguments } from '../../../src/etcd/arguments.ts';
+import { etcdOptions } from '../../../src/protocol/launch.ts';
+import { etcdFlagsKind } from '../../../src/protocol/options/etcd-flags.ts';
+
+test.for([4, 5, 6])(
+  'of the flags that the supervisor gives etcd 3.%i, only --metrics can be changed',
+  (minor) => {
+    const own = etcdArguments({
+      ...{ version: { minor, patch: 40 }, name: 'a', dataDirectory: '/d', logDirectory: '/w', token: 't' },
+      ...{ listenPeerUrls: [], listenClientUrls: [], peerUrl: 'p', clientUrl: 'c', initialCluster: [] },
+      state: 'new',
+      options: etcdOptions.parse({}),
+      tls: { files: { server: 's', peer: 'p', ca: 'c', revocationList: 'r' }, peerName: 'n' },
+    });
+    expect(own.filter((flag) => 'value' in (etcdFlagsKind.parse(flag) ?? {}))).toEqual(['--metrics=basic']);
+  },
+);
+
+test.for([
+  ['-unsafe-no-fsync', '--unsafe-no-fsync is refused: it endangers the data'],
+  ['--force-new-cluster=true', '--force-new-cluster is refused'],
+  ['--auto-compaction-mode=revision', 'use the scheduler’s --auto-compaction-retention'],
+  ['--config-file=/etc/etcd.yml', '--config-file is refused'],
+  // The supervisor would take the exit code 0 for a removal.
+  ['--version', '--version is refused'],
+  ['-h', '--h is refused'],
+  ['--max-request-bytes=10MiB', 'a number from 65536 to 33554432'],
+  ['--max-request-bytes=33554433', 'a number from 65536 to 33554432'],
+  ['--max-request-bytes 10485760', '"10485760" does not have the form --name=value'],
+  ['--max-txn-ops=1 --max-txn-ops=2', '--max-txn-ops is given twice'],
+])('%s is refused', ([text = '', problem = '']) => {
+  expect(etcdFlagsKind.parse(text)).toEqual({ problem: expect.stringContaining(problem) });
+});

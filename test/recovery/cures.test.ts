@@ -1,0 +1,166 @@
+import { execFile } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { renameSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, test } from 'vitest';
+import { openChannel } from '../../src/etcd/client.ts';
+import { endpointAt } from '../member-access.ts';
+import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
+import { acceptedEtcds, scenarioEtcd } from '../real-etcd/binaries.ts';
+import { putMethod } from '../real-etcd/kv-client.ts';
+import { expectAccepted } from '../tls/etcdctl.ts';
+import { clock, until } from '../wait.ts';
+import { statusOf, withClient } from './clients.ts';
+import { type RecoveryTrial, startRecoveryTrial } from './trial.ts';
+
+/* A cluster falls ill although no disk is lost. The operator does what `status` says, or nothing. */
+
+const MIB = 1024 ** 2;
+
+async function restartWith(trial: RecoveryTrial, ...args: readonly string[]): Promise<void> {
+  await trial.scheduler().stop();
+  trial.start(...args);
+}
+
+async function awaitStatus(trial: RecoveryTrial, words: string): Promise<void> {
+  await until(`status to say "${words}"`, PHASE_MS_MAX, async () =>
+    (await trial.cli('status')).stdout.replace(/\s+/g, ' ').includes(words),
+  );
+}
+
+test('members that are killed for memory get a larger --mem without a quorum', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  // The local Mesos limits nothing, so this program stands in for the kernel.
+  const [program, grown] = [join(trial.directory, 'etcd'), join(trial.directory, 'grown')];
+  const isTooSmall = `[ "$1" != --version ] && [ -e ${grown} ] && [ "\${GOMEMLIMIT%MiB}" -lt 200 ]`;
+  const script = `#!/bin/sh\n${isTooSmall} && kill -9 $$\nexec ${scenarioEtcd(acceptedEtcds()).path} "$@"\n`;
+  writeFileSync(program, script, { mode: 0o755 });
+  trial.start('--etcd-binary', program);
+  const clients = await trial.startClients();
+  const before = await trial.inStage('closed');
+
+  writeFileSync(grown, '');
+  trial.hosts.signalEtcd('SIGKILL', ...before.record.seats);
+  await awaitStatus(
+    trial,
+    'exceeding its 256 MiB of memory (--mem). Restart the scheduler with a larger --mem',
+  );
+  await restartWith(trial, '--etcd-binary', program, '--mem', '64GiB');
+  await awaitStatus(trial, 'has no room for 0.1 CPUs and 65536 MiB of memory');
+  await restartWith(trial, '--etcd-binary', program, '--mem', '384');
+  expectSameMembers(before, await trial.settled('the cured members'));
+  expect(await clients.lostWrites()).toEqual([]);
+});
+
+test('a cluster whose hosts all get new addresses comes back with every write, without an archive', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  trial.start();
+  const clients = await trial.startClients();
+  const seats = await trial.members();
+  await trial.hosts.powerOff(...seats);
+  await until('Mesos to forget the old addresses', PHASE_MS_MAX, async () =>
+    (await trial.scheduler().view()).recovery?.outlook?.members.every(({ fate }) => fate === 'unreachable'),
+  );
+  await Promise.all(
+    seats.map((seat, at) => trial.mesos.restartAgent(trial.agentOf(seat), `127.0.2.${at + 1}`)),
+  );
+  expect(await trial.recovered(2)).toMatchObject({ by: null, result: { loss: { kind: 'complete' } } });
+  expect(
+    trial
+      .record()
+      .seats.map(({ host }) => host)
+      .toSorted(),
+  ).toEqual(['127.0.2.1', '127.0.2.2', '127.0.2.3']);
+  expect(await clients.lostWrites()).toEqual([]);
+  await expectAccepted(await trial.issue('alice'), trial.record().seats);
+});
+
+test('an archive that cannot be opened does not fill the quota, and has a gap afterwards', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  const args = ['--archive', trial.archive, '--quota-backend-bytes=16MiB', '--auto-compaction-retention=1s'];
+  trial.start(...args);
+  const [leader] = await trial.members();
+  await trial.awaitArchived(1n);
+  await trial.scheduler().stop();
+  renameSync(trial.archive, `${trial.archive}.away`);
+  symlinkSync(join(trial.directory, 'not/mounted'), trial.archive);
+  trial.start(...args);
+
+  const put = () =>
+    withClient(leader, (client, signal) => client.put('history', 'x'.repeat(MIB / 8), signal));
+  const inUseMb = async (): Promise<number> => (await statusOf(leader)).dbSizeInUseBytes / MIB;
+  for (let writtenMb = 0; writtenMb < 32; writtenMb += 1 / 8) {
+    await put();
+    // The last fifth of so small a quota is written faster than any compaction. Small writes update etcd's figure.
+    await until('a compaction', PHASE_MS_MAX, async () => {
+      await withClient(leader, (client, signal) => client.put('small', '', signal));
+      return (await inUseMb()) < 13;
+    });
+  }
+  expect(trial.story().filter((text) => text.includes('NOSPACE'))).toEqual([]);
+
+  unlinkSync(trial.archive);
+  renameSync(`${trial.archive}.away`, trial.archive);
+  await trial.awaitArchived(BigInt((await put()).revision));
+  expect((await trial.scheduler().view()).archive?.gaps).toContainEqual(
+    expect.objectContaining({ reason: 'compacted' }),
+  );
+});
+
+test('a flag that etcd rejects stops the update at one member, which serves, and can be taken back', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  trial.start();
+  const clients = await trial.startClients();
+  const flags = () => trial.record().seats.flatMap(({ pinned }) => pinned.etcd.flags ?? []);
+  await restartWith(trial, '--etcd-flags', '--max-txn-ops=1024 --max-txn-opps=1');
+  await awaitStatus(
+    trial,
+    'the update stopped: etcd runs without --max-txn-opps=1: flag provided but not defined',
+  );
+  await trial.settled('all members to serve');
+  await awaitStatus(trial, 'flag-not-used');
+  expect(flags()).toHaveLength(1);
+  await restartWith(trial);
+  await trial.settled('the flags to be gone', ({ rollout }) => rollout === null);
+  expect(flags()).toEqual([]);
+  expect(await clients.lostWrites()).toEqual([]);
+});
+
+test('a value of 8 MiB passes the proxy, the archive, the undo, and a recovery from a disk and from the archive', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  trial.start('--archive', trial.archive);
+  await trial.inStage('closed');
+  await restartWith(trial, '--archive', trial.archive, '--etcd-flags', `--max-request-bytes=${10 * MIB}`);
+  await trial.settled('the flag to be rolled out', ({ seats }) =>
+    seats.every(({ pinned }) => pinned.etcd.flags),
+  );
+  const { url } = await trial.startProxy();
+  const etcdctl = async (...args: readonly string[]): Promise<string> => {
+    const all = ['--endpoints', url, '--dial-timeout=30s', '--command-timeout=30s', ...args];
+    return (await promisify(execFile)('etcdctl', all, { maxBuffer: 16 * MIB })).stdout.trim();
+  };
+  const value = randomBytes(4 * MIB).toString('hex');
+  const isStored = async (): Promise<boolean> =>
+    (await etcdctl('get', '/large', '--print-value-only')) === value;
+  // etcdctl sends at most 2 MiB.
+  const { call, close } = openChannel(endpointAt(url), clock, { 'grpc.max_send_message_length': -1 });
+  const { revision } = await call(
+    putMethod,
+    { key: '/large', value },
+    AbortSignal.timeout(PHASE_MS_MAX),
+  ).finally(close);
+  expect(await etcdctl('del', '/large')).toBe('1');
+  await trial.awaitArchived(BigInt(revision) + 1n);
+  await trial.command('backup', 'undo', '/large', '--to', revision, '--archive', trial.archive, '--yes');
+  expect(await isStored()).toBe(true);
+  await trial.awaitArchived(BigInt(revision) + 2n);
+
+  for (const epoch of [2, 3]) {
+    const lost = (await trial.members()).slice(0, epoch);
+    await trial.hosts.powerOff(...lost);
+    await trial.hosts.replace(...lost);
+    const { result } = await trial.recovered(epoch);
+    expect([result?.sourceSeat === null, await isStored()]).toEqual([lost.length === 3, true]);
+  }
+});
