@@ -1,3 +1,5 @@
+import type { KvHash } from './port.ts';
+
 /** Log lines are truncated to this many characters in a status report. */
 const LOG_TEXT_MAX = 500;
 
@@ -48,6 +50,17 @@ export function reportsRejectedConnection(line: string): boolean {
 export function reportsPortCheck(line: string): boolean {
   return reportsRejectedConnection(line) && parseObject(line)?.['error'] === 'EOF';
 }
+
+/** Returns the hash that etcd computes at no further cost during a compaction, if the line reports one. */
+export function compactionHashIn(line: string): (KvHash & { readonly revision: string }) | null {
+  const fields = line.includes('"msg":"storing new hash"') ? parseObject(line) : null;
+  const { hash, revision, 'compact-revision': previous } = fields ?? {};
+  if (!isCount(hash) || !isCount(revision)) return null;
+  // Before the first compaction, etcd says -1.
+  return { hash, revision: String(revision), compactRevision: String(isCount(previous) ? previous : 0) };
+}
+
+const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) >= 0;
 
 /** Tracks the log line that best explains why a process exited: the first fatal line, or else the last line. */
 export interface ExitReasonTracker {

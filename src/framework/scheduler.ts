@@ -32,6 +32,7 @@ import { frameworkInfoOf, type SchedulerConfig } from './config.ts';
 import { createDrillKeeper, type Drills } from './drills/drill-keeper.ts';
 import { createWake, type LoopParts, runPasses } from './loop.ts';
 import { createDataComparison } from './members/data-comparison.ts';
+import { MemberScans } from './members/member-scans.ts';
 import { createOrderSender, describeOrder, type OrderResult } from './members/order-sender.ts';
 import { createPasswordDelivery, type EtcdPassword } from './members/password-delivery.ts';
 import { rememberDifferences } from './members/remembered-differences.ts';
@@ -148,8 +149,9 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
       onChange();
     },
   });
+  const scans = new MemberScans(clock, orders);
   const comparison = rememberDifferences(
-    createDataComparison({ clock, orders, onFound: report }),
+    createDataComparison({ clock, scans, onFound: report }),
     ports.store,
     clock,
   );
@@ -179,7 +181,8 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
       mesos.view.subscribed ? null : `not subscribed to a Mesos master: ${mesos.view.problem}`,
   });
 
-  const archiving = access === null ? NO_ARCHIVING : createArchiving({ ...common, access, report });
+  const archiving =
+    access === null ? NO_ARCHIVING : createArchiving({ ...common, access, report, spare: scans });
   const firstStartCheck = createFirstStartCheck({ config, ports, log }, onChange);
   const parts: PassParts = {
     ...common,

@@ -1,5 +1,10 @@
 import { type Clock, type Logger, ProcessError, type Processes } from '../base/ports.ts';
-import { reportsDiskFull, reportsInconsistency, reportsLeaderChange } from '../etcd/log-line.ts';
+import {
+  compactionHashIn,
+  reportsDiskFull,
+  reportsInconsistency,
+  reportsLeaderChange,
+} from '../etcd/log-line.ts';
 import type { EtcdClient } from '../etcd/port.ts';
 import type { EtcdVersion } from '../protocol/etcd-versions.ts';
 import { peerUrlOf, securestClientUrlOf } from '../protocol/launch.ts';
@@ -57,6 +62,7 @@ export class MemberEtcd {
   #exitTrouble: string | null = null;
   #portHolders: readonly PortHolder[] = [];
   #flags: OperatorFlags;
+  #compactionHash: StatusDraft['compactionHash'];
   #isClosing = false;
   /** What the latest etcd process was started with. */
   #setup: TlsSetup = setupOf(undefined);
@@ -73,10 +79,12 @@ export class MemberEtcd {
       processes: options.processes,
       onLine: (line) => {
         if (reportsLeaderChange(line)) this.#running?.monitor.noteElection();
+        this.#compactionHash = compactionHashIn(line) ?? this.#compactionHash;
         options.etcdLog(line);
       },
       onStarted: (pid, ended) => {
         options.log.info('etcd started', { pid, restarts: this.process.restarts });
+        this.#compactionHash = undefined;
         void this.#awaitLog(ended);
         void this.#monitor(ended);
       },
@@ -111,6 +119,7 @@ export class MemberEtcd {
     | 'tls'
     | 'login'
     | 'flagProblem'
+    | 'compactionHash'
   > {
     const { state, pid, restarts, lastExit, servesPeers } = this.process;
     const version = this.#options.etcdVersion.text;
@@ -123,6 +132,7 @@ export class MemberEtcd {
       needsUser: this.#running?.monitor.needsUser() ?? null,
       program: version,
       flagProblem: this.#flags.problem,
+      compactionHash: this.#compactionHash,
       openFilesMax: this.#options.openFilesMax,
       portsTaken: this.#portHolders.map(({ port }) => port),
       differs: state === 'backing-off' && reportsInconsistency(lastExit?.line ?? ''),

@@ -2,6 +2,7 @@ import { withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import { type EtcdClient, EtcdError } from '../etcd/port.ts';
+import { extraScanMs, isScanLong } from '../protocol/long-scans.ts';
 import {
   type MaintenanceResults,
   type MemberStatus,
@@ -150,9 +151,10 @@ export class OrderWork {
         if (work.args.run === this.#space.defragmented)
           return done('this defragmentation has already completed');
         return await this.#options.notice.withoutClients(() => this.#workOnSpace(work));
+      case 'hash-kv':
+        return await this.#hash(work);
       case 'compact':
       case 'disarm':
-      case 'hash-kv':
       case 'measure-space':
         return await this.#workOnSpace(work);
     }
@@ -166,9 +168,16 @@ export class OrderWork {
     return `sent SIGKILL to the ${target} process`;
   }
 
-  async #workOnSpace(order: Order & SpaceOrder): Promise<Receipt> {
+  #hash(order: Order & { kind: 'hash-kv' }): Promise<Receipt> {
+    const { etcd, notice } = this.#options;
+    const { probe } = etcd.status();
+    const scan = () => this.#workOnSpace(order, extraScanMs(probe));
+    return isScanLong(probe) ? notice.withoutClients(scan) : scan();
+  }
+
+  async #workOnSpace(order: Order & SpaceOrder, extraMs = 0): Promise<Receipt> {
     const { clock, onChange } = this.#options;
-    const receipt = await this.#askEtcd(order, spaceOrderMsMax(order), async (client, signal) => {
+    const receipt = await this.#askEtcd(order, spaceOrderMsMax(order) + extraMs, async (client, signal) => {
       this.#busy = order.kind === 'defragment' ? 'defragmenting' : null;
       onChange();
       return { finding: await workOnSpace({ clock, client }, order, signal) };

@@ -170,6 +170,8 @@ export const memberStatusSchema = z.object({
   openFilesMax: z.number().int().optional(),
   /** The results of the latest defragmentation, compaction and HashKV call. Added in protocol version 2. */
   space: spaceSchema.default(NO_MAINTENANCE_RESULTS),
+  /** The hash that the running etcd has logged for its last compaction, if any. etcd 3.4 logs none. */
+  compactionHash: kvHashSchema.optional(),
   /**
    * The number of the transfer of the leadership that is about to happen or is in progress, or else `null`. Absent if
    * the supervisor is too old to let proxies long-poll.

@@ -58,7 +58,7 @@ const kinds = [
       floor: logPosition.nullable(),
       /**
        * Skip etcd's startup corruption check, so that one corrupt peer cannot block all other members from starting.
-       * Allowed only in `resume` mode, and only if the check has already failed on this member.
+       * Allowed only in `resume` mode, if the check has already failed on this member or after a planned stop.
        */
       unchecked: z.literal(true).optional(),
     }),

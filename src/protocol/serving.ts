@@ -17,7 +17,7 @@ const UNHEARD_MS = 3_000;
 export interface ReadReport {
   /** Identifies the etcd process. `null` if there is none, or if it is a learner, which refuses these reads. */
   readonly process: string | null;
-  /** Whether etcd is defragmenting, which blocks all reads. */
+  /** Whether etcd is defragmenting or hashing a large database, which blocks all reads. */
   readonly isBusy: boolean;
   /** How long ago a read last passed, or `null` if the status shows none. */
   readonly passAgeMs: number | null;
@@ -38,13 +38,13 @@ export interface Serving {
  *   disk hangs, because it cannot apply the promotion then.
  */
 export function readReportOf(status: MemberStatus, peers: readonly MemberStatus[] = []): ReadReport {
-  const { task, phase, etcd, probe, busy } = status;
+  const { task, phase, etcd, probe, busy, isPausing } = status;
   const listed = peers.flatMap((peer) => peer.probe?.localMembers ?? []);
   const isLearner =
     probe?.isLearner === true && listed.every((member) => member.id !== probe.memberId || member.isLearner);
   return {
     process: phase !== 'running' || isLearner ? null : `${task}/${etcd?.pid}`,
-    isBusy: busy !== null,
+    isBusy: busy !== null || isPausing === true,
     passAgeMs: passAgeOf(status),
     appliedIndex: probe?.raftAppliedIndex ?? null,
   };

@@ -48,7 +48,7 @@ export interface ModelMemberEtcd {
   readonly calls: string[];
   /** Thrown by the next call that changes the cluster. */
   refusal: EtcdError | null;
-  /** Settles when defragmentation has finished. */
+  /** Settles when a defragmentation or a scan has finished. */
   rewriting: Promise<void>;
   /** The keys in sorted order, each with the combined size of key and value. */
   keys: readonly (readonly [key: string, bytes: number])[];
@@ -279,6 +279,7 @@ function clientOf(world: ModelWorld): EtcdClient {
     compact: async (revision) => await change(`compact ${revision}`),
     disarm: async (memberId, alarm) => await change(`disarm ${memberId} ${alarm}`),
     hashKv: async (revision) => {
+      await etcd.rewriting;
       await change(`hash ${revision}`);
       return { hash: 7, compactRevision: '3' };
     },

@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import { EtcdError } from '../../src/etcd/port.ts';
+import { LONG_SCAN_BYTES } from '../../src/protocol/long-scans.ts';
 import type { OrderBody, PrefixReport } from '../../src/protocol/orders.ts';
 import { createModelWorld, type ModelWorld, type RunningSupervisor } from './model-member.ts';
 
@@ -119,4 +120,40 @@ test('a report that hits the time limit includes the last key read', async () =>
   const receipt = await supervisor.give({ kind: 'measure-space', args: { limitMs: 100 } });
   expect(receipt.finding).toMatchObject({ complete: false, lastKey: expect.stringMatching(/^k0\d{4}$/) });
   expect((receipt.finding as PrefixReport).keys).toBeLessThan(5_000);
+});
+
+test.for([
+  [LONG_SCAN_BYTES, true, 'done'],
+  [LONG_SCAN_BYTES - 1, undefined, 'failed'],
+] as const)(
+  'only a long scan sends the proxies away and gets more time: %i bytes',
+  async ([bytes, isPausing, outcome]) => {
+    world.etcd.status = { ...world.etcd.status, dbSizeInUseBytes: bytes };
+    await world.clock.advance(2_000);
+    let during: boolean | undefined;
+    world.etcd.rewriting = world.clock.sleep(30_000).then(() => {
+      during = supervisor.status().isPausing;
+      return world.clock.sleep(40_000);
+    });
+    expect(await supervisor.give({ kind: 'hash-kv', args: { revision: '1' } })).toMatchObject({ outcome });
+    expect([during, supervisor.status().isPausing]).toEqual([isPausing, undefined]);
+  },
+);
+
+test('the status has the hash that etcd logs for a compaction', async () => {
+  const own = createModelWorld();
+  const { program } = own.etcd;
+  own.etcd.program = (context) => {
+    void own.clock.sleep(1_000).then(() => {
+      context.print(
+        '{"level":"info","msg":"storing new hash","hash":4182,"revision":9,"compact-revision":-1}',
+      );
+      context.print('{"level":"info","msg":"storing new hash","hash":"cut');
+    });
+    return program(context);
+  };
+  const member = await own.start();
+  await member.bootstrap();
+  await own.clock.advance(2_000);
+  expect(member.status().compactionHash).toEqual({ hash: 4182, revision: '9', compactRevision: '0' });
 });

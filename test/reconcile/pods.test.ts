@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { LONG_SCAN_BYTES } from '../../src/protocol/long-scans.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import type { PodVerb } from '../../src/reconcile/commands/pod-commands.ts';
@@ -41,6 +42,21 @@ describe('pod restart', () => {
     });
     world.until(() => world.record.disruption === null);
     expect(deeds(world)).toContain('relaunch etcd-1');
+  });
+
+  it.each([
+    ['restart', LONG_SCAN_BYTES, true],
+    ['restart', LONG_SCAN_BYTES - 1, undefined],
+    ['crash', LONG_SCAN_BYTES, undefined],
+  ])('only a planned stop spares large peers the startup check: %s at %i bytes', (stop, bytes, unchecked) => {
+    const world = wholeWorld();
+    for (const member of world.members.values()) member.inUseBytes = bytes;
+    if (stop === 'crash') world.end('etcd-1', 'ended');
+    else pod(world, 'restart', 'etcd-1');
+    const starts = Array.from({ length: 30 }, () => world.step(1_000).actions)
+      .flat()
+      .flatMap((action) => (action.kind === 'order' && action.body.kind === 'start' ? action.body.args : []));
+    expect(starts.map((args) => args.unchecked)).toEqual([unchecked]);
   });
 
   it('a second restart is rejected until the first has finished', () => {

@@ -14,7 +14,7 @@ import { watchAuth } from './auth-watch.ts';
 import { FullTaker, type FullTakerOptions } from './full-taker.ts';
 import type { HeadStart } from './head-start.ts';
 import { LogQueue, type Spooling } from './log-queue.ts';
-import { ProofTaker } from './proof-taker.ts';
+import { ProofTaker, type SpareHasher } from './proof-taker.ts';
 import { Pruner } from './pruner.ts';
 import { RestoreTester, type VerificationOptions } from './restore-tester.ts';
 import { type ArchiveSource, RevisionWatcher } from './revision-watcher.ts';
@@ -73,6 +73,7 @@ export interface ArchiverOptions {
   /** Lists the members in order of preference. Followers come first, to keep the read load off the leader. */
   readonly members: (signal: AbortSignal) => Promise<readonly ArchiveSource[]>;
   readonly connect: (url: string) => StreamClient;
+  readonly spare?: SpareHasher | undefined;
   readonly clock: Clock;
   readonly ids: Ids;
   readonly logger: Logger;
@@ -138,6 +139,7 @@ class RunningArchiver implements Archiver {
       clock,
       logger,
       intervalMs: limits.proofMs,
+      spare: options.spare,
     });
     this.#tester = new RestoreTester({
       ...options,

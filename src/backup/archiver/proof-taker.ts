@@ -3,6 +3,15 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import { EtcdError, type StreamClient } from '../../etcd/port.ts';
 import type { Proof } from '../format/documents.ts';
 
+type MemberHash = Omit<Proof, 'atMs'> & { readonly clusterId: string };
+
+/** Gets hashes from a member that clients can do without, where a scan would stop the watched one for too long. */
+export interface SpareHasher {
+  isNeeded(): boolean;
+  /** Returns `null` if no member can be spared, or it gives no hash. */
+  proofAt(revision: string, signal: AbortSignal): Promise<MemberHash | null>;
+}
+
 export interface ProofTakerOptions {
   /** The expected cluster ID. A different cluster may be listening on a member's old address. */
   readonly clusterId: string;
@@ -11,6 +20,7 @@ export interface ProofTakerOptions {
   /** Returns the last revision received from the member, or 0 if none has been received. */
   readonly seenRevision: () => bigint;
   readonly connect: (url: string) => StreamClient;
+  readonly spare?: SpareHasher | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   /** The maximum interval between HashKV requests. */
@@ -29,7 +39,7 @@ const REST_FACTOR = 10;
 /**
  * Periodically records a member's HashKV result (a "proof"), which is used to verify restored data. HashKV does not
  * cover compacted revisions. The interval is therefore shortened whenever etcd compacts revisions that have not been
- * hashed yet.
+ * hashed yet, unless the database is so large that a member must be spared for it.
  */
 export class ProofTaker {
   readonly #options: ProofTakerOptions;
@@ -65,39 +75,54 @@ export class ProofTaker {
     }
   }
 
-  /** Requests a hash from the watched member. Returns `null` if there are no new revisions or the request fails. */
+  /** Requests a hash from a member. Returns `null` if there are no new revisions or the request fails. */
   async take(signal: AbortSignal): Promise<Proof | null> {
-    const { clock, logger, connect, member, seenRevision } = this.#options;
+    const { clock, logger, spare, member, seenRevision } = this.#options;
     this.#url = member() ?? this.#url;
     const seen = seenRevision();
     if (this.#url === null || seen <= BigInt(this.#last?.revision ?? 0)) return null;
     const startedMs = clock.monotonicMs();
-    const client = connect(this.#url);
+    const isLarge = spare?.isNeeded() === true;
     try {
-      const proof = await this.#read(client, String(seen), signal);
-      this.#adaptInterval(this.#last, proof);
+      const found = await (isLarge
+        ? spare.proofAt(String(seen), signal)
+        : this.#read(this.#url, String(seen), signal));
+      if (found === null) return null;
+      const { clusterId, ...hash } = found;
+      this.#assertOwn(clusterId);
+      const proof = { ...hash, atMs: clock.wallMs() };
+      if (isLarge) this.#intervalMs = this.#options.intervalMs;
+      else this.#adaptInterval(this.#last, proof);
       this.#last = proof;
       return proof;
     } catch (error) {
       logger.debug('failed to get a HashKV result', { problem: describeError(error) });
       return null;
     } finally {
-      client.close();
       const endedMs = clock.monotonicMs();
       this.#dueMs = endedMs + Math.max(this.#intervalMs, (endedMs - startedMs) * REST_FACTOR);
     }
   }
 
-  async #read(client: StreamClient, revision: string, signal: AbortSignal): Promise<Proof> {
-    const { clusterId: wanted, clock } = this.#options;
-    const { version, memberId, clusterId } = await client.status(signal);
-    if (clusterId !== wanted)
-      throw new EtcdError(
-        'other',
-        `the member belongs to cluster ${clusterId}, but cluster ${wanted} is being archived`,
-      );
-    const { hash, compactRevision } = await client.hashKv(revision, signal);
-    return { revision, hash, compactRevision, etcdVersion: version, memberId, atMs: clock.wallMs() };
+  async #read(url: string, revision: string, signal: AbortSignal): Promise<MemberHash> {
+    const client = this.#options.connect(url);
+    try {
+      const { version, memberId, clusterId } = await client.status(signal);
+      this.#assertOwn(clusterId);
+      const { hash, compactRevision } = await client.hashKv(revision, signal);
+      return { revision, hash, compactRevision, etcdVersion: version, memberId, clusterId };
+    } finally {
+      client.close();
+    }
+  }
+
+  #assertOwn(clusterId: string): void {
+    const { clusterId: wanted } = this.#options;
+    if (clusterId === wanted) return;
+    throw new EtcdError(
+      'other',
+      `the member belongs to cluster ${clusterId}, but cluster ${wanted} is being archived`,
+    );
   }
 
   #adaptInterval(last: Proof | null, { compactRevision }: Proof): void {

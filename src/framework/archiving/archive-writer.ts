@@ -1,4 +1,5 @@
 import type { HeadStart } from '../../backup/archiver/head-start.ts';
+import type { SpareHasher } from '../../backup/archiver/proof-taker.ts';
 import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import type { Full } from '../../backup/log/full.ts';
@@ -19,6 +20,7 @@ import { type Place, unreadable } from './places.ts';
 
 export interface WriterOptions {
   readonly access: ArchiveAccess;
+  readonly spare?: SpareHasher | undefined;
   readonly clock: Clock;
   readonly ids: Ids;
   readonly log: Logger;

@@ -1,5 +1,6 @@
 import type { Archiver } from '../../backup/archiver/archiver.ts';
 import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
+import type { SpareHasher } from '../../backup/archiver/proof-taker.ts';
 import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
 import { laterOf } from '../../backup/backend/revision-key.ts';
 import { ArchiveError } from '../../backup/errors.ts';
@@ -74,6 +75,7 @@ export interface ConfiguredArchiving extends Archiving {
 
 export interface ArchivingOptions {
   readonly access: ArchiveAccess;
+  readonly spare?: SpareHasher | undefined;
   readonly clock: Clock;
   readonly ids: Ids;
   readonly log: Logger;

@@ -1,6 +1,7 @@
 import { type Archiver, startArchiver } from '../../backup/archiver/archiver.ts';
 import { ARCHIVER_LIMITS } from '../../backup/archiver/archiver-limits.ts';
 import { type HeadStart, startHeadStart } from '../../backup/archiver/head-start.ts';
+import type { SpareHasher } from '../../backup/archiver/proof-taker.ts';
 import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
 import { reportIfUnresponsive } from '../../backup/archiver/store-retry.ts';
 import type { Full } from '../../backup/log/full.ts';
@@ -69,6 +70,7 @@ export function startOwnArchiver(
   options: WatchOptions & {
     readonly ids: Ids;
     readonly writer: string;
+    readonly spare?: SpareHasher | undefined;
     /** Waits for a time that a second clock confirms. */
     readonly confirmedMs: (signal: AbortSignal) => Promise<number>;
     readonly onFirstFull: (full: Full) => void;
@@ -107,6 +109,7 @@ export function startOwnArchiver(
       restored:
         source.kind === 'restored' ? { firstRevision: BigInt(source.firstRevision), onFirstFull } : undefined,
       headStart,
+      spare: options.spare,
       limits: access.limits,
     },
     signal,

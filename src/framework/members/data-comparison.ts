@@ -8,18 +8,23 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import type { Decision } from '../../reconcile/decision.ts';
 import { compareHashes } from '../../reconcile/members/hashes.ts';
 import type { Observation } from '../../reconcile/observation.ts';
-import type { OrderSender } from './order-sender.ts';
+import type { MemberScans } from './member-scans.ts';
 
 /**
  * Periodically compares the members' data, because members can diverge undetected in nearly every etcd version
  * (etcd-io/etcd#18667). Each member in turn hashes its keys at the same revision. A comparison runs only while all
  * members are healthy and no other operation is in progress.
+ *
+ * Large databases are not scanned as long as the hashes of their compactions agree (rule H6). Only a scan can report a
+ * difference, because some etcd versions log a wrong hash for an interrupted compaction.
  */
 export interface DataComparison {
   /** Called after every pass. */
   passed(pass: ComparisonPass): void;
   /** Returns the result of the latest comparison, or `null` if no comparison has finished yet. */
   newest(): ComparedData | null;
+  /** Makes the next comparison scan. A known difference may be newer than the last compaction. */
+  demandScan(): void;
   /** Returns the time since etcd last compacted its history. Compactions are detected only during comparisons. */
   uncompactedMs(): number;
 }
@@ -32,7 +37,7 @@ export interface ComparisonPass {
 
 export interface DataComparisonOptions {
   readonly clock: Clock;
-  readonly orders: Pick<OrderSender, 'ask'>;
+  readonly scans: MemberScans;
   /** Called when the members' data diverges, and when it becomes consistent again. */
   readonly onFound: (text: string, reason: string) => void;
 }
@@ -49,10 +54,14 @@ const RETRY_MS = 300_000;
 /** How long to wait for all members to catch up to the same applied index. */
 const CATCH_UP_MS_MAX = 30_000;
 
+/** How long a comparison of large databases waits for a compaction before it scans them. */
+const COMPACTION_MS_MAX = 3 * INTERVAL_MS;
+
 /** A healthy voter and its latest etcd status. */
 interface Voter {
   readonly seat: Seat;
   readonly probe: Probe;
+  readonly compactionHash: KvHashAt | undefined;
   /** The monotonic time at which the status was read. */
   readonly atMs: number;
 }
@@ -70,10 +79,11 @@ type Stage =
     }
   | { readonly kind: 'hashing' };
 
-export function createDataComparison({ clock, orders, onFound }: DataComparisonOptions): DataComparison {
+export function createDataComparison({ clock, scans, onFound }: DataComparisonOptions): DataComparison {
   let stage: Stage = { kind: 'resting', untilMs: clock.monotonicMs() + FIRST_MS };
   let newest: ComparedData | null = null;
   let isSuspected = false;
+  let mustScan = false;
   let compacted: { readonly revision: string; readonly sinceMs: number } | null = null;
 
   let epoch: number | null = null;
@@ -89,7 +99,7 @@ export function createDataComparison({ clock, orders, onFound }: DataComparisonO
     if (isFound && isSuspected && !wasFound)
       onFound('members differ', describeDifference({ differing, revision }));
     if (!isFound && wasFound) onFound('member data is consistent again', `compared at revision ${revision}`);
-    isSuspected = isFound;
+    [isSuspected, mustScan] = [isFound, isFound];
     rest(Math.max(isFound ? RECHECK_MS : INTERVAL_MS, tookMs * REST_SHARE));
   };
 
@@ -101,7 +111,7 @@ export function createDataComparison({ clock, orders, onFound }: DataComparisonO
   const hash = async (record: ClusterRecord, voters: readonly Voter[], revision: string): Promise<void> => {
     stage = { kind: 'hashing' };
     const startMs = clock.monotonicMs();
-    const hashes = await hashesOf(orders, record, voters, revision);
+    const hashes = await hashesOf(scans, voters, revision);
     if (record.epoch.number !== epoch) return;
     const [first] = hashes?.values() ?? [];
     if (first !== undefined) noteCompaction(first.compactRevision, revision);
@@ -110,10 +120,29 @@ export function createDataComparison({ clock, orders, onFound }: DataComparisonO
     else conclude(revision, differing, clock.monotonicMs() - startMs);
   };
 
+  const begin = (voters: readonly Voter[], overdueMs: number): void => {
+    if (scans.isNeeded() && !mustScan) {
+      const logged = compactionAfter(compacted?.revision ?? '0', voters);
+      if (logged === null && overdueMs < COMPACTION_MS_MAX) return;
+      if (logged?.isSame === true) {
+        noteCompaction(logged.revision, logged.revision);
+        conclude(logged.revision, [], 0);
+        return;
+      }
+    }
+    const ahead = voters.toSorted((a, b) => compareUint64(b.probe.revision, a.probe.revision))[0];
+    if (ahead === undefined) return;
+    stage = { kind: 'chosen', by: ahead.seat.id, revision: ahead.probe.revision, atMs: clock.monotonicMs() };
+  };
+
   return {
     newest: () => newest,
+    demandScan: () => {
+      mustScan = true;
+    },
     uncompactedMs: () => (compacted === null ? 0 : clock.monotonicMs() - compacted.sinceMs),
     passed: (pass) => {
+      scans.passed(pass);
       const nowMs = clock.monotonicMs();
       if (epoch !== null && epoch !== pass.record.epoch.number) {
         [newest, isSuspected, compacted] = [null, false, null];
@@ -126,11 +155,8 @@ export function createDataComparison({ clock, orders, onFound }: DataComparisonO
         if (stage.kind !== 'resting') rest(0);
         return;
       }
-      if (stage.kind === 'resting') {
-        const ahead = voters.toSorted((a, b) => compareUint64(b.probe.revision, a.probe.revision))[0];
-        if (ahead === undefined) return;
-        stage = { kind: 'chosen', by: ahead.seat.id, revision: ahead.probe.revision, atMs: nowMs };
-      } else if (stage.kind === 'chosen') {
+      if (stage.kind === 'resting') begin(voters, nowMs - stage.untilMs);
+      else if (stage.kind === 'chosen') {
         const { by, revision, atMs } = stage;
         const voter = voters.find(({ seat, atMs: askedAtMs }) => seat.id === by && askedAtMs > atMs);
         if (voter === undefined) return;
@@ -162,29 +188,41 @@ function votersAtRest({ record, seen, decision }: ComparisonPass, nowMs: number)
   const voters = seats.flatMap((seat): Voter[] => {
     const member = decision.members.find((one) => one.seat === seat.id);
     if (member?.status == null || !member.healthy || member.role !== 'voter') return [];
-    const { probe, busy, needsUser, protocol } = member.status;
+    const { probe, busy, needsUser, protocol, compactionHash } = member.status;
     const isAtRest = needsUser === null && busy === null;
     if (probe === null || !isAtRest || protocol < protocolOf('hash-kv')) return [];
     const ageMs = seen.members.get(seat.id)?.ageMs ?? 0;
-    return [{ seat, probe, atMs: nowMs - ageMs - probe.ageMs }];
+    return [{ seat, probe, compactionHash, atMs: nowMs - ageMs - probe.ageMs }];
   });
   const versions = new Set(voters.map(({ probe }) => probe.version));
   return voters.length === size && versions.size === 1 ? voters : null;
 }
 
+/** Compares the hashes of the voters' last compaction. Returns `null` unless all report the same, newer compaction. */
+function compactionAfter(
+  compared: string,
+  voters: readonly Voter[],
+): { revision: string; isSame: boolean } | null {
+  const hashes = voters.map(({ compactionHash }) => compactionHash);
+  const [first] = hashes;
+  if (first === undefined || compareUint64(first.revision, compared) <= 0) return null;
+  const { revision, compactRevision, hash } = first;
+  if (hashes.some((one) => one?.revision !== revision || one.compactRevision !== compactRevision))
+    return null;
+  return { revision, isSame: hashes.every((one) => one?.hash === hash) };
+}
+
 /** Returns the hashes keyed by member ID, or `null` if any member did not return a hash. */
 async function hashesOf(
-  orders: Pick<OrderSender, 'ask'>,
-  record: ClusterRecord,
+  scans: MemberScans,
   voters: readonly Voter[],
   revision: string,
 ): Promise<ReadonlyMap<string, KvHashAt> | null> {
   const hashes = new Map<string, KvHashAt>();
   for (const { seat, probe } of voters) {
-    const body = { kind: 'hash-kv', args: { revision } } as const;
-    const receipt = await orders.ask({ seat, body }, record);
-    if (typeof receipt === 'string' || receipt.finding?.kind !== 'hash-kv') return null;
-    hashes.set(probe.memberId, receipt.finding);
+    const hash = await scans.hashOf(seat, probe, revision);
+    if (hash === null) return null;
+    hashes.set(probe.memberId, hash);
   }
   return hashes;
 }

@@ -26,8 +26,15 @@ import { inputOf, type Tickets } from '../recovery/tickets.ts';
 export interface OrderSender {
   /** Returns `false` if the order cannot be sent yet. */
   send(action: OrderAction, by: Issuer): boolean;
-  /** Sends a read-only order. Resolves with the supervisor's response, or with an error message. */
-  ask(question: Pick<OrderAction, 'seat' | 'body'>, by: ClusterRecord): Promise<Receipt | string>;
+  /**
+   * Sends a read-only order. Resolves with the supervisor's response, or with an error message.
+   * @param extraMs is added to the order's timeout
+   */
+  ask(
+    question: Pick<OrderAction, 'seat' | 'body'>,
+    by: ClusterRecord,
+    extraMs?: number,
+  ): Promise<Receipt | string>;
   /** Returns an error for each seat whose latest order failed, keyed by seat ID. */
   problems(): ReadonlyMap<string, OrderProblemView>;
   counts(): Readonly<Record<string, number>>;
@@ -138,6 +145,7 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
   const carryOut = async (
     { seat, body, epoch, attempt }: Omit<OrderAction, 'kind' | 'reason'>,
     { cluster, generation }: Issuer,
+    extraMs = 0,
   ): Promise<Receipt> => {
     counter += 1;
     const { task } = seat;
@@ -145,20 +153,20 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
     const order: Order = { id, cluster, task, epoch, attempt, generation, counter, ...body };
     if (body.kind === 'run-job') order.access = options.tickets.issue(order, inputOf(body.args.job), task);
     const signed = signOrder(order, options.orderKey);
-    return await withDeadline(clock, deadlineMs(body), stopped.signal, (signal) =>
+    return await withDeadline(clock, deadlineMs(body) + extraMs, stopped.signal, (signal) =>
       options.members.order(supervisorUrlOf(seat), signed, signal, pinOf(seat)),
     );
   };
 
   return {
-    async ask({ seat, body }, by) {
+    async ask({ seat, body }, by, extraMs) {
       const { id, slot } = seat;
       if (stopped.signal.aborted) return 'the scheduler is stopping';
       if (inFlight.has(id)) return `${slot} is busy with another request; try again in a moment`;
       inFlight.set(id, body);
       const { number: epoch, attempt } = by.epoch;
       try {
-        return await carryOut({ seat, body, epoch, attempt }, by);
+        return await carryOut({ seat, body, epoch, attempt }, by, extraMs);
       } catch (error) {
         return describeError(error);
       } finally {

@@ -30,6 +30,7 @@ export function rememberDifferences(
     if (last === 'unread') {
       const entries = await store.read('comparisons');
       last = entries.flatMap((entry) => entrySchema.safeParse(jsonOf(entry)).data ?? []).at(-1) ?? null;
+      if (remembered() !== null) comparison.demandScan();
     }
     const compared = comparison.newest();
     if (compared === null || uninstall !== null) return;

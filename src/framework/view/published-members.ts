@@ -96,6 +96,8 @@ function problemOf(seat: Seat, view: MemberView | undefined): string | null {
   if (status !== null && failingMs > 0) {
     return `its supervisor has not responded for ${Math.max(1, Math.round(failingMs / 1000))} s`;
   }
+  if (status?.isPausing === true && status.busy === null && status.probe?.confirmedMembers == null)
+    return 'etcd does not serve while it hashes its database for the scheduler';
   return status?.problem ?? null;
 }
 

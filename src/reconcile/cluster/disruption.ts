@@ -53,6 +53,10 @@ export function riskToQuorum(pass: Pass, membership: Membership | null, seat: Dr
     (other) => other.id !== seat.id && (freshStatus(pass, other)?.busy ?? null) !== null,
   );
   if (busy !== undefined) return `${busy.slot} is defragmenting`;
+  const hashing = pass.record.seats.find(
+    (other) => other.id !== seat.id && freshStatus(pass, other)?.isPausing,
+  );
+  if (hashing !== undefined) return `${hashing.slot} is hashing its database`;
   const member = memberOf(membership, seat);
   return member === undefined ? null : objectionToStoppingVoter(membership.set, member.id);
 }

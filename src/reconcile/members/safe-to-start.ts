@@ -1,4 +1,5 @@
 import { compareUint64, slotOfTask } from '../../protocol/identifiers.ts';
+import { isScanLong } from '../../protocol/long-scans.ts';
 import type { OrderBody } from '../../protocol/orders.ts';
 import { consequencesOf } from '../losses.ts';
 import { block, type DraftSeat, freshStatus, type Pass, seatsOf, viewOf, wakeWithin } from '../pass.ts';
@@ -56,10 +57,8 @@ function taskOfPossibleSuccessor(pass: Pass): string | null {
 }
 
 /** Builds the order that restarts a member with its existing data. */
-export function resumptionOf(
-  { record: { epoch } }: Pass,
-  { data }: DraftSeat,
-): OrderBody & { kind: 'start' } {
+export function resumptionOf(pass: Pass, seat: DraftSeat): OrderBody & { kind: 'start' } {
+  const [{ epoch }, { data }] = [pass.record, seat];
   return {
     kind: 'start',
     args: {
@@ -69,8 +68,20 @@ export function resumptionOf(
       clusterId: epoch.clusterId,
       memberId: data?.memberId ?? null,
       floor: data?.floor ?? null,
+      ...(sparesPeers(pass, seat) && { unchecked: true }),
     },
   };
+}
+
+/**
+ * etcd's startup check makes the peers scan their databases while they are the whole quorum. If that takes long, it is
+ * left out after a planned stop (rule H6). The scheduler's own comparison still covers the member.
+ */
+function sparesPeers(pass: Pass, seat: DraftSeat): boolean {
+  const { disruption, seats } = pass.record;
+  if (disruption?.seat !== seat.id || !disruption.begun || disruption.forced) return false;
+  const isPlanned = ['restart', 'update', 'reconfigure'].includes(disruption.kind);
+  return isPlanned && seats.some((peer) => isScanLong(freshStatus(pass, peer)?.probe));
 }
 
 function mayHaveBeenRemoved(pass: Pass, seat: DraftSeat): boolean {

@@ -1,10 +1,14 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { ProofTaker } from '../../../src/backup/archiver/proof-taker.ts';
 import { createDataComparison } from '../../../src/framework/members/data-comparison.ts';
+import { MemberScans } from '../../../src/framework/members/member-scans.ts';
 import type { OrderAction } from '../../../src/framework/members/order-sender.ts';
 import { rememberDifferences } from '../../../src/framework/members/remembered-differences.ts';
+import { LONG_SCAN_BYTES } from '../../../src/protocol/long-scans.ts';
 import type { MemberStatus } from '../../../src/protocol/member-status.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import type { MemberState } from '../../../src/reconcile/decision.ts';
+import { silentLogger } from '../../silent-logger.ts';
 import { createMemoryStore } from '../../sim/memory-store.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { done, probe, status } from '../fake-master.ts';
@@ -25,32 +29,39 @@ interface Data {
 }
 
 /** Simulates an idle cluster with one scheduler pass per second. Tests can modify one of the members. */
-function world(store = createMemoryStore()) {
+function world(store = createMemoryStore(), dbSizeInUseBytes = 1_000) {
   const clock = createVirtualClock({ settleTurns: 3 });
   const data = SLOTS.map((): Data => ({ revision: '7', applied: '20', hash: 1, compactRevision: '3' }));
   const [changed = data.at(-1) as Data] = data;
   const asked: string[] = [];
   const told: string[] = [];
   const statuses: Partial<MemberStatus>[] = SLOTS.map(() => ({}));
+  const scans = new MemberScans(clock, {
+    ask: async ({ seat: { slot }, body }: OrderAction) => {
+      await clock.sleep(100);
+      const { hash, compactRevision } = data[SLOTS.indexOf(slot)] ?? changed;
+      const revision = body.kind === 'hash-kv' ? body.args.revision : '';
+      asked.push(`${slot} at ${revision}`);
+      const order = { id: 'x' } as Parameters<typeof done>[0];
+      return { ...done(order), finding: { kind: 'hash-kv', revision, hash, compactRevision } };
+    },
+  });
   const own = createDataComparison({
     clock,
-    orders: {
-      ask: async ({ seat: { slot }, body }: OrderAction) => {
-        await clock.sleep(100);
-        const { hash, compactRevision } = data[SLOTS.indexOf(slot)] ?? changed;
-        const revision = body.kind === 'hash-kv' ? body.args.revision : '';
-        asked.push(`${slot} at ${revision}`);
-        const order = { id: 'x' } as Parameters<typeof done>[0];
-        return { ...done(order), finding: { kind: 'hash-kv', revision, hash, compactRevision } };
-      },
-    },
+    scans,
     onFound: (text, reason) => void told.push(`${text}: ${reason}`),
   });
   const comparison = rememberDifferences(own, store, clock);
   const members = (): readonly MemberState[] =>
     seats.map(({ id, task }, at) => {
       const { revision, applied: raftAppliedIndex } = data[at] ?? changed;
-      const probed = probe({ revision, raftAppliedIndex, memberId: `m${at}`, leaderId: 'm1' });
+      const probed = probe({
+        revision,
+        raftAppliedIndex,
+        dbSizeInUseBytes,
+        memberId: `m${at}`,
+        leaderId: 'm1',
+      });
       const reported = status({ seat: id, task, phase: 'running', probe: probed, ...statuses[at] });
       return {
         seat: id,
@@ -62,6 +73,8 @@ function world(store = createMemoryStore()) {
     });
   let ours = formed;
   return {
+    clock,
+    scans,
     comparison,
     data,
     changed,
@@ -205,5 +218,80 @@ describe('members are not compared', () => {
     changeRecord({ intent: null });
     await live(1);
     expect(asked).toHaveLength(3);
+  });
+});
+
+describe('large databases', () => {
+  const largeWorld = (store = createMemoryStore()) => {
+    const large = world(store, LONG_SCAN_BYTES);
+    const compact = (revision: string, ...hashes: readonly number[]): void => {
+      for (const [at, hash] of hashes.entries())
+        large.statuses[at] = { compactionHash: { revision, compactRevision: '3', hash } };
+    };
+    return { ...large, compact };
+  };
+
+  it('are not scanned while the hashes of their compactions agree', async () => {
+    const { comparison, asked, live, compact } = largeWorld();
+    compact('5', 1, 1);
+    await live(3);
+    expect(comparison.newest()).toBeNull();
+    compact('5', 1, 1, 1);
+    await live(235);
+    expect([comparison.newest(), asked]).toMatchObject([{ revision: '5', differing: [] }, []]);
+    // No other compaction has followed.
+    await live(10);
+    expect(asked).toHaveLength(3);
+  });
+
+  it.each([
+    ['a changed value', 2, ['etcd-0']],
+    ['a wrong hash in the log', 1, []],
+  ])('are scanned if those hashes differ: %s', async (_, hash, differing) => {
+    const { comparison, changed, live, compact } = largeWorld();
+    changed.hash = hash;
+    compact('5', 2, 1, 1);
+    await live(3);
+    expect(comparison.newest()).toMatchObject({ revision: '7', differing });
+  });
+
+  it.each<[string, Partial<MemberStatus>, string[]]>([
+    ['serves', {}, ['etcd-2 at 7']],
+    ['is down', { probe: null }, []],
+    ['is hashing', { isPausing: true }, []],
+  ])(
+    'give the archive a hash only from a follower that can be spared: the other one %s',
+    async (_, other, scanned) => {
+      const { clock, scans, statuses, asked, live } = largeWorld();
+      statuses[0] = other;
+      await live(0.1);
+      const connect = vi.fn<() => never>();
+      const watched = { clusterId: 'c1', member: () => 'http://m0', seenRevision: () => 7n, connect };
+      const taker = new ProofTaker({ ...watched, spare: scans, clock, logger: silentLogger, intervalMs: 1 });
+      const [proof] = await Promise.all([taker.take(new AbortController().signal), live(1)]);
+      expect([asked, connect.mock.calls]).toEqual([scanned, []]);
+      expect(proof?.memberId).toBe(scanned.length > 0 ? 'm2' : undefined);
+    },
+  );
+
+  it('still differ for the next scheduler, although an earlier compaction agrees', async () => {
+    const store = createMemoryStore();
+    const [first, next] = [world(store), largeWorld(store)];
+    next.compact('5', 1, 1, 1);
+    for (const { changed, live, comparison } of [first, next]) {
+      changed.hash = 2;
+      await live(3);
+      expect(comparison.newest()?.differing).toEqual(['etcd-0']);
+    }
+  });
+
+  it('are scanned one at a time', async () => {
+    const { clock, scans, asked, live } = largeWorld();
+    await live(0.1);
+    for (const revision of ['6', '7']) void scans.proofAt(revision, new AbortController().signal);
+    await clock.advance(150);
+    expect(asked).toEqual(['etcd-2 at 6']);
+    await live(0.1);
+    expect(asked).toHaveLength(2);
   });
 });
