@@ -40,7 +40,8 @@ test('a defragmentation by threshold of all three members fails no request of Ku
   );
   const maps = await startConfigMaps(context, () => api);
   const areSmall = async (size: 'dbSizeBytes' | 'dbSizeInUseBytes'): Promise<boolean> =>
-    (await trial.scheduler().view()).members.every((member) => (member[size] ?? Infinity) < 15 * MIB);
+    (await trial.scheduler().view()).members.filter((member) => (member[size] ?? Infinity) < 15 * MIB)
+      .length === 3;
   await until('Kubernetes to compact', PHASE_MS_MAX, () => areSmall('dbSizeInUseBytes'));
 
   await trial.scheduler().stop();
