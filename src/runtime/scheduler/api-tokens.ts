@@ -10,7 +10,7 @@ import { readSecret, readSecretText } from '../machine/secret-file.ts';
 import { sharedRead } from '../machine/shared-read.ts';
 
 export interface ApiTokens {
-  /** Reads the roles file anew. Nothing is remembered, so a token is valid only while it is in the file. Never rejects. */
+  /** Reads the roles file anew. What it had before counts only while a read is slow, and not for long. Never rejects. */
   current(): Promise<Omit<AccessPolicy, 'tls'>>;
   /** If no token is configured, makes one and keeps its file in place. Never rejects. */
   generate(port: number): Promise<void>;
@@ -21,6 +21,28 @@ export interface ApiTokens {
 }
 
 const PROBLEMS_MAX = 5;
+/** For how long after a read has begun its result stands in for later reads that are slow. */
+export const STALE_MS_MAX = 60_000;
+
+/** Keeps a busy host from rejecting every token. A read that ends, however late, replaces or voids the last result. */
+export function patientRead(clock: Clock, readText: () => Promise<string>): () => Promise<string> {
+  let last: { readonly text: string; readonly atMs: number } | null = null;
+  const read = sharedRead(clock, async () => {
+    const atMs = clock.monotonicMs();
+    try {
+      last = { text: await readText(), atMs };
+      return last.text;
+    } catch (error) {
+      last = null;
+      throw error;
+    }
+  });
+  return () =>
+    read().catch((error: unknown) => {
+      if (last === null || clock.monotonicMs() - last.atMs > STALE_MS_MAX) throw error;
+      return last.text;
+    });
+}
 
 /** Rejects with a `StartError` if a file cannot be read. */
 export async function openApiTokens(
@@ -38,7 +60,7 @@ export async function openApiTokens(
   const readText = async (): Promise<string> =>
     apiRolesFile === null ? '' : await readSecretText('--api-roles-file', apiRolesFile);
   await readText();
-  const read = sharedRead(clock, readText);
+  const read = patientRead(clock, readText);
   const own = singleToken(randomBytes(32).toString('base64url'));
   let generated: AccessPolicy['generated'] = null;
   let problems: readonly string[] = [];
