@@ -128,8 +128,10 @@ export interface StreamClient {
   /**
    * Watches all keys from `startRevision`. Yields the raw responses, including fragments and progress notifications,
    * until etcd cancels the watch. Throws an {@link EtcdError} if the stream fails or the member loses its leader.
+   * @param isWhole asks for no fragments, whose cost to etcd is the square of their number of events. The watch then
+   * fails with `answer-too-large` if its unread responses need too much memory.
    */
-  watchAll(startRevision: bigint, signal: AbortSignal): AsyncIterable<WatchResponse>;
+  watchAll(startRevision: bigint, signal: AbortSignal, isWhole?: boolean): AsyncIterable<WatchResponse>;
   /** Returns the granted TTL of a lease in seconds, or `null` if the lease does not exist. */
   leaseTtl(leaseId: bigint, signal: AbortSignal): Promise<bigint | null>;
   /** See {@link EtcdClient.hashKv}. */

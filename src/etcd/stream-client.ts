@@ -12,6 +12,9 @@ import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from './protobu
  */
 const FLOW_CONTROL_BYTES = 4 * 1024 * 1024;
 
+/** The limit for a watch response. It is above any --max-request-bytes, and holds half a million deletions. */
+export const ANSWER_BYTES_MAX = 40 * 1024 * 1024;
+
 const SNAPSHOT_PATH = '/etcdserverpb.Maintenance/Snapshot';
 const WATCH_PATH = '/etcdserverpb.Watch/Watch';
 
@@ -26,8 +29,7 @@ export function createStreamClient(
 ): StreamClient {
   const { client, call, closed, close, hasPassword, metadata } = openChannel(endpoint, clock, {
     'grpc-node.flow_control_window': FLOW_CONTROL_BYTES,
-    // No size limit, because a single revision can be as large as --max-request-bytes allows.
-    'grpc.max_receive_message_length': -1,
+    'grpc.max_receive_message_length': ANSWER_BYTES_MAX,
   });
   /** A stream cannot be repeated, so a read comes first, which replaces a missing or dead token. */
   async function* loggedIn<T>(
@@ -53,7 +55,8 @@ export function createStreamClient(
           ),
         ),
       ),
-    watchAll: (startRevision, signal) => {
+    watchAll: (startRevision, signal, isWhole = false) => {
+      const unread = new UnreadAnswers(isWhole ? ANSWER_BYTES_MAX : Number.POSITIVE_INFINITY);
       const responses = readResponses('Watch', [signal, closed], () => {
         // Without `hasleader`, the watch would silently stall when the member loses its leader.
         const headers = metadata();
@@ -61,14 +64,14 @@ export function createStreamClient(
         const stream: ClientDuplexStream<Buffer, WatchResponse> = client().makeBidiStreamRequest(
           WATCH_PATH,
           (request: Buffer) => request,
-          decodeWatchAnswer,
+          (bytes: Buffer) => unread.decode(bytes),
           headers,
           {},
         );
-        stream.write(watchRequest(startRevision));
+        stream.write(watchRequest(startRevision, isWhole));
         return stream;
       });
-      return loggedIn(signal, untilCancelled(responses));
+      return loggedIn(signal, untilCancelled(responses, unread));
     },
     // `leaseTtlMethod` wraps the nullable TTL in an object, because grpc-js treats `null` as a missing response.
     leaseTtl: async (leaseId, signal) => (await call(leaseTtlMethod, leaseId, signal)).grantedSeconds,
@@ -78,14 +81,38 @@ export function createStreamClient(
   };
 }
 
-/** Encodes a WatchCreateRequest for all keys, with progress notifications and fragmentation enabled. */
-function watchRequest(startRevision: bigint): Buffer {
+/** grpc-js reads 16 responses ahead, whatever their size. This fails the stream before they take too much memory. */
+class UnreadAnswers {
+  readonly #sizes: number[] = [];
+  #roomBytes: number;
+
+  constructor(bytesMax: number) {
+    this.#roomBytes = bytesMax;
+  }
+
+  decode(bytes: Buffer): WatchResponse {
+    // No response may follow one that was dropped, because it would look like a gap.
+    this.#roomBytes =
+      bytes.length > this.#roomBytes ? Number.NEGATIVE_INFINITY : this.#roomBytes - bytes.length;
+    // These are grpc-js's words for a single response, so the error gets the same code.
+    if (this.#roomBytes < 0) throw new Error('message larger than max, with those that are unread');
+    this.#sizes.push(bytes.length);
+    return decodeWatchAnswer(bytes);
+  }
+
+  noteRead(): void {
+    this.#roomBytes += this.#sizes.shift() ?? 0;
+  }
+}
+
+/** Encodes a WatchCreateRequest for all keys, with progress notifications. */
+function watchRequest(startRevision: bigint, isWhole: boolean): Buffer {
   const create = encodeFields([
     [1, EVERY_KEY],
     [2, EVERY_KEY],
     [3, startRevision],
     [4, true],
-    [8, true],
+    [8, !isWhole],
   ]);
   return encodeFields([[1, create]]);
 }
@@ -124,8 +151,10 @@ function decodeWatchAnswer(bytes: Buffer): WatchResponse {
 /** Ends the iteration when etcd cancels the watch. etcd itself leaves the gRPC stream open after a cancellation. */
 async function* untilCancelled(
   responses: AsyncIterable<WatchResponse>,
+  unread: UnreadAnswers,
 ): AsyncGenerator<WatchResponse, void, undefined> {
   for await (const response of responses) {
+    unread.noteRead();
     yield response;
     if (response.cancelled) return;
   }

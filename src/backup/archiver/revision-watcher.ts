@@ -57,6 +57,10 @@ const REQUEST_TIMEOUT_MS = 5_000;
 /** How long the watched member may trail another one. It is short, because clients may compact every few seconds. */
 const BEHIND_MS_MAX = 2_000;
 const BEHIND_CHECK_MS = 500;
+/** A watch that begins this far behind asks for fragments, because etcd puts up to 1000 revisions into one response. */
+const WHOLE_BEHIND_MAX = 500n;
+/** A watch with fragments is replaced once it has run for this long and has caught up. */
+const FRAGMENTS_MS_MIN = 10_000;
 
 /** Watches the entire keyspace on a single member, and queues each revision once all its events have arrived. */
 export class RevisionWatcher {
@@ -72,6 +76,8 @@ export class RevisionWatcher {
   #url: string | null = null;
   #problem: string | null = null;
   #hasWatched = false;
+  /** Whether a response has been too large without fragments. */
+  #needsFragments = false;
   #watch = new AbortController();
 
   constructor(options: RevisionWatcherOptions) {
@@ -118,7 +124,8 @@ export class RevisionWatcher {
           throw new EtcdError('unavailable', 'there is no known member to read revisions from');
         const within = AbortSignal.any([signal, watch.signal]);
         this.#rejectIfBehind(source, within).catch((error: unknown) => watch.abort(error));
-        await this.#follow(source, within);
+        while ((await this.#follow(source, within)) === 'again')
+          logger.debug('the watch changes its use of fragments');
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof EtcdError)) throw error;
@@ -156,16 +163,18 @@ export class RevisionWatcher {
     }
   }
 
-  /** Watches one member. Resolves when the watch needs to be restarted, and rejects if the member fails. */
-  async #follow({ url }: ArchiveSource, signal: AbortSignal): Promise<void> {
+  /** Watches one member, and rejects if it fails. Resolves when a new watch is needed, with `again` if on this member. */
+  async #follow({ url }: ArchiveSource, signal: AbortSignal): Promise<'again' | 'ended'> {
     const { clusterId, connect, queue, clock } = this.#options;
     const client = connect(url);
     try {
-      await this.#assertNotBehind(client, signal);
+      const newest = await this.#checkedRevision(client, signal);
+      const isWhole = !this.#needsFragments && newest - this.#next < WHOLE_BEHIND_MAX;
+      const wholeAgainMs = isWhole ? Number.POSITIVE_INFINITY : clock.monotonicMs() + FRAGMENTS_MS_MIN;
       const assembly = createWatchAssembly(clusterId, this.#next, this.#lastEvents);
       const start = this.#lastEvents.length === 0 ? this.#next : this.#next - 1n;
       let grants: LeaseGrant[] = [];
-      for await (const response of client.watchAll(start, signal)) {
+      for await (const response of client.watchAll(start, signal, isWhole)) {
         [this.#url, this.#problem] = [url, null];
         if (!this.#hasWatched) this.#options.onFirstWatch?.();
         this.#hasWatched = true;
@@ -183,15 +192,26 @@ export class RevisionWatcher {
         if (ending?.kind === 'compacted' && start < this.#next && ending.compactRevision <= this.#next) {
           // etcd compacted only revisions that were already received. Restart the watch at the first new revision.
           this.#lastEvents = [];
-          return;
+          return 'ended';
         }
         if (ending !== null) {
           this.#handleEnding(ending);
-          return;
+          return 'ended';
         }
         await queue.room(signal);
+        // The next watch fetches the last revision again, so that must be a small one.
+        const isCalm = revisions.length > 0 && this.#lastEvents.length <= response.events.length;
+        if (isCalm && this.#next > response.revision && clock.monotonicMs() >= wholeAgainMs) {
+          this.#needsFragments = false;
+          return 'again';
+        }
       }
       throw new EtcdError('unavailable', 'the watch ended');
+    } catch (error) {
+      if (this.#needsFragments || !(error instanceof EtcdError && error.code === 'answer-too-large'))
+        throw error;
+      this.#needsFragments = true;
+      return 'again';
     } finally {
       this.#url = null;
       client.close();
@@ -199,10 +219,10 @@ export class RevisionWatcher {
   }
 
   /**
-   * Throws if the member is behind the archive. Such a member would accept the watch without an error, but its later
-   * events might not continue the archived history.
+   * Returns the member's revision, or throws if it is behind the archive. Such a member would accept the watch without
+   * an error, but its later events might not continue the archived history.
    */
-  async #assertNotBehind(client: StreamClient, signal: AbortSignal): Promise<void> {
+  async #checkedRevision(client: StreamClient, signal: AbortSignal): Promise<bigint> {
     const status = await this.#request(signal, async (within) => await client.status(within));
     if (status.clusterId !== this.#options.clusterId) throw this.#otherCluster(status.clusterId);
     const revision = BigInt(status.revision);
@@ -216,6 +236,7 @@ export class RevisionWatcher {
         `the member is only at revision ${revision}, but the archive has already reached revision ${this.#next - 1n}`,
       );
     }
+    return revision;
   }
 
   #handleEnding(ending: WatchEnding): void {

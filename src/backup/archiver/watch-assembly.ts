@@ -44,6 +44,17 @@ export function createWatchAssembly(
   /** The events received so far for revision `next`. */
   let open: Uint8Array[] = [];
   let lastEvents = before;
+  let searchAt = 0;
+
+  /** etcd repeats a revision's events in their order, so each search begins where the last one ended. */
+  const isRepeated = (event: Uint8Array): boolean => {
+    for (let left = lastEvents.length; left > 0; left -= 1) {
+      const known = lastEvents[searchAt % lastEvents.length];
+      searchAt += 1;
+      if (known !== undefined && Buffer.compare(known, event) === 0) return true;
+    }
+    return false;
+  };
 
   const take = (response: WatchResponse): WatchStep => {
     const revisions: RevisionEvents[] = [];
@@ -64,7 +75,7 @@ export function createWatchAssembly(
       if (modRevision < next) {
         // Ignore duplicate events, which old etcd versions can send (etcd issue 20221). However, a new event for the
         // previous revision means that the archived copy of that revision is unreliable. Report the revision as lost.
-        if (modRevision === next - 1n && lastEvents.length > 0 && !includesEvent(lastEvents, event)) {
+        if (modRevision === next - 1n && lastEvents.length > 0 && !isRepeated(event)) {
           return endedBy({ kind: 'lost', from: modRevision, to: modRevision });
         }
         continue;
@@ -98,8 +109,4 @@ export function createWatchAssembly(
       return lastEvents;
     },
   };
-}
-
-function includesEvent(events: readonly Uint8Array[], event: Uint8Array): boolean {
-  return events.some((known) => Buffer.compare(known, event) === 0);
 }

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { ProofTaker } from '../../../src/backup/archiver/proof-taker.ts';
 import { RevisionWatcher } from '../../../src/backup/archiver/revision-watcher.ts';
 import type { Gap } from '../../../src/backup/format/documents.ts';
+import { EtcdError } from '../../../src/etcd/port.ts';
 import { encodeFields } from '../../../src/etcd/protobuf.ts';
 import { silentLogger } from '../../silent-logger.ts';
 import { clock, until } from '../../wait.ts';
@@ -144,4 +145,41 @@ test('no hash is recorded if a different cluster listens on the member’s addre
     });
   expect(await proofTakerOf(FAKE_CLUSTER).take(never)).toMatchObject({ revision: '1' });
   expect(await proofTakerOf('def').take(never)).toBeNull();
+});
+
+test('fragments are asked for only from a response that was too large until the watch has caught up', async () => {
+  let aheadMs = 0;
+  const watches: unknown[] = [];
+  const over = new AbortController();
+  const fake = createFakeMember().connect('http://m0');
+  const answer = (revision: bigint, isFragment = false) => ({
+    ...watchAnswer({ clusterId: FAKE_CLUSTER, memberId: 'f', revision }, [leasedPut(revision, 0n)]),
+    isFragment,
+  });
+  await new RevisionWatcher({
+    clusterId: FAKE_CLUSTER,
+    start: 2n,
+    members: () => Promise.resolve([{ url: 'http://m0' }, { url: 'http://m1' }]),
+    connect: (url) => ({
+      ...fake,
+      close: () => undefined,
+      status: async (signal) => ({ ...(await fake.status(signal)), revision: '3' }),
+      async *watchAll(start, _signal, isWhole) {
+        if (watches.push([url, start, isWhole]) === 3) over.abort();
+        if (isWhole)
+          await Promise.reject(new EtcdError(over.signal.aborted ? 'aborted' : 'answer-too-large', ''));
+        aheadMs += 60_000;
+        yield* [answer(2n, true), answer(2n), answer(3n)];
+      },
+    }),
+    queue: sampleQueue({}),
+    clock: { ...clock, monotonicMs: () => clock.monotonicMs() + aheadMs },
+    logger: silentLogger,
+    onGap: () => expect.fail('there is none'),
+  }).run(over.signal);
+  expect(watches).toEqual([
+    ['http://m0', 2n, true],
+    ['http://m0', 2n, false],
+    ['http://m0', 3n, true],
+  ]);
 });
