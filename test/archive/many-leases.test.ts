@@ -52,7 +52,7 @@ test.for([1, 50_000])(
     }
 
     const args = ['restore', `--archive=${directory}/archive`, `--data-dir=${directory}/data`];
-    const NODE_OPTIONS = `--max-old-space-size=${memorySharesOf(2048).supervisorHeapMb} --max-semi-space-size=1`;
+    const NODE_OPTIONS = `--max-old-space-size=${memorySharesOf(256).supervisorHeapMb} --max-semi-space-size=1`;
     const { code, stderr } = await runCli(args, { NODE_OPTIONS }, null, 240_000);
     expect(code, stderr).toBe(0);
     const backend = await openBackend(

@@ -167,7 +167,8 @@ export interface MemoryShares {
 
 /** The supervisor's total memory, including its heap and the Node.js overhead. */
 const SUPERVISOR_MB = 128;
-const SUPERVISOR_HEAP_MB = 64;
+/** Only a recovery needs more than the minimum, for large revisions. etcd is stopped then. */
+const SUPERVISOR_HEAP = { minMb: 64, part: 1 / 8, maxMb: 1024 };
 /** The fraction of available memory that etcd may use. The rest is headroom for dirty pages, stacks and sockets. */
 const ETCD_PART = 0.9;
 /** The lowest memory limit for etcd. With less memory, Go's garbage collector would run constantly. */
@@ -175,5 +176,6 @@ const ETCD_MB_MIN = 64;
 
 export function memorySharesOf(memMb: number): MemoryShares {
   const etcdMb = Math.max(ETCD_MB_MIN, Math.floor((memMb - SUPERVISOR_MB) * ETCD_PART));
-  return { supervisorHeapMb: SUPERVISOR_HEAP_MB, etcdMb };
+  const { minMb, part, maxMb } = SUPERVISOR_HEAP;
+  return { supervisorHeapMb: Math.min(maxMb, Math.max(minMb, Math.floor(memMb * part))), etcdMb };
 }

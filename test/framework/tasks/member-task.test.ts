@@ -58,9 +58,15 @@ describe('the task of a member', () => {
   });
 });
 
-test.each([256, 320, 448, 2048, 65_536])('supervisor and etcd together use at most %i MiB', (memMb) => {
+test.each([
+  [256, 64],
+  [320, 64],
+  [448, 64],
+  [2048, 256],
+  [65_536, 1024],
+])('supervisor and etcd share %i MiB, and a recovery gets a heap of %i', (memMb, heapMb) => {
   const { supervisorHeapMb, etcdMb } = memorySharesOf(memMb);
-  expect(supervisorHeapMb).toBeLessThan(128);
+  expect(supervisorHeapMb).toBe(heapMb);
   expect(etcdMb).toBeGreaterThanOrEqual(64);
   expect(128 + etcdMb).toBeLessThan(memMb);
 });
