@@ -29,7 +29,7 @@ export interface ArchiveChecks extends ArchiveObserver {
   /** Called when the members have compacted the history before this revision. */
   compacted(revision: bigint): void;
   /** Returns the last revision of a cluster that can be restored: 0 if there is none, `null` without an archive. */
-  archivedRevision(clusterId: string): Promise<number | null>;
+  archivedRevision(clusterId: string, spooled?: readonly number[]): Promise<number | null>;
   /** Called when a restored cluster begins with this data. */
   restored(clusterId: string, data: KeyStore): void;
   /** Returns the problems found in the archive's contents. */
@@ -42,6 +42,8 @@ export interface ArchiveChecksOptions {
   /** Returns the stored record. */
   readonly record: () => ClusterRecord | null;
   readonly onViolation: (text: string) => void;
+  /** A copy may be created at any time. */
+  readonly isCopy?: boolean;
 }
 
 export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveChecks {
@@ -69,7 +71,7 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
     if (known === null) return;
     if (id !== known.id) {
       onViolation(`${key} is written to archive ${id}, but the record refers to ${known.id}`);
-    } else if (key === ARCHIVE_KEY && known.made) {
+    } else if (key === ARCHIVE_KEY && known.made && !options.isCopy) {
       onViolation(`archive ${id} is created although the record says that it exists`);
     }
   };
@@ -160,9 +162,9 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
       if (options.storage() === null || revision <= archived) return;
       onViolation(`revision ${revision} was compacted, but only ${archived} is archived`);
     },
-    archivedRevision: async (clusterId) => {
+    archivedRevision: async (clusterId, spooled) => {
       const storage = options.storage();
-      return storage === null ? null : await archivedRevision(storage, clusterId, damaged);
+      return storage === null ? null : await archivedRevision(storage, clusterId, damaged, spooled);
     },
     restored: (clusterId, data) =>
       void histories.set(clusterId, { store: structuredClone(data), changes: new Map() }),
@@ -226,6 +228,9 @@ export function archiverProblems(archive: PublishedArchive | null): readonly str
   const problems: string[] = [];
   if (state !== 'following') problems.push(`the archive is ${state}: ${problem}`);
   if (fullWanted !== null) problems.push(`the archive needs a full backup: ${fullWanted}`);
+  const { copy } = archive;
+  if (copy && (copy.state !== 'following' || copy.isFed || copy.copiedRevision === '0'))
+    problems.push(`the copy is ${copy.state} at revision ${copy.copiedRevision}: ${copy.problem}`);
   return problems;
 }
 

@@ -32,6 +32,7 @@ export interface Modules {
   'src/backup/archiver/archiver.ts': typeof import('../../src/backup/archiver/archiver.ts');
   'src/backup/log/archive.ts': typeof import('../../src/backup/log/archive.ts');
   'src/backup/recovery/build.ts': typeof import('../../src/backup/recovery/build.ts');
+  'src/backup/archiver/spool-overlay.ts': typeof import('../../src/backup/archiver/spool-overlay.ts');
   'src/backup/recovery/disk-source.ts': {
     withLog(extent: unknown, history: object, ports: unknown): Promise<unknown>;
   };
@@ -44,6 +45,7 @@ export interface Modules {
   'src/framework/observe.ts': typeof import('../../src/framework/observe.ts');
   'src/framework/record-keeper.ts': typeof import('../../src/framework/record-keeper.ts');
   'src/framework/take-over.ts': typeof import('../../src/framework/take-over.ts');
+  'src/framework/archiving/kept-spool.ts': { append(): Promise<void> };
   'src/framework/view/warnings.ts': { stallWarnings(snapshot: SchedulerSnapshot): readonly unknown[] };
   'src/member/cluster-orders.ts': { promote(): Promise<void> };
   'src/member/member-decisions.ts': typeof import('../../src/member/member-decisions.ts');

@@ -1,6 +1,6 @@
 import type { ArchiveStore } from '../../src/backup/store/store-port.ts';
 import type { StreamClient } from '../../src/etcd/port.ts';
-import type { ArchiveAccess } from '../../src/framework/archiving/archive-access.ts';
+import type { ArchiveAccess, PlaceAccess } from '../../src/framework/archiving/archive-access.ts';
 import type { CrashPoint } from './crash-point.ts';
 import type { KillableProcess } from './killable-process.ts';
 
@@ -10,12 +10,15 @@ export function archiveOf(
   killable: KillableProcess,
   crash: CrashPoint,
 ): ArchiveAccess {
+  const { copy } = access;
+  const opener =
+    (place: PlaceAccess): PlaceAccess['open'] =>
+    async (signal) =>
+      killableStore(crash.archive(await killable.port(place).open(signal)), killable);
   return {
     ...access,
-    open: async (signal) => {
-      const store = await killable.port(access).open(signal);
-      return killableStore(crash.archive(store), killable);
-    },
+    open: opener(access),
+    copy: copy && { ...copy, open: opener(copy), openFirst: opener(access) },
     openSpool: async () => {
       const spool = await killable.port(access).openSpool();
       return spool === null ? null : { ...spool, store: killableStore(spool.store, killable) };

@@ -46,6 +46,13 @@ export const DISASTER_NAMES = [
   'joiners-rebooted',
   'slot-taken',
   'disaster-during-recovery',
+  'writes-spooled',
+  'spool-left-behind',
+  'place-fails',
+  'archive-away-twice',
+  'site-lost',
+  'site-lost-wrong-key',
+  'site-lost-after-recovery',
 ] as const;
 export type DisasterName = (typeof DISASTER_NAMES)[number];
 

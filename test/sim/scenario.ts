@@ -66,6 +66,8 @@ export interface ScenarioOptions {
 const ELECTED_FRACTION = 0.3;
 /** The fraction of runs that have an archive. */
 const ARCHIVED_FRACTION = 0.3;
+/** Among complicated disasters with an archive, the fraction in which it has a copy. */
+const COPIED_FRACTION = 0.3;
 /** Among runs with an archive, the fraction that start with an unreachable or non-empty archive. */
 const UNUSABLE_ARCHIVE_FRACTION = 0.3;
 /** The fraction of runs in which masters may fail. */
@@ -102,7 +104,8 @@ export async function runScenario(options: ScenarioOptions): Promise<Outcome> {
     const storage = options.storage ?? 'persistent';
     const { theme = world.archive === null ? null : ARCHIVE_THEME } = options;
     const elected = world.zooKeeperHost === null ? '' : ', two schedulers';
-    const hasArchive = world.archive === null ? '' : ', an archive';
+    const hasArchive =
+      world.archive === null ? '' : `, an archive${world.archive.copy ? ' with a copy' : ''}`;
     say(`${world.size} members on ${world.hosts.length} hosts${elected}${hasArchive}`);
     await script.play({
       world,
@@ -180,7 +183,11 @@ function scriptOf({ scenario = 'faults', seed, storage, fault }: ScenarioOptions
   if (scenario === 'disasters') {
     // Consecutive seeds take the disasters in turn, so that a few dozen seeds cover them all.
     const name = DISASTER_NAMES[seed % DISASTER_NAMES.length] ?? 'disks-lost';
-    return { world: worldOf(name), play: (run) => runComplicatedDisaster(run, name, chance.stream('store')) };
+    const hasCopy = chance.stream('copied').chance(COPIED_FRACTION);
+    return {
+      world: { hasCopy, ...worldOf(name) },
+      play: (run) => runComplicatedDisaster(run, name, chance.stream('store')),
+    };
   }
   if (scenario !== 'faults')
     return { world: worldOf(scenario), play: (run) => runPlainDisaster(run, scenario) };

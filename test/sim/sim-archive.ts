@@ -1,3 +1,4 @@
+import { ArchiveError } from '../../src/backup/errors.ts';
 import { beginEpoch, createArchive } from '../../src/backup/log/archive.ts';
 import {
   type ArchiveStore,
@@ -38,7 +39,17 @@ export interface SimArchive {
   replace(by: 'another' | 'nothing'): void;
   /** Undoes {@link replace}. */
   putBack(): void;
-  /** Undoes all injected failures. */
+  /** Sets whether every call times out, or every read fails because the schedulers have another key. */
+  ail(ailment: 'hangs' | 'wrong key' | null): void;
+  /** Takes a snapshot of the storage. The returned function goes back to it. */
+  remember(): () => void;
+  /** Whether a scheduler on this host can read the storage now. */
+  isReadable(host: string): boolean;
+  /** The schedulers' spools, by host. */
+  readonly spools: Map<string, MemoryArchiveStore>;
+  /** The storage of `--archive-copy`. */
+  readonly copy: SimArchive | null;
+  /** Undoes all injected failures, also those of the copy. */
   heal(): void;
 }
 
@@ -48,6 +59,12 @@ export interface SimArchiveOptions {
   readonly network: Network;
   readonly etcd: Pick<ModelEtcd, 'connect' | 'running'>;
   readonly observer: ArchiveObserver;
+  /** Called when a scheduler has overwritten or deleted the CAs' keys. */
+  readonly onKeysGone: (storage: MemoryArchiveStore, bytes: Buffer) => void;
+  /** Called just before a scheduler deletes a spool file. */
+  readonly onSpoolGone: (host: string, bytes: Buffer) => void;
+  readonly copy?: SimArchive | null;
+  readonly isCopy?: boolean;
 }
 
 export interface ArchiveObserver {
@@ -62,6 +79,9 @@ export interface ArchiveObserver {
 }
 
 export const ARCHIVE_HOST = '10.0.5.1';
+const COPY_HOST = '10.0.5.2';
+/** The real stores give up on a call after this time. */
+const HUNG_MS = 30_000;
 /** The default maximum duration of a full backup. */
 const FULL_MS_MAX = 2_000;
 /** The maximum time that a connection attempt takes to fail. */
@@ -69,7 +89,8 @@ const TIMEOUT_MS_MAX = 5_000;
 const RETENTION = { keepFulls: 2, keepMs: 30_000 };
 
 export function createSimArchive(options: SimArchiveOptions): SimArchive {
-  const { clock, random, network, observer } = options;
+  const { clock, random, network, observer, copy = null } = options;
+  const [address, place] = options.isCopy ? [COPY_HOST, 'the copy'] : [ARCHIVE_HOST, 'the archive'];
   const grows = random.chance(0.5);
   const isSpooled = random.chance(0.7);
   const limits = {
@@ -82,10 +103,11 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
     logBytesPerFull: random.pick([4_000, 1_000_000]),
   };
   const spoolBytesMax = random.pick([1_000, 1_000_000]);
-  const spools = new Map<string, ArchiveStore>();
+  const spools = new Map<string, MemoryArchiveStore>();
   let storage = createMemoryArchiveStore({ grows });
   let before: MemoryArchiveStore | null = null;
   let isFull = false;
+  let ailment: Parameters<SimArchive['ail']>[0] = null;
   let snapshots: SnapshotBehavior | null = null;
   let isNextDamaged = false;
 
@@ -106,18 +128,23 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
     observer.written(target, key);
   };
 
+  const changing = <T>(key: string, change: () => Promise<T>): Promise<T> => {
+    const keys = key.startsWith('tls/') ? storage.objects.get(key) : undefined;
+    return keys === undefined ? change() : change().finally(() => options.onKeysGone(storage, keys));
+  };
+
   /** Returns a store that accesses the archive from this host over the simulated network. */
   const storeFrom = (host: string): ArchiveStore => {
     const arrive = async (from: string, to: string): Promise<void> => {
       await clock.sleep(network.latencyMs(from, to));
-      if (network.reachable(from, to)) return;
-      await clock.sleep(random.between(0, TIMEOUT_MS_MAX));
-      throw new ArchiveStoreError('unavailable', 'the archive cannot be reached');
+      if (network.reachable(from, to) && ailment !== 'hangs') return;
+      await clock.sleep(ailment === 'hangs' ? HUNG_MS : random.between(0, TIMEOUT_MS_MAX));
+      throw new ArchiveStoreError('unavailable', `${place} cannot be reached`);
     };
     const request = async <T>(work: () => Promise<T>): Promise<T> => {
-      await arrive(host, ARCHIVE_HOST);
+      await arrive(host, address);
       const response = await work();
-      await arrive(ARCHIVE_HOST, host);
+      await arrive(address, host);
       return response;
     };
     const throwIfFull = (): void => {
@@ -125,7 +152,7 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
     };
     async function* sent(content: ObjectContent): AsyncGenerator<Uint8Array> {
       for await (const part of partsOf(content)) {
-        if (!network.reachable(host, ARCHIVE_HOST)) await arrive(host, ARCHIVE_HOST);
+        if (!network.reachable(host, address)) await arrive(host, address);
         throwIfFull();
         yield part;
       }
@@ -140,28 +167,31 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
       close: async () => await object.close(),
     });
     return {
-      place: 'the archive',
+      place,
       put: async (key, content, putOptions) =>
         await request(async () => {
           const target = storage;
           observer.sending(key);
-          const stored = await target.put(key, sent(content), putOptions);
+          const stored = await changing(key, () => target.put(key, sent(content), putOptions));
           written(target, key);
           return stored;
         }),
       async *read(key, readOptions) {
-        await arrive(host, ARCHIVE_HOST);
+        await arrive(host, address);
+        if (ailment === 'wrong key' && storage.objects.has(key))
+          throw new ArchiveError('wrong-key', `${key} in ${place} has another key`);
         yield* storage.read(key, readOptions);
-        await arrive(ARCHIVE_HOST, host);
+        await arrive(address, host);
         if (readOptions.range === undefined) observer.read(key);
       },
       head: async (key, signal) => await request(async () => await storage.head(key, signal)),
       async *list(prefix, listOptions) {
-        await arrive(host, ARCHIVE_HOST);
+        await arrive(host, address);
         yield* storage.list(prefix, listOptions);
-        await arrive(ARCHIVE_HOST, host);
+        await arrive(address, host);
       },
-      remove: async (key, signal) => await request(async () => await storage.remove(key, signal)),
+      remove: async (key, signal) =>
+        await request(async () => await changing(key, () => storage.remove(key, signal))),
       growing: !grows
         ? null
         : {
@@ -182,7 +212,11 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
   const spoolOn = (host: string): ArchiveStore => {
     const store = spools.get(host) ?? createMemoryArchiveStore();
     spools.set(host, store);
-    return store;
+    const remove: ArchiveStore['remove'] = (key, signal) => {
+      options.onSpoolGone(host, store.objects.get(key) ?? Buffer.alloc(0));
+      return store.remove(key, signal);
+    };
+    return { ...store, remove };
   };
 
   const putBack = () => {
@@ -191,10 +225,14 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
   };
 
   return {
-    host: ARCHIVE_HOST,
+    host: address,
     access: ({ host, clock: own }) => ({
-      place: 'the archive',
+      place,
       givenUp: null,
+      copy:
+        copy === null
+          ? undefined
+          : { ...copy.access({ host, clock: own }), openFirst: () => Promise.resolve(storeFrom(host)) },
       open: async (signal) => {
         const store = storeFrom(host);
         await store.head('archive.json', signal);
@@ -227,7 +265,23 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
       if (by === 'another') void fillForeign(storage, ownerOf(before) ?? 'another');
     },
     putBack,
+    ail: (next) => {
+      ailment = next;
+    },
+    remember: () => {
+      const objects = new Map(storage.objects);
+      return () => {
+        storage = createMemoryArchiveStore({ grows });
+        for (const [key, bytes] of objects) storage.objects.set(key, bytes);
+      };
+    },
+    isReadable: (host) =>
+      ailment === null && network.reachable(host, address) && network.reachable(address, host),
+    spools,
+    copy,
     heal: () => {
+      copy?.heal();
+      ailment = null;
       putBack();
       isFull = false;
       snapshots = null;

@@ -210,6 +210,7 @@ export function createSimSchedulers(options: SimSchedulersOptions): SimScheduler
 function expectedExitReason(error: unknown): string | null {
   if (error instanceof SchedulerError) {
     if (error.code === 'not-a-first-start') return 'because it cannot adopt the cluster that it found';
+    if (error.code === 'nothing-to-adopt') return `because ${error.message}`;
     if (error.code === 'already-running') return 'because another scheduler is still connected';
     // This conflict occurs after an older copy of the cluster record has been restored.
     if (error.code === 'record-conflict') return 'because another scheduler has written the record';

@@ -37,6 +37,8 @@ export interface World {
   readonly masterHost: string;
   /** `null` if the schedulers use no ZooKeeper. */
   readonly zooKeeperHost: string | null;
+  /** What the next scheduler is started with. `orderKey` only names the key that opens the archived CA. */
+  readonly site: { bootstrap: 'auto' | 'restore'; orderKey: string; restoresWithNewCa: boolean };
   /** `null` if nothing is archived. */
   readonly archive: SimArchive | null;
   /** Returns the problems found in the archive's contents. */

@@ -15,7 +15,7 @@ import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts'
 import { createOrderKey } from '../../src/protocol/signature.ts';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import { seatsToUpdate, targetOf } from '../../src/reconcile/updates/update-target.ts';
-import { archiverProblems, createArchiveChecks } from './archive-checks.ts';
+import { archiverProblems } from './archive-checks.ts';
 import { createFenceCheck } from './fence-check.ts';
 import { createHealthCheck } from './health-check.ts';
 import { createInvariants } from './invariants.ts';
@@ -31,7 +31,6 @@ import { createSimRecovery } from './recovery/sim-recovery.ts';
 import { createRepeatCheck } from './repeat-check.ts';
 import { createServingChecks } from './serving-checks.ts';
 import { onSickHost, type SickHost } from './sick-host.ts';
-import { createSimArchive, type SimArchive } from './sim-archive.ts';
 import {
   configOf,
   describeAgent,
@@ -48,6 +47,7 @@ import { type Sickness, type SimMember, startSimMember } from './sim-member.ts';
 import { createSimMembers } from './sim-members.ts';
 import { createSimMesos, MASTER_HOST, WORK_DIRECTORY } from './sim-mesos.ts';
 import { type SimName, startSimName } from './sim-name.ts';
+import { createSimPlaces, type SimPlaces } from './sim-places.ts';
 import { startSimProxy } from './sim-proxy.ts';
 import { createSimSchedulers, type SimSchedulers } from './sim-schedulers.ts';
 import { createStateInFile, createStateInZooKeeper, ZOOKEEPER_HOST } from './sim-state.ts';
@@ -76,6 +76,8 @@ export interface WorldOptions {
   readonly hasDefaultPings?: boolean;
   /** Whether the cluster has an archive. Default: `false`. */
   readonly isArchived?: boolean;
+  /** Whether that archive has a copy. With TLS, both then keep the CA's key. Default: `false`. */
+  readonly hasCopy?: boolean;
   /** Whether the supervisors and schedulers can use TLS. Default: `false`. */
   readonly hasTls?: boolean;
   /** The scheduler options that differ from the simulation's defaults. */
@@ -196,18 +198,14 @@ export function createWorld(options: WorldOptions): World {
     unreachableTimeoutMs: UNREACHABLE_TIMEOUT_MS,
     supervised: (seatId) => [...members].some((member) => member.alive && member.launch.seat === seatId),
   });
-  const archiveChecks = createArchiveChecks({
-    storage: () => archive?.storage ?? null,
-    record: state.record,
-    onViolation: (text) => failures.push(`archive violated: ${text}`),
-  });
   const epochs = new EpochChecks({
     clock,
     etcd: () => etcd,
     spec: () => currentConfig().spec.recovery,
     stateOf: invariants.stateOf,
     responds,
-    archivedRevision: archiveChecks.archivedRevision,
+    archivedRevision: (clusterId) => archiveChecks.archivedRevision(clusterId),
+    reachableRevision: (clusterId) => places.reachableRevision(clusterId),
     onRestored: (clusterId, data) => {
       ledger?.carryOver(clusterId, data.values);
       archiveChecks.restored(clusterId, data);
@@ -245,22 +243,21 @@ export function createWorld(options: WorldOptions): World {
     },
   });
   network.onChange(etcd.networkChanged);
-  const archive: SimArchive | null =
-    options.isArchived === true
-      ? createSimArchive({
-          clock,
-          random: chance.stream('archive'),
-          network,
-          etcd,
-          observer: {
-            ...archiveChecks,
-            written: (storage, key) => {
-              archiveChecks.written(storage, key);
-              if (key.endsWith('/full.json')) epochs.fullWritten();
-            },
-          },
-        })
-      : null;
+  const places: SimPlaces = createSimPlaces({
+    isArchived: options.isArchived === true,
+    hasCopy: options.hasCopy === true,
+    clock,
+    chance,
+    network,
+    etcd,
+    record: state.record,
+    schedulerHost: () => schedulers.host,
+    onFull: () => epochs.fullWritten(),
+    onUnspooled: (...args) => epochs.unspooled(...args),
+    onViolation: (text) => failures.push(text),
+  });
+  const { archive, checks: archiveChecks } = places;
+  const site: World['site'] = { bootstrap: 'auto', orderKey: 'the kept key', restoresWithNewCa: false };
   const disk = createSimDisk(etcd, {
     ...epochs.founding,
     deleting: (host, data) => epochs.deleting(host, data),
@@ -396,17 +393,22 @@ export function createWorld(options: WorldOptions): World {
           if (!databases.isNearlyFull()) archiveChecks.compacted(BigInt(done.args.revision));
         }
       };
-      const config = { ...currentConfig(), uninstall };
+      const config = { ...currentConfig(), uninstall, bootstrap: site.bootstrap };
+      const { orderKey, restoresWithNewCa } = site;
       return {
         config,
         recovery: recovery.schedulerPorts(host, config.spec.recovery),
         random: chance.stream('scheduler'),
         ids: chance.ids('scheduler'),
         orderKey: ORDER_KEY,
-        authorities: tls?.authorities,
+        authorities: tls && {
+          ...tls.authorities,
+          packing: archive?.copy ? tls.authorities.packingWith(orderKey) : undefined,
+        },
         link: mesos.transport(host),
         members: createSimMembers({ clock, network, members, fromHost: host, onDone }),
-        archive: archive === null ? null : (own) => archive.access({ host, clock: own }),
+        archive:
+          archive === null ? null : (own) => ({ ...archive.access({ host, clock: own }), restoresWithNewCa }),
       };
     },
     onFailure: (text) => failures.push(text),
@@ -601,6 +603,7 @@ export function createWorld(options: WorldOptions): World {
       for (const watch of recordWatchers) watch(record);
     }
     recordSeen = record;
+    await places.step();
     await epochs.step(record);
     if (nowMs - decisionsCheckedAtMs >= DECISIONS_POLL_MS) {
       decisionsCheckedAtMs = nowMs;
@@ -620,6 +623,7 @@ export function createWorld(options: WorldOptions): World {
   const scheduler = () => schedulers.acting()?.acting() ?? null;
   const world: World = {
     sickHost,
+    site,
     scheduler,
     startProxy: () =>
       startSimProxy(world, {

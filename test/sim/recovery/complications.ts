@@ -118,7 +118,13 @@ const COMPLICATIONS: Readonly<Record<string, (moment: Moment) => (() => void) | 
   'master failed over': ({ world, durationMs }) =>
     void (world.mastersFail ? world.failOverMaster(durationMs) : world.resetConnections()),
   'zookeeper unreachable': (moment) => isolate(moment, moment.world.zooKeeperHost),
-  'archive unreachable': (moment) => isolate(moment, moment.world.archive?.host ?? null),
+  'archive unreachable': (moment) => {
+    const { archive } = moment.world;
+    return isolate(
+      moment,
+      (archive?.copy && moment.random.chance(0.5) ? archive.copy : archive)?.host ?? null,
+    );
+  },
   'clock jump': ({ world, random }) =>
     void world.clock.jumpWall(random.pick([-1, 1]) * random.pick([20_000, 3_600_000])),
   'transfer corrupted': ({ world }) => void Object.assign(world.recoveryFaults, { corruptTransfers: 2 }),

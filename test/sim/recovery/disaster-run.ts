@@ -1,4 +1,5 @@
 import { assert } from '../../../src/base/assert.ts';
+import { DAY_MS } from '../../../src/base/duration.ts';
 import { RECOVERY_SPEC } from '../../reconcile/recovery-spec.ts';
 import type { EtcdProcess } from '../model-etcd.ts';
 import type { RandomStream } from '../prng.ts';
@@ -30,6 +31,7 @@ export function worldFor(name: DisasterName, random: RandomStream): Omit<WorldOp
     isArchived: random.chance(0.5),
     spec: {
       volumeTimeoutMs: 25_000,
+      ...(needs?.hasTls && { tls: { isRequired: true, lifetimeMs: 365 * DAY_MS } }),
       recovery: {
         ...RECOVERY_SPEC,
         ...timeouts,

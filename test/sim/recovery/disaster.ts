@@ -8,7 +8,10 @@ export interface Disaster {
   readonly sizes?: readonly number[];
   /** The properties of the world that the disaster depends on. The others are chosen at random. */
   readonly needs?: Partial<
-    Pick<WorldOptions, 'isArchived' | 'hosts' | 'initialSnapshot' | 'hasDefaultPings'>
+    Pick<
+      WorldOptions,
+      'isArchived' | 'hasCopy' | 'hasTls' | 'isElected' | 'hosts' | 'initialSnapshot' | 'hasDefaultPings'
+    >
   >;
   readonly options?: Partial<RecoverySpec>;
   /** How the disaster must end if nothing else goes wrong. */

@@ -14,6 +14,7 @@ import {
 } from './disaster.ts';
 import { OLD_DATA_DISASTERS } from './old-data-disasters.ts';
 import { PATIENCE_MS } from './operator.ts';
+import { PLACE_DISASTERS } from './place-disasters.ts';
 import { SILENT_HOST_DISASTERS } from './silent-hosts.ts';
 
 const WITH_SURVIVORS = [3, 3, 5];
@@ -28,6 +29,7 @@ const SNAPSHOT_KEY = 'from the snapshot';
 export const DISASTERS: Readonly<Record<DisasterName, Disaster>> = {
   ...SILENT_HOST_DISASTERS,
   ...OLD_DATA_DISASTERS,
+  ...PLACE_DISASTERS,
   'disks-kept': {
     ends: 'resumed',
     strike: async (scene) => {

@@ -28,8 +28,10 @@ export interface EpochChecksOptions {
   readonly stateOf: (clusterId: string) => DataDirectory | undefined;
   /** Whether the scheduler can get a response from a supervisor on this host. */
   readonly responds: (host: string) => boolean;
-  /** Returns the last revision of a cluster that the archive can restore, or `null` if there is no archive. */
+  /** Returns the last revision of a cluster that any place can restore, or `null` if there is no archive. */
   readonly archivedRevision: (clusterId: string) => Promise<number | null>;
+  /** See `EpochFacts.reachableRevision`. */
+  readonly reachableRevision: (clusterId: string) => Promise<number>;
   /** Called when an epoch is stored that begins with this data. */
   readonly onRestored: (clusterId: string, data: KeyStore) => void;
   readonly onViolation: (text: string) => void;
@@ -72,7 +74,6 @@ export class EpochChecks {
   #hasArchiveChanged = false;
   /** When the latest outage was stored. The scheduler can have archived no later write. */
   #outageAtMs = 0;
-  #archivedAtBuild = Infinity;
 
   constructor(options: EpochChecksOptions) {
     this.#options = options;
@@ -185,6 +186,16 @@ export class EpochChecks {
     if (key !== undefined) violate(`although it holds the lost write ${key}`);
   }
 
+  unspooled(host: string, clusterId: string, revisions: readonly number[]): void {
+    this.#lastCopies.unspooled(host, clusterId, revisions);
+  }
+
+  /** Called when an operator starts a scheduler with `--bootstrap=restore`, and without a record. */
+  restoreRequested(): void {
+    this.#record = null;
+    this.#request = { source: 'archive', revision: null, mayDropAuthentication: false };
+  }
+
   fullWritten(): void {
     this.#hasArchiveChanged = true;
   }
@@ -217,8 +228,6 @@ export class EpochChecks {
     this.founding.recordStored(record);
     this.#withdrawals.recordStored(record);
     if (record.outage?.id !== this.#record?.outage?.id) this.#outageAtMs = this.#options.clock.monotonicMs();
-    if (previous !== null && record.recovery?.file != null && this.#record?.recovery?.file == null)
-      this.#archivedAtBuild = (await this.#options.archivedRevision(previous.clusterId)) ?? 0;
     // An approval ends with its outage.
     if (this.#record?.outage != null && record.outage === null && clusterId === previous?.clusterId)
       this.#request = null;
@@ -270,7 +279,7 @@ export class EpochChecks {
       vouchedHosts: this.vouchedHosts,
       disks: disks.map((data) => storeAt(data, data.log.length)),
       archivedRevision: archivedRevision ?? 0,
-      archivedAtBuild: this.#archivedAtBuild,
+      reachableRevision: await this.#options.reachableRevision(oldId),
       request: this.#request,
       spec: this.#options.spec(),
       isPaused: this.#record?.plans.paused.some(({ plan }) => plan === 'recovery') === true,

@@ -26,10 +26,10 @@ export interface EpochFacts {
   readonly vouchedHosts: ReadonlySet<string>;
   /** The contents of the disks that the recovery has read and can still reach. */
   readonly disks: readonly KeyStore[];
-  /** The last revision of the old cluster that the archive can restore, or 0. */
+  /** The last revision of the old cluster that any place can restore, or 0. */
   readonly archivedRevision: number;
-  /** How far the archive reached when the data file was finished. What is archived later cannot be in that file. */
-  readonly archivedAtBuild: number;
+  /** The same, without another scheduler's spool, and without a place that was unreadable beside a readable one. */
+  readonly reachableRevision: number;
   /** `null` if no operator asked for this epoch. */
   readonly request: EpochRequest | null;
   readonly spec: RecoverySpec;
@@ -85,18 +85,13 @@ function* safetyViolations(facts: EpochFacts): Generator<string> {
 }
 
 function* sourceViolations(facts: EpochFacts): Generator<string> {
-  // Only an operator can give up revisions that were still buffered during the build.
-  const archived = Math.min(
-    facts.archivedRevision,
-    facts.request === null ? Infinity : facts.archivedAtBuild,
-  );
   const source = facts.request?.source ?? 'all';
   for (const { key, revision } of lostWrites(facts)) {
     if (source !== 'archive' && facts.disks.some(({ values }) => values.has(key))) {
       yield `S6 violated: the acknowledged write ${key} is lost, but a disk that was read holds it`;
     }
-    if (source !== 'disks' && revision <= archived) {
-      yield `S6 violated: the acknowledged write ${key} is lost, but the archive holds it`;
+    if (source !== 'disks' && revision <= facts.reachableRevision) {
+      yield `S6 violated: the acknowledged write ${key} is lost, but the archive, its copy or the spool holds it`;
     }
   }
 }

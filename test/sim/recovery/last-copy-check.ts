@@ -7,7 +7,7 @@ export interface LastCopyOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** Returns the data directories that exist on a host, even if the host is off. */
   readonly dataOn: (host: string) => readonly DataDirectory[];
-  /** Returns the last revision of a cluster that the archive can restore, or `null` if there is no archive. */
+  /** Returns the last revision of a cluster that any place can restore, or `null` if there is no archive. */
   readonly archivedRevision: (clusterId: string) => Promise<number | null>;
   readonly onViolation: (text: string) => void;
 }
@@ -20,7 +20,7 @@ const UNDER_WAY_MS = 10_000;
 
 /**
  * Checks that the last copy of an acknowledged write is destroyed only on an operator's word (invariant E4). It looks at
- * the disks and the archive alone, and never at the cluster record's reasons.
+ * the disks, the archive, its copy and the spools, and never at the cluster record's reasons.
  */
 export class LastCopyCheck {
   readonly #options: LastCopyOptions;
@@ -69,10 +69,23 @@ export class LastCopyCheck {
   }
 
   deleting(host: string, data: DataDirectory): void {
-    const { clock, dataOn } = this.#options;
     this.#deleted.add(data);
-    if (this.#discarded.has(data)) return;
-    let keys = [...keysOf(data).keys()].filter((key) => this.#writes.has(key));
+    if (!this.#discarded.has(data)) this.#losing(host, [...keysOf(data).keys()]);
+  }
+
+  unspooled(host: string, clusterId: string, revisions: readonly number[]): void {
+    const writes = [...this.#writes].filter(([, clusters]) =>
+      revisions.includes(clusters.get(clusterId) ?? 0),
+    );
+    this.#losing(
+      host,
+      writes.map(([key]) => key),
+    );
+  }
+
+  #losing(host: string, deleted: readonly string[]): void {
+    const { clock, dataOn } = this.#options;
+    let keys = deleted.filter((key) => this.#writes.has(key));
     const recent = [...this.#servedAtMs].filter(([, atMs]) => clock.monotonicMs() - atMs < UNDER_WAY_MS);
     for (const other of new Set([...[...this.#hosts].flatMap(dataOn), ...recent.map(([one]) => one)])) {
       if (keys.length === 0 || this.#deleted.has(other)) continue;
