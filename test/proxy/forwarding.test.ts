@@ -112,6 +112,15 @@ test.concurrent('a member of an old epoch loses its connections and gets no more
   context.expect(a.accepted()).toBe(accepted);
 });
 
+test.concurrent('a restored cluster that has the followed epoch’s number is reported, with the way out', async (context) => {
+  const { a, b, scheduler, proxy } = await world(context);
+  scheduler.view = viewOf([a.address], { counter: 9 });
+  await proxy.awaitStatus('the later view', ({ view }) => view?.counter === 9);
+  scheduler.view = viewOf([b.address], { clusterId: 'dead' });
+  const { warnings } = await proxy.awaitStatus('a warning', (status) => status.warnings.length > 0);
+  context.expect(warnings.join()).toContain('delete its saved view');
+});
+
 test.concurrent('after a restart the saved view serves; if it is damaged, clients wait for a source', async (context) => {
   const directory = temporaryDirectory(context);
   const { a, scheduler, proxy, start } = await world(context, echo, ['--data-dir', directory]);

@@ -96,6 +96,9 @@ test('a scheduler without state takes the CA from the copy, and can go on archiv
 
 test('a copy on a mount that hangs delays neither the archive nor the scheduler’s end', async (context) => {
   const trial = await startRecoveryTrial(context);
+  trial.start('--archive', trial.archive);
+  await trial.settled('three members');
+  await trial.scheduler().stop();
   const copy = join(trial.directory, 'copy');
   mkdirSync(copy);
   // Opening a pipe that has no writer blocks a thread, as a dead mount does.

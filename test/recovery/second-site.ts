@@ -32,13 +32,13 @@ export async function startSecondSite(context: TestContext): Promise<SecondSite>
     return join(directory, name);
   };
   const { accessKeyId, secretAccessKey } = server.credentials;
-  const profile = `[default]\naws_access_key_id = ${accessKeyId}\naws_secret_access_key = ${secretAccessKey}\n`;
+  const profile = `[far-away]\naws_access_key_id = ${accessKeyId}\naws_secret_access_key = ${secretAccessKey}\n`;
   const [credentials, key] = [
     keep('credentials', profile),
     keep('copy.key', randomBytes(32).toString('hex')),
   ];
   const orderKey = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' });
-  const [place, endpoint] = ['s3://bucket/copy', `http://127.0.0.1:${server.port}`];
+  const [place, endpoint] = ['s3://bucket/copy', server.front.endpoint];
   return {
     server,
     directory,
@@ -46,12 +46,22 @@ export async function startSecondSite(context: TestContext): Promise<SecondSite>
       `--order-key-file=${keep('order-key.pem', orderKey)}`,
       `--archive-copy=${place}`,
       `--archive-copy-s3-endpoint=${endpoint}`,
+      `--archive-copy-s3-ca-file=${server.caFile}`,
       '--archive-copy-s3-path-style=true',
       `--archive-copy-s3-credentials-file=${credentials}`,
       `--archive-copy-key-file=${key}`,
     ],
-    flags: ['--archive', place, '--s3-endpoint', endpoint, '--s3-path-style', '--key-file', key],
-    environment: { AWS_SHARED_CREDENTIALS_FILE: credentials },
+    flags: [
+      '--archive',
+      place,
+      '--s3-endpoint',
+      endpoint,
+      '--s3-path-style',
+      '--key-file',
+      key,
+      `--s3-credentials-file=${credentials}`,
+    ],
+    environment: { NODE_EXTRA_CA_CERTS: server.caFile },
   };
 }
 

@@ -19,6 +19,19 @@ export function withView(followed: FollowedEpoch | null, view: EndpointView): Fo
   return { cluster, epoch, clusterId, revision: 0n };
 }
 
+export const RESET_HINT =
+  'if the cluster was restored from an old backup, stop the proxy, delete its saved view in --data-dir and start it again';
+
+/** After a lost site, the restored cluster may have a lower epoch, or the same number with another cluster ID. */
+export function isPassedOver(
+  followed: FollowedEpoch | null,
+  { cluster, epoch, clusterId }: EndpointView,
+): boolean {
+  if (followed?.cluster !== cluster) return false;
+  if (followed.epoch !== epoch) return (followed.epoch ?? 0) > epoch;
+  return clusterId !== null && (followed.clusterId ?? clusterId) !== clusterId;
+}
+
 /**
  * Applies the members' latest reports. The proxy leaves the current epoch as soon as any supervisor reports a later
  * epoch.

@@ -8,7 +8,7 @@ import {
 } from '../../protocol/api/endpoint-view.ts';
 import { ServingJudge } from '../../protocol/serving.ts';
 import { type MemberAddress, memberAddressSchema, socketAddressOf } from './address.ts';
-import { type FollowedEpoch, withReports, withView } from './followed-epoch.ts';
+import { type FollowedEpoch, isPassedOver, RESET_HINT, withReports, withView } from './followed-epoch.ts';
 import { type LeaderChange, LeaderChanges } from './leader-changes.ts';
 import { knowsLeader } from './member-report.ts';
 import { type KnownMember, latestReport, type Routing } from './routing.ts';
@@ -106,9 +106,15 @@ export class MemberTable {
   offerView(view: EndpointView, from: string): void {
     const current = this.#known.view;
     const isOtherCluster = current !== null && current.cluster !== view.cluster;
+    const [before, followed] = [this.#ignored, this.#followed];
     if (isOtherCluster || view.epoch < (current?.epoch ?? 0)) this.#ignored = { view, from };
     else if (current !== null && compareViews(view, current) < 0) this.#older = view.members;
     else this.#accept(view, from);
+    if (this.#followed === followed && isPassedOver(followed, view)) {
+      this.#ignored = { view, from };
+      const fields = { from, epoch: view.epoch, clusterId: view.clusterId, hint: RESET_HINT };
+      if (before === null) this.#options.log.warn('not following an earlier epoch', fields);
+    }
     this.#listMembers();
     this.#reconsider();
   }

@@ -61,7 +61,10 @@ export async function claimDirectory(parent: string, name: string): Promise<Clai
 
 async function removeLeftover(directory: string, parent: string, name: string): Promise<void> {
   const read = async (): Promise<string | null> =>
-    await readFile(path.join(directory, HEARTBEAT), 'utf8').catch(() => null);
+    await readFile(path.join(directory, HEARTBEAT), 'utf8').catch((error: unknown) => {
+      if (hasCode(error, 'ENOENT') || hasCode(error, 'ENOTDIR')) return null;
+      throw error;
+    });
   const before = await read();
   for (let waitedMs = 0; before !== null && waitedMs < SILENCE_MS_MAX; waitedMs += BEAT_MS) {
     await sleep(BEAT_MS);

@@ -54,7 +54,7 @@ export function authorityKeysIn(main: KeyPlace, copies: readonly KeyPlace[], log
       const text = known ?? found.find(({ kind }) => kind === 'intact')?.text;
       if (text === undefined) {
         const detail = found.map((one) => `${one.place.nameOf(id)} ${one.text}`).join(', and ');
-        if (found[0]?.kind !== 'unreadable') throw missingKeyError(id, detail);
+        if (found.every(({ kind }) => kind === 'lost')) throw missingKeyError(id, detail);
         throw unavailable(detail);
       }
       for (const { place, kind } of found) if (kind === 'lost') await copyTo(place, id, text);

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { describeError } from '../../base/errors.ts';
+import { CodedError, describeError, hasCode } from '../../base/errors.ts';
 import { type Logger, StateStoreError } from '../../base/ports.ts';
 import { replaceFile } from '../../member/durable-file.ts';
 import { createOrderKey, type OrderKey, parseOrderKey } from '../../protocol/signature.ts';
@@ -139,8 +139,12 @@ async function readCopy(file: string): Promise<string | null> {
     const pem = await readTextFile(file);
     parseOrderKey(pem);
     return pem;
-  } catch {
-    return null;
+  } catch (cause) {
+    if (cause instanceof CodedError || hasCode(cause, 'ENOENT') || hasCode(cause, 'ENOTDIR')) return null;
+    throw new StartError('state-unusable', `the order key ${file} cannot be read: ${describeError(cause)}`, {
+      cause,
+      hint: 'Running members may trust only this key. Make the file readable, or move it away.',
+    });
   }
 }
 

@@ -12,7 +12,7 @@ import { never, sampleArchive } from '../../backup/sample-log.ts';
 import { readBackOnly } from '../../backup/test-restores.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { status } from '../fake-master.ts';
-import { FORMED, world } from './archiving-world.ts';
+import { FORMED, KNOWN, world } from './archiving-world.ts';
 
 const MINUTE_MS = 60_000;
 const ANY = { archiveId: null, owner: null };
@@ -20,11 +20,11 @@ const ANY = { archiveId: null, owner: null };
 const fullsIn = ({ objects }: MemoryArchiveStore) =>
   [...objects.keys()].filter((key) => key.endsWith('full.json'));
 
-function setUp() {
+function setUp(second = createMemoryArchiveStore()) {
   const all = world(createMemoryArchiveStore({ grows: false }));
-  const second = createMemoryArchiveStore();
   const faults = {
     fails: false,
+    isArchiveAway: false,
     hangs: null as Promise<void> | null,
     hung: 0,
     problems: [] as string[],
@@ -56,12 +56,20 @@ function setUp() {
         Promise.resolve({ revision: '1', proofsCompared: 0, problems: [...faults.problems], lost: null }),
     },
   };
-  const kept = all.begin(FORMED, { copy });
+  const spool = createMemoryArchiveStore();
+  const access = {
+    copy,
+    open: () => Promise.resolve(failingStore(all.store, () => faults.isArchiveAway)),
+    openSpool: () => Promise.resolve({ store: spool, bytesMax: 1e6 }),
+  };
+  const kept = all.begin(FORMED, access);
   const view = () => kept.archiving.view().copy ?? expect.unreachable();
   const until = async (condition: () => boolean) => await all.clock.runUntil(condition, 10 * MINUTE_MS);
   return {
     ...all,
     second,
+    spool,
+    access,
     faults,
     kept,
     view,
@@ -203,5 +211,103 @@ describe('a recovery reads the copy if the archive', () => {
     kept.stop.abort();
     for (const { objects } of [store, second]) objects.clear();
     expect(await choose()).toBeNull();
+  });
+});
+
+test('a hole in the copy is reported, and a full backup mends it', async () => {
+  const { member, second, view, until, copied, codes } = setUp(createMemoryArchiveStore({ grows: false }));
+  await copied();
+  for (const count of [2, 2, 2]) {
+    member.write(count);
+    await copied();
+  }
+  const segments = [...second.objects.keys()].filter((key) => key.includes('/log/'));
+  second.objects.delete(segments.toSorted().at(-2) ?? '');
+  await until(() => codes().length > 0);
+  expect(view().lastSurvey?.reachesPresent).toBe(false);
+  await until(() => view().lastSurvey?.reachesPresent === true);
+  expect(fullsIn(second)).toHaveLength(2);
+});
+
+describe('while the archive is away', () => {
+  async function fed() {
+    const all = setUp();
+    await all.copied();
+    all.faults.isArchiveAway = true;
+    all.member.write(5);
+    await all.copied();
+    expect(all.view().isFed).toBe(true);
+    return all;
+  }
+
+  test('the copy gets the writes, and follows again once the archive has caught up', async () => {
+    const { member, faults, kept, view, until, copied, archived, codes, choose } = await fed();
+    expect(await choose()).toMatchObject({ name: 'copy', restorable: { revision: String(member.revision) } });
+    faults.isArchiveAway = false;
+    await until(() => view().isFed === undefined);
+    member.write(5);
+    await archived(kept);
+    await copied();
+    expect(await choose()).toMatchObject({
+      name: 'archive',
+      restorable: { revision: String(member.revision) },
+    });
+    expect([kept.archiving.view().gaps, codes()]).toMatchObject([[{ reason: 'begin' }], []]);
+  });
+
+  test('a replaced scheduler stops feeding the copy for good', async () => {
+    const { member, kept, access, begin, view, until, clock } = await fed();
+    const { archiving } = begin({ ...kept.record, generation: kept.record.generation + 1 }, access);
+    await until(() => archiving.view().copy?.isFed === true);
+    for (const count of [1, 1, 1]) {
+      const dueMs = clock.monotonicMs() + 35_000;
+      member.write(count);
+      await until(() => clock.monotonicMs() > dueMs);
+    }
+    expect(view()).toMatchObject({ state: 'refused', problem: expect.stringContaining('another writer') });
+    expect(archiving.view().copy).toMatchObject({
+      state: 'following',
+      copiedRevision: String(member.revision),
+    });
+  });
+
+  test.for(['archive', 'cluster'])(
+    'a scheduler with another %s ID writes nothing to the copy',
+    async (what) => {
+      const { second, kept, access, begin, until } = await fed();
+      kept.stop.abort();
+      await until(() => kept.archiving.view().copy?.isFed === undefined);
+      const before = new Map(second.objects);
+      const { record } = kept;
+      const other =
+        what === 'archive' ? { archive: KNOWN } : { epoch: { ...record.epoch, clusterId: 'dead' } };
+      const { archiving } = begin({ ...record, ...other }, access);
+      await until(() => archiving.view().copy?.state === 'refused');
+      expect(second.objects).toEqual(before);
+    },
+  );
+
+  test('the spool continues a copy that was away too, even for the next scheduler', async () => {
+    const { member, faults, kept, access, begin, until, spool, view } = await fed();
+    faults.fails = true;
+    member.write(5);
+    await until(() => view().state === 'away');
+    kept.stop.abort();
+    await until(() => view().isFed === undefined);
+    faults.fails = false;
+    const before = new Map(spool.objects);
+    const next = begin({ ...kept.record, generation: kept.record.generation + 1 }, access);
+    next.members = () => [];
+    let best: unknown;
+    void next.archiving.survey(never, true).then((places) => {
+      best = bestPlace(places);
+    });
+    await until(() => best !== undefined);
+    expect(best).toMatchObject({
+      name: 'copy',
+      hasWaiting: true,
+      restorable: { revision: String(member.revision) },
+    });
+    expect(spool.objects).toEqual(before);
   });
 });

@@ -154,3 +154,9 @@ test('a sandbox gets no copy of a key, and a key that has no other place is call
   expect([readdirSync(sandbox), authorities.hasCopies, authorities.exposure()]).toEqual([[], false, null]);
   expect(authorityKeysIn(inSandbox, [], silentLogger).exposure()).toContain('--state-dir is in the sandbox');
 });
+
+test('a key whose copy cannot be read is not called lost', async () => {
+  const copy = { ...keyFilesIn(newDirectory()), read: () => Promise.reject(new Error('input/output error')) };
+  const keys = authorityKeysIn(keyFilesIn(newDirectory()), [copy], silentLogger);
+  await expect(createAuthorities(keys, clock).load('0123456789abcdef')).rejects.toMatchObject({ code: 'ca-store-unavailable' });
+});
