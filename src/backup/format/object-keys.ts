@@ -12,6 +12,7 @@ import { createHash } from 'node:crypto';
  *     recoveries/<hash of the ID>.json            the report of a recovery
  *     tests.json                                  the results of the last test restores
  *     tls/keys                                    the CAs' keys and the list of certificates, encrypted
+ *     tls/keys-<hash>                             an earlier version that may be the last copy of a CA
  *
  * Numbers are zero-padded so that keys sort in numeric order.
  */

@@ -1,6 +1,6 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, dirname } from 'node:path';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync, mkdirSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { createOrderKey } from '../../../src/protocol/signature.ts';
 import { createOrderKeyNode } from '../../../src/runtime/state/order-key-node.ts';
@@ -69,6 +69,13 @@ describe.skipIf(lacksZooKeeper())('the order key and the endpoints in ZooKeeper'
     await first.store();
     expect((await scheduler('b').open(true)).publicKey).toBe(key.publicKey);
     expect(readFileSync(first.copyFile, 'utf8')).toBe(await stored());
+  });
+
+  test('a copy that cannot be read is not replaced with a new key', async () => {
+    const { open, copyFile } = world().scheduler('a');
+    mkdirSync(dirname(copyFile));
+    symlinkSync(copyFile, copyFile);
+    await expect(open(false)).rejects.toThrow(`${copyFile} cannot be read`);
   });
 
   test('a previously active scheduler restores the key after a ZooKeeper wipe, from disk or from memory', async () => {
