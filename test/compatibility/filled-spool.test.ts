@@ -6,12 +6,12 @@ import { outputOf, PHASE_MS_MAX } from '../production/trial.ts';
 import { awaitCopied } from '../recovery/second-site.ts';
 import { startRecoveryTrial } from '../recovery/trial.ts';
 import { until } from '../wait.ts';
-import { releasedProgram, WITH_TLS } from './released-program.ts';
+import { releasedProgram, WITH_COPY } from './released-program.ts';
 
 test.for(['serves', 'is lost'])(
   'the copy and the filled spool of 0.4 are taken over with nothing lost, if the member %s',
   async (member, context) => {
-    const released = await releasedProgram(context, { ...WITH_TLS, name: '0.4', commit: '1c75a9cb' });
+    const released = await releasedProgram(context, WITH_COPY);
     const trial = await startRecoveryTrial(context, { agents: 1 });
     const [copy, away] = [join(trial.directory, 'copy'), `${trial.archive}-away`];
     const args = [
@@ -32,11 +32,12 @@ test.for(['serves', 'is lost'])(
       Boolean((await trial.scheduler().view()).archive?.spooledBytes),
     );
     await trial.scheduler().stop();
+    rmSync(trial.archive);
     if (member === 'is lost') await trial.hosts.powerOff(...seats);
 
     trial.start(...args);
     if (member === 'serves') await awaitCopied(trial, await clients.awaitWrites(1));
-    rmSync(trial.archive);
+    rmSync(trial.archive, { recursive: true, force: true });
     renameSync(away, trial.archive);
     if (member === 'serves') expect(await clients.lostWrites()).toEqual([]);
     else {

@@ -1,7 +1,7 @@
-import { test, expect } from 'vitest';
 import { execFileSync } from 'node:child_process';
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { expect, test } from 'vitest';
 import { runCli } from '../cli/run-cli.ts';
 import { stateOf } from '../e2e/scheduler-process.ts';
 import { outputOf, PHASE_MS_MAX } from '../production/trial.ts';

@@ -58,6 +58,8 @@ export interface ScenarioOptions {
    * third seed. For a fault of the archive it also has an archive, which is unusable at first.
    */
   readonly fault?: string | undefined;
+  /** For `disasters`: keeps a seed's disaster when others are added to the list. */
+  readonly disaster?: DisasterName;
   readonly debug?: boolean;
   readonly onLine?: (line: string) => void;
 }
@@ -158,7 +160,10 @@ interface Script {
   play(run: Run): Promise<void>;
 }
 
-function scriptOf({ scenario = 'faults', seed, storage, fault }: ScenarioOptions, chance: Chance): Script {
+function scriptOf(
+  { scenario = 'faults', seed, storage, fault, disaster }: ScenarioOptions,
+  chance: Chance,
+): Script {
   const random = chance.stream('scenario');
   const worldOf = (name: DisasterName): Script['world'] => {
     const world = worldFor(name, random);
@@ -182,7 +187,7 @@ function scriptOf({ scenario = 'faults', seed, storage, fault }: ScenarioOptions
   if (scenario === 'store-fails') return { world: worldFor('disks-lost', random), play: strikeWithoutStore };
   if (scenario === 'disasters') {
     // Consecutive seeds take the disasters in turn, so that a few dozen seeds cover them all.
-    const name = DISASTER_NAMES[seed % DISASTER_NAMES.length] ?? 'disks-lost';
+    const name = disaster ?? DISASTER_NAMES[seed % DISASTER_NAMES.length] ?? 'disks-lost';
     const hasCopy = chance.stream('copied').chance(COPIED_FRACTION);
     return {
       world: { hasCopy, ...worldOf(name) },

@@ -158,5 +158,7 @@ test('a sandbox gets no copy of a key, and a key that has no other place is call
 test('a key whose copy cannot be read is not called lost', async () => {
   const copy = { ...keyFilesIn(newDirectory()), read: () => Promise.reject(new Error('input/output error')) };
   const keys = authorityKeysIn(keyFilesIn(newDirectory()), [copy], silentLogger);
-  await expect(createAuthorities(keys, clock).load('0123456789abcdef')).rejects.toMatchObject({ code: 'ca-store-unavailable' });
+  await expect(createAuthorities(keys, clock).load('0123456789abcdef')).rejects.toMatchObject({
+    code: 'ca-store-unavailable',
+  });
 });

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { explain } from '../report.ts';
 import { runSeed } from '../run-seed.ts';
+import { runScenario } from '../scenario.ts';
 import { DISASTER_NAMES, type ScenarioName } from '../scenario-names.ts';
 
 async function hashOfPassingRun(scenario: ScenarioName, seed: number): Promise<string> {
@@ -18,7 +19,14 @@ test('the same seed produces the same disaster', async () => {
 });
 
 test('a recovery ends although every host is lost again after its repair', async () => {
-  await hashOfPassingRun('disasters', 881_901_500);
+  const run = await runScenario({ scenario: 'disasters', disaster: 'everything-lost', seed: 881_901_500 });
+  expect(run.failure).toBeNull();
+});
+
+test('while the archive is away, a replaced scheduler wakes up, and two recoveries read the copy', async () => {
+  const { story } = await runScenario({ scenario: 'archive-away-twice', seed: 1 });
+  expect(story.join('\n')).toMatch(/is paused.*straight to the copy.*is resumed/s);
+  expect(story.filter((line) => /starting epoch.*copy was read/.test(line))).toHaveLength(2);
 });
 
 test.for([
