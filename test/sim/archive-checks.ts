@@ -108,6 +108,7 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
     sending: backupChecks.sending,
     read: backupChecks.read,
     damaged: (key) => void damaged.add(key),
+    cameBack: (storage) => void seen.set(storage, new Set(storage.objects.keys())),
     written: (storage, key) => {
       const keys = seen.get(storage) ?? new Set<string>();
       seen.set(storage, keys);

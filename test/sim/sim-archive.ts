@@ -72,6 +72,8 @@ export interface ArchiveObserver {
   sending(key: string): void;
   /** Called when an object has been stored, before the writer receives the response. */
   written(storage: MemoryArchiveStore, key: string): void;
+  /** Called when a storage has come back from a snapshot. No scheduler has created its objects there. */
+  cameBack(storage: MemoryArchiveStore): void;
   /** Called when an entire object has been read. */
   read(key: string): void;
   /** Called when an object has been corrupted on disk. */
@@ -273,6 +275,7 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
       return () => {
         storage = createMemoryArchiveStore({ grows });
         for (const [key, bytes] of objects) storage.objects.set(key, bytes);
+        observer.cameBack(storage);
       };
     },
     isReadable: (host) =>

@@ -229,7 +229,8 @@ class ClusterArchiving implements ConfiguredArchiving {
     const looks = await Promise.all(this.places.map((place) => lookAt(place, options, signal)));
     signal.throwIfAborted();
     const before = this.#standsIn;
-    this.#looks = looks;
+    // A survey that outlasts its outage must not leave a warning behind.
+    if (record.outage?.id === this.#claims.newest?.record.outage?.id) this.#looks = looks;
     if (before === undefined && this.#standsIn !== undefined)
       report('a recovery reads the archive’s copy', this.#standsIn);
     return [...looks.map(({ seen }) => seen), ...spool.seen];
