@@ -196,7 +196,7 @@ function warningsOf({ ignored, known }: MemberTable): string[] {
   if (ignored === null) return [];
   const what =
     ignored.cluster === known.view?.cluster
-      ? `the earlier epoch ${ignored.epoch}`
+      ? `${ignored.epoch === known.followed?.epoch ? 'another cluster ID for' : 'the earlier'} epoch ${ignored.epoch}`
       : `a second cluster (${ignored.cluster}) while the first one still runs`;
   return [`a source reports ${what}; to follow it, stop the proxy, delete its saved view and start it again`];
 }

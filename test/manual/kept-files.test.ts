@@ -87,8 +87,7 @@ test('a try with a missing or wrong file names it and changes nothing, and the r
 
   // The roles of another cluster start a scheduler, which then refuses the token.
   await withFile(own('roles'), `${secret()} admin destroy\n`, async () => {
-    await operator.follow(steps.list, steps.start, steps.status);
-    await expectNamed(steps.recover, '--api-roles-file');
+    await operator.follow(steps.list, steps.start, { ...steps.status, output: '…--api-roles-file…' });
     await operator.kill('etcd-mesos scheduler');
   });
   await operator.follow({ ...steps.start, output: '…' }, steps.status);

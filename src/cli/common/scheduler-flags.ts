@@ -95,11 +95,11 @@ export async function connect({ scheduler, tokenFile }: ConnectionFlags): Promis
 
 async function tokenOf(
   file: string | undefined,
-): Promise<Pick<SchedulerClientOptions, 'token' | 'tokenError'>> {
+): Promise<Pick<SchedulerClientOptions, 'token' | 'tokenFile' | 'tokenError'>> {
   const { readToken, tokenIn } = await import('../../runtime/http/scheduler-client.ts');
   if (file === undefined) return { token: tokenIn(process.env) };
   try {
-    return { token: await readToken(file) };
+    return { token: await readToken(file), tokenFile: file };
   } catch (tokenError) {
     // The environment may name a file that this user cannot read. Most queries do not need it.
     if (file !== process.env[TOKEN_FILE_VARIABLE] || !(tokenError instanceof Error)) throw tokenError;

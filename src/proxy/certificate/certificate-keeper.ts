@@ -2,7 +2,7 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import * as z from 'zod';
 import { backoffMs } from '../../base/backoff.ts';
 import { withDeadline } from '../../base/deadline.ts';
-import { describeError } from '../../base/errors.ts';
+import { describeError, hasCode } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type Trust, trustSchema } from '../../protocol/api/api-trust.ts';
 import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
@@ -170,7 +170,9 @@ export class CertificateKeeper {
         this.#problem = null;
         return;
       } catch (error) {
-        problems.push(describeError(error));
+        problems.push(
+          describeError(error) + (hasCode(error, 'wrong-token') ? ' (check --proxy-token-file)' : ''),
+        );
       }
     }
     if (signal.aborted) return;

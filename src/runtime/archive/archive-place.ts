@@ -1,3 +1,4 @@
+import { isKeyError } from '../../backup/errors.ts';
 import { type Archive, openArchive } from '../../backup/log/archive.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
 import { type ArchiveKey, archiveKeyOf } from '../../backup/store/sealing.ts';
@@ -47,7 +48,11 @@ export async function openArchiveToChange(
   const key = place.keyFile === undefined ? null : await readArchiveKey('--key-file', place.keyFile);
   const store = await openArchiveStore(place, options, signal);
   const decrypted = key === null ? store : sealedStore(store, key);
-  return await openArchive(decrypted, { archiveId: null, owner: null }, signal);
+  return await openArchive(decrypted, { archiveId: null, owner: null }, signal).catch((error: unknown) => {
+    if (key !== null && error instanceof Error && isKeyError(error))
+      error.message += ` (check ${place.keyFile})`;
+    throw error;
+  });
 }
 
 export function isInS3(archive: string): boolean {

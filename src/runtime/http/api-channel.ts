@@ -20,7 +20,7 @@ const TRUST_TIMEOUT_MS = 10_000;
  * scheduler has a certificate from the cluster's CA. The question is asked anew for each request, because a command may
  * outlive a CA or a scheduler. The returned function rejects with an `HttpTransportError`.
  */
-export function directChannel(given: ApiChannel): () => Promise<ApiChannel> {
+export function directChannel(given: ApiChannel, tokenFile?: string): () => Promise<ApiChannel> {
   const url = new URL(given.base);
   const [isLocal, isSecure] = [isLoopback(url.hostname), url.protocol === 'https:'];
   const unverified = createHttpTransport({ isInsecure: true });
@@ -41,6 +41,8 @@ export function directChannel(given: ApiChannel): () => Promise<ApiChannel> {
       return (await vouched(unverified, token)) ?? asGiven;
     } catch (problem) {
       if (!(problem instanceof TrustError)) throw problem;
+      if (problem.code === 'wrong-token' && tokenFile !== undefined)
+        problem.message += ` (compare ${tokenFile} with the scheduler’s --api-roles-file or --api-token-file)`;
       if (problem.code === 'not-offered') return asGiven;
       if (isSecure) throw new HttpTransportError('untrusted', problem.message, { cause: problem });
       return { ...given, token: null, problem };

@@ -99,6 +99,8 @@ export interface SchedulerClientOptions {
   readonly retryDuringRestart?: boolean;
   /** The API token. Default: the token that a closed scheduler on this machine has generated, if there is one. */
   readonly token?: string | null;
+  /** Where `token` comes from, for messages. */
+  readonly tokenFile?: string;
   /** Why the user's token could not be read. Every change rejects with it, and so does a query that needs a token. */
   readonly tokenError?: Error;
   /** Is told each view, and the role that the scheduler grants this client. */
@@ -116,7 +118,7 @@ export function createSchedulerClient(
   const { token = null, tokenError, onLearned } = options;
   // Avoid the built-in fetch, because it blocks some ports that a scheduler may use, such as 10080.
   const given: ApiChannel = { http: createHttpTransport(route.tls), base, token, problem: null };
-  const channel = typeof target === 'string' ? directChannel(given) : async () => given;
+  const channel = typeof target === 'string' ? directChannel(given, options.tokenFile) : async () => given;
   const send = async (request: ApiRequest): Promise<string> => {
     if (tokenError !== undefined && request.method !== 'GET') throw tokenError;
     const again = async (error: SchedulerClientError, isUndelivered: boolean): Promise<string> => {
