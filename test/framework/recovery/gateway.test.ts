@@ -106,6 +106,7 @@ test('a response may be split anywhere, but a truncated one never passes as comp
 test('a request needs a valid key, the right ticket and an open recovery', async () => {
   const { store, optionsOf, current } = await served();
   await expect(store.head('../data', never)).rejects.toThrow('status 400');
+  for (const key of ['tls/keys', 'tls/keys-0a']) await expect(store.head(key, never)).rejects.toThrow('403');
   const own = optionsOf('archive');
   const unsigned = { ...own, access: { ...own.access, ticket: '' } };
   for (const options of [unsigned, optionsOf('initial-snapshot'), optionsOf('archive', 'old-task')]) {
