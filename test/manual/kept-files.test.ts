@@ -63,7 +63,7 @@ test('a try with a missing or wrong file names it and changes nothing, and the r
   const contents = (): unknown => places.map((place) => filesIn(`${place}/**`));
   const before = contents();
   const expectNamed = async ({ commands }: { readonly commands: string }, name: string): Promise<void> => {
-    const printed = await operator.run(`if { ${commands} }; then false; fi`);
+    const printed = await operator.run(`timeout 60 ${commands.trimEnd()} && exit 1; [ $? != 124 ]`);
     // The log's first lines list all options.
     expect.soft(printed.replaceAll(/^\{.*\n/gm, ''), commands).toContain(name);
   };

@@ -3,7 +3,7 @@ import { revisionOf } from '../../backup/log/full.ts';
 import { jsonOf } from '../../base/body.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
 import type { BackupAnswer } from '../../protocol/api/answers.ts';
-import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
+import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { FullRequests } from '../archiving/full-requests.ts';
 import { operatorOf } from './api-commands.ts';
@@ -70,6 +70,7 @@ function objectionTo(
   archive: PublishedArchive | null,
 ): { readonly message: string; readonly hint: string } | null {
   if (archive === null) return { message: NONE, hint: NONE_HINT };
+  if (archive.copy?.isFed === true && isInUse(archive.copy)) return null;
   const why = archive.problem === null ? '' : `: ${archive.problem}`;
   switch (archive.state) {
     case 'following':

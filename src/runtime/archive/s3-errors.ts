@@ -21,6 +21,8 @@ const CODES: Readonly<Record<string, Code>> = {
   TemporaryRedirect: 'unavailable',
   AccessDenied: 'denied',
   InvalidAccessKeyId: 'denied',
+  // versitygw's answer to an unknown access key has the status 404.
+  XAdminUserNotFound: 'denied',
   SignatureDoesNotMatch: 'denied',
   ExpiredToken: 'denied',
   InvalidToken: 'denied',

@@ -8,7 +8,8 @@ const answered = (httpStatusCode: number, name: string, message: string): S3Serv
 test.for([
   [403, 'RequestTimeTooSkewed', 'the times differ', 'unavailable', /clock/],
   [400, 'ExpiredToken', 'it has ended', 'denied', /Credentials/],
-  [403, 'AccessDenied', 'no right to it', 'denied', /docs\/backup\.md/],
+  [403, 'AccessDenied', 'no right to it', 'denied', /docs\/s3\.md/],
+  [404, 'XAdminUserNotFound', 'no such user', 'denied', /Credentials/],
   [404, 'NoSuchBucket', 'there is none', 'unsuitable', /bucket/],
   [403, 'QuotaExceeded', 'there is no room', 'full', /Free some space/],
 ] as const)('the error for %i %s includes the server’s message and a hint', (expected) => {
