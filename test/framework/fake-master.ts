@@ -20,7 +20,7 @@ export interface FakeMaster {
   hangUp(): void;
   /** Tears down a framework. Its scheduler is notified immediately or on its next subscription attempt. */
   remove(frameworkId: string): void;
-  /** Sets the response for an operator API call type or for `/roles`. */
+  /** Sets the response for an operator API call type, `/roles` or `/flags`. */
   answer(type: string, body: unknown): void;
   /** Registers the next subscriber, but closes the stream before sending SUBSCRIBED. */
   loseAnswer(): void;
@@ -57,8 +57,8 @@ export function createFakeMaster(): FakeMaster {
     return { frameworks: [{ framework_info, active: true, connected: true }] };
   };
   const transport = createMemoryTransport(({ url, body }) => {
-    if (url.endsWith('/roles')) return { status: 200, body: JSON.stringify(answers.get('/roles') ?? {}) };
-    if (url.endsWith('/flags')) return { status: 403, body: '' };
+    const page = /\/(roles|flags)$/.exec(url)?.[0];
+    if (page !== undefined) return { status: 200, body: JSON.stringify(answers.get(page) ?? {}) };
     const call = JSON.parse(body ?? '{}') as Call | Subscribe;
     if (url.endsWith('/api/v1')) return answerOperator(call.type, answers.get(call.type) ?? known(call.type));
     if (call.type !== 'SUBSCRIBE') {

@@ -378,6 +378,15 @@ describe('a first start', () => {
     await clock.runUntil(() => !isNamed(), 60_000);
   });
 
+  it('observes the master’s ping timeout', async () => {
+    const { clock, master, start } = world();
+    master.answer('/flags', { flags: { agent_ping_timeout: '15secs', max_agent_ping_timeouts: '20' } });
+    const { scheduler } = start();
+    const observed = () => scheduler.snapshot().observation?.mesos.pingTimeoutMs;
+    await clock.runUntil(() => observed() !== undefined, 60_000);
+    expect(observed()).toBe(300_000);
+  });
+
   it('reports what is missing if no agent is large enough', async () => {
     const { clock, master, start } = world();
     const { scheduler } = start();

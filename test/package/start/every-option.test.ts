@@ -19,10 +19,14 @@ test('every option, in strict mode with a secret store', async (context) => {
   const dcos = await startTestDcos(context);
   const { endpoint, certificates } = await startS3(context, dcos);
   const master = await startStrictMode(context, dcos, certificates);
-  await expectWorking(
-    dcos,
-    merge(EVERY_OPTION.withSecretStore, { archive: { s3_endpoint: endpoint }, mesos: { master } }),
-  );
+  // A first start waits until it has seen that the copy is empty too.
+  const archive = {
+    s3_endpoint: endpoint,
+    copy_s3_endpoint: endpoint,
+    copy_s3_url: 's3://bucket/far',
+    copy_s3_region: 'us-east-1',
+  };
+  await expectWorking(dcos, merge(EVERY_OPTION.withSecretStore, { archive, mesos: { master } }));
 });
 
 test('every option, with the secrets and the archive in directories', async (context) => {

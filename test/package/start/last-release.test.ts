@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { EXAMPLE_DOWNLOADS } from '../../../scripts/package/universe-files.ts';
 import { createOrderKey } from '../../../src/protocol/signature.ts';
-import { PREVIOUS, releasedProgram } from '../../compatibility/released-program.ts';
+import { releasedProgram, WITH_COPY } from '../../compatibility/released-program.ts';
 import { type MarathonApp, renderApp } from '../cosmos.ts';
 import { awaitMembers, startTestDcos } from './test-dcos.ts';
 
@@ -12,9 +12,7 @@ const OPTIONS = {
 };
 
 test('the closed app of release 0.4 takes the new image, and then the new package, and keeps its members', async (context) => {
-  const root = dirname(
-    dirname(await releasedProgram(context, { ...PREVIOUS, name: '0.4', commit: '1c75a9cb' })),
-  );
+  const root = dirname(dirname(await releasedProgram(context, WITH_COPY)));
   const released = (await import(
     join(root, 'scripts/package/render.ts')
   )) as typeof import('../../../scripts/package/render.ts');
