@@ -60,7 +60,7 @@ async function afterLostSite(context: TestContext) {
 
 test('a try with a missing or wrong file names it and changes nothing, and the right try keeps the CA', async (context) => {
   const { operator, places, steps, own, kept } = await afterLostSite(context);
-  const contents = (): unknown => places.map((place) => filesIn(`${place}/**`));
+  const contents = () => places.flatMap((place) => filesIn(`${place}/**`));
   const before = contents();
   const expectNamed = async ({ commands }: { readonly commands: string }, name: string): Promise<void> => {
     const printed = await operator.run(`timeout 60 ${commands.trimEnd()} && exit 1; [ $? != 124 ]`);
@@ -81,18 +81,22 @@ test('a try with a missing or wrong file names it and changes nothing, and the r
       expect(contents()).toEqual(before);
     }
   }
-  for (const content of [null, 'something else'])
-    await withFile(own('roles'), content, () => expectNamed(steps.start, 'roles'));
+  await withFile(own('roles'), null, () => expectNamed(steps.start, 'roles'));
   expect(contents()).toEqual(before);
 
   // The roles of another cluster start a scheduler, which then refuses the token.
-  await withFile(own('roles'), `${secret()} admin destroy\n`, async () => {
-    await operator.follow(steps.list, steps.start, { ...steps.status, output: '…--api-roles-file…' });
+  await withFile(own('roles'), `${secret()} admin destroy\nsomething else\n`, async () => {
+    await operator.follow(
+      steps.list,
+      { ...steps.start, output: '…roles: line 2 is ignored…' },
+      { ...steps.status, output: '…--api-roles-file…' },
+    );
     await operator.kill('etcd-mesos scheduler');
   });
   await operator.follow({ ...steps.start, output: '…' }, steps.status);
   for (const content of [null, secret()])
     await withFile(own('admin.token'), content, () => expectNamed(steps.recover, 'admin.token'));
+  expect(contents().map(([file]) => file)).toEqual(expect.arrayContaining(before.map(([file]) => file)));
   await operator.follow(steps.recover);
   await withFile(own('proxy.token'), null, () => expectNamed(steps.proxy, 'proxy.token'));
   await withFile(own('proxy.token'), secret(), async () => {
