@@ -140,7 +140,9 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
     const arrive = async (from: string, to: string): Promise<void> => {
       await clock.sleep(network.latencyMs(from, to));
       if (network.reachable(from, to) && ailment !== 'hangs') return;
-      await clock.sleep(ailment === 'hangs' ? HUNG_MS : random.between(0, TIMEOUT_MS_MAX));
+      if (ailment !== 'hangs') await clock.sleep(random.between(0, TIMEOUT_MS_MAX));
+      // A repair ends the calls that hang, as a forced remount does.
+      for (let hungMs = 0; ailment === 'hangs' && hungMs < HUNG_MS; hungMs += 2_000) await clock.sleep(2_000);
       throw new ArchiveStoreError('unavailable', `${place} cannot be reached`);
     };
     const request = async <T>(work: () => Promise<T>): Promise<T> => {
