@@ -17,6 +17,7 @@ const OTHER_OPTIONS = [
   '--force-new-cluster',
   '--mark-compacted',
   '--max-request-bytes',
+  '--max-txn-ops',
   '--no-same-owner',
   '--no-same-permissions',
 ];
