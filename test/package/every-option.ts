@@ -55,6 +55,7 @@ const COMMON = {
     keep_fulls: 2,
     keep_seconds: 86_400,
     given_up: 'lost-archive',
+    restore_with_new_ca: true,
     format: 2,
   },
   recovery: {
