@@ -213,7 +213,10 @@ test('an archive starts a copy of its cluster, and brings the cluster itself bac
   const successor = await startRecoveryTrial(context);
   const refused = await successor.start('--archive', original.archive).ended;
   expect(refused.stderr).toContain('--bootstrap=restore');
-  successor.start('--archive', original.archive, '--bootstrap=restore');
+  const restore = ['--archive', original.archive, '--bootstrap=restore'];
+  // The order key was lost with the state directory.
+  expect((await successor.start(...restore).ended).stderr).toContain('--restore-with-new-ca');
+  successor.start(...restore, '--restore-with-new-ca');
   const { file } = resultOf(await successor.recovered(2));
   expect(BigInt(file.headRevision)).toBeGreaterThanOrEqual(BigInt(revision) + REVISION_BUMP);
   for (const seat of await successor.members()) expect(await keysOf(seat)).toEqual(keys);
