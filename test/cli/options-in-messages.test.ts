@@ -6,20 +6,25 @@ import { addPackageUpdate } from '../../src/cli/dcos/package-update.ts';
 import { OPTION_KEYS, optionSpec } from '../../src/protocol/options/options.ts';
 import { parse, readProject } from '../tidy/project-files.ts';
 
-/** Flags that our messages mention but that belong to etcd, etcdctl, kube-apiserver, kubectl, dcos, tar or the Mesos agent. */
+/** Flags that our messages mention but that belong to etcd, etcdctl, kube-apiserver, kubectl, dcos, tar, zstd or Mesos. */
 const OTHER_OPTIONS = [
+  '--agent_ping_timeout',
   '--app-id',
   '--bump-revision',
+  '--completed',
   '--endpoints',
   '--etcd-servers',
   '--executor_registration_timeout',
   '--for',
   '--force-new-cluster',
+  '--long',
   '--mark-compacted',
   '--max-request-bytes',
   '--max-txn-ops',
+  '--max_agent_ping_timeouts',
   '--no-same-owner',
   '--no-same-permissions',
+  '--wipe',
 ];
 
 test('every option mentioned in a message exists', async () => {
