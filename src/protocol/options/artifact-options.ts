@@ -19,7 +19,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   artifactImage: option({
     name: 'artifact-image',
-    kind: textKind(IMAGE, 'the name of a container image, such as registry.example/etcd-mesos:0.4.0'),
+    kind: textKind(IMAGE, 'the name of a container image, such as registry.example/etcd-mesos:0.5.0'),
     initial: null,
     mayBeAbsent: true,
     otherwise: 'members run from a tarball',
