@@ -53,7 +53,7 @@ export const ETCD_TUNING = {
     otherwise: 'none',
     mayBeAbsent: true,
     about:
-      'Further flags for etcd, such as --max-txn-ops=1024. Flags that the scheduler sets, or that endanger the ' +
+      'Further flags, written as on the etcd command line. Flags that the scheduler sets, or that endanger the ' +
       'data, are refused. Anybody who can see the tasks in Mesos can read them.',
     changes: 'update',
   }),
