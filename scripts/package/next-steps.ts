@@ -124,7 +124,7 @@ function installSteps(kubernetes: KubernetesInputs | null): string {
      dcos package install kubernetes-node
      dcos kubectl get nodes
 
-If etcd requires TLS, as it should, use the commands under "With Kubernetes" in README.md instead.
+If etcd requires TLS, as it should, use the commands under "Run Kubernetes on DC/OS" in docs/kubernetes.md instead.
 ${tunnel}Keep a copy of ${kubernetes.secrets}. The backups of etcd do not include it.
 Open source DC/OS has no secret store. There, first follow "Secrets" in docs/kubernetes.md.
 ${onAgents && `The nodes' agents need these programs, unless you add them to --kubernetes: ${onAgents}.\n`}`;

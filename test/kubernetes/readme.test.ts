@@ -28,7 +28,13 @@ import { coreDnsImage, imageIn, onHost, PODS, runInPrivateMachine, STEP_MS_MAX }
 const ROOT = join(import.meta.dirname, '../..');
 const NODE = 'kubernetes-node';
 
-test('the commands of the README lead from a closed etcd to a pod with DNS, which kube-apiserver reaches', async (context) => {
+test('the commands of the README lead from an open etcd to a pod with DNS', (context) =>
+  followToPod(context, ['README.md']));
+
+test('the commands of the manual lead from a closed etcd to a pod with DNS', (context) =>
+  followToPod(context, ['docs/dcos.md', 'docs/kubernetes.md']));
+
+async function followToPod(context: TestContext, pages: readonly string[]): Promise<void> {
   skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
   if (!isInPrivateMachine) return await runInPrivateMachine(context, [...TUNNEL_PROGRAMS, 'coredns']);
   const dcos = await startTestDcos(context, [
@@ -37,7 +43,7 @@ test('the commands of the README lead from a closed etcd to a pod with DNS, whic
     ...['kubernetes', NODE].map((hostname) => ({ ...AGENT, hostname: `${hostname}-1`, diskMb: 100 })),
   ]);
   const shell = await attachShell(context, dcos);
-  const blocks = commandBlocks('README.md').filter(({ mark }) => mark === 'dcos');
+  const blocks = pages.flatMap((page) => commandBlocks(page)).filter(({ mark }) => mark === 'dcos');
   const printed = await shell(blocks.map(({ commands }) => commands.replaceAll('/var/www', 'www')).join(''));
   expect(printed).toMatch(/healthy.*^nginx +\d\/1/ms);
 
@@ -48,7 +54,7 @@ test('the commands of the README lead from a closed etcd to a pod with DNS, whic
   // Each attempt has a new pod, because a node needs a few seconds to notice the cluster's DNS.
   const visitor = `dcos kubectl run visitor-$RANDOM --image=${IMAGE} --restart=Never --attach --rm --quiet`;
   await eventually(`${visitor} -- timeout 5 wget -qO /dev/null nginx.default`);
-});
+}
 
 /** Returns a shell in a directory that looks like a clone. Its `dcos` has the subcommands and the secret store. */
 async function attachShell(
@@ -102,7 +108,7 @@ async function attachShell(
   await once(cosmos.listen(0, '127.0.0.1'), 'listening');
   const router = await startAdminRouter(
     'etcd',
-    () => routeToEtcd(dcos),
+    () => routeToEtcd(dcos, etcd?.labels['DCOS_SERVICE_SCHEME']),
     undefined,
     (path) => dcos.marathon.answer(path) ?? apps.answer(path),
   );
@@ -140,7 +146,7 @@ async function attachShell(
   return async (commands) => (await promisify(execFile)('bash', ['-ec', commands], settings)).stdout;
 }
 
-/** Renders the package that the README has published. The task gets its secrets from the store. */
+/** Renders the package that the commands have published. The task gets its secrets from the store. */
 function publishedApp(
   { mesos, secretsDirectory }: TestDcos,
   marathon: Marathon,

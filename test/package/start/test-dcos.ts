@@ -132,9 +132,9 @@ export async function startTestDcos(
 }
 
 /** Like the real router, this one uses the first running task of the app `etcd`, healthy or not. */
-export function routeToEtcd({ marathon }: TestDcos): string | number {
+export function routeToEtcd({ marathon }: TestDcos, scheme = 'https'): string | number {
   const [task] = marathon.running('etcd');
-  return task === undefined ? 404 : `https://${task.host}:${task.ports[0]}`;
+  return task === undefined ? 404 : `${scheme}://${task.host}:${task.ports[0]}`;
 }
 
 /** Returns an environment for agents whose `sh`, which starts every task, runs under the seccomp profile. Nodes ask for none. */
