@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { chmod, mkdir, mkdtemp, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { buildArtifact, streamedArtifact } from '../../../src/runtime/artifact/artifact.ts';
@@ -30,7 +31,7 @@ it('a tarball without a file has the name and the bytes of a packed one, at each
   const packed = await buildArtifact({ cacheDirectory: cache('a'), ...parts });
   const { open, ...streamed } = await streamedArtifact(parts);
   expect(streamed).toEqual({ ...packed, path: path.basename(packed.path) });
-  const downloads = await Promise.all([open(), open()].map((body) => new Response(body).bytes()));
+  const downloads = await Promise.all([open(), open()].map((body) => buffer(body)));
   const bytes = await readFile(packed.path);
   expect(downloads.map((download) => bytes.equals(download))).toEqual([true, true]);
 });
