@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command, type Option } from 'commander';
 import * as z from 'zod';
+import { CodedError } from '../../src/base/errors.ts';
 import { COMMANDS } from '../../src/cli/commands.ts';
 import { createApi } from '../../src/framework/api/api.ts';
 import { createMetrics, SERIES } from '../../src/framework/view/metrics.ts';
@@ -88,7 +89,7 @@ async function exitCodes(): Promise<string[]> {
     const classes = (await import(join(ROOT, path))) as Record<string, { readonly prototype: object }>;
     return [...section.matchAll(/^\| `([^`]+)` \|/gm)].map(([, code = '']) => {
       // Skip the constructor, whose arguments vary. The exit code depends only on the class and the error code.
-      const error: unknown = Object.assign(Object.create(classes[name]?.prototype ?? {}), { code });
+      const error: unknown = Object.assign(Object.create((classes[name] ?? CodedError).prototype), { code });
       return `exit code after ${name} ${code}: ${exitCodeOf(error)}`;
     });
   });
