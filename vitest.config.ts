@@ -16,30 +16,6 @@ interface Project {
   readonly isolate?: boolean;
 }
 
-/** The test folders that have their own vitest projects and are excluded from `unit`. */
-const APART = [
-  'contract',
-  'replay',
-  'sim',
-  'real-etcd',
-  'e2e',
-  'production',
-  'operations',
-  'docker',
-  'package',
-  'archive',
-  'recovery',
-  'proxy/cluster',
-  'kubernetes',
-  'conformance',
-  'real-mesos',
-  'compatibility',
-  'manual',
-  'tls',
-  'drills/cluster',
-  'page',
-  'monitoring/cluster',
-];
 const below = (folder: string): string => `test/${folder}/**/*.test.ts`;
 
 /** The test file that kills a scheduler about forty times. It is too slow to run on every change. */
@@ -48,11 +24,10 @@ const CRASH = 'test/e2e/crash.test.ts';
 /** The test file that injects dozens of bugs, one per simulation, and checks that each bug is detected. */
 const MUTANTS = 'test/sim/mutants.test.ts';
 
-/** The test files that simulate dozens of clusters per scenario. */
-const LIVES = ['crashes', 'interrupted-move', 'scaling'].map((name) => `test/sim/${name}.test.ts`);
-
 /** The quota tests. They need Apache Mesos, because the local Mesos does not support quotas. */
 const QUOTA = 'test/production/quota.test.ts';
+
+const POSIX = { ETCD_MESOS_TEST_ON: 'posix' };
 
 /** The project settings for running the end-to-end tests on Apache Mesos instead of the local Mesos. */
 const ON_REAL_MESOS: Project = {
@@ -65,68 +40,63 @@ const ON_REAL_MESOS: Project = {
   timeoutMs: 600_000,
 };
 
+/** The folders of test/ that are not part of `unit`. Each is the project of that name. */
+const SUITES: Readonly<Record<string, Omit<Project, 'include'>>> = {
+  contract: { timeoutMs: 120_000, isolate: false },
+  replay: { timeoutMs: 60_000, isolate: false },
+  // The timeout allows for a busy machine. A test with ten simulations needs about 30 s of CPU time.
+  sim: { exclude: [MUTANTS, below('sim/lives')], timeoutMs: 600_000, isolate: false },
+  'sim/lives': { timeoutMs: 600_000, isolate: false },
+  'real-etcd': { timeoutMs: 300_000 },
+  e2e: { exclude: [CRASH], timeoutMs: 300_000 },
+  production: { exclude: [QUOTA], timeoutMs: 300_000 },
+  operations: { timeoutMs: 600_000 },
+  compatibility: { timeoutMs: 600_000 },
+  manual: { timeoutMs: 1_800_000 },
+  docker: { timeoutMs: 600_000 },
+  package: { exclude: [below('package/start')], timeoutMs: 120_000, isolate: false },
+  'package/start': { timeoutMs: 300_000 },
+  archive: { timeoutMs: 300_000 },
+  recovery: { timeoutMs: 900_000 },
+  'proxy/cluster': { timeoutMs: 600_000 },
+  tls: { timeoutMs: 900_000 },
+  'drills/cluster': { timeoutMs: 900_000 },
+  page: { timeoutMs: 900_000 },
+  'monitoring/cluster': { timeoutMs: 900_000 },
+  kubernetes: { timeoutMs: 900_000 },
+  conformance: { timeoutMs: 5 * 3_600_000 },
+  'real-mesos': { timeoutMs: 300_000, env: POSIX },
+};
+
 const PROJECTS: Readonly<Record<string, Project>> = {
-  unit: { include: ['test/**/*.test.ts'], exclude: APART.map(below), timeoutMs: 300_000, isolate: false },
-  // The tests that damage, truncate and race the archive, once more on the format of earlier releases.
+  unit: {
+    include: ['test/**/*.test.ts'],
+    exclude: Object.keys(SUITES).map(below),
+    timeoutMs: 300_000,
+    isolate: false,
+  },
+  ...Object.fromEntries(
+    Object.entries(SUITES).map(([name, suite]) => [name, { ...suite, include: [below(name)] }]),
+  ),
+  'sim/mutants': { include: [MUTANTS], timeoutMs: 600_000, maxConcurrency: 2 },
+  'e2e/crash': { include: [CRASH], timeoutMs: 900_000 },
+  soak: { include: ['bench/soak/*.test.ts'], timeoutMs: 3_600_000 },
+  // The others run some of these tests once more, in other surroundings.
   'format-1': {
     include: ['test/backup/{log,restore}/*.test.ts', 'test/backup/**/{altered,archivers}-*-fuzz.test.ts'],
     timeoutMs: 300_000,
     isolate: false,
     env: { ETCD_MESOS_TEST_ARCHIVE_FORMAT: '1' },
   },
-  contract: { include: [below('contract')], timeoutMs: 120_000, isolate: false },
-  replay: { include: [below('replay')], timeoutMs: 60_000, isolate: false },
-  // The timeout allows for a busy machine. A test with ten simulations needs about 30 s of CPU time.
-  sim: { include: [below('sim')], exclude: [MUTANTS, ...LIVES], timeoutMs: 600_000, isolate: false },
-  lives: { include: LIVES, timeoutMs: 600_000, isolate: false },
-  mutants: { include: [MUTANTS], timeoutMs: 600_000, maxConcurrency: 2 },
-  etcd: { include: [below('real-etcd')], timeoutMs: 300_000 },
-  e2e: { include: [below('e2e')], exclude: [CRASH], timeoutMs: 300_000 },
-  crash: { include: [CRASH], timeoutMs: 900_000 },
-  mesos: { include: [below('production')], exclude: [QUOTA], timeoutMs: 300_000 },
-  operations: { include: [below('operations')], timeoutMs: 600_000 },
-  compatibility: { include: [below('compatibility')], timeoutMs: 600_000 },
-  manual: { include: [below('manual')], timeoutMs: 1_800_000 },
-  docker: { include: [below('docker')], timeoutMs: 600_000 },
-  package: {
-    include: [below('package')],
-    exclude: [below('package/start')],
-    timeoutMs: 120_000,
-    isolate: false,
-  },
-  'package-start': { include: [below('package/start')], timeoutMs: 300_000 },
-  archive: { include: [below('archive')], timeoutMs: 300_000 },
-  recovery: { include: [below('recovery')], timeoutMs: 900_000 },
+  fuzz: { include: ['test/**/*fuzz.test.ts'], timeoutMs: 600_000, env: { FUZZ_S: '10' } },
   'recovery-real-mesos': {
     include: ['test/recovery/{disasters,old-epoch,policy,restoring,sources}.test.ts'],
     timeoutMs: 900_000,
-    env: { ETCD_MESOS_TEST_ON: 'posix' },
+    env: POSIX,
   },
-  proxy: { include: [below('proxy/cluster')], timeoutMs: 600_000 },
-  'proxy-real-mesos': {
-    include: [below('proxy/cluster')],
-    timeoutMs: 600_000,
-    env: { ETCD_MESOS_TEST_ON: 'posix' },
-  },
-  tls: { include: [below('tls')], timeoutMs: 900_000 },
-  drills: { include: [below('drills/cluster')], timeoutMs: 900_000 },
-  page: { include: [below('page')], timeoutMs: 900_000 },
-  monitoring: { include: [below('monitoring/cluster')], timeoutMs: 900_000 },
-  k8s: { include: [below('kubernetes')], timeoutMs: 900_000 },
-  'k8s-real-mesos': {
-    include: [below('kubernetes')],
-    timeoutMs: 900_000,
-    env: { ETCD_MESOS_TEST_ON: 'posix' },
-  },
-  conformance: { include: [below('conformance')], timeoutMs: 5 * 3_600_000 },
-  fuzz: { include: ['test/**/*fuzz.test.ts'], timeoutMs: 600_000, env: { FUZZ_S: '10' } },
-  soak: { include: ['bench/soak/*.test.ts'], timeoutMs: 3_600_000 },
-  'real-mesos': {
-    include: ['test/real-mesos/main-job.test.ts'],
-    timeoutMs: 300_000,
-    env: { ETCD_MESOS_TEST_ON: 'posix' },
-  },
-  'real-mesos-posix': { ...ON_REAL_MESOS, env: { ETCD_MESOS_TEST_ON: 'posix' } },
+  'proxy-real-mesos': { include: [below('proxy/cluster')], timeoutMs: 600_000, env: POSIX },
+  'kubernetes-real-mesos': { include: [below('kubernetes')], timeoutMs: 900_000, env: POSIX },
+  'real-mesos-posix': { ...ON_REAL_MESOS, env: POSIX },
   'real-mesos-linux': { ...ON_REAL_MESOS, env: { ETCD_MESOS_TEST_ON: 'linux' } },
 };
 
@@ -137,8 +107,8 @@ const WITHOUT_SCENARIOS = [
   'contract',
   'replay',
   'sim',
-  'lives',
-  'mutants',
+  'sim/lives',
+  'sim/mutants',
   'package',
   'fuzz',
   'docker',

@@ -9,8 +9,8 @@ import { SET_UP_REPEATED } from '../test/wait.ts';
 /*
  * ./scripts/check [--all | --changed] [--matrix] [--require] [STAGE...]
  *
- *     STAGE       names of stages below; default: all except those marked `onlyNamed`
- *     --all       every stage; of slow scenarios that overlap, the commit chooses some
+ *     STAGE       names of stages below; default: all except those marked `onlyNamed`. A suite's name is its path in test/
+ *     --all       every stage but `conformance`; of slow scenarios that overlap, the commit chooses some
  *     --changed   only lint, types, and the unit tests that uncommitted changes affect
  *     --matrix    leaves nothing to the commit's choice: every scenario runs with every etcd version
  *     --require   skipped tests count as failed
@@ -19,13 +19,13 @@ import { SET_UP_REPEATED } from '../test/wait.ts';
  * colons. All real-Mesos tests run on the first installation, and one short test runs on the others. Without
  * MESOS_DIR, those tests are skipped.
  *
- * Three stages run at a time. A stage's output is printed when it ends, and can be followed in .cache/check/STAGE.log.
+ * Three stages run at a time. A stage's output is printed when it ends, and can be followed in .cache/check/.
  *
  * A failed test is never repeated. Only a Mesos that does not start in time is started once more.
  *
  * The last line is `N passed, N failed, N skipped`. It counts tests; a failed static check counts as one failure.
  * If a start was repeated, `, N set-ups repeated` follows.
- * Exit codes: 0 if nothing failed, 1 if something failed, 2 for an unknown stage.
+ * Exit codes: 0 if nothing failed, 1 if something failed or the named stages ran no test, 2 for an unknown stage.
  */
 
 const root = path.resolve(import.meta.dirname, '..');
@@ -87,8 +87,8 @@ const STAGES: readonly Stage[] = [
   { name: 'types', command: ['tsc', '--noEmit'], limitMin: 5, kind: 'computing' },
   tests('unit', 25),
   tests('sim', 20),
-  { ...tests('mutants', 25), onlyNamed: true },
-  { ...tests('lives', 20), onlyNamed: true },
+  { ...tests('sim/mutants', 25), onlyNamed: true },
+  { ...tests('sim/lives', 20), onlyNamed: true },
   tests('format-1', 10),
   tests('package', 10),
   tests('replay', 10),
@@ -98,25 +98,26 @@ const STAGES: readonly Stage[] = [
   { ...onMesos(long('real-mesos-linux', 240)), obstacle: whyNoLinuxIsolation },
   onMesos(long('recovery-real-mesos', 60)),
   onMesos(long('proxy-real-mesos', 60)),
-  onMesos(long('k8s-real-mesos', 60)),
+  onMesos(long('kubernetes-real-mesos', 60)),
   { ...long('docker', 60), kind: 'exclusive', hasScenarios: false },
   withProcesses('e2e', 25),
   withProcesses('compatibility', 20),
   long('recovery', 70),
-  long('mesos', 60),
-  long('drills', 60),
+  long('production', 60),
+  long('drills/cluster', 60),
   long('tls', 60),
-  long('k8s', 45),
+  long('kubernetes', 45),
   long('operations', 45),
-  long('proxy', 45),
+  long('proxy/cluster', 45),
   { ...long('manual', 30), kind: 'exclusive' },
   long('archive', 30),
-  long('monitoring', 30),
-  { ...long('package-start', 20), kind: 'exclusive' },
-  withProcesses('etcd', 20),
-  long('crash', 15),
+  long('monitoring/cluster', 30),
+  { ...long('package/start', 20), kind: 'exclusive' },
+  withProcesses('real-etcd', 20),
+  long('e2e/crash', 15),
   { ...withProcesses('contract', 15), hasScenarios: false },
   long('page', 15),
+  { ...long('conformance', 300), kind: 'exclusive' },
 ];
 
 /** Slow files that take much the same way through the product. `--all` runs one of each line. */
@@ -162,17 +163,20 @@ async function main(): Promise<number> {
     );
     return 2;
   }
-  const chosen = values.changed
-    ? stagesOfChanges()
-    : STAGES.filter((stage) =>
-        positionals.length === 0 ? values.all || stage.onlyNamed !== true : positionals.includes(stage.name),
-      );
+  const isChosen = ({ name, onlyNamed }: Stage): boolean => {
+    if (positionals.length > 0) return name === 'build' || positionals.includes(name);
+    return values.all ? name !== 'conformance' : onlyNamed !== true;
+  };
+  const chosen = values.changed ? stagesOfChanges() : STAGES.filter(isChosen);
   await mkdir(resultsDirectory, { recursive: true });
   const once = values.all && !values.matrix ? sampled(chosen) : chosen;
   const results = await runStages(values.matrix ? await forEveryEtcd(chosen) : once);
   const total = results.map(({ counts }) => counts).reduce(add, NOTHING);
+  const isEmpty =
+    !values.changed && chosen.some(({ hasTests }) => hasTests) && total.passed + total.failed === 0;
+  if (isEmpty) process.stdout.write('\nFAILED: no test has run\n');
   report(results, total, values.require);
-  return total.failed === 0 && !(values.require && total.skipped.length > 0) ? 0 : 1;
+  return total.failed === 0 && !isEmpty && !(values.require && total.skipped.length > 0) ? 0 : 1;
 }
 
 interface Result {
@@ -284,26 +288,27 @@ async function runStage(stage: Stage, workers: number): Promise<Counts> {
   const obstacle = stage.obstacle?.() ?? null;
   if (obstacle !== null) return { ...NOTHING, skipped: [`${stage.name}: ${obstacle}`] };
   if (stage.hasTests !== true) return { ...NOTHING, failed: (await run(stage)) ? 0 : 1 };
-  const resultsFile = path.join(resultsDirectory, `${stage.name}.json`);
+  const resultsFile = fileOf(stage, 'json');
   await rm(resultsFile, { force: true });
   const succeeded = await run({
     ...stage,
     command: [...stage.command, `--maxWorkers=${workers}`, `--outputFile.json=${resultsFile}`],
   });
   const counts = await readCounts(resultsFile);
-  const repeatedSetUps = (await readFile(logFileOf(stage), 'utf8')).split(`\n${SET_UP_REPEATED}`).length - 1;
+  const repeatedSetUps =
+    (await readFile(fileOf(stage, 'log'), 'utf8')).split(`\n${SET_UP_REPEATED}`).length - 1;
   // Count one failure if vitest failed even though no individual test did.
   return { ...counts, repeatedSetUps, failed: Math.max(counts.failed, succeeded ? 0 : 1) };
 }
 
-function logFileOf({ name }: Stage): string {
-  return path.join(resultsDirectory, `${name}.log`);
+function fileOf({ name }: Stage, ending: 'json' | 'log'): string {
+  return path.join(resultsDirectory, `${name.replace('/', '-')}.${ending}`);
 }
 
 /** Runs the stage and returns whether it exited with code 0 within its time limit. */
 async function run(stage: Stage): Promise<boolean> {
   const [program = '', ...args] = stage.command;
-  const logFile = logFileOf(stage);
+  const logFile = fileOf(stage, 'log');
   const log = await open(logFile, 'w');
   let remark = '';
   const child = spawn(program, args, {
@@ -386,7 +391,7 @@ function report(results: readonly Result[], total: Counts, isSkipFailure: boolea
   const skipped = isSkipFailure ? 0 : total.skipped.length;
   const failed = total.failed + (isSkipFailure ? total.skipped.length : 0);
   const lines = results.map(({ stage, counts, seconds }) => {
-    return `${stage.name.padEnd(20)}${seconds.toFixed(1).padStart(7)} s   ${describe(stage, counts)}`;
+    return `${stage.name.padEnd(22)}${seconds.toFixed(1).padStart(7)} s   ${describe(stage, counts)}`;
   });
   const slowest = total.files.toSorted((left, right) => right.seconds - left.seconds).slice(0, SLOWEST_SHOWN);
   if (slowest.length > 0) process.stdout.write('\nthe slowest test files:\n');

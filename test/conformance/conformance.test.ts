@@ -10,13 +10,12 @@ import { skipWithout } from '../needs.ts';
 import { releaseFrom } from '../operations/releases.ts';
 import { runUntilStopped } from '../wait.ts';
 import { TOOLS, testImages } from './images.ts';
-import { enterResults } from './results.ts';
+import { judgeRun } from './results.ts';
 
 /* scripts/test-conformance builds the programs, and sets these variables. */
 
 const { FOCUS = '', ROLLING_UPDATES = '', KUBERNETES_SOURCE = '' } = process.env;
 const REPORTS = join(import.meta.dirname, '../../.cache/conformance');
-const LIST = join(import.meta.dirname, ROLLING_UPDATES ? 'results-with-updates.tsv' : 'results.tsv');
 
 test('Kubernetes passes its conformance tests', async (context) => {
   skipWithout(context, ...TOOLS);
@@ -62,11 +61,10 @@ test('Kubernetes passes its conformance tests', async (context) => {
     spawn(join(KUBERNETES_DIR, 'ginkgo'), args, { env, stdio: 'inherit', signal: context.signal }),
     'exit',
   );
-  const { ran, newFailures } = enterResults(join(REPORTS, 'report.json'), LIST);
+  const { summary, problems } = judgeRun(REPORTS);
   await stopUpdates();
-  console.log(`${ran} tests ran during ${updates} rolling updates of etcd. The results are in ${LIST}`);
-  expect(newFailures).toEqual([]);
-  expect(ran).toBeGreaterThan(0);
+  console.log(`${summary} during ${updates} rolling updates of etcd. The results are in ${REPORTS}`);
+  expect(problems).toEqual([]);
 });
 
 /** Restarts the scheduler with another option for etcd, and waits until it has restarted every member with it. */

@@ -1,6 +1,7 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 
-/* Keeps a list of each test's last result. A line has the result, the test's name and a failure's cause, between tabs. */
+/* Judges one run by Ginkgo's report. No earlier run counts. */
 
 interface Spec {
   readonly ContainerHierarchyTexts: readonly string[] | null;
@@ -10,47 +11,54 @@ interface Spec {
   readonly Failure?: { readonly Message: string };
 }
 
-const CAUSE_CHARS_MAX = 200;
-/** Ginkgo's other states, such as skipped and interrupted, say nothing about the cluster. */
-const RESULTS: Readonly<Record<string, string>> = {
-  passed: 'passed',
-  failed: 'failed',
-  panicked: 'failed',
-  timedout: 'failed',
-};
+interface Suite {
+  readonly PreRunStats: { readonly SpecsThatWillRun: number };
+  readonly SpecialSuiteFailureReasons: readonly string[] | null;
+  readonly SpecReports: readonly Spec[];
+}
 
-/**
- * Enters the results of Ginkgo's JSON report into the list, and returns them.
- * A test that fails again keeps its cause, which somebody may have written by hand.
- */
-export function enterResults(
-  report: string,
-  list: string,
-): { readonly ran: number; readonly newFailures: readonly string[] } {
-  const lines = existsSync(list) ? readFileSync(list, 'utf8').trimEnd().split('\n') : [];
-  const earlier = new Map(lines.map((line) => [line.split('\t')[1], line]));
-  const [suite] = JSON.parse(readFileSync(report, 'utf8')) as readonly {
-    readonly SpecReports: readonly Spec[];
-  }[];
-  const entries = (suite?.SpecReports ?? [])
-    .map((spec) => ({
-      ...spec,
-      name: [...(spec.ContainerHierarchyTexts ?? []), spec.LeafNodeText].join(' ').replaceAll(/\s+/g, ' '),
-    }))
-    .filter(({ LeafNodeType, name }) => LeafNodeType === 'It' && name.includes('[Conformance]'))
-    .toSorted((one, other) => (one.name < other.name ? -1 : 1))
-    .map(({ name, State, Failure }) => {
-      const [result, before = `not run\t${name}`] = [RESULTS[State], earlier.get(name)];
-      const isNews = result !== undefined && !before.startsWith(result);
-      const cause =
-        Failure === undefined ? [] : [Failure.Message.replaceAll(/\s+/g, ' ').slice(0, CAUSE_CHARS_MAX)];
-      return { result, isNews, line: isNews ? [result, name, ...cause].join('\t') : before };
-    });
-  writeFileSync(list, entries.map(({ line }) => `${line}\n`).join(''));
+/** These tests pull with the policy Always, and the nodes have no registry. */
+const MAY_FAIL = [
+  /^\[sig-auth\] Projected PodCertificate .* should allow server and client pods to establish an mTLS connection /,
+  /^\[sig-node\] ImageVolume should succeed with pod and pull policy of Always /,
+];
+const CAUSE_CHARS_MAX = 200;
+
+const oneLine = (text: string): string => text.replaceAll(/\s+/g, ' ');
+
+/** Reads report.json in `directory`, writes each test's result to results.tsv there, and returns why the run has failed. */
+export function judgeRun(directory: string): {
+  readonly summary: string;
+  readonly problems: readonly string[];
+} {
+  const [suite] = JSON.parse(readFileSync(join(directory, 'report.json'), 'utf8')) as readonly [Suite];
+  const steps = suite.SpecReports.filter(({ State }) => State !== 'skipped' && State !== 'pending').map(
+    ({ ContainerHierarchyTexts, LeafNodeText, LeafNodeType, State, Failure }) => {
+      const name = oneLine([...(ContainerHierarchyTexts ?? []), LeafNodeText || LeafNodeType].join(' '));
+      const cause = Failure === undefined ? [] : [oneLine(Failure.Message).slice(0, CAUSE_CHARS_MAX)];
+      return {
+        isTest: LeafNodeType === 'It',
+        hasPassed: State === 'passed',
+        isExcused: State === 'failed' && MAY_FAIL.some((pattern) => pattern.test(name)),
+        line: [State, name, ...cause].join('\t'),
+      };
+    },
+  );
+  const tests = steps.filter(({ isTest }) => isTest);
+  writeFileSync(
+    join(directory, 'results.tsv'),
+    tests
+      .map(({ line }) => `${line}\n`)
+      .toSorted()
+      .join(''),
+  );
+  const chosen = suite.PreRunStats.SpecsThatWillRun;
   return {
-    ran: entries.filter(({ result }) => result !== undefined).length,
-    newFailures: entries
-      .filter(({ result, isNews }) => isNews && result === 'failed')
-      .map(({ line }) => line),
+    summary: `${tests.filter(({ hasPassed }) => hasPassed).length} of ${chosen} tests passed`,
+    problems: [
+      ...steps.flatMap(({ hasPassed, isExcused, line }) => (hasPassed || isExcused ? [] : line)),
+      ...(suite.SpecialSuiteFailureReasons ?? []),
+      ...(tests.length < Math.max(1, chosen) ? [`only ${tests.length} of ${chosen} tests ran`] : []),
+    ],
   };
 }

@@ -24,7 +24,7 @@ export function skipWithoutKubernetes(context: TestContext): void {
   skipUnless(
     context,
     isThere,
-    `${PROGRAMS.join(', ')} in KUBERNETES_DIR or PATH; npm run test:k8s builds them`,
+    `${PROGRAMS.join(', ')} in KUBERNETES_DIR or PATH; ./scripts/check kubernetes builds them`,
   );
 }
 

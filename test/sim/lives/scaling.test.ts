@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { SCALING_FAULTS } from './faults-of-scaling.ts';
-import { runScenario } from './scenario.ts';
+import { SCALING_FAULTS } from '../faults-of-scaling.ts';
+import { runScenario } from '../scenario.ts';
 
 const SEEDS_MIN = 4;
 const SEEDS_MAX = 16;

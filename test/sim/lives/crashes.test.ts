@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { sampleOf } from '../sample.ts';
-import { type CrashPlan, describeCrash } from './crash-point.ts';
-import { createChance } from './prng.ts';
-import { runPlainDisaster } from './recovery/disaster-run.ts';
-import { createWorld, type World } from './world.ts';
+import { sampleOf } from '../../sample.ts';
+import { type CrashPlan, describeCrash } from '../crash-point.ts';
+import { createChance } from '../prng.ts';
+import { runPlainDisaster } from '../recovery/disaster-run.ts';
+import { createWorld, type World } from '../world.ts';
 
 /** Runs the same scenario once for each kind of scheduler call, and kills the scheduler at that call. */
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { createChance } from './prng.ts';
-import { createWorld, type World } from './world.ts';
+import { createChance } from '../prng.ts';
+import { createWorld, type World } from '../world.ts';
 
 const WITHIN_MS = 15 * 60_000;
 const SEEDS = [1, 2, 3];
