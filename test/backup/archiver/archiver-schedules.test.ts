@@ -119,6 +119,19 @@ test('a full backup is taken when the log reaches its size limit, and then old b
   await run.stop();
 });
 
+test('the log of earlier schedulers counts towards the size limit', async () => {
+  const world = await createWorld();
+  // No scheduler writes enough by itself.
+  for (let generation = 1; generation <= 20 && (await world.fulls()).length < 2; generation += 1) {
+    const run = world.begin({ generation, limits: { logBytesPerFull: 20_000 } });
+    await has(world, run, hasFull);
+    world.member.write(50);
+    await world.clock.advance(MINUTE_MS);
+    await run.stop();
+  }
+  expect((await world.fulls()).slice(1)).toEqual([expect.stringMatching(/^\d+ bytes logged since/)]);
+});
+
 test('a full backup with verification is read back, and removed if it is damaged', async () => {
   const world = await createWorld();
   const run = world.begin();
