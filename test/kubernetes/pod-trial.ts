@@ -9,12 +9,7 @@ import { packKubectlCli } from '../../scripts/dcos-cli.ts';
 import { IMAGE, type Image, layerOf, makeImages, SERVE } from '../../scripts/kubernetes/image.ts';
 import { hostOf, IN_PRIVATE_MACHINE, missingForNodes } from '../../scripts/kubernetes/machine.ts';
 import { startMarathon, type Task } from '../../scripts/kubernetes/marathon.ts';
-import {
-  downloadsFrom,
-  type KubernetesApp,
-  renderKubernetes,
-  renderKubernetesNode,
-} from '../../scripts/package/kubernetes-app.ts';
+import type { KubernetesApp } from '../../scripts/package/kubernetes-app.ts';
 import { PROGRAM } from '../built-program.ts';
 import { startAdminRouter } from '../cli/admin-router.ts';
 import { agentNames, smallAgents } from '../e2e/small-agents.ts';
@@ -67,6 +62,8 @@ export interface PodTrial {
   create(...objects: readonly object[]): Promise<void>;
   /** Starts etcd's scheduler with further options. The previous one must have exited. */
   readonly startScheduler: (...args: readonly string[]) => unknown;
+  /** Takes the apps, their scripts and the image of later launches from the checkout that has built this program. */
+  usePackagesOf(program: string): Promise<void>;
   /** Deploys the app anew, with one copy. */
   startControlPlane(hostname: string): Promise<Task>;
   scaleControlPlane(instances: number): Promise<readonly Task[]>;
@@ -113,6 +110,20 @@ export const coreDnsImage = (): Image => ({
   config: { Entrypoint: ['/coredns'] },
 });
 
+async function packagesOf(program: string) {
+  const root = dirname(dirname(program));
+  const apps = (await import(
+    join(root, 'scripts/package/kubernetes-app.ts')
+  )) as typeof import('../../scripts/package/kubernetes-app.ts');
+  return {
+    ...apps,
+    downloads: apps.downloadsFrom(KUBERNETES_DIR),
+    programOf: (name: string) =>
+      name.endsWith('.sh') ? join(root, 'examples/kubernetes', name) : programOf(name),
+    PATH: [dirname(program), dirname(process.execPath), '/usr/local/bin:/usr/bin:/bin'].join(':'),
+  };
+}
+
 export async function startPodTrial(
   context: TestContext,
   members: number,
@@ -129,10 +140,10 @@ export async function startPodTrial(
   const secrets = makeSecretsFor(etcd, 'the secrets');
   const image = join(directory, 'busybox.image');
   makeImages(image, images);
-  const downloads = downloadsFrom(KUBERNETES_DIR);
-  const PATH = [dirname(PROGRAM), dirname(process.execPath), '/usr/local/bin:/usr/bin:/bin'].join(':');
+  let packages = await packagesOf(PROGRAM);
+  const [programs, env] = [(name: string) => packages.programOf(name), { PATH: packages.PATH }];
   const { masterUrl } = mesos;
-  const marathon = startMarathon({ masterUrl, programs: programOf, secrets, image, env: { PATH } });
+  const marathon = startMarathon({ masterUrl, programs, secrets, image, env });
   context.onTestFinished(marathon.close);
   let hosts: readonly string[] = [];
   const apps: Apps = keepApps(context, {
@@ -152,6 +163,10 @@ export async function startPodTrial(
     startScheduler,
     agentOf,
     api: () => api,
+    usePackagesOf: async (program) => {
+      packages = await packagesOf(program);
+      env.PATH = packages.PATH;
+    },
     pidOf: (task) =>
       mesos.tasks(agentOf(task)).find(({ taskId }) => taskId === task.id)?.taskPid ?? Number.NaN,
     create: async (...items) => {
@@ -162,7 +177,10 @@ export async function startPodTrial(
     },
     startControlPlane: async (hostname) => {
       const kubernetes = { name: PLANE_APP, 'etcd-mesos-framework-name': 'etcd', 'etcd-tls': true };
-      const app = renderKubernetes({ kubernetes, mesos: { master: mesos.masterAddress } }, downloads);
+      const app = packages.renderKubernetes(
+        { kubernetes, mesos: { master: mesos.masterAddress } },
+        packages.downloads,
+      );
       hosts = [hostname];
       apps.put(app);
       const [task] = await apps.deployed(PLANE_APP);
@@ -187,7 +205,10 @@ export async function startPodTrial(
         labels: 'team=blue',
         ...options,
       };
-      const app = renderKubernetesNode({ node, mesos: { master: marathon.masterAddress } }, downloads);
+      const app = packages.renderKubernetesNode(
+        { node, mesos: { master: marathon.masterAddress } },
+        packages.downloads,
+      );
       return marathon.launch(app, hostname, { isolated: true });
     },
     serving: (name) =>

@@ -13,19 +13,15 @@ import { temporaryDirectory } from '../../proxy/proxy-process.ts';
 import { openSmallDisk } from '../../small-disk.ts';
 import { runUntilStopped, until } from '../../wait.ts';
 import { renderApp } from '../cosmos.ts';
+import { filesShowing } from '../secret-search.ts';
 import { awaitMembers, routeToEtcd, startTestDcos, WAIT_MS_MAX } from './test-dcos.ts';
 
 const run = promisify(execFile);
 const [TOKEN, VALUE] = [randomBytes(32).toString('hex'), randomBytes(32).toString('hex')];
 const ARCHIVE_BYTES = 8 * 2 ** 20;
 
-/** Members' volumes are links, which grep does not follow. A file may vanish meanwhile. */
-async function filesWithSecrets(...directories: readonly string[]): Promise<readonly string[]> {
-  const patterns = ['^-----BEGIN (EC |RSA )?PRIVATE KEY-----$', TOKEN, VALUE].flatMap((one) => ['-e', one]);
-  const args = ['-rlsaE', '--exclude-dir=secrets', ...patterns, ...directories];
-  const { stdout } = await run('grep', args).catch((error: unknown) => error as { stdout: string });
-  return stdout.split('\n').slice(0, -1);
-}
+const filesWithSecrets = (...directories: readonly string[]): Promise<readonly string[]> =>
+  filesShowing([TOKEN, VALUE], directories);
 
 test.for([
   ['a secret', { order_key_secret: 'order-key' }],
