@@ -36,6 +36,13 @@ function constantsOf(page: string): (Quote & { readonly value: string })[] {
   );
 }
 
+/** Returns A1, A2 and B1 for `{ A: 2, B: 1 }`. */
+function numbered(lengths: Readonly<Record<string, number>>): string[] {
+  return Object.entries(lengths).flatMap(([list, length]) =>
+    Array.from({ length }, (_, at) => `${list}${at + 1}`),
+  );
+}
+
 const CERTIFICATION = 'docs/certification.md';
 
 describe.each([
@@ -59,14 +66,17 @@ describe(CERTIFICATION, () => {
   it('answers every point of the three lists once', () => {
     const rows = (files.get(CERTIFICATION) ?? '').matchAll(/^\| ([A-C\d, ]+) \|/gm);
     const answered = [...rows].flatMap(([, points = '']) => points.split(', '));
-    const all = Object.entries({ A: 32, B: 22, C: 18 }).flatMap(([list, length]) =>
-      Array.from({ length }, (_, at) => `${list}${at + 1}`),
-    );
-    expect(answered.toSorted()).toEqual(all.toSorted());
+    expect(answered.toSorted()).toEqual(numbered({ A: 32, B: 22, C: 18 }).toSorted());
   });
 });
 
 describe('docs/contributing/spec', () => {
+  it('has a row with a test for every rule', () => {
+    const page = files.get('docs/contributing/spec/invariants.md') ?? '';
+    const tested = page.match(/(?<=^\| )[SEH]\d(?= \|.*\.test\.ts\) \|$)/gm);
+    expect(new Set(tested)).toEqual(new Set(numbered({ S: 9, E: 7, H: 7 })));
+  });
+
   it('quotes constants with their current values', () => {
     const quotes = pages.flatMap(constantsOf);
     const wrong = quotes.filter(({ file, quoted, value }) => {
