@@ -42,6 +42,12 @@ RUN go list -deps -f '{{with .Module}}{{.Path}} {{.Dir}}{{end}}' tool >modules \
       find "$folder" -maxdepth 1 -type f '(' -iname 'licen[cs]e*' -o -iname 'notice*' -o -iname 'copying*' ')' \
         -exec install -D --mode=644 --target-directory="/out/licenses/$name" '{}' + || exit 1; \
     done
+RUN GOBIN=/build go install -trimpath github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0 \
+ && go clean -cache \
+ && mkdir /out/bom \
+ && for name in etcd etcdctl etcdutl; do \
+      ./cyclonedx-gomod bin -json -std -noserial -notimestamp -output "/out/bom/$name.cdx.json" "/out/bin/$name" || exit 1; \
+    done
 
 FROM ${BASE_IMAGE}
 USER 0

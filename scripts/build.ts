@@ -3,10 +3,11 @@ import { createHash } from 'node:crypto';
 import { chmod, constants, copyFile, glob, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { machine } from 'node:os';
 import path from 'node:path';
-import { type BuildOptions, build, type Plugin } from 'esbuild';
+import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild';
 import { VERSION } from '../src/base/build.ts';
 import { SECCOMP_SHIMS } from '../src/runtime/artifact/seccomp-shim.ts';
 import { BUNDLE } from './bundle.ts';
+import { writeBom } from './bundle-bom.ts';
 import { bundledLicenses } from './bundle-licenses.ts';
 
 /*
@@ -60,15 +61,16 @@ process.stdout.write(`etcd-mesos ${VERSION} build ${id}${isCurrent ? ' is up to 
 if (!isCurrent) {
   try {
     await bundle();
-  } catch {
-    // esbuild has already printed the error.
+  } catch (error) {
+    // esbuild has already printed its own errors.
+    if (!(error instanceof Error && 'errors' in error)) process.stderr.write(`${String(error)}\n`);
     process.exit(1);
   }
   precompileScheduler();
 }
 
 async function bundle(): Promise<void> {
-  const inputs: string[] = [];
+  const bundles: Metafile[] = [];
   for (const options of BUNDLES) {
     const { metafile } = await build({
       ...BUNDLE,
@@ -80,8 +82,9 @@ async function bundle(): Promise<void> {
       sourcesContent: false,
       define: { __ETCD_MESOS_BUILD__: JSON.stringify(id) },
     });
-    inputs.push(...Object.keys(metafile.inputs));
+    bundles.push(metafile);
   }
+  const inputs = bundles.flatMap((metafile) => Object.keys(metafile.inputs));
   const licenses = await bundledLicenses(root, inputs);
   await writeFile(path.join(freshDirectory, 'packages.LEGAL.txt'), licenses);
   const launcher = path.join(freshDirectory, 'etcd-mesos');
@@ -90,7 +93,7 @@ async function bundle(): Promise<void> {
   for (const [name, shim] of SECCOMP_SHIMS) {
     await writeFile(path.join(freshDirectory, `seccomp-shim-${name}`), shim, { mode: 0o755 });
   }
-  await packNode();
+  await writeBom(root, freshDirectory, bundles, await packNode());
   await writeFile(
     path.join(freshDirectory, 'package.json'),
     `${JSON.stringify({ name: 'etcd-mesos', version: VERSION, build: id, type: 'module' })}\n`,
@@ -99,14 +102,19 @@ async function bundle(): Promise<void> {
   await rename(freshDirectory, outputDirectory);
 }
 
-/** Copies the Node.js binary and its license from node_modules to dist/. The image's build installs neither. */
-async function packNode(): Promise<void> {
+/**
+ * Copies the Node.js binary and its license from node_modules to dist/. The image's build installs neither.
+ * @returns the binary's path, if it was copied
+ */
+async function packNode(): Promise<readonly string[]> {
   const installed = path.join(root, 'node_modules/node');
   const packed = path.join(freshDirectory, `node-${machine()}`);
   for await (const licence of glob('node_modules/node-*/LICENSE', { cwd: installed })) {
     await copyFile(path.join(installed, 'bin/node'), packed, constants.COPYFILE_FICLONE);
     await copyFile(path.join(installed, licence), path.join(freshDirectory, 'node.LEGAL.txt'));
+    return ['node_modules/node/bin/node'];
   }
+  return [];
 }
 
 /** The first 12 hex digits of a hash over paths and contents of {@link SOURCES}. */

@@ -9,7 +9,7 @@ const root = path.resolve(import.meta.dirname, '..');
 const dist = path.join(root, 'dist');
 const NODE = 'node-x86_64';
 /** Leaves out the source maps, and the compile cache, which differs from build to build. */
-const PROGRAM_FILES = ['package.json', '{.,chunks}/*.{js,LEGAL.txt}'];
+const PROGRAM_FILES = ['package.json', 'bom.cdx.json', '{.,chunks}/*.{js,LEGAL.txt}'];
 
 /** Packs the current content of dist/ as the `dcos etcd` subcommand for Linux x86-64. The zip is reproducible. */
 export async function packDcosCli(zipFile: string): Promise<void> {

@@ -89,6 +89,8 @@ describe.skipIf(missing !== null)('the image', () => {
     ['licenses/go.etcd.io/etcd/server/v3/LICENSE', 'Apache License'],
     ['licenses/go/LICENSE', 'The Go Authors'],
     ['lib/packages.LEGAL.txt', '== commander'],
+    ['lib/bom.cdx.json', 'pkg:npm/commander@'],
+    ['bom/etcd.cdx.json', 'pkg:golang/go.etcd.io/bbolt@'],
     ['monitoring/alerts.yml', 'EtcdMesosNoQuorum'],
   ] as const)('contains %s', async ([file, text]) => {
     expect(await runProgram('cat', `/opt/etcd-mesos/${file}`)).toContain(text);

@@ -2,6 +2,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, it, test } from 'vitest';
 import { VERSION } from '../../src/base/build.ts';
+import { DRILLS } from '../../src/drills/catalog.ts';
 import { type FolderRule, parseFolderTable } from './folder-table.ts';
 import { projectRoot, readProject } from './project-files.ts';
 import { FILE_LINES_MAX, FUNCTION_LINES_MAX, findViolations } from './rules.ts';
@@ -89,6 +90,11 @@ describe('the project', () => {
         .map(({ target, anchor }) => `${page}: ${target}#${anchor}`),
     );
     expect(dead).toEqual([]);
+  });
+
+  it('has as many drills as the README says, each with a row in the manual', () => {
+    expect(textOf('README.md')).toContain(`[${DRILLS.length} drills]`);
+    for (const { name } of DRILLS) expect(textOf('docs/drills.md')).toContain(`| \`${name}\` |`);
   });
 
   it('has one version', () => {
