@@ -2,7 +2,7 @@ import path from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readProject } from './project-files.ts';
 
-/** Checks that the test titles and constants quoted in the specification and docs/certification.md match the code. */
+/** Checks that the test titles and constants quoted in the specification and the certification match the code. */
 
 const files = new Map(readProject().map((file) => [file.path, file.text]));
 const pages = [...files.keys()].filter((name) => name.startsWith('docs/contributing/spec/'));
@@ -43,7 +43,7 @@ function numbered(lengths: Readonly<Record<string, number>>): string[] {
   );
 }
 
-const CERTIFICATION = 'docs/certification.md';
+const CERTIFICATION = 'docs/contributing/certification.md';
 
 describe.each([
   { name: 'docs/contributing/spec', links: pages.flatMap(linksOf), citedMin: 80 },
