@@ -1,6 +1,6 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
@@ -15,6 +15,7 @@ import { smallAgents } from './small-agents.ts';
 
 const run = promisify(execFile);
 const ROOT = path.resolve(import.meta.dirname, '../..');
+const TOKEN = '0123abcd'.repeat(8);
 const HEALTHY_MS_MAX = 120_000;
 
 let directory = '';
@@ -73,6 +74,8 @@ test('the npm package contains no extra files, and runs as the Marathon app in d
     ETCD_MESOS_USER: _user,
     ...environment
   } = app.env;
+  const tokenFile = path.join(directory, 'admin.token');
+  await writeFile(tokenFile, `${TOKEN}\n`, { mode: 0o600 });
   const [port = 0] = await freePorts(1);
   scheduler = spawn('/bin/sh', ['-c', app.cmd], {
     cwd: sandbox,
@@ -83,12 +86,13 @@ test('the npm package contains no extra files, and runs as the Marathon app in d
       PORT0: String(port),
       ...environment,
       ...SMALL,
+      ETCD_MESOS_API_TOKEN_FILE: tokenFile,
       ETCD_MESOS_MASTER: cluster.masterUrl,
       ETCD_MESOS_LISTEN: '127.0.0.1',
     },
   });
   // The local Mesos cannot run the app's image, so the members fall back to the tarball.
-  const client = createSchedulerClient(`http://127.0.0.1:${port}`);
+  const client = createSchedulerClient(`http://127.0.0.1:${port}`, { token: TOKEN });
   await until(
     'a healthy cluster',
     HEALTHY_MS_MAX,
