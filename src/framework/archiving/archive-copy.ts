@@ -20,8 +20,11 @@ interface ArchiveCopyOptions extends CopyOptions {
 
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 30_000;
-/** The copy is fed once the archive has taken nothing for this long. */
-const FEED_AFTER_MS = 5_000;
+/**
+ * The copy is fed once the archive has taken nothing for this long. Feeding skips the history that the copy lacks, so an
+ * archive that is only slow to open gets more time.
+ */
+const FEED_AFTER_MS = { failing: 5_000, opening: 60_000 };
 /** It follows again once the archive is at most this far behind the cluster, apart from the time for gathering a segment. */
 const CAUGHT_UP_MS = 5_000;
 const WAITING = { state: 'waiting', problem: null } as const;
@@ -149,7 +152,8 @@ export class ArchiveCopy {
       const hasCaughtUp = isInUse(first) && first.lagMs <= CAUGHT_UP_MS + (access.limits.segmentMs ?? 0);
       return hasCaughtUp || source.record.epoch.number !== record.epoch.number ? this.#newFollower() : source;
     }
-    const isDue = nowMs - (this.#awaySinceMs ?? nowMs) >= FEED_AFTER_MS && members().length > 0;
+    const afterMs = FEED_AFTER_MS[first.problem === null ? 'opening' : 'failing'];
+    const isDue = nowMs - (this.#awaySinceMs ?? nowMs) >= afterMs && members().length > 0;
     return isDue ? new CopyFeeder(this.#options, record, this.#progress()) : source;
   }
 

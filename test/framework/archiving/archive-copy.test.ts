@@ -229,6 +229,23 @@ test('a hole in the copy is reported, and a full backup mends it', async () => {
   expect(fullsIn(second)).toHaveLength(2);
 });
 
+test('an archive that is only slow to open still gives a new copy its history', async () => {
+  const { clock, member, store, second, kept, access, begin, copied, until, view } = setUp();
+  await copied();
+  member.write(5);
+  await copied();
+  kept.stop.abort();
+  await until(() => view().state === 'waiting');
+  second.objects.clear();
+  const open = () => clock.sleep(8_000).then(() => store);
+  const { archiving } = begin(
+    { ...kept.record, generation: kept.record.generation + 1 },
+    { ...access, open },
+  );
+  await until(() => archiving.view().copy?.copiedRevision === String(member.revision));
+  expect(fullsIn(second)).toEqual(fullsIn(store));
+});
+
 describe('while the archive is away', () => {
   async function fed() {
     const all = setUp();
