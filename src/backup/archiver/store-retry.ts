@@ -37,8 +37,12 @@ export class StoreRetry {
     for (let tries = 1; !closed.aborted; tries += 1) {
       const pauseMs = backoffMs(tries, RETRY_FIRST_MS, RETRY_MAX_MS);
       const answered = new AbortController();
-      const over = AbortSignal.any([answered.signal, ended]);
-      void reportIfUnresponsive(clock, silenceMsMax, over, (problem) => this.#noteProblem(problem));
+      // This runs for each write. `AbortSignal.any`, and `abort` without a reason, would cost more than the write.
+      const end = (): void => answered.abort('answered');
+      ended.addEventListener('abort', end);
+      void reportIfUnresponsive(clock, silenceMsMax, answered.signal, (problem) =>
+        this.#noteProblem(problem),
+      );
       try {
         const result = await work();
         if (this.#problem !== null) logger.info('the archive is writable again', { what });
@@ -50,7 +54,8 @@ export class StoreRetry {
         if (stopping.aborted) return null;
         this.#noteProblem(describeError(error));
       } finally {
-        answered.abort();
+        ended.removeEventListener('abort', end);
+        end();
       }
       await clock.sleep(pauseMs, stopping);
     }

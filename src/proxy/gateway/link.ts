@@ -12,6 +12,10 @@ const IDLE_MS = 500;
 const RESPONDED_IDLE_MS = 1_000;
 /** All links read their member's data into this buffer, so that an idle link needs no buffer of its own. */
 const readBuffer = Buffer.allocUnsafeSlow(512 * 1024);
+/** Large copies reuse these buffers, because fresh memory costs several times as much as the copying. */
+const spareBuffers: Buffer[] = [];
+const SPARE_BUFFERS_MAX = 16;
+const LARGE_COPY_BYTES = 64 * 1024;
 
 export interface LinkPorts {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -190,12 +194,24 @@ export class Link {
     // Writing to the descriptor of a TLS socket would bypass the encryption.
     const isDirect = socket.writableLength === 0 && !(this.#isEncrypted && socket === this.#member);
     const sent = isDirect ? this.#ports.writeNow(socket, bytes) : 0;
-    if (sent < bytes.length) socket.write(Buffer.from(bytes.subarray(sent)));
+    if (sent < bytes.length) writeCopy(socket, bytes.subarray(sent));
   }
 
   #bytes(): number {
     return this.#client.bytesRead + this.#member.bytesRead;
   }
+}
+
+function writeCopy(socket: Socket, bytes: Uint8Array): void {
+  if (bytes.length <= LARGE_COPY_BYTES || bytes.length > readBuffer.length) {
+    socket.write(Buffer.from(bytes));
+    return;
+  }
+  const buffer = spareBuffers.pop() ?? Buffer.allocUnsafeSlow(readBuffer.length);
+  buffer.set(bytes);
+  socket.write(buffer.subarray(0, bytes.length), () => {
+    if (!socket.destroyed && spareBuffers.length < SPARE_BUFFERS_MAX) spareBuffers.push(buffer);
+  });
 }
 
 /** A broken connection concerns only its own client, which reconnects. The `close` event does the cleanup. */

@@ -1,4 +1,4 @@
-import { constants } from 'node:fs';
+import { constants, type Stats } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { assertWithin, type ReadOptions, throwIfAborted } from '../../backup/store/store-port.ts';
 import { writeAll } from '../machine/write-all.ts';
@@ -100,6 +100,7 @@ async function writeParts(file: FileHandle, parts: readonly Uint8Array[]): Promi
 export class GrowingFile {
   readonly #path: string;
   readonly #file: FileHandle;
+  #opened: Stats | undefined;
   #state: 'open' | 'broken' | 'closed' = 'open';
 
   private constructor(path: string, file: FileHandle) {
@@ -108,7 +109,11 @@ export class GrowingFile {
   }
 
   static async open(path: string): Promise<GrowingFile> {
-    return new GrowingFile(path, await open(path, constants.O_WRONLY | constants.O_APPEND));
+    // With O_DSYNC a write also syncs. Each call that is saved is a trip to another thread.
+    return new GrowingFile(
+      path,
+      await open(path, constants.O_WRONLY | constants.O_APPEND | constants.O_DSYNC),
+    );
   }
 
   /** Appends the bytes and syncs them to disk. After one failure, all later calls reject. */
@@ -116,7 +121,6 @@ export class GrowingFile {
     if (this.#state !== 'open') throw new Error(`the file is ${this.#state}`);
     try {
       await writeAll(this.#file, bytes);
-      await this.#file.datasync();
       await this.#assertSameFile();
     } catch (error) {
       this.#state = 'broken';
@@ -132,7 +136,8 @@ export class GrowingFile {
 
   /** Throws if the path no longer refers to the open file, because further appends would be lost. */
   async #assertSameFile(): Promise<void> {
-    const [opened, onDisk] = await Promise.all([this.#file.stat(), stat(this.#path)]);
+    this.#opened ??= await this.#file.stat();
+    const [opened, onDisk] = [this.#opened, await stat(this.#path)];
     if (opened.ino === onDisk.ino && opened.dev === onDisk.dev) return;
     throw new Error(`${this.#path} was replaced by another file`);
   }
