@@ -85,7 +85,7 @@ async function sizesOf(name: string, place: ArchivePlace, content: ArchiveConten
   const store = await openPlace(place, never);
   await writeArchive(store, content);
   const { events, snapshot } = readRecording();
-  const log = Buffer.concat([...content.writes(BigInt(events.length + 1))].flatMap((one) => one.events));
+  const log = Buffer.concat([...content.writes(BigInt(events.length + 1))].flatMap((one) => [...one.events]));
   const compared = async (what: string, folder: string, plain: Buffer, aim: number): Promise<BenchResult> =>
     summarise(
       {

@@ -43,8 +43,8 @@ async function recordingOf(url: string): Promise<Recording> {
     const last = BigInt((await client.status(never)).revision);
     const events: Uint8Array[] = [];
     for await (const response of client.watchAll(2n, never)) {
-      events.push(...response.events.map((event) => Uint8Array.from(event)));
-      const newest = response.events.at(-1);
+      events.push(...[...response.events].map((event) => Uint8Array.from(event)));
+      const newest = [...response.events].at(-1);
       if (newest !== undefined && readEvent(newest).modRevision >= last) break;
     }
     return { events, snapshot: await buffer(client.snapshot(never)) };

@@ -113,8 +113,8 @@ export function createEtcdClient(
       void (await call(compactMethod, { revision, physical }, signal, LONG_CALL_MS_MAX)),
     disarm: async (memberId, alarm, signal) => void (await call(disarmMethod, { memberId, alarm }, signal)),
     hashKv: (revision, signal) => requestHashKv(call, revision, signal),
-    keySizes: async (from, countMax, signal) =>
-      await (countMax === 1 ? callUnlimited : call)(keySizesMethod, { from, countMax }, signal),
+    keySizes: async (from, countMax, signal, to = new Uint8Array([0])) =>
+      await (countMax === 1 ? callUnlimited : call)(keySizesMethod, { from, to, countMax }, signal),
     close: () => {
       close();
       unlimited?.close();
@@ -131,6 +131,7 @@ export async function requestHashKv(call: Call, revision: string, signal: AbortS
     if (!(error instanceof EtcdError && error.code === 'compacted')) throw error;
     // After a compaction at the current revision, HashKV rejects that revision's number. Retry with 0, which also means
     // "current".
+    if ((await call(statusMethod, null, signal)).revision !== revision) throw error;
     const current = await hashAt('0');
     if (current.presentRevision !== revision) throw error;
     return hashOf(current);

@@ -138,12 +138,12 @@ export const hashKvMethod: UnaryMethod<string, KvHash & { readonly presentRevisi
   },
 };
 /** Lists keys and their sizes, starting at `from`. The read is serializable, so it needs no quorum. */
-export const keySizesMethod: UnaryMethod<{ from: Uint8Array; countMax: number }, KeySizes> = {
+export const keySizesMethod: UnaryMethod<{ from: Uint8Array; to: Uint8Array; countMax: number }, KeySizes> = {
   path: '/etcdserverpb.KV/Range',
-  encode: ({ from, countMax }) =>
+  encode: ({ from, to, countMax }) =>
     encodeFields([
       [1, from],
-      [2, new Uint8Array([0])],
+      [2, to],
       [3, BigInt(countMax)],
       [7, true],
     ]),

@@ -1,4 +1,5 @@
 import { CodedError } from '../base/errors.ts';
+import type { EventList } from './event-list.ts';
 import type { Login } from './login.ts';
 
 /** A client's private key, its certificate chain, and the CAs that it trusts, all in PEM format. */
@@ -63,8 +64,8 @@ export interface EtcdClient {
    * revision and compact revision. If `revision` is unavailable, rejects with `compacted` or `future-revision`.
    */
   hashKv(revision: string, signal: AbortSignal): Promise<KvHash>;
-  /** Lists up to `countMax` keys and their sizes from the local store. Starts at `from`, which must not be empty. */
-  keySizes(from: Uint8Array, countMax: number, signal: AbortSignal): Promise<KeySizes>;
+  /** Lists up to `countMax` keys and their sizes from the local store, in [from, to). Neither may be empty. */
+  keySizes(from: Uint8Array, countMax: number, signal: AbortSignal, to?: Uint8Array): Promise<KeySizes>;
   /** Closes the channel. Pending and future calls reject with `aborted`. */
   close(): void;
 }
@@ -129,7 +130,7 @@ export interface StreamClient {
    * Watches all keys from `startRevision`. Yields the raw responses, including fragments and progress notifications,
    * until etcd cancels the watch. Throws an {@link EtcdError} if the stream fails or the member loses its leader.
    * @param isWhole asks for no fragments, whose cost to etcd is the square of their number of events. The watch then
-   * fails with `answer-too-large` if its unread responses need too much memory.
+   * fails with `answer-too-large` if its unread responses need too much memory. The client itself splits a huge one.
    */
   watchAll(startRevision: bigint, signal: AbortSignal, isWhole?: boolean): AsyncIterable<WatchResponse>;
   /** Returns the granted TTL of a lease in seconds, or `null` if the lease does not exist. */
@@ -159,8 +160,7 @@ export interface WatchResponse {
   readonly compactRevision: bigint;
   /** Whether more fragments of this response follow. */
   readonly isFragment: boolean;
-  /** The undecoded `mvccpb.Event` messages. */
-  readonly events: readonly Uint8Array[];
+  readonly events: EventList;
 }
 
 /** An entry in etcd's member list. */

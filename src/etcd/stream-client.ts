@@ -2,9 +2,19 @@ import type { ClientDuplexStream, ClientReadableStream, ServiceError } from '@gr
 import type { Clock, HttpTransport } from '../base/ports.ts';
 import { openChannel, requestAuthState, requestHashKv } from './client.ts';
 import { etcdErrorOf } from './error-texts.ts';
+import { EventCollector, USUAL_EVENTS_MAX } from './event-list.ts';
 import { confirmMethod, headerOf, hexOf, statusMethod, type UnaryMethod } from './messages.ts';
 import { type EtcdEndpoint, EtcdError, type StreamClient, type WatchResponse } from './port.ts';
-import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from './protobuf.ts';
+import {
+  asBytes,
+  bytesOf,
+  decodeFields,
+  encodeFields,
+  type ProtoValue,
+  textOf,
+  uint64Of,
+  visitFields,
+} from './protobuf.ts';
 
 /**
  * The HTTP/2 flow-control window. The window also limits how much data is buffered for a slow reader. The default of 64
@@ -12,8 +22,8 @@ import { bytesOf, decodeFields, encodeFields, textOf, uint64Of } from './protobu
  */
 const FLOW_CONTROL_BYTES = 4 * 1024 * 1024;
 
-/** The limit for a watch response. It is above any --max-request-bytes, and holds half a million deletions. */
-export const ANSWER_BYTES_MAX = 40 * 1024 * 1024;
+/** The limit for a watch response. It is above any --max-request-bytes, and holds a million deletions of 120-byte keys. */
+export const ANSWER_BYTES_MAX = 128 * 1024 * 1024;
 
 const SNAPSHOT_PATH = '/etcdserverpb.Maintenance/Snapshot';
 const WATCH_PATH = '/etcdserverpb.Watch/Watch';
@@ -71,7 +81,7 @@ export function createStreamClient(
         stream.write(watchRequest(startRevision, isWhole));
         return stream;
       });
-      return loggedIn(signal, untilCancelled(responses, unread));
+      return loggedIn(signal, untilCancelled(responses, unread, isWhole ? clock : null));
     },
     // `leaseTtlMethod` wraps the nullable TTL in an object, because grpc-js treats `null` as a missing response.
     leaseTtl: async (leaseId, signal) => (await call(leaseTtlMethod, leaseId, signal)).grantedSeconds,
@@ -133,7 +143,11 @@ function decodeBlob(bytes: Buffer): Uint8Array {
 }
 
 function decodeWatchAnswer(bytes: Buffer): WatchResponse {
-  const fields = decodeFields(bytes);
+  const [fields, events] = [new Map<number, ProtoValue[]>(), new EventCollector()];
+  visitFields(bytes, (number, value) => {
+    if (number === 11) events.push(asBytes(value, number));
+    else fields.set(number, [value]);
+  });
   const header = headerOf(fields);
   return {
     clusterId: hexOf(uint64Of(header, 1)),
@@ -144,7 +158,7 @@ function decodeWatchAnswer(bytes: Buffer): WatchResponse {
     compactRevision: uint64Of(fields, 5),
     cancelReason: textOf(fields, 6),
     isFragment: uint64Of(fields, 7) !== 0n,
-    events: bytesOf(fields, 11),
+    events: events.finish(),
   };
 }
 
@@ -152,12 +166,31 @@ function decodeWatchAnswer(bytes: Buffer): WatchResponse {
 async function* untilCancelled(
   responses: AsyncIterable<WatchResponse>,
   unread: UnreadAnswers,
+  splitBy: Clock | null,
 ): AsyncGenerator<WatchResponse, void, undefined> {
   for await (const response of responses) {
     unread.noteRead();
-    yield response;
+    if (splitBy !== null && response.events.length > USUAL_EVENTS_MAX) yield* fragmentsOf(response, splitBy);
+    else yield response;
     if (response.cancelled) return;
   }
+}
+
+/** Reading a million events takes seconds. The pauses let the process keep its sessions meanwhile. */
+async function* fragmentsOf(
+  response: WatchResponse,
+  clock: Clock,
+): AsyncGenerator<WatchResponse, void, undefined> {
+  let events: Uint8Array[] = [];
+  for (const event of response.events) {
+    if (events.length === USUAL_EVENTS_MAX) {
+      yield { ...response, events, isFragment: true };
+      events = [];
+      await clock.sleep(0);
+    }
+    events.push(event);
+  }
+  yield { ...response, events };
 }
 
 /** Yields the responses of a stream one at a time, so that a slow reader applies backpressure to the member. */

@@ -58,6 +58,7 @@ export interface ObserverParts {
   readonly keeper: Pick<RecordKeeper, 'current'>;
   readonly mesos: Pick<MesosDriver, 'view'>;
   readonly watch: Pick<StatusWatch, 'views'>;
+  readonly scans: Pick<Observation, 'scanning'>;
   readonly archiving: Pick<Archiving, 'claimed' | 'observe'>;
   readonly recoveryWork: Pick<RecoveryWork, 'observe'>;
   readonly drills?: Pick<DrillKeeper, 'observe'>;
@@ -105,6 +106,7 @@ export function createObserver(parts: ObserverParts): Observer {
         strays: strays.ours,
         refused: refusedSlots(refusals, view, record, atMs),
         members,
+        scanning: parts.scans.scanning,
         role,
         wallMs,
         monotonicMs: atMs,
@@ -188,6 +190,7 @@ export function observe(input: {
   readonly upToDateAgesMs: Observation['upToDateAgesMs'];
   readonly recovery: Observation['recovery'];
   readonly authorities?: Observation['authorities'];
+  readonly scanning?: Observation['scanning'];
   readonly drill?: Observation['drill'];
 }): Observation {
   const { record, view, offers, wallMs } = input;
@@ -209,6 +212,7 @@ export function observe(input: {
       refused: input.refused,
     },
     members: input.members,
+    scanning: input.scanning,
     archive: input.archive,
     expiredRevision: input.expiredRevision,
     revisions: input.revisions,

@@ -144,12 +144,13 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     orderKey,
     tickets,
     sequenceOf: watch.sequenceOf,
+    probeOf: (seatId) => watch.views().get(seatId)?.status?.probe,
     onResult: (result) => {
       reportOrder(result, log, monitor);
       onChange();
     },
   });
-  const scans = new MemberScans(clock, orders);
+  const scans = new MemberScans(clock, orders, (command) => commands.submit(command));
   const comparison = rememberDifferences(
     createDataComparison({ clock, scans, onFound: report }),
     ports.store,
@@ -191,6 +192,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     audit,
     watch,
     orders,
+    scans,
     comparison,
     mesos,
     client: createOperatorClient(ports),

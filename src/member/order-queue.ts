@@ -36,7 +36,7 @@ export interface OrderQueueOptions {
 const RECEIPTS_MAX = 64;
 const ORDERS_WAITING_MAX = 16;
 /** The overall timeout for an order. It is longer than any grace period or etcd request timeout. */
-const ORDER_MS_MAX = 630_000;
+const ORDER_MS_MAX = 3_630_000;
 
 export function createOrderQueue(options: OrderQueueOptions): OrderQueue {
   const { clock, cluster, task } = options;

@@ -1,3 +1,4 @@
+import { startDeadline } from '../base/deadline.ts';
 import type { Clock } from '../base/ports.ts';
 import { keyPages } from '../etcd/key-pages.ts';
 import type { EtcdClient } from '../etcd/port.ts';
@@ -8,6 +9,8 @@ const PREFIXES_MAX = 12;
 const DEPTHS = [1, 2, 3] as const;
 /** Reported prefixes and keys are truncated to this many characters. */
 const TEXT_MAX = 256;
+/** A page that takes longer after the time limit is left out, so that the result is not lost. */
+const LAST_PAGE_MS_MAX = 2_000;
 
 /**
  * Pages through all keys and values on this member to find the prefixes that hold the most live data. Keys arrive
@@ -24,17 +27,24 @@ export async function measureSpace(
   const groups = DEPTHS.map((depth) => createGroups((key) => prefixOf(key, depth)));
   const total = { keys: 0, bytes: 0 };
   let last: Uint8Array | null = null;
-  let complete = true;
-  for await (const page of keyPages(client, signal)) {
-    for (const { key, bytes } of page.keys) {
-      const text = Buffer.from(key).toString('utf8');
-      for (const group of groups) group.add(text, bytes);
-      total.keys += 1;
-      total.bytes += bytes;
-      last = key;
+  let complete = false;
+  const deadline = startDeadline(clock, limitMs + LAST_PAGE_MS_MAX, signal);
+  try {
+    for await (const page of keyPages(client, deadline.signal)) {
+      for (const { key, bytes } of page.keys) {
+        const text = Buffer.from(key).toString('utf8');
+        for (const group of groups) group.add(text, bytes);
+        total.keys += 1;
+        total.bytes += bytes;
+        last = key;
+      }
+      complete = !page.more;
+      if (complete || clock.monotonicMs() - startMs >= limitMs) break;
     }
-    complete = !page.more || page.keys.length === 0;
-    if (complete || clock.monotonicMs() - startMs >= limitMs) break;
+  } catch (error) {
+    if (!deadline.passed || last === null) throw error;
+  } finally {
+    deadline.release();
   }
   const lastKey = last === null || complete ? null : textOf(Buffer.from(last).toString('utf8'));
   return { kind: 'measure-space', ...total, complete, lastKey, prefixes: largestOf(groups) };

@@ -13,7 +13,8 @@ export function isScanLong(probe: Size | null | undefined): boolean {
   return (probe?.dbSizeInUseBytes ?? 0) >= LONG_SCAN_BYTES;
 }
 
-/** Returns the time that a scan gets on top of its order's timeout. */
-export function extraScanMs(probe: Size | null): number {
-  return probe !== null && isScanLong(probe) ? Math.ceil(probe.dbSizeInUseBytes / SLOW_BYTES_PER_MS) : 0;
+/** Returns the time that work which reads the whole database gets on top of its timeout. The largest one counts. */
+export function extraScanMs(...probes: readonly (Size | null | undefined)[]): number {
+  const bytes = Math.max(0, ...probes.map((probe) => probe?.dbSizeInUseBytes ?? 0));
+  return bytes >= LONG_SCAN_BYTES ? Math.ceil(bytes / SLOW_BYTES_PER_MS) : 0;
 }

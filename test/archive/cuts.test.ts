@@ -67,7 +67,7 @@ describe.for(etcdBinaries().map((binary) => ({ binary, name: binary.version.text
       const last = BigInt(deleted.header.revision);
       const history = await watchRevisions(first, last);
       const largest = Math.max(
-        ...history.map(({ events }) => events.reduce((sum, event) => sum + event.byteLength, 0)),
+        ...history.map(({ events }) => [...events].reduce((sum, event) => sum + event.byteLength, 0)),
       );
       expect(largest).toBeGreaterThan(2.1 * 1024 * 1024);
       const { first: proxy } = lanes;

@@ -145,7 +145,7 @@ function omitVictim(client: StreamClient, type: EtcdEvent['type']): StreamClient
     ...client,
     watchAll: async function* (startRevision, signal) {
       for await (const response of client.watchAll(startRevision, signal)) {
-        const events = response.events.filter((event) => !isLost(event));
+        const events = [...response.events].filter((event) => !isLost(event));
         // Skip a response that lost all its events, because it would look like a progress notification.
         if (events.length > 0 || response.events.length === 0) yield { ...response, events };
       }

@@ -10,7 +10,7 @@ export function modelAt(watched: readonly RevisionEvents[], revision: bigint): O
   const keys = new Map<string, IKeyValue & { count: bigint }>();
   for (const entry of watched) {
     if (entry.revision > revision) break;
-    for (const event of entry.events.map(readEvent)) {
+    for (const event of [...entry.events].map(readEvent)) {
       const name = Buffer.from(event.key).toString('latin1');
       if (event.type === 'delete') {
         keys.delete(name);

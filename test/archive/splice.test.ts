@@ -111,7 +111,7 @@ describe.for(cases)('etcd $binary.version.text, $name', ({ binary, compacts, see
       const after = history.watched.filter(({ revision }) => revision > history.full.revision);
       const at = after.findIndex(({ events }) => events.length > 1);
       const [lossy = expect.fail('no revision had several changes')] = after.slice(at);
-      const without = (index: number) => ({ ...lossy, events: lossy.events.toSpliced(index, 1) });
+      const without = (index: number) => ({ ...lossy, events: [...lossy.events].toSpliced(index, 1) });
       for (const index of [0, lossy.events.length - 1]) {
         const { backend } = await spliceTo(
           'lossy.db',

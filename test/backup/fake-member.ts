@@ -61,7 +61,7 @@ export function createFakeMember({
         continue;
       }
       next = last.revision + 1n;
-      yield* member.tell(answer(some.flatMap(({ events }) => events)));
+      yield* member.tell(answer(some.flatMap(({ events }) => [...events])));
     }
   }
   const hashAt = (at: bigint): KvHash => {

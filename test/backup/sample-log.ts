@@ -94,6 +94,6 @@ export async function contentOf({ archive, epoch }: { archive: Archive; epoch: E
 export function shown(revisions: readonly RevisionEvents[]): string[] {
   return revisions.map(
     ({ revision, events }) =>
-      `${revision}: ${events.map((event) => Buffer.from(event).toString('hex')).join(' ')}`,
+      `${revision}: ${[...events].map((event) => Buffer.from(event).toString('hex')).join(' ')}`,
   );
 }

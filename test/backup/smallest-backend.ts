@@ -8,7 +8,7 @@ export async function smallestBackend(
   { revision, events }: RevisionEvents,
   authRevision: bigint,
 ): Promise<Uint8Array> {
-  const { type, key, keyValue } = readEvent(events[0] ?? new Uint8Array());
+  const { type, key, keyValue } = readEvent([...events][0] ?? new Uint8Array());
   const isDelete = type === 'delete';
   const value = isDelete ? tombstoneOf(Buffer.from(key)) : Buffer.from(keyValue);
   const auth = Buffer.alloc(8);

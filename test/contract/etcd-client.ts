@@ -256,6 +256,10 @@ export function etcdClientContract(
       const rest = await at(1).client.keySizes(from, 100, soon());
       expect(rest.keys.map(({ key }) => Buffer.from(key).toString())).toEqual(['key-1']);
       expect(rest.more).toBe(false);
+      expect(await at(1).client.keySizes(from, 100, soon(), Buffer.from('key-1'))).toEqual({
+        keys: [],
+        more: false,
+      });
     });
 
     test('a compaction frees pages in the file, and is rejected for revisions that are already compacted or do not exist yet', async () => {

@@ -52,6 +52,7 @@ describe('an observer', () => {
     const clock = createVirtualClock();
     const keeper = { current: first };
     const observer = createObserver({
+      scans: {},
       config: CONFIG,
       clock,
       ids: { uuid: () => 'id' },

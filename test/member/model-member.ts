@@ -283,10 +283,15 @@ function clientOf(world: ModelWorld): EtcdClient {
       await change(`hash ${revision}`);
       return { hash: 7, compactRevision: '3' };
     },
-    keySizes: async (from, countMax) => {
-      if (etcd.pageMs > 0) await world.clock.sleep(etcd.pageMs);
+    keySizes: async (from, countMax, signal, to) => {
+      if (etcd.pageMs > 0) await world.clock.sleep(etcd.pageMs, signal);
+      signal.throwIfAborted();
       return await answer(() => {
-        const rest = etcd.keys.filter(([key]) => Buffer.compare(Buffer.from(key), from) >= 0);
+        const rest = etcd.keys.filter(
+          ([key]) =>
+            Buffer.compare(Buffer.from(key), from) >= 0 &&
+            (to === undefined || Buffer.from(key).compare(to) < 0),
+        );
         const page = rest.slice(0, countMax);
         return {
           keys: page.map(([key, bytes]) => ({ key: Buffer.from(key), bytes })),

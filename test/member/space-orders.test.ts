@@ -120,6 +120,10 @@ test('a report that hits the time limit includes the last key read', async () =>
   const receipt = await supervisor.give({ kind: 'measure-space', args: { limitMs: 100 } });
   expect(receipt.finding).toMatchObject({ complete: false, lastKey: expect.stringMatching(/^k0\d{4}$/) });
   expect((receipt.finding as PrefixReport).keys).toBeLessThan(5_000);
+  // The second page would outlast the order.
+  world.etcd.pageMs = 5_900;
+  const slow = await supervisor.give({ kind: 'measure-space', args: { limitMs: 6_000 } });
+  expect(slow.finding).toMatchObject({ complete: false, keys: 128 });
 });
 
 test.for([

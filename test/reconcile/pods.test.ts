@@ -30,6 +30,23 @@ const deeds = (world: SmallWorld): string[] =>
 const changes = (world: SmallWorld): (string | undefined)[] =>
   world.story.filter((line) => line.startsWith('member-')).map((line) => line.split(' ')[0]);
 
+it.each<[string, (world: SmallWorld) => CommandAnswer]>([
+  ['kill', (world) => pod(world, 'restart', 'etcd-1')],
+  ['member-remove', (world) => pod(world, 'replace', 'etcd-1')],
+  ['move-leader', (world) => moveLeader(world, 'etcd-2')],
+])('a command is accepted during a long scan, but its %s waits', (deed, command) => {
+  const world = wholeWorld();
+  const observe = world.observe.bind(world);
+  const scanning = world.record.seats.find(({ slot }) => slot === 'etcd-2')?.id;
+  const isDone = (): boolean => world.story.some((line) => line.startsWith(deed));
+  world.observe = (elapsedMs) => ({ ...observe(elapsedMs), scanning });
+  expect(command(world).outcome).toBe('done');
+  for (let second = 0; second < 60; second += 1) world.step(1_000);
+  expect(isDone()).toBe(false);
+  world.observe = observe;
+  world.until(isDone);
+});
+
 describe('pod restart', () => {
   it('is recorded once, for the first operator who requests it', () => {
     const world = wholeWorld();

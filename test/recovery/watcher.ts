@@ -55,7 +55,7 @@ async function visit(url: string, seen: Watched, stopped: AbortSignal): Promise<
         seen.revision = head;
         return;
       }
-      for (const { key, modRevision } of events.map(readEvent)) {
+      for (const { key, modRevision } of [...events].map(readEvent)) {
         if (modRevision !== seen.revision + 1n)
           seen.problems.push(`${url} sent revision ${modRevision} after ${seen.revision}`);
         seen.revision = modRevision;

@@ -270,7 +270,8 @@ async function contentProblems(
       last = revision;
       const change = changes.get(Number(revision));
       const isSame =
-        change !== undefined && Buffer.concat(eventsOf(change).events).equals(Buffer.concat(events));
+        change !== undefined &&
+        Buffer.concat([...eventsOf(change).events]).equals(Buffer.concat([...events]));
       if (!isSame)
         problems.push(`revision ${revision} of the log differs from what the cluster has committed`);
     }

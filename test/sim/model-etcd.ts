@@ -620,10 +620,10 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
           if (target <= store.compactRevision && target < store.revision) throw rejected('compacted');
           return { hash: await hashOf(store, target), compactRevision: String(store.compactRevision) };
         }),
-      keySizes: (from, countMax, signal) =>
+      keySizes: (from, countMax, signal, to) =>
         checkedChange(signal, async (node) => {
           if (hasAlarm(node.data.store, 'CORRUPT')) throw rejected('corrupt-cluster');
-          return keySizesOf(node, Buffer.from(from).toString(), countMax);
+          return keySizesOf(node, Buffer.from(from).toString(), countMax, to);
         }),
       put: (key, value, signal) =>
         call(signal, async (node) => {
@@ -696,9 +696,11 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     throw rejected('no-space');
   };
 
-  const keySizesOf = (node: RaftNode, from: string, countMax: number): KeySizes => {
+  const keySizesOf = (node: RaftNode, from: string, countMax: number, to?: Uint8Array): KeySizes => {
     const { values } = node.data.store;
-    const after = [...values.keys()].filter((key) => key >= from).toSorted();
+    const after = [...values.keys()]
+      .filter((key) => key >= from && (to === undefined || Buffer.from(key).compare(to) < 0))
+      .toSorted();
     const page = after.slice(0, countMax);
     return {
       keys: page.map((key) => ({

@@ -102,7 +102,7 @@ export function createModelStreams(options: ModelStreamsOptions): ModelStreams {
         assertOpen(process, signal);
         yield responseOf(
           process,
-          changes.flatMap((change) => eventsOf(change).events),
+          changes.flatMap((change) => [...eventsOf(change).events]),
         );
       }
     }

@@ -36,7 +36,7 @@ export interface Modules {
   'src/backup/recovery/disk-source.ts': {
     withLog(extent: unknown, history: object, ports: unknown): Promise<unknown>;
   };
-  'src/backup/recovery/overlap.ts': { containsAll(): boolean };
+  'src/backup/recovery/overlap.ts': { shareOf(): Promise<string> };
   'src/framework/adoption/first-start.ts': typeof import('../../src/framework/adoption/first-start.ts');
   'src/framework/api/api-trust.ts': typeof import('../../src/framework/api/api-trust.ts');
   'src/framework/archiving/archive-opening.ts': typeof import('../../src/framework/archiving/archive-opening.ts');

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/ports.ts';
+import type { ArchiveWork } from '../../protocol/api/archive-view.ts';
 import type { Gap, Proof } from '../format/documents.ts';
 import type { KnownFull } from './full-taker.ts';
 import type { RestoreTesterStatus } from './restore-tester.ts';
@@ -25,6 +26,7 @@ export interface ArchiverStatus extends RestoreTesterStatus {
   readonly fullWanted: string | null;
   /** When the next scheduled full backup is due (a past time if overdue), or `null` if there is no schedule. */
   readonly nextFullAtMs: number | null;
+  readonly work?: ArchiveWork | undefined;
   readonly lastProof: Proof | null;
   readonly memberUrl: string | null;
   /** A human-readable description of the current problem, or `null` if the archiver is healthy. */

@@ -211,6 +211,7 @@ class RunningArchiver implements Archiver {
       gaps: this.#gaps,
       lastFull: fulls.lastFull,
       fullWanted: fulls.wanted,
+      work: this.#fulls.work ?? this.#proofs.work,
       nextFullAtMs: fulls.nextAtMs,
       lastProof: this.#proofs.last,
       ...this.#tester.status(),
@@ -263,7 +264,8 @@ class RunningArchiver implements Archiver {
     try {
       await Promise.all(parts);
       // If every received revision has been written, finish the log with a final HashKV result.
-      const proof = queue.isEmpty ? await this.#proofs.take(closed) : null;
+      const isQuick = this.#options.spare?.isLarge() !== true;
+      const proof = queue.isEmpty && isQuick ? await this.#proofs.take(closed) : null;
       if (proof !== null) await this.#write(log, { kind: 'proof', proof });
       isComplete = true;
     } finally {

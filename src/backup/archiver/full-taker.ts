@@ -2,6 +2,7 @@ import { backoffMs } from '../../base/backoff.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { StreamClient } from '../../etcd/port.ts';
+import type { ArchiveWork } from '../../protocol/api/archive-view.ts';
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { Schedule } from '../../protocol/options/schedule.ts';
 import { laterOf } from '../backend/revision-key.ts';
@@ -13,6 +14,7 @@ import { findHoles } from '../log/log-runs.ts';
 import { weightAfter } from '../log/log-weight.ts';
 import type { LogWriter } from '../log/log-writer.ts';
 import { remembering } from '../log/segment-bytes.ts';
+import type { RestoreOptions } from '../restore/restore-options.ts';
 import type { RestoreTester } from './restore-tester.ts';
 
 export interface KnownFull extends Full {
@@ -43,7 +45,12 @@ export interface FullTakerOptions {
   /** A full backup is due once the log has grown by this many bytes. `null` disables the limit. */
   readonly logBytesMax: number | null;
   /** Runs `testRestore` of recovery-restore.ts, wherever there is room for it. */
-  readonly testRestore: (archive: Archive, full: Full, signal: AbortSignal) => Promise<string | null>;
+  readonly testRestore: (
+    archive: Archive,
+    full: Full,
+    signal: AbortSignal,
+    onProgress: NonNullable<RestoreOptions['onProgress']>,
+  ) => Promise<string | null>;
   readonly tester: Pick<RestoreTester, 'add' | 'testOf'>;
   /** See `ArchiverOptions.restored`. */
   readonly onFirstFull?: ((full: Full) => void) | undefined;
@@ -79,6 +86,7 @@ interface PendingRequest extends FullRequest {
 
 /** Takes full backups one at a time, whether on a schedule, on request, or because the archive is incomplete. */
 export class FullTaker {
+  work: ArchiveWork | undefined;
   readonly #options: FullTakerOptions;
   #lastFull: Full | null = null;
   #needs: readonly Need[] = [];
@@ -308,6 +316,8 @@ export class FullTaker {
       if (!signal.aborted) logger.warn('failed to take a full backup', { reason, problem: this.#problem });
       for (const { settle } of requests) settle(error instanceof Error ? error : new Error(String(error)));
       throw error;
+    } finally {
+      this.work = undefined;
     }
   }
 
@@ -316,8 +326,11 @@ export class FullTaker {
     const url = await member(signal);
     if (url === null) throw new ArchiveError('missing', 'no member is available to take a snapshot from');
     const client = connect(url);
+    const onProgress = (doneBytes: number): void => {
+      this.work = { what: 'reading a full backup', memberUrl: url, doneBytes };
+    };
     try {
-      return await takeFull({ archive, epoch, generation, client, clock, reason }, signal);
+      return await takeFull({ archive, epoch, generation, client, clock, reason, onProgress }, signal);
     } finally {
       client.close();
     }
@@ -326,7 +339,9 @@ export class FullTaker {
   /** Returns why the backup is not verified, or `null` if it is. Deletes the backup and rejects if it is damaged. */
   async #verify(full: Full, signal: AbortSignal): Promise<ArchiveError | null> {
     const { archive, testRestore, tester, clock } = this.#options;
-    const problem = await testRestore(archive, full, signal).catch(async (error: unknown) => {
+    const problem = await testRestore(archive, full, signal, ({ step, done }) => {
+      this.work = { what: `test restore, ${step}`, doneBytes: done };
+    }).catch(async (error: unknown) => {
       if (error instanceof ArchiveError) await dropFull(archive, full, signal);
       throw error;
     });

@@ -1,12 +1,15 @@
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { EtcdError, type StreamClient } from '../../etcd/port.ts';
+import type { ArchiveWork } from '../../protocol/api/archive-view.ts';
 import type { Proof } from '../format/documents.ts';
 
 type MemberHash = Omit<Proof, 'atMs'> & { readonly clusterId: string };
 
 /** Gets hashes from a member that clients can do without, where a scan would stop the watched one for too long. */
 export interface SpareHasher {
+  isLarge(): boolean;
+  /** Whether the database is large, and the cluster has more than one member. */
   isNeeded(): boolean;
   /** Returns `null` if no member can be spared, or it gives no hash. */
   proofAt(revision: string, signal: AbortSignal): Promise<MemberHash | null>;
@@ -35,13 +38,16 @@ const SPEEDUP_MAX = 16;
 const SLOWDOWN = 1.125;
 /** The minimum pause after a HashKV request, as a multiple of the request's duration. Limits the load on etcd. */
 const REST_FACTOR = 10;
+/** The same for a single member with a large database, whose clients wait during the request. */
+const ALONE_REST_FACTOR = 100;
 
 /**
  * Periodically records a member's HashKV result (a "proof"), which is used to verify restored data. HashKV does not
  * cover compacted revisions. The interval is therefore shortened whenever etcd compacts revisions that have not been
- * hashed yet, unless the database is so large that a member must be spared for it.
+ * hashed yet, unless the database is large.
  */
 export class ProofTaker {
+  work: ArchiveWork | undefined;
   readonly #options: ProofTakerOptions;
   #last: Proof | null = null;
   #intervalMs: number;
@@ -82,9 +88,12 @@ export class ProofTaker {
     const seen = seenRevision();
     if (this.#url === null || seen <= BigInt(this.#last?.revision ?? 0)) return null;
     const startedMs = clock.monotonicMs();
-    const isLarge = spare?.isNeeded() === true;
+    const isLarge = spare?.isLarge() === true;
+    const isSpared = spare?.isNeeded() === true;
+    const restFactor = isLarge && !isSpared ? ALONE_REST_FACTOR : REST_FACTOR;
+    if (isLarge && !isSpared) this.work = { what: 'hashing the database', memberUrl: this.#url };
     try {
-      const found = await (isLarge
+      const found = await (isSpared
         ? spare.proofAt(String(seen), signal)
         : this.#read(this.#url, String(seen), signal));
       if (found === null) return null;
@@ -100,7 +109,8 @@ export class ProofTaker {
       return null;
     } finally {
       const endedMs = clock.monotonicMs();
-      this.#dueMs = endedMs + Math.max(this.#intervalMs, (endedMs - startedMs) * REST_FACTOR);
+      this.#dueMs = endedMs + Math.max(this.#intervalMs, (endedMs - startedMs) * restFactor);
+      this.work = undefined;
     }
   }
 

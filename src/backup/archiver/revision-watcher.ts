@@ -1,9 +1,9 @@
 import { backoffMs } from '../../base/backoff.ts';
-import { startDeadline } from '../../base/deadline.ts';
+import { DeadlineError, startDeadline, withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { etcdErrorOf } from '../../etcd/error-texts.ts';
-import { EtcdError, type StreamClient } from '../../etcd/port.ts';
+import { EtcdError, type StreamClient, type WatchResponse } from '../../etcd/port.ts';
 import type { LeaseGrant } from '../format/batch.ts';
 import type { Gap } from '../format/documents.ts';
 import { LeaseGrants } from './lease-grants.ts';
@@ -61,6 +61,8 @@ const BEHIND_CHECK_MS = 500;
 const WHOLE_BEHIND_MAX = 500n;
 /** A watch with fragments is replaced once it has run for this long and has caught up. */
 const FRAGMENTS_MS_MIN = 10_000;
+/** It is also replaced after this much silence, in which etcd is either idle or splitting a huge revision. */
+const FRAGMENT_MS_MAX = 5_000;
 
 /** Watches the entire keyspace on a single member, and queues each revision once all its events have arrived. */
 export class RevisionWatcher {
@@ -76,8 +78,8 @@ export class RevisionWatcher {
   #url: string | null = null;
   #problem: string | null = null;
   #hasWatched = false;
-  /** Whether a response has been too large without fragments. */
-  #needsFragments = false;
+  /** The revision from which a response was too large without fragments. */
+  #tooLargeAt: bigint | null = null;
   #watch = new AbortController();
 
   constructor(options: RevisionWatcherOptions) {
@@ -124,8 +126,8 @@ export class RevisionWatcher {
           throw new EtcdError('unavailable', 'there is no known member to read revisions from');
         const within = AbortSignal.any([signal, watch.signal]);
         this.#rejectIfBehind(source, within).catch((error: unknown) => watch.abort(error));
-        while ((await this.#follow(source, within)) === 'again')
-          logger.debug('the watch changes its use of fragments');
+        for (let behindMax: bigint | null = WHOLE_BEHIND_MAX; ; behindMax = null)
+          if ((await this.#follow(source, behindMax, within)) === 'ended') break;
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof EtcdError)) throw error;
@@ -163,18 +165,28 @@ export class RevisionWatcher {
     }
   }
 
-  /** Watches one member, and rejects if it fails. Resolves when a new watch is needed, with `again` if on this member. */
-  async #follow({ url }: ArchiveSource, signal: AbortSignal): Promise<'again' | 'ended'> {
+  /**
+   * Watches one member, and rejects if it fails. Resolves when a new watch is needed, with `again` if only the use of
+   * fragments has to change.
+   */
+  async #follow(
+    { url }: ArchiveSource,
+    behindMax: bigint | null,
+    signal: AbortSignal,
+  ): Promise<'again' | 'ended'> {
     const { clusterId, connect, queue, clock } = this.#options;
     const client = connect(url);
     try {
       const newest = await this.#checkedRevision(client, signal);
-      const isWhole = !this.#needsFragments && newest - this.#next < WHOLE_BEHIND_MAX;
+      const isWhole = this.#mayBeWhole && (behindMax === null || newest - this.#next < behindMax);
       const wholeAgainMs = isWhole ? Number.POSITIVE_INFINITY : clock.monotonicMs() + FRAGMENTS_MS_MIN;
       const assembly = createWatchAssembly(clusterId, this.#next, this.#lastEvents);
       const start = this.#lastEvents.length === 0 ? this.#next : this.#next - 1n;
       let grants: LeaseGrant[] = [];
-      for await (const response of client.watchAll(start, signal, isWhole)) {
+      const responses = isWhole
+        ? client.watchAll(start, signal, true)
+        : this.#fragments(client, start, signal);
+      for await (const response of responses) {
         [this.#url, this.#problem] = [url, null];
         if (!this.#hasWatched) this.#options.onFirstWatch?.();
         this.#hasWatched = true;
@@ -199,22 +211,48 @@ export class RevisionWatcher {
           return 'ended';
         }
         await queue.room(signal);
-        // The next watch fetches the last revision again, so that must be a small one.
-        const isCalm = revisions.length > 0 && this.#lastEvents.length <= response.events.length;
-        if (isCalm && this.#next > response.revision && clock.monotonicMs() >= wholeAgainMs) {
-          this.#needsFragments = false;
+        if (!isWhole && assembly.isNextHuge) {
+          // Its fragments would keep all later writes waiting for minutes. The gap leads to a full backup.
+          if (!this.#mayBeWhole)
+            this.#skip({ reason: 'lost', from: String(this.#next), to: String(this.#next) });
           return 'again';
         }
+        if (this.#mayBeWhole && this.#next > response.revision && clock.monotonicMs() >= wholeAgainMs)
+          return 'again';
       }
       throw new EtcdError('unavailable', 'the watch ended');
     } catch (error) {
-      if (this.#needsFragments || !(error instanceof EtcdError && error.code === 'answer-too-large'))
+      if (error instanceof DeadlineError) return 'again';
+      if (!this.#mayBeWhole || !(error instanceof EtcdError && error.code === 'answer-too-large'))
         throw error;
-      this.#needsFragments = true;
+      this.#tooLargeAt = this.#next;
       return 'again';
     } finally {
       this.#url = null;
       client.close();
+    }
+  }
+
+  get #mayBeWhole(): boolean {
+    return this.#tooLargeAt !== this.#next;
+  }
+
+  /** Watches with fragments. Throws a {@link DeadlineError} if etcd is silent while a watch without them may work. */
+  async *#fragments(client: StreamClient, start: bigint, signal: AbortSignal): AsyncGenerator<WatchResponse> {
+    const over = new AbortController();
+    const responses = client
+      .watchAll(start, AbortSignal.any([signal, over.signal]), false)
+      [Symbol.asyncIterator]();
+    try {
+      for (;;) {
+        const next = await (this.#mayBeWhole
+          ? withDeadline(this.#options.clock, FRAGMENT_MS_MAX, over.signal, () => responses.next())
+          : responses.next());
+        if (next.done === true) return;
+        yield next.value;
+      }
+    } finally {
+      over.abort();
     }
   }
 

@@ -1,3 +1,4 @@
+import { EventCollector, USUAL_EVENTS_MAX } from '../../etcd/event-list.ts';
 import type { WatchResponse } from '../../etcd/port.ts';
 import { type RevisionEvents, readEvent } from '../format/events.ts';
 
@@ -10,8 +11,10 @@ export interface WatchAssembly {
   take(response: WatchResponse): WatchStep;
   /** The first revision that has not been fully received. A new watch must resume from this revision. */
   readonly next: bigint;
-  /** The events of revision `next - 1`, or an empty array if they are unknown. */
+  /** The events of revision `next - 1`, or an empty array if they are unknown or too many to fetch again. */
   readonly lastEvents: readonly Uint8Array[];
+  /** Whether the fragments so far show that revision `next` is huge. */
+  readonly isNextHuge: boolean;
 }
 
 export interface WatchStep {
@@ -42,7 +45,7 @@ export function createWatchAssembly(
 ): WatchAssembly {
   let next = start;
   /** The events received so far for revision `next`. */
-  let open: Uint8Array[] = [];
+  let open = new EventCollector();
   let lastEvents = before;
   let searchAt = 0;
 
@@ -61,8 +64,9 @@ export function createWatchAssembly(
     const leases = new Set<bigint>();
     const closeRevision = (): void => {
       if (open.length === 0) return;
-      revisions.push({ revision: next, events: open });
-      [lastEvents, open] = [open, []];
+      const events = open.finish();
+      revisions.push({ revision: next, events });
+      [lastEvents, open] = [events.length > USUAL_EVENTS_MAX ? [] : [...events], new EventCollector()];
       next += 1n;
     };
     const endedBy = (ending: WatchEnding | null): WatchStep => ({ revisions, leases: [...leases], ending });
@@ -104,6 +108,9 @@ export function createWatchAssembly(
     take,
     get next() {
       return next;
+    },
+    get isNextHuge() {
+      return open.length > USUAL_EVENTS_MAX;
     },
     get lastEvents() {
       return lastEvents;

@@ -1,3 +1,4 @@
+import { USUAL_EVENTS_MAX } from '../../etcd/event-list.ts';
 import type { ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import { BoltWriter } from '../bolt/writer.ts';
 import { type EtcdEvent, type RevisionEvents, readEvent } from '../format/events.ts';
@@ -102,19 +103,21 @@ export interface StoredRecord {
 }
 
 /** Converts a revision's events to the records that etcd stores. Throws `malformed` if an event is invalid. */
-export function recordsOf({
+export function* recordsOf({
   revision,
   events,
-}: RevisionEvents): readonly (StoredRecord & { readonly lease: bigint })[] {
-  return events.map((bytes, subRevision) => {
+}: RevisionEvents): Generator<StoredRecord & { readonly lease: bigint }, void, undefined> {
+  let subRevision = 0;
+  for (const bytes of events) {
     const { type, key, keyValue, lease } = checkedEvent(bytes, revision);
     const isDelete = type === 'delete';
-    return {
+    yield {
       key: revisionKey(revision, subRevision, isDelete),
       value: isDelete ? tombstoneOf(key) : keyValue,
       lease,
     };
-  });
+    subRevision += 1;
+  }
 }
 
 interface SplicedKeys {
@@ -139,9 +142,10 @@ async function spliceKeys(writer: BoltWriter, options: SpliceOptions): Promise<S
       for (const { key, value, lease } of recordsOf({ revision: next, events })) {
         writer.append(key, value);
         if (lease !== 0n) leases.use(lease);
+        count += 1;
+        if (count % USUAL_EVENTS_MAX === 0) await writer.drain();
       }
       revision = next;
-      count += events.length;
       await writer.drain();
     }
   }

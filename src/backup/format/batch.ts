@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { EventCollector, type EventList } from '../../etcd/event-list.ts';
 import { ArchiveError } from '../errors.ts';
 import type { RevisionEvents } from './events.ts';
 import { ShortBatchError } from './expand.ts';
@@ -78,8 +79,11 @@ const laterMs = (batch: Batch, revision: ArchivedRevision): number =>
 const hasTimes = (batch: Batch): boolean =>
   batch.revisions.some((revision) => laterMs(batch, revision) !== 0);
 
-export function eventsSizeBytes(events: readonly Uint8Array[]): number {
-  return events.reduce((sum, event) => sum + 4 + event.byteLength, 4);
+export function eventsSizeBytes(events: EventList): number {
+  if (events instanceof EventCollector) return 4 + 4 * events.length + events.sizeBytes;
+  let sizeBytes = 4;
+  for (const event of events) sizeBytes += 4 + event.byteLength;
+  return sizeBytes;
 }
 
 /** The returned events share memory with `bytes`. @throws {@link ArchiveError} `corrupt` if the batch is invalid */
@@ -105,14 +109,14 @@ export function decodeBatch(name: string, bytes: Buffer): Batch {
   let revision = bytes.readBigUInt64LE(take(8));
   const revisions: ArchivedRevision[] = [];
   for (let left = bytes.readUInt32LE(take(4)); left > 0; left -= 1, revision += 1n) {
-    const events: Uint8Array[] = [];
+    const events = new EventCollector();
     for (let more = bytes.readUInt32LE(take(4)); more > 0; more -= 1) {
       const length = bytes.readUInt32LE(take(4));
       const start = take(length);
       events.push(bytes.subarray(start, start + length));
     }
     if (events.length === 0) throw invalidBatch(name, `revision ${revision} has no event`);
-    revisions.push({ revision, events });
+    revisions.push({ revision, events: events.finish() });
   }
   if (offset === bytes.byteLength) return { atMs, leases, revisions };
   const timed = revisions.map((each) => ({ ...each, atMs: atMs + bytes.readUInt32LE(take(LATER_BYTES)) }));

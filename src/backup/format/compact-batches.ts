@@ -1,8 +1,9 @@
 import { constants } from 'node:zlib';
 import { ZstdCompress } from 'minizlib';
 import { assert } from '../../base/assert.ts';
+import { EventCollector } from '../../etcd/event-list.ts';
 import { ArchiveError } from '../errors.ts';
-import { type ArchivedRevision, type Batch, type LeaseGrant, receivedAtMs } from './batch.ts';
+import { type ArchivedRevision, type Batch, batchSizeBytes, type LeaseGrant, receivedAtMs } from './batch.ts';
 import { expand } from './expand.ts';
 import { PAYLOAD_BYTES_MAX } from './frames.ts';
 import { FieldReader, signedVarint, varint } from './varints.ts';
@@ -56,20 +57,27 @@ export function createBlockEncoder(): BlockEncoder {
   };
 }
 
-function plainOf({ leases, revisions }: Batch): Buffer {
-  const count = (value: number): Uint8Array => Uint8Array.from(varint(value));
-  const parts = [count(leases.length)];
-  for (const { id, ttlSeconds } of leases) {
-    const lease = Buffer.alloc(LEASE_BYTES);
-    lease.writeBigUInt64LE(BigInt.asUintN(64, id), 0);
-    lease.writeBigInt64LE(ttlSeconds ?? EXPIRED, 8);
-    parts.push(lease);
+function plainOf(batch: Batch): Buffer {
+  // Format 1 has the same fields, none of them shorter.
+  const plain = Buffer.allocUnsafe(batchSizeBytes(batch));
+  let offset = 0;
+  const add = (bytes: ArrayLike<number>): void => {
+    plain.set(bytes, offset);
+    offset += bytes.length;
+  };
+  add(varint(batch.leases.length));
+  for (const { id, ttlSeconds } of batch.leases) {
+    offset = plain.writeBigUInt64LE(BigInt.asUintN(64, id), offset);
+    offset = plain.writeBigInt64LE(ttlSeconds ?? EXPIRED, offset);
   }
-  for (const { events } of revisions) {
-    parts.push(count(events.length));
-    for (const event of events) parts.push(count(event.byteLength), event);
+  for (const { events } of batch.revisions) {
+    add(varint(events.length));
+    for (const event of events) {
+      add(varint(event.byteLength));
+      add(event);
+    }
   }
-  return Buffer.concat(parts);
+  return plain.subarray(0, offset);
 }
 
 /** One stored batch. Its times are known without decompressing its block. */
@@ -140,11 +148,10 @@ function contentsOf(
     }
     const revisions = times.map((atMs): ArchivedRevision => {
       revision += 1n;
-      const events: Uint8Array[] = [];
+      const events = new EventCollector();
       for (let left = fields.varint(); left > 0; left -= 1) events.push(fields.take(fields.varint()));
       if (events.length === 0) throw invalid(name, `revision ${revision} has no event`);
-      // An array that has grown keeps room for 17 events, and most revisions have one.
-      return { revision, events: events.slice(), atMs };
+      return { revision, events: events.finish(), atMs };
     });
     return { leases, revisions };
   });

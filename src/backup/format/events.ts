@@ -1,10 +1,11 @@
+import type { EventList } from '../../etcd/event-list.ts';
 import { decodeKeyValue, type KeyValueFields } from '../../etcd/messages.ts';
-import { bytesOf, decodeFields, malformed, uint64Of } from '../../etcd/protobuf.ts';
+import { asBytes, asInteger, malformed, visitFields } from '../../etcd/protobuf.ts';
 
 /** All events of one revision, as raw `mvccpb.Event` messages in sub-revision order. */
 export interface RevisionEvents {
   readonly revision: bigint;
-  readonly events: readonly Uint8Array[];
+  readonly events: EventList;
 }
 
 /** The fields of an etcd watch event that are needed for archiving. */
@@ -20,9 +21,12 @@ const NOTHING = new Uint8Array();
 
 /** @throws an `EtcdError` with code `protocol` if the bytes are not a valid event */
 export function readEvent(bytes: Uint8Array): EtcdEvent {
-  const event = decodeFields(bytes);
-  const type = uint64Of(event, 1);
-  const keyValue = bytesOf(event, 2).at(-1) ?? NOTHING;
+  let type: bigint = PUT;
+  let keyValue: Uint8Array = NOTHING;
+  visitFields(bytes, (number, field) => {
+    if (number === 1) type = asInteger(field, number);
+    else if (number === 2) keyValue = asBytes(field, number);
+  });
   if (type !== PUT && type !== DELETE) throw malformed(`unknown event type ${type}`);
   // Spreading the fields would take longer than decoding them.
   const { key, value, createRevision, modRevision, version, lease } = decodeKeyValue(keyValue);

@@ -185,7 +185,7 @@ export async function* revisionsIn(
   }
 }
 
-function* changesIn(events: readonly Uint8Array[], selection: Pick<Selection, 'has'>): Generator<KeyChange> {
+function* changesIn(events: Iterable<Uint8Array>, selection: Pick<Selection, 'has'>): Generator<KeyChange> {
   for (const event of events) {
     const { type, key: bytes, value, version, lease, keyValue } = readEvent(event);
     const key = bufferOf(bytes);

@@ -1,5 +1,6 @@
 import { printable } from '../../base/printable-text.ts';
 import { formatBytes } from '../../base/quantities.ts';
+import { LONG_SCAN_BYTES } from '../../protocol/long-scans.ts';
 import { type BuildSource, type DataFile, type Job, REVISION_BUMP } from '../../protocol/recovery/jobs.ts';
 import { laterOf } from '../backend/revision-key.ts';
 import { fromArchive } from './backup-source.ts';
@@ -27,6 +28,10 @@ export async function buildDataFile(
     const { revision, isAuthEnabled } = data.copy.backend;
     const raiseTo = raiseAbove === null ? null : laterOf(revision, BigInt(raiseAbove)) + REVISION_BUMP;
     const { sha256, sizeBytes } = await data.copy.seal(raiseTo);
+    if (sizeBytes >= LONG_SCAN_BYTES && data.archiveRevision !== null && data.provenRevision !== revision)
+      notes.add(
+        'A large database is hashed less often, because a hash stops a member. No hash covers the last revisions.',
+      );
     if (sizeBytes > ports.quotaBytes) {
       notes.add(
         `The data (${formatBytes(sizeBytes)}) exceeds the quota (${formatBytes(ports.quotaBytes)}). ` +

@@ -16,7 +16,7 @@ export interface Overlap {
 
 interface ArchivedRevision {
   readonly revision: bigint;
-  readonly records: readonly StoredRecord[];
+  readonly records: Iterable<StoredRecord> | AsyncIterable<StoredRecord>;
 }
 
 /**
@@ -54,24 +54,33 @@ async function compare(
 ): Promise<Overlap> {
   let confirmedRevision = committedRevision;
   for await (const { revision, records } of archived) {
-    const own = await recordsAt(disk, revision);
-    const isComplete = own.length === records.length;
+    const share = await shareOf(recordsAt(disk, revision), records);
+    const isComplete = share === 'all';
     // Compaction removes records but never changes one.
-    const agrees = (isComplete || revision <= disk.compactRevision) && containsAll(records, own);
+    const agrees = isComplete || (share === 'some' && revision <= disk.compactRevision);
     if (!agrees) return { confirmedRevision, forkRevision: revision };
     if (isComplete && revision === confirmedRevision + 1n) confirmedRevision = revision;
   }
   return { confirmedRevision, forkRevision: null };
 }
 
-/** Both lists must be in key order. */
-function containsAll(records: readonly StoredRecord[], wanted: readonly StoredRecord[]): boolean {
-  let found = 0;
-  for (const { key, value } of records) {
-    const next = wanted[found];
-    if (next?.key.equals(key) === true && Buffer.compare(next.value, value) === 0) found += 1;
+/** Returns how many of `records` are in `own`, or `other` if that has a different one. Both must be in key order. */
+async function shareOf(
+  own: AsyncGenerator<StoredRecord, void, undefined>,
+  records: ArchivedRevision['records'],
+): Promise<'all' | 'some' | 'other'> {
+  let share: 'all' | 'some' = 'all';
+  try {
+    let next = await own.next();
+    for await (const { key, value } of records) {
+      if (!next.done && next.value.key.equals(key) && Buffer.compare(next.value.value, value) === 0)
+        next = await own.next();
+      else share = 'some';
+    }
+    return next.done ? share : 'other';
+  } finally {
+    await own.return();
   }
-  return found === wanted.length;
 }
 
 async function* logged(
@@ -92,19 +101,20 @@ async function* stored(
   to: bigint,
 ): AsyncGenerator<ArchivedRevision, void, undefined> {
   for (let revision = laterOf(after, backend.compactRevision) + 1n; revision <= to; revision += 1n) {
-    yield { revision, records: await recordsAt(backend, revision) };
+    yield { revision, records: recordsAt(backend, revision) };
   }
 }
 
-async function recordsAt({ keys }: EtcdBackend, revision: bigint): Promise<readonly StoredRecord[]> {
-  const records: StoredRecord[] = [];
+async function* recordsAt(
+  { keys }: EtcdBackend,
+  revision: bigint,
+): AsyncGenerator<StoredRecord, void, undefined> {
   for await (const leaf of keys.leaves(firstKeyOf(revision))) {
     for (let index = 0; index < leaf.count; index += 1) {
       const key = leaf.key(index);
       checkRevisionKey(key);
-      if (revisionOf(key) !== revision) return records;
-      records.push({ key, value: leaf.value(index) });
+      if (revisionOf(key) !== revision) return;
+      yield { key, value: leaf.value(index) };
     }
   }
-  return records;
 }

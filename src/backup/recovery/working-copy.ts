@@ -64,7 +64,7 @@ export class WorkingCopy {
     const counted = async function* (): AsyncGenerator<SpliceBatch, void, undefined> {
       let doneBytes = 0;
       for await (const batch of batches) {
-        for (const event of batch.revisions.flatMap(({ events }) => events)) doneBytes += event.length;
+        for (const { events } of batch.revisions) for (const event of events) doneBytes += event.length;
         onProgress({ step: 'adding archived revisions', doneBytes, totalBytes: null });
         yield batch;
       }

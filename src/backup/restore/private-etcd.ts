@@ -27,7 +27,8 @@ export interface PrivateEtcd {
   readonly client: EtcdClient;
 }
 
-const START_MS_MAX = 60_000;
+/** etcd reads its whole database before it serves. This allows for 8 GiB on a slow disk. */
+const START_MS_MAX = 30 * 60_000;
 const POLL_MS = 50;
 const STATUS_MS_MAX = 2_000;
 /** The grace period between SIGTERM and SIGKILL. */
@@ -44,7 +45,7 @@ const SOCKET_PATH_BYTES_MAX = 103;
 /**
  * Starts a temporary etcd from a snapshot and passes it to the `use` callback. The snapshot is deleted once the data
  * directory exists. The data directory is deleted after the callback finishes. Rejects with code `not-run` if etcd is
- * not ready within a minute.
+ * not ready in time.
  */
 export async function withPrivateEtcd<T>(
   { etcd, restore }: EtcdPrograms,

@@ -43,7 +43,7 @@ async function writeAsRecovery(file: WorkFile, full: Full, options: RestoreOptio
 export async function testRestore(
   archive: Archive,
   full: Full,
-  options: Pick<RestoreOptions, 'work' | 'signal'>,
+  options: Pick<RestoreOptions, 'work'> & Control,
 ): Promise<string | null> {
   const { work, signal } = options;
   let history: ArchivedHistory | undefined;

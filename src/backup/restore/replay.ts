@@ -117,7 +117,7 @@ export async function replay(
     for (const { id, ttlSeconds } of batch.leases) archived.set(BigInt.asUintN(64, id), ttlSeconds);
     for (const { revision: next, events } of batch.revisions) {
       if (next <= revision || next > to) continue;
-      const operations = events.map(operationOf);
+      const operations = Array.from(events, operationOf);
       for (const operation of operations) {
         if (operation.type === 'put' && operation.lease !== 0n) await ensureLease(operation.lease);
       }

@@ -5,6 +5,7 @@ import { printableAll } from '../../base/printable-text.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { type BackupAnswer, backupAnswerSchema } from '../../protocol/api/answers.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
 import { withOwnCommands } from '../common/dcos-mode.ts';
 import { printLine } from '../common/output.ts';
@@ -12,6 +13,7 @@ import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-f
 import { addOperationOptions, type OperationFlags } from '../operations/operation.ts';
 import { acrossRestart } from '../operations/scheduler-restart.ts';
 import { archiveLine, archiveLines } from '../status/archive-lines.ts';
+import { LINE_MS_MIN } from './progress.ts';
 
 /** Registers `backup now` and `backup status`, the two backup commands that need a running scheduler. */
 export function registerSchedulerCommands(command: Command): void {
@@ -33,13 +35,18 @@ async function takeNow(flags: OperationFlags & { readonly reason?: string }): Pr
   const client = await connect(flags);
   let text = await client.post('/v1/backup', reason === undefined ? {} : { reason });
   let answer = parseAnswer(text);
-  const { createSystemClock } = await import('../../runtime/machine/clock.ts');
   const clock = createSystemClock();
   const startMs = clock.monotonicMs();
+  let shownMs = startMs;
   const showsProgress = flags.json !== true && process.stderr.isTTY;
   while (answer.outcome === 'under-way' && flags.wait === true) {
     const age = formatAge(clock.monotonicMs() - startMs);
-    if (showsProgress) process.stderr.write(`\r\u001b[K${answer.message}: ${age}`);
+    const line = `${answer.message}: ${age}${answer.progress === undefined ? '' : `; ${answer.progress}`}`;
+    if (showsProgress) process.stderr.write(`\r\u001b[K${line}`);
+    else if (flags.json !== true && clock.monotonicMs() - shownMs >= LINE_MS_MIN) {
+      process.stderr.write(`${line}\n`);
+      shownMs = clock.monotonicMs();
+    }
     const path = `/v1/backup/requests/${encodeURIComponent(answer.id)}`;
     text = await acrossRestart(() => client.text(path));
     answer = parseAnswer(text);

@@ -26,7 +26,7 @@ export interface ProgressStream {
 /** The minimum interval between redraws of the progress bar. */
 const REDRAW_MS_MIN = 100;
 /** The minimum interval between progress lines when the output is piped. */
-const LINE_MS_MIN = 10_000;
+export const LINE_MS_MIN = 10_000;
 const BAR_CHARACTERS = 20;
 
 interface Step {

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { revisionOf } from '../../backup/log/full.ts';
 import { jsonOf } from '../../base/body.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
+import { formatBytes } from '../../base/quantities.ts';
 import type { BackupAnswer } from '../../protocol/api/answers.ts';
 import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -46,11 +47,11 @@ export function backupRoutes({ view, fulls }: BackupSource): readonly ApiRoute[]
             'Try again when the pending backups are complete.',
           );
         }
-        return await respondWithOutcome(context, fulls, id);
+        return await respondWithOutcome(context, { view, fulls }, id);
       }),
     ),
     status('/v1/backup/requests/:id', 'the result of a requested full backup', async (context) =>
-      respondWithOutcome(context, fulls, context.req.param('id') ?? ''),
+      respondWithOutcome(context, { view, fulls }, context.req.param('id') ?? ''),
     ),
   ];
 }
@@ -95,7 +96,11 @@ function objectionTo(
   }
 }
 
-async function respondWithOutcome(context: ApiContext, fulls: FullRequests, id: string): Promise<Response> {
+async function respondWithOutcome(
+  context: ApiContext,
+  { view, fulls }: BackupSource,
+  id: string,
+): Promise<Response> {
   const outcome = await fulls.outcome(id);
   if (outcome === null) {
     const hint =
@@ -105,7 +110,9 @@ async function respondWithOutcome(context: ApiContext, fulls: FullRequests, id: 
   switch (outcome.kind) {
     case 'under-way': {
       const message = 'the full backup is being taken';
-      return json(context, { outcome: 'under-way', id, message } satisfies BackupAnswer, 202);
+      const { what, doneBytes } = view()?.archive?.work ?? {};
+      const progress = doneBytes === undefined ? undefined : `${what}: ${formatBytes(doneBytes)}`;
+      return json(context, { outcome: 'under-way', id, message, progress } satisfies BackupAnswer, 202);
     }
     case 'failed': {
       const { error } = outcome;

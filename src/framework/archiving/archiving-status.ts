@@ -98,6 +98,7 @@ function publishedOf(
     spooledBytes: numbers?.spooledBytes ?? 0,
     lastFull: lastFull && publishedFull(lastFull),
     fullWanted: numbers?.fullWanted ?? null,
+    ...(state.kind === 'archiving' && numbers?.work !== undefined && { work: numbers.work }),
     nextFullAtMs: numbers?.nextFullAtMs ?? null,
     lastProof: lastProof === null ? null : { revision: lastProof.revision, atMs: lastProof.atMs },
     lastVerification: verificationOf(numbers),

@@ -8,7 +8,7 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import type { Decision } from '../../reconcile/decision.ts';
 import { compareHashes } from '../../reconcile/members/hashes.ts';
 import type { Observation } from '../../reconcile/observation.ts';
-import type { MemberScans } from './member-scans.ts';
+import { isLeading, type MemberScans } from './member-scans.ts';
 
 /**
  * Periodically compares the members' data, because members can diverge undetected in nearly every etcd version
@@ -51,6 +51,7 @@ const RECHECK_MS = 60_000;
 const REST_SHARE = 100;
 /** The delay before retrying a comparison that could not be completed. */
 const RETRY_MS = 300_000;
+const RETRY_SHARE = 10;
 /** How long to wait for all members to catch up to the same applied index. */
 const CATCH_UP_MS_MAX = 30_000;
 
@@ -99,8 +100,10 @@ export function createDataComparison({ clock, scans, onFound }: DataComparisonOp
     if (isFound && isSuspected && !wasFound)
       onFound('members differ', describeDifference({ differing, revision }));
     if (!isFound && wasFound) onFound('member data is consistent again', `compared at revision ${revision}`);
+    // A first suspicion is checked soon, however long that takes.
+    const share = isFound && !isSuspected ? 1 : REST_SHARE;
     [isSuspected, mustScan] = [isFound, isFound];
-    rest(Math.max(isFound ? RECHECK_MS : INTERVAL_MS, tookMs * REST_SHARE));
+    rest(Math.max(isFound ? RECHECK_MS : INTERVAL_MS, tookMs * share));
   };
 
   const noteCompaction = (to: string, newestRevision: string): void => {
@@ -116,8 +119,9 @@ export function createDataComparison({ clock, scans, onFound }: DataComparisonOp
     const [first] = hashes?.values() ?? [];
     if (first !== undefined) noteCompaction(first.compactRevision, revision);
     const differing = hashes === null ? null : differingAmong(voters, hashes);
-    if (differing === null) rest(RETRY_MS);
-    else conclude(revision, differing, clock.monotonicMs() - startMs);
+    const tookMs = clock.monotonicMs() - startMs;
+    if (differing === null) rest(Math.max(RETRY_MS, tookMs * RETRY_SHARE));
+    else conclude(revision, differing, tookMs);
   };
 
   const begin = (voters: readonly Voter[], overdueMs: number): void => {
@@ -219,7 +223,9 @@ async function hashesOf(
   revision: string,
 ): Promise<ReadonlyMap<string, KvHashAt> | null> {
   const hashes = new Map<string, KvHashAt>();
-  for (const { seat, probe } of voters) {
+  // Before a long scan the leader hands over. It goes last, so that this happens only once.
+  const last = voters.filter(({ probe }) => scans.isNeeded() && isLeading(probe));
+  for (const { seat, probe } of [...voters.filter((voter) => !last.includes(voter)), ...last]) {
     const hash = await scans.hashOf(seat, probe, revision);
     if (hash === null) return null;
     hashes.set(probe.memberId, hash);

@@ -2,10 +2,11 @@ import type { SpareHasher } from '../../backup/archiver/proof-taker.ts';
 import { orAborted } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
 import { compareUint64 } from '../../protocol/identifiers.ts';
-import { extraScanMs, isScanLong } from '../../protocol/long-scans.ts';
+import { isScanLong } from '../../protocol/long-scans.ts';
 import type { KvHashAt, Probe } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import type { MoveLeaderCommand } from '../../reconcile/commands/pod-commands.ts';
 import type { Decision, MemberState } from '../../reconcile/decision.ts';
 import type { OrderSender } from './order-sender.ts';
 
@@ -16,36 +17,54 @@ interface ScanPass {
 
 /** How long a long scan waits for its turn. The member that was scanned before needs a moment to catch up. */
 const TURN_MS_MAX = 30_000;
-const POLL_MS = 250;
+const HANDOVER: MoveLeaderCommand = { kind: 'move-leader', to: null, by: 'the comparison of the members' };
+
+type Scanned = KvHashAt & { readonly probe: Probe };
+
+export const isLeading = (probe: Probe | null | undefined): boolean => probe?.leaderId === probe?.memberId;
 
 /**
- * Has members hash their databases for the routine checks. Long scans run one at a time, and only while the cluster can
- * spare a member. The member's supervisor sends the proxies away first (rule H6).
+ * Has members hash their databases for the routine checks. A long scan is a disruption (invariant S9): it runs on one
+ * follower at a time, while all members serve. The member's supervisor sends the proxies away first (rule H6).
  */
 export class MemberScans implements SpareHasher {
+  /** The seat of the long scan in progress. */
+  scanning: string | undefined;
   readonly #clock: Clock;
   readonly #orders: Pick<OrderSender, 'ask'>;
+  readonly #submit: (command: MoveLeaderCommand) => Promise<unknown>;
+  readonly #waiting = new Set<() => void>();
   #pass: ScanPass | null = null;
-  #isScanning = false;
 
-  constructor(clock: Clock, orders: Pick<OrderSender, 'ask'>) {
+  constructor(
+    clock: Clock,
+    orders: Pick<OrderSender, 'ask'>,
+    submit: (command: MoveLeaderCommand) => Promise<unknown>,
+  ) {
     this.#clock = clock;
     this.#orders = orders;
+    this.#submit = submit;
   }
 
+  /** A long scan begins only here, so that no decision can be under way that does not know of it. */
   passed(pass: ScanPass): void {
     this.#pass = pass;
+    for (const begin of this.#waiting) if (this.#canSpareOne()) begin();
+  }
+
+  isLarge(): boolean {
+    return this.#voters().some(({ status }) => isScanLong(status?.probe));
   }
 
   /** A single member has no other to take its clients. */
   isNeeded(): boolean {
-    return this.#pass?.record.size !== 1 && this.#voters().some(({ status }) => isScanLong(status?.probe));
+    return this.#pass?.record.size !== 1 && this.isLarge();
   }
 
   /** Uses the last follower, because the archiver watches the first. */
   readonly proofAt: SpareHasher['proofAt'] = async (revision, signal) => {
     const follower = (): MemberState | undefined =>
-      this.#voters().findLast(({ status }) => status?.probe?.leaderId !== status?.probe?.memberId);
+      this.#voters().findLast(({ status }) => !isLeading(status?.probe));
     const found = await orAborted(signal, this.#inTurn(follower, revision, signal));
     if (found === null) return null;
     const { hash, compactRevision, probe } = found;
@@ -61,7 +80,7 @@ export class MemberScans implements SpareHasher {
 
   /** Returns `null` if the member gives no hash, or cannot be spared. */
   hashOf(seat: Seat, probe: Probe, revision: string): Promise<KvHashAt | null> {
-    if (!isScanLong(probe)) return this.#ask(seat.id, probe, revision);
+    if (!isScanLong(probe)) return this.#ask(seat.id, revision);
     return this.#inTurn(() => this.#voters().find((voter) => voter.seat === seat.id), revision);
   }
 
@@ -69,23 +88,35 @@ export class MemberScans implements SpareHasher {
     choose: () => MemberState | undefined,
     revision: string,
     signal?: AbortSignal,
-  ): Promise<(KvHashAt & { readonly probe: Probe }) | null> {
-    for (let waitedMs = 0; waitedMs < TURN_MS_MAX && signal?.aborted !== true; waitedMs += POLL_MS) {
-      const member = this.#canSpareOne() ? choose() : undefined;
+  ): Promise<Scanned | null> {
+    const begun = new AbortController();
+    let scan: Promise<Scanned | null> = Promise.resolve(null);
+    let mayHandOver = true;
+    const begin = (): void => {
+      const member = choose();
       const probe = member?.status?.probe;
-      if (member !== undefined && probe != null && compareUint64(probe.revision, revision) >= 0) {
-        this.#isScanning = true;
-        const hash = await this.#ask(member.seat, probe, revision);
-        this.#isScanning = false;
-        return hash && { ...hash, probe };
+      if (member === undefined || probe == null || compareUint64(probe.revision, revision) < 0) return;
+      if (isLeading(probe)) {
+        // If this fails, the scan does not get its turn.
+        if (mayHandOver) this.#submit(HANDOVER).catch(() => undefined);
+        mayHandOver = false;
+        return;
       }
-      await this.#clock.sleep(POLL_MS, signal);
-    }
-    return null;
+      this.scanning = member.seat;
+      scan = this.#ask(member.seat, revision).then((hash) => {
+        this.scanning = undefined;
+        return hash && { ...hash, probe };
+      });
+      begun.abort();
+    };
+    this.#waiting.add(begin);
+    await this.#clock.sleep(TURN_MS_MAX, AbortSignal.any([begun.signal, signal ?? begun.signal]));
+    this.#waiting.delete(begin);
+    return await scan;
   }
 
   #canSpareOne(): boolean {
-    if (this.#pass === null || this.#isScanning) return false;
+    if (this.#pass === null || this.scanning !== undefined) return false;
     const { intent, disruption, recovery, size } = this.#pass.record;
     const serving = this.#voters().filter(
       ({ healthy, status }) => healthy && status?.busy === null && !status.isPausing,
@@ -99,12 +130,12 @@ export class MemberScans implements SpareHasher {
     return this.#pass?.decision.members.filter(({ role }) => role === 'voter') ?? [];
   }
 
-  async #ask(seatId: string, probe: Probe, revision: string): Promise<KvHashAt | null> {
+  async #ask(seatId: string, revision: string): Promise<KvHashAt | null> {
     const record = this.#pass?.record;
     const seat = record?.seats.find(({ id }) => id === seatId);
     if (record === undefined || seat === undefined) return null;
     const body = { kind: 'hash-kv', args: { revision } } as const;
-    const receipt = await this.#orders.ask({ seat, body }, record, extraScanMs(probe));
+    const receipt = await this.#orders.ask({ seat, body }, record);
     return typeof receipt !== 'string' && receipt.finding?.kind === 'hash-kv' ? receipt.finding : null;
   }
 }

@@ -5,6 +5,8 @@ import { keepNewest } from '../../base/newest-entries.ts';
 import type { Clock, Ids } from '../../base/ports.ts';
 import { DEFRAGMENTED } from '../../protocol/api/answers.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
+import { extraScanMs } from '../../protocol/long-scans.ts';
+import type { Probe } from '../../protocol/member-status.ts';
 import { type Members, pinOf } from '../../protocol/members-port.ts';
 import {
   isClusterChange,
@@ -26,15 +28,8 @@ import { inputOf, type Tickets } from '../recovery/tickets.ts';
 export interface OrderSender {
   /** Returns `false` if the order cannot be sent yet. */
   send(action: OrderAction, by: Issuer): boolean;
-  /**
-   * Sends a read-only order. Resolves with the supervisor's response, or with an error message.
-   * @param extraMs is added to the order's timeout
-   */
-  ask(
-    question: Pick<OrderAction, 'seat' | 'body'>,
-    by: ClusterRecord,
-    extraMs?: number,
-  ): Promise<Receipt | string>;
+  /** Sends a read-only order. Resolves with the supervisor's response, or with an error message. */
+  ask(question: Pick<OrderAction, 'seat' | 'body'>, by: ClusterRecord): Promise<Receipt | string>;
   /** Returns an error for each seat whose latest order failed, keyed by seat ID. */
   problems(): ReadonlyMap<string, OrderProblemView>;
   counts(): Readonly<Record<string, number>>;
@@ -59,6 +54,8 @@ export interface OrderSenderOptions {
   readonly tickets: Pick<Tickets, 'issue'>;
   /** Returns the sequence number of a seat's latest status. Used to detect that an order has taken effect. */
   readonly sequenceOf: (seatId: string) => number | null;
+  /** Returns a seat's latest probe. A large database gets more time for its hash. */
+  readonly probeOf?: (seatId: string) => Probe | null | undefined;
   readonly onResult: (result: OrderResult) => void;
 }
 export interface OrderResult {
@@ -145,7 +142,6 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
   const carryOut = async (
     { seat, body, epoch, attempt }: Omit<OrderAction, 'kind' | 'reason'>,
     { cluster, generation }: Issuer,
-    extraMs = 0,
   ): Promise<Receipt> => {
     counter += 1;
     const { task } = seat;
@@ -153,20 +149,21 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
     const order: Order = { id, cluster, task, epoch, attempt, generation, counter, ...body };
     if (body.kind === 'run-job') order.access = options.tickets.issue(order, inputOf(body.args.job), task);
     const signed = signOrder(order, options.orderKey);
+    const extraMs = body.kind === 'hash-kv' ? extraScanMs(options.probeOf?.(seat.id)) : 0;
     return await withDeadline(clock, deadlineMs(body) + extraMs, stopped.signal, (signal) =>
       options.members.order(supervisorUrlOf(seat), signed, signal, pinOf(seat)),
     );
   };
 
   return {
-    async ask({ seat, body }, by, extraMs) {
+    async ask({ seat, body }, by) {
       const { id, slot } = seat;
       if (stopped.signal.aborted) return 'the scheduler is stopping';
       if (inFlight.has(id)) return `${slot} is busy with another request; try again in a moment`;
       inFlight.set(id, body);
       const { number: epoch, attempt } = by.epoch;
       try {
-        return await carryOut({ seat, body, epoch, attempt }, by, extraMs);
+        return await carryOut({ seat, body, epoch, attempt }, by);
       } catch (error) {
         return describeError(error);
       } finally {

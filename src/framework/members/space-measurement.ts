@@ -33,7 +33,11 @@ export async function measureSpace(
 
 function measuringSeat({ seats }: ClusterRecord, { members }: Decision): Seat | undefined {
   const able = votersToRead(members).filter(
-    ({ status }) => status !== null && status.busy === null && status.protocol >= protocolOf('measure-space'),
+    ({ status }) =>
+      status !== null &&
+      status.busy === null &&
+      !status.isPausing &&
+      status.protocol >= protocolOf('measure-space'),
   );
   return able
     .map((member) => seats.find(({ id, lost }) => id === member.seat && lost === null))

@@ -1,5 +1,7 @@
+import type { ArchiveWork } from '../../protocol/api/archive-view.ts';
 import type { PublishedMember } from '../../protocol/api/view.ts';
 import { judgeVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
+import { clientUrlOf } from '../../protocol/launch.ts';
 import type { MemberStatus, Probe } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -12,7 +14,8 @@ import type { SchedulerSnapshot } from './snapshot.ts';
  * Builds each member's status from the cluster record, the latest decision, and what Mesos and the supervisors report.
  */
 
-type Known = Pick<SchedulerSnapshot, 'observation' | 'decision'>;
+type Known = Pick<SchedulerSnapshot, 'observation' | 'decision'> &
+  Partial<Pick<SchedulerSnapshot, 'archive'>>;
 
 export function membersOf(record: ClusterRecord, known: Known): PublishedMember[] {
   const slots = slotsOf(record.size);
@@ -23,7 +26,7 @@ export function membersOf(record: ClusterRecord, known: Known): PublishedMember[
   });
 }
 
-function memberOf(seat: Seat, { observation: seen, decision }: Known): PublishedMember {
+function memberOf(seat: Seat, { observation: seen, decision, archive }: Known): PublishedMember {
   const view = seen?.members.get(seat.id);
   const status = view?.status ?? null;
   const member = decision?.members.find((one) => one.seat === seat.id);
@@ -54,7 +57,8 @@ function memberOf(seat: Seat, { observation: seen, decision }: Known): Published
     ...progressOf(probe),
     quotaBytes: seat.pinned.etcd.quotaBytes,
     busy: member?.status?.busy ?? null,
-    problem: problemOf(seat, view) ?? (member?.role === 'voter' ? readProblemOf(view) : null),
+    problem:
+      problemOf(seat, view) ?? (member?.role === 'voter' ? readProblemOf(seat, view, archive?.work) : null),
     restarts: status?.etcd?.restarts ?? 0,
     warnings: warningsOf(etcdVersion, status),
   };
@@ -101,7 +105,13 @@ function problemOf(seat: Seat, view: MemberView | undefined): string | null {
   return status?.problem ?? null;
 }
 
-function readProblemOf(view: MemberView | undefined): string | null {
+function readProblemOf(
+  seat: Seat,
+  view: MemberView | undefined,
+  work: ArchiveWork | undefined,
+): string | null {
+  if (view?.serving?.isFailing === true && work?.memberUrl === clientUrlOf(seat))
+    return `etcd does not complete reads while the scheduler is ${work.what}`;
   if (view?.serving?.isBlamed !== true) return null;
   return view.serving.isFailing
     ? 'etcd does not complete reads although other members do; check its disk and its connection to them'

@@ -41,7 +41,12 @@ export const backupAnswerSchema = z.discriminatedUnion('outcome', [
     startedAtMs: z.number(),
   }),
   /** The backup is still in progress. Use `id` to poll for the result. */
-  z.object({ outcome: z.literal('under-way'), id: z.string(), message: z.string() }),
+  z.object({
+    outcome: z.literal('under-way'),
+    id: z.string(),
+    message: z.string(),
+    progress: z.string().optional(),
+  }),
 ]);
 export type BackupAnswer = z.infer<typeof backupAnswerSchema>;
 

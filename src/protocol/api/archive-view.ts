@@ -127,6 +127,10 @@ export const archiveViewSchema = z.object({
     .nullable(),
   /** Why a full backup is needed now; `null` if none is needed. */
   fullWanted: z.string().nullable(),
+  /** Work in progress that grows with the data, and the client URL of the member that it keeps busy. */
+  work: z
+    .object({ what: z.string(), memberUrl: z.string().optional(), doneBytes: z.number().optional() })
+    .optional(),
   /** When the next full backup is due, or `null` if full backups are not scheduled. */
   nextFullAtMs: wallMs.nullable(),
   /** The revision and time of the latest HashKV result received from a member. */
@@ -159,3 +163,5 @@ export function gapsAfterFirstBackup({ gaps }: PublishedArchive): PublishedArchi
 /** In any other state, the archive is not open yet, or is known to be in trouble. */
 export const isInUse = ({ state }: Pick<PublishedArchive, 'state'>): boolean =>
   state === 'following' || state === 'no-member';
+
+export type ArchiveWork = NonNullable<PublishedArchive['work']>;

@@ -3,6 +3,7 @@ import { peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus } from '../../protocol/member-status.ts';
 import type { Intent } from '../../protocol/record/open-changes.ts';
 import { stepDown } from '../members/handover.ts';
+import { scanningSeatOf } from '../members/hashes.ts';
 import { LEARNER_LAG_MS, laggingLearnerOf } from '../members/lagging-learner.ts';
 import { hasCaughtUp, isServing, type Membership, mayServeSoon } from '../members/membership.ts';
 import {
@@ -176,6 +177,8 @@ function remove(
     block(pass, 'unsafe', intent.slot, `cannot remove member ${member.id}: ${objection}`);
     return;
   }
+  // A member that scans counts as healthy, but cannot take this one's clients or its leadership.
+  if (membership.set.healthy.has(member.id) && scanningSeatOf(pass) !== undefined) return;
   if (waitsForName(pass, membership, intent)) return;
   const isWithinTimeout = pass.seen.wallMs - intent.openedAtMs <= LEADER_REMOVAL_WAIT_MS;
   if (

@@ -1,8 +1,11 @@
+import { extraScanMs } from '../../protocol/long-scans.ts';
+import type { Probe } from '../../protocol/member-status.ts';
 import { DEFRAGMENT_MS_MAX } from '../../protocol/orders.ts';
 import type { Disruption } from '../../protocol/record/open-changes.ts';
 import { whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { handOver, stepDown } from '../members/handover.ts';
+import { scanningSeatOf } from '../members/hashes.ts';
 import { hasCaughtUp, isDefragmented, type Membership, memberOf } from '../members/membership.ts';
 import {
   BUSY_WAKE_MS,
@@ -53,10 +56,6 @@ export function riskToQuorum(pass: Pass, membership: Membership | null, seat: Dr
     (other) => other.id !== seat.id && (freshStatus(pass, other)?.busy ?? null) !== null,
   );
   if (busy !== undefined) return `${busy.slot} is defragmenting`;
-  const hashing = pass.record.seats.find(
-    (other) => other.id !== seat.id && freshStatus(pass, other)?.isPausing,
-  );
-  if (hashing !== undefined) return `${hashing.slot} is hashing its database`;
   const member = memberOf(membership, seat);
   return member === undefined ? null : objectionToStoppingVoter(membership.set, member.id);
 }
@@ -197,7 +196,7 @@ function stopMember(
     if (seat.tls !== undefined) Object.assign(seat.tls, disruption.change?.to);
     applySetup(pass, membership, seat, `${what}: ${reason}`);
   } else if (disruption.kind === 'defragment') {
-    const limitMs = defragmentLimitMs(freshStatus(pass, seat)?.probe?.dbSizeBytes ?? 0);
+    const limitMs = defragmentLimitMs(freshStatus(pass, seat)?.probe);
     const args = { run: disruption.id, limitMs };
     order(pass, seat, { kind: 'defragment', args }, `${what}: ${reason}`);
   } else if (evidenceOf(pass, seat.task)?.kind === 'alive') {
@@ -233,6 +232,7 @@ function moveLeader(
     pass.record.disruption = null;
     return;
   }
+  if (scanningSeatOf(pass) !== undefined) return;
   disruption.handoverMs += pass.seen.elapsedMs;
   const { heir, by, reason } = disruption;
   if (membership === null || leaderId === null || pass.record.intent !== null) return;
@@ -241,9 +241,12 @@ function moveLeader(
   handOver(pass, membership, heir, `${reason}, by ${by}`);
 }
 
-/** Returns the defragmentation timeout, which is long enough to rewrite the entire database at 20 MB/s. */
-function defragmentLimitMs(dbSizeBytes: number): number {
-  return Math.min(DEFRAGMENT_MS_MAX, 60_000 + Math.ceil(dbSizeBytes / 20_000));
+/** Returns the defragmentation timeout, which is long enough to read the database and to write it at 20 MB/s. */
+function defragmentLimitMs(probe: Probe | null | undefined): number {
+  return Math.min(
+    DEFRAGMENT_MS_MAX,
+    60_000 + Math.ceil((probe?.dbSizeBytes ?? 0) / 20_000) + extraScanMs(probe),
+  );
 }
 
 /** A disruption is cancelled after waiting this long, because an operator would not expect a restart so much later. */
@@ -269,7 +272,12 @@ function objectionNow(
     const isCaughtUp = membership !== null && hasCaughtUp(membership, seat);
     if (!isCaughtUp) return `${seat.slot} has not caught up with the leader`;
   }
-  return forced ? null : riskToQuorum(pass, membership, seat);
+  if (forced) return null;
+  // A scan ends by itself, so it delays a disruption but does not refuse one.
+  const scanning = scanningSeatOf(pass);
+  if (scanning !== undefined && scanning.id !== seat.id && !cannotStart(pass, seat))
+    return `${scanning.slot} is hashing its database`;
+  return riskToQuorum(pass, membership, seat);
 }
 
 /** Moves leadership off a member that is about to be stopped. Returns `true` while the transfer is pending. */

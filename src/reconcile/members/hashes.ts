@@ -1,5 +1,5 @@
 import type { KvHashAt } from '../../protocol/member-status.ts';
-import { freshStatus, type Pass } from '../pass.ts';
+import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 
 /** The result of comparing the members' hashes at the same revision and compaction revision. */
@@ -60,4 +60,15 @@ export function doVotersDiffer(pass: Pass, voters: ReadonlySet<string>): boolean
 export function verdictOf(pass: Pass, voters: ReadonlySet<string>): HashVerdict | null {
   const request = pass.record.space?.hashes ?? null;
   return request === null ? null : compareHashes(voters, hashesAt(pass, request.revision));
+}
+
+/** Returns a seat whose member is stopped for the hash of a large database. That is a disruption (invariant S9). */
+export function scanningSeatOf(pass: Pass): DraftSeat | undefined {
+  const { seats, disruption } = pass.record;
+  const defragmenting = disruption?.kind === 'defragment' ? disruption.seat : null;
+  return seats.find((seat) => {
+    const status = freshStatus(pass, seat);
+    const isPausing = status?.isPausing === true && status.busy === null && seat.id !== defragmenting;
+    return isPausing || (status !== null && seat.id === pass.seen.scanning);
+  });
 }

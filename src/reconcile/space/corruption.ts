@@ -1,7 +1,7 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { abandonSeat } from '../losses.ts';
-import { doVotersDiffer, hashesAt, verdictOf } from '../members/hashes.ts';
+import { doVotersDiffer, hashesAt, scanningSeatOf, verdictOf } from '../members/hashes.ts';
 import { type Membership, memberOf, witnessesOf } from '../members/membership.ts';
 import { mayResume, resumptionOf } from '../members/safe-to-start.ts';
 import {
@@ -129,7 +129,12 @@ function haveAllHashes(pass: Pass, { witnesses, set }: Membership, { hashes }: S
 function requestHashes(pass: Pass, membership: Membership, space: Space): void {
   const voters = membership.witnesses.filter(({ probe }) => membership.set.voters.has(probe.memberId));
   const known = space.hashes === null ? null : hashesAt(pass, space.hashes.revision);
-  if (space.hashes !== null && !haveAllHashes(pass, membership, space)) {
+  // A long scan has its own timeout.
+  if (
+    space.hashes !== null &&
+    !haveAllHashes(pass, membership, space) &&
+    scanningSeatOf(pass) === undefined
+  ) {
     space.hashes.waitedMs += pass.seen.elapsedMs;
   }
   if (space.hashes === null || space.hashes.waitedMs >= HASH_TIMEOUT_MS) {

@@ -1,4 +1,5 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
+import { extraScanMs } from '../../protocol/long-scans.ts';
 import type { Probe } from '../../protocol/member-status.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { riskToQuorum } from '../cluster/disruption.ts';
@@ -208,7 +209,8 @@ function compact(pass: Pass, membership: Membership, relief: Relief): void {
   relief.waitedMs += pass.seen.elapsedMs;
   if (relief.waitedMs < ARCHIVE_MS_MAX && heldRevisionOf(pass, revision) !== revision) return;
   const reason = 'compacting to clear a NOSPACE alarm';
-  const isOver = relief.waitedMs >= STEP_MS_MAX || compactTo(pass, membership, revision, reason);
+  const limitMs = STEP_MS_MAX + extraScanMs(...membership.witnesses.map(({ probe }) => probe));
+  const isOver = relief.waitedMs >= limitMs || compactTo(pass, membership, revision, reason);
   if (isOver) enterStage(relief, 'compacted');
 }
 

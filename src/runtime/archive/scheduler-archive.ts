@@ -4,6 +4,7 @@ import type { Archive } from '../../backup/log/archive.ts';
 import type { Full } from '../../backup/log/full.ts';
 import { testRestore } from '../../backup/restore/recovery-restore.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
+import type { RestoreOptions } from '../../backup/restore/restore-options.ts';
 import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
 import type { ArchiveKey } from '../../backup/store/sealing.ts';
@@ -118,8 +119,8 @@ function upkeepOf(
           async (work) => await verifyNewest(archive, { work, nowMs: clock.wallMs(), signal }),
         ),
     },
-    testRestore: async (archive, full, signal) =>
-      await testRestoreIn(path.join(stateDir, fulls), archive, full, signal),
+    testRestore: async (archive, full, signal, onProgress) =>
+      await testRestoreIn(path.join(stateDir, fulls), archive, full, { signal, onProgress }),
   };
 }
 
@@ -160,12 +161,12 @@ async function testRestoreIn(
   directory: string,
   archive: Archive,
   full: Full,
-  signal: AbortSignal,
+  control: Pick<RestoreOptions, 'signal' | 'onProgress'>,
 ): Promise<string | null> {
   try {
     return await workIn(directory, async (work) => {
       const [freeBytes, neededBytes] = [await freeBytesAt(directory), full.document.sizeBytes + SPARE_BYTES];
-      if (freeBytes >= neededBytes) return await testRestore(archive, full, { work, signal });
+      if (freeBytes >= neededBytes) return await testRestore(archive, full, { work, ...control });
       return `a test restore needs ${sizeText(neededBytes)} in --state-dir, but only ${sizeText(freeBytes)} are free`;
     });
   } catch (error) {

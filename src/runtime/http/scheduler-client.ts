@@ -45,8 +45,8 @@ export class SchedulerClientError extends CodedError<
 
 /** The timeout for receiving the entire response. */
 const RESPONSE_TIMEOUT_MS = 10_000;
-/** Before it responds to a restore request, the scheduler searches the archive for up to 25 seconds. */
-const RESTORE_TIMEOUT_MS = 35_000;
+/** The scheduler searches the archive for a restore for up to 25 seconds, and waits 16 for a member's prefixes. */
+const READING_TIMEOUT_MS = 35_000;
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
 /** The number of connection retries. They span two seconds, which is enough for a scheduler to restart. */
 const RESTART_RETRIES = 8;
@@ -251,7 +251,7 @@ const isUntrusted = (error: unknown): boolean =>
   error instanceof HttpTransportError && error.code === 'untrusted';
 
 const timeoutMsOf = (path: string): number =>
-  path.startsWith('/v1/restore') ? RESTORE_TIMEOUT_MS : RESPONSE_TIMEOUT_MS;
+  /^\/v1\/(restore|space)/.test(path) ? READING_TIMEOUT_MS : RESPONSE_TIMEOUT_MS;
 
 async function sendOnce(
   { http, base, token, problem }: ApiChannel,

@@ -111,7 +111,7 @@ async function assertAcknowledged(
   const byRevision = new Map(
     revisions.map(({ revision, events }) => [
       revision,
-      events.map((event) => String(readEvent(event).value)).join(),
+      [...events].map((event) => String(readEvent(event).value)).join(),
     ]),
   );
   expect([...byRevision.keys()]).toEqual(revisions.map((_, index) => BigInt(index) + 1n));

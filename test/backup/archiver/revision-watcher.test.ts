@@ -2,9 +2,11 @@ import { expect, test } from 'vitest';
 import { ProofTaker } from '../../../src/backup/archiver/proof-taker.ts';
 import { RevisionWatcher } from '../../../src/backup/archiver/revision-watcher.ts';
 import type { Gap } from '../../../src/backup/format/documents.ts';
+import { USUAL_EVENTS_MAX } from '../../../src/etcd/event-list.ts';
 import { EtcdError } from '../../../src/etcd/port.ts';
 import { encodeFields } from '../../../src/etcd/protobuf.ts';
 import { silentLogger } from '../../silent-logger.ts';
+import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { clock, until } from '../../wait.ts';
 import { createFakeMember, FAKE_CLUSTER } from '../fake-member.ts';
 import { never, sampleQueue } from '../sample-log.ts';
@@ -95,7 +97,7 @@ test('a restored member with a diverged history is detected at the last known re
           begins.push(from);
           for await (const answer of client.watchAll(from, signal)) {
             const events = isForked
-              ? answer.events.map((event) => Buffer.concat([event, encodeFields([[9, 1n]])]))
+              ? [...answer.events].map((event) => Buffer.concat([event, encodeFields([[9, 1n]])]))
               : answer.events;
             yield { ...answer, events };
           }
@@ -169,7 +171,7 @@ test('fragments are asked for only from a response that was too large until the 
         if (isWhole)
           await Promise.reject(new EtcdError(over.signal.aborted ? 'aborted' : 'answer-too-large', ''));
         aheadMs += 60_000;
-        yield* [answer(2n, true), answer(2n), answer(3n)];
+        yield* [answer(2n, true), { ...answer(2n), revision: 3n }, answer(3n)];
       },
     }),
     queue: sampleQueue({}),
@@ -183,3 +185,52 @@ test('fragments are asked for only from a response that was too large until the 
     ['http://m0', 3n, true],
   ]);
 });
+
+test.each([
+  ['fits into a response', true, 1, ['2 in fragments', '2 whole'], []],
+  ['fits, and takes etcd long to split', true, 600_000, ['2 in fragments', '2 whole'], []],
+  [
+    'does not fit',
+    false,
+    20_000,
+    ['2 in fragments', '2 whole', '2 in fragments', '3 whole'],
+    [{ reason: 'lost', from: '2', to: '2' }],
+  ],
+])(
+  'a watch that is far behind gets past a huge revision that %s',
+  async (_, fits, fragmentMs, wanted, gaps) => {
+    const [time, over] = [createVirtualClock(), new AbortController()];
+    const seen = { watches: [] as string[], gaps: [] as Gap[] };
+    const fake = createFakeMember().connect('http://m0');
+    const header = { clusterId: FAKE_CLUSTER, memberId: 'f', revision: 1000n };
+    const huge = watchAnswer(header, new Array(USUAL_EVENTS_MAX + 1).fill(leasedPut(2n, 0n)));
+    const status = { ...(await fake.status(never)), revision: '1000' };
+    const watcher = new RevisionWatcher({
+      clusterId: FAKE_CLUSTER,
+      start: 2n,
+      members: () => Promise.resolve([{ url: 'http://m0' }]),
+      connect: () => ({
+        ...fake,
+        status: () => Promise.resolve(status),
+        async *watchAll(start, signal, isWhole) {
+          seen.watches.push(`${start} ${isWhole ? 'whole' : 'in fragments'}`);
+          if (start === 2n && isWhole && !fits) throw new EtcdError('answer-too-large', '');
+          if (!isWhole) await time.sleep(fragmentMs, signal);
+          if (start === 2n) yield { ...huge, isFragment: !isWhole };
+          if (isWhole) yield watchAnswer(header, [leasedPut(3n, 0n)]);
+          await time.sleep(600_000, signal);
+        },
+      }),
+      queue: { room: () => Promise.resolve(), addRevisions: () => undefined, addGap: () => undefined },
+      clock: time,
+      logger: silentLogger,
+      onGap: (gap) => seen.gaps.push(gap),
+    });
+    const running = watcher.run(over.signal);
+    await time.advance(30_000);
+    over.abort();
+    await running;
+    expect(seen).toEqual({ watches: wanted, gaps });
+    expect(watcher.status().seenRevision).toBe(3n);
+  },
+);

@@ -76,7 +76,9 @@ describe.for(RECORDED_VERSIONS)('the backend of etcd %s', (version) => {
     const backend = await open(version);
     const summaries: string[] = [];
     for await (const { revision, events } of revisionsOf(backend, 8n)) {
-      const each = events.map(readEvent).map(({ type, key, modRevision }) => `${type} ${key} ${modRevision}`);
+      const each = [...events]
+        .map(readEvent)
+        .map(({ type, key, modRevision }) => `${type} ${key} ${modRevision}`);
       summaries.push(`${revision}: ${each.join(', ').replaceAll(/[^ -~]+/g, '?')}`);
     }
     expect(summaries).toEqual([

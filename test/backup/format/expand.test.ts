@@ -22,7 +22,7 @@ test('a revision of 70 MiB is still read', () => {
     encodeBatch({ atMs: 1, leases: [], revisions: [{ revision: 2n, events }] }),
   );
   const { revisions } = expand('segment', stored, 1024 * MIB, (plain) => decodeBatch('segment', plain));
-  expect(revisions[0]?.events.map((event) => event.at(-1))).toEqual([...events.keys()]);
+  expect([...(revisions[0]?.events ?? [])].map((event) => event.at(-1))).toEqual([...events.keys()]);
 });
 
 const unpack = async (...parts: Buffer[]): Promise<string> =>

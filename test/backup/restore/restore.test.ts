@@ -228,7 +228,7 @@ test('a restore falls back to the previous full backup after damage or a hash mi
   const wrong = createMemoryFile();
   const revisions = sampleRevisions(BASE + 1n, BASE + 30n).map(({ revision, events }) => ({
     revision,
-    events: events.slice(0, 1),
+    events: [...events].slice(0, 1),
   }));
   await splice(wrong, { full: RECORDED, batches: [{ revisions, leases: [] }], revision: null });
   const corrupt = await full(place, wrong.bytes);

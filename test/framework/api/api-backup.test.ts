@@ -92,11 +92,15 @@ describe('POST /v1/backup', () => {
       new Promise<Full>((resolve) => {
         taken = resolve;
       });
-    const { post, get } = apiOf(sampleArchive(), { clock: IMPATIENT, fullNow });
+    const { post, get } = apiOf(sampleArchive({ work: { what: 'reading', doneBytes: 12 } }), {
+      clock: IMPATIENT,
+      fullNow,
+    });
     const response = await post();
     expect(response.status).toBe(202);
     const first = backupAnswerSchema.parse(await response.json());
     if (first.outcome !== 'under-way') throw new Error('it was not taken yet');
+    expect(first.progress).toBe('reading: 12 B');
     const path = `/v1/backup/requests/${first.id}`;
     expect(await answerOf(await get(path))).toEqual([202, first]);
     taken(FULL);

@@ -36,16 +36,25 @@ function world(store = createMemoryStore(), dbSizeInUseBytes = 1_000) {
   const asked: string[] = [];
   const told: string[] = [];
   const statuses: Partial<MemberStatus>[] = SLOTS.map(() => ({}));
-  const scans = new MemberScans(clock, {
-    ask: async ({ seat: { slot }, body }: OrderAction) => {
-      await clock.sleep(100);
-      const { hash, compactRevision } = data[SLOTS.indexOf(slot)] ?? changed;
-      const revision = body.kind === 'hash-kv' ? body.args.revision : '';
-      asked.push(`${slot} at ${revision}`);
-      const order = { id: 'x' } as Parameters<typeof done>[0];
-      return { ...done(order), finding: { kind: 'hash-kv', revision, hash, compactRevision } };
+  const leader = { id: 'm1', moves: 0, scans: 0 };
+  const scans = new MemberScans(
+    clock,
+    {
+      ask: async ({ seat: { slot }, body }: OrderAction) => {
+        if (leader.id === `m${SLOTS.indexOf(slot)}`) leader.scans += 1;
+        await clock.sleep(100);
+        const { hash, compactRevision } = data[SLOTS.indexOf(slot)] ?? changed;
+        const revision = body.kind === 'hash-kv' ? body.args.revision : '';
+        asked.push(`${slot} at ${revision}`);
+        const order = { id: 'x' } as Parameters<typeof done>[0];
+        return { ...done(order), finding: { kind: 'hash-kv', revision, hash, compactRevision } };
+      },
     },
-  });
+    () =>
+      Promise.resolve(
+        Object.assign(leader, { id: leader.id === 'm1' ? 'm2' : 'm1', moves: leader.moves + 1 }),
+      ),
+  );
   const own = createDataComparison({
     clock,
     scans,
@@ -60,7 +69,7 @@ function world(store = createMemoryStore(), dbSizeInUseBytes = 1_000) {
         raftAppliedIndex,
         dbSizeInUseBytes,
         memberId: `m${at}`,
-        leaderId: 'm1',
+        leaderId: leader.id,
       });
       const reported = status({ seat: id, task, phase: 'running', probe: probed, ...statuses[at] });
       return {
@@ -75,6 +84,7 @@ function world(store = createMemoryStore(), dbSizeInUseBytes = 1_000) {
   return {
     clock,
     scans,
+    leader,
     comparison,
     data,
     changed,
@@ -232,7 +242,7 @@ describe('large databases', () => {
   };
 
   it('are not scanned while the hashes of their compactions agree', async () => {
-    const { comparison, asked, live, compact } = largeWorld();
+    const { comparison, asked, leader, live, compact } = largeWorld();
     compact('5', 1, 1);
     await live(3);
     expect(comparison.newest()).toBeNull();
@@ -242,6 +252,7 @@ describe('large databases', () => {
     // No other compaction has followed.
     await live(10);
     expect(asked).toHaveLength(3);
+    expect(leader).toMatchObject({ moves: 1, scans: 0 });
   });
 
   it.each([
@@ -286,10 +297,12 @@ describe('large databases', () => {
   });
 
   it('are scanned one at a time', async () => {
-    const { clock, scans, asked, live } = largeWorld();
+    const { scans, asked, live } = largeWorld();
     await live(0.1);
     for (const revision of ['6', '7']) void scans.proofAt(revision, new AbortController().signal);
-    await clock.advance(150);
+    const onePass = live(1 / 60);
+    expect(scans.scanning).toBe('etcd-2');
+    await onePass;
     expect(asked).toEqual(['etcd-2 at 6']);
     await live(0.1);
     expect(asked).toHaveLength(2);

@@ -1,6 +1,6 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { GiveUp, until } from '../../wait.ts';
@@ -53,9 +53,8 @@ export interface GoClients {
 }
 
 /** Builds the program with the client of the image's etcd version, and returns its path. Needs Go. */
-export async function buildGoClients(): Promise<string> {
-  const program = join(ROOT, '.cache/go-clients');
-  const source = join(import.meta.dirname, 'clients.go');
+export async function buildGoClients(source = join(import.meta.dirname, 'clients.go')): Promise<string> {
+  const program = join(ROOT, `.cache/go-${basename(source, '.go')}`);
   await promisify(execFile)('go', ['build', '-o', program, source], { cwd: join(ROOT, 'docker/etcd') });
   return program;
 }

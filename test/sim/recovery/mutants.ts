@@ -179,7 +179,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     about: 'archived revisions are appended to a log that ends with other writes than the archive has',
     scenario: 'forked-log',
     replace: {
-      'src/backup/recovery/overlap.ts': { containsAll: () => () => true },
+      'src/backup/recovery/overlap.ts': { shareOf: () => () => Promise.resolve('all') },
       'src/backup/recovery/disk-source.ts': {
         withLog: (original) => (extent, history, ports) =>
           original(extent, Object.assign(history, { compareHash: async () => null }), ports),
