@@ -35,12 +35,12 @@ export const putEvent = (put: Put): Buffer => encodeFields([[2, keyValue(put)]])
 let objects: Buffer | undefined;
 
 /** Key number `index` is created at revision `index` + 2. Its values are equally long pieces of Kubernetes' objects. */
-function putOf(index: number, revision: bigint, version: bigint): Put {
+function putOf(index: number, revision: bigint, version: bigint, valueBytes = VALUE_BYTES): Put {
   objects ??= Buffer.concat(recordedPuts().map(({ value }) => value));
-  const start = (Number(revision) * VALUE_BYTES) % (objects.byteLength - VALUE_BYTES);
+  const start = (Number(revision) * valueBytes) % (objects.byteLength - valueBytes);
   const [key, value] = [
     `bench/${String(index).padStart(10, '0')}`,
-    objects.subarray(start, start + VALUE_BYTES),
+    objects.subarray(start, start + valueBytes),
   ];
   return { key, value, createRevision: BigInt(index + 2), revision, version };
 }
@@ -60,7 +60,12 @@ export function* batchesAfter(revision: bigint, events: number): Generator<Splic
  * Writes a snapshot file.
  * @param isAged whether all revisions but the last are compacted, and the pages lie in random order
  */
-export async function writeFull(path: string, keys: number, isAged = false): Promise<void> {
+export async function writeFull(
+  path: string,
+  keys: number,
+  isAged = false,
+  valueBytes = VALUE_BYTES,
+): Promise<void> {
   const file = await createLocalFile(path);
   const writer = isAged
     ? await scatteringWriter(file, 4096, Math.ceil(keys / 3))
@@ -68,7 +73,7 @@ export async function writeFull(path: string, keys: number, isAged = false): Pro
   writer.begin(BUCKETS.key);
   for (let index = 0; index < keys; index += 1) {
     const revision = BigInt(index + 2);
-    writer.append(revisionKey(revision, 0, false), keyValue(putOf(index, revision, 1n)));
+    writer.append(revisionKey(revision, 0, false), keyValue(putOf(index, revision, 1n, valueBytes)));
     await writer.drain();
   }
   writer.begin(BUCKETS.meta);

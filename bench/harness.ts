@@ -4,7 +4,7 @@
  */
 export interface Comparison {
   readonly name: string;
-  readonly unit: 's' | 'ms' | 'MB' | 'KB' | 'CPU s' | 'offers' | 'writes';
+  readonly unit: 's' | 'ms' | 'MB' | 'KB' | 'CPU s' | 'offers' | 'writes' | 'requests';
   /** The highest acceptable result. */
   readonly aim: number;
   /** Whether `aim` limits the ratio to the baseline (default), the absolute value, or the excess over the baseline. */

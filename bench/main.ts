@@ -1,10 +1,14 @@
 import { parseArgs } from 'node:util';
 import { type Benchmark, type BenchResult, print } from './harness.ts';
+import type { SizeOptions } from './size/load.ts';
 
-/** `npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…]` */
+/** `npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…] [--size MIB] [--rate N]` */
 const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   archive: async () => (await import('./archive.ts')).archive,
   'archive-log': async () => (await import('./archive-log.ts')).archiveLog,
+  day: async () => (await import('./size/benchmarks.ts')).dayOf(sized(1536)),
+  limits: async () => (await import('./size/benchmarks.ts')).limitsOf(sized(SIZE_MIB_MAX)),
+  largest: async () => (await import('./size/benchmarks.ts')).largestOf(sized(6144)),
   'deploy-repair': async () => (await import('./deploy-repair.ts')).deployRepair,
   deploy: async () => (await import('./deploy-repair.ts')).deploy,
   repair: async () => (await import('./deploy-repair.ts')).repair,
@@ -27,6 +31,8 @@ const { values, positionals } = parseArgs({
     json: { type: 'boolean', default: false },
     repeats: { type: 'string', default: '7' },
     sizes: { type: 'string', default: '0,100,1024' },
+    size: { type: 'string' },
+    rate: { type: 'string', default: '200' },
   },
 });
 const loaders = positionals.flatMap((name) => BENCHMARKS[name] ?? []);
@@ -34,16 +40,24 @@ const areNamesKnown = loaders.length > 0 && loaders.length === positionals.lengt
 const repeats = Number(values.repeats);
 const sizesMib = values.sizes.split(',').map(Number);
 const areSizesValid = sizesMib.every((size) => Number.isInteger(size) && size >= 0 && size <= SIZE_MIB_MAX);
-if (!areNamesKnown || !areSizesValid || !Number.isInteger(repeats) || repeats < 1) {
+const sized = (sizeMib: number): SizeOptions => ({
+  sizeMib: Number(values.size ?? sizeMib),
+  writesPerSecond: Number(values.rate),
+});
+const areCountsValid = [values.repeats, values.size ?? '1', values.rate].every((text) =>
+  /^[1-9]\d*$/.test(text),
+);
+if (!areNamesKnown || !areSizesValid || !areCountsValid) {
   process.stderr.write(
-    `usage: npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…]\n` +
+    `usage: npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…] [--size MIB] [--rate N]\n` +
       `NAME is one of ${Object.keys(BENCHMARKS).join(', ')}; N is at least 1.\n` +
-      `--sizes lists the store sizes for recovery and undo, each from 0 to ${SIZE_MIB_MAX} MiB.\n`,
+      `--sizes lists the store sizes for recovery and undo, each from 0 to ${SIZE_MIB_MAX} MiB.\n` +
+      '--size and --rate are the store size and the writes a second for day, limits and largest.\n',
   );
   process.exit(2);
 }
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
-if (positionals.some((name) => /^(archive|recovery|undo)/.test(name)))
+if (positionals.some((name) => /^(archive|recovery|undo|day|limits|largest)/.test(name)))
   await (await import('./kubernetes-writes.ts')).recordKubernetes(note);
 const results: BenchResult[] = [];
 for (const load of loaders) {

@@ -1,9 +1,10 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, type PromiseWithChild, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { etcdArguments } from '../src/etcd/arguments.ts';
+import { promisify } from 'node:util';
+import { type EtcdStart, etcdArguments } from '../src/etcd/arguments.ts';
 import { createEtcdClient } from '../src/etcd/client.ts';
 import { parseEtcdVersion } from '../src/protocol/etcd-versions.ts';
 import { etcdOptions } from '../src/protocol/launch.ts';
@@ -16,6 +17,7 @@ const clock = createSystemClock();
 
 export interface ManualMember {
   readonly name: string;
+  readonly scheme: 'http' | 'https';
   readonly peerPort: number;
   readonly clientPort: number;
   readonly directory: string;
@@ -28,6 +30,8 @@ export interface ManualMembers {
   /** The member list that a starting member is given. */
   readonly members: ManualMember[];
   createMember(): Promise<ManualMember>;
+  /** Writes the member's data directory with etcd's own tool. */
+  restore(member: ManualMember, etcdutl: string, snapshot: string): PromiseWithChild<unknown>;
   /** Restored members skip the initial corruption check, as under a supervisor. It makes them wait for each other. */
   start(member: ManualMember, state: 'new' | 'existing' | 'restored'): void;
   /** Adds a learner, and promotes it as soon as it has caught up. */
@@ -35,7 +39,10 @@ export interface ManualMembers {
   close(): Promise<void>;
 }
 
-export async function createManualMembers(binary = 'etcd'): Promise<ManualMembers> {
+export async function createManualMembers(
+  binary = 'etcd',
+  { quotaBytes, ...security }: Pick<EtcdStart, 'tls'> & { readonly quotaBytes?: number } = {},
+): Promise<ManualMembers> {
   const etcd = await findEtcdProgram(binary);
   const directory = await mkdtemp(join(tmpdir(), 'etcd-by-hand-'));
   const members: ManualMember[] = [];
@@ -45,6 +52,7 @@ export async function createManualMembers(binary = 'etcd'): Promise<ManualMember
     created += 1;
     return {
       name: `hand-${created}`,
+      scheme: security.tls === undefined ? 'http' : 'https',
       peerPort,
       clientPort,
       directory: join(directory, `hand-${created}`),
@@ -65,7 +73,8 @@ export async function createManualMembers(binary = 'etcd'): Promise<ManualMember
       unchecked: state === 'restored',
       token: 'by-hand',
       initialCluster: members.map((each) => ({ name: each.name, peerUrl: peerUrl(each) })),
-      options: etcdOptions.parse({}),
+      options: etcdOptions.parse({ quotaBytes }),
+      ...security,
     });
     member.process = spawn(etcd.path, args, { stdio: 'ignore', env: { PATH: '/usr/bin:/bin' } });
   };
@@ -96,6 +105,12 @@ export async function createManualMembers(binary = 'etcd'): Promise<ManualMember
     directory,
     members,
     createMember,
+    restore: (member, etcdutl, snapshot) =>
+      promisify(execFile)(etcdutl, [
+        ...['snapshot', 'restore', snapshot, `--data-dir=${member.directory}`, `--name=${member.name}`],
+        `--initial-cluster=${members.map((each) => `${each.name}=${peerUrl(each)}`).join(',')}`,
+        `--initial-advertise-peer-urls=${peerUrl(member)}`,
+      ]),
     start,
     grow,
     close: async () => {
@@ -126,8 +141,9 @@ export function onMember<T>(
     .finally(() => client.close());
 }
 
-export const peerUrl = (member: ManualMember): string => `http://127.0.0.1:${member.peerPort}`;
-export const clientUrl = (member: ManualMember): string => `http://127.0.0.1:${member.clientPort}`;
+export const peerUrl = (member: ManualMember): string => `${member.scheme}://127.0.0.1:${member.peerPort}`;
+export const clientUrl = (member: ManualMember): string =>
+  `${member.scheme}://127.0.0.1:${member.clientPort}`;
 
 export function untilHealthyMember(member: ManualMember): Promise<void> {
   return untilHealthy(clientUrl(member));

@@ -5,6 +5,8 @@ const TICKS_PER_SECOND = 100;
 export interface Usage {
   readonly cpuSeconds: number;
   readonly residentMb: number;
+  /** Without the files that the process has mapped. */
+  readonly anonymousMb: number;
   readonly peakMb: number;
 }
 
@@ -17,6 +19,7 @@ export async function usageOf(pid: number): Promise<Usage> {
   return {
     cpuSeconds: (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND,
     residentMb: megabytes('VmRSS'),
+    anonymousMb: megabytes('RssAnon'),
     peakMb: megabytes('VmHWM'),
   };
 }

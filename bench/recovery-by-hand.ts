@@ -4,13 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type EtcdBinary, restoreProgram } from '../test/real-etcd/binaries.ts';
 import type { Timing } from './harness.ts';
-import {
-  clientUrl,
-  createManualMembers,
-  type ManualMember,
-  peerUrl,
-  untilHealthyMember,
-} from './manual-members.ts';
+import { clientUrl, createManualMembers, type ManualMember, untilHealthyMember } from './manual-members.ts';
 import { untilWritten } from './timed-cluster.ts';
 
 const execute = promisify(execFile);
@@ -26,7 +20,13 @@ export interface Baselines {
 export async function recoverByHand(binary: EtcdBinary, snapshot: string): Promise<Baselines> {
   const etcdutl = restoreProgram(binary);
   if (etcdutl === null) throw new Error(`no snapshot restore tool found next to ${binary.path}`);
-  const { members, createMember, start, close } = await createManualMembers(binary.path);
+  const {
+    members,
+    createMember,
+    restore: restoreMember,
+    start,
+    close,
+  } = await createManualMembers(binary.path);
   const databaseOf = (member: ManualMember): string => join(member.directory, 'member/snap/db');
   const sourceOf = (member: ManualMember): string => `${member.directory}.db`;
   const timed = async (step: string, work: (member: ManualMember) => Promise<unknown>): Promise<Step> => {
@@ -36,13 +36,7 @@ export async function recoverByHand(binary: EtcdBinary, snapshot: string): Promi
   };
   try {
     while (members.length < 3) members.push(await createMember());
-    const restore = await timed('snapshot restore', (member) =>
-      execute(etcdutl, [
-        ...['snapshot', 'restore', snapshot, `--data-dir=${member.directory}`, `--name=${member.name}`],
-        `--initial-cluster=${members.map((each) => `${each.name}=${peerUrl(each)}`).join(',')}`,
-        `--initial-advertise-peer-urls=${peerUrl(member)}`,
-      ]),
-    );
+    const restore = await timed('snapshot restore', (member) => restoreMember(member, etcdutl, snapshot));
     for (const member of members) await rename(databaseOf(member), sourceOf(member));
     await execute('sync', members.map(sourceOf));
     const copy = await timed('copy and checksum', async (member) => {

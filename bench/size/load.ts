@@ -1,0 +1,80 @@
+import { spawn } from 'node:child_process';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { buildGoClients } from '../../test/proxy/cluster/go-clients.ts';
+import { clock } from '../../test/wait.ts';
+import { writeFull } from '../backend-data.ts';
+import { recordedPuts } from '../recording.ts';
+import { stop } from '../scheduler-process.ts';
+
+/** About the size of a pod. One such key fills a page. */
+const VALUE_BYTES = 3900;
+const KEYS_PER_MIB = 256;
+/** Lets the connections open and the just-in-time compilers finish. */
+const WARM_UP_MS = 10_000;
+
+export interface SizeOptions {
+  readonly sizeMib: number;
+  readonly writesPerSecond: number;
+}
+
+/** What the clients saw. The times are those of writes. */
+export interface Period {
+  readonly failures: Readonly<Record<string, number>>;
+  readonly p99Ms: number;
+  readonly slowestMs: number;
+}
+
+export interface Load {
+  endPeriod(): Promise<Period>;
+  stop(): Promise<void>;
+}
+
+export interface Data {
+  readonly directory: string;
+  /** Every cluster starts from this file, which is far quicker than writing its keys. */
+  readonly snapshot: string;
+  startLoad(...flags: readonly string[]): Promise<Load>;
+}
+
+export async function withData<T>(
+  { sizeMib, writesPerSecond }: SizeOptions,
+  use: (data: Data) => Promise<T>,
+): Promise<T> {
+  const program = await buildGoClients(join(import.meta.dirname, 'load.go'));
+  const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
+  const [snapshot, puts] = [join(directory, 'initial.db'), join(directory, 'puts.json')];
+  const keys = sizeMib * KEYS_PER_MIB;
+  const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
+  try {
+    await writeFull(snapshot, keys, false, VALUE_BYTES);
+    await writeFile(
+      puts,
+      JSON.stringify(recordedPuts().map(({ key, value }) => ({ key: base64(key), value: base64(value) }))),
+    );
+    const common = [`-puts=${puts}`, `-keys=${keys}`, `-rate=${writesPerSecond}`];
+    return await use({
+      directory,
+      snapshot,
+      startLoad: (...flags) => startLoad(program, [...common, ...flags]),
+    });
+  } finally {
+    await rm(directory, { recursive: true });
+  }
+}
+
+async function startLoad(program: string, flags: readonly string[]): Promise<Load> {
+  const child = spawn(program, flags, { stdio: ['pipe', 'pipe', 'inherit'] });
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  const endPeriod = async (): Promise<Period> => {
+    child.stdin.write('\n');
+    const line = await lines.next();
+    if (line.done === true) throw new Error('the load has ended');
+    return JSON.parse(line.value) as Period;
+  };
+  await clock.sleep(WARM_UP_MS);
+  await endPeriod();
+  return { endPeriod, stop: () => stop(child) };
+}

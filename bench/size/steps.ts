@@ -1,0 +1,93 @@
+import { readFile } from 'node:fs/promises';
+import { clock, runUntilStopped } from '../../test/wait.ts';
+import { usageOf } from '../process-usage.ts';
+import type { Containers } from './containers.ts';
+import type { Load, Period } from './load.ts';
+
+const ROLES = ['etcd', 'supervisor', 'scheduler', 'proxy'] as const;
+type Role = (typeof ROLES)[number];
+const SAMPLE_MS = 500;
+
+export interface Step {
+  readonly name: string;
+  readonly seconds: number;
+  readonly period: Period | undefined;
+  /** The mean processor time of a role's containers, and the most memory of one process, without the page cache. */
+  readonly usage: ReadonlyMap<Role, { readonly cpuSeconds: number; readonly peakMb: number }>;
+}
+
+export type Measure = (name: string, work: () => Promise<unknown>, load?: Load) => Promise<Step>;
+
+/** Prints the head of a table, and returns a function that measures some work and prints its row. */
+export function startTable(containers: Containers, note: (line: string) => void): Measure {
+  const row = (...cells: readonly string[]): void => note(`| ${cells.join(' | ')} |`);
+  const columns = ['', 'time', 'failed requests', '99th percentile', 'slowest write', ...ROLES];
+  row(...columns);
+  row(...columns.map(() => '---'));
+  return async (name, work, load) => {
+    const endUsage = await startUsage(containers);
+    const startMs = clock.monotonicMs();
+    await work().catch(async (error: unknown) => {
+      await endUsage();
+      throw error;
+    });
+    const seconds = (clock.monotonicMs() - startMs) / 1000;
+    const [usage, period] = await Promise.all([endUsage(), load?.endPeriod()]);
+    const failures = Object.entries(period?.failures ?? {}).map(([error, count]) => `${count} (${error})`);
+    const clients =
+      period === undefined
+        ? ['', '', '']
+        : [failures.join(', ') || '0', `${period.p99Ms.toFixed(0)} ms`, `${period.slowestMs.toFixed(0)} ms`];
+    const processes = ROLES.map((role) => usage.get(role)).map((used) =>
+      used === undefined
+        ? ''
+        : `${((100 * used.cpuSeconds) / seconds).toFixed(0)} %, ${used.peakMb.toFixed(0)} MB`,
+    );
+    row(name, `${seconds.toFixed(0)} s`, ...clients, ...processes);
+    if (containers.memoryKills() > 0) throw new Error('a process was killed for memory');
+    return { name, seconds, period, usage };
+  };
+}
+
+interface Sampled {
+  readonly role: Role;
+  readonly container: string;
+  readonly fromSeconds: number;
+  readonly cpuSeconds: number;
+  readonly peakMb: number;
+}
+
+async function startUsage(containers: Containers): Promise<() => Promise<Step['usage']>> {
+  const seen = new Map<number, Sampled>();
+  const sample = async (isFirst: boolean): Promise<unknown> =>
+    // A process may end while it is read.
+    await Promise.allSettled(
+      containers.processes().map(async ({ name, pid }) => {
+        const { cpuSeconds, anonymousMb } = await usageOf(pid);
+        const isEtcd = (await readFile(`/proc/${pid}/comm`, 'utf8')).startsWith('etcd');
+        const role = ROLES.find((one) => one === name) ?? (isEtcd ? 'etcd' : 'supervisor');
+        const { fromSeconds = isFirst ? cpuSeconds : 0, peakMb = 0 } = seen.get(pid) ?? {};
+        seen.set(pid, {
+          role,
+          container: name,
+          fromSeconds,
+          cpuSeconds,
+          peakMb: Math.max(peakMb, anonymousMb || 0),
+        });
+      }),
+    );
+  await sample(true);
+  const stop = runUntilStopped(async (signal) => {
+    while (!signal.aborted) await clock.sleep(SAMPLE_MS, signal).then(() => sample(false));
+  });
+  return async () => {
+    await stop();
+    return new Map(
+      [...Map.groupBy(seen.values(), ({ role }) => role)].map(([role, all]) => {
+        const total = all.reduce((sum, one) => sum + one.cpuSeconds - one.fromSeconds, 0);
+        const cpuSeconds = total / new Set(all.map(({ container }) => container)).size;
+        return [role, { cpuSeconds, peakMb: Math.max(...all.map(({ peakMb }) => peakMb)) }];
+      }),
+    );
+  };
+}
