@@ -2,6 +2,7 @@ import { quote } from '../base/shell-quote.ts';
 import type { PublishedView } from '../protocol/api/view.ts';
 import type { RecoveryOutlook } from '../protocol/recovery/outlook.ts';
 import { highlight, type NextStep, type StatusLine, statusLine } from './phrase.ts';
+import { kindOf, type ProblemCode } from './problems.ts';
 import { describeLoss } from './recovery-status.ts';
 
 /* Describes an outage for `status`, `recover` and the status page, and decides what the operator should do next. */
@@ -34,9 +35,20 @@ export function unreachableHostsOf({ members }: RecoveryOutlook): readonly strin
 
 export const hostOffOption = (host: string): string => `--host-off ${quote(host)}`;
 
-/** Never returns a command that the scheduler would refuse. */
+/** Names first what would bring the members back. Never returns a command that the scheduler would refuse. */
 export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextStep {
-  const starved = view.warnings.find(({ code }) => code === 'out-of-memory');
+  const { advice, command } = stepOf(view, outlook);
+  const causes = view.blocked
+    .map(({ code }) => kindOf(code))
+    .filter(({ keepsMemberDown }) => keepsMemberDown);
+  return { advice: [...new Set(causes.map(({ remedy }) => remedy)), advice].join(' '), command };
+}
+
+function stepOf(view: PublishedView, outlook: RecoveryOutlook): NextStep {
+  const found = (wanted: ProblemCode): { readonly message: string } | undefined =>
+    [...view.blocked, ...view.warnings].find(({ code }) => code === wanted);
+  // If the larger --mem does not fit, a still larger one is no cure.
+  const starved = found('cure-lacks-room') === undefined ? found('out-of-memory') : undefined;
   if (starved !== undefined && outlook.members.every(({ fate }) => fate !== 'unreachable'))
     return {
       advice: `Memory is short: ${starved.message}. Restart the scheduler with a larger --mem, which needs no quorum. Then:`,
@@ -54,9 +66,11 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
   const paused = view.members.find((member) => member.paused !== null);
   if (paused !== undefined && outlook.state === 'waiting')
     return { advice: 'The quorum may need a paused member:', command: `pod resume ${paused.slot}` };
-  if (outlook.needsNewAuthority === true && outlook.state === 'stuck')
+  const isShutOut = found('certificate-expired') !== undefined && found('ca-cannot-sign') !== undefined;
+  if (isShutOut || (outlook.needsNewAuthority === true && outlook.state === 'stuck'))
     return {
-      advice: 'Clients without a proxy will need new certificates. To replace the CA:',
+      advice:
+        'If you have a copy of the CA’s key, put it back. Otherwise replace the CA. Clients without a proxy will need new certificates:',
       command: 'tls rotate-ca --force',
     };
   const hasSource = outlook.choices.length > 0 || outlook.isReadingArchive;

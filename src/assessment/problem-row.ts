@@ -32,6 +32,8 @@ interface Description {
   readonly blinds?: true;
   /** During an outage, it only repeats what the outlook says. */
   readonly isPartOfOutage?: true;
+  /** Its remedy can bring a lost quorum back with every write, so an outage's advice begins with it. */
+  readonly keepsMemberDown?: true;
 }
 
 /** Everything that is known about one kind of problem. */

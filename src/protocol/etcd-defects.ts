@@ -28,7 +28,7 @@ export interface PatchRange {
 }
 
 /**
- * Compiled from etcd's changelogs and issues, and from its source up to 3.5.37, 3.6.18 and 3.7.5.
+ * Compiled from etcd's changelogs and issues, and from its source up to 3.4.45, 3.5.37, 3.6.18 and 3.7.5.
  * `docs/reference/etcd-versions.md` is generated from this table.
  */
 export const ETCD_DEFECTS: readonly EtcdDefect[] = [
@@ -239,6 +239,7 @@ export const ETCD_DEFECTS: readonly EtcdDefect[] = [
     answer: 'warn',
   },
   {
+    issue: 22340,
     effect: 'if the power fails soon after a member has received a snapshot, it may be unable to restart',
     affected: { 4: {}, 5: { fixedIn: 35 }, 6: { fixedIn: 15 }, 7: { fixedIn: 2 } },
     answer: 'warn',

@@ -1,12 +1,13 @@
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, type TestContext, test } from 'vitest';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { endpointAt } from '../member-access.ts';
 import { skipWithout } from '../needs.ts';
+import { awaitStatus, followStatus } from '../production/advice.ts';
 import { ask } from '../tls/requests.ts';
 import { until } from '../wait.ts';
 import { releaseOf } from './releases.ts';
-import { type OperationsTrial, seatOf, startTrial } from './trial.ts';
+import { type OperationsTrial, PHASE_MS_MAX, seatOf, startTrial } from './trial.ts';
 
 /* A single transaction can make the members' data diverge without etcd noticing (etcd-io/etcd#18667). */
 
@@ -26,27 +27,37 @@ const base64 = (text: string): string => Buffer.from(text).toString('base64');
 /** Calls etcd's JSON gateway at one member. */
 async function call(seat: Seat, path: string, body: unknown): Promise<string> {
   const identity = endpointAt(clientUrlOf(seat)).identity?.() ?? {};
-  return (await ask(seat.ports.client, identity, `/v3/kv/${path}`, body)).text;
+  return (await ask(seat.ports.client, identity, `/v3/${path}`, body)).text;
 }
 
-test('a member whose data differs from the others is reported until it is replaced', async (context) => {
-  // etcd 3.7 no longer has the defect.
-  const schedulerArgs = ['--etcd-binary', releaseOf(context, 4).path];
-  const trial = await startTrial('members-differ', { agents: 4, schedulerArgs });
-  openTrial = trial;
-  const member = seatOf(trial.initial, 'etcd-0');
+/** Writes a key on every member but this one. */
+async function diverge(member: Seat, key: string): Promise<void> {
   const put = { key: base64('a'), value: base64('1') };
-  await call(member, 'put', put);
-  await call(member, 'put', put);
-  const { header } = JSON.parse(await call(member, 'put', put)) as { header: { revision: string } };
-  await call(member, 'compaction', { revision: header.revision });
-  const answer = await call(member, 'txn', {
+  await call(member, 'kv/put', put);
+  await call(member, 'kv/put', put);
+  const { header } = JSON.parse(await call(member, 'kv/put', put)) as { header: { revision: string } };
+  // A member that has diverged before is behind, and must still be able to compact there.
+  await call(member, 'kv/compaction', { revision: Number(header.revision) - 1 });
+  const answer = await call(member, 'kv/txn', {
     success: [
-      { requestPut: { key: base64('b'), value: base64('written by some') } },
+      { requestPut: { key: base64(key), value: base64('written by some') } },
       { requestRange: { key: base64('a'), revision: '2' } },
     ],
   });
   expect(answer).toContain('compacted');
+}
+
+async function startWithDefect(context: TestContext): ReturnType<typeof startTrial> {
+  // etcd 3.7 no longer has the defect.
+  const schedulerArgs = ['--etcd-binary', releaseOf(context, 4).path];
+  const trial = await startTrial('members-differ', { agents: 4, schedulerArgs });
+  openTrial = trial;
+  return trial;
+}
+
+test('a member whose data differs from the others is reported until it is replaced', async (context) => {
+  const trial = await startWithDefect(context);
+  await diverge(seatOf(trial.initial, 'etcd-0'), 'b');
 
   const warningOf = async (): Promise<string | undefined> =>
     (await trial.scheduler().view()).warnings.find(({ code }) => code === 'members-differ')?.message;
@@ -60,5 +71,45 @@ test('a member whose data differs from the others is reported until it is replac
   await trial.command('pod', 'replace', 'etcd-0');
   await until('the warning to clear', FOUND_MS_MAX, async () => (await warningOf()) === undefined);
   expect((await trial.scheduler().view()).comparison?.differing).toEqual([]);
+  await trial.expectNoLostWrites();
+});
+
+test('the alarm CORRUPT ends as status advises, whether no member differs, one, or all', async (context) => {
+  const trial = await startWithDefect(context);
+  const seat = (slot: string): Seat =>
+    trial.record().seats.find((one) => one.slot === slot) ?? expect.unreachable(slot);
+  const put = (): Promise<string> => call(seat('etcd-2'), 'kv/put', { key: base64('a') });
+  const raiseAlarm = async (): Promise<void> => {
+    await put();
+    const memberID = String(BigInt(`0x${seat('etcd-0').data?.memberId}`));
+    await call(seat('etcd-2'), 'maintenance/alarm', { action: 'ACTIVATE', alarm: 'CORRUPT', memberID });
+    expect(await put()).toContain('corrupt cluster');
+  };
+  const awaitCure = async (): Promise<void> => {
+    await until('a write', PHASE_MS_MAX, async () => (await put()).includes('"revision"'));
+    await trial.settled('the members to agree', ({ space }) => space === null);
+  };
+  await trial.cli('leader', 'move', '--to', 'etcd-2');
+
+  await raiseAlarm();
+  await followStatus(trial, 'all voters have identical data');
+  await awaitCure();
+
+  await diverge(seat('etcd-0'), 'b');
+  await raiseAlarm();
+  await awaitCure();
+  expect(seat('etcd-0').id).not.toBe(seatOf(trial.initial, 'etcd-0').id);
+
+  const others = [seat('etcd-0'), seat('etcd-1')];
+  for (const other of others) await diverge(other, other.slot);
+  await raiseAlarm();
+  expect(await awaitStatus(trial, 'cannot identify the corrupt member')).toMatch(
+    /`alarm disarm CORRUPT`.*`leader move --to`.*`pod replace` the others/,
+  );
+  await trial.command('alarm', 'disarm', 'CORRUPT');
+  await awaitStatus(trial, 'the voters have inconsistent data');
+  await trial.command('leader', 'move', '--to', 'etcd-2');
+  for (const { slot } of others) await trial.command('pod', 'replace', slot);
+  await awaitCure();
   await trial.expectNoLostWrites();
 });

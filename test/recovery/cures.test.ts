@@ -1,11 +1,12 @@
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { renameSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, renameSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { openChannel } from '../../src/etcd/client.ts';
 import { endpointAt } from '../member-access.ts';
+import { awaitStatus } from '../production/advice.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
 import { acceptedEtcds, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { putMethod } from '../real-etcd/kv-client.ts';
@@ -23,13 +24,7 @@ async function restartWith(trial: RecoveryTrial, ...args: readonly string[]): Pr
   trial.start(...args);
 }
 
-async function awaitStatus(trial: RecoveryTrial, words: string): Promise<void> {
-  await until(`status to say "${words}"`, PHASE_MS_MAX, async () =>
-    (await trial.cli('status')).stdout.replace(/\s+/g, ' ').includes(words),
-  );
-}
-
-test('members that are killed for memory get a larger --mem without a quorum', async (context) => {
+test('members that are killed for memory get a larger --mem without a quorum, and return once their disks are mounted', async (context) => {
   const trial = await startRecoveryTrial(context);
   // The local Mesos limits nothing, so this program stands in for the kernel.
   const [program, grown] = [join(trial.directory, 'etcd'), join(trial.directory, 'grown')];
@@ -47,9 +42,32 @@ test('members that are killed for memory get a larger --mem without a quorum', a
     'exceeding its 256 MiB of memory (--mem). Restart the scheduler with a larger --mem',
   );
   await restartWith(trial, '--etcd-binary', program, '--mem', '64GiB');
-  await awaitStatus(trial, 'has no room for 0.1 CPUs and 65536 MiB of memory');
+  const advice = await awaitStatus(trial, 'has no room for 0.1 CPUs and 65536 MiB of memory');
+  expect(advice).toContain('or ask for less');
+  expect(advice).not.toContain('a larger --mem');
   await restartWith(trial, '--etcd-binary', program, '--mem', '384');
   expectSameMembers(before, await trial.settled('the cured members'));
+
+  const [, ...unmounted] = await trial.members();
+  const volumes = unmounted.map(trial.volumeOf);
+  const aside = (at: number): string => join(trial.directory, `disk-${at}`);
+  await trial.hosts.powerOff(...unmounted);
+  for (const [at, volume] of volumes.entries()) {
+    renameSync(volume, aside(at));
+    mkdirSync(volume);
+  }
+  await trial.hosts.powerOn(...unmounted);
+  await awaitStatus(
+    trial,
+    'Mount the disk. If the member does not recover, run `pod restart` with `--force`',
+  );
+  for (const [at, volume] of volumes.entries()) {
+    rmSync(volume, { recursive: true });
+    renameSync(aside(at), volume);
+  }
+  await trial.command('pod', 'restart', unmounted[0].slot, '--force');
+  await clients.awaitWrites(10);
+  expect((await trial.settled('three members')).record.epoch).toEqual(before.record.epoch);
   expect(await clients.lostWrites()).toEqual([]);
 });
 

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { QUICK_END_MS } from '../../src/reconcile/members/failing-launches.ts';
 import { PROGRAM } from '../built-program.ts';
+import { followStatus } from '../production/advice.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
 import { writeScript } from '../runtime/artifact/fake-parts.ts';
 import { until } from '../wait.ts';
@@ -67,13 +68,12 @@ test('a pause holds a recovery back, and a second recovery soon afterwards needs
   };
   await trial.command('plan', 'pause', 'recovery');
   const first = await destroyFollowers();
-  expect((await trial.cli('status')).stdout).toContain('plan resume recovery');
-  await trial.command('plan', 'resume', 'recovery');
+  await followStatus(trial, 'Nothing is recovered until you resume the plan');
   await clients.expectReportedLoss(await trial.recovered(2), first);
 
   const second = await destroyFollowers();
   expect((await trial.awaitOutlook('asking')).message).toContain('--auto-reseed-interval');
-  await trial.command('recover', '--yes');
+  await followStatus(trial, 'It shows a preview and asks', '--yes');
   await clients.expectReportedLoss(await trial.recovered(3), second);
 });
 

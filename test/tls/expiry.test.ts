@@ -1,10 +1,12 @@
 import { X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { globSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Seat } from '../../src/protocol/record/seat.ts';
 import { etcdProcesses } from '../e2e/etcd-on-mesos.ts';
+import { stateOf } from '../e2e/scheduler-process.ts';
 import { releaseFrom } from '../operations/releases.ts';
+import { followStatus } from '../production/advice.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
 import { keysOf } from '../recovery/clients.ts';
 import { startClosedCluster } from '../recovery/trial.ts';
@@ -13,7 +15,7 @@ import { clock, until } from '../wait.ts';
 /** The timeouts are short, so that a scheduler that mistakes the expiry for a failure acts on it. */
 const OPTIONS = ['--tls-lifetime=15s', '--unreachable-timeout=10s', '--volume-timeout=10s'];
 
-test('certificates are renewed without a restart, and also after all have expired', async (context) => {
+test('certificates are renewed without a restart, and also after all have expired, even without the CA’s key', async (context) => {
   const options = [...OPTIONS, '--etcd-binary', releaseFrom(context, 5).path];
   const trial = await startClosedCluster(context, ...options);
   const before = await trial.inStage('closed');
@@ -29,22 +31,32 @@ test('certificates are renewed without a restart, and also after all have expire
   await Promise.all(seats.map(keysOf));
   expect(pids()).toEqual(firstPids);
 
-  await trial.scheduler().kill();
-  await until('all certificates to expire', PHASE_MS_MAX, () => clock.wallMs() > lastEndMs() + 1_000);
-  for (const pid of firstPids) process.kill(pid, 'SIGKILL');
-  const restarted = await until('the supervisors to restart etcd', PHASE_MS_MAX, () => {
-    const running = pids().filter((pid) => !firstPids.includes(pid));
-    return running.length === seats.length && running;
-  });
-  for (const seat of seats) await expect(keysOf(seat)).rejects.toThrow();
-
+  const expireAll = async (): Promise<number[]> => {
+    await trial.scheduler().kill();
+    await until('all certificates to expire', PHASE_MS_MAX, () => clock.wallMs() > lastEndMs() + 1_000);
+    const oldPids = pids();
+    for (const pid of oldPids) process.kill(pid, 'SIGKILL');
+    const newPids = await until('the supervisors to restart etcd', PHASE_MS_MAX, () => {
+      const running = pids().filter((pid) => !oldPids.includes(pid));
+      return running.length === seats.length && running;
+    });
+    for (const seat of seats) await expect(keysOf(seat)).rejects.toThrow();
+    return newPids;
+  };
+  const restarted = await expireAll();
   trial.start(...options);
   await trial.members();
+  await writer.awaitWrite();
+  expect(pids()).toEqual(restarted);
+
+  await expireAll();
+  for (const file of globSync(join(stateOf(trial.directory), 'ca-*'))) rmSync(file);
+  trial.start(...options);
+  await followStatus(trial, 'Otherwise replace the CA', '--wait');
   await writer.awaitWrite();
   await writer.stop();
   const after = await trial.inStage('closed');
   expectSameMembers(before, after);
   expect(after.record.recoveries).toEqual([]);
-  expect(pids()).toEqual(restarted);
   await trial.expectAllWrites(after, writer.ledger);
 });

@@ -7,7 +7,7 @@ const CROWDED = {
   remedy: 'Add agents elsewhere, and move a member with `pod replace`.',
   next: { advice: 'To choose one:', command: 'pod status' },
 };
-const BACKS_OFF = { remedy: 'See the message, and the task’s `stderr`.' };
+const BACKS_OFF = { remedy: 'Fix what makes the task fail: see the message, and the task’s `stderr`.' };
 const MORE_MEMORY = {
   remedy: 'Restart the scheduler with a larger `--mem`.',
   next: { advice: 'To see which members have it:', command: 'update status' },
@@ -16,17 +16,21 @@ const MORE_MEMORY = {
 export const MEMBER_PROBLEMS = {
   'agent-draining': row('warning', 'data', 'Blocked', {
     meaning: 'The member’s agent is [drained](#maintenance-and-drains).',
-    remedy: 'Reactivate it, or wait for the replacement.',
+    remedy: 'Reactivate the drained agent. With a quorum, you can also wait for the replacement.',
+    keepsMemberDown: true,
     next: REPAIR,
   }),
   'artifact-missing': row('warning', 'data', 'Blocked', {
     meaning: 'This scheduler lacks the member’s tarball. A copy on the volume is tried every minute.',
     remedy: 'Copy `artifacts` from the state directory of the scheduler that built it, and restart this one.',
+    keepsMemberDown: true,
   }),
   'cure-lacks-room': row('warning', 'data', 'Blocked', {
     meaning:
       'A member is down, and its agent has no room for [the new CPUs or memory](update.md#members-that-are-down).',
-    remedy: 'Free resources on that agent, or ask for less. With a quorum, `pod replace` moves the member.',
+    remedy:
+      'Free resources on the member’s agent, or ask for less. With a quorum, `pod replace` moves the member.',
+    keepsMemberDown: true,
   }),
   'few-open-files': row('warning', 'service', 'Warning', {
     meaning:
@@ -57,6 +61,7 @@ export const MEMBER_PROBLEMS = {
   'launch-backs-off': row('warning', 'data', 'Blocked', {
     meaning: 'The task fails soon after each launch.',
     ...BACKS_OFF,
+    keepsMemberDown: true,
   }),
   'learner-lags': row('warning', 'data', 'Blocked', {
     meaning: 'A new member has not caught up after 10 minutes. Other membership changes wait.',
@@ -75,6 +80,8 @@ export const MEMBER_PROBLEMS = {
   }),
   'member-failed': row('warning', 'data', 'Blocked', {
     meaning: 'The supervisor runs, but etcd cannot start.',
+    remedy: 'Fix what keeps etcd from starting, then run `pod restart` with `--force`.',
+    keepsMemberDown: true,
   }),
   'member-in-doubt': row('warning', 'data', 'Blocked', {
     meaning: 'Starting this member is not safe now.',
@@ -104,6 +111,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'offers-never-fit': row('warning', 'data', 'Blocked', {
     meaning: 'No agent is large enough.',
+    remedy: 'Add a larger agent, or ask for less.',
     next: OFFERS,
   }),
   'order-failed': row('warning', 'data', 'Blocked', { meaning: 'A request to a supervisor keeps failing.' }),
@@ -143,6 +151,7 @@ export const MEMBER_PROBLEMS = {
   'volume-blank': row('warning', 'data', 'Blocked', {
     meaning: 'The volume is empty or unusable. Without a quorum, the member cannot be replaced.',
     remedy: 'Mount the disk. If the member does not recover, run `pod restart` with `--force`.',
+    keepsMemberDown: true,
   }),
   'volume-may-be-needed': row('warning', 'service', 'Blocked', {
     meaning: 'An unused volume is kept, because it may hold the last copy of some writes.',

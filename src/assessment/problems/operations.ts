@@ -9,7 +9,9 @@ const SPACE = { advice: 'To see what takes the space:', command: 'space' };
 
 export const OPERATION_PROBLEMS = {
   corrupt: row('grave', 'data', 'EtcdAlarm', {
-    meaning: 'etcd has [the alarm CORRUPT](space.md).',
+    meaning: 'etcd has [the alarm CORRUPT](space.md#corrupt).',
+    remedy:
+      'If no majority comes to agree, stop the clients and run `alarm disarm CORRUPT`. Then `leader move --to` the member that you trust, and `pod replace` the others in turn.',
     next: { advice: 'To see which members have the alarm:', command: 'alarm list' },
   }),
   'decommission-waits': row('warning', 'service', 'Blocked', {

@@ -56,6 +56,8 @@ export const RECOVERY_PROBLEMS = {
   'restart-loses-data': row('warning', 'data', 'Blocked', {
     meaning:
       'Without a quorum, a silent member with `--storage=sandbox` is not restarted: it would lose its data.',
-    remedy: 'Get it to respond. `recover --source archive` does without its data.',
+    remedy:
+      'Get the silent member to respond. `recover --source archive` does without its data. If a majority is silent, kill their processes first.',
+    keepsMemberDown: true,
   }),
 };

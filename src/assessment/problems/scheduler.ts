@@ -47,11 +47,13 @@ export const SCHEDULER_PROBLEMS = {
   'not-authorized': row('warning', 'data', 'Blocked', {
     meaning: 'Mesos has denied an operation that a member needs.',
     remedy: 'Grant the permissions that the command `permissions` prints.',
+    keepsMemberDown: true,
   }),
   'record-in-doubt': row('warning', 'data', 'Blocked', {
     meaning: 'All recorded members are stopped, but an unknown one runs. A recovery may have started it.',
     remedy:
       'If you restored an old copy of the state, delete the cluster record and restart the scheduler. Otherwise stop that task.',
+    keepsMemberDown: true,
   }),
   'scheduler-stuck': row('grave', 'data', 'SchedulerStuck', {
     meaning: 'A step of the scheduler has not ended after 10 seconds, or none has ended for 90.',

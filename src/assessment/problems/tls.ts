@@ -30,7 +30,8 @@ export const TLS_PROBLEMS = {
   }),
   'certificate-expired': row('warning', 'data', 'Blocked', {
     meaning: 'A member’s certificates have expired. It is not replaced for that.',
-    remedy: 'Wait for the renewal, unless the CA’s key is lost.',
+    remedy: 'Expired certificates are renewed by themselves, unless the CA’s key is lost.',
+    keepsMemberDown: true,
     next: CERTIFICATES,
   }),
   'certificate-list-full': row('warning', 'service', 'Warning', {

@@ -1,4 +1,5 @@
 import { archiveSummary } from '../../assessment/archive-status.ts';
+import { assess } from '../../assessment/assess.ts';
 import {
   AFTER_UNINSTALL,
   defectLines,
@@ -76,15 +77,17 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
   ]);
 }
 
-/** The short form has only the steps that cannot wait. */
+/** The short form has only the steps that cannot wait: those of grave problems, and of what keeps the cluster from serving. */
 function nextLines(
   view: PublishedView,
   isLong: boolean,
   commandLine: (command: string) => string,
 ): readonly string[] {
-  const steps = problemLines(view).flatMap(({ next, tone }) =>
-    next !== undefined && (isLong || tone === 'bad') ? `  ${next.advice} ${commandLine(next.command)}` : [],
-  );
+  const obstacles = assess(view).isServing ? [] : view.blocked.map(({ code }) => code);
+  const steps = problemLines(view).flatMap(({ next, tone, code = '' }) => {
+    const isUrgent = tone === 'bad' || (tone === 'warning' && obstacles.includes(code));
+    return next !== undefined && (isLong || isUrgent) ? `  ${next.advice} ${commandLine(next.command)}` : [];
+  });
   return [...new Set(steps)];
 }
 
