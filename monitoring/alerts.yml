@@ -28,7 +28,7 @@ groups:
       - record: etcd_mesos:problems
         expr: |
           max without (instance) (
-            (etcd_mesos_warnings or etcd_mesos_blocked or etcd_mesos_notices)
+            (etcd_mesos_warnings or etcd_mesos_blocked or etcd_mesos_notices or etcd_mesos_conditions)
             * ignoring (framework, cluster_uuid, code) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
           ) > 0
 
@@ -309,7 +309,7 @@ groups:
 
       - alert: EtcdMesosWarning
         expr: |
-          etcd_mesos:problems{code!~"adopting|adoption-contradiction|adoption-incomplete|agent-draining|archive-away|archive-behind|archive-copy-behind|archive-copy-damaged|archive-copy-stalled|archive-format-unknown|archive-full-old|archive-full-unverified|archive-incomplete|archive-refused|archive-verification-failed|artifact-missing|ca-key-single|certificate-expired|cluster-open|corrupt|cure-lacks-room|decision-refused|decommission-waits|defragment-given-up|defragment-waits|deploy-paused|disruption-given-up|disruption-waits|downgrade-enabled|etcd-defects|etcd-refused|foreign-member|foreign-reservations|foreign-volume|forming|launch-backs-off|learner-lags|loss-possible|member-away|member-failed|member-in-doubt|member-paused|member-without-place|members-differ|name-backs-off|needs-user|no-free-host|no-quorum|no-space|not-authorized|offers-never-fit|old-data-kept|old-disk-unread|old-scheme-open|older-supervisor|order-failed|order-refused|order-unanswered|place-incomplete|proxy-cut-off|quota-reached|record-in-doubt|recovering|recovery-impossible|recovery-needs-approval|recovery-paused|recovery-waits|restart-loses-data|scheduler-stuck|size-waits|slow-disk|state-not-stored|supervisor-silent|surplus-kept|taking-over|tls-option-off|tls-waits|uninstall-cancelled|uninstall-stops-members|uninstall-waits|unknown-reservations|unknown-tasks|unsafe|update-failed|update-refused|update-waits|volume-blank|volume-may-be-needed|waits-for-full|waits-for-name|waits-for-offers|waits-for-successor|waits-for-volume"}
+          etcd_mesos:problems{code!~"adopting|adoption-contradiction|adoption-incomplete|agent-draining|archive-away|archive-behind|archive-copy-behind|archive-copy-damaged|archive-copy-stalled|archive-copy-unproven|archive-format-unknown|archive-full-old|archive-full-unverified|archive-incomplete|archive-refused|archive-unchecked|archive-unfenced|archive-unproven|archive-verification-failed|artifact-missing|ca-key-single|certificate-expired|cluster-open|corrupt|cure-lacks-room|decision-refused|decommission-waits|defragment-given-up|defragment-waits|deploy-paused|disruption-given-up|disruption-waits|downgrade-enabled|drill-failed|drill-unproven|etcd-alarm|etcd-defects|etcd-refused|foreign-member|foreign-reservations|foreign-volume|forming|launch-backs-off|learner-lags|loss-possible|member-away|member-failed|member-in-doubt|member-paused|member-unhealthy|member-without-place|members-differ|mesos-unchecked|mesos-unreachable|name-backs-off|needs-user|no-free-host|no-quorum|no-space|not-authorized|offers-never-fit|old-data-kept|old-disk-unread|old-scheme-open|older-supervisor|order-failed|order-refused|order-unanswered|place-incomplete|plan-stopped|proxy-cut-off|quorum-unconfirmed|quota-reached|record-in-doubt|recovering|recovery-impossible|recovery-needs-approval|recovery-paused|recovery-waits|restart-loses-data|restore-unproven|scheduler-stuck|single-member|size-waits|slow-disk|state-not-stored|supervisor-silent|surplus-kept|taking-over|tls-option-off|tls-waits|uninstall-cancelled|uninstall-stops-members|uninstall-waits|uninstalling|unknown-reservations|unknown-tasks|unsafe|update-failed|update-pending|update-refused|update-waits|volume-blank|volume-may-be-needed|voters-missing|waits-for-full|waits-for-name|waits-for-offers|waits-for-successor|waits-for-volume"}
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosWarning"}
         for: 15m
         labels:
@@ -321,7 +321,7 @@ groups:
 
       - alert: EtcdMesosBlocked
         expr: |
-          etcd_mesos:problems{code=~"adopting|adoption-contradiction|adoption-incomplete|agent-draining|artifact-missing|certificate-expired|cure-lacks-room|decommission-waits|defragment-given-up|defragment-waits|deploy-paused|disruption-given-up|disruption-waits|downgrade-enabled|etcd-refused|foreign-member|foreign-reservations|foreign-volume|forming|launch-backs-off|learner-lags|member-away|member-failed|member-in-doubt|member-paused|member-without-place|name-backs-off|needs-user|no-free-host|not-authorized|offers-never-fit|old-data-kept|old-disk-unread|older-supervisor|order-failed|order-refused|order-unanswered|place-incomplete|quota-reached|record-in-doubt|recovering|recovery-paused|recovery-waits|restart-loses-data|size-waits|supervisor-silent|surplus-kept|taking-over|tls-waits|uninstall-cancelled|uninstall-stops-members|uninstall-waits|unknown-reservations|unknown-tasks|unsafe|update-failed|update-refused|update-waits|volume-blank|volume-may-be-needed|waits-for-full|waits-for-name|waits-for-offers|waits-for-successor|waits-for-volume"}
+          etcd_mesos:problems{code=~"adopting|adoption-contradiction|adoption-incomplete|agent-draining|artifact-missing|certificate-expired|cure-lacks-room|decommission-waits|defragment-given-up|defragment-waits|deploy-paused|disruption-given-up|disruption-waits|downgrade-enabled|etcd-refused|foreign-member|foreign-reservations|foreign-volume|forming|launch-backs-off|learner-lags|member-away|member-failed|member-in-doubt|member-paused|member-without-place|name-backs-off|needs-user|no-free-host|not-authorized|offers-never-fit|old-data-kept|old-disk-unread|older-supervisor|order-failed|order-refused|order-unanswered|place-incomplete|plan-stopped|quota-reached|record-in-doubt|recovering|recovery-paused|recovery-waits|restart-loses-data|size-waits|supervisor-silent|surplus-kept|taking-over|tls-waits|uninstall-cancelled|uninstall-stops-members|uninstall-waits|unknown-reservations|unknown-tasks|unsafe|update-failed|update-refused|update-waits|volume-blank|volume-may-be-needed|waits-for-full|waits-for-name|waits-for-offers|waits-for-successor|waits-for-volume"}
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosBlocked"}
         for: 15m
         labels:
@@ -342,3 +342,19 @@ groups:
           summary: '{{ $labels.framework }} has the notice {{ $labels.code }}.'
           description: Run etcd-mesos tls status.
           runbook_url: docs/troubleshoot.md#etcdmesosnotice
+
+      # The causes have alerts of their own, so this one pages nobody.
+      - alert: EtcdMesosDataNotSafe
+        expr: |
+          max without (instance) (
+            etcd_mesos_data_safe{verdict!="yes"}
+            * ignoring (framework, cluster_uuid, verdict) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
+          ) > 0
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosDataNotSafe"}
+        for: 1h
+        labels:
+          severity: info
+        annotations:
+          summary: 'Is the data of {{ $labels.framework }} safe: {{ $labels.verdict }}.'
+          description: Run etcd-mesos status --warnings.
+          runbook_url: docs/troubleshoot.md#etcdmesosdatanotsafe

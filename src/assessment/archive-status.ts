@@ -6,15 +6,24 @@ import {
   type PublishedCopy,
 } from '../protocol/api/archive-view.ts';
 import { copySummary } from './copy-status.ts';
-import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
+import {
+  type Highlight,
+  highlight,
+  type Phrase,
+  type Standing,
+  type StatusLine,
+  statusLine,
+  type Tone,
+} from './phrase.ts';
+import { type ProblemCode, toneFor } from './problems.ts';
 import { storageLines } from './storage-status.ts';
 
 const PROBLEM_STATES: Readonly<Record<Exclude<PublishedArchive['state'], 'following'>, Highlight>> = {
-  waiting: { text: 'waiting for the cluster to form', tone: 'warning' },
-  starting: { text: 'being opened', tone: 'warning' },
-  'no-member': { text: 'no member is available to read from', tone: 'warning' },
-  away: { text: 'the storage is not accepting writes', tone: 'bad' },
-  refused: { text: 'not used', tone: 'bad' },
+  waiting: { text: 'waiting for the cluster to form', tone: toneFor('archive-unproven') },
+  starting: { text: 'being opened', tone: toneFor('archive-unproven') },
+  'no-member': { text: 'no member is available to read from', tone: toneFor('archive-unfollowed') },
+  away: { text: 'the storage is not accepting writes', tone: toneFor('archive-away') },
+  refused: { text: 'not used', tone: toneFor('archive-refused') },
 };
 
 /** An archive that is this far behind the cluster needs attention, whatever the archiver says about itself. */
@@ -27,7 +36,7 @@ export const PROOF_MS_MAX = 30 * DAY_MS;
 
 /** What a check says about the archive now. `status` and the page both show it. */
 interface Verdict {
-  readonly standing: Tone | 'unknown';
+  readonly standing: Standing;
   readonly text: string;
 }
 
@@ -38,9 +47,11 @@ export function archiveSummary(archive: PublishedArchive | null): Phrase {
   const lag = lagMs === 0 ? '' : `, ${formatAge(lagMs)} behind`;
   const extent = `archived up to revision ${archivedRevision}${lag}`;
   const cause = (tone: Tone): Phrase => (problem === null ? [] : [' (', highlight(problem, tone), ')']);
-  const isSound = lagMs < LAG_MS_MAX && archive.lastFull?.hasUnknownFormat !== true;
+  const lagTone = lagMs < LAG_MS_MAX ? 'good' : toneFor('archive-behind');
+  const extentTone =
+    archive.lastFull?.hasUnknownFormat === true ? toneFor('archive-format-unknown') : lagTone;
   if (state === 'following')
-    return [`${place}: `, highlight(extent, isSound ? 'good' : 'bad'), ...cause('warning')];
+    return [`${place}: `, highlight(extent, extentTone), ...cause(toneFor('archive-upkeep-fails'))];
   const trouble = PROBLEM_STATES[state];
   return [`${place}: `, trouble, ...cause(trouble.tone), archivedRevision === '0' ? '' : `; ${extent}`];
 }
@@ -103,7 +114,9 @@ export function isClosedGap(
 
 function lastFullOf({ lastFull, state, fullWanted }: PublishedArchive, atMs: number): string | Highlight {
   if (lastFull === null)
-    return state === 'following' || fullWanted !== null ? highlight('none', 'bad') : 'not read yet';
+    return state === 'following' || fullWanted !== null
+      ? highlight('none', toneFor('archive-full-old'))
+      : 'not read yet';
   const { name, revision, startedAtMs, sizeBytes, verifiedAtMs } = lastFull;
   const verified = verifiedAtMs === null ? '' : ', verified';
   return `${name}, revision ${revision}, ${formatBytes(sizeBytes)}, ${ageOf(atMs, startedAtMs)}${verified}`;
@@ -139,15 +152,19 @@ function verdictLine(
   return statusLine(label, ...(check === null ? [] : [`${ageOf(atMs, check.atMs)}: `]), result);
 }
 
+const damageTone = (place: PublishedArchive | PublishedCopy, ofArchive: ProblemCode): Tone =>
+  toneFor('lastFull' in place ? ofArchive : 'archive-copy-damaged');
+
 export function lastTestOf(archive: PublishedArchive | PublishedCopy, atMs: number): Verdict {
   const { lastVerification: last, state } = archive;
   const isRead = state === 'following' || ('lastFull' in archive && archive.lastFull !== null);
-  if (last !== null && last.problems.length > 0) return { standing: 'bad', text: last.problems.join('; ') };
+  if (last !== null && last.problems.length > 0)
+    return { standing: damageTone(archive, 'archive-verification-failed'), text: last.problems.join('; ') };
   const hashes = last?.proofsCompared ? ` (${countOf(last.proofsCompared, 'hash', 'hashes')} compared)` : '';
   const none = isRead ? 'none' : 'not read yet';
   const text = last === null ? none : `revision ${last.revision} restored correctly${hashes}`;
   const delay = testDelayOf(archive, atMs);
-  if (delay !== null) return { standing: 'warning', text: `${text}; ${delay}` };
+  if (delay !== null) return { standing: toneFor('archive-untested'), text: `${text}; ${delay}` };
   if (last === null) return { standing: 'unknown', text };
   if (atMs - last.atMs < PROOF_MS_MAX) return { standing: 'good', text };
   return { standing: 'unknown', text: `${text}, which is too long ago to prove anything` };
@@ -163,11 +180,17 @@ export function testDelayOf(
   return `the test restore that was due at ${timeOf(nextTestAtMs)} has not run`;
 }
 
-export function surveyOf({ lastSurvey: last }: PublishedArchive | PublishedCopy): Verdict {
-  if (last?.problem != null) return { standing: 'warning', text: 'the archive cannot be read' };
+export function surveyOf(place: PublishedArchive | PublishedCopy): Verdict {
+  const last = place.lastSurvey;
+  if (last?.problem != null)
+    return { standing: toneFor('archive-unread'), text: 'the archive cannot be read' };
   if (last?.reachesPresent === false)
-    return { standing: 'bad', text: 'parts are missing, so the present state cannot be restored' };
-  if (last?.damage.length) return { standing: 'warning', text: 'parts are damaged or missing' };
+    return {
+      standing: damageTone(place, 'archive-incomplete'),
+      text: 'parts are missing, so the present state cannot be restored',
+    };
+  if (last?.damage.length)
+    return { standing: damageTone(place, 'archive-damaged'), text: 'parts are damaged or missing' };
   if (last?.reachesPresent && last.isPartial)
     return {
       standing: 'good',

@@ -1,8 +1,10 @@
 import { quote } from '../base/shell-quote.ts';
 import type { TlsView } from '../protocol/api/tls-view.ts';
-import type { PublishedView } from '../protocol/api/view.ts';
+import type { PublishedView, ViewWarning } from '../protocol/api/view.ts';
+import { alarmsOf, conditionsOf, failedDrillsOf } from './conditions.ts';
 import type { NextStep } from './phrase.ts';
 import { type Finding, kindOf, type ProblemKind } from './problems.ts';
+import { type Safety, safetyOf } from './safety.ts';
 
 /* The assessment of a cluster. `status`, the health routes, the metrics, the page and the timeline only render it (E6). */
 
@@ -12,8 +14,8 @@ export interface Problem extends ProblemKind {
   readonly message: string;
   /** The remedy, and its command for this cluster. */
   readonly next: NextStep;
-  /** The released JSON has four places for problems. `defects` sums up the members' `warnings`. */
-  readonly place: 'blocked' | 'warnings' | 'notices' | 'defects';
+  /** The released JSON has four places for problems. `defects` sums up the members' `warnings`. `conditions` have none. */
+  readonly place: 'blocked' | 'warnings' | 'notices' | 'defects' | 'conditions';
 }
 
 export interface Assessment {
@@ -25,12 +27,13 @@ export interface Assessment {
   /** Why what was observed is out of date, or `null` if it is current. */
   readonly blindness: Problem | null;
   readonly problems: readonly Problem[];
+  readonly safety: Safety;
 }
 
 export function assess(view: PublishedView): Assessment {
   const problems = problemsIn(view);
   const blindness = problems.find(({ blinds }) => blinds) ?? null;
-  const alarms = [...new Set(view.members.flatMap((member) => member.alarms.map(({ alarm }) => alarm)))];
+  const alarms = alarmsOf(view);
   const state = view.health.state === 'healthy' && alarms.length > 0 ? 'degraded' : view.health.state;
   const health: Assessment['health'] =
     blindness === null
@@ -38,20 +41,22 @@ export function assess(view: PublishedView): Assessment {
       : { ...view.health, state: 'unknown', healthyVoters: 0, leader: null };
   // Members whose disks hang still name a leader, so the quorum does not count as lost although none of them serves.
   const isServing = ['healthy', 'degraded', 'needs-user'].includes(health.state) && health.healthyVoters > 0;
-  return { health, isServing, alarms, blindness, problems };
+  return { health, isServing, alarms, blindness, problems, safety: safetyOf(problems) };
 }
 
-/** Takes back what is out of date, so that no reader of the JSON mistakes it for the present. */
+/** Adds the verdict, and takes back what is out of date, so that no reader of the JSON mistakes it for the present. */
 export function assessed(view: PublishedView): PublishedView {
-  const { health, blindness } = assess(view);
-  if (blindness === null) return { ...view, health };
+  const { health, blindness, safety } = assess(view);
+  const warnings = warningsIn(view).map(({ next: _, ...warning }) => warning);
+  const judged = { ...view, health, warnings, safety: { verdict: safety.verdict, codes: [...safety.codes] } };
+  if (blindness === null) return judged;
   const members = view.members.map((member) => ({
     wasHealthy: member.healthy,
     ...member,
     healthy: false,
     leader: false,
   }));
-  return { ...view, health, members, recovery: { ...view.recovery, outlook: null } };
+  return { ...judged, members, recovery: { ...view.recovery, outlook: null } };
 }
 
 /** The problems that the JSON has in `place`, or only those of one topic. */
@@ -70,15 +75,22 @@ export function noticesOf(tls: PublishedView['tls']): TlsView['notices'] {
   return (tls?.notices ?? []).filter(({ code }) => kindOf(code).level === 'notice');
 }
 
-function problemsIn({ blocked, warnings, tls, members, mesos }: PublishedView): readonly Problem[] {
+/** A status may be assessed twice, so the warnings about drills replace those that it has. */
+function warningsIn(view: PublishedView): readonly (ViewWarning & { readonly next?: NextStep })[] {
+  return [...view.warnings.filter(({ code }) => code !== 'drill-failed'), ...failedDrillsOf(view)];
+}
+
+function problemsIn(view: PublishedView): readonly Problem[] {
+  const { blocked, warnings, tls, members, mesos } = view;
+  const isBlind = [...blocked, ...warnings].some(({ code }) => kindOf(code).blinds);
   const master = mesos.master === null ? '' : ` --master ${quote(mesos.master)}`;
   const at = (
     place: Problem['place'],
-    entries: readonly { code: string; message: string; slot?: string | null | undefined }[],
+    entries: readonly { code: string; message: string; slot?: string | null | undefined; next?: NextStep }[],
   ): Problem[] =>
-    entries.map(({ code, message, slot = null }) => {
+    entries.map(({ code, message, slot = null, next: own }) => {
       const kind = kindOf(code);
-      const { advice, command } = kind.next ?? lookAt(slot);
+      const { advice, command } = own ?? kind.next ?? lookAt(slot);
       const next = {
         advice: kind.remedy === undefined ? advice : `${kind.remedy} ${advice}`,
         command: command.replace(/SLOT| --master URL/, (word) =>
@@ -89,13 +101,14 @@ function problemsIn({ blocked, warnings, tls, members, mesos }: PublishedView): 
     });
   return [
     ...at('blocked', blocked),
-    ...at('warnings', warnings),
+    ...at('warnings', warningsIn(view)),
     ...at('defects', defectsOf(members)),
     ...at('notices', noticesOf(tls)),
+    ...at('conditions', conditionsOf(view, isBlind)),
   ];
 }
 
-export function lookAt(slot: string | null): NextStep {
+function lookAt(slot: string | null): NextStep {
   return slot === null
     ? { advice: 'Once you have dealt with the cause, check again:', command: 'status --warnings' }
     : { advice: 'To see its task:', command: `pod status ${slot}` };

@@ -1,7 +1,8 @@
 import { formatDuration } from '../base/duration.ts';
 import { countOf, formatBytes } from '../base/quantities.ts';
-import type { PublishedMember, PublishedPlan, PublishedView } from '../protocol/api/view.ts';
-import { assess, lookAt, problemsAt } from './assess.ts';
+import type { PublishedMember, PublishedView } from '../protocol/api/view.ts';
+import { assess, type Problem, problemsAt } from './assess.ts';
+import { describePlan, needsAttention } from './conditions.ts';
 import { outageLines } from './outage-status.ts';
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
 import { problemLine } from './problem-lines.ts';
@@ -142,33 +143,31 @@ export function workSections(view: PublishedView): readonly StatusSection[] {
       lines: [...graveWarnings.map(problemLine), ...view.members.flatMap(memberProblemLines)],
     },
     { title: 'in progress', lines: progressLines(view) },
-    { title: 'plans', lines: view.plans.filter(needsAttention).map(planLine) },
+    {
+      title: 'plans',
+      lines: view.plans.filter(needsAttention).map((plan) => statusLine(plan.name, describePlan(plan))),
+    },
     { title: 'blocked', lines: problemsAt(view, 'blocked').map(problemLine) },
   ];
 }
 
-/** Everything that is wrong or waits, each with its next command. Leaves out what an outage's own lines say. */
-export function problemLines(view: PublishedView): readonly StatusLine[] {
-  const hasQuorum = view.recovery.outlook === null;
-  const unsubscribed = {
-    ...statusLine('mesos', subscriptionOf(view)),
-    tone: 'warning',
-    next: lookAt(null),
-  } as const;
-  return [
-    ...(view.mesos.subscribed ? [] : [unsubscribed]),
-    ...(hasQuorum ? view.members.flatMap(memberProblemLines) : []),
-    ...view.plans.filter(needsAttention).map(planLine),
-    ...assess(view)
-      .problems.filter(({ isPartOfOutage }) => hasQuorum || !isPartOfOutage)
-      .map(problemLine),
-  ].filter(({ next }) => next !== undefined);
+/** Everything that is wrong, waits or lacks a proof. Leaves out what an outage's own lines say. */
+export function openProblems(view: PublishedView): readonly Problem[] {
+  return assess(view).problems.filter(
+    ({ isPartOfOutage }) => view.recovery.outlook === null || !isPartOfOutage,
+  );
+}
+
+export function safetyLine(view: PublishedView): StatusLine {
+  const { verdict, standing, codes } = assess(view).safety;
+  const words = verdict.replace('-', ' ');
+  const answer = standing === 'unknown' ? words : highlight(words, standing);
+  return statusLine('data safe', answer, codes.length === 0 ? '' : ` (${codes.join(', ')})`);
 }
 
 function memberProblemLines({ slot, problem, restarts }: PublishedMember): readonly StatusLine[] {
-  const attention = { tone: 'warning', next: lookAt(slot) } as const;
   return [
-    ...(problem === null ? [] : [{ ...statusLine(slot, highlight(problem, 'bad')), ...attention }]),
+    ...(problem === null ? [] : [statusLine(slot, highlight(problem, 'bad'))]),
     ...(restarts === 0 ? [] : [statusLine(slot, `etcd was restarted ${countOf(restarts, 'time')}`)]),
   ];
 }
@@ -192,34 +191,13 @@ export function progressLines(view: PublishedView): readonly StatusLine[] {
   return lines;
 }
 
-/** Whether a plan is paused, has failed or may need confirmation. Only these plans are listed in the status. */
-function needsAttention({ name, status, paused }: PublishedPlan): boolean {
-  return paused !== undefined || (name === 'update' && status !== 'COMPLETE') || status === 'ERROR';
-}
-
-function planLine({ name, status, phases, paused, errors }: PublishedPlan): StatusLine {
-  const steps = phases.flatMap((phase) => phase.steps);
-  const done = steps.filter((step) => step.status === 'COMPLETE').length;
-  const reason =
-    errors[0] ??
-    (paused === undefined
-      ? steps.find((step) => step.status !== 'COMPLETE')?.message
-      : `paused by ${paused.by} since ${new Date(paused.atMs).toISOString()}`);
-  const count = steps.length === 0 ? '' : `, ${done} of ${steps.length} steps complete`;
-  return {
-    ...statusLine(name, `${status}${count}${reason === undefined ? '' : `: ${reason}`}`),
-    tone: status === 'ERROR' || paused !== undefined ? 'warning' : undefined,
-    next: { advice: 'To see the steps:', command: `plan show ${name}` },
-  };
-}
-
 export function warningCodes(view: PublishedView): readonly string[] {
   const warnings = [...problemsAt(view, 'warnings'), ...problemsAt(view, 'defects')];
   return [...new Set(warnings.map(({ code }) => code))];
 }
 
 export function warningLines(view: PublishedView): readonly StatusLine[] {
-  return problemsAt(view, 'warnings').map(problemLine);
+  return [...problemsAt(view, 'warnings'), ...problemsAt(view, 'conditions')].map(problemLine);
 }
 
 /** Lists each known etcd defect once, together with the members that it affects. */

@@ -1,5 +1,6 @@
 /** Whether a piece of the status is good or bad news. The terminal and the status page show this as a colour. */
 export type Tone = 'good' | 'warning' | 'bad';
+export type Standing = Tone | 'unknown';
 
 export interface Highlight {
   readonly text: string;
@@ -20,13 +21,6 @@ export interface StatusLine {
   /** `null` if the line is about the whole cluster. */
   readonly label: string | null;
   readonly phrase: Phrase;
-  /** Set if the line needs an operator's attention. */
-  readonly tone?: Tone | undefined;
-  readonly next?: NextStep;
-  /** The entry in docs/troubleshoot.md. */
-  readonly code?: string;
-  /** Default: `data`. */
-  readonly bearsOn?: 'data' | 'service';
 }
 
 export const highlight = (text: string, tone: Tone): Highlight => ({ text, tone });

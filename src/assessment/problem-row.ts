@@ -1,20 +1,28 @@
 import type { NextStep } from './phrase.ts';
 
-/** A `notice` passes by itself, or is an operator's choice. If it is `grave`, the data or the service is in danger now. */
-type Level = 'notice' | 'warning' | 'grave';
+/**
+ * A `notice` passes by itself, or is an operator's choice. `unproven` means that evidence is missing. If it is `grave`,
+ * the data or the service is in danger now.
+ */
+type Level = 'notice' | 'unproven' | 'warning' | 'grave';
 
 /** The alerts in monitoring/alerts.yml that stand for problems, without the prefix `EtcdMesos`. */
 type Alert =
   | 'ArchiveStalled'
   | 'Blocked'
   | 'CopyStalled'
+  | 'DataNotSafe'
+  | 'DrillFailed'
   | 'EtcdAlarm'
+  | 'MemberDown'
   | 'MembersDiffer'
+  | 'MesosUnreachable'
   | 'NoQuorum'
   | 'NoUsableBackup'
   | 'Notice'
   | 'ProxyCutOff'
   | 'RecoveryNeedsOperator'
+  | 'SchedulerAbsent'
   | 'SchedulerStuck'
   | 'SlowDisk'
   | 'TestRestoreFailed'

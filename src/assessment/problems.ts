@@ -1,3 +1,4 @@
+import type { Tone } from './phrase.ts';
 import { type ProblemRow, row } from './problem-row.ts';
 import { ARCHIVE_PROBLEMS } from './problems/archive.ts';
 import { MEMBER_PROBLEMS } from './problems/members.ts';
@@ -45,3 +46,6 @@ const KINDS: ReadonlyMap<string, ProblemKind> = new Map(
 const OF_LATER_RELEASE = { ...row('warning', 'data', 'Warning', { meaning: '' }), topic: null };
 
 export const kindOf = (code: string): ProblemKind => KINDS.get(code) ?? OF_LATER_RELEASE;
+
+/** The colour of words that describe this problem. */
+export const toneFor = (code: ProblemCode): Tone => (kindOf(code).level === 'grave' ? 'bad' : 'warning');

@@ -2,7 +2,7 @@ import { countOf } from '../base/quantities.ts';
 import type { PublishedStorage } from '../protocol/api/archive-view.ts';
 import { highlight, type StatusLine, statusLine } from './phrase.ts';
 
-const NO_FENCE =
+export const NO_FENCE =
   'the server cannot fence, because it lacks If-None-Match: two schedulers that write at once can damage the log';
 
 /** What an operator should know of the way in which a place stores its log. */

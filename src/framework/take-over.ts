@@ -15,7 +15,7 @@ export interface TakeOverInput {
   readonly log: Logger;
   readonly keeper: RecordKeeper;
   readonly firstStartCheck: FirstStartCheck;
-  readonly monitor: Pick<Monitor, 'report'>;
+  readonly monitor: Pick<Monitor, 'report' | 'onStartWait'>;
   readonly archiving: Pick<Archiving, 'assertNoArchive'>;
 }
 
@@ -25,6 +25,7 @@ export interface TakeOverInput {
  */
 export async function takeOver(input: TakeOverInput, signal: AbortSignal): Promise<'ready' | 'uninstalled'> {
   const start = await startOf(input, signal);
+  input.monitor.onStartWait(null);
   if (start === null) return 'uninstalled';
   const { record, text, reason } = start;
   const { config, ports, keeper, firstStartCheck, monitor } = input;
@@ -44,9 +45,10 @@ async function startOf(
     // If an uninstall was requested and the cluster record is gone, the uninstall has already finished.
     if (config.uninstall !== null) return null;
     const found = await firstStart(input, signal);
+    input.monitor.onStartWait(null);
     const mustRestore = config.bootstrap === 'restore' && found.isEmpty === true;
     const first = mustRestore ? await startFromArchive(found.record, input, signal) : found;
-    if (first.isEmpty === true) await input.archiving.assertNoArchive(signal);
+    if (first.isEmpty === true) await input.archiving.assertNoArchive(input.monitor.onStartWait, signal);
     const record = await withInitialSnapshot(first.record, input, signal);
     await refuseFrozen(null, { config, store: ports.store, log });
     return { ...first, record, reason: 'no cluster record is stored' };

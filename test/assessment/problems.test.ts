@@ -13,21 +13,21 @@ const CODES = ROWS.map(([code]) => code);
 test('each code has one row, and a place that detects it', () => {
   expect(new Set(CODES).size).toBe(CODES.length);
   const sources = readProject()
-    .filter(({ path }) => /^src\/(reconcile|framework|runtime|assessment\/assess)/.test(path))
+    .filter(({ path }) => /^src\/(reconcile|framework|runtime|assessment\/(assess|conditions))/.test(path))
     .map(({ text }) => text)
     .join('');
   const written = CODES.filter((code) => !/^order-|-holds-majority$/.test(code));
   expect(written.filter((code) => !sources.includes(`'${code}'`))).toEqual([]);
 });
 
-test('every problem has an alert, and a grave one has a critical alert', () => {
+test('every warning has an alert, and a grave one has a critical alert', () => {
   const severityOf = (name: string | null): string | undefined =>
     RULES.find(({ alert }) => alert === `EtcdMesos${name}`)?.labels?.['severity'];
-  const grave = ROWS.filter(([, { level }]) => level === 'grave');
+  // An uninstall ends all alerts.
+  const alerting = ROWS.filter(([code, { level }]) => level !== 'notice' && code !== 'uninstalling');
+  const grave = alerting.filter(([, { level }]) => level === 'grave');
   expect(grave.filter(([, { alert }]) => severityOf(alert) !== 'critical')).toEqual([]);
-  expect(ROWS.filter(([, { alert }]) => severityOf(alert) === undefined).map(([code]) => code)).toEqual([
-    'etcd-defects',
-  ]);
+  expect(alerting.filter(([, { alert }]) => severityOf(alert) === undefined)).toEqual([]);
 });
 
 test('the command line accepts the next command of every problem', async () => {

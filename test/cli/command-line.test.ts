@@ -133,6 +133,13 @@ describe('a command that sends a request to the scheduler', () => {
     expect([degraded.code, degraded.stdout]).toEqual([1, expect.stringContaining('degraded')]);
   });
 
+  test('a failed drill is a warning that changes no exit code, also from an earlier scheduler', async () => {
+    const failed = { name: 'kill-leader', place: 'live', outcome: 'failed', startedAtMs: 1 } as const;
+    answerWith(sampleView({ drills: { running: null, latest: [failed] } }));
+    const { code, stdout } = await runCli(['status', '--scheduler', url]);
+    expect([code, stdout]).toEqual([0, expect.stringContaining('warnings: drill-failed;')]);
+  });
+
   test('status does without a token file that only the environment names', async () => {
     answerWith(sampleView());
     expect((await runCli(['status', '--scheduler', url], { ETCD_MESOS_TOKEN_FILE: '/nowhere' })).code).toBe(
@@ -153,7 +160,8 @@ describe('a command that sends a request to the scheduler', () => {
     answerWith(sampleView());
     const { code, stdout } = await runCli(['status', '--json', '--scheduler', url]);
     expect(code).toBe(0);
-    expect(JSON.parse(stdout)).toEqual(sampleView());
+    const safety = { verdict: 'not-fully', codes: ['no-archive'] };
+    expect(JSON.parse(stdout)).toEqual(sampleView({ safety }));
   });
 
   test('endpoints prints the addresses, or why there are none', async () => {

@@ -1,11 +1,13 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { beginEpoch, createArchive } from '../../src/backup/log/archive.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../src/backup/store/store-port.ts';
+import { renderStatus } from '../../src/cli/status/status-table.ts';
 import type { ArchiveAccess } from '../../src/framework/archiving/archive-access.ts';
 import type { SchedulerConfig } from '../../src/framework/config.ts';
 import { ownershipOf, reservationLabels } from '../../src/framework/mesos/labels.ts';
 import type { InitialSnapshot } from '../../src/framework/recovery/recovery-ports.ts';
 import { createScheduler, type Scheduler } from '../../src/framework/scheduler.ts';
+import { publishedViewOf } from '../../src/framework/view/published-view.ts';
 import { createFixedMasterSource } from '../../src/mesos/master-source.ts';
 import type { Call, Offer, TaskStatus } from '../../src/mesos/wire.ts';
 import { LAUNCH_VARIABLE, type Launch, supervisorUrlOf } from '../../src/protocol/launch.ts';
@@ -18,6 +20,7 @@ import { readBackOnly } from '../backup/test-restores.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
 import { createMemoryStore, type MemoryStore } from '../sim/memory-store.ts';
+import { PUBLISHER } from '../sim/sim-config.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 import {
   createFakeMaster,
@@ -311,6 +314,39 @@ describe('a first start', () => {
       archive: { state: 'waiting', problem: null },
       observation: { archive: { archivedRevision: '0', verifiedFull: null } },
     });
+  });
+
+  it.for([
+    ['hangs', () => new Promise<never>(() => undefined)],
+    ['cannot be read', () => Promise.reject(new ArchiveStoreError('unavailable', 'no route'))],
+  ] as const)('names a copy that %s, and says what to do', async ([, fail]) => {
+    const { clock, start } = world();
+    let open: () => Promise<ArchiveStore> = fail;
+    const archive = archiveOn(createMemoryArchiveStore());
+    const { scheduler } = start(
+      {},
+      { ...archive, copy: { ...archive, place: '/mnt/copy', open: () => open() } },
+    );
+    const printed = (): string =>
+      renderStatus(publishedViewOf(scheduler.snapshot(), CONFIG, PUBLISHER), (text) => text);
+    for (const waitMs of [1_000, 100_000]) {
+      await clock.advance(waitMs);
+      expect(printed()).toMatch(
+        /created until \/mnt\/copy \(--archive-copy\).*next:\s+Make that place readable/s,
+      );
+      expect(printed()).not.toContain('archive-away');
+    }
+    open = () => Promise.resolve(createMemoryArchiveStore());
+    await clock.runUntil(isSubscribed(scheduler), 90_000);
+    expect(printed()).not.toContain('archive-unchecked');
+  });
+
+  it('names a master that does not answer', async () => {
+    const { clock, master, start } = world();
+    master.answer('GET_FRAMEWORKS', 503);
+    const { scheduler } = start();
+    await clock.advance(500);
+    expect(scheduler.snapshot().blocked).toMatchObject([{ code: 'mesos-unchecked' }]);
   });
 
   it('creates a cluster with --bootstrap=new even if the operator API rejects requests', async () => {

@@ -5,7 +5,9 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { createMetrics } from '../../src/framework/view/metrics.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
-import { emptySlot, sampleArchive, sampleView } from '../framework/sample-view.ts';
+import { EVERY_PROBLEM } from '../assessment/every-problem.ts';
+import { provenPage } from '../framework/page/sample-page.ts';
+import { emptySlot, sampleArchive } from '../framework/sample-view.ts';
 import { lacks } from '../needs.ts';
 import { pathOf, RULES, textOf } from './shipped-files.ts';
 
@@ -24,7 +26,7 @@ type Targets = Readonly<Record<string, readonly Phase[]>>;
 
 const A = 'job="any",instance="a"';
 const B = 'job="any",instance="b"';
-const BASE = sampleView({ archive: sampleArchive(), warnings: [], cluster: 'one' });
+const BASE = provenPage({ cluster: 'one' }).view;
 const OTHER = { cluster: 'two', framework: { ...BASE.framework, name: 'events' } };
 const NEXT = { framework: { ...BASE.framework, generation: BASE.framework.generation + 1 } };
 const withHealthy = (healthyVoters: number) => ({ health: { ...BASE.health, healthyVoters } });
@@ -65,10 +67,14 @@ async function expectFiring(targets: Targets, firing: Readonly<Record<number, re
     }),
   }));
   const series = await Promise.all(Object.entries(targets).map((target) => seriesOf(...target)));
+  runRules(series.flat(), checks);
+}
+
+function runRules(series: readonly object[], checks: readonly object[]): void {
   const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-rules-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const file = join(directory, 'test.yml');
-  const tests = [{ interval: '1m', input_series: series.flat(), promql_expr_test: checks }];
+  const tests = [{ interval: '1m', input_series: series, promql_expr_test: checks }];
   // Evaluating a whole day would take many seconds.
   writeFileSync(join(directory, 'alerts.yml'), textOf('monitoring/alerts.yml').replace('[1d]', '[40m]'));
   writeFileSync(file, JSON.stringify({ rule_files: ['alerts.yml'], tests }));
@@ -195,6 +201,28 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
     const state = { wanted: 'off', isChanging: false, servesPlain: true, servesTls: false } as const;
     const tls = { ...state, notices, authorities: [], members: [], issued: [] };
     await expectFiring({ [A]: [[62, { tls }]] }, { 59: [], 61: ['Notice'] });
+  });
+
+  test('give the verdict of the other surfaces for every problem', async () => {
+    const series = await Promise.all(
+      EVERY_PROBLEM.map(({ code, data }) =>
+        seriesOf(`job="${code}"`, [[62, { ...data.view, cluster: code }]]),
+      ),
+    );
+    // An uninstall ends all alerts.
+    const unsafe = EVERY_PROBLEM.filter(({ code, verdict }) => verdict !== 'yes' && code !== 'uninstalling');
+    const check = {
+      expr: 'count by (job, verdict) (ALERTS{alertname="EtcdMesosDataNotSafe",alertstate="firing"})',
+      eval_time: '61m',
+      exp_samples: unsafe.map(({ code, verdict }) => ({
+        labels: `{job="${code}",verdict="${verdict}"}`,
+        value: 1,
+      })),
+    };
+    runRules(
+      series.flat().filter((one) => /_(data_safe|cluster_installed)\{/.test(one.series)),
+      [check],
+    );
   });
 
   test('notice a proxy that no scheduler hears, from its own metrics', async () => {

@@ -1,13 +1,16 @@
 import { expect } from 'vitest';
-import { until } from '../wait.ts';
 import { PHASE_MS_MAX, type Trial } from './trial.ts';
 
 /** Waits until `status` prints these words. Returns its output from there on, as one line. */
 export async function awaitStatus(trial: Trial, words: string): Promise<string> {
-  return await until(`status to say "${words}"`, PHASE_MS_MAX, async () => {
-    const printed = (await trial.cli('status')).stdout.replace(/[\s\\]+/g, ' ');
-    return printed.includes(words) && printed.slice(printed.indexOf(words));
-  });
+  let printed = '';
+  const read = async (): Promise<string> => {
+    const { stdout, stderr } = await trial.cli('status');
+    printed = `${stderr} ${stdout}`.replace(/[\s\\]+/g, ' ');
+    return printed;
+  };
+  await expect.poll(read, { timeout: PHASE_MS_MAX, interval: 500 }).toContain(words);
+  return printed.slice(printed.indexOf(words));
 }
 
 /** Runs the first command that `status` prints after these words. */

@@ -103,6 +103,9 @@ test('a member is not launched with a tarball that skips a minor version or is a
     expect(world.last?.blocked.find(({ code }) => code === 'artifact-missing')?.message).toContain(
       'copy artifacts/ from its state directory',
     );
+    world.spec = { ...world.spec, kept: kept('a', 'b') };
+    world.until(() => world.isWhole());
+    expect(world.seat('etcd-1')).toMatchObject({ launches: 2, pinned: { artifact: served('a', from) } });
   }
 });
 

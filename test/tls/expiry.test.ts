@@ -52,7 +52,9 @@ test('certificates are renewed without a restart, and also after all have expire
   await expireAll();
   for (const file of globSync(join(stateOf(trial.directory), 'ca-*'))) rmSync(file);
   trial.start(...options);
-  await followStatus(trial, 'Otherwise replace the CA', '--wait');
+  await followStatus(trial, 'Otherwise replace the CA');
+  await trial.members();
+  await trial.settled('the new CA', ({ tls }) => tls?.change === null);
   await writer.awaitWrite();
   await writer.stop();
   const after = await trial.inStage('closed');

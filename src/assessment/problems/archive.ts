@@ -1,6 +1,6 @@
 import { row } from '../problem-row.ts';
 
-export const TEST_NOW = { advice: 'To take a full backup and test it:', command: 'backup now' };
+const TEST_NOW = { advice: 'To take a full backup and test it:', command: 'backup now' };
 const CHECK = { advice: 'To check the archive:', command: 'backup status' };
 
 export const ARCHIVE_PROBLEMS = {
@@ -10,7 +10,7 @@ export const ARCHIVE_PROBLEMS = {
     remedy: 'Repair the storage.',
     next: CHECK,
   }),
-  'archive-behind': row('warning', 'data', 'ArchiveStalled', {
+  'archive-behind': row('grave', 'data', 'ArchiveStalled', {
     meaning: 'A revision that a member reported over a minute ago is not archived yet.',
     remedy: 'Check the speed of the storage, and the scheduler’s connection to the members.',
     next: CHECK,
@@ -30,6 +30,10 @@ export const ARCHIVE_PROBLEMS = {
   'archive-copy-stalled': row('warning', 'data', 'CopyStalled', {
     meaning: 'The copy cannot be written, or its place holds something else. The archive is not affected.',
     remedy: 'Fix the cause in the message. The copy then catches up.',
+    next: CHECK,
+  }),
+  'archive-copy-unproven': row('unproven', 'data', 'DataNotSafe', {
+    meaning: 'The copy is not known to be current and complete, or has no recent test restore.',
     next: CHECK,
   }),
   'archive-copy-used': row('warning', 'data', 'Warning', {
@@ -78,9 +82,22 @@ export const ARCHIVE_PROBLEMS = {
     remedy: 'Bring back the archive or the key that they belong to. To give them up, delete them.',
     next: CHECK,
   }),
+  'archive-unchecked': row('warning', 'data', 'SchedulerAbsent', {
+    meaning: 'A first start waits for the archive or its copy, which may hold an earlier cluster.',
+    remedy:
+      'Make that place readable, or restart the scheduler with another one in the option that the message names.',
+  }),
+  'archive-unfenced': row('notice', 'data', null, {
+    meaning: 'The [S3 server](s3.md) cannot keep a second writer out.',
+    next: CHECK,
+  }),
   'archive-unfollowed': row('warning', 'data', 'Warning', {
     meaning:
       'No member is healthy, the members are behind the archive, or the scheduler [cannot log in](authentication.md#etcd). Revisions are lost if etcd compacts them meanwhile.',
+    next: CHECK,
+  }),
+  'archive-unproven': row('unproven', 'data', 'DataNotSafe', {
+    meaning: 'The archive is not known to be current and complete.',
     next: CHECK,
   }),
   'archive-unread': row('warning', 'data', 'Warning', {
@@ -94,6 +111,11 @@ export const ARCHIVE_PROBLEMS = {
     remedy: 'Fix the cause in the message.',
     next: TEST_NOW,
   }),
+  'archive-upkeep-fails': row('warning', 'data', 'Warning', {
+    meaning: 'Revisions are stored, but other work fails, such as pruning or packing.',
+    remedy: 'Fix the cause in the message.',
+    next: CHECK,
+  }),
   'archive-verification-failed': row('grave', 'data', 'TestRestoreFailed', {
     meaning:
       'A scheduled test restore failed, or did not match the members’ hashes. A new full backup starts by itself. The warning lasts until that test passes.',
@@ -104,5 +126,9 @@ export const ARCHIVE_PROBLEMS = {
     meaning: 'There are no backups.',
     remedy: 'Start the scheduler with `--archive`.',
     next: CHECK,
+  }),
+  'restore-unproven': row('unproven', 'data', 'DataNotSafe', {
+    meaning: 'This epoch has no valid test restore from the last 30 days.',
+    next: TEST_NOW,
   }),
 };

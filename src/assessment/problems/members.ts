@@ -87,6 +87,10 @@ export const MEMBER_PROBLEMS = {
     meaning: 'Starting this member is not safe now.',
     remedy: 'Bring the other members back.',
   }),
+  'member-unhealthy': row('warning', 'data', 'MemberDown', {
+    meaning: 'The member does not [serve](operate.md#when-a-member-is-healthy).',
+    isPartOfOutage: true,
+  }),
   'member-without-place': row('warning', 'data', 'Blocked', {
     meaning: 'etcd lists a member that has no reservation, for example one that was away during a takeover.',
     remedy: 'It is replaced after `--unreachable-timeout`, even if it runs again.',
@@ -135,6 +139,10 @@ export const MEMBER_PROBLEMS = {
     remedy: 'Raise the quota.',
     next: OFFERS,
   }),
+  'single-member': row('warning', 'data', 'DataNotSafe', {
+    meaning: 'The cluster has one member.',
+    remedy: 'Add two with `scale 3`.',
+  }),
   'slow-disk': row('warning', 'service', 'SlowDisk', {
     meaning: 'A member’s disk [is too slow for etcd](monitoring.md#slow-disks).',
     remedy: 'Stop what else uses the disk, or move the member to a faster one.',
@@ -156,6 +164,10 @@ export const MEMBER_PROBLEMS = {
   'volume-may-be-needed': row('warning', 'service', 'Blocked', {
     meaning: 'An unused volume is kept, because it may hold the last copy of some writes.',
     next: { advice: 'To list the old disks:', command: 'recovery list' },
+  }),
+  'voters-missing': row('warning', 'data', 'MemberDown', {
+    meaning: 'The cluster survives fewer failures than it should.',
+    next: { advice: 'To see the members:', command: 'pod status' },
   }),
   'waits-for-name': row('notice', 'service', 'Blocked', {
     meaning: 'The member’s DNS name is being set up.',

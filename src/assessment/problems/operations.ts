@@ -5,6 +5,7 @@ const UPDATE = {
   command: 'update status',
 };
 const LEAVING = { advice: 'To see the members that are leaving:', command: 'plan show decommission' };
+const ALARMS = { advice: 'To see which members have the alarm:', command: 'alarm list' };
 const SPACE = { advice: 'To see what takes the space:', command: 'space' };
 
 export const OPERATION_PROBLEMS = {
@@ -12,7 +13,7 @@ export const OPERATION_PROBLEMS = {
     meaning: 'etcd has [the alarm CORRUPT](space.md#corrupt).',
     remedy:
       'If no majority comes to agree, stop the clients and run `alarm disarm CORRUPT`. Then `leader move --to` the member that you trust, and `pod replace` the others in turn.',
-    next: { advice: 'To see which members have the alarm:', command: 'alarm list' },
+    next: ALARMS,
   }),
   'decommission-waits': row('warning', 'service', 'Blocked', {
     meaning: 'A member cannot be [removed](scale.md#fewer-members) yet.',
@@ -36,12 +37,16 @@ export const OPERATION_PROBLEMS = {
     meaning: 'A [downgrade of etcd](update.md#downgrade-etcd) has begun, and is unfinished.',
     next: UPDATE,
   }),
+  'etcd-alarm': row('grave', 'data', 'EtcdAlarm', {
+    meaning: 'etcd has [an alarm](space.md), and the scheduler is dealing with it.',
+    next: ALARMS,
+  }),
   'etcd-defect': row('warning', 'data', 'Warning', {
     meaning: 'A member’s etcd has a serious defect.',
     remedy: 'Use the release that the message recommends.',
     next: UPDATE,
   }),
-  'etcd-defects': row('warning', 'data', null, {
+  'etcd-defects': row('warning', 'data', 'DataNotSafe', {
     meaning: 'A member’s etcd has [known defects](reference/etcd-versions.md), or is untested.',
     next: UPDATE,
   }),
@@ -76,6 +81,10 @@ export const OPERATION_PROBLEMS = {
     remedy: '`update start` updates it.',
     next: UPDATE,
   }),
+  'plan-stopped': row('warning', 'service', 'Blocked', {
+    meaning: 'A plan has failed, or is paused.',
+    next: { advice: 'To see the plans:', command: 'plan list' },
+  }),
   'size-waits': row('warning', 'service', 'Blocked', {
     meaning: 'The [new size](scale.md) cannot be applied yet.',
     next: LEAVING,
@@ -93,8 +102,16 @@ export const OPERATION_PROBLEMS = {
   'uninstall-waits': row('warning', 'data', 'Blocked', {
     meaning: 'An [uninstall](uninstall.md) waits for a confirmation.',
   }),
+  uninstalling: row('grave', 'data', null, {
+    meaning: 'An [uninstall](uninstall.md) is confirmed.',
+    next: { advice: 'To follow the uninstall:', command: 'plan show deploy' },
+  }),
   'update-failed': row('warning', 'service', 'Blocked', {
     meaning: 'An [update](update.md) has stopped.',
+    next: UPDATE,
+  }),
+  'update-pending': row('notice', 'service', null, {
+    meaning: 'An [update](update.md) is running, or can be started.',
     next: UPDATE,
   }),
   'update-refused': row('warning', 'service', 'Blocked', {

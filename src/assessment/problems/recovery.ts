@@ -3,6 +3,17 @@ import { row } from '../problem-row.ts';
 const OLD_DISKS = { advice: 'To list the old disks:', command: 'recovery list' };
 
 export const RECOVERY_PROBLEMS = {
+  'drill-failed': row('warning', 'data', 'DrillFailed', {
+    meaning: 'A [drill](drills.md) has failed, and has not passed in the same place since.',
+    next: { advice: 'To find its report:', command: 'drill history' },
+  }),
+  'drill-unproven': row('unproven', 'data', 'DataNotSafe', {
+    meaning: 'For 30 days, no drill has passed live, or on a copy of the cluster’s archive.',
+    next: {
+      advice: 'To rehearse every failure on a copy, which leaves this cluster alone:',
+      command: 'drill run all',
+    },
+  }),
   'loss-possible': row('warning', 'data', 'WritesMayBeLost', {
     meaning: 'A recovery in the last three days [may have lost writes](recovery.md#what-may-be-lost).',
     next: { advice: 'To see which writes were at risk:', command: 'recovery show' },

@@ -39,6 +39,14 @@ export const SCHEDULER_PROBLEMS = {
     meaning: 'Another cluster’s reservations carry this framework’s name. They are left alone.',
     remedy: 'If you no longer need that cluster, release them with the Mesos operator API.',
   }),
+  'mesos-unchecked': row('warning', 'data', 'SchedulerAbsent', {
+    meaning: 'A start waits for the master or its agents, which may have an earlier cluster.',
+    remedy: 'Check `--master`, and bring missing agents back.',
+  }),
+  'mesos-unreachable': row('warning', 'data', 'MesosUnreachable', {
+    meaning: 'Without a master, no member is relaunched or replaced.',
+    remedy: 'Bring a Mesos master back.',
+  }),
   'needs-user': row('warning', 'data', 'Blocked', {
     meaning:
       '[etcd’s authentication](authentication.md#etcd) is on, and the scheduler cannot log in as `root`.',
@@ -48,6 +56,10 @@ export const SCHEDULER_PROBLEMS = {
     meaning: 'Mesos has denied an operation that a member needs.',
     remedy: 'Grant the permissions that the command `permissions` prints.',
     keepsMemberDown: true,
+  }),
+  'quorum-unconfirmed': row('grave', 'data', 'NoQuorum', {
+    meaning: 'No majority of the voters is known to serve.',
+    next: DIRECT,
   }),
   'record-in-doubt': row('warning', 'data', 'Blocked', {
     meaning: 'All recorded members are stopped, but an unknown one runs. A recovery may have started it.',

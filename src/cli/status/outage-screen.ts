@@ -1,5 +1,5 @@
 import { problemsAt } from '../../assessment/assess.ts';
-import { warningCodes } from '../../assessment/cluster-status.ts';
+import { safetyLine, warningCodes } from '../../assessment/cluster-status.ts';
 import { nextStepOf, outageHeadline, riskLines } from '../../assessment/outage-status.ts';
 import { highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
 import { describeJob } from '../../assessment/recovery-status.ts';
@@ -26,7 +26,7 @@ export function renderOutage(
   const { advice, command } = nextStepOf(view, outlook);
   const ending = ['', ...paragraph(advice), ...shellLines(commandLine(command))];
   const details = labelledLines(
-    [...situationLines(view, outlook), ...memberLines(outlook), ...moreLines(view)],
+    [...situationLines(view, outlook), safetyLine(view), ...memberLines(outlook), ...moreLines(view)],
     paint,
   );
   const room = Math.max(1, ROWS - headline.length - ending.length);

@@ -8,8 +8,9 @@ import {
   type MemberRow,
   memberRow,
   NO_ENDPOINTS,
-  problemLines,
+  openProblems,
   type StatusSection,
+  safetyLine,
   summaryLines,
   warningCodes,
   warningLines,
@@ -56,7 +57,11 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
     ...workSections(view).flatMap((work) => paintSection(work, paint)),
   ];
   if (brief) return linesOf([headline, ...membersAndWork]);
-  const summary = [...summaryLines(view), statusLine('archive', ...archiveSummary(view.archive))];
+  const summary = [
+    ...summaryLines(view),
+    statusLine('archive', ...archiveSummary(view.archive)),
+    safetyLine(view),
+  ];
   return linesOf([
     headline,
     ...summary.map((line) => paintLine(line, paint, SUMMARY_LABEL_WIDTH)),
@@ -83,11 +88,13 @@ function nextLines(
   isLong: boolean,
   commandLine: (command: string) => string,
 ): readonly string[] {
-  const obstacles = assess(view).isServing ? [] : view.blocked.map(({ code }) => code);
-  const steps = problemLines(view).flatMap(({ next, tone, code = '' }) => {
-    const isUrgent = tone === 'bad' || (tone === 'warning' && obstacles.includes(code));
-    return next !== undefined && (isLong || isUrgent) ? `  ${next.advice} ${commandLine(next.command)}` : [];
-  });
+  const { isServing } = assess(view);
+  const steps = openProblems(view)
+    .filter(
+      ({ level, place }) =>
+        isLong || level === 'grave' || (!isServing && level === 'warning' && place === 'blocked'),
+    )
+    .map(({ next }) => `  ${next.advice} ${commandLine(next.command)}`);
   return [...new Set(steps)];
 }
 

@@ -13,6 +13,7 @@ import {
 import { tokenOf } from '../../reconcile/cluster/formation.ts';
 import type { SchedulerConfig } from '../config.ts';
 import { SchedulerError } from '../scheduler-error.ts';
+import type { Monitor } from '../view/monitor.ts';
 import { type AdoptionPorts, beginAdoption } from './adopt-cluster.ts';
 import { frameworkIdOf, notFirstStart } from './adopted-record.ts';
 import { type Findings, findOurs, type MasterFacts, readMasterFacts } from './found-seats.ts';
@@ -32,6 +33,7 @@ export interface FirstStartInput {
   readonly config: SchedulerConfig;
   readonly ports: FirstStartPorts;
   readonly log: Logger;
+  readonly monitor?: Pick<Monitor, 'onStartWait'>;
 }
 
 /** The delay before retrying a failed request to the master. */
@@ -138,6 +140,7 @@ async function findInMesos(
   const { clock } = ports;
   const client = createOperatorClient(ports);
   const startMs = clock.monotonicMs();
+  const onWait = (message: string): void => input.monitor?.onStartWait({ code: 'mesos-unchecked', message });
   let answeredAtMs: number | null = null;
   for (;;) {
     try {
@@ -158,12 +161,14 @@ async function findInMesos(
           `${findings.agentsAwaited} agents that have not re-registered and may hold an existing cluster`,
         );
       }
+      onWait('waiting for agents to re-register with the master');
       log.info('waiting for agents to re-register with the master', { agents: findings.agentsAwaited });
     } catch (error) {
       if (isAccessDenied(error)) return null;
       if (!(error instanceof MesosError) || isFinal(error) || signal.aborted) throw error;
       const waitedMs = clock.monotonicMs() - startMs;
       if (config.masterTimeoutMs > 0 && waitedMs >= config.masterTimeoutMs) throw noMaster(error, waitedMs);
+      onWait(`no Mesos master has responded yet: ${describeError(error)}`);
       log.warn('no Mesos master has responded yet', { error: describeError(error) });
     }
     await clock.sleep(MASTER_RETRY_MS, signal);

@@ -1,3 +1,4 @@
+import type { Finding } from '../../assessment/problems.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
@@ -13,7 +14,7 @@ import { BY_BOOTSTRAP_RESTORE, newRecovery } from '../../reconcile/recovery/new-
 import { tlsFromArchive } from '../../reconcile/tls/archived-state.ts';
 import { newTlsRecord } from '../../reconcile/tls/wanted-state.ts';
 import type { ArchiveAccess } from '../archiving/archive-access.ts';
-import { type Look, lookAt, placesIn } from '../archiving/places.ts';
+import { type Look, lookAt, type Place, placesIn } from '../archiving/places.ts';
 import type { SchedulerConfig } from '../config.ts';
 import type { RecoveryPorts } from '../recovery/recovery-ports.ts';
 import { SchedulerError } from '../scheduler-error.ts';
@@ -138,6 +139,8 @@ async function lookAtAll(access: ArchiveAccess, clock: Clock, signal: AbortSigna
   return looks;
 }
 
+export type OnWait = (reason: Finding | null) => void;
+
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 30_000;
 
@@ -148,18 +151,39 @@ const RETRY_MAX_MS = 30_000;
 export async function awaitEmptyPlaces(
   options: Pick<InitialDataPorts, 'clock' | 'log'> & {
     readonly access: ArchiveAccess;
-    /** Called with the reason for waiting, and with `null` at the end. */
+    readonly onWait: OnWait;
+    /** Called with the reason why the archive itself cannot be read, or with `null`. */
     readonly onProblem: (problem: string | null) => void;
   },
   signal: AbortSignal,
 ): Promise<void> {
-  const { access, clock, log, onProblem } = options;
+  const { access, clock, log, onProblem, onWait } = options;
+  const places = placesIn(access, clock, null);
+  // A place that hangs fails only after a timeout, and is named from the start.
+  const doubts = new Map(places.map((place) => [place, 'it has not answered yet']));
+  const tell = (): void => {
+    const named = [...doubts].map(
+      ([{ name, place }, why]) =>
+        `${place} (--archive${name === 'copy' ? '-copy' : ''}) is known to be empty: ${why}`,
+    );
+    const message = `no cluster is created until ${named.join('; and until ')}`;
+    onWait(named.length === 0 ? null : { code: 'archive-unchecked', message });
+  };
+  const see = async (place: Place): Promise<Look['seen']> => {
+    const { seen } = await lookAt(place, { clock }, signal);
+    if (seen.kind === 'unreadable') doubts.set(place, seen.problem);
+    else doubts.delete(place);
+    tell();
+    return seen;
+  };
+  tell();
   for (let tries = 1; ; tries += 1) {
-    const objection = objectionToFirstStart((await lookAtAll(access, clock, signal)).map(({ seen }) => seen));
+    const objection = objectionToFirstStart(await Promise.all(places.map(see)));
+    signal.throwIfAborted();
     if (objection === null) return onProblem(null);
     const { message, hint } = objection;
     if (hint !== undefined) throw new SchedulerError('not-a-first-start', message, { hint });
-    onProblem(message);
+    onProblem(doubts.has(places[0]) ? message : null);
     log.warn('waiting for the archive to become readable before creating a cluster', { error: message });
     await clock.sleep(backoffMs(tries, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
   }

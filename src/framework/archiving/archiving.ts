@@ -17,7 +17,7 @@ import { hidesStatus } from '../../reconcile/members/etcd-authentication.ts';
 import type { ObservedArchive } from '../../reconcile/observation.ts';
 import { bestPlace } from '../../reconcile/places/best-place.ts';
 import { PLACE_WORDS, type SeenPlace } from '../../reconcile/places/sight.ts';
-import { awaitEmptyPlaces } from '../adoption/initial-data.ts';
+import { awaitEmptyPlaces, type OnWait } from '../adoption/initial-data.ts';
 import { votersToRead } from '../members/voters-to-read.ts';
 import { requireArchive } from '../recovery/archive-queries.ts';
 import type { ArchiveAccess } from './archive-access.ts';
@@ -40,7 +40,7 @@ export interface Archiving {
   /** Called after every pass. */
   passed(pass: ArchivePass): void;
   /** Called before a new cluster is created. See {@link awaitEmptyPlaces}. */
-  assertNoArchive(signal: AbortSignal): Promise<void>;
+  assertNoArchive(onWait: OnWait, signal: AbortSignal): Promise<void>;
   /**
    * Takes a full backup and verifies it with a test restore. Does not retry on failure. Rejects with an `ArchiveError`
    * (`missing`) if the archiver is not running.
@@ -198,11 +198,11 @@ class ClusterArchiving implements ConfiguredArchiving {
     if (!this.#awaitsFirstFull(this.#leading)) this.#fulls.want(decision.fullWanted);
   }
 
-  async assertNoArchive(signal: AbortSignal): Promise<void> {
+  async assertNoArchive(onWait: OnWait, signal: AbortSignal): Promise<void> {
     const onProblem = (problem: string | null): void => {
       this.#writer.status.state = { kind: problem === null ? 'waiting' : 'away', problem };
     };
-    await awaitEmptyPlaces({ ...this.#options, onProblem }, signal);
+    await awaitEmptyPlaces({ ...this.#options, onProblem, onWait }, signal);
   }
 
   async fullNow(reason: string): Promise<Full> {

@@ -80,7 +80,7 @@ export function createDrillKeeper({ store, clock, log, onChange }: DrillKeeperPa
       if (known === null) void inBackground(history.list);
       return {
         running: current === undefined ? null : runningOf(current),
-        latest: known && latestOf(known),
+        ...(known === null ? { latest: null } : resultsOf(known)),
       };
     },
     history: history.list,
@@ -156,13 +156,22 @@ function merged(report: DrillReport, earlier: DrillReport | undefined): DrillRep
   return { ...report, startedAtMs: earlier.startedAtMs, outcome, problems };
 }
 
-function latestOf(reports: readonly DrillReport[]): NonNullable<DrillsView['latest']> {
+/** What the status says of the history. */
+export function resultsOf(reports: readonly DrillReport[]): Omit<DrillsView, 'running'> {
   const finished = reports.filter(({ outcome }) => outcome !== 'aborted');
   const newest = new Map(finished.map((report) => [`${report.place} ${report.name}`, report]));
-  return [...newest.values()].map(({ name, place, outcome, startedAtMs }) => ({
+  const proof = finished.findLast(
+    ({ outcome, place, hasOwnData }) => outcome === 'passed' && (place === 'live' || hasOwnData),
+  );
+  const resultOf = ({
+    id,
     name,
     place,
     outcome,
     startedAtMs,
-  }));
+  }: DrillReport): NonNullable<DrillsView['lastProof']> => ({ id, name, place, outcome, startedAtMs });
+  return {
+    latest: [...newest.values()].map(resultOf),
+    lastProof: proof === undefined ? null : resultOf(proof),
+  };
 }

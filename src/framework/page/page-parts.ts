@@ -1,8 +1,7 @@
 import { html } from 'hono/html';
 import { timeOf } from '../../assessment/archive-status.ts';
-import type { NextStep, Phrase, StatusLine } from '../../assessment/phrase.ts';
+import type { NextStep, Phrase, Standing, StatusLine } from '../../assessment/phrase.ts';
 import { commandLinesOf, type PageView } from './command-lines.ts';
-import type { Standing } from './safety.ts';
 
 /** Markup from the `html` template tag, which escapes every string that is inserted into it. */
 export type Html = ReturnType<typeof html>;

@@ -1,5 +1,6 @@
 import { html } from 'hono/html';
 import { archiveDetails, archiveSummary } from '../../assessment/archive-status.ts';
+import { assess } from '../../assessment/assess.ts';
 import {
   AFTER_UNINSTALL,
   defectLines,
@@ -8,6 +9,7 @@ import {
   memberRow,
   NO_ENDPOINTS,
   progressLines,
+  safetyLine,
   summaryLines,
 } from '../../assessment/cluster-status.ts';
 import { fateLines, nextStepOf, outageHeadline, riskLines } from '../../assessment/outage-status.ts';
@@ -30,8 +32,8 @@ import {
   textHtml,
 } from './page-parts.ts';
 import { drillsPanel, recoveriesPanel, runningSteps } from './recovery-pictures.ts';
-import { answersOf } from './safety.ts';
-import { overallOf, tasksHtml, tasksLink, tasksOf } from './tasks.ts';
+import { answersOf, VERDICT_TEXTS } from './safety.ts';
+import { tasksHtml, tasksLink, tasksOf } from './tasks.ts';
 import { timelineHtml } from './timeline-list.ts';
 import { windowPanel } from './window-picture.ts';
 
@@ -84,9 +86,9 @@ function uninstalledHtml(skipped: readonly string[]): Html {
 
 function clusterHtml(data: PageData): Html {
   const { view } = data;
-  const answers = answersOf(data);
-  const tasks = tasksOf(view, answers);
-  const overall = overallOf(tasks);
+  const answers = answersOf(view);
+  const tasks = tasksOf(view);
+  const { standing: overall, verdict } = assess(view).safety;
   const cards = answers.map(
     ({ question, standing, value, detail }) =>
       html`<section class="panel answer"><h3>${question}</h3><p class="value">${mark(standing)}${value}</p>${note(detail)}</section>`,
@@ -95,7 +97,7 @@ function clusterHtml(data: PageData): Html {
   const work = outlook === null && progressLines(view).length > 0 && panel('In progress', progressHtml(view));
   return html`<div id="outage">${outlook && outageHtml(view, outlook)}</div>
 <section id="safety"><h2>Is the data safe?</h2>
-<p class="verdict">${mark(overall.standing)}<span>${overall.text} ${tasksLink(tasks)}</span></p>
+<p class="verdict">${mark(overall)}<span>${VERDICT_TEXTS[verdict]} ${tasksLink(tasks)}</span></p>
 <div class="grid">${cards}</div></section>
 <section id="to-do"><h2>What do I have to do?</h2><div class="panel">${tasksHtml(view, tasks)}</div></section>
 <section id="present"><h2>What is there now?</h2>
@@ -133,7 +135,7 @@ function detailPanels(view: PublishedView): readonly Html[] {
   const defects = defectLines(view);
   return [
     panel('Members', memberTable(view.members)),
-    panel('Cluster', linesHtml([clients, ...summaryLines(view)]), 'half'),
+    panel('Cluster', linesHtml([clients, ...summaryLines(view), safetyLine(view)]), 'half'),
     panel('Backups', linesHtml(backups), 'half'),
     ...(defects.length === 0 ? [] : [panel('Known etcd defects', linesHtml(defects))]),
   ];

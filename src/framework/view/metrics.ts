@@ -1,4 +1,5 @@
-import { type Problem, problemsAt } from '../../assessment/assess.ts';
+import { assess, type Problem, problemsAt } from '../../assessment/assess.ts';
+import { VERDICTS } from '../../assessment/safety.ts';
 import {
   ARCHIVE_STATES,
   gapsAfterFirstBackup,
@@ -245,6 +246,17 @@ export const SERIES: readonly Series[] = [
   byCode('blocked', 'Scheduler actions that are currently blocked, by reason.'),
   byCode('warnings', 'Active warnings, by code.'),
   byCode('notices', 'Notices about TLS, by code.'),
+  byCode('conditions', 'The other problems and the missing proofs, by code.'),
+  labelled(
+    'gauge',
+    'data_safe',
+    '1 for the current answer to whether the data is safe.',
+    ['verdict'],
+    (view) => {
+      const { safety } = assess(view);
+      return VERDICTS.map(({ verdict }) => [{ verdict }, Number(safety.verdict === verdict)]);
+    },
+  ),
   one(
     'gauge',
     'members_compared_timestamp_seconds',
@@ -343,7 +355,6 @@ export const SERIES: readonly Series[] = [
 
 export const createMetrics = (): Metrics => createRegistry(SERIES);
 
-/** Whether the cluster has ever formed and is not being uninstalled. */
 function byCode(place: Problem['place'], help: string): Series {
   return labelled('gauge', place, help, ['code'], (view) =>
     [...Map.groupBy(problemsAt(view, place), ({ code }) => code)].map(([code, all]) => [
@@ -353,6 +364,7 @@ function byCode(place: Problem['place'], help: string): Series {
   );
 }
 
+/** Whether the cluster has ever formed and is not being uninstalled. */
 function shouldServe({ epoch, uninstall }: PublishedView): boolean {
   if (epoch === null || uninstall?.confirmed === true) return false;
   return epoch.number > 1 || epoch.phase === 'formed' || epoch.phase === 'adopting';

@@ -1,3 +1,4 @@
+import type { Finding } from '../../assessment/problems.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { ConnectionEvent } from '../../mesos/scheduler-connection.ts';
 import type { EndpointView } from '../../protocol/api/endpoint-view.ts';
@@ -27,6 +28,8 @@ import type { MesosState, SchedulerSnapshot } from './snapshot.ts';
 export interface Monitor {
   /** @param record the cluster record at scheduler startup. */
   begin(record: ClusterRecord): void;
+  /** Says what the scheduler waits for before it has a record, or `null` once that wait is over. */
+  onStartWait(reason: Finding | null): void;
   /** Adds a line to the activity log. */
   report(activity: Activity): void;
   onMesosEvent(event: ConnectionEvent): void;
@@ -98,6 +101,9 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
 
   return {
     begin: noteRecord,
+    onStartWait: (reason) => {
+      blocked = reason === null ? [] : [{ ...reason, slot: null }];
+    },
     report,
     onMesosEvent: (event) => {
       if (event.kind === 'subscribed') {

@@ -23,6 +23,7 @@ export interface Publisher {
   readonly scheduler: PublishedView['scheduler'];
   /** The problems that the process has found outside the scheduler's loop. */
   readonly findings?: readonly Finding[];
+  readonly drills?: PublishedView['drills'];
 }
 
 /** Converts a scheduler snapshot into the cluster status that the API, the metrics and the CLI report. */
@@ -59,6 +60,7 @@ export function publishedViewOf(
     recovery: recoveryOf(snapshot, config.spec),
     tls: tlsViewOf(snapshot, config.spec),
     authentication: record?.authentication ?? false,
+    ...(by.drills && { drills: by.drills }),
     blocked: [...snapshot.blocked],
     warnings: [...warningsOf(snapshot, members, urls), ...(by.findings ?? [])],
     plans: plansOf(snapshot, config.spec),

@@ -38,11 +38,15 @@ export const drillSettingsSchema = z.object({
 });
 export type DrillSettings = z.infer<typeof drillSettingsSchema>;
 
+const resultSchema = z.object({ id: id.optional(), name, place, outcome, startedAtMs: wallMs });
+
 /** The part of the cluster's status that is about drills. */
 export const drillsViewSchema = z.object({
   /** The drill on the cluster itself, until it has been wound up. `isHit` is set once its fault has taken effect. */
   running: z.object({ id, name, by: z.string(), openedAtMs: wallMs, isHit: z.boolean() }).nullable(),
   /** The newest result of each drill in each place, except aborted ones. `null` until the history has been read. */
-  latest: z.array(z.object({ name, place, outcome, startedAtMs: wallMs })).nullable(),
+  latest: z.array(resultSchema).nullable(),
+  /** The last drill that passed live, or on a copy of the cluster's archive. Absent if that is not known. */
+  lastProof: resultSchema.nullable().optional(),
 });
 export type DrillsView = z.infer<typeof drillsViewSchema>;

@@ -235,6 +235,8 @@ export const publishedViewSchema = z.object({
     /** The member ID of the leader. */
     leader: z.string().nullable(),
   }),
+  /** Whether the data is safe (`yes`, `not-proven`, `not-fully` or `no`), and why not. Absent up to release 0.4. */
+  safety: z.object({ verdict: z.string(), codes: z.array(z.string()) }).optional(),
   members: z.array(memberViewSchema),
   /** The client and peer URLs. Both lists are empty until the cluster has formed. */
   endpoints: z.object({

@@ -88,12 +88,12 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
   const view = (): PublishedView | null => {
     const scheduler = source?.scheduler();
     if (source === null || scheduler == null) return null;
-    const published = publishedViewOf(scheduler.snapshot(), source.config, {
+    return publishedViewOf(scheduler.snapshot(), source.config, {
       build: options.build,
       scheduler: { url: baseUrl ?? '', elected: isElected, terms },
       findings: [...options.monitoring.warnings(), ...security.warnings()],
+      drills: scheduler.drills.view(),
     });
-    return { ...published, drills: scheduler.drills.view() };
   };
   const apiOf = (): Hono<ApiEnvironment> => activeApiOf(source, options, { metrics, liveness, view });
   const forwarding = withUnavailablePage(

@@ -1,28 +1,36 @@
 import { expect, test } from 'vitest';
+import { assess } from '../../../src/assessment/assess.ts';
 import type { PageData } from '../../../src/framework/page/page-data.ts';
 import { answersOf } from '../../../src/framework/page/safety.ts';
 import { statusPage } from '../../../src/framework/page/status-page.ts';
-import { overallOf, tasksOf } from '../../../src/framework/page/tasks.ts';
+import { archiveWarningsOf } from '../../../src/framework/view/archive-warnings.ts';
 import type { PublishedArchive, PublishedCopy } from '../../../src/protocol/api/archive-view.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import { sampleArchive, sampleMember } from '../sample-view.ts';
 import { HOUR_MS, NOW_MS, provenPage, sampleDrill, troubledPage } from './sample-page.ts';
 
 function verdictsOf(data: PageData): readonly string[] {
-  const answers = answersOf(data);
+  const answers = answersOf(data.view);
   return [
-    overallOf(tasksOf(data.view, answers)).standing,
+    assess(data.view).safety.standing,
     ...answers.map(({ standing, value }) => `${standing}: ${value}`),
   ];
 }
 const health = (state: PublishedView['health']['state'], healthyVoters: number, voters: number) =>
-  provenPage({ health: { state, healthyVoters, voters, leader: healthyVoters > voters / 2 ? '1' : null } });
+  provenPage({
+    size: voters,
+    health: { state, healthyVoters, voters, leader: healthyVoters > voters / 2 ? '1' : null },
+  });
 const archive = (changes: Parameters<typeof sampleArchive>[0]) =>
-  provenPage({ archive: sampleArchive(changes) });
-const drills = (...reports: Parameters<typeof sampleDrill>[0][]) => ({
-  ...provenPage(),
-  drills: reports.map((changes) => sampleDrill(changes)),
-});
+  provenPage({
+    archive: sampleArchive(changes),
+    warnings: [...archiveWarningsOf(sampleArchive(changes), NOW_MS)],
+  });
+const drills = (...reports: Parameters<typeof sampleDrill>[0][]) =>
+  provenPage(
+    {},
+    reports.map((changes) => sampleDrill(changes)),
+  );
 const surveyed = (changes: Partial<NonNullable<PublishedArchive['lastSurvey']>>) =>
   archive({ lastSurvey: { atMs: NOW_MS, problem: null, damage: [], reachesPresent: true, ...changes } });
 const tested = (ageMs: number, problems: string[] = []) =>
@@ -92,10 +100,15 @@ test.for<[string, PageData, string, string]>([
   [
     'a failed drill before another',
     drills({ outcome: 'failed' }, { name: 'other' }),
-    'bad',
-    'bad: Failed just now',
+    'warning',
+    'warning: Failed just now',
   ],
-  ['a failed live drill', drills({ outcome: 'failed', place: 'live' }, {}), 'bad', 'bad: Failed just now'],
+  [
+    'a failed live drill',
+    drills({ outcome: 'failed', place: 'live' }, {}),
+    'warning',
+    'warning: Failed just now',
+  ],
   ['an unread archive', archive({ lastSurvey: null }), 'unknown', 'unknown: Up to date'],
   ['a survey that cannot tell', surveyed({ reachesPresent: null }), 'unknown', 'unknown: Up to date'],
   ['a segment gone', surveyed({ reachesPresent: false }), 'bad', 'bad: Incomplete'],
@@ -161,5 +174,5 @@ test('the second place is good only while it follows, and once it has passed a t
   expect(copied({ lastVerification: { ...passed, problems: ['damaged'] } })).toBe('warning: Up to date');
   expect(copied({ lagMs: HOUR_MS })).toBe('warning: 1h behind');
   expect(copied({ state: 'away', problem: 'denied' })).toBe('warning: Lag unknown');
-  expect(copied({ copiedRevision: '0' })).toBe('warning: Lag unknown');
+  expect(copied({ copiedRevision: '0' })).toBe('unknown: Lag unknown');
 });

@@ -1,4 +1,5 @@
 import type { EpochSurvey } from '../../../src/backup/upkeep/survey.ts';
+import { resultsOf } from '../../../src/framework/drills/drill-keeper.ts';
 import type { PageData } from '../../../src/framework/page/page-data.ts';
 import { type DrillReport, NOT_MEASURED } from '../../../src/protocol/api/drill-report.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
@@ -8,13 +9,17 @@ export const HOUR_MS = 3_600_000;
 export const NOW_MS = sampleView().atMs;
 
 /** A cluster whose safety is proven, with `changes` applied to its status. */
-export function provenPage(changes: Partial<PublishedView> = {}): PageData {
+export function provenPage(changes: Partial<PublishedView> = {}, drills = [sampleDrill()]): PageData {
   return {
-    view: sampleView({ archive: sampleArchive(), ...changes }),
+    view: sampleView({
+      archive: sampleArchive(),
+      drills: { running: null, ...resultsOf(drills) },
+      ...changes,
+    }),
     timeline: { entries: [], problem: null },
     window: windowOf([[5, 90]]),
     recoveries: [],
-    drills: [sampleDrill()],
+    drills,
   };
 }
 
@@ -128,5 +133,11 @@ export function troubledPage(text: string): PageData {
     epochs,
     damaged: [{ object: text, problem: text }],
   };
-  return { ...rest, view, drills, timeline: { entries, problem: text }, window: { ...windowOf([]), survey } };
+  return {
+    ...rest,
+    view: { ...view, drills: { running: null, ...resultsOf(drills) } },
+    drills,
+    timeline: { entries, problem: text },
+    window: { ...windowOf([]), survey },
+  };
 }

@@ -173,6 +173,8 @@ test('status warns about a member whose fsync is slow, and old drills are notice
     problems: [],
   });
   await prometheus.awaitResult('count(ALERTS{alertname=~"EtcdMesosDrill(Failed|Overdue)"}) == 2');
+  await prometheus.awaitResult('ALERTS{alertname="EtcdMesosDataNotSafe",verdict="not-fully"}');
+  expect(await trial.command('status')).toMatch(/^data safe +not fully .*drill-failed/m);
 
   const pattern = new RegExp(`${slow.slot} on ${slow.hostname} is too slow.* about (\\d+) ms`);
   const [, p99Ms] = await until('the warning', 2 * PHASE_MS_MAX, async () =>

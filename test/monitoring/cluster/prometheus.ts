@@ -29,8 +29,8 @@ export interface Prometheus {
   awaitTargets(addresses: readonly string[]): Promise<void>;
 }
 
-/** A busy test machine may really have a slow disk. */
-export const ALERTS = 'ALERTS{alertname!="EtcdMesosSlowDisk"}';
+/** A busy test machine may really have a slow disk. A cluster that has had no drill is never called safe. */
+export const ALERTS = 'ALERTS{alertname!~"EtcdMesos(SlowDisk|DataNotSafe)"}';
 
 /** Such as `NoQuorum`, `MemberDown etcd-0` or `Blocked update-waits`. */
 export const nameOf = ({ alertname = '', slot, code }: Labels): string =>

@@ -5,10 +5,12 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { PROXY_REPORT_HEADER } from '../../../src/protocol/api/proxy-report.ts';
 import { runCli } from '../../cli/run-cli.ts';
+import { endpointAt } from '../../member-access.ts';
+import { createKvClient } from '../../real-etcd/kv-client.ts';
 import { lacksZooKeeper, skipUnless } from '../../needs.ts';
 import { PHASE_MS_MAX, type Trial } from '../../production/trial.ts';
 import { startRecoveryTrial } from '../../recovery/trial.ts';
-import { freePorts } from '../../wait.ts';
+import { clock, freePorts } from '../../wait.ts';
 import { startZooKeeper } from '../../zookeeper-server.ts';
 import { serve } from '../fake-member.ts';
 import { startProxy } from '../proxy-process.ts';
@@ -52,6 +54,8 @@ test('status names the proxies that a closed cluster does not let in, also if th
   await tokenless.end('SIGKILL');
   await awaitWarning(trial, /^$/);
   expect((await refused.status()).ready).toBe(true);
+  const client = createKvClient(endpointAt(refused.url), clock);
+  await client.put('served', 'again', AbortSignal.timeout(PHASE_MS_MAX)).finally(client.close);
 });
 
 test('status names a proxy that reaches the supervisors of an open cluster, but not etcd', async (context) => {

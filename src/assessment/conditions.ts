@@ -1,0 +1,157 @@
+import { countOf } from '../base/quantities.ts';
+import type { PublishedArchive, PublishedCopy } from '../protocol/api/archive-view.ts';
+import { describePlace } from '../protocol/api/drill-report.ts';
+import type { PublishedPlan, PublishedView } from '../protocol/api/view.ts';
+import { LAG_MS_MAX, lastTestOf, PROOF_MS_MAX, surveyOf, timeOf } from './archive-status.ts';
+import { COPY_LAG_MS_MAX } from './copy-status.ts';
+import type { NextStep } from './phrase.ts';
+import type { Finding, ProblemCode } from './problems.ts';
+import { NO_FENCE } from './storage-status.ts';
+
+/* The problems that follow from a status itself, whichever release has published it. A missing proof is one too. */
+
+export interface Condition extends Finding {
+  /** Replaces the step of its row. */
+  readonly next?: NextStep;
+}
+
+const when = (holds: boolean, code: ProblemCode, message: string): readonly Condition[] =>
+  holds ? [{ code, message }] : [];
+
+/** @param isBlind whether what the scheduler knows of the members is out of date */
+export function conditionsOf(view: PublishedView, isBlind: boolean): readonly Condition[] {
+  const { cluster, mesos, uninstall, health } = view;
+  if (uninstall?.confirmed === true)
+    return [{ code: 'uninstalling', message: 'the members and their data are being removed' }];
+  // A first start subscribes only after its checks.
+  const lacksMaster = !mesos.subscribed && (cluster !== null || mesos.problem !== null);
+  return [
+    ...when(lacksMaster, 'mesos-unreachable', `not subscribed: ${mesos.problem ?? 'no master'}`),
+    ...(isBlind ? [] : [...quorumConditions(view), ...memberConditions(view)]),
+    ...view.plans.filter(needsAttention).flatMap((plan) => planConditions(view, plan)),
+    // The lag is measured against the members' revision, so it says nothing while they are out of sight.
+    ...archiveConditions(view, !isBlind && health.leader !== null),
+    ...drillConditions(view),
+  ];
+}
+
+const isReported = ({ blocked, warnings }: PublishedView, ...codes: readonly ProblemCode[]): boolean =>
+  [...blocked, ...warnings].some(({ code }) => codes.some((one) => one === code));
+
+function quorumConditions(view: PublishedView): readonly Condition[] {
+  const { state, voters, healthyVoters } = view.health;
+  const { outlook } = view.recovery;
+  if (outlook !== null) return when(!isReported(view, 'no-quorum'), 'no-quorum', outlook.message);
+  if (state === 'forming') return [];
+  const message = `${healthyVoters} of ${countOf(voters, 'voter')} healthy`;
+  if (state === 'unknown' || state === 'quorum-lost' || healthyVoters <= voters - healthyVoters)
+    return [{ code: 'quorum-unconfirmed', message }];
+  if (healthyVoters < Math.max(voters, view.size))
+    return [{ code: 'voters-missing', message: `${message}, ${view.size} configured` }];
+  return when(view.size === 1, 'single-member', 'the cluster survives no failure of its only member');
+}
+
+export const alarmsOf = ({ members }: PublishedView): readonly string[] => [
+  ...new Set(members.flatMap(({ alarms }) => alarms.map(({ alarm }) => alarm))),
+];
+
+function memberConditions(view: PublishedView): readonly Condition[] {
+  const alarms = isReported(view, 'no-space', 'corrupt') ? [] : alarmsOf(view);
+  return [
+    ...when(alarms.length > 0, 'etcd-alarm', `etcd refuses writes (alarm ${alarms.join(', ')})`),
+    ...view.members.flatMap(({ slot, problem }): readonly Condition[] =>
+      problem === null ? [] : [{ code: 'member-unhealthy', slot, message: problem }],
+    ),
+  ];
+}
+
+/** Whether a plan is paused, has failed or may need confirmation. Only these plans are listed in the status. */
+export function needsAttention({ name, status, paused }: PublishedPlan): boolean {
+  return paused !== undefined || (name === 'update' && status !== 'COMPLETE') || status === 'ERROR';
+}
+
+export function describePlan({ status, phases, paused, errors }: PublishedPlan): string {
+  const steps = phases.flatMap((phase) => phase.steps);
+  const done = steps.filter((step) => step.status === 'COMPLETE').length;
+  const reason =
+    errors[0] ??
+    (paused === undefined
+      ? steps.find((step) => step.status !== 'COMPLETE')?.message
+      : `paused by ${paused.by} since ${new Date(paused.atMs).toISOString()}`);
+  const count = steps.length === 0 ? '' : `, ${done} of ${steps.length} steps complete`;
+  return `${status}${count}${reason === undefined ? '' : `: ${reason}`}`;
+}
+
+function planConditions(view: PublishedView, plan: PublishedPlan): readonly Condition[] {
+  const { name, status, paused } = plan;
+  const message = `the plan ${name} is ${describePlan(plan)}`;
+  if (name === 'recovery' && paused !== undefined)
+    return when(!isReported(view, 'recovery-paused'), 'recovery-paused', message);
+  const code = status === 'ERROR' || paused !== undefined ? 'plan-stopped' : 'update-pending';
+  return [{ code, message, next: { advice: 'To see the steps:', command: `plan show ${name}` } }];
+}
+
+function archiveConditions(view: PublishedView, isMeasured: boolean): readonly Condition[] {
+  const { archive, atMs } = view;
+  if (archive === null) return when(!isReported(view, 'no-archive'), 'no-archive', 'there are no backups');
+  const { copy } = archive;
+  const isCurrent = (place: PublishedArchive | PublishedCopy, lagMsMax: number): boolean =>
+    isMeasured &&
+    place.state === 'following' &&
+    place.lagMs < lagMsMax &&
+    surveyOf(place).standing === 'good';
+  const isProven = (place: PublishedCopy): boolean =>
+    isCurrent(place, COPY_LAG_MS_MAX) &&
+    place.copiedRevision !== '0' &&
+    lastTestOf(place, atMs).standing === 'good';
+  const test = lastTestOf(archive, atMs);
+  return [
+    ...[archive, ...(copy ? [copy] : [])].flatMap(storageConditions),
+    ...when(
+      !isCurrent(archive, LAG_MS_MAX) || archive.lastFull === null,
+      'archive-unproven',
+      'the archive is not known to hold the present state',
+    ),
+    ...when(
+      copy !== undefined && !isProven(copy),
+      'archive-copy-unproven',
+      'the copy is not known to restore the present state',
+    ),
+    ...when(
+      archive.id !== null && test.standing !== 'good',
+      'restore-unproven',
+      `last test restore: ${test.text}`,
+    ),
+  ];
+}
+
+function storageConditions({
+  place,
+  state,
+  problem,
+  storage,
+}: PublishedArchive | PublishedCopy): readonly Condition[] {
+  const failure = (state === 'following' ? problem : null) ?? storage?.problem;
+  return [
+    ...when(failure !== undefined, 'archive-upkeep-fails', `${place}: ${failure}`),
+    ...when(storage?.canFence === false, 'archive-unfenced', `${place}: ${NO_FENCE}`),
+  ];
+}
+
+function drillConditions({ drills, atMs }: PublishedView): readonly Condition[] {
+  const proof = drills?.lastProof;
+  if (proof === undefined) return [{ code: 'drill-unproven', message: 'the history of drills is not known' }];
+  const message = `no drill has passed on this cluster, or on a copy of its archive${proof === null ? '' : ', for 30 days'}`;
+  return when(proof === null || atMs - proof.startedAtMs >= PROOF_MS_MAX, 'drill-unproven', message);
+}
+
+/** A failed drill counts until the same drill passes in the same place. */
+export function failedDrillsOf({ drills }: PublishedView): readonly Condition[] {
+  return (drills?.latest ?? [])
+    .filter(({ outcome }) => outcome === 'failed')
+    .map(({ id, name, place, startedAtMs }) => ({
+      code: 'drill-failed',
+      message: `the drill ${name} failed ${describePlace(place)} at ${timeOf(startedAtMs)}`,
+      ...(id !== undefined && { next: { advice: 'To see what went wrong:', command: `drill show ${id}` } }),
+    }));
+}
