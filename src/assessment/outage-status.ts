@@ -47,8 +47,9 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
 function stepOf(view: PublishedView, outlook: RecoveryOutlook): NextStep {
   const found = (wanted: ProblemCode): { readonly message: string } | undefined =>
     [...view.blocked, ...view.warnings].find(({ code }) => code === wanted);
-  // If the larger --mem does not fit, a still larger one is no cure.
-  const starved = found('cure-lacks-room') === undefined ? found('out-of-memory') : undefined;
+  // More memory is no cure if it does not fit, or if the members cannot talk to each other.
+  const isInVain = found('cure-lacks-room') !== undefined || found('certificate-expired') !== undefined;
+  const starved = isInVain ? undefined : found('out-of-memory');
   if (starved !== undefined && outlook.members.every(({ fate }) => fate !== 'unreachable'))
     return {
       advice: `Memory is short: ${starved.message}. Restart the scheduler with a larger --mem, which needs no quorum. Then:`,

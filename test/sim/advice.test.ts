@@ -56,6 +56,14 @@ const inTurn =
     for (const act of acts) await act(world, hosts);
   };
 
+/** Such kills look like a lack of memory, which must not hide the real cause. */
+const killEtcdTwice: Act = async (world) => {
+  for (const waitMs of [3_000, 5_000]) {
+    for (const host of world.seatHosts()) world.killEtcd(host);
+    await world.run(waitMs);
+  }
+};
+
 /** Runs the command with which `status` ends. */
 async function runPrinted(world: World, more = ''): Promise<void> {
   await until(world, 'the archive is read', () => world.outlook()?.isReadingArchive === false);
@@ -75,7 +83,13 @@ const CASES: readonly Case[] = [
     follow: paste,
     epoch: 2,
   },
-  { code: 'recovery-needs-approval', cause: destroy, advice: 'Otherwise run this', follow: paste, epoch: 2 },
+  {
+    code: 'recovery-needs-approval',
+    cause: inTurn(destroy, killEtcdTwice),
+    advice: 'Otherwise run this',
+    follow: paste,
+    epoch: 2,
+  },
   {
     code: 'recovery-impossible',
     options: { isArchived: true, hosts: 6, spec: { recovery: { ...RECOVERY_SPEC, maxLossMs: YEAR_MS } } },
@@ -181,9 +195,11 @@ const CASES: readonly Case[] = [
   {
     code: 'certificate-expired',
     options: { spec: { tls: { isRequired: true, lifetimeMs: 20_000 } } },
-    cause: (world) => {
+    cause: async (world) => {
       world.tls?.authorities.loseKeys();
       world.killScheduler('together with the key', 20_000);
+      await world.run(20_000);
+      await killEtcdTwice(world, []);
     },
     advice: 'Otherwise replace the CA',
     follow: paste,

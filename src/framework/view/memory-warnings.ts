@@ -33,6 +33,8 @@ export function memoryKillWarningsOf({
 /** If the kernel kills only etcd, as it does in Docker, nobody is told why. */
 function keepsBeingKilled({ etcd, problem, dataProblem }: MemberStatus): boolean {
   if (problem === null || dataProblem !== null || etcd?.lastExit == null || etcd.restarts < 2) return false;
+  // The last exit stays the problem until etcd serves clients, which it may not do for want of a quorum.
+  if (etcd.servesPeers) return false;
   return problem.includes('SIGKILL') || etcd.lastExit.line.includes('out of memory');
 }
 
