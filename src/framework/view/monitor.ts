@@ -106,19 +106,11 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
     },
     report,
     onMesosEvent: (event) => {
-      if (event.kind === 'subscribed') {
-        masterUrl = event.url;
-        const version = event.master?.version ?? 'of unknown version';
-        const text = `subscribed as ${event.frameworkId}`;
-        report({ slot: null, text, reason: `master ${version}`, level: isMasterLost ? 'notice' : undefined });
-        isMasterLost = false;
-      } else if (event.kind === 'disconnected') {
-        // Log only the first failure, so that a long outage does not flood the activity log.
-        const reason = event.error.message;
-        const text = 'lost the connection to the Mesos master';
-        if (!isMasterLost) report({ slot: null, text, reason, level: 'warning' });
-        isMasterLost = true;
-      }
+      if (event.kind === 'subscribed') masterUrl = event.url;
+      const activity = connectionChange(event, isMasterLost);
+      if (activity === null) return;
+      report(activity);
+      isMasterLost = event.kind === 'disconnected';
     },
     onLaunch: (tasks) => {
       for (const { task, slot, text, reason } of tasks) {
@@ -173,6 +165,22 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
       };
     },
   };
+}
+
+function connectionChange(event: ConnectionEvent, wasLost: boolean): Activity | null {
+  if (event.kind === 'subscribed') {
+    const reason = `master ${event.master?.version ?? 'of unknown version'}`;
+    return {
+      slot: null,
+      text: `subscribed as ${event.frameworkId}`,
+      reason,
+      level: wasLost ? 'notice' : undefined,
+    };
+  }
+  // Log only the first failure, so that a long outage does not flood the activity log.
+  if (event.kind !== 'disconnected' || wasLost) return null;
+  const text = 'lost the connection to the Mesos master';
+  return { slot: null, text, reason: event.error.message, level: 'warning' };
 }
 
 function countsOf({
