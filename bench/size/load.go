@@ -57,7 +57,7 @@ func every(interval time.Duration, kind string, request func(context.Context, *c
 			lock.Lock()
 			defer lock.Unlock()
 			if err != nil {
-				own.failures[fmt.Sprintf("%s: %.100s", kind, err)]++
+				own.failures[fmt.Sprintf("%s: %.200s", kind, err)]++
 			}
 			if kind == "write" {
 				own.writesMs = append(own.writesMs, time.Since(sent).Seconds()*1000)
