@@ -1,5 +1,6 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { until } from '../../test/wait.ts';
 
@@ -10,6 +11,8 @@ export interface Limits {
 
 const CONTROLLERS = ['cpu', 'memory'] as const;
 const PERIOD_US = 100_000;
+/** The kernel goes on emptying a cache for as long as a load refills it. */
+const EMPTYING_MS_MAX = 5_000;
 
 /** Stands in for the isolation of Apache Mesos with `--cgroups_enable_cfs`. It needs root and cgroups v1. */
 export class Containers {
@@ -43,9 +46,12 @@ export class Containers {
 
   /** Unlike `drop_caches`, this reaches the pages that etcd has mapped, and spares the rest of the machine. */
   async emptyCaches(): Promise<void> {
-    await Promise.all(
-      [...this.#names].map((name) => writeFile(join(groupOf('memory', name), 'memory.force_empty'), '0')),
-    );
+    const emptied = [...this.#names].map(async (name) => {
+      const options = { cwd: groupOf('memory', name), timeout: EMPTYING_MS_MAX, stdio: 'inherit' } as const;
+      const [code] = await once(spawn('sh', ['-c', 'echo 0 > memory.force_empty'], options), 'exit');
+      if (code !== 0 && code !== null) throw new Error(`cannot empty the cache of ${name}`);
+    });
+    await Promise.all(emptied);
   }
 
   async remove(): Promise<void> {

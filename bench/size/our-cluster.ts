@@ -67,6 +67,7 @@ export class OurCluster {
   readonly #shape: Shape;
   readonly #stopConfining: () => Promise<void>;
   #load: Load | undefined;
+  #proxyLines: readonly string[] = [];
   #etcdOptions: readonly string[] = [];
 
   constructor(trial: Trial, data: Data, shape: Shape) {
@@ -87,6 +88,7 @@ export class OurCluster {
   async startLoad(): Promise<Load> {
     const proxy = await this.#trial.startProxy();
     this.containers.enter('proxy', proxy.pid);
+    this.#proxyLines = proxy.lines;
     await proxy.awaitServing(this.#trial.record().seats.map(clientUrlOf));
     this.#load = await this.#data.startLoad(`-endpoint=${proxy.url}`);
     return this.#load;
@@ -178,6 +180,9 @@ export class OurCluster {
 
   async end(hasFailed: boolean): Promise<void> {
     await Promise.all([this.#load?.stop(), this.#stopConfining()]);
+    // These explain failed requests.
+    for (const line of this.#proxyLines)
+      if (/"(member-failing|leader-lost|lost)"/.test(line)) console.error(line);
     await this.#trial.end(hasFailed);
     await this.containers.remove();
   }
