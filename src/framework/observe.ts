@@ -13,6 +13,7 @@ import { withForgotten, withSeatsFromOffers } from './adoption/seats-found-in-of
 import type { Archiving } from './archiving/archiving.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { DrillKeeper } from './drills/drill-keeper.ts';
+import type { DataComparison } from './members/data-comparison.ts';
 import { createQuorumHistory } from './members/quorum-history.ts';
 import { createRevisionHistory } from './members/revision-history.ts';
 import type { StatusWatch } from './members/status-watch.ts';
@@ -59,6 +60,7 @@ export interface ObserverParts {
   readonly mesos: Pick<MesosDriver, 'view'>;
   readonly watch: Pick<StatusWatch, 'views'>;
   readonly scans: Pick<Observation, 'scanning'>;
+  readonly comparison: Pick<DataComparison, 'newest'>;
   readonly archiving: Pick<Archiving, 'claimed' | 'observe'>;
   readonly recoveryWork: Pick<RecoveryWork, 'observe'>;
   readonly drills?: Pick<DrillKeeper, 'observe'>;
@@ -107,6 +109,7 @@ export function createObserver(parts: ObserverParts): Observer {
         refused: refusedSlots(refusals, view, record, atMs),
         members,
         scanning: parts.scans.scanning,
+        differing: parts.comparison.newest()?.differing,
         role,
         wallMs,
         monotonicMs: atMs,
@@ -191,6 +194,7 @@ export function observe(input: {
   readonly recovery: Observation['recovery'];
   readonly authorities?: Observation['authorities'];
   readonly scanning?: Observation['scanning'];
+  readonly differing?: Observation['differing'];
   readonly drill?: Observation['drill'];
 }): Observation {
   const { record, view, offers, wallMs } = input;
@@ -213,6 +217,7 @@ export function observe(input: {
     },
     members: input.members,
     scanning: input.scanning,
+    differing: input.differing,
     archive: input.archive,
     expiredRevision: input.expiredRevision,
     revisions: input.revisions,

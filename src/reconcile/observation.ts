@@ -167,6 +167,8 @@ export interface Observation {
   readonly members: ReadonlyMap<string, MemberView>;
   /** The seat that this scheduler has ordered to scan a large database. Its status shows that only later. */
   readonly scanning?: string | undefined;
+  /** The slots whose data the last comparison has found to differ. */
+  readonly differing?: readonly string[] | undefined;
   /** The state of the archive, or `null` if no archive is configured. */
   readonly archive: ObservedArchive | null;
   /** The newest revision that is old enough to compact. `null` if unknown or if periodic compaction is off. */

@@ -53,6 +53,7 @@ describe('an observer', () => {
     const keeper = { current: first };
     const observer = createObserver({
       scans: {},
+      comparison: { newest: () => null },
       config: CONFIG,
       clock,
       ids: { uuid: () => 'id' },

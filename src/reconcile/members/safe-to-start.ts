@@ -75,11 +75,12 @@ export function resumptionOf(pass: Pass, seat: DraftSeat): OrderBody & { kind: '
 
 /**
  * etcd's startup check makes the peers scan their databases while they are the whole quorum. If that takes long, it is
- * left out after a planned stop (rule H6). The scheduler's own comparison still covers the member.
+ * left out after a planned stop (rule H6), unless the scheduler's own comparison has found that the member differs.
  */
 function sparesPeers(pass: Pass, seat: DraftSeat): boolean {
   const { disruption, seats } = pass.record;
   if (disruption?.seat !== seat.id || !disruption.begun || disruption.forced) return false;
+  if (pass.seen.differing?.includes(seat.slot) === true) return false;
   const isPlanned = ['restart', 'update', 'reconfigure'].includes(disruption.kind);
   return isPlanned && seats.some((peer) => isScanLong(freshStatus(pass, peer)?.probe));
 }
