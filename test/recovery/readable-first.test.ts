@@ -23,7 +23,7 @@ test('a restore from a damaged backup stops no member, and works from a verified
     (await Promise.all(trial.record().seats.map(statusOf))).map(({ raftTerm }) => raftTerm);
   const before = await terms();
   const refused = await trial.cli('restore', '--into-cluster', `--to=${target}`, '--yes');
-  expect([refused.code, refused.stdout]).toEqual([1, expect.stringContaining('checksum')]);
+  expect([refused.code, refused.stdout]).toEqual([1, expect.stringContaining('/data is damaged')]);
   expect(await terms()).toEqual(before);
   expect(await clients.lostWrites()).toEqual([]);
 
