@@ -48,14 +48,17 @@ test.for([
 test.for([
   [
     '3.4.23',
-    [15220, 15271, 15495, 15548, 17507, 17529, 17780, 18089, 19179, 20071, 20221, 20418, 20547, 20650, 21694],
+    [
+      15220, 15271, 15495, 15548, 17507, 17529, 17780, 18089, 19179, 20071, 20221, 20418, 20547, 20650, 21694,
+      22340,
+    ],
   ],
-  ['3.4.45', [20071, 21694]],
-  ['3.5.16', [18799, 19179, 20071, 20221, 20418, 20547, 20650, 20793, 21694]],
-  ['3.5.30', [21694]],
-  ['3.5.31', []],
-  ['3.6.4', [20418, 20547, 20650, 21694]],
-  ['3.6.12', []],
+  ['3.4.45', [20071, 21694, 22340]],
+  ['3.5.16', [18799, 19179, 20071, 20221, 20418, 20547, 20650, 20793, 21694, 22340]],
+  ['3.5.30', [21694, 22340]],
+  ['3.5.31', [22340]],
+  ['3.6.4', [20418, 20547, 20650, 21694, 22340]],
+  ['3.6.12', [22340]],
 ] as const)('etcd %s is supported, with warnings for its defects', ([text, issues]) => {
   const { refusal, warnings } = judgeVersion(version(text));
   expect(refusal).toBeNull();
@@ -105,7 +108,7 @@ test.for([
     judgeVersion(version(text)).warnings.filter((one) => one.includes(words));
   for (const fix of fixes) {
     const before = fix.replace(/\d+$/, (patch) => String(Number(patch) - 1));
-    expect(warningsOf(before)).toEqual([expect.stringMatching(`\\w; fixed in ${fix}$`)]);
+    expect(warningsOf(before)).toEqual([expect.stringMatching(`[\\w)]; fixed in ${fix}$`)]);
     expect(warningsOf(fix)).toEqual([]);
   }
 });
