@@ -67,8 +67,8 @@ export const PLACE_DISASTERS = {
       leave();
       await awaitCopied(scene);
       say('the scheduler that feeds the copy is replaced, and wakes up');
-      world.planCrash({ kind: 'any archive', nth: 1, when: 'held', downMs: random.between(12_000, 25_000) });
-      await world.run(random.between(15_000, 30_000));
+      world.planCrash({ kind: 'any archive', nth: 1, when: 'held', downMs: random.between(18_000, 31_000) });
+      await world.run(random.between(21_000, 36_000));
       await loseMembersOnce(scene, leave);
       await destroy(scene, world.seatHosts());
     },
