@@ -16,7 +16,9 @@ type Act = (world: World, majority: readonly string[]) => unknown;
 interface Case {
   readonly code: ProblemCode;
   readonly options?: Partial<WorldOptions>;
-  /** Absent if the options keep the cluster from forming. */
+  /** What happens before the first start. */
+  readonly prepare?: (world: World) => unknown;
+  /** Absent if the cluster never forms. */
   readonly cause?: Act;
   readonly advice: string;
   readonly follow: Act;
@@ -205,6 +207,12 @@ const CASES: readonly Case[] = [
     follow: paste,
   },
   {
+    code: 'waits-for-offers',
+    prepare: (world) => switchOff(world, world.hosts),
+    advice: 'Add resources',
+    follow: (world) => switchOn(world, world.hosts),
+  },
+  {
     code: 'offers-never-fit',
     options: { spec: { resources: { ...RESOURCES, cpus: 1000 } } },
     advice: 'ask for less',
@@ -243,6 +251,7 @@ test.for(CASES)('the advice for $code brings the writes back', async (one) => {
       await world.run(1_000);
     }
   };
+  await one.prepare?.(world);
   if (cause === undefined) world.startScheduler();
   else await formCluster(world, 2_000);
   const majority = world.seatHosts().slice(0, 2);
