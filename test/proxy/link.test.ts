@@ -120,6 +120,25 @@ test('a response that crosses the end of its request leaves the connection intac
   expect((await response)[0]).toMatchObject({ 'x-indexed': 'by HPACK' });
 });
 
+test.for([
+  ['is answered, however slowly', 6_000, 'late'],
+  ['is cut off when etcd would have given up', 7_000, ''],
+] as const)('a drain ends the watches soon, but a call in flight %s', async ([, atMs, expected], context) => {
+  const { call, link } = await http2World(context);
+  const [watch, write] = [await call(), await call()];
+  await watch.answer();
+  write.client.end();
+  await once(write.server, 'end');
+  const answer = buffer(write.client).then(String, () => '');
+
+  link.drain(0, 5_000, 7_000);
+  link.tick(1_000, false);
+  expect((await once(watch.client, 'trailers'))[0]).toMatchObject({ 'grpc-status': '14' });
+  link.tick(atMs, false);
+  write.server.on('error', ignore).end('late');
+  expect(await answer).toBe(expected);
+});
+
 test('a held link delivers answers, and forwards no request until it is released', async (context) => {
   const { call, link } = await http2World(context);
   const first = await call();

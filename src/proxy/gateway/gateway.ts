@@ -31,10 +31,7 @@ export interface GatewayOptions {
 
 /** How long a new client waits for a usable member. gRPC clients allow 20 seconds for connecting. */
 const WAIT_MS_MAX = 15_000;
-/**
- * How long requests in flight may take to finish. Watches never finish, so the proxy cuts them off and the clients
- * resume them on another member.
- */
+/** How long a client has to leave. Watches never finish, so the proxy ends them, and clients resume them elsewhere. */
 const GRACE_MS: Readonly<Record<Eviction | 'proxy-stopping', number>> = {
   'old-epoch': 0,
   'leader-lost': 0,
@@ -42,6 +39,9 @@ const GRACE_MS: Readonly<Record<Eviction | 'proxy-stopping', number>> = {
   'member-leaving': 5_000,
   'proxy-stopping': 2_000,
 };
+
+/** With the default election timeout, etcd gives up a write after this long. */
+const ETCD_TIMEOUT_MS = 7_000;
 
 /** How long a planned change of leader waits for a request in flight. By then it has reached the leader's log. */
 const ANSWER_MS_MAX = 250;
@@ -180,7 +180,7 @@ export class Gateway {
     const nowMs = this.#options.clock.monotonicMs();
     for (const { socket } of this.#waiting) socket.destroy();
     this.#waiting.clear();
-    for (const link of this.#links()) link.drain(nowMs, nowMs + GRACE_MS['proxy-stopping']);
+    for (const link of this.#links()) link.drain(nowMs, GRACE_MS['proxy-stopping']);
   }
 
   #links(): Link[] {
@@ -267,7 +267,9 @@ export class Gateway {
 
   #evict({ member, links }: Route, reason: Eviction, nowMs: number): void {
     const connections = [...links].filter((link) => !link.isDraining).length;
-    for (const link of links) link.drain(nowMs, nowMs + GRACE_MS[reason]);
+    // The member may only be slow. Ending its calls sooner would fail writes that etcd is about to complete.
+    const callsMs = GRACE_MS[reason] > 0 ? member.servedAtMs + ETCD_TIMEOUT_MS - nowMs : 0;
+    for (const link of links) link.drain(nowMs, GRACE_MS[reason], callsMs);
     if (connections === 0) return;
     this.#ended[reason] += connections;
     const { slot, client } = member.address;

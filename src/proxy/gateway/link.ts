@@ -8,6 +8,8 @@ import { SchemeRewriter } from './scheme-rewriter.ts';
 
 /** If a GOAWAY cannot be sent, a draining connection counts as idle after this much silence. */
 const IDLE_MS = 500;
+/** A client that has been sent a GOAWAY begins no more streams after this long. */
+const GO_AWAY_MS = 1_000;
 /** How long a client may be silent after the proxy's own response, before its connection is closed. */
 const RESPONDED_IDLE_MS = 1_000;
 /** All links read their member's data into this buffer, so that an idle link needs no buffer of its own. */
@@ -52,7 +54,7 @@ export class Link {
   readonly #scheme: SchemeRewriter | null;
   #isConnected = false;
   #isHeld = false;
-  #drain: { endsAtMs: number; activeAtMs: number; bytes: number } | null = null;
+  #drain: { endsAtMs: number; callsEndAtMs: number; activeAtMs: number; bytes: number } | null = null;
 
   /** @param client a paused socket that has an error listener */
   constructor(client: Socket, target: Target, ports: LinkPorts) {
@@ -86,18 +88,30 @@ export class Link {
     return this.#clientFrames.protocol === 'other' && this.#client.writable && this.requests.hasUnanswered();
   }
 
-  /** Asks the client to finish its requests and to reconnect. {@link tick} closes the link at `endsAtMs`. */
-  drain(nowMs: number, endsAtMs: number): void {
-    if (!this.#isConnected) this.close();
-    else if (this.#drain !== null) this.#drain.endsAtMs = Math.min(this.#drain.endsAtMs, endsAtMs);
-    else {
-      this.#drain = { endsAtMs, activeAtMs: nowMs, bytes: this.#bytes() };
-      this.#memberFrames.insert(() => (this.#memberFrames.hasGoAway ? null : GO_AWAY));
+  /**
+   * Asks the client to finish its requests and to reconnect. A later call can only shorten the times.
+   * @param graceMs how long it may go on with work that has no visible end
+   * @param callsMs how long the member has to answer the calls in flight
+   */
+  drain(nowMs: number, graceMs: number, callsMs = graceMs): void {
+    if (!this.#isConnected) {
+      this.close();
+      return;
     }
+    const isTold = this.#memberFrames.protocol === 'http2';
+    const [endsAtMs, callsEndAtMs] = [
+      nowMs + (isTold ? Math.min(graceMs, GO_AWAY_MS) : graceMs),
+      nowMs + callsMs,
+    ];
+    if (this.#drain === null)
+      this.#memberFrames.insert(() => (this.#memberFrames.hasGoAway ? null : GO_AWAY));
+    this.#drain ??= { endsAtMs, callsEndAtMs, activeAtMs: nowMs, bytes: this.#bytes() };
+    this.#drain.endsAtMs = Math.min(this.#drain.endsAtMs, endsAtMs);
+    this.#drain.callsEndAtMs = Math.min(this.#drain.callsEndAtMs, callsEndAtMs);
   }
 
   /**
-   * Closes a draining link at its deadline. If a GOAWAY cannot be sent, closes the link as soon as it is idle.
+   * Closes a draining link when its time is up. If a GOAWAY cannot be sent, closes the link as soon as it is idle.
    * @param isHeld whether the client's further bytes must wait
    */
   tick(nowMs: number, isHeld: boolean): void {
@@ -109,7 +123,11 @@ export class Link {
     if (wasHeld || drain.bytes !== this.#bytes())
       Object.assign(drain, { activeAtMs: nowMs, bytes: this.#bytes() });
     const isIdle = this.#memberFrames.protocol !== 'http2' && nowMs - drain.activeAtMs >= IDLE_MS;
-    if (isIdle || nowMs >= drain.endsAtMs) this.close();
+    if (!isIdle && nowMs < drain.endsAtMs) return;
+    const isOwing =
+      wasHeld || this.requests.hasCalls || this.#owesResponse || this.#client.writableLength > 0;
+    if (!isOwing || nowMs >= drain.callsEndAtMs) this.close();
+    else if (this.#clientFrames.protocol === 'http2') this.#endStreams('endless');
   }
 
   /** Ends the suspect requests with an unknown outcome. With HTTP/2, the connection's other streams go on. */
@@ -120,10 +138,14 @@ export class Link {
       this.close();
       return;
     }
+    this.#endStreams('suspect');
+  }
+
+  #endStreams(which: 'suspect' | 'endless'): void {
     this.#memberFrames.insert(() => {
-      const { count, toClient, toMember } = this.requests.endSuspects();
+      const { count, toClient, toMember } = this.requests.end(which);
       this.#clientFrames.insert(() => toMember);
-      this.#ports.onRequestsEnded(count);
+      if (which === 'suspect') this.#ports.onRequestsEnded(count);
       return toClient;
     });
   }

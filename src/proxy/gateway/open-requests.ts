@@ -8,6 +8,8 @@ interface Stream {
   hasResponseHeaders: boolean;
   /** Whether that message may have gone to a lost leader. */
   isSuspect: boolean;
+  /** Whether the client has sent all that it has to say, unlike in a watch or a keep-alive. */
+  isCall?: true;
 }
 
 /** Further streams of one connection are forwarded, but not tracked. */
@@ -22,12 +24,13 @@ const WHOLE_CONNECTION = 0;
 export class OpenRequests {
   readonly #streams = new Map<number, Stream>();
 
-  noteClientFrame({ type, length, stream: id }: FrameHeader, nowMs: number): void {
+  noteClientFrame({ type, flags, length, stream: id }: FrameHeader, nowMs: number): void {
     const stream = this.#streams.get(id);
     if (type === TYPE.reset) this.#streams.delete(id);
     else if (stream !== undefined && type === TYPE.data && length > 0) stream.sentAtMs ??= nowMs;
     else if (stream === undefined && type === TYPE.headers && this.#streams.size < STREAMS_MAX)
       this.#streams.set(id, { sentAtMs: null, hasResponseHeaders: false, isSuspect: false });
+    if (stream !== undefined && type === TYPE.data && flags & END_STREAM) stream.isCall = true;
   }
 
   noteMemberFrame({ type, flags, stream: id }: FrameHeader): void {
@@ -64,19 +67,29 @@ export class OpenRequests {
     return [...this.#streams.values()].some(({ isSuspect }) => isSuspect);
   }
 
-  /** Forgets the suspect streams, and returns the frames that end them. */
-  endSuspects(): { readonly count: number; readonly toClient: Buffer; readonly toMember: Buffer } {
-    const suspects = [...this.#streams].filter(([, { isSuspect }]) => isSuspect);
-    for (const [id] of suspects) this.#streams.delete(id);
-    const toClient = suspects.flatMap(([id, { hasResponseHeaders }]) => [
+  get hasCalls(): boolean {
+    return [...this.#streams.values()].some(({ isCall }) => isCall);
+  }
+
+  /** Forgets the suspect streams, or the watches and keep-alives, and returns the frames that end them. */
+  end(which: 'suspect' | 'endless'): {
+    readonly count: number;
+    readonly toClient: Buffer;
+    readonly toMember: Buffer;
+  } {
+    const ended = [...this.#streams].filter(([, { isSuspect, isCall }]) =>
+      which === 'suspect' ? isSuspect : !isCall,
+    );
+    for (const [id] of ended) this.#streams.delete(id);
+    const toClient = ended.flatMap(([id, { hasResponseHeaders }]) => [
       frameOf(TYPE.headers, END_HEADERS | END_STREAM, id, [
         ...(hasResponseHeaders ? [] : HEAD),
         ...TIMED_OUT,
       ]),
       frameOf(TYPE.reset, 0, id, NO_ERROR),
     ]);
-    const toMember = suspects.map(([id]) => frameOf(TYPE.reset, 0, id, CANCEL));
-    return { count: suspects.length, toClient: Buffer.concat(toClient), toMember: Buffer.concat(toMember) };
+    const toMember = ended.map(([id]) => frameOf(TYPE.reset, 0, id, CANCEL));
+    return { count: ended.length, toClient: Buffer.concat(toClient), toMember: Buffer.concat(toMember) };
   }
 }
 
