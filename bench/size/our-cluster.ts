@@ -139,12 +139,10 @@ export class OurCluster {
     const old = new Set(this.#trial.record().seats.map(({ task }) => task));
     this.#etcdOptions = ['--snapshot-count', '10001'];
     await this.#restartScheduler();
-    await this.awaitView(
-      'the update',
-      ({ members }) =>
-        members.every(({ task, healthy }) => healthy && !old.has(task ?? '')) &&
-        this.#trial.record().rollout === null,
-    );
+    await this.awaitView('the update', ({ health }) => {
+      const { seats, rollout } = this.#trial.record();
+      return health.state === 'healthy' && rollout === null && seats.every(({ task }) => !old.has(task));
+    });
   }
 
   async replaceLeader(): Promise<void> {
