@@ -134,6 +134,7 @@ export class OrderWork {
         etcd.process.retryNow();
         return done('etcd is restarting');
       case 'stop':
+        if (work.graceMs > 0) await this.#options.notice.awaitLeaving();
         await etcd.process.stop(work.graceMs);
         return done('etcd has stopped');
       case 'crash':
@@ -176,10 +177,11 @@ export class OrderWork {
   }
 
   async #workOnSpace(order: Order & SpaceOrder, extraMs = 0): Promise<Receipt> {
-    const { clock, onChange } = this.#options;
+    const { clock, etcd, volume, notice, onChange } = this.#options;
     const receipt = await this.#askEtcd(order, spaceOrderMsMax(order) + extraMs, async (client, signal) => {
       this.#busy = order.kind === 'defragment' ? 'defragmenting' : null;
       onChange();
+      if (notice.isPausing && isScanLong(etcd.status().probe)) await volume.preload(order.epoch, signal);
       return { finding: await workOnSpace({ clock, client }, order, signal) };
     });
     this.#busy = null;

@@ -8,7 +8,7 @@ export const NOTICE_MS_MAX = 500;
 /** A proxy asks at least twice a second. One that has not asked for this long is not waited for. */
 const LISTENING_MS = 3_000;
 
-/** How long the proxies get to leave. They end a client's last streams after five seconds. */
+/** How long the proxies get to leave. That is how long they wait for the answer to a call. */
 export const LEAVING_MS_MAX = 7_000;
 
 interface ProxyRequest {
@@ -80,6 +80,15 @@ export class ProxyNotice {
       this.#isPausing = false;
       this.#publish();
     }
+  }
+
+  /** Waits for the proxies that the scheduler has sent away. When etcd stops with TLS, it drops their calls in flight. */
+  async awaitLeaving(): Promise<void> {
+    if (!this.#hasListeners()) return;
+    const sinceMs = this.#clock.monotonicMs();
+    await this.#announce(NOTICE_MS_MAX, ({ atMs }) => atMs > sinceMs);
+    if ([...this.#proxies.values()].some(({ isMoving }) => isMoving))
+      await this.#announce(LEAVING_MS_MAX, ({ isMoving }) => !isMoving);
   }
 
   #hasListeners(): boolean {

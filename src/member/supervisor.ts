@@ -140,6 +140,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
         if (isOpen || !isEtcdDown() || signal.aborted) continue;
         await orders.between(async () => await volume.open());
       }
+      if (!isEtcdDown()) await notice.awaitLeaving();
       await etcd.close();
       await jobs.forget().catch((error: unknown) => log.error('job still running', { error }));
       log.info('supervisor exiting');

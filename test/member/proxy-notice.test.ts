@@ -66,3 +66,18 @@ test.for([
   await clock.advance(LEAVING_MS_MAX);
   expect([await done, notice.isPausing]).toEqual([[tookMs, true], false]);
 });
+
+test.for([
+  { proxy: 'has no client here', isMoving: false, tookMs: 100 },
+  { proxy: 'still waits for answers', isMoving: true, tookMs: 3_100 },
+])('etcd is stopped after $tookMs ms if the proxy $proxy', async ({ isMoving, tookMs }) => {
+  const { clock, notice } = world('a');
+  const sinceMs = clock.monotonicMs();
+  const done = notice.awaitLeaving().then(() => clock.monotonicMs() - sinceMs);
+  await clock.advance(100);
+  notice.noteRequest('a', 9, isMoving);
+  await clock.settle();
+  await clock.advance(3_000);
+  notice.noteRequest('a', 9);
+  expect(await done).toBe(tookMs);
+});

@@ -100,6 +100,7 @@ export function createMemoryDisk(
       return state === 'absent' ? 'absent' : 'empty';
     },
     ...recoveryMethods(read, write),
+    preload: () => Promise.resolve(),
     dataDirectory,
     logDirectory: () => null,
   });
