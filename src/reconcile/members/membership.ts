@@ -222,7 +222,9 @@ export function healthOf(
     const state = silent.length > 0 ? 'needs-user' : isFullyHealthy ? 'healthy' : 'degraded';
     return { state, voters: voters.size, healthyVoters, leader };
   }
-  const known = pass.record.seats.filter((seat) => seat.data?.started === true).length;
+  const known = pass.record.seats.filter(
+    ({ data }, at) => data?.started === true && members[at]?.role !== 'learner',
+  ).length;
   const base = { voters: known, healthyVoters, leader };
   if (pass.record.epoch.phase !== 'formed') return { state: 'forming', ...base };
   if (pass.outlook !== null && pass.outlook.state !== 'waiting') return { state: 'quorum-lost', ...base };
