@@ -2,12 +2,13 @@ import { parseArgs } from 'node:util';
 import { type Benchmark, type BenchResult, print } from './harness.ts';
 import type { SizeOptions } from './size/load.ts';
 
-/** `npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…] [--size MIB] [--rate N]` */
+/** `npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…] [--size MIB] [--rate N] [--mem MIB]` */
 const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   archive: async () => (await import('./archive.ts')).archive,
   'archive-log': async () => (await import('./archive-log.ts')).archiveLog,
   day: async () => (await import('./size/benchmarks.ts')).dayOf(sized(1536)),
-  limits: async () => (await import('./size/benchmarks.ts')).limitsOf(sized(SIZE_MIB_MAX)),
+  limits: async () =>
+    (await import('./size/benchmarks.ts')).limitsOf(sized(SIZE_MIB_MAX), Number(values.mem) || undefined),
   largest: async () => (await import('./size/benchmarks.ts')).largestOf(sized(6144)),
   'deploy-repair': async () => (await import('./deploy-repair.ts')).deployRepair,
   deploy: async () => (await import('./deploy-repair.ts')).deploy,
@@ -32,6 +33,7 @@ const { values, positionals } = parseArgs({
     repeats: { type: 'string', default: '7' },
     sizes: { type: 'string', default: '0,100,1024' },
     size: { type: 'string' },
+    mem: { type: 'string' },
     rate: { type: 'string', default: '200' },
   },
 });
@@ -44,15 +46,16 @@ const sized = (sizeMib: number): SizeOptions => ({
   sizeMib: Number(values.size ?? sizeMib),
   writesPerSecond: Number(values.rate),
 });
-const areCountsValid = [values.repeats, values.size ?? '1', values.rate].every((text) =>
+const areCountsValid = [values.repeats, values.size ?? '1', values.mem ?? '1', values.rate].every((text) =>
   /^[1-9]\d*$/.test(text),
 );
 if (!areNamesKnown || !areSizesValid || !areCountsValid) {
   process.stderr.write(
-    `usage: npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…] [--size MIB] [--rate N]\n` +
+    `usage: npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…] [--size MIB] [--rate N] [--mem MIB]\n` +
       `NAME is one of ${Object.keys(BENCHMARKS).join(', ')}; N is at least 1.\n` +
       `--sizes lists the store sizes for recovery and undo, each from 0 to ${SIZE_MIB_MAX} MiB.\n` +
-      '--size and --rate are the store size and the writes a second for day, limits and largest.\n',
+      '--size and --rate are the store size and the writes a second for day, limits and largest.\n' +
+      '--mem is the memory of each member for limits.\n',
   );
   process.exit(2);
 }

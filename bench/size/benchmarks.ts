@@ -78,23 +78,31 @@ function compare({ name, period: ours }: Step, baseline: Step | undefined): read
   ];
 }
 
-/** Every long operation within the package's CPU and memory limits. It fails if one does not finish. */
+/** Every long operation within the package's CPU limits and the given memory. It fails if one does not finish. */
 export const limitsOf =
-  (options: SizeOptions): Benchmark =>
+  (options: SizeOptions, memMib = FOR_2_GIB.member.memMib): Benchmark =>
   (_repeats, note) =>
     withData(options, (data) =>
-      withOurCluster(data, { ...FOR_2_GIB, members: 3, isLimited: true }, async (cluster) => {
-        await cluster.awaitFirstBackup();
-        const [load, measure] = [await cluster.startLoad(), startTable(cluster.containers, note)];
-        const steps = [
-          await measure('`space`', () => cluster.command('space'), load),
-          await measure('`backup now`, with its test restore', () => cluster.command('backup', 'now'), load),
-          await measure('`pod replace` of the leader', () => cluster.replaceLeader(), load),
-          await measure('a rolling update', () => cluster.update(), load),
-        ];
-        await measure('a recovery from two lost hosts', await cluster.loseMajority());
-        return steps.flatMap((step) => compare(step, undefined));
-      }),
+      withOurCluster(
+        data,
+        { ...FOR_2_GIB, member: { ...FOR_2_GIB.member, memMib }, members: 3, isLimited: true },
+        async (cluster) => {
+          await cluster.awaitFirstBackup();
+          const [load, measure] = [await cluster.startLoad(), startTable(cluster.containers, note)];
+          const steps = [
+            await measure('`space`', () => cluster.command('space'), load),
+            await measure(
+              '`backup now`, with its test restore',
+              () => cluster.command('backup', 'now'),
+              load,
+            ),
+            await measure('`pod replace` of the leader', () => cluster.replaceLeader(), load),
+            await measure('a rolling update', () => cluster.update(), load),
+          ];
+          await measure('a recovery from two lost hosts', await cluster.loseMajority());
+          return steps.flatMap((step) => compare(step, undefined));
+        },
+      ),
     );
 
 /** A single member with the settings for 8 GiB is backed up, lost and recovered. */

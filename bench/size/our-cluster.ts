@@ -19,12 +19,12 @@ export interface Sizing {
 }
 export const FOR_2_GIB: Sizing = {
   quotaMib: 2048,
-  member: { cpus: 1, memMib: 2048 },
+  member: { cpus: 1, memMib: 3072 },
   scheduler: { cpus: 0.5, memMib: 1024 },
 };
 export const FOR_8_GIB: Sizing = {
   quotaMib: 8192,
-  member: { cpus: 2, memMib: 8192 },
+  member: { cpus: 2, memMib: 10_240 },
   scheduler: { cpus: 1, memMib: 1024 },
 };
 

@@ -101,7 +101,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'memory-low': row('warning', 'service', 'Warning', {
     meaning:
-      'etcd’s heap has been above 80 % of its memory for a minute, or Mesos has killed the member for memory in the last day.',
+      'etcd’s heap and database hardly fit into its memory, or Mesos has killed the member for memory in the last day.',
     ...MORE_MEMORY,
   }),
   'name-backs-off': row('warning', 'service', 'Blocked', {

@@ -40,13 +40,17 @@ function keepsBeingKilled({ etcd, problem, dataProblem }: MemberStatus): boolean
 
 /** The resident size says nothing, because it includes the mapped database, which the kernel can drop. */
 const HEAP = /^go_memstats_heap_alloc_bytes (\S+)$/m;
+const IN_USE = /^etcd_mvcc_db_total_size_in_use_in_bytes (\S+)$/m;
 /** A reading includes garbage, so only the lowest of this many counts. */
 const READINGS = 4;
-/** The shares of etcd's memory at which the warning begins and ends. */
-const [HIGH, LOW] = [0.8, 0.7];
+/** The share of etcd's memory that its heap may fill. */
+const HEAP_SHARE = 0.8;
+/** The warning ends at this share of the need at which it began. */
+const RELIEF = 0.875;
 
 interface Heap {
   readonly readingsMb: readonly number[];
+  readonly databaseMb: number;
   readonly isHigh: boolean;
 }
 
@@ -67,10 +71,17 @@ export function createHeapWatch(seats: () => readonly Seat[]): HeapWatch {
       if (Number.isNaN(heapMb)) return;
       const before = heaps.get(task);
       const readingsMb = [...(before?.readingsMb ?? []), heapMb].slice(-READINGS);
-      const limitMb = (before?.isHigh === true ? LOW : HIGH) * memorySharesOf(resources.memMb).etcdMb;
+      const [liveMb, databaseMb] = [
+        Math.min(...readingsMb),
+        Number(IN_USE.exec(metrics)?.[1] ?? 0) / 1024 ** 2,
+      ];
+      // Each compaction reads the whole database. If that is not in the cache, writes time out.
+      const neededMb = Math.max(liveMb / HEAP_SHARE, liveMb + databaseMb);
+      const limitMb = (before?.isHigh === true ? RELIEF : 1) * memorySharesOf(resources.memMb).etcdMb;
       heaps.set(task, {
         readingsMb,
-        isHigh: readingsMb.length === READINGS && Math.min(...readingsMb) >= limitMb,
+        databaseMb,
+        isHigh: readingsMb.length === READINGS && neededMb >= limitMb,
       });
     },
     warnings: () =>
@@ -78,8 +89,8 @@ export function createHeapWatch(seats: () => readonly Seat[]): HeapWatch {
         const heap = heaps.get(task);
         if (heap?.isHigh !== true) return [];
         const message =
-          `the etcd of ${slot} uses ${Math.round(Math.min(...heap.readingsMb))} MiB of memory, and --mem ${memMb} ` +
-          `leaves it ${memorySharesOf(memMb).etcdMb} MiB`;
+          `the etcd of ${slot} uses ${Math.round(Math.min(...heap.readingsMb))} MiB of memory and needs ` +
+          `${Math.round(heap.databaseMb)} MiB to cache its database, but --mem ${memMb} leaves it ${memorySharesOf(memMb).etcdMb} MiB`;
         return [{ code: 'memory-low', slot, message }];
       }),
   };

@@ -262,7 +262,7 @@ export const OPTIONS = {
     initial: 2048,
     about:
       'Memory for each member, shared by etcd, its supervisor (about 100 MiB) and the database cache. ' +
-      'Uncached data is read from disk. Must be at least 192 MiB plus an eighth of --quota-backend-bytes.',
+      'A database that does not fit is slow. Must be at least 192 MiB plus an eighth of --quota-backend-bytes.',
     changes: 'update',
     aliases: [
       flag('sandbox-mem-limit'),
