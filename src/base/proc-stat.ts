@@ -5,6 +5,8 @@ export interface ProcStat {
   readonly parentPid: number;
   readonly groupId: number;
   readonly sessionId: number;
+  /** How often the process has waited for a page from the disk. */
+  readonly majorFaults: number;
   /** The process start time, in clock ticks since boot. */
   readonly startTicks: number;
 }
@@ -18,6 +20,7 @@ export function parseProcStat(text: string): ProcStat {
     parentPid: Number(fields[1]),
     groupId: Number(fields[2]),
     sessionId: Number(fields[3]),
+    majorFaults: Number(fields[9]),
     startTicks: Number(fields[19]),
   };
 }

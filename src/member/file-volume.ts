@@ -1,4 +1,4 @@
-import { mkdir, open, readdir, rm, stat } from 'node:fs/promises';
+import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
 import { logPosition, slotName } from '../protocol/identifiers.ts';
@@ -121,7 +121,6 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
     adoptDraft: async (identity) => await io(root, async () => await adoptDraft(roots(), identity)),
     removeWorkFiles: async () => await io(root, async () => await removeWorkFiles(roots())),
     removeEpochsBefore: async (epoch) => await io(root, async () => await removeEpochsBefore(roots(), epoch)),
-    preload: (epoch, signal) => readThrough(join(dataOf(epoch), 'member', 'snap', 'db'), signal),
     dataDirectory: (epoch) => dataOf(epoch),
     logDirectory: (epoch) => (walRoot === null ? null : logOf(walRoot, epoch)),
   };
@@ -189,14 +188,5 @@ async function writeFence(root: string, fence: Fence): Promise<void> {
       if (text.length > sizeBytes) throw error;
       await writeSynced(file, 'r+', `${text.padEnd(sizeBytes - 1)}\n`);
     });
-  }
-}
-
-async function readThrough(path: string, signal: AbortSignal): Promise<void> {
-  const [file, buffer] = [await open(path), Buffer.allocUnsafe(1024 * 1024)];
-  try {
-    while ((await file.read(buffer)).bytesRead > 0) signal.throwIfAborted();
-  } finally {
-    await file.close();
   }
 }

@@ -177,11 +177,10 @@ export class OrderWork {
   }
 
   async #workOnSpace(order: Order & SpaceOrder, extraMs = 0): Promise<Receipt> {
-    const { clock, etcd, volume, notice, onChange } = this.#options;
+    const { clock, onChange } = this.#options;
     const receipt = await this.#askEtcd(order, spaceOrderMsMax(order) + extraMs, async (client, signal) => {
       this.#busy = order.kind === 'defragment' ? 'defragmenting' : null;
       onChange();
-      if (notice.isPausing && isScanLong(etcd.status().probe)) await volume.preload(order.epoch, signal);
       return { finding: await workOnSpace({ clock, client }, order, signal) };
     });
     this.#busy = null;

@@ -185,14 +185,6 @@ export class VolumeState {
     await this.readRecoveryFiles();
   }
 
-  /** Never rejects, because it only saves time. */
-  async preload(epoch: number, signal: AbortSignal): Promise<void> {
-    const { volume, log } = this.#options;
-    await volume
-      .preload(epoch, signal)
-      .catch((error: unknown) => log.warn('database not preloaded', { error }));
-  }
-
   /** Rechecks which recovery files exist. Never rejects, because etcd can run even if this check fails. */
   async readRecoveryFiles(): Promise<void> {
     const { volume, log } = this.#options;

@@ -63,8 +63,6 @@ export interface MemberVolume {
   /** Deletes the draft and all other files of recovery jobs. */
   removeWorkFiles(): Promise<void>;
   removeEpochsBefore(epoch: number): Promise<void>;
-  /** Reads the database into the page cache. etcd would fetch each page alone, which takes over ten times as long. */
-  preload(epoch: number, signal: AbortSignal): Promise<void>;
   /** Returns an absolute path. */
   dataDirectory(epoch: number): string;
   /** Returns the absolute path of the WAL directory, or `null` if the WAL is inside the data directory. */

@@ -1,5 +1,5 @@
 import { flushCompileCache } from 'node:module';
-import { networkInterfaces } from 'node:os';
+import { networkInterfaces, totalmem } from 'node:os';
 import path from 'node:path';
 import * as z from 'zod';
 import { BUILD_ID, VERSION } from '../base/build.ts';
@@ -31,6 +31,7 @@ import { createLogger } from './log/logger.ts';
 import { createSystemClock } from './machine/clock.ts';
 import { fitConnections, readOpenFilesLimit } from './machine/open-files.ts';
 import { createProcesses } from './machine/processes.ts';
+import { keepDatabaseCached } from './member/database-cache.ts';
 import { createMemberReports, createRecentLogs } from './member/member-reports.ts';
 import { withWorkingSetpriv } from './member/own-setpriv.ts';
 import { createPasswordHolder } from './password/member-password.ts';
@@ -113,6 +114,7 @@ export async function runMember(options: {
   };
   const supervisor = createSupervisor(parts);
   void rotateLogs({ directory: workDirectory, clock, log }, signal);
+  void cacheDatabase(supervisor, parts, signal);
   const running = supervisor.run(signal);
   try {
     const guard = createPortGuard(credentials, schedulerKey, clock);
@@ -126,6 +128,20 @@ export async function runMember(options: {
     stop.abort();
     await running;
   }
+}
+
+function cacheDatabase(
+  supervisor: Supervisor,
+  { clock, log, volume }: SupervisorOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const running = (): { pid: number; database: string } | null => {
+    const { etcd, identity } = supervisor.status();
+    if (etcd?.pid == null || identity === null) return null;
+    return { pid: etcd.pid, database: path.join(volume.dataDirectory(identity.epoch), 'member/snap/db') };
+  };
+  const memoryBytes = Math.min(process.constrainedMemory() || totalmem(), totalmem());
+  return keepDatabaseCached({ clock, log, etcd: running, memoryBytes }, signal);
 }
 
 function killSelf(): never {

@@ -100,7 +100,6 @@ export function createMemoryDisk(
       return state === 'absent' ? 'absent' : 'empty';
     },
     ...recoveryMethods(read, write),
-    preload: () => Promise.resolve(),
     dataDirectory,
     logDirectory: () => null,
   });

@@ -1,0 +1,65 @@
+import { open, readFile } from 'node:fs/promises';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { parseProcStat } from '../../base/proc-stat.ts';
+
+export interface DatabaseCacheOptions {
+  readonly clock: Pick<Clock, 'sleep' | 'monotonicMs'>;
+  readonly log: Logger;
+  /** Returns `null` while etcd is not running. */
+  readonly etcd: () => { readonly pid: number; readonly database: string } | null;
+  /** The memory of the member's container. */
+  readonly memoryBytes: number;
+  readonly faultsOf?: typeof majorFaultsOf;
+}
+
+const CHECK_MS = 1_000;
+/** With this many page faults between two checks, etcd is scanning a database that is not cached. */
+const FAULTS_MIN = 100;
+/** A larger database would only push itself out of the cache. */
+const MEMORY_SHARE = 0.8;
+/** Spares the disk of a host that takes the cache away again. */
+const [READS_MAX, PERIOD_MS] = [3, 300_000];
+
+/**
+ * Reads the database in one sweep when etcd finds it missing from the page cache. etcd fetches each page alone, and
+ * applies few writes meanwhile, so a compaction, a hash or a defragmentation would take over ten times as long.
+ */
+export async function keepDatabaseCached(options: DatabaseCacheOptions, signal: AbortSignal): Promise<void> {
+  const { clock, log, etcd, memoryBytes, faultsOf = majorFaultsOf } = options;
+  let readsAtMs: readonly number[] = [];
+  while (!signal.aborted) {
+    const running = etcd();
+    const before = await faultsOf(running?.pid);
+    await clock.sleep(CHECK_MS, signal);
+    const isCold = (await faultsOf(running?.pid)) - before >= FAULTS_MIN;
+    const sinceMs = clock.monotonicMs();
+    readsAtMs = readsAtMs.filter((atMs) => sinceMs - atMs < PERIOD_MS);
+    if (running === null || !isCold || readsAtMs.length >= READS_MAX) continue;
+    readsAtMs = [...readsAtMs, sinceMs];
+    try {
+      if (await readThrough(running.database, MEMORY_SHARE * memoryBytes, signal))
+        log.info('read the database into the cache', { tookMs: Math.round(clock.monotonicMs() - sinceMs) });
+    } catch (error) {
+      if (!signal.aborted) log.warn('could not read the database into the cache', { error });
+    }
+  }
+}
+
+/** Returns NaN if there is no such process. */
+async function majorFaultsOf(pid: number | undefined): Promise<number> {
+  const stat = pid === undefined ? null : await readFile(`/proc/${pid}/stat`, 'latin1').catch(() => null);
+  return stat === null ? Number.NaN : parseProcStat(stat).majorFaults;
+}
+
+/** Returns whether the file was small enough. */
+async function readThrough(path: string, bytesMax: number, signal: AbortSignal): Promise<boolean> {
+  const file = await open(path);
+  try {
+    if ((await file.stat()).size > bytesMax) return false;
+    const buffer = Buffer.allocUnsafe(4 * 1024 ** 2);
+    while ((await file.read(buffer)).bytesRead > 0) signal.throwIfAborted();
+    return true;
+  } finally {
+    await file.close();
+  }
+}
