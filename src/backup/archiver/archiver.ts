@@ -103,6 +103,8 @@ export function startArchiver(options: ArchiverOptions, signal: AbortSignal): Ar
 }
 
 const GAPS_SHOWN_MAX = 20;
+/** An interval this short follows a write, so that a lone revision waits for nothing, and a stream shares its syncs. */
+const REST_MS_MAX = 25;
 
 class RunningArchiver implements Archiver {
   readonly ended: Promise<void>;
@@ -333,13 +335,16 @@ class RunningArchiver implements Archiver {
   /** Writes queued entries to the log. During shutdown, returns once the queue is empty or a write fails. */
   async #writeQueue(queue: LogQueue, log: LogWriter): Promise<void> {
     const { stopping, closed } = this.#shutdown;
+    const { segmentMs } = this.#limits;
+    const restMs = segmentMs <= REST_MS_MAX ? segmentMs : 0;
     for (;;) {
-      await queue.ready(this.#limits.segmentMs, stopping);
+      await queue.ready(segmentMs - restMs, stopping);
       const entry = await queue.peek(closed);
       if (entry === null && stopping.aborted) return;
       if (entry === null) continue;
       if (!(await this.#write(log, entry))) return;
       await queue.drop();
+      if (restMs > 0 && queue.isEmpty) await this.#options.clock.sleep(restMs, stopping);
     }
   }
 

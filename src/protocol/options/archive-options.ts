@@ -172,7 +172,7 @@ export const ARCHIVE_OPTIONS = {
     name: 'archive-segment-interval',
     kind: durationKind(0, MINUTE_MS),
     initial: null,
-    otherwise: '0 for a directory, 1s for S3',
+    otherwise: '25ms for a directory, 1s for S3',
     about:
       'How long revisions are buffered before they are archived. Buffered revisions are lost if the ' +
       'scheduler and all members are lost at once. Use 0 to write each revision immediately ' +

@@ -14,7 +14,7 @@ export function withDefaults(given: GivenOptions): SchedulerOptions {
     principal: given.principal ?? (given.serviceAccount === null ? `${folded}-principal` : null),
     stateDir,
     orderKeyFile: given.orderKeyFile ?? (given.zkState === null ? orderKeyFileIn(stateDir) : null),
-    archiveSegmentIntervalMs: given.archiveSegmentIntervalMs ?? (isS3(given.archive) ? 1000 : 0),
+    archiveSegmentIntervalMs: given.archiveSegmentIntervalMs ?? (isS3(given.archive) ? 1000 : 25),
     walDiskType: given.walDiskType ?? given.diskType ?? 'root',
     quotaBytes:
       given.quotaBytes ??

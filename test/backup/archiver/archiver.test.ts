@@ -63,6 +63,25 @@ describe.for([
     for (const full of fulls) await verifyFull(place.archive, full, never);
   });
 
+  test('with a short interval, writes a lone revision at once, and lets the next ones wait', async () => {
+    const { place, member } = await setUp();
+    let interval = Promise.resolve();
+    const sleep: typeof clock.sleep = (ms, signal) => (ms === 25 ? interval : clock.sleep(ms, signal));
+    const run = start(member, place, { limits: { segmentMs: 25 }, clock: { ...clock, sleep } });
+    await followed(run);
+    await until('the first hash', 20_000, () => run.archiver.status().lastProof);
+    const passed = Promise.withResolvers<void>();
+    interval = passed.promise;
+    member.write(1);
+    await archived(member, run);
+    member.write(5);
+    await until('they wait', 20_000, () => run.archiver.status().lagMs > 100);
+    passed.resolve();
+    await archived(member, run);
+    await run.stop();
+    await expectAll(place, member);
+  });
+
   test('loses nothing if the watch breaks again and again', async () => {
     const { place, member } = await setUp();
     const run = start(member, place);

@@ -854,7 +854,7 @@ describe('rules between options', () => {
   test('the default of --archive-segment-interval depends on the archive', () => {
     const intervalOf = (argv: readonly string[]) =>
       resolve([...MASTER, ...argv]).options.archiveSegmentIntervalMs;
-    expect([intervalOf([]), intervalOf(IN_DIRECTORY), intervalOf(IN_S3)]).toEqual([0, 0, 1000]);
+    expect([intervalOf([]), intervalOf(IN_DIRECTORY), intervalOf(IN_S3)]).toEqual([25, 25, 1000]);
   });
 
   test('the cluster size has no default', () => {
