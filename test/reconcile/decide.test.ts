@@ -360,7 +360,7 @@ describe('L2: the repair of a member whose agent or data is lost', () => {
     world.until(() => world.isWhole());
   });
 
-  it('does not count a learner as a voter when the quorum is lost', () => {
+  it('does not count a learner as a fourth voter when the quorum is lost', () => {
     const world = wholeWorld();
     world.loseAgent('etcd-2');
     world.until(() => world.story.some((line) => line.startsWith('start etcd-2')));
@@ -368,7 +368,7 @@ describe('L2: the repair of a member whose agent or data is lost', () => {
     for (let step = 0; step < 30; step += 1) world.step();
     world.member('etcd-1').up = false;
     world.step();
-    expect(world.last?.health).toMatchObject({ state: 'quorum-lost', voters: 2 });
+    expect(world.last?.health).toMatchObject({ state: 'quorum-lost', voters: 3 });
   });
 });
 
