@@ -125,7 +125,7 @@ test.for([
   ['is cut off when etcd would have given up', 7_000, ''],
 ] as const)('a drain ends the watches soon, but a call in flight %s', async ([, atMs, expected], context) => {
   const { call, link } = await http2World(context);
-  const [watch, write] = [await call(), await call()];
+  const [watch, write, upload] = [await call(), await call(), await call()];
   await watch.answer();
   write.client.end();
   await once(write.server, 'end');

@@ -127,7 +127,7 @@ export class Link {
     const isOwing =
       wasHeld || this.requests.hasCalls || this.#owesResponse || this.#client.writableLength > 0;
     if (!isOwing || nowMs >= drain.callsEndAtMs) this.close();
-    else if (this.#clientFrames.protocol === 'http2') this.#endStreams('endless');
+    else if (!wasHeld && this.#clientFrames.protocol === 'http2') this.#endStreams('endless');
   }
 
   /** Ends the suspect requests with an unknown outcome. With HTTP/2, the connection's other streams go on. */

@@ -9,7 +9,7 @@ interface Stream {
   /** Whether that message may have gone to a lost leader. */
   isSuspect: boolean;
   /** Whether the client has sent all that it has to say, unlike in a watch or a keep-alive. */
-  isCall?: true;
+  isSent?: boolean;
 }
 
 /** Further streams of one connection are forwarded, but not tracked. */
@@ -29,8 +29,13 @@ export class OpenRequests {
     if (type === TYPE.reset) this.#streams.delete(id);
     else if (stream !== undefined && type === TYPE.data && length > 0) stream.sentAtMs ??= nowMs;
     else if (stream === undefined && type === TYPE.headers && this.#streams.size < STREAMS_MAX)
-      this.#streams.set(id, { sentAtMs: null, hasResponseHeaders: false, isSuspect: false });
-    if (stream !== undefined && type === TYPE.data && flags & END_STREAM) stream.isCall = true;
+      this.#streams.set(id, {
+        sentAtMs: null,
+        hasResponseHeaders: false,
+        isSuspect: false,
+        isSent: (flags & END_STREAM) !== 0,
+      });
+    if (stream !== undefined && type === TYPE.data && flags & END_STREAM) stream.isSent = true;
   }
 
   noteMemberFrame({ type, flags, stream: id }: FrameHeader): void {
@@ -68,7 +73,7 @@ export class OpenRequests {
   }
 
   get hasCalls(): boolean {
-    return [...this.#streams.values()].some(({ isCall }) => isCall);
+    return [...this.#streams.values()].some(isCall);
   }
 
   /** Forgets the suspect streams, or the watches and keep-alives, and returns the frames that end them. */
@@ -77,8 +82,8 @@ export class OpenRequests {
     readonly toClient: Buffer;
     readonly toMember: Buffer;
   } {
-    const ended = [...this.#streams].filter(([, { isSuspect, isCall }]) =>
-      which === 'suspect' ? isSuspect : !isCall,
+    const ended = [...this.#streams].filter(([, stream]) =>
+      which === 'suspect' ? stream.isSuspect : !isCall(stream),
     );
     for (const [id] of ended) this.#streams.delete(id);
     const toClient = ended.flatMap(([id, { hasResponseHeaders }]) => [
@@ -92,6 +97,10 @@ export class OpenRequests {
     return { count: ended.length, toClient: Buffer.concat(toClient), toMember: Buffer.concat(toMember) };
   }
 }
+
+/** A large request to a slow member may still be on its way. */
+const isCall = ({ isSent = false, sentAtMs, hasResponseHeaders }: Stream): boolean =>
+  isSent || (sentAtMs !== null && !hasResponseHeaders);
 
 const isUnanswered = ({ sentAtMs }: Stream, sinceMs: number): boolean =>
   sentAtMs !== null && sentAtMs >= sinceMs;
