@@ -129,11 +129,14 @@ test.for([
   await watch.answer();
   write.client.end();
   await once(write.server, 'end');
+  write.server.respond();
+  await once(write.client, 'response');
   const answer = buffer(write.client).then(String, () => '');
 
   link.drain(0, 5_000, 7_000);
   link.tick(1_000, false);
   expect((await once(watch.client, 'trailers'))[0]).toMatchObject({ 'grpc-status': '14' });
+  expect(await upload.answer()).toBe('answer');
   link.tick(atMs, false);
   write.server.on('error', ignore).end('late');
   expect(await answer).toBe(expected);
