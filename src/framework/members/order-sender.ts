@@ -66,6 +66,9 @@ export interface OrderResult {
   readonly repeated: boolean;
 }
 
+/** What `ask` says of a seat that has an order in flight. */
+export const IS_BUSY = 'is busy with another request; try again in a moment';
+
 /** The default timeout for an order. For a stop order, the shutdown grace period is added to this timeout. */
 const ORDER_MS = 10_000;
 const START_MS = 20_000;
@@ -159,7 +162,7 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
     async ask({ seat, body }, by) {
       const { id, slot } = seat;
       if (stopped.signal.aborted) return 'the scheduler is stopping';
-      if (inFlight.has(id)) return `${slot} is busy with another request; try again in a moment`;
+      if (inFlight.has(id)) return `${slot} ${IS_BUSY}`;
       inFlight.set(id, body);
       const { number: epoch, attempt } = by.epoch;
       try {
