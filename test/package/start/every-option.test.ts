@@ -36,7 +36,10 @@ test('every option, with the secrets and the archive in directories', async (con
   // The local Mesos has no operator call that reserves resources.
   if (isRealMesos) await reserveAgents(dcos, 'databases');
   const service = isRealMesos ? {} : { pre_reserved_role: '' };
-  const directories = { archive: { directory }, scheduler: { secrets_directory: dcos.secretsDirectory } };
+  const directories = {
+    archive: { directory, copy_directory: path.join(dcos.directory, 'copy') },
+    scheduler: { secrets_directory: dcos.secretsDirectory },
+  };
   await expectWorking(dcos, merge(EVERY_OPTION.withSecretsDirectory, { ...directories, service }));
   expect(await readdir(directory)).not.toEqual([]);
 });
