@@ -114,13 +114,14 @@ export async function runMember(options: {
   };
   const supervisor = createSupervisor(parts);
   void rotateLogs({ directory: workDirectory, clock, log }, signal);
-  void cacheDatabase(supervisor, parts, signal);
   const running = supervisor.run(signal);
   try {
     const guard = createPortGuard(credentials, schedulerKey, clock);
     const http = async (): Promise<HttpTransport> => (await loadClients()).http;
     const reports = createMemberReports({ launch, clock, status: () => supervisor.status(), http, recent });
     const server = await serve(supervisor, running, { launch, hosts, connectionsMax, guard, reports, log });
+    // Asking for the status before the supervisor is ready would make a new TLS key.
+    if (server !== null) void cacheDatabase(supervisor, parts, signal);
     await running;
     await server?.close();
     stop.signal.throwIfAborted();
