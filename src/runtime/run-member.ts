@@ -121,7 +121,7 @@ export async function runMember(options: {
     const reports = createMemberReports({ launch, clock, status: () => supervisor.status(), http, recent });
     const server = await serve(supervisor, running, { launch, hosts, connectionsMax, guard, reports, log });
     // Asking for the status before the supervisor is ready would make a new TLS key.
-    if (server !== null) void cacheDatabase(supervisor, parts, signal);
+    void cacheDatabase(supervisor, parts, signal);
     await running;
     await server?.close();
     stop.signal.throwIfAborted();
