@@ -35,7 +35,7 @@ test('without --archive nothing is archived', async () => {
 test('a directory is reported with its absolute path, and created when it is opened', async () => {
   const access = await accessOf(`--archive=${path.relative(process.cwd(), directory)}/archive`);
   expect(access?.place).toBe(path.join(directory, 'archive'));
-  expect(access?.limits).toMatchObject({ segmentMs: 0, proofMs: 300_000 });
+  expect(access?.limits).toMatchObject({ segmentMs: 25, proofMs: 300_000 });
   expect(existsSync(path.join(directory, 'archive'))).toBe(false);
   const store = await access?.open(never);
   if (store !== undefined) await put(store);
