@@ -8,7 +8,7 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { MoveLeaderCommand } from '../../reconcile/commands/pod-commands.ts';
 import type { Decision, MemberState } from '../../reconcile/decision.ts';
-import { IS_BUSY, type OrderSender } from './order-sender.ts';
+import type { OrderSender } from './order-sender.ts';
 
 interface ScanPass {
   readonly record: ClusterRecord;
@@ -17,8 +17,6 @@ interface ScanPass {
 
 /** How long a long scan waits for its turn. The member that was scanned before needs a moment to catch up. */
 const TURN_MS_MAX = 30_000;
-/** A leader can be seen to have handed over before the receipt of that order has arrived. */
-const BUSY = { retries: 10, pauseMs: 200 };
 const HANDOVER: MoveLeaderCommand = { kind: 'move-leader', to: null, by: 'the comparison of the members' };
 
 type Scanned = KvHashAt & { readonly probe: Probe };
@@ -132,16 +130,12 @@ export class MemberScans implements SpareHasher {
     return this.#pass?.decision.members.filter(({ role }) => role === 'voter') ?? [];
   }
 
-  async #ask(seatId: string, revision: string, retries = BUSY.retries): Promise<KvHashAt | null> {
+  async #ask(seatId: string, revision: string): Promise<KvHashAt | null> {
     const record = this.#pass?.record;
     const seat = record?.seats.find(({ id }) => id === seatId);
     if (record === undefined || seat === undefined) return null;
     const body = { kind: 'hash-kv', args: { revision } } as const;
     const receipt = await this.#orders.ask({ seat, body }, record);
-    if (typeof receipt === 'string' && receipt.endsWith(IS_BUSY) && retries > 0) {
-      await this.#clock.sleep(BUSY.pauseMs);
-      return await this.#ask(seatId, revision, retries - 1);
-    }
     return typeof receipt !== 'string' && receipt.finding?.kind === 'hash-kv' ? receipt.finding : null;
   }
 }

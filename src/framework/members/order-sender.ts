@@ -66,9 +66,8 @@ export interface OrderResult {
   readonly repeated: boolean;
 }
 
-/** What `ask` says of a seat that has an order in flight. */
-export const IS_BUSY = 'is busy with another request; try again in a moment';
-
+/** How long a question waits for the seat's order in flight, whose effect can be seen before its receipt arrives. */
+const TURN = { pauses: 10, pauseMs: 200 };
 /** The default timeout for an order. For a stop order, the shutdown grace period is added to this timeout. */
 const ORDER_MS = 10_000;
 const START_MS = 20_000;
@@ -161,8 +160,10 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
   return {
     async ask({ seat, body }, by) {
       const { id, slot } = seat;
+      for (let left = TURN.pauses; left > 0 && inFlight.has(id); left -= 1)
+        await clock.sleep(TURN.pauseMs, stopped.signal);
       if (stopped.signal.aborted) return 'the scheduler is stopping';
-      if (inFlight.has(id)) return `${slot} ${IS_BUSY}`;
+      if (inFlight.has(id)) return `${slot} is busy with another request; try again in a moment`;
       inFlight.set(id, body);
       const { number: epoch, attempt } = by.epoch;
       try {

@@ -9,7 +9,7 @@ import type { OrderBody } from '../../../src/protocol/orders.ts';
 import { createOrderKey } from '../../../src/protocol/signature.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { createFakeMembers, done, RECOVERY_PORTS } from '../fake-master.ts';
-import { seat } from '../fixtures.ts';
+import { record, seat } from '../fixtures.ts';
 
 const BY = { cluster: 'cluster-1', generation: 4 };
 
@@ -74,6 +74,18 @@ describe('the order sender', () => {
       'prepare',
       'member-promote',
     ]);
+  });
+
+  it.each([
+    [1_000, expect.objectContaining({ outcome: 'done' })],
+    [5_000, 'etcd-0 is busy with another request; try again in a moment'],
+  ])('lets a question wait briefly for an order that takes %i ms', async (orderMs, answer) => {
+    const { clock, members, orders } = sender();
+    members.respond = (order) => clock.sleep(orderMs).then(() => done(order));
+    orders.send(action(0, { kind: 'move-leader', args: { memberId: 'b2' } }), BY);
+    const asked = orders.ask(action(0, { kind: 'hash-kv', args: { revision: '7' } }), record());
+    await clock.advance(2 * orderMs + 1_000);
+    expect(await asked).toEqual(answer);
   });
 
   it('gives orders ascending numbers and unique IDs', async () => {
