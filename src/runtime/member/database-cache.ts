@@ -1,6 +1,8 @@
-import { open, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
+import { readAhead } from '../../backup/bolt/read-ahead.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { parseProcStat } from '../../base/proc-stat.ts';
+import { openLocalFile } from '../machine/local-file.ts';
 
 export interface DatabaseCacheOptions {
   readonly clock: Pick<Clock, 'sleep' | 'monotonicMs'>;
@@ -53,11 +55,10 @@ async function majorFaultsOf(pid: number | undefined): Promise<number> {
 
 /** Returns whether the file was small enough. */
 async function readThrough(path: string, bytesMax: number, signal: AbortSignal): Promise<boolean> {
-  const file = await open(path);
+  const file = await openLocalFile(path);
   try {
-    if ((await file.stat()).size > bytesMax) return false;
-    const buffer = Buffer.allocUnsafe(4 * 1024 ** 2);
-    while ((await file.read(buffer)).bytesRead > 0) signal.throwIfAborted();
+    if (file.sizeBytes > bytesMax) return false;
+    for await (const _ of readAhead(file)) signal.throwIfAborted();
     return true;
   } finally {
     await file.close();
