@@ -97,7 +97,7 @@ test('a cluster whose hosts all get new addresses comes back with every write, w
 
 test('an archive that cannot be opened does not fill the quota, and has a gap afterwards', async (context) => {
   const trial = await startRecoveryTrial(context);
-  const args = ['--archive', trial.archive, '--quota-backend-bytes=16MiB', '--auto-compaction-retention=1s'];
+  const args = ['--archive', trial.archive, '--quota-backend-bytes=48MiB', '--auto-compaction-retention=1s'];
   trial.start(...args);
   const [leader] = await trial.members();
   await trial.awaitArchived(1n);
@@ -109,12 +109,13 @@ test('an archive that cannot be opened does not fill the quota, and has a gap af
   const put = () =>
     withClient(leader, (client, signal) => client.put('history', 'x'.repeat(MIB / 8), signal));
   const inUseMb = async (): Promise<number> => (await statusOf(leader)).dbSizeInUseBytes / MIB;
-  for (let writtenMb = 0; writtenMb < 32; writtenMb += 1 / 8) {
+  for (let writtenMb = 0; writtenMb < 64; writtenMb += 1 / 8) {
     await put();
     // The last fifth of so small a quota is written faster than any compaction. Small writes update etcd's figure.
+    // That fifth must also hold the pages that etcd frees as it writes, which can be 4 MiB.
     await until('a compaction', PHASE_MS_MAX, async () => {
       await withClient(leader, (client, signal) => client.put('small', '', signal));
-      return (await inUseMb()) < 13;
+      return (await inUseMb()) < 39;
     });
   }
   expect(trial.story().filter((text) => text.includes('NOSPACE'))).toEqual([]);
