@@ -89,7 +89,7 @@ export async function startControlPlane(
     ETCD_MESOS_DNS_SERVERS: dnsServer,
   };
   const log = openSync(join(sandbox, 'output'), 'a');
-  const task = spawn('sh', ['-c', app.cmd], {
+  const task = spawn('setpriv', ['--pdeathsig', 'TERM', 'sh', '-c', app.cmd], {
     // Mesos starts the task in the image's working directory, not in the sandbox.
     cwd: '/',
     env,
