@@ -29,7 +29,8 @@ test('Kubernetes passes its conformance tests', async (context) => {
     'kubelet-args': '--feature-gates=KubeletEnsureSecretPulledImages=false',
   };
   const [plane] = await Promise.all([
-    trial.startControlPlane('control-1'),
+    // The tests take a webhook's first answer as proof that every node's kube-proxy knows its Service.
+    trial.startControlPlane('control-1', { 'apiserver-args': '--enable-aggregator-routing' }),
     ...['node-1', 'node-2'].map((host) => trial.startNode(host, node)),
   ]);
   await trial.kubectl('apply', '-f', programOf('coredns.yml'));

@@ -65,7 +65,7 @@ export interface PodTrial {
   /** Takes the apps, their scripts and the image of later launches from the checkout that has built this program. */
   usePackagesOf(program: string): Promise<void>;
   /** Deploys the app anew, with one copy. */
-  startControlPlane(hostname: string): Promise<Task>;
+  startControlPlane(hostname: string, options?: object): Promise<Task>;
   scaleControlPlane(instances: number): Promise<readonly Task[]>;
   startNode(hostname: string, options?: object): Promise<Task>;
   agentOf(task: Task): number;
@@ -175,8 +175,13 @@ export async function startPodTrial(
       // To validate a list, kubectl would download the whole API schema, which times out on a busy machine.
       await kubectl('create', '--validate=false', '-f', file);
     },
-    startControlPlane: async (hostname) => {
-      const kubernetes = { name: PLANE_APP, 'etcd-mesos-framework-name': 'etcd', 'etcd-tls': true };
+    startControlPlane: async (hostname, options) => {
+      const kubernetes = {
+        name: PLANE_APP,
+        'etcd-mesos-framework-name': 'etcd',
+        'etcd-tls': true,
+        ...options,
+      };
       const app = packages.renderKubernetes(
         { kubernetes, mesos: { master: mesos.masterAddress } },
         packages.downloads,
