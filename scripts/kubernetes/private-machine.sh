@@ -55,7 +55,7 @@ while IFS=: read -r _ controllers path; do
   case $controllers in
     '') mkdir "$group/leaf" && group+=/leaf ;;
     # It stands for several hosts, but would get as much of a busy processor as one session outside.
-    cpu | cpu,*) echo 8192 >"$group/cpu.shares" ;;
+    cpu | cpu,*) echo 4096 >"$group/cpu.shares" ;;
     *cpuset*) for file in cpuset.cpus cpuset.mems; do cat "$group/../$file" >"$group/$file"; done ;;
   esac
   leaves+=("$group")
