@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
 import { compareHashes } from '../../src/reconcile/members/hashes.ts';
@@ -462,6 +462,25 @@ describe('the handling of corrupt data', () => {
     expect(blocked(world).join()).toMatch(
       /corrupt: a CORRUPT alarm was raised for member .* until a majority of the voters report the same data hash/,
     );
+  });
+
+  it('compares up to where the alarm stopped the members, not up to an older status', () => {
+    const world = wholeWorld();
+    const late = world.member('etcd-1').seat.id;
+    const older = world.observe(0).members.get(late) ?? expect.unreachable();
+    const observe = world.observe.bind(world);
+    const delay = vi.spyOn(world, 'observe').mockImplementation((elapsedMs) => {
+      const seen = observe(elapsedMs);
+      return { ...seen, members: new Map(seen.members).set(late, older) };
+    });
+    for (const member of world.members.values()) member.applied = 50_010n;
+    world.member('etcd-1').applied = 50_009n;
+    raise(world, 'etcd-1');
+    world.step();
+    expect(world.record.space?.hashes?.revision).toBe('50010');
+    delay.mockRestore();
+    world.step();
+    expect(world.record.space?.hashes?.revision).toBe('50009');
   });
 
   it('leaves it to the operator to disarm the alarm if all hashes agree', () => {

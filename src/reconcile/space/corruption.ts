@@ -2,7 +2,7 @@ import { compareUint64 } from '../../protocol/identifiers.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { abandonSeat } from '../losses.ts';
 import { doVotersDiffer, hashesAt, scanningSeatOf, verdictOf } from '../members/hashes.ts';
-import { type Membership, memberOf, witnessesOf } from '../members/membership.ts';
+import { type Membership, memberOf, type Witness, witnessesOf } from '../members/membership.ts';
 import { mayResume, resumptionOf } from '../members/safe-to-start.ts';
 import {
   BUSY_WAKE_MS,
@@ -33,7 +33,7 @@ type Space = Draft<SpaceRecord>;
  * If the running members' hashes differ, the blocked member is started once without the check to obtain its hash.
  */
 export function handleCorruption(pass: Pass, membership: Membership, space: Space): void {
-  const alarms = membership.contact.probe.alarms.filter(({ alarm }) => alarm === 'CORRUPT');
+  const alarms = corruptAlarmsOf(membership.contact);
   const refusing = refusingSeats(pass);
   // Keep comparing until all hashes match, even if no member reports a mismatch any more.
   const isSettled = haveAllHashes(pass, membership, space) && !doVotersDiffer(pass, membership.set.voters);
@@ -137,8 +137,15 @@ function requestHashes(pass: Pass, membership: Membership, space: Space): void {
   ) {
     space.hashes.waitedMs += pass.seen.elapsedMs;
   }
-  if (space.hashes === null || space.hashes.waitedMs >= HASH_TIMEOUT_MS) {
-    const lowest = voters.map(({ probe }) => probe.revision).toSorted(compareUint64)[0];
+  // The alarm stops all writes, so a status that shows it has the member's last revision. An older status would leave
+  // the last writes out of the comparison, and two members that differ in them would pass for a majority.
+  const last = lowestRevisionOf(voters.filter((voter) => corruptAlarmsOf(voter).length > 0));
+  if (
+    space.hashes === null ||
+    space.hashes.waitedMs >= HASH_TIMEOUT_MS ||
+    (last !== undefined && compareUint64(last, space.hashes.revision) < 0)
+  ) {
+    const lowest = last ?? lowestRevisionOf(voters);
     space.hashes = lowest === undefined ? null : { revision: lowest, waitedMs: 0 };
     return;
   }
@@ -147,6 +154,14 @@ function requestHashes(pass: Pass, membership: Membership, space: Space): void {
     if (known?.has(probe.memberId) === true || compareUint64(probe.revision, revision) < 0) continue;
     order(pass, seat, { kind: 'hash-kv', args: { revision } }, 'comparing hashes to find the corrupt member');
   }
+}
+
+function lowestRevisionOf(witnesses: readonly Witness[]): string | undefined {
+  return witnesses.map(({ probe }) => probe.revision).toSorted(compareUint64)[0];
+}
+
+function corruptAlarmsOf({ probe }: Witness): Witness['probe']['alarms'] {
+  return probe.alarms.filter(({ alarm }) => alarm === 'CORRUPT');
 }
 
 function describeProblem(
