@@ -202,11 +202,13 @@ test('with an archive, etcd is upgraded only after a full backup, from which it 
 
   const takenAt = new Date(full.finishedAtMs).toISOString();
   if (to === 5) {
-    await until('the rollback to be rejected with a restore hint', PHASE_MS_MAX, async () => {
+    const refusal = await until('the rollback to be rejected', PHASE_MS_MAX, async () => {
       await restartWith(trial, '--etcd-binary', old.path, ...archived);
       const { stderr } = await trial.cli('update', 'start');
-      return stderr.includes(`restore --to ${takenAt} (the full backup of etcd ${old.version.text})`);
+      return stderr.includes('To downgrade, restore a pre-upgrade backup') ? stderr : null;
     });
+    expect(refusal).toContain(`restore --to ${takenAt} --archive `);
+    expect(refusal).toContain(`(the full backup of etcd ${old.version.text})`);
     await restartWith(trial, '--etcd-binary', next.path, ...archived);
   }
   await trial.expectNoLostWrites();
