@@ -120,7 +120,10 @@ const STAGES: readonly Stage[] = [
   { ...long('conformance', 300), kind: 'exclusive' },
 ];
 
-/** Slow files that take much the same way through the product. `--all` runs one of each line. */
+/**
+ * Slow files that take much the same way through the product. `--all` runs one of each line. This has no effect in a
+ * suite with its own `exclude`, where vitest ignores `--exclude`.
+ */
 const OVERLAPPING: readonly (readonly string[])[] = [
   ['kubernetes/failures', 'kubernetes/serving', 'tls/kubernetes'],
   ['kubernetes/undo', 'kubernetes/random-undo', 'archive/undo-cluster', 'tls/undo'],
@@ -128,7 +131,6 @@ const OVERLAPPING: readonly (readonly string[])[] = [
   ['kubernetes/lost-site', 'recovery/second-place'],
   ['tls/switch', 'tls/proxy-switch'],
   ['recovery/released-members', 'recovery/readable-first'],
-  ['production/held-port', 'production/unusual-hosts'],
   ['operations/downgrade', 'operations/broken-etcd'],
   ['tls/sick-scheduler', 'tls/lost-ca-key', 'recovery/lost-state'],
   ['tls/secrets', 'monitoring/cluster/secrets'],
