@@ -3,6 +3,8 @@ import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { ARCHIVE_OPTIONS, type ArchiveOptionKey } from './archive-options.ts';
 import { diskAndMemoryProblems } from './disk-and-memory.ts';
 import { groupRoleOf, isS3, S3_REGION_DEFAULT } from './option-defaults.ts';
+import { isConfig } from './option-flags.ts';
+import { findOption } from './option-names.ts';
 import { contradiction, type OptionProblem } from './option-reading.ts';
 import type { GivenOptions, SchedulerOptions } from './options.ts';
 
@@ -11,6 +13,7 @@ export function validateOptions(given: GivenOptions, options: SchedulerOptions):
     ...masterProblems(given),
     ...roleProblems(given),
     ...electionProblems(options),
+    ...etcdFlagProblems(options),
     ...diskAndMemoryProblems(options),
     ...portProblems(options),
     ...timeoutProblems(options),
@@ -57,6 +60,19 @@ function roleProblems(given: GivenOptions): readonly OptionProblem[] {
       `Remove --role or set it to ${group}. Alternatively, turn off role enforcement for the group.`,
     ),
   ];
+}
+
+/** etcd runs without a flag that it does not know, so an option such as `--tls` would be dropped. */
+function etcdFlagProblems({ etcdFlags }: SchedulerOptions): readonly OptionProblem[] {
+  return (etcdFlags?.match(/(?<=^--| --)[^=]+/g) ?? [])
+    .filter((name) => isConfig(name) || findOption('flag', name) !== null)
+    .map((name) =>
+      contradiction(
+        '--etcd-flags',
+        `--etcd-flags contains --${name}, which is an option of the scheduler, not a flag of etcd`,
+        'If the value of --etcd-flags may be empty, write --etcd-flags="$FLAGS".',
+      ),
+    );
 }
 
 function electionProblems({

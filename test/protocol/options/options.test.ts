@@ -792,6 +792,8 @@ describe('rules between options', () => {
       [...MASTER, '--disk=1000', '--quota-backend-bytes=512MiB'],
       'needs 3 times its size plus 512MiB',
     ],
+    ['--etcd-flags', [...MASTER, '--etcd-flags', '--tls=required'], '--tls, which is an option of the sch'],
+    ['--etcd-flags', [...MASTER, '--etcd-flags=--max-txn-ops=9 --config=a.json'], 'contains --config'],
     ['--disk', [...MASTER, '--disk=100'], 'needs 3 times its size'],
     ['--wal-disk', [...MASTER, '--wal-disk=100'], 'log needs 512MiB'],
     ['--mem', [...MASTER, '--mem=256', '--quota-backend-bytes=2GiB'], 'needs at least 448MiB'],
