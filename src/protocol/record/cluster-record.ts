@@ -14,7 +14,7 @@ import {
 import { leavingSchema, type Seat, seatSchema } from './seat.ts';
 import { tlsRecordSchema } from './tls-record.ts';
 
-export const RECORD_SCHEMA_VERSION = 8 as const;
+export const RECORD_SCHEMA_VERSION = 9 as const;
 
 /** Identifies the cluster's archive. This entry is kept even if `--archive` is later removed. */
 const archiveRecordSchema = z.strictObject({

@@ -55,7 +55,7 @@ export function parseRecord(bytes: Uint8Array): ClusterRecord {
  */
 export function serializeRecord(record: ClusterRecord): Uint8Array {
   const checked = recordSchema.parse(record);
-  const stored = needsSchema8(checked) ? checked : inOlderSchema({ ...checked, ...NO_NOTES });
+  const stored = needsSchema9(checked) ? checked : inSchema8OrOlder(checked);
   const bytes = new TextEncoder().encode(`${JSON.stringify(stored)}\n`);
   if (bytes.byteLength > RECORD_BYTES_MAX) {
     throw new RecordError(
@@ -68,7 +68,7 @@ export function serializeRecord(record: ClusterRecord): Uint8Array {
 
 /** Upgrades a record from an older schema to the current schema. Any other input is returned unchanged. */
 function migrated(json: unknown, version: unknown): unknown {
-  const upgrades = [from1, from2, from3, from4, from5, from6, from7];
+  const upgrades = [from1, from2, from3, from4, from5, from6, from7, from8];
   if (!isObject(json) || typeof version !== 'number' || upgrades[version - 1] === undefined) return json;
   return upgrades.slice(version - 1).reduce((record, upgrade) => upgrade(record), json);
 }
@@ -139,6 +139,19 @@ function from6(old: Fields): Fields {
 /** Upgrades a record from schema 7 to schema 8, which adds optional fields. */
 function from7(old: Fields): Fields {
   return { ...old, schemaVersion: 8 };
+}
+
+/** Upgrades a record from schema 8 to schema 9, which adds optional fields. */
+function from8(old: Fields): Fields {
+  return { ...old, schemaVersion: 9 };
+}
+
+function needsSchema9(_record: ClusterRecord): boolean {
+  return false;
+}
+
+function inSchema8OrOlder(record: ClusterRecord): Fields {
+  return needsSchema8(record) ? { ...record, schemaVersion: 8 } : inOlderSchema({ ...record, ...NO_NOTES });
 }
 
 function needsSchema8(record: ClusterRecord): boolean {
