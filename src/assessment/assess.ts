@@ -24,6 +24,8 @@ export interface Assessment {
   readonly isServing: boolean;
   /** The alarms because of which etcd refuses writes. A cluster that has one is not called healthy. */
   readonly alarms: readonly string[];
+  /** Whether the members' data differs, or is in doubt. Such a cluster is not called healthy either. */
+  readonly mayDiffer: boolean;
   /** Why what was observed is out of date, or `null` if it is current. */
   readonly blindness: Problem | null;
   readonly problems: readonly Problem[];
@@ -34,14 +36,16 @@ export function assess(view: PublishedView): Assessment {
   const problems = problemsIn(view);
   const blindness = problems.find(({ blinds }) => blinds) ?? null;
   const alarms = alarmsOf(view);
-  const state = view.health.state === 'healthy' && alarms.length > 0 ? 'degraded' : view.health.state;
+  const mayDiffer = problems.some(({ code }) => code === 'corrupt' || code === 'members-differ');
+  const isSick = alarms.length > 0 || mayDiffer;
+  const state = view.health.state === 'healthy' && isSick ? 'degraded' : view.health.state;
   const health: Assessment['health'] =
     blindness === null
       ? { ...view.health, state }
       : { ...view.health, state: 'unknown', healthyVoters: 0, leader: null };
   // Members whose disks hang still name a leader, so the quorum does not count as lost although none of them serves.
   const isServing = ['healthy', 'degraded', 'needs-user'].includes(health.state) && health.healthyVoters > 0;
-  return { health, isServing, alarms, blindness, problems, safety: safetyOf(problems) };
+  return { health, isServing, alarms, mayDiffer, blindness, problems, safety: safetyOf(problems) };
 }
 
 /** Adds the verdict, and takes back what is out of date, so that no reader of the JSON mistakes it for the present. */

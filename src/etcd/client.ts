@@ -125,17 +125,11 @@ export function createEtcdClient(
 /** Implements {@link EtcdClient.hashKv}. */
 export async function requestHashKv(call: Call, revision: string, signal: AbortSignal): Promise<KvHash> {
   const hashAt = async (at: string) => await call(hashKvMethod, at, signal, LONG_CALL_MS_MAX);
-  try {
-    return hashOf(await hashAt(revision));
-  } catch (error) {
-    if (!(error instanceof EtcdError && error.code === 'compacted')) throw error;
-    // After a compaction at the current revision, HashKV rejects that revision's number. Retry with 0, which also means
-    // "current".
-    if ((await call(statusMethod, null, signal)).revision !== revision) throw error;
-    const current = await hashAt('0');
-    if (current.presentRevision !== revision) throw error;
-    return hashOf(current);
-  }
+  // For the revision of a compaction, etcd refuses a hash, or repeats the one from then. 0 means the current revision,
+  // and always reads the database.
+  const isCurrent = (await call(statusMethod, null, signal)).revision === revision;
+  const current = isCurrent ? await hashAt('0') : null;
+  return hashOf(current?.presentRevision === revision ? current : await hashAt(revision));
 }
 
 function hashOf({ hash, compactRevision }: KvHash): KvHash {

@@ -51,10 +51,20 @@ export function reportsPortCheck(line: string): boolean {
   return reportsRejectedConnection(line) && parseObject(line)?.['error'] === 'EOF';
 }
 
+type LoggedHash = KvHash & { readonly revision: string };
+
 /** Returns the hash that etcd computes at no further cost during a compaction, if the line reports one. */
-export function compactionHashIn(line: string): (KvHash & { readonly revision: string }) | null {
-  const fields = line.includes('"msg":"storing new hash"') ? parseObject(line) : null;
-  const { hash, revision, 'compact-revision': previous } = fields ?? {};
+export const compactionHashIn = (line: string): LoggedHash | null => hashIn(line, 'storing new hash', '');
+
+/** Returns the member's own hash, if the line reports that the check at its start has found another one at a peer. */
+export const refusedHashIn = (line: string): LoggedHash | null =>
+  hashIn(line, 'found different hash values from remote peer', 'local-member-');
+
+function hashIn(line: string, message: string, prefix: string): LoggedHash | null {
+  const fields = line.includes(`"msg":"${message}"`) ? parseObject(line) : null;
+  const [hash, revision, previous] = ['hash', 'revision', 'compact-revision'].map(
+    (name) => fields?.[prefix + name],
+  );
   if (!isCount(hash) || !isCount(revision)) return null;
   // Before the first compaction, etcd says -1.
   return { hash, revision: String(revision), compactRevision: String(isCount(previous) ? previous : 0) };

@@ -60,7 +60,7 @@ export interface ObserverParts {
   readonly mesos: Pick<MesosDriver, 'view'>;
   readonly watch: Pick<StatusWatch, 'views'>;
   readonly scans: Pick<Observation, 'scanning'>;
-  readonly comparison: Pick<DataComparison, 'newest'>;
+  readonly comparison: Pick<DataComparison, 'observe'>;
   readonly archiving: Pick<Archiving, 'claimed' | 'observe'>;
   readonly recoveryWork: Pick<RecoveryWork, 'observe'>;
   readonly drills?: Pick<DrillKeeper, 'observe'>;
@@ -109,7 +109,7 @@ export function createObserver(parts: ObserverParts): Observer {
         refused: refusedSlots(refusals, view, record, atMs),
         members,
         scanning: parts.scans.scanning,
-        differing: parts.comparison.newest()?.differing,
+        data: parts.comparison.observe(),
         role,
         wallMs,
         monotonicMs: atMs,
@@ -194,7 +194,7 @@ export function observe(input: {
   readonly recovery: Observation['recovery'];
   readonly authorities?: Observation['authorities'];
   readonly scanning?: Observation['scanning'];
-  readonly differing?: Observation['differing'];
+  readonly data?: Observation['data'];
   readonly drill?: Observation['drill'];
 }): Observation {
   const { record, view, offers, wallMs } = input;
@@ -217,7 +217,7 @@ export function observe(input: {
     },
     members: input.members,
     scanning: input.scanning,
-    differing: input.differing,
+    data: input.data,
     archive: input.archive,
     expiredRevision: input.expiredRevision,
     revisions: input.revisions,

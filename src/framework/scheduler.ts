@@ -31,11 +31,10 @@ import { createCommandQueue } from './command-queue.ts';
 import { frameworkInfoOf, type SchedulerConfig } from './config.ts';
 import { createDrillKeeper, type Drills } from './drills/drill-keeper.ts';
 import { createWake, type LoopParts, runPasses } from './loop.ts';
-import { createDataComparison } from './members/data-comparison.ts';
+import { DataComparison } from './members/data-comparison.ts';
 import { MemberScans } from './members/member-scans.ts';
 import { createOrderSender, describeOrder, type OrderResult } from './members/order-sender.ts';
 import { createPasswordDelivery, type EtcdPassword } from './members/password-delivery.ts';
-import { rememberDifferences } from './members/remembered-differences.ts';
 import { measureSpace, type SpaceMeasurement } from './members/space-measurement.ts';
 import { createStatusWatch } from './members/status-watch.ts';
 import { MesosDriver } from './mesos/driver.ts';
@@ -151,11 +150,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     },
   });
   const scans = new MemberScans(clock, orders, (command) => commands.submit(command));
-  const comparison = rememberDifferences(
-    createDataComparison({ clock, scans, onFound: report }),
-    ports.store,
-    clock,
-  );
+  const comparison = new DataComparison({ clock, scans, store: ports.store, onFound: report, onChange });
 
   const mesos = new MesosDriver({
     ports,
@@ -276,6 +271,7 @@ async function run(parts: RunParts, signal: AbortSignal): Promise<SchedulerEnd> 
     parts.commands.close('the scheduler is stopping');
     parts.watch.stop();
     parts.orders.stop();
+    parts.comparison.stop();
     parts.recoveryWork.stop();
     parts.reports.stop();
   }

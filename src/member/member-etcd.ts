@@ -1,6 +1,7 @@
 import { type Clock, type Logger, ProcessError, type Processes } from '../base/ports.ts';
 import {
   compactionHashIn,
+  refusedHashIn,
   reportsDiskFull,
   reportsInconsistency,
   reportsLeaderChange,
@@ -63,6 +64,7 @@ export class MemberEtcd {
   #portHolders: readonly PortHolder[] = [];
   #flags: OperatorFlags;
   #compactionHash: StatusDraft['compactionHash'];
+  #refusal: StatusDraft['refusal'];
   #isClosing = false;
   /** What the latest etcd process was started with. */
   #setup: TlsSetup = setupOf(undefined);
@@ -80,6 +82,7 @@ export class MemberEtcd {
       onLine: (line) => {
         if (reportsLeaderChange(line)) this.#running?.monitor.noteElection();
         this.#compactionHash = compactionHashIn(line) ?? this.#compactionHash;
+        this.#refusal = refusedHashIn(line) ?? this.#refusal;
         options.etcdLog(line);
       },
       onStarted: (pid, ended) => {
@@ -115,6 +118,7 @@ export class MemberEtcd {
     | 'program'
     | 'portsTaken'
     | 'differs'
+    | 'refusal'
     | 'openFilesMax'
     | 'tls'
     | 'login'
@@ -136,6 +140,7 @@ export class MemberEtcd {
       openFilesMax: this.#options.openFilesMax,
       portsTaken: this.#portHolders.map(({ port }) => port),
       differs: state === 'backing-off' && reportsInconsistency(lastExit?.line ?? ''),
+      refusal: this.#refusal,
       ...(password && {
         login: {
           publicKey: password.publicKey,
@@ -277,6 +282,7 @@ export class MemberEtcd {
 
   #noteServing(): void {
     this.process.noteServing();
+    this.#refusal = undefined;
     this.#exitTrouble = null;
     this.#portHolders = [];
   }

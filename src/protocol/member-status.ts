@@ -93,6 +93,7 @@ const spaceSchema = z.object({
   defragmented: z.string().nullable(),
   /** The highest revision that was compacted. */
   compacted: uint64Text.nullable(),
+  /** Only for schedulers up to 0.5. It does not say when the hash was taken. */
   hash: kvHashSchema.nullable(),
 });
 export type MaintenanceResults = z.infer<typeof spaceSchema>;
@@ -164,6 +165,8 @@ export const memberStatusSchema = z.object({
     .default(null),
   /** Whether etcd refuses to start because its data differs from its peers' data. Added in protocol version 2. */
   differs: z.boolean().default(false),
+  /** The hash with which etcd has failed that check, until it serves again. Absent if the supervisor is too old. */
+  refusal: kvHashSchema.optional(),
   /** The member's ports that another process is already listening on. Absent if there are none. */
   portsTaken: z.array(z.number().int()).readonly().optional(),
   /** The limit of open files that etcd runs with. Absent if there is no limit, or the supervisor is too old. */

@@ -4,7 +4,7 @@ import { type ClusterRecord, isUninstalling, seatsOf } from '../protocol/record/
 import type { Seat } from '../protocol/record/seat.ts';
 import type { Action, Decision } from './decision.ts';
 import { isVolumeGone, objectionToDestroying, type Target } from './destruction.ts';
-import { consequencesOf } from './losses.ts';
+import { consequencesOf, isCorrupt } from './losses.ts';
 import { isServing, memberOf } from './members/membership.ts';
 import type { Observation } from './observation.ts';
 import { slotIndexOf } from './pass.ts';
@@ -94,7 +94,7 @@ const unexplainedChange = checkEachOrder(({ body }, { decision: { record } }) =>
     : `the order ${body.kind} ${JSON.stringify(body.args)} is not part of any operation in the cluster record`,
 );
 
-function isExplained(body: OrderBody, { intent, disruption, epoch }: ClusterRecord): boolean {
+function isExplained(body: OrderBody, { intent, disruption, epoch, space }: ClusterRecord): boolean {
   switch (body.kind) {
     case 'start-draft':
       return epoch.phase === 'formed' && epoch.token === body.args.token;
@@ -115,7 +115,7 @@ function isExplained(body: OrderBody, { intent, disruption, epoch }: ClusterReco
     case 'member-update':
       return disruption?.kind === 'reconfigure' && disruption.begun && intent === null;
     case 'move-leader':
-      return intent !== null || disruption !== null;
+      return intent !== null || disruption !== null || space?.doubt !== undefined;
     default:
       return true;
   }
@@ -285,10 +285,15 @@ const riskyStop: Check = ({ seen, decision: { actions, listed, record } }) => {
   return firstOf(actions, (action) => {
     const seat = stoppedBy(action, record);
     // Stopping a member that is already down cannot affect the quorum.
-    if (seat === undefined || seen.members.get(seat.id)?.status?.phase !== 'running') return null;
+    const view = seat && seen.members.get(seat.id);
+    if (seat === undefined || view?.status?.phase !== 'running') return null;
+    const isDown = view.notServingMs > 0 || view.serving?.isFailing === true;
+    if (isDown && record.cures?.[seat.id] !== undefined) return null;
     const { disruption } = record;
     if (disruption?.seat === seat.id && disruption.forced) return null;
-    if (disruption?.seat !== seat.id && seat.paused === null)
+    // Left alone, etcd would not be running on data that it has refused.
+    if (record.space?.doubt?.refused[seat.id] !== undefined) return null;
+    if (disruption?.seat !== seat.id && seat.paused === null && !isCorrupt(seat))
       return `${seat.slot} would be stopped although no pause or disruption is recorded for it`;
     const member = listed === null ? undefined : memberOf(listed, seat);
     if (listed === null) return `${seat.slot} would be stopped before a quorum has confirmed the member list`;

@@ -4,6 +4,7 @@ import type { DailyWindow } from '../protocol/options/daily-window.ts';
 import type { Seat, TaskEnd } from '../protocol/record/seat.ts';
 import type { Serving } from '../protocol/serving.ts';
 import type { TrustedAuthority } from '../protocol/tls/member-tls.ts';
+import type { SeenData } from './members/comparison.ts';
 import type { RecoveryObservation } from './recovery/requests.ts';
 
 /** The configuration that the reconciler needs. It does not change while the scheduler is running. */
@@ -167,8 +168,7 @@ export interface Observation {
   readonly members: ReadonlyMap<string, MemberView>;
   /** The seat that this scheduler has ordered to scan a large database. Its status shows that only later. */
   readonly scanning?: string | undefined;
-  /** The slots whose data the last comparison has found to differ. */
-  readonly differing?: readonly string[] | undefined;
+  readonly data?: SeenData | undefined;
   /** The state of the archive, or `null` if no archive is configured. */
   readonly archive: ObservedArchive | null;
   /** The newest revision that is old enough to compact. `null` if unknown or if periodic compaction is off. */

@@ -330,6 +330,8 @@ export function etcdClientContract(
         const hashes = await Promise.all([0, 1, 2].map(hashOf));
         return new Set(hashes.map((hash) => JSON.stringify(hash))).size === 1;
       });
+      // The hash that etcd remembers from the compaction has the compact revision from before it.
+      expect((await hashOf(0)).compactRevision).toBe(revision);
     });
 
     test('a CORRUPT alarm blocks reads and writes, but quorum checks and HashKV still work', async () => {

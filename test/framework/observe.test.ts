@@ -53,7 +53,7 @@ describe('an observer', () => {
     const keeper = { current: first };
     const observer = createObserver({
       scans: {},
-      comparison: { newest: () => null },
+      comparison: { observe: () => ({ comparison: null, suspects: [], copies: [] }) },
       config: CONFIG,
       clock,
       ids: { uuid: () => 'id' },

@@ -1,6 +1,8 @@
+import { glob, open } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, type TestContext, test } from 'vitest';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
+import { etcdProcesses } from '../e2e/etcd-on-mesos.ts';
 import { endpointAt } from '../member-access.ts';
 import { skipWithout } from '../needs.ts';
 import { awaitStatus, followStatus } from '../production/advice.ts';
@@ -111,5 +113,53 @@ test('the alarm CORRUPT ends as status advises, whether no member differs, one, 
   await trial.command('leader', 'move', '--to', 'etcd-2');
   for (const { slot } of others) await trial.command('pod', 'replace', slot);
   await awaitCure();
+  await trial.expectNoLostWrites();
+});
+
+/** Changes a value in the member's file, as a failing disk would. */
+async function rot(volume: string, right: string, wrong: string): Promise<boolean> {
+  const [path = ''] = await Array.fromAsync(glob(`${volume}/**/member/snap/db`));
+  await using file = await open(path, 'r+');
+  const bytes = await file.readFile();
+  for (let at = bytes.indexOf(right); at >= 0; at = bytes.indexOf(right, at + 1)) await file.write(wrong, at);
+  return bytes.includes(right);
+}
+
+test('a refused start costs only the damaged member, whether that leads or is the refused one', async () => {
+  const trial = await startTrial('refused-start', { agents: 4 });
+  openTrial = trial;
+  for (const isLeaderDamaged of [true, false]) {
+    const { record } = await trial.settled('the members to agree', ({ space }) => space === null);
+    // Until a new member has been compared, it does not count towards a majority.
+    await until('a comparison', FOUND_MS_MAX, async () =>
+      isLeaderDamaged ? true : (await trial.scheduler().view()).comparison?.differing.length === 0,
+    );
+    const leading = await trial.leader();
+    const [leader, follower] = record.seats.toSorted(
+      (a, b) => Number(b.slot === leading) - Number(a.slot === leading),
+    );
+    if (leader === undefined || follower === undefined) return expect.unreachable();
+    const damaged = isLeaderDamaged ? leader : follower;
+    const [key, right, wrong] = [base64(damaged.id), `right-${damaged.id}`, `wrong-${damaged.id}`];
+    await call(leader, 'kv/put', { key, value: base64(right) });
+    // Later writes fill the page, so that etcd no longer moves the value.
+    for (let count = 0; count < 4; count += 1)
+      await call(leader, 'kv/put', { key: base64('filler'), value: base64('x'.repeat(8_192)) });
+    await until('the value to be in the file', PHASE_MS_MAX, () =>
+      rot(trial.volumeOf(damaged), right, wrong),
+    );
+    const { pid } =
+      etcdProcesses(record.cluster).find(({ seat }) => seat === follower.id) ?? expect.unreachable();
+    process.kill(pid, 'SIGKILL');
+
+    const after = await trial.settled(
+      'the damaged member to be replaced',
+      ({ seats, space }) => space === null && seats.every(({ id }) => id !== damaged.id),
+    );
+    const gone = record.seats.filter(({ id }) => after.record.seats.every((seat) => seat.id !== id));
+    expect(gone).toEqual([damaged]);
+    for (const seat of after.record.seats)
+      expect(await call(seat, 'kv/range', { key })).toContain(base64(right));
+  }
   await trial.expectNoLostWrites();
 });

@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { memoryKillWarningsOf } from '../../src/framework/view/memory-warnings.ts';
+import { updatePlan } from '../../src/framework/view/update-plan.ts';
 import { writePin } from '../../src/protocol/artifact-pin.ts';
 import { parseRecord, serializeRecord } from '../../src/protocol/record/stored-record.ts';
 import type { Spec } from '../../src/reconcile/observation.ts';
@@ -114,7 +115,7 @@ test('options that have brought one member down reach no other, but more memory 
   expect(world.last?.health.healthyVoters).toBe(2);
 });
 
-test('a kill by Mesos is named with the limit, also after the relaunch, until the member has more', () => {
+test('a kill by Mesos is named with the limit, also after the relaunch, until all members have more', () => {
   const world = sickWorld([], {});
   const warnings = () =>
     memoryKillWarningsOf({ record: world.record, decision: world.last, atMs: world.nowMs });
@@ -133,15 +134,78 @@ test('a kill by Mesos is named with the limit, also after the relaunch, until th
   world.spec = { ...world.spec, resources: MORE, updateStrategy: 'canary' };
   kill();
   wait(world, 2);
-  expect(warnings()).toEqual([]);
+  expect(warnings()).toMatchObject([{ message: expect.stringContaining('exceeding its 512 MiB') }]);
+  update(world, 'start');
+  wait(world, 20);
+  update(world, 'continue');
+  world.until(() => warnings().length === 0, 60, 1_000);
 });
 
-test('a cure does not prevent a rollback of the scheduler, but flags do', () => {
+test('members that thrash at the limit of a kill get more memory from the next scheduler', () => {
+  const world = sickWorld([], {});
+  world.end('etcd-1', 'ended', 'TASK_FAILED', 'REASON_CONTAINER_LIMITATION_MEMORY');
+  wait(world, 5);
+  world.record = parseRecord(serializeRecord(world.record));
+  world.spec = { ...world.spec, resources: MORE, updateStrategy: 'canary' };
+  wait(world, 30);
+  expect(killed(world)).toEqual([]);
+  expect(
+    memoryKillWarningsOf({ record: world.record, decision: world.last, atMs: world.nowMs }),
+  ).toHaveLength(1);
+  world.notServingMs = 20_000;
+  world.until(() => world.record.seats.every(({ resources }) => resources.memMb === MORE.memMb), 10);
+});
+
+describe.for(['a flag', 'less memory'])('%s that makes etcd crash', (harm) => {
+  function harmedWorld(ended: readonly string[]): { world: SmallWorld; harmed: () => string[] } {
+    const world = sickWorld([], {});
+    const { etcd, resources } = world.spec;
+    const change =
+      harm === 'a flag' ? { etcd: { ...etcd, flags: '--a=b' } } : { resources: { ...resources, memMb: 256 } };
+    world.spec = { ...world.spec, ...change };
+    world.cannotStart = (seat) =>
+      seat.pinned.etcd.flags !== undefined || seat.resources.memMb < resources.memMb;
+    for (const slot of ended) world.end(slot, 'ended');
+    wait(world, 20);
+    return { world, harmed: () => world.record.seats.filter(world.cannotStart).map(({ slot }) => slot) };
+  }
+
+  test('reaches one member if all tasks end at once', () => {
+    const { world, harmed } = harmedWorld(ALL);
+    expect([harmed(), world.last?.health.healthyVoters]).toEqual([['etcd-0'], 2]);
+    const [phase] = updatePlan(world.record, world.observe(0), world.spec).phases;
+    expect(phase?.steps.map(({ status }) => status)).toEqual(['STARTED', 'PENDING', 'PENDING']);
+  });
+
+  test.for(['ends', 'crashes'])('reaches no second member that %s, and can be taken back', (how) => {
+    const { world, harmed } = harmedWorld(['etcd-0']);
+    if (how === 'ends') world.end('etcd-1', 'ended');
+    else world.member('etcd-1').phase = 'backing-off';
+    wait(world, 20);
+    expect(harmed()).toEqual(['etcd-0']);
+    const { pinned, resources } = world.seat('etcd-2');
+    world.spec = { ...world.spec, etcd: pinned.etcd, resources };
+    world.until(() => harmed().length === 0);
+  });
+});
+
+test('a member that crashed before the change, and still does, keeps it from no other', () => {
+  const world = sickWorld(['etcd-0'], {});
+  const etcd = { ...world.spec.etcd, snapshotCount: 500 };
+  world.spec = { ...world.spec, etcd };
+  wait(world, 10);
+  world.record = parseRecord(serializeRecord(world.record));
+  world.member('etcd-1').phase = 'backing-off';
+  wait(world, 10);
+  expect(world.seat('etcd-1').pinned.etcd).toEqual(etcd);
+});
+
+test('a cure or flags allow a rollback of the scheduler to schema 8', () => {
   const world = sickWorld(ALL, { resources: MORE });
   const stored = (): object => JSON.parse(new TextDecoder().decode(serializeRecord(world.record)));
   world.step();
-  expect(world.record).toHaveProperty('cures');
-  expect(stored()).not.toHaveProperty('cures');
+  expect(stored()).toMatchObject({ schemaVersion: 8, cures: world.record.cures });
+  world.until(() => world.isWhole() && world.record.cures === undefined);
   expect(stored()).toHaveProperty('schemaVersion', 5);
   world.spec = { ...world.spec, etcd: { ...world.spec.etcd, flags: '--max-txn-ops=512' } };
   world.step();

@@ -69,8 +69,7 @@ describe('pod restart', () => {
   ])('only a planned stop spares large peers the startup check: %s at %i bytes', (stop, bytes, unchecked) => {
     const world = wholeWorld();
     for (const member of world.members.values()) member.inUseBytes = bytes;
-    const [observe, differing] = [world.observe.bind(world), stop.endsWith('other data') ? ['etcd-1'] : []];
-    world.observe = (elapsedMs) => ({ ...observe(elapsedMs), differing });
+    world.suspects = stop.endsWith('other data') ? ['etcd-1'] : [];
     if (stop === 'crash') world.end('etcd-1', 'ended');
     else pod(world, 'restart', 'etcd-1');
     const starts = Array.from({ length: 30 }, () => world.step(1_000).actions)

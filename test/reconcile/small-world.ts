@@ -13,6 +13,7 @@ import { applyCommand, type OperatorCommand } from '../../src/reconcile/commands
 import { decide } from '../../src/reconcile/decide.ts';
 import type { Action, Decision, Want } from '../../src/reconcile/decision.ts';
 import { violationOf } from '../../src/reconcile/decision-checks.ts';
+import { type Comparison, questionOf } from '../../src/reconcile/members/comparison.ts';
 import type {
   MemberView,
   Observation,
@@ -51,6 +52,8 @@ export interface SmallMember {
   inUseBytes: number;
   /** The hash of the member's data. */
   hash: number;
+  /** How many of the last writes are missing from that data. */
+  lacks?: bigint;
 }
 
 const SPEC: Spec = {
@@ -130,6 +133,10 @@ export class SmallWorld {
   archive: Observation['archive'] = null;
   expiredRevision: string | null = null;
   alarms: { memberId: string; alarm: string }[] = [];
+  suspects: string[] = [];
+  copies: string[] = [];
+  /** Whether supervisors are new enough to report the hash with which etcd has refused to start. */
+  knowsRefusal = true;
   /** Which requests require authentication: none, only changes (as in etcd 3.4), or status requests too. */
   asksForUser: 'no' | 'for-changes' | 'always' = 'no';
   /** The bytes in use after a compaction. */
@@ -153,7 +160,7 @@ export class SmallWorld {
 
   observe(elapsedMs: number): Observation {
     this.passes += 1;
-    return {
+    const seen: Observation = {
       wallMs: this.nowMs + this.wallJumpMs,
       monotonicMs: this.nowMs,
       elapsedMs,
@@ -176,6 +183,25 @@ export class SmallWorld {
       upToDateAgesMs: new Map(),
       recovery: NO_RESULTS,
     };
+    return {
+      ...seen,
+      data: { comparison: this.compare(seen), suspects: this.suspects, copies: this.copies },
+    };
+  }
+
+  /** Every member answers at once. */
+  private compare(seen: Observation): Comparison | null {
+    if (this.record.space?.doubt === undefined) return null;
+    const { id, running, refused } = questionOf({ record: this.record, seen });
+    const asked = [...running, ...(refused ? [refused] : [])].map(({ seat, process }) => {
+      const { hash = 0, lacks = 0n } = this.members.get(seat.id) ?? {};
+      const revision = String(this.applied - lacks);
+      return [
+        seat.id,
+        { process, answer: { hash, revision, reached: revision, compactRevision: '3' } },
+      ] as const;
+    });
+    return { question: id, tries: 1, asked: new Map(asked) };
   }
 
   /** Carries out an operator's command. */
@@ -267,7 +293,7 @@ export class SmallWorld {
       task: seatsOf(this.record).find((seat) => seat.id === member.seat.id)?.task ?? member.seat.task,
       sequence: this.passes,
       phase: member.phase,
-      problem: null,
+      problem: member.phase === 'backing-off' ? 'etcd exited' : null,
       dataProblem: member.dataProblem,
       fence: member.fence,
       identity: member.identity,
@@ -285,6 +311,10 @@ export class SmallWorld {
       busy: null,
       needsUser: this.needsUser(member),
       differs: member.differs,
+      ...(member.differs &&
+        this.knowsRefusal && {
+          refusal: { hash: member.hash, revision: String(this.applied), compactRevision: '3' },
+        }),
       space: member.space,
     };
   }
@@ -498,7 +528,8 @@ export class SmallWorld {
       case 'fence':
         return;
       case 'stop':
-        if (member.phase === 'running') member.phase = 'stopped';
+        if (member.phase === 'running' || member.differs)
+          Object.assign(member, { phase: 'stopped', differs: false });
         return;
       case 'move-leader':
         this.leader = body.args.memberId;
@@ -526,14 +557,7 @@ export class SmallWorld {
           ({ memberId, alarm }) => memberId !== body.args.memberId || alarm !== body.args.alarm,
         );
         return;
-      case 'hash-kv': {
-        const { hash } = member;
-        member.space = {
-          ...member.space,
-          hash: { hash, revision: body.args.revision, compactRevision: '3' },
-        };
-        return;
-      }
+      case 'hash-kv':
       case 'crash':
       case 'member-update':
       case 'password':

@@ -9,7 +9,8 @@ const CROWDED = {
 };
 const BACKS_OFF = { remedy: 'Fix what makes the task fail: see the message, and the task’s `stderr`.' };
 const MORE_MEMORY = {
-  remedy: 'Restart the scheduler with a larger `--mem`.',
+  remedy:
+    'Restart the scheduler with a larger `--mem`. If a member then neither serves nor gets it, run `pod restart` with `--force`.',
   next: { advice: 'To see which members have it:', command: 'update status' },
 };
 
@@ -97,6 +98,8 @@ export const MEMBER_PROBLEMS = {
   }),
   'members-differ': row('grave', 'data', 'MembersDiffer', {
     meaning: '[Members have different data.](#members-have-different-data)',
+    remedy:
+      'Compare their keys. Then `leader move --to` the member that you trust, and `pod replace` those that differ from it.',
     next: { advice: 'Take a backup before you change anything:', command: 'backup now' },
   }),
   'memory-low': row('warning', 'service', 'Warning', {

@@ -10,9 +10,10 @@ const SPACE = { advice: 'To see what takes the space:', command: 'space' };
 
 export const OPERATION_PROBLEMS = {
   corrupt: row('grave', 'data', 'EtcdAlarm', {
-    meaning: 'etcd has [the alarm CORRUPT](space.md#corrupt).',
+    meaning: 'An alarm or a refused start has put [the members’ data in doubt](space.md#corrupt).',
     remedy:
-      'If no majority comes to agree, stop the clients and run `alarm disarm CORRUPT`. Then `leader move --to` the member that you trust, and `pod replace` the others in turn.',
+      'If no majority comes to agree, stop the clients and run `alarm disarm CORRUPT`. Then `leader move --to` the member that you trust, and `pod replace` the others in turn, first those that are down.',
+    keepsMemberDown: true,
     next: ALARMS,
   }),
   'decommission-waits': row('warning', 'service', 'Blocked', {

@@ -1,181 +1,213 @@
-import type { Clock } from '../../base/ports.ts';
+import type { Clock, StateStore } from '../../base/ports.ts';
 import type { ComparedData } from '../../protocol/api/view.ts';
-import { compareUint64 } from '../../protocol/identifiers.ts';
-import type { KvHashAt, Probe } from '../../protocol/member-status.ts';
-import { protocolOf } from '../../protocol/orders.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import type { Seat } from '../../protocol/record/seat.ts';
+import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import type { Decision } from '../../reconcile/decision.ts';
-import { compareHashes } from '../../reconcile/members/hashes.ts';
-import type { Observation } from '../../reconcile/observation.ts';
-import { isLeading, type MemberScans } from './member-scans.ts';
+import {
+  type Comparison,
+  isAnswered,
+  judge,
+  type Participant,
+  type Question,
+  questionOf,
+  type SeenData,
+} from '../../reconcile/members/comparison.ts';
+import type { Facts } from '../../reconcile/pass.ts';
+import { TRIES_MAX } from '../../reconcile/space/refused-members.ts';
+import { askMembers } from './comparison-round.ts';
+import type { MemberScans } from './member-scans.ts';
+import { RememberedDifferences } from './remembered-differences.ts';
 
-/**
- * Periodically compares the members' data, because members can diverge undetected in nearly every etcd version
- * (etcd-io/etcd#18667). Each member in turn hashes its keys at the same revision. A comparison runs only while all
- * members are healthy and no other operation is in progress.
- *
- * Large databases are not scanned as long as the hashes of their compactions agree (rule H6). Only a scan can report a
- * difference, because some etcd versions log a wrong hash for an interrupted compaction.
- */
-export interface DataComparison {
-  /** Called after every pass. */
-  passed(pass: ComparisonPass): void;
-  /** Returns the result of the latest comparison, or `null` if no comparison has finished yet. */
-  newest(): ComparedData | null;
-  /** Makes the next comparison scan. A known difference may be newer than the last compaction. */
-  demandScan(): void;
-  /** Returns the time since etcd last compacted its history. Compactions are detected only during comparisons. */
-  uncompactedMs(): number;
-}
-
-export interface ComparisonPass {
-  readonly record: ClusterRecord;
-  readonly seen: Pick<Observation, 'members'>;
-  readonly decision: Pick<Decision, 'members'>;
+export interface ComparisonPass extends Facts {
+  readonly decision: Pick<Decision, 'members' | 'listed'>;
 }
 
 export interface DataComparisonOptions {
   readonly clock: Clock;
   readonly scans: MemberScans;
+  readonly store: Pick<StateStore, 'append' | 'read'>;
   /** Called when the members' data diverges, and when it becomes consistent again. */
   readonly onFound: (text: string, reason: string) => void;
+  readonly onChange: () => void;
 }
 
 /** The delay between scheduler startup and the first comparison. */
 const FIRST_MS = 60_000;
 const INTERVAL_MS = 3_600_000;
-/** The delay before comparing again after a hash mismatch. A mismatch is reported only if it is found twice. */
+/** The delay before comparing again after a mismatch. Without a doubt, one is reported only if it is found twice. */
 const RECHECK_MS = 60_000;
-/** The minimum pause between data comparisons, as a multiple of the time that a comparison takes. */
+/** The minimum pause between data comparisons, as a multiple of the time that the hashes take. */
 const REST_SHARE = 100;
 /** The delay before retrying a comparison that could not be completed. */
 const RETRY_MS = 300_000;
 const RETRY_SHARE = 10;
-/** How long to wait for all members to catch up to the same applied index. */
-const CATCH_UP_MS_MAX = 30_000;
-
 /** How long a comparison of large databases waits for a compaction before it scans them. */
 const COMPACTION_MS_MAX = 3 * INTERVAL_MS;
 
-/** A healthy voter and its latest etcd status. */
-interface Voter {
-  readonly seat: Seat;
-  readonly probe: Probe;
-  readonly compactionHash: KvHashAt | undefined;
-  /** The monotonic time at which the status was read. */
-  readonly atMs: number;
-}
+/**
+ * Compares the members' data at once if the record has a doubt. Members can also diverge unnoticed in nearly every etcd
+ * version (etcd-io/etcd#18667), so they are compared every hour and after one has joined, while all are at rest.
+ *
+ * Such a routine check does not scan large databases as long as the hashes of their compactions agree (rule H6). Only a
+ * scan can report a difference, because some etcd versions log a wrong hash for an interrupted compaction.
+ */
+export class DataComparison {
+  readonly #options: DataComparisonOptions;
+  readonly #memory: RememberedDifferences;
+  readonly #stopped = new AbortController();
+  #pass: ComparisonPass | null = null;
+  #isAsking = false;
+  #dueAtMs: number;
+  #forDoubt: Comparison | null = null;
+  #compacted: { readonly revision: string; readonly sinceMs: number } | null = null;
 
-type Stage =
-  | { readonly kind: 'resting'; readonly untilMs: number }
-  /** The data will be compared at `revision`, which the voter `by` reported. Waiting for that voter's applied index. */
-  | { readonly kind: 'chosen'; readonly by: string; readonly revision: string; readonly atMs: number }
-  /** Waiting for all voters to reach the Raft index `applied`. After that, any voter below `revision` has diverged. */
-  | {
-      readonly kind: 'levelling';
-      readonly revision: string;
-      readonly applied: string;
-      readonly untilMs: number;
+  constructor(options: DataComparisonOptions) {
+    this.#options = options;
+    this.#memory = new RememberedDifferences(options.store, options.clock);
+    this.#dueAtMs = options.clock.monotonicMs() + FIRST_MS;
+  }
+
+  /** Returns the result of the latest comparison, or `null` if no comparison has finished yet. */
+  newest(): ComparedData | null {
+    return this.#memory.known.compared;
+  }
+
+  observe(): SeenData {
+    const { suspects, copies } = this.#memory.known;
+    return { comparison: this.#memory.isRead ? this.#forDoubt : null, suspects, copies };
+  }
+
+  /** Returns the time since etcd last compacted its history. Compactions are detected only during comparisons. */
+  uncompactedMs(): number {
+    return this.#compacted === null ? 0 : this.#options.clock.monotonicMs() - this.#compacted.sinceMs;
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  passed(pass: ComparisonPass): void {
+    const { record, decision } = pass;
+    this.#options.scans.passed(pass);
+    if (this.#pass !== null && this.#pass.record.epoch.number !== record.epoch.number) {
+      this.#compacted = null;
+      this.#rest(FIRST_MS);
     }
-  | { readonly kind: 'hashing' };
+    this.#pass = pass;
+    this.#memory.passed(record);
+    const { copies, suspects } = this.#memory.known;
+    const joining = record.intent?.add?.seat;
+    if (joining !== undefined && !copies.includes(joining)) {
+      const kept = copies.filter((id) => record.seats.some((seat) => seat.id === id));
+      this.#memory.note({ copies: [...kept, joining] });
+    }
+    if (joining !== undefined && record.space?.doubt === undefined) this.#rest(0);
+    if (this.#isAsking) return;
+    const overdueMs = this.#options.clock.monotonicMs() - this.#dueAtMs;
+    if (record.space?.doubt !== undefined) {
+      const question = questionOf(pass);
+      const isKnown = this.#forDoubt !== null && isAnswered(question, this.#forDoubt);
+      if (decision.listed !== null && (!isKnown || overdueMs >= 0))
+        void this.#compare(pass, question, isKnown);
+    } else if (overdueMs >= 0) this.#check(pass, overdueMs, suspects.length > 0);
+  }
 
-export function createDataComparison({ clock, scans, onFound }: DataComparisonOptions): DataComparison {
-  let stage: Stage = { kind: 'resting', untilMs: clock.monotonicMs() + FIRST_MS };
-  let newest: ComparedData | null = null;
-  let isSuspected = false;
-  let mustScan = false;
-  let compacted: { readonly revision: string; readonly sinceMs: number } | null = null;
-
-  let epoch: number | null = null;
-
-  const rest = (durationMs: number): void => {
-    stage = { kind: 'resting', untilMs: clock.monotonicMs() + durationMs };
-  };
-
-  const conclude = (revision: string, differing: string[], tookMs: number): void => {
-    const isFound = differing.length > 0;
-    const wasFound = (newest?.differing.length ?? 0) > 0;
-    if (!isFound || isSuspected) newest = { atMs: clock.wallMs(), revision, differing };
-    if (isFound && isSuspected && !wasFound)
-      onFound('members differ', describeDifference({ differing, revision }));
-    if (!isFound && wasFound) onFound('member data is consistent again', `compared at revision ${revision}`);
-    // A first suspicion is checked soon, however long that takes.
-    const share = isFound && !isSuspected ? 1 : REST_SHARE;
-    [isSuspected, mustScan] = [isFound, isFound];
-    rest(Math.max(isFound ? RECHECK_MS : INTERVAL_MS, tookMs * share));
-  };
-
-  const noteCompaction = (to: string, newestRevision: string): void => {
-    const isFurther = to !== compacted?.revision;
-    if (isFurther || to === newestRevision) compacted = { revision: to, sinceMs: clock.monotonicMs() };
-  };
-
-  const hash = async (record: ClusterRecord, voters: readonly Voter[], revision: string): Promise<void> => {
-    stage = { kind: 'hashing' };
-    const startMs = clock.monotonicMs();
-    const hashes = await hashesOf(scans, voters, revision);
-    if (record.epoch.number !== epoch) return;
-    const [first] = hashes?.values() ?? [];
-    if (first !== undefined) noteCompaction(first.compactRevision, revision);
-    const differing = hashes === null ? null : differingAmong(voters, hashes);
-    const tookMs = clock.monotonicMs() - startMs;
-    if (differing === null) rest(Math.max(RETRY_MS, tookMs * RETRY_SHARE));
-    else conclude(revision, differing, tookMs);
-  };
-
-  const begin = (voters: readonly Voter[], overdueMs: number): void => {
-    if (scans.isNeeded() && !mustScan) {
-      const logged = compactionAfter(compacted?.revision ?? '0', voters);
+  /** @param mustScan a known difference may be newer than the last compaction */
+  #check(pass: ComparisonPass, overdueMs: number, mustScan: boolean): void {
+    const question = questionOf(pass);
+    if (!isAtRest(pass, question.running)) return;
+    if (this.#options.scans.isNeeded() && !mustScan) {
+      const logged = compactionAfter(this.#compacted?.revision ?? '0', question.running);
       if (logged === null && overdueMs < COMPACTION_MS_MAX) return;
       if (logged?.isSame === true) {
-        noteCompaction(logged.revision, logged.revision);
-        conclude(logged.revision, [], 0);
+        this.#noteCompaction(logged.revision, logged.revision);
+        this.#report(logged.revision, [], { suspects: [], copies: [] });
+        this.#rest(INTERVAL_MS);
         return;
       }
     }
-    const ahead = voters.toSorted((a, b) => compareUint64(b.probe.revision, a.probe.revision))[0];
-    if (ahead === undefined) return;
-    stage = { kind: 'chosen', by: ahead.seat.id, revision: ahead.probe.revision, atMs: clock.monotonicMs() };
-  };
+    void this.#compare(pass, question, false);
+  }
 
-  return {
-    newest: () => newest,
-    demandScan: () => {
-      mustScan = true;
-    },
-    uncompactedMs: () => (compacted === null ? 0 : clock.monotonicMs() - compacted.sinceMs),
-    passed: (pass) => {
-      scans.passed(pass);
-      const nowMs = clock.monotonicMs();
-      if (epoch !== null && epoch !== pass.record.epoch.number) {
-        [newest, isSuspected, compacted] = [null, false, null];
-        rest(FIRST_MS);
-      }
-      epoch = pass.record.epoch.number;
-      if (stage.kind === 'hashing' || (stage.kind === 'resting' && nowMs < stage.untilMs)) return;
-      const voters = votersAtRest(pass, nowMs);
-      if (voters === null) {
-        if (stage.kind !== 'resting') rest(0);
-        return;
-      }
-      if (stage.kind === 'resting') begin(voters, nowMs - stage.untilMs);
-      else if (stage.kind === 'chosen') {
-        const { by, revision, atMs } = stage;
-        const voter = voters.find(({ seat, atMs: askedAtMs }) => seat.id === by && askedAtMs > atMs);
-        if (voter === undefined) return;
-        const applied = voter.probe.raftAppliedIndex;
-        stage = { kind: 'levelling', revision, applied, untilMs: nowMs + CATCH_UP_MS_MAX };
-      } else {
-        const { revision, applied, untilMs } = stage;
-        const isLevel = voters.every(({ probe }) => compareUint64(probe.raftAppliedIndex, applied) >= 0);
-        const lacking = voters.filter(({ probe }) => compareUint64(probe.revision, revision) < 0);
-        if (isLevel && lacking.length > 0) conclude(revision, slotsOf(minorityOf(voters, lacking)), 0);
-        else if (isLevel) void hash(pass.record, voters, revision);
-        else if (nowMs >= untilMs) rest(RETRY_MS);
-      }
-    },
-  };
+  async #compare(pass: ComparisonPass, question: Question, isRepeated: boolean): Promise<void> {
+    const { clock, scans, onChange } = this.#options;
+    const { record, decision } = pass;
+    const isRoutine = record.space?.doubt === undefined;
+    let firstHashAtMs: number | null = null;
+    this.#isAsking = true;
+    const asked = await askMembers(
+      { clock, signal: this.#stopped.signal, seen: () => (this.#pass ?? pass).seen },
+      question,
+      async (wanted) => {
+        firstHashAtMs = clock.monotonicMs();
+        return await scans.hashesOf(wanted, isRoutine);
+      },
+    );
+    this.#isAsking = false;
+    if (record.epoch.number !== this.#pass?.record.epoch.number) return;
+    const tries = isRepeated ? (this.#forDoubt?.tries ?? 0) + 1 : 1;
+    this.#forDoubt = isRoutine ? null : { question: question.id, tries, asked };
+    const tookMs = clock.monotonicMs() - (firstHashAtMs ?? clock.monotonicMs());
+    const outcome = this.#conclude(pass, question, asked, decision.listed?.set.voters.size ?? record.size);
+    if (outcome === 'equal' && isRoutine) this.#rest(Math.max(INTERVAL_MS, tookMs * REST_SHARE));
+    else if (outcome === 'suspected') this.#rest(RECHECK_MS);
+    else if (outcome !== 'unknown') this.#rest(Math.max(RECHECK_MS, tookMs * REST_SHARE));
+    else if (isRoutine) this.#rest(Math.max(RETRY_MS, tookMs * RETRY_SHARE));
+    else this.#rest(tries < TRIES_MAX ? 0 : Math.max(RECHECK_MS, tookMs * RETRY_SHARE));
+    onChange();
+  }
+
+  #conclude(
+    { record }: ComparisonPass,
+    { refused }: Question,
+    asked: Comparison['asked'],
+    voters: number,
+  ): 'equal' | 'suspected' | 'differ' | 'unknown' {
+    const answers = new Map(
+      [...asked].flatMap(([id, { answer }]) => (answer === null ? [] : [[id, answer]])),
+    );
+    const { copies, suspects } = this.#memory.known;
+    const { sound, differing } = judge(answers, voters, copies);
+    const revision = highestUint64([...answers.values()].map((answer) => answer.revision));
+    const slotsOf = (has: (id: string) => boolean): string[] =>
+      record.seats.filter(({ id }) => asked.has(id) && has(id)).map(({ slot }) => slot);
+    const [first] = answers.values();
+    if (first !== undefined) this.#noteCompaction(first.compactRevision, revision);
+    if (differing.size > 0) {
+      const found = { suspects: slotsOf((id) => !sound.has(id)) };
+      const isFirst = record.space?.doubt === undefined && suspects.length === 0;
+      if (isFirst) this.#memory.note(found);
+      else
+        this.#report(
+          revision,
+          slotsOf((id) => differing.has(id)),
+          found,
+        );
+      return isFirst ? 'suspected' : 'differ';
+    }
+    if (sound.size < asked.size) return 'unknown';
+    if (refused === undefined && sound.size >= Math.max(voters, record.size))
+      this.#report(revision, [], { suspects: [], copies: copies.filter((id) => !sound.has(id)) });
+    return 'equal';
+  }
+
+  #report(revision: string, differing: string[], more: Partial<Pick<SeenData, 'suspects' | 'copies'>>): void {
+    const { clock, onFound } = this.#options;
+    const wasFound = (this.newest()?.differing.length ?? 0) > 0;
+    this.#memory.note({ compared: { atMs: clock.wallMs(), revision, differing }, ...more });
+    if (differing.length > 0 && !wasFound)
+      onFound('members differ', describeDifference({ differing, revision }));
+    if (differing.length === 0 && wasFound)
+      onFound('member data is consistent again', `compared at revision ${revision}`);
+  }
+
+  #rest(durationMs: number): void {
+    this.#dueAtMs = this.#options.clock.monotonicMs() + durationMs;
+  }
+
+  #noteCompaction(to: string, newestRevision: string): void {
+    if (to !== this.#compacted?.revision || to === newestRevision)
+      this.#compacted = { revision: to, sinceMs: this.#options.clock.monotonicMs() };
+  }
 }
 
 /** Formats a mismatch for display, for example `etcd-1 differs from the others at revision 7`. */
@@ -184,30 +216,22 @@ export function describeDifference({ differing, revision }: Omit<ComparedData, '
   return `${differing.join(', ')} ${verb} at revision ${revision}`;
 }
 
-/** Returns the voters if they are all healthy, idle and running the same etcd version. Otherwise returns `null`. */
-function votersAtRest({ record, seen, decision }: ComparisonPass, nowMs: number): readonly Voter[] | null {
+/** Whether all members are healthy voters, are idle, and run the same etcd version. */
+function isAtRest({ record, decision }: ComparisonPass, running: readonly Participant[]): boolean {
   const { epoch, seats, size, intent, disruption, rollout, space, uninstall, recovery } = record;
-  const isAtRest = [intent, disruption, rollout, space, uninstall, recovery].every((work) => work === null);
-  if (epoch.phase !== 'formed' || !isAtRest || seats.length !== size || size === 1) return null;
-  const voters = seats.flatMap((seat): Voter[] => {
-    const member = decision.members.find((one) => one.seat === seat.id);
-    if (member?.status == null || !member.healthy || member.role !== 'voter') return [];
-    const { probe, busy, needsUser, protocol, compactionHash } = member.status;
-    const isAtRest = needsUser === null && busy === null;
-    if (probe === null || !isAtRest || protocol < protocolOf('hash-kv')) return [];
-    const ageMs = seen.members.get(seat.id)?.ageMs ?? 0;
-    return [{ seat, probe, compactionHash, atMs: nowMs - ageMs - probe.ageMs }];
-  });
-  const versions = new Set(voters.map(({ probe }) => probe.version));
-  return voters.length === size && versions.size === 1 ? voters : null;
+  const isIdle = [intent, disruption, rollout, space, uninstall, recovery].every((work) => work === null);
+  if (epoch.phase !== 'formed' || !isIdle || seats.length !== size || size === 1) return false;
+  const ready = running.filter(({ status }) => status.needsUser === null && status.busy === null);
+  const versions = new Set(ready.map(({ status }) => status.probe?.version));
+  return ready.length === size && versions.size === 1 && decision.members.every(({ healthy }) => healthy);
 }
 
 /** Compares the hashes of the voters' last compaction. Returns `null` unless all report the same, newer compaction. */
 function compactionAfter(
   compared: string,
-  voters: readonly Voter[],
+  voters: readonly Participant[],
 ): { revision: string; isSame: boolean } | null {
-  const hashes = voters.map(({ compactionHash }) => compactionHash);
+  const hashes = voters.map(({ status }) => status.compactionHash);
   const [first] = hashes;
   if (first === undefined || compareUint64(first.revision, compared) <= 0) return null;
   const { revision, compactRevision, hash } = first;
@@ -215,40 +239,3 @@ function compactionAfter(
     return null;
   return { revision, isSame: hashes.every((one) => one?.hash === hash) };
 }
-
-/** Returns the hashes keyed by member ID, or `null` if any member did not return a hash. */
-async function hashesOf(
-  scans: MemberScans,
-  voters: readonly Voter[],
-  revision: string,
-): Promise<ReadonlyMap<string, KvHashAt> | null> {
-  const hashes = new Map<string, KvHashAt>();
-  // Before a long scan the leader hands over. It goes last, so that this happens only once.
-  const last = voters.filter(({ probe }) => scans.isNeeded() && isLeading(probe));
-  for (const { seat, probe } of [...voters.filter((voter) => !last.includes(voter)), ...last]) {
-    const hash = await scans.hashOf(seat, probe, revision);
-    if (hash === null) return null;
-    hashes.set(probe.memberId, hash);
-  }
-  return hashes;
-}
-
-/**
- * Returns the slots whose hash differs from the majority, or all slots if there is no majority. Returns `null` if the
- * hashes cannot be compared.
- */
-function differingAmong(voters: readonly Voter[], hashes: ReadonlyMap<string, KvHashAt>): string[] | null {
-  const given = [...hashes.values()];
-  if (new Set(given.map(({ compactRevision }) => compactRevision)).size !== 1) return null;
-  if (new Set(given.map(({ hash }) => hash)).size === 1) return [];
-  const verdict = compareHashes(new Set(hashes.keys()), hashes);
-  return slotsOf(voters.filter(({ probe }) => verdict === null || verdict.differing.has(probe.memberId)));
-}
-
-/** Returns `group` or the remaining voters, whichever is smaller. Returns all voters on a tie. */
-function minorityOf(voters: readonly Voter[], group: readonly Voter[]): readonly Voter[] {
-  if (2 * group.length === voters.length) return voters;
-  return 2 * group.length < voters.length ? group : voters.filter((voter) => !group.includes(voter));
-}
-
-const slotsOf = (voters: readonly Voter[]): string[] => voters.map(({ seat }) => seat.slot);

@@ -21,10 +21,16 @@ const HANDOVER: MoveLeaderCommand = { kind: 'move-leader', to: null, by: 'the co
 
 type Scanned = KvHashAt & { readonly probe: Probe };
 
-export const isLeading = (probe: Probe | null | undefined): boolean => probe?.leaderId === probe?.memberId;
+export interface WantedHash {
+  readonly seat: Seat;
+  readonly probe: Probe;
+  readonly revision: string;
+}
+
+const isLeading = (probe: Probe | null | undefined): boolean => probe?.leaderId === probe?.memberId;
 
 /**
- * Has members hash their databases for the routine checks. A long scan is a disruption (invariant S9): it runs on one
+ * Has members hash their databases. A long routine scan is a disruption (invariant S9): it runs on one
  * follower at a time, while all members serve. The member's supervisor sends the proxies away first (rule H6).
  */
 export class MemberScans implements SpareHasher {
@@ -78,10 +84,24 @@ export class MemberScans implements SpareHasher {
     };
   };
 
-  /** Returns `null` if the member gives no hash, or cannot be spared. */
-  hashOf(seat: Seat, probe: Probe, revision: string): Promise<KvHashAt | null> {
-    if (!isScanLong(probe)) return this.#ask(seat.id, revision);
-    return this.#inTurn(() => this.#voters().find((voter) => voter.seat === seat.id), revision);
+  /**
+   * Returns the hashes that the members give, by seat ID.
+   * @param isRoutine whether they take turns. While the data is in doubt, all are asked at once.
+   */
+  async hashesOf(wanted: readonly WantedHash[], isRoutine: boolean): Promise<ReadonlyMap<string, KvHashAt>> {
+    const hashes = new Map<string, KvHashAt>();
+    const ask = async ({ seat: { id }, probe, revision }: WantedHash): Promise<boolean> => {
+      const hash = await (isRoutine && isScanLong(probe)
+        ? this.#inTurn(() => this.#voters().find(({ seat }) => seat === id), revision)
+        : this.#ask(id, revision));
+      if (hash !== null) hashes.set(id, hash);
+      return hash !== null;
+    };
+    // Before a long scan the leader hands over. It goes last, so that this happens only once.
+    const isLast = ({ probe }: WantedHash): number => Number(this.isNeeded() && isLeading(probe));
+    if (!isRoutine) await Promise.all(wanted.map(ask));
+    else for (const one of wanted.toSorted((a, b) => isLast(a) - isLast(b))) if (!(await ask(one))) break;
+    return hashes;
   }
 
   async #inTurn(

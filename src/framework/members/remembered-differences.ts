@@ -1,58 +1,77 @@
 import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import type { Clock, StateStore } from '../../base/ports.ts';
-import { comparedDataSchema } from '../../protocol/api/view.ts';
+import { type ComparedData, comparedDataSchema } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import type { DataComparison } from './data-comparison.ts';
+import type { SeenData } from '../../reconcile/members/comparison.ts';
 
-const entrySchema = z.object({ cluster: z.string(), epoch: z.number(), compared: comparedDataSchema });
-type Entry = z.infer<typeof entrySchema>;
+const entrySchema = z.object({
+  cluster: z.string(),
+  epoch: z.number(),
+  compared: comparedDataSchema.nullable(),
+  suspects: z.array(z.string()).optional(),
+  copies: z.array(z.string()).default([]),
+});
 
+interface Known extends Pick<SeenData, 'suspects' | 'copies'> {
+  readonly compared: ComparedData | null;
+}
+
+const NOTHING: Known = { compared: null, suspects: [], copies: [] };
 const RETRY_MS = 10_000;
 
-/** Stores when members begin and cease to differ, so that the next scheduler reports it until it has compared them. */
-export function rememberDifferences(
-  comparison: DataComparison,
-  store: Pick<StateStore, 'append' | 'read'>,
-  clock: Clock,
-): DataComparison {
-  let last: Entry | null | 'unread' = 'unread';
-  let record: ClusterRecord | null = null;
-  let busyUntilMs = 0;
+const keyOf = ({ compared, suspects, copies }: Known): string =>
+  JSON.stringify([compared?.differing ?? [], suspects, copies]);
 
-  const remembered = (): Entry['compared'] | null => {
-    if (last === 'unread' || last?.cluster !== record?.cluster || last?.epoch !== record?.epoch.number)
-      return null;
-    return last === null || last.compared.differing.length === 0 ? null : last.compared;
-  };
+/** Stores what is known against the members' data, so that the next scheduler knows it before it has compared them. */
+export class RememberedDifferences {
+  known = NOTHING;
+  /** Until then, it is not known which members are copies. */
+  isRead = false;
+  readonly #store: Pick<StateStore, 'append' | 'read'>;
+  readonly #clock: Clock;
+  #stored = keyOf(NOTHING);
+  #epoch: number | null = null;
+  #busyUntilMs = 0;
 
-  const synchronize = async ({ cluster, epoch, uninstall }: ClusterRecord): Promise<void> => {
-    if (last === 'unread') {
-      const entries = await store.read('comparisons');
-      last = entries.flatMap((entry) => entrySchema.safeParse(jsonOf(entry)).data ?? []).at(-1) ?? null;
-      if (remembered() !== null) comparison.demandScan();
+  constructor(store: Pick<StateStore, 'append' | 'read'>, clock: Clock) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  note(changes: Partial<Known>): void {
+    this.known = { ...this.known, ...changes };
+  }
+
+  passed(record: ClusterRecord): void {
+    if (record.epoch.number !== (this.#epoch ?? record.epoch.number))
+      [this.known, this.#stored] = [NOTHING, keyOf(NOTHING)];
+    this.#epoch = record.epoch.number;
+    if (this.#clock.monotonicMs() < this.#busyUntilMs) return;
+    this.#busyUntilMs = Number.POSITIVE_INFINITY;
+    // A store that fails shows as `state-not-stored` once the record changes.
+    void this.#synchronize(record).then(
+      () => (this.#busyUntilMs = 0),
+      () => (this.#busyUntilMs = this.#clock.monotonicMs() + RETRY_MS),
+    );
+  }
+
+  async #synchronize({ cluster, epoch, uninstall }: ClusterRecord): Promise<void> {
+    if (!this.isRead) {
+      const entries = await this.#store.read('comparisons');
+      const last = entries.flatMap((entry) => entrySchema.safeParse(jsonOf(entry)).data ?? []).at(-1);
+      this.isRead = true;
+      if (last?.cluster === cluster && last.epoch === this.#epoch) {
+        const differing = last.compared?.differing ?? [];
+        const { suspects = differing, copies } = last;
+        const compared = differing.length > 0 ? last.compared : null;
+        this.#stored = keyOf({ compared, suspects, copies });
+        this.known = { compared, suspects, copies: [...new Set([...copies, ...this.known.copies])] };
+      }
     }
-    const compared = comparison.newest();
-    if (compared === null || uninstall !== null) return;
-    if (compared.differing.join() === (remembered()?.differing.join() ?? '')) return;
-    const entry = { cluster, epoch: epoch.number, compared };
-    await store.append('comparisons', JSON.stringify(entry));
-    last = entry;
-  };
-
-  return {
-    ...comparison,
-    newest: () => comparison.newest() ?? remembered(),
-    passed: (pass) => {
-      record = pass.record;
-      comparison.passed(pass);
-      if (clock.monotonicMs() < busyUntilMs) return;
-      busyUntilMs = Number.POSITIVE_INFINITY;
-      // A store that fails shows as `state-not-stored` once the record changes.
-      void synchronize(record).then(
-        () => (busyUntilMs = 0),
-        () => (busyUntilMs = clock.monotonicMs() + RETRY_MS),
-      );
-    },
-  };
+    const { known } = this;
+    if (uninstall !== null || keyOf(known) === this.#stored) return;
+    await this.#store.append('comparisons', JSON.stringify({ cluster, epoch: epoch.number, ...known }));
+    this.#stored = keyOf(known);
+  }
 }

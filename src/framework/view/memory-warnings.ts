@@ -17,8 +17,8 @@ export function memoryKillWarningsOf({
 }: Pick<SchedulerSnapshot, 'record' | 'decision' | 'atMs'>): readonly Finding[] {
   return (record?.seats ?? []).flatMap(({ id, slot, resources }): Finding[] => {
     const member = decision?.members.find(({ seat }) => seat === id);
-    const limit = `its ${resources.memMb} MiB of memory (--mem)`;
     const kill = record?.memoryKills?.[id];
+    const limit = `its ${(kill ?? resources).memMb} MiB of memory (--mem)`;
     if (kill !== undefined) {
       const ageMs = Math.max(0, atMs - kill.atMs);
       const code = member?.healthy !== true && ageMs < KILL_EXPLAINS_MS ? 'out-of-memory' : 'memory-low';

@@ -1,6 +1,7 @@
 import type { PlanStatus, PublishedPlan } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Target } from '../../protocol/record/open-changes.ts';
+import { cannotStart } from '../../reconcile/members/failing-launches.ts';
 import type { Observation, Spec } from '../../reconcile/observation.ts';
 import { type Pass, slotsOf, startPass } from '../../reconcile/pass.ts';
 import { objectionToTarget } from '../../reconcile/updates/update-objections.ts';
@@ -117,6 +118,9 @@ function stepOf(record: ClusterRecord, slot: string, { pass, target, waits }: Pl
       : 'updating the member and waiting for it to become healthy';
     return step(name, isBegun ? 'STARTED' : 'STARTING', what);
   }
+  const crashing = pass?.record.seats.find((seat) => seat.slot === slot && cannotStart(pass, seat));
+  if (behind === undefined && rollout !== null && crashing !== undefined)
+    return step(name, 'STARTED', 'the member has the update, but keeps crashing');
   if (behind === undefined)
     return step(name, rollout !== null && seats.length === 0 ? 'PENDING' : 'COMPLETE', slot);
   const what = describeUpdate(behind, { target, scope: 'all' });

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { wallMs } from '../identifiers.ts';
 
-/** A member that is down, and lacks the configured CPUs, memory or etcd options. */
+/** A member that went down without the configured CPUs, memory or etcd options, until it works with them. */
 const cureSchema = z.strictObject({
   /** The task that was found down. The next one gets the cure. */
   task: z.string().min(1),
@@ -11,20 +11,11 @@ const cureSchema = z.strictObject({
   lacksRoom: z.boolean(),
 });
 
-/**
- * What a scheduler can find out again, or do without. Notes alone never call for a newer schema, because members that
- * crash must not prevent a rollback. Members are keyed by seat ID.
- */
+/** What a scheduler remembers of the members' troubles. Members are keyed by seat ID. */
 export const notesShape = {
   cures: z.record(z.string(), cureSchema).optional(),
   /** When Mesos last killed a member for exceeding its memory, and what the limit was. */
   memoryKills: z.record(z.string(), z.strictObject({ atMs: wallMs, memMb: z.number() })).optional(),
   /** No defragmentation by threshold starts before this time. */
   defragmentNotBeforeMs: wallMs.optional(),
-};
-
-export const NO_NOTES: Readonly<Record<keyof typeof notesShape, undefined>> = {
-  cures: undefined,
-  memoryKills: undefined,
-  defragmentNotBeforeMs: undefined,
 };

@@ -107,6 +107,22 @@ export const rolloutSchema = z.strictObject({
 });
 export type Rollout = z.infer<typeof rolloutSchema>;
 
+/** An alarm or a refused start has put the members' data in doubt (rule E8). Members are keyed by seat ID. */
+const doubtSchema = z.strictObject({
+  /** Changes with every new cause. Only a comparison that began after that counts. */
+  id: z.string().min(1),
+  /** The members that the CORRUPT alarms name. */
+  alarms: z.array(etcdId),
+  /**
+   * The members that etcd has refused to start, until they run and are shown to be right. The number is 0, or how many
+   * members took part in a comparison that did not clear the running member. It stays down until more can take part.
+   */
+  refused: z.record(z.string(), z.number().int().min(0)),
+  /** The suspected member from which an operator wants new members to be filled. */
+  trusted: z.string().min(1).optional(),
+});
+export type Doubt = z.infer<typeof doubtSchema>;
+
 /** Database maintenance operations. Each field is `null` unless that operation is in progress. */
 export const spaceSchema = z.strictObject({
   /** A defragmentation round. Members are defragmented one at a time, and the leader goes last. */
@@ -144,8 +160,9 @@ export const spaceSchema = z.strictObject({
       forcedBy: operatorName.optional(),
     })
     .nullable(),
-  /** The consistency check in progress, which compares the hashes of all voters at `revision`. */
+  /** The comparison that a release up to 0.5 had begun. The stored schemas need the field, which is otherwise `null`. */
   hashes: z.strictObject({ revision: uint64Text, waitedMs: z.number().min(0) }).nullable(),
+  doubt: doubtSchema.optional(),
   /** An operator's pending request to disarm all NOSPACE or all CORRUPT alarms. */
   disarm: z
     .strictObject({ alarm: z.enum(['NOSPACE', 'CORRUPT']), by: operatorName, waitedMs: z.number().min(0) })

@@ -7,7 +7,6 @@ import {
   recordSchema,
   seatsOf,
 } from './cluster-record.ts';
-import { NO_NOTES } from './notes.ts';
 import { seatsFromSchema5, seatsToSchema5 } from './schema-5-seats.ts';
 
 /** The maximum size of a serialized cluster record. */
@@ -146,17 +145,23 @@ function from8(old: Fields): Fields {
   return { ...old, schemaVersion: 9 };
 }
 
-function needsSchema9(_record: ClusterRecord): boolean {
-  return false;
+function needsSchema9(record: ClusterRecord): boolean {
+  const { refused = {}, trusted } = record.space?.doubt ?? {};
+  return Object.keys(refused).length > 0 || trusted !== undefined;
 }
 
-function inSchema8OrOlder(record: ClusterRecord): Fields {
-  return needsSchema8(record) ? { ...record, schemaVersion: 8 } : inOlderSchema({ ...record, ...NO_NOTES });
+function inSchema8OrOlder(whole: ClusterRecord): Fields {
+  // The next scheduler finds an alarm again, and can do without the pause between defragmentations.
+  const record = { ...whole, space: whole.space && { ...whole.space, doubt: undefined } };
+  return needsSchema8(record)
+    ? { ...record, schemaVersion: 8 }
+    : inOlderSchema({ ...record, defragmentNotBeforeMs: undefined });
 }
 
 function needsSchema8(record: ClusterRecord): boolean {
   const { read, reached, floor } = record.recovery ?? {};
   return (
+    (record.cures ?? record.memoryKills) !== undefined ||
     read?.place === 'copy' ||
     (reached ?? floor) !== undefined ||
     record.rollout?.target.etcd.flags !== undefined ||

@@ -3,9 +3,10 @@ import { peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus } from '../../protocol/member-status.ts';
 import type { Intent } from '../../protocol/record/open-changes.ts';
 import { stepDown } from '../members/handover.ts';
-import { scanningSeatOf } from '../members/hashes.ts';
 import { LEARNER_LAG_MS, laggingLearnerOf } from '../members/lagging-learner.ts';
 import { hasCaughtUp, isServing, type Membership, mayServeSoon } from '../members/membership.ts';
+import { scanningSeatOf } from '../members/scans.ts';
+import { makeSourceLead, waitsForSource } from '../members/suspects.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -79,6 +80,8 @@ export function continueIntent(pass: Pass, membership: Membership, intent: Draft
       remove(pass, membership, intent, adding, 'the learner’s seat was abandoned');
     return;
   }
+  if (waitsForSource(pass, membership, removing?.id)) return;
+  if (intent.add !== null && adding?.isLearner !== false && !makeSourceLead(pass, membership)) return;
   if (adding === undefined || addSeat === undefined) {
     // Keep a healthy voter until its replacement is ready, regardless of why the voter's seat was abandoned.
     const isHealthy = membership.set.healthy.has(intent.remove?.memberId ?? '');

@@ -5,8 +5,8 @@ import type { Disruption } from '../../protocol/record/open-changes.ts';
 import { whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { handOver, stepDown } from '../members/handover.ts';
-import { scanningSeatOf } from '../members/hashes.ts';
 import { hasCaughtUp, isDefragmented, type Membership, memberOf } from '../members/membership.ts';
+import { scanningSeatOf } from '../members/scans.ts';
 import {
   BUSY_WAKE_MS,
   block,

@@ -212,7 +212,8 @@ function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): 
     keepStopped(pass, membership, seat);
     return;
   }
-  if (data === null || !data.started) return;
+  // `tendRefused` has stopped it, and etcd's own check may pass by now, after a compaction.
+  if (data === null || !data.started || (pass.record.space?.doubt?.refused[seat.id] ?? 0) > 0) return;
   if (status.identity === null) {
     const message = `the volume on ${seat.hostname} is empty, but ${seat.slot} had data there. Is the disk mounted?`;
     block(pass, 'volume-blank', seat.slot, message);

@@ -21,9 +21,12 @@ import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { candidatesOf } from '../members/handover.ts';
 import { laggingLearnerOf } from '../members/lagging-learner.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
+import { isSuspected } from '../members/suspects.ts';
 import { type DraftSeat, isSurplus, type Pass, seatsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { objectionToStoppingVoter } from '../quorum.ts';
+import { openDoubt } from '../space/corruption.ts';
+import { NO_SPACE_WORK } from '../space/space.ts';
 
 export const POD_VERBS = ['restart', 'replace', 'pause', 'resume'] as const;
 export type PodVerb = (typeof POD_VERBS)[number];
@@ -55,7 +58,7 @@ export function applyPodCommand(
 ): AppliedCommand {
   return answerCommand(record, context, (pass, membership) =>
     command.kind === 'move-leader'
-      ? moveLeader(pass, membership, command)
+      ? commandLeader(pass, membership, command)
       : commandPod(pass, membership, command),
   );
 }
@@ -235,6 +238,18 @@ function replace(
   if (serves) return done(`replacing ${slot}: it remains a voter until its replacement is ready`);
   const safe = 'the other members form a quorum and have every acknowledged write';
   return done(`replacing ${slot} immediately and discarding its data; ${safe}`);
+}
+
+/** To name a suspected member is to decide that its data is right. That counts even if it cannot lead yet. */
+function commandLeader(pass: Pass, membership: Membership | null, command: MoveLeaderCommand): CommandAnswer {
+  const seat = command.to === null ? undefined : seatOf(pass, command.to);
+  const { record } = pass;
+  const answer = moveLeader(pass, membership, command);
+  if (seat?.lost !== null || seat.data?.started !== true) return answer;
+  if (!isSuspected(pass, membership, seat) && record.space?.doubt?.trusted === undefined) return answer;
+  record.space ??= { ...NO_SPACE_WORK };
+  openDoubt(pass, record.space).trusted = seat.id;
+  return done(`${answer.message}; new members will be filled from ${seat.slot}`, answer.disruption);
 }
 
 function moveLeader(pass: Pass, membership: Membership | null, { to, by }: MoveLeaderCommand): CommandAnswer {

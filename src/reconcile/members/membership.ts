@@ -6,11 +6,12 @@ import type { EtcdMember, MemberStatus, Probe } from '../../protocol/member-stat
 import type { Seat } from '../../protocol/record/seat.ts';
 import { FAILING_MS } from '../../protocol/serving.ts';
 import type { ClusterHealth, MemberList, MemberState } from '../decision.ts';
+import { isCorrupt } from '../losses.ts';
 import { FRESH_MS } from '../observation.ts';
 import { type DraftSeat, freshStatus, type Pass, viewOf } from '../pass.ts';
 import { hasExpired, hasSetup } from '../tls/setups.ts';
+import { type Verdict, verdictOf } from './comparison.ts';
 import { seatsHidingStatus } from './etcd-authentication.ts';
-import { type HashVerdict, verdictOf } from './hashes.ts';
 
 /** The seat and latest status of a member that has recently responded to its supervisor. */
 export interface Witness {
@@ -52,17 +53,13 @@ export function readMembership(pass: Pass, clusterId: string): Membership | null
 }
 
 /** @param clusterId `null` for the members of any cluster */
-function healthyMembers(
-  pass: Pass,
-  clusterId: string | null,
-  verdict: HashVerdict | null,
-): ReadonlySet<string> {
+function healthyMembers(pass: Pass, clusterId: string | null, verdict: Verdict | null): ReadonlySet<string> {
   // A slow disk delays etcd's status too. A status that is too old to act on does not yet make the member unhealthy.
   const healthy = witnessesOf(pass, FAILING_MS).filter(
     (one) =>
       one.probe.clusterId === (clusterId ?? one.probe.clusterId) &&
       one.probe.leaderId !== null &&
-      isIntact(one, verdict) &&
+      isIntact(pass, one, verdict) &&
       passesReads(pass, one.seat) &&
       !isBeingStopped(pass, one.seat),
   );
@@ -94,19 +91,19 @@ export function witnessesOf(pass: Pass, ageMsMax: number = FRESH_MS): Witness[] 
   return found;
 }
 
-/**
- * Whether the member's data is intact. A CORRUPT alarm is ignored if the member's hash matches the majority's, because
- * a corrupt leader can raise false alarms against other members.
- */
-function isIntact({ probe, status }: Witness, verdict: HashVerdict | null): boolean {
-  const hasAlarm = probe.alarms.some(
-    (alarm) => alarm.alarm === 'CORRUPT' && alarm.memberId === probe.memberId,
+/** A member that etcd has accused counts as intact once it is shown to be right, because the accuser may be wrong. */
+function isIntact({ record }: Pass, { seat, probe, status }: Witness, verdict: Verdict | null): boolean {
+  const { refused = {}, trusted } = record.space?.doubt ?? {};
+  const isAccused =
+    (seat.id in refused && trusted === undefined) ||
+    probe.alarms.some(({ alarm, memberId }) => alarm === 'CORRUPT' && memberId === probe.memberId);
+  return (
+    !isCorrupt(seat) && (!isAccused || verdict?.sound.has(seat.id) === true) && dataProblemOf(status) === null
   );
-  const corrupt =
-    verdict === null
-      ? hasAlarm
-      : verdict.differing.has(probe.memberId) || (hasAlarm && !verdict.sound.has(probe.memberId));
-  return !corrupt && dataProblemOf(status) === null;
+}
+
+export function alarmsOf({ contact }: Membership, name: 'NOSPACE' | 'CORRUPT'): Probe['alarms'] {
+  return contact.probe.alarms.filter(({ alarm }) => alarm === name);
 }
 
 /**

@@ -8,11 +8,12 @@ export function isMemoryKill(end: TaskEnd | null): end is TaskEnd & { readonly r
 
 const MEMORY_LIMIT = 'REASON_CONTAINER_LIMITATION_MEMORY';
 
-/** A relaunch forgets why the last task ended. A kill for memory is remembered for a day, or until the limit rises. */
+/** A relaunch forgets why the last task ended. A kill for memory is remembered for a day, or until all members have more. */
 export function noteMemoryKills({ record, seen }: Pass): void {
+  const leastMb = Math.min(...record.seats.map(({ resources }) => resources.memMb));
   const kills = record.seats.flatMap(({ id, taskEnd, resources: { memMb } }) => {
     const kill = isMemoryKill(taskEnd) ? { atMs: taskEnd.atMs, memMb } : record.memoryKills?.[id];
-    const isCurrent = kill !== undefined && kill.memMb >= memMb && seen.wallMs - kill.atMs < DAY_MS;
+    const isCurrent = kill !== undefined && kill.memMb >= leastMb && seen.wallMs - kill.atMs < DAY_MS;
     return isCurrent ? [[id, kill] as const] : [];
   });
   if (kills.length === 0) delete record.memoryKills;

@@ -5,8 +5,9 @@ import { consequencesOf } from '../losses.ts';
 import { block, type DraftSeat, freshStatus, type Pass, seatsOf, viewOf, wakeWithin } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 import { hasUnstartedDraft } from './drafts.ts';
-import { type Membership, memberOf, witnessesOf } from './membership.ts';
+import { type Membership, memberOf, membershipOf, witnessesOf } from './membership.ts';
 import { staleness } from './staleness.ts';
+import { isSuspected } from './suspects.ts';
 import { isAwaited } from './timeouts.ts';
 
 /**
@@ -75,12 +76,12 @@ export function resumptionOf(pass: Pass, seat: DraftSeat): OrderBody & { kind: '
 
 /**
  * etcd's startup check makes the peers scan their databases while they are the whole quorum. If that takes long, it is
- * left out after a planned stop (rule H6), unless the scheduler's own comparison has found that the member differs.
+ * left out after a planned stop (rule H6), unless the member is suspected.
  */
 function sparesPeers(pass: Pass, seat: DraftSeat): boolean {
   const { disruption, seats } = pass.record;
   if (disruption?.seat !== seat.id || !disruption.begun || disruption.forced) return false;
-  if (pass.seen.differing?.includes(seat.slot) === true) return false;
+  if (isSuspected(pass, membershipOf(pass), seat)) return false;
   const isPlanned = ['restart', 'update', 'reconfigure'].includes(disruption.kind);
   return isPlanned && seats.some((peer) => isScanLong(freshStatus(pass, peer)?.probe));
 }

@@ -1,4 +1,5 @@
 import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
+import { verdictOf } from '../members/comparison.ts';
 import type { Membership } from '../members/membership.ts';
 import { order, type Pass } from '../pass.ts';
 import { isLarge, usagesOf } from './usage.ts';
@@ -18,7 +19,8 @@ export function compactExpired(pass: Pass, membership: Membership): void {
   const { archive, expiredRevision } = pass.seen;
   const { space, disruption } = pass.record;
   // A defragmentation that only waits must not stop the compaction, because it may wait for days.
-  const isBusy = space?.relief != null || space?.hashes != null || disruption?.kind === 'defragment';
+  const isComparing = space?.doubt !== undefined && verdictOf(pass, membership.set.voters) === null;
+  const isBusy = space?.relief != null || isComparing || disruption?.kind === 'defragment';
   if (expiredRevision === null || isBusy) return;
   const isUrgent = usagesOf(membership).some(isLarge) && (archive?.lagMs ?? 0) >= ARCHIVE_MS_MAX;
   const target = isUrgent ? expiredRevision : heldRevisionOf(pass, expiredRevision);

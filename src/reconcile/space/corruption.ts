@@ -1,176 +1,126 @@
-import { compareUint64 } from '../../protocol/identifiers.ts';
-import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
-import { abandonSeat } from '../losses.ts';
-import { doVotersDiffer, hashesAt, scanningSeatOf, verdictOf } from '../members/hashes.ts';
-import { type Membership, memberOf, type Witness, witnessesOf } from '../members/membership.ts';
-import { mayResume, resumptionOf } from '../members/safe-to-start.ts';
+import type { Doubt } from '../../protocol/record/open-changes.ts';
+import { abandonSeat, consequencesOf, isCorrupt } from '../losses.ts';
+import { type Verdict, verdictOf } from '../members/comparison.ts';
+import { alarmsOf, type Membership, memberOf } from '../members/membership.ts';
+import { HOW_TO_DECIDE } from '../members/suspects.ts';
 import {
   BUSY_WAKE_MS,
   block,
   type Draft,
   type DraftSeat,
   freshStatus,
-  objectionToOrder,
   order,
   type Pass,
+  seatById,
   wakeWithin,
 } from '../pass.ts';
-import { quorumOf } from '../quorum.ts';
+import { objectionToStoppingVoter } from '../quorum.ts';
+import { stopEtcd, tendRefused } from './refused-members.ts';
+import type { DraftSpace } from './rounds.ts';
 
 /**
- * How long to wait for all members' hashes before requesting hashes at a newer revision. A hash may never arrive if the
- * requested revision was compacted or the member failed.
+ * A CORRUPT alarm and a refused start say that members differ, but not who is right. Either puts the data in doubt until
+ * all voters are found equal. A member that a sound majority shows to differ is stopped and replaced. In every other
+ * case, nothing is destroyed, and an operator decides (rule E8).
  */
-const HASH_TIMEOUT_MS = 30_000;
-
-type Space = Draft<SpaceRecord>;
-
-/**
- * Identifies the corrupt member after a CORRUPT alarm, or when etcd's startup check finds a data mismatch. A member
- * whose hash differs from the majority is replaced. If no majority agrees on a hash, an operator must step in.
- *
- * etcd's startup check compares a member with its peers, so one corrupt peer can keep an intact member from starting.
- * If the running members' hashes differ, the blocked member is started once without the check to obtain its hash.
- */
-export function handleCorruption(pass: Pass, membership: Membership, space: Space): void {
-  const alarms = corruptAlarmsOf(membership.contact);
-  const refusing = refusingSeats(pass);
-  // Keep comparing until all hashes match, even if no member reports a mismatch any more.
-  const isSettled = haveAllHashes(pass, membership, space) && !doVotersDiffer(pass, membership.set.voters);
-  if (alarms.length === 0 && refusing.length === 0 && (space.hashes === null || isSettled)) {
-    space.hashes = null;
+export function handleCorruption(pass: Pass, membership: Membership | null, space: DraftSpace): void {
+  space.hashes = null;
+  const doubt = noteCauses(pass, membership, space);
+  if (doubt === undefined) return;
+  const verdict = membership === null ? null : verdictOf(pass, membership.set.voters);
+  if (verdict === null) wakeWithin(pass, BUSY_WAKE_MS);
+  else if (membership !== null) condemn(pass, membership, verdict);
+  if (membership !== null) stopCondemned(pass, membership);
+  tendRefused(pass, membership, doubt, verdict);
+  if (membership === null || verdict === null || verdict.sound.size === 0) {
+    block(pass, 'corrupt', null, `${describeCause(pass, doubt)}; ${describeWait(pass, doubt, verdict)}`);
     return;
   }
-  wakeWithin(pass, BUSY_WAKE_MS);
-  requestHashes(pass, membership, space);
-  const { set, members } = membership;
-  const revision = space.hashes?.revision ?? null;
-  const verdict = verdictOf(pass, set.voters);
-  if (revision === null || verdict === null) {
-    block(
-      pass,
-      'corrupt',
-      null,
-      `${describeProblem(alarms, refusing)}; cannot identify the corrupt member ` +
-        `until a majority of the voters report the same data hash`,
-    );
-    if (haveAllHashes(pass, membership, space)) startUnchecked(pass, membership, refusing);
-    return;
-  }
-  for (const seat of pass.record.seats) {
-    const id = memberOf(membership, seat)?.id ?? '';
-    // A member also counts as corrupt if it fails etcd's startup corruption check and the other members' hashes match.
-    const isAlone = refusing.includes(seat) && !verdict.sound.has(id) && verdict.differing.size === 0;
-    const isCorrupt = verdict.differing.has(id) || isAlone;
-    if (!isCorrupt || seat.lost !== null || !set.voters.has(id)) continue;
-    const count = `${verdict.sound.size} of ${set.voters.size} voters`;
-    const message = `its data differs from that of ${count} at revision ${revision}`;
+  const voters = pass.record.seats.filter((seat) => memberOf(membership, seat)?.isLearner === false);
+  if (Object.keys(doubt.refused).length > 0)
+    block(pass, 'corrupt', null, `${describeCause(pass, doubt)}, and has not been shown to be right`);
+  else if (doubt.alarms.length > 0) endAlarm(pass, membership, verdict);
+  else if (voters.every(({ id }) => verdict.sound.has(id))) delete space.doubt;
+}
+
+export function openDoubt({ seen }: Pass, space: DraftSpace): Draft<Doubt> {
+  space.doubt ??= { id: seen.freshId, alarms: [], refused: {} };
+  return space.doubt;
+}
+
+/** Each new cause gives the doubt a new ID, so that no earlier answer counts for it. */
+function noteCauses(pass: Pass, membership: Membership | null, space: DraftSpace): Draft<Doubt> | undefined {
+  const { alarms: known = [], refused: before = {}, trusted = '' } = space.doubt ?? {};
+  const alarms =
+    membership === null ? known : alarmsOf(membership, 'CORRUPT').map(({ memberId }) => memberId);
+  const refused = pass.record.seats.filter(
+    (seat) => (seat.id in before || freshStatus(pass, seat)?.differs === true) && mayReturn(membership, seat),
+  );
+  const isNew = alarms.some((id) => !known.includes(id)) || refused.some(({ id }) => !(id in before));
+  const doubt = isNew ? Object.assign(openDoubt(pass, space), { id: pass.seen.freshId }) : space.doubt;
+  if (doubt === undefined) return undefined;
+  doubt.alarms = alarms;
+  doubt.refused = Object.fromEntries(refused.map(({ id }) => [id, before[id] ?? 0]));
+  if (seatById(pass, trusted)?.lost !== null) delete doubt.trusted;
+  return doubt;
+}
+
+function mayReturn(membership: Membership | null, seat: DraftSeat): boolean {
+  const isListed = membership === null || memberOf(membership, seat) !== undefined;
+  return isListed && consequencesOf(seat)?.mayStartAgain !== false;
+}
+
+function condemn(pass: Pass, { set }: Membership, { sound, differing }: Verdict): void {
+  for (const seat of sound.size === 0 ? [] : pass.record.seats) {
+    if (!differing.has(seat.id) || seat.lost !== null) continue;
+    const count = `${sound.size} of ${set.voters.size} voters`;
+    const message = `its data differs from that of ${count} at revision ${revisionOf(pass, sound)}`;
     abandonSeat(seat, { cause: 'data', message, proof: 'differs' });
   }
-  startUnchecked(pass, membership, refusing);
-  const gone = alarms.find(({ memberId }) => !members.some(({ id }) => id === memberId));
-  const allVotersAgree = [...set.voters].every((id) => verdict.sound.has(id));
-  if (gone !== undefined && allVotersAgree) {
-    const args = { memberId: gone.memberId, alarm: 'CORRUPT' } as const;
-    const reason =
-      `the alarm refers to removed member ${gone.memberId}, ` +
-      `and all remaining voters have identical data at revision ${revision}`;
-    order(pass, membership.contact.seat, { kind: 'disarm', args }, reason);
-  } else if (allVotersAgree && alarms.length > 0) {
-    const text = `a CORRUPT alarm is active, but all voters have identical data at revision ${revision}`;
-    block(pass, 'corrupt', null, `${text}; clear the alarm with \`etcd-mesos alarm disarm CORRUPT\``);
-  }
 }
 
-/**
- * Regains the quorum if most members fail etcd's startup corruption check. In that case the check is probably
- * wrong, so those members are restarted with the check disabled. Their hashes are compared afterwards. Does nothing
- * if only a minority fails the check.
- */
-export function startMajorityUnchecked(pass: Pass, space: Space): void {
-  if (witnessesOf(pass).some(({ probe }) => probe.leaderId !== null)) return;
-  const refusing = refusingSeats(pass);
-  const known = pass.record.seats.filter(({ data }) => data?.started === true).length;
-  if (refusing.length < quorumOf(Math.max(known, pass.record.size))) return;
-  startUnchecked(pass, null, refusing);
-  // Store a dummy hash request that has already timed out, so that hashes are requested as soon as the quorum is back.
-  space.hashes = { revision: '0', waitedMs: HASH_TIMEOUT_MS };
+/** A replacement may take long, and the member would serve wrong data until then. */
+function stopCondemned(pass: Pass, { set }: Membership): void {
+  for (const seat of pass.record.seats.filter(isCorrupt))
+    if (objectionToStoppingVoter(set, seat.data?.memberId ?? '') === null)
+      stopEtcd(pass, seat, 'its data is wrong');
 }
 
-/** Returns the seats on which etcd reports a data mismatch with its peers. */
-function refusingSeats(pass: Pass): DraftSeat[] {
-  return pass.record.seats.filter((seat) => seat.lost === null && freshStatus(pass, seat)?.differs === true);
+function revisionOf({ seen }: Pass, [first = '']: Verdict['sound']): string | undefined {
+  return seen.data?.comparison?.asked.get(first)?.answer?.revision;
 }
 
-function startUnchecked(pass: Pass, membership: Membership | null, refusing: readonly DraftSeat[]): void {
-  for (const seat of refusing) {
-    if (seat.lost !== null || !mayResume(pass, membership, seat)) continue;
-    const { kind, args } = resumptionOf(pass, seat);
-    const reason =
-      'restarting etcd without its startup corruption check, which also fails if a peer is corrupt';
-    order(pass, seat, { kind, args: { ...args, unchecked: true } }, reason);
-  }
-}
-
-/**
- * Whether all running voters have reported a hash. Ignores voters whose supervisor does not support the `hash-kv`
- * order.
- */
-function haveAllHashes(pass: Pass, { witnesses, set }: Membership, { hashes }: Space): boolean {
-  const known = hashes === null ? null : hashesAt(pass, hashes.revision);
-  return witnesses
-    .filter(
-      ({ seat, probe }) => set.voters.has(probe.memberId) && objectionToOrder(pass, seat, 'hash-kv') === null,
-    )
-    .every(({ probe }) => known?.has(probe.memberId) === true);
-}
-
-/** Requests each voter's hash at a revision that all voters have applied. */
-function requestHashes(pass: Pass, membership: Membership, space: Space): void {
-  const voters = membership.witnesses.filter(({ probe }) => membership.set.voters.has(probe.memberId));
-  const known = space.hashes === null ? null : hashesAt(pass, space.hashes.revision);
-  // A long scan has its own timeout.
-  if (
-    space.hashes !== null &&
-    !haveAllHashes(pass, membership, space) &&
-    scanningSeatOf(pass) === undefined
-  ) {
-    space.hashes.waitedMs += pass.seen.elapsedMs;
-  }
-  // The alarm stops all writes, so a status that shows it has the member's last revision. An older status would leave
-  // the last writes out of the comparison, and two members that differ in them would pass for a majority.
-  const last = lowestRevisionOf(voters.filter((voter) => corruptAlarmsOf(voter).length > 0));
-  if (
-    space.hashes === null ||
-    space.hashes.waitedMs >= HASH_TIMEOUT_MS ||
-    (last !== undefined && compareUint64(last, space.hashes.revision) < 0)
-  ) {
-    const lowest = last ?? lowestRevisionOf(voters);
-    space.hashes = lowest === undefined ? null : { revision: lowest, waitedMs: 0 };
+function endAlarm(pass: Pass, membership: Membership, { sound }: Verdict): void {
+  const { members, set, contact } = membership;
+  if (sound.size < set.voters.size) return;
+  const equal = `voters have identical data at revision ${revisionOf(pass, sound)}`;
+  const gone = alarmsOf(membership, 'CORRUPT').find(({ memberId }) =>
+    members.every(({ id }) => id !== memberId),
+  );
+  if (gone === undefined) {
+    const remedy = 'clear the alarm with `etcd-mesos alarm disarm CORRUPT`';
+    block(pass, 'corrupt', null, `a CORRUPT alarm is active, but all ${equal}; ${remedy}`);
     return;
   }
-  const { revision } = space.hashes;
-  for (const { seat, probe } of voters) {
-    if (known?.has(probe.memberId) === true || compareUint64(probe.revision, revision) < 0) continue;
-    order(pass, seat, { kind: 'hash-kv', args: { revision } }, 'comparing hashes to find the corrupt member');
-  }
+  const args = { memberId: gone.memberId, alarm: 'CORRUPT' } as const;
+  const reason = `the alarm refers to removed member ${gone.memberId}, and all remaining ${equal}`;
+  order(pass, contact.seat, { kind: 'disarm', args }, reason);
 }
 
-function lowestRevisionOf(witnesses: readonly Witness[]): string | undefined {
-  return witnesses.map(({ probe }) => probe.revision).toSorted(compareUint64)[0];
-}
-
-function corruptAlarmsOf({ probe }: Witness): Witness['probe']['alarms'] {
-  return probe.alarms.filter(({ alarm }) => alarm === 'CORRUPT');
-}
-
-function describeProblem(
-  alarms: readonly { readonly memberId: string }[],
-  refusing: readonly { readonly slot: string }[],
-): string {
-  const [alarm] = alarms;
-  if (alarm !== undefined) return `a CORRUPT alarm was raised for member ${alarm.memberId}`;
-  const [seat] = refusing;
+function describeCause({ record }: Pass, { alarms: [alarm], refused }: Doubt): string {
+  if (alarm !== undefined) return `a CORRUPT alarm was raised for member ${alarm}`;
+  const seat = record.seats.find(({ id }) => id in refused);
   if (seat === undefined) return 'the voters have inconsistent data';
   return `${seat.slot} reports that its data is inconsistent with its peers`;
+}
+
+function describeWait(pass: Pass, { trusted = '' }: Doubt, verdict: Verdict | null): string {
+  const slot = seatById(pass, trusted)?.slot;
+  if (slot !== undefined)
+    return `new members are filled from ${slot}. Run etcd-mesos pod replace for each member that differs from it`;
+  const why =
+    verdict?.objection == null
+      ? ' until a majority of the voters report the same data hash'
+      : `, because ${verdict.objection}`;
+  return `cannot identify the corrupt member${why}. ${HOW_TO_DECIDE}`;
 }

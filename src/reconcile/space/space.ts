@@ -1,12 +1,11 @@
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import { extraScanMs } from '../../protocol/long-scans.ts';
-import type { Probe } from '../../protocol/member-status.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { riskToQuorum } from '../cluster/disruption.ts';
-import type { Membership } from '../members/membership.ts';
+import { alarmsOf, type Membership } from '../members/membership.ts';
 import { BUSY_WAKE_MS, block, order, type Pass, wakeWithin } from '../pass.ts';
 import { ARCHIVE_MS_MAX, compactTo, heldRevisionOf } from './compaction.ts';
-import { handleCorruption, startMajorityUnchecked } from './corruption.ts';
+import { handleCorruption } from './corruption.ts';
 import { BY_SCHEDULER, type DraftSpace, defragmentNext, dropRound, newRound } from './rounds.ts';
 import { defragmentAtThreshold } from './threshold.ts';
 import { type DbUsage, isLarge, QUOTA_WARNING_RATIO, usagesOf } from './usage.ts';
@@ -39,22 +38,18 @@ export function maintainSpace(pass: Pass, membership: Membership | null): void {
   const { record } = pass;
   const space: DraftSpace = record.space ?? { ...NO_SPACE_WORK };
   record.space = space;
+  handleCorruption(pass, membership, space);
   if (membership !== null) {
-    handleCorruption(pass, membership, space);
     disarmOnRequest(pass, membership, space);
     defragmentAtThreshold(pass, membership, space);
     relieveNoSpace(pass, membership, space);
-  } else startMajorityUnchecked(pass, space);
+  }
   // Deleted keys take space until they are compacted, so the compaction goes first.
   if (membership === null || !isCompacting(membership, space)) defragmentNext(pass, membership, space);
   if (Object.values(space).every((part) => part === null)) record.space = null;
 }
 
 // ---- alarms ----
-
-function alarmsOf(membership: Membership, name: 'NOSPACE' | 'CORRUPT'): Probe['alarms'] {
-  return membership.contact.probe.alarms.filter(({ alarm }) => alarm === name);
-}
 
 function disarm(pass: Pass, membership: Membership, name: 'NOSPACE' | 'CORRUPT', reason: string): void {
   const [first] = alarmsOf(membership, name);

@@ -1,8 +1,18 @@
+import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { isMemoryKill } from '../members/memory-kills.ts';
 import { servesClients } from '../members/name-tasks.ts';
-import { block, type DraftSeat, evidenceOf, freshStatus, type Pass, seatById, wakeWithin } from '../pass.ts';
+import {
+  block,
+  type DraftSeat,
+  evidenceOf,
+  freshStatus,
+  type Pass,
+  seatById,
+  viewOf,
+  wakeWithin,
+} from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { isSameOptions, type Run } from '../versions/artifacts.ts';
 import { differenceOf, forcedStep } from './update-target.ts';
@@ -16,13 +26,15 @@ type Cure = NonNullable<ClusterRecord['cures']>[string];
 
 /** Only a relaunch shows whether the agent has room by now. A task is not killed for that more often than this. */
 const ROOM_RETRY_MS = 60_000;
+/** Longer than an election or a restart takes. */
+const THRASHING_MS = 15_000;
 
 /** Notes the members that need a cure, and ends the tasks whose etcd keeps crashing. */
 export function cureMembers(pass: Pass): void {
   const cures = pass.record.seats.flatMap((seat) => {
     const cure = nextCure(pass, seat);
     if (cure === undefined) return [];
-    pursue(pass, seat, cure);
+    if (missingRunOf(pass, seat, hasHarmed) !== null) pursue(pass, seat, cure);
     return [[seat.id, cure] as const];
   });
   if (cures.length === 0) delete pass.record.cures;
@@ -31,15 +43,22 @@ export function cureMembers(pass: Pass): void {
 
 /** Returns what the seat's next task gets as a cure, or `null` if its last task needed none. */
 export function curedRunOf(pass: Pass, seat: DraftSeat): Run | null {
-  return pass.record.cures?.[seat.id]?.task === seat.task ? missingRunOf(pass, seat) : null;
+  const { cures, rollout, disruption } = pass.record;
+  if (cures?.[seat.id]?.task === seat.task) return missingRunOf(pass, seat, hasHarmed);
+  // A task that has merely ended gets only what an update would bring it later.
+  const isUpdating = disruption?.kind === 'update' && disruption.seat === seat.id;
+  const mayBeEarly = seat.taskEnd?.standing === 'ended' && rollout?.canary === 'none' && !isUpdating;
+  return mayBeEarly ? missingRunOf(pass, seat, isUnproven) : null;
 }
 
 function nextCure(pass: Pass, seat: DraftSeat): Cure | undefined {
-  const run = missingRunOf(pass, seat);
-  if (run === null) return undefined;
+  const noted = pass.record.cures?.[seat.id];
+  const run = missingRunOf(pass, seat, hasHarmed);
+  // Until the member works, its note says that it has failed without the change too.
+  if (run === null)
+    return noted === undefined || works(pass, seat) ? undefined : { ...noted, lacksRoom: false };
   const { cpus, memMb } = run.resources;
   const { task } = seat;
-  const noted = pass.record.cures?.[seat.id];
   const isSame = noted?.cpus === cpus && noted.memMb === memMb;
   if (isSame && isSameOptions(run.pinned.etcd, seat.pinned.etcd)) {
     const lacksRoom = noted.lacksRoom || noted.task !== task;
@@ -68,26 +87,68 @@ function pursue(pass: Pass, seat: DraftSeat, { cpus, memMb, lacksRoom }: Cure): 
 }
 
 function isKnownDown(pass: Pass, seat: DraftSeat): boolean {
-  const { rollout, disruption, recovery } = pass.record;
   if (cannotStart(pass, seat) || isMemoryKill(seat.taskEnd)) return true;
-  if (seat.taskEnd === null) {
-    // A recovery runs etcd on a copy of the data, within the same limits.
-    const status = recovery === null ? null : freshStatus(pass, seat);
-    const job = status?.phase === 'stopped' ? status.recovery?.job?.state : undefined;
-    return job === 'failed' || job === 'unusable';
-  }
-  // A task that has merely ended gets only what an update would bring it later.
-  const isUpdating = disruption?.kind === 'update' && disruption.seat === seat.id;
-  return seat.taskEnd.standing === 'ended' && rollout?.canary === 'none' && !isUpdating;
+  const status = seat.taskEnd === null ? freshStatus(pass, seat) : null;
+  if (status?.phase === 'running') return isThrashing(pass, seat, status);
+  // A recovery runs etcd on a copy of the data, within the same limits.
+  const job =
+    pass.record.recovery !== null && status?.phase === 'stopped' ? status.recovery?.job?.state : null;
+  return job === 'failed' || job === 'unusable';
+}
+
+/** Just below the limit at which a member was killed, etcd runs but serves nobody. All have the same data to hold. */
+function isThrashing(pass: Pass, seat: DraftSeat, { probe, busy, isPausing }: MemberStatus): boolean {
+  const { memMb } = seat.resources;
+  const isAtLimit = Object.values(pass.record.memoryKills ?? {}).some((kill) => kill.memMb >= memMb);
+  const downMs = Math.max(viewOf(pass, seat)?.notServingMs ?? 0, probe?.readAgeMs ?? 0);
+  const isDown = downMs >= THRASHING_MS && busy === null && isPausing !== true;
+  return isAtLimit && isDown && pass.spec.resources.memMb > memMb;
+}
+
+/** Says whether the change is in doubt, given the other members that have it. */
+type Suspicion = (pass: Pass, holders: readonly DraftSeat[]) => boolean;
+
+/** A member that served with what it has is given the change only while all that have it work. */
+const isUnproven: Suspicion = (pass, holders) => holders.some((holder) => !works(pass, holder));
+
+/** A member that fails anyway is spared the change only if that has brought another down, and works for none. */
+const hasHarmed: Suspicion = (pass, holders) =>
+  holders.some((holder) => isFailing(pass, holder) && pass.record.cures?.[holder.id] === undefined) &&
+  !holders.some((holder) => works(pass, holder));
+
+/** Also true while an etcd that keeps crashing runs for a moment. */
+function isFailing(pass: Pass, seat: DraftSeat): boolean {
+  const isStarved = (pass.record.memoryKills?.[seat.id]?.memMb ?? 0) >= seat.resources.memMb;
+  return seat.quickEnds > 0 || isStarved || (freshStatus(pass, seat)?.problem ?? null) !== null;
+}
+
+function works(pass: Pass, seat: DraftSeat): boolean {
+  const status = seat.taskEnd === null ? freshStatus(pass, seat) : null;
+  return status?.phase === 'running' && status.etcd?.servesPeers === true && !isFailing(pass, seat);
+}
+
+/** Returns the other members that have, or are about to get, the options or the smaller resources that the seat lacks. */
+function holdersOf({ record, spec, wants }: Pass, seat: DraftSeat): readonly DraftSeat[] {
+  const hasOptions = ({ pinned }: Run): boolean => isSameOptions(pinned.etcd, spec.etcd);
+  const isSmall = ({ resources: { cpus, memMb } }: Run): boolean =>
+    cpus <= spec.resources.cpus && memMb <= spec.resources.memMb;
+  return record.seats.filter((other) => {
+    const next = wants.find((want) => want.kind === 'relaunch' && want.seat === other.id);
+    const run =
+      next?.kind === 'relaunch' ? { pinned: next.run, resources: next.resources ?? other.resources } : other;
+    const has = (holds: (run: Run) => boolean): boolean =>
+      !holds(seat) && (holds(run) || record.cures?.[other.id]?.task === other.task);
+    return other !== seat && other.lost === null && (has(hasOptions) || has(isSmall));
+  });
 }
 
 /** Returns `null` if the member lacks nothing that a cure may bring. */
-function missingRunOf(pass: Pass, seat: DraftSeat): Run | null {
+function missingRunOf(pass: Pass, seat: DraftSeat, isSuspect: Suspicion): Run | null {
   const { record, spec } = pass;
   // A new task would not have the data in the old one's sandbox.
   if (seat.storage === 'sandbox' || seat.data?.started !== true) return null;
   if (isPaused(record, 'update') || forcedStep(record, seat.slot) !== undefined) return null;
-  const onlyGrows = isInDoubt(pass);
+  const onlyGrows = isInDoubt(pass) || isSuspect(pass, holdersOf(pass, seat));
   const amountOf = (name: 'cpus' | 'memMb'): number =>
     Math.max(spec.resources[name], onlyGrows ? seat.resources[name] : 0);
   const resources = { ...seat.resources, cpus: amountOf('cpus'), memMb: amountOf('memMb') };

@@ -1,13 +1,14 @@
 import { describe, expect, it, vi } from 'vitest';
 import { ProofTaker } from '../../../src/backup/archiver/proof-taker.ts';
-import { createDataComparison } from '../../../src/framework/members/data-comparison.ts';
+import { DataComparison } from '../../../src/framework/members/data-comparison.ts';
 import { MemberScans } from '../../../src/framework/members/member-scans.ts';
 import type { OrderAction } from '../../../src/framework/members/order-sender.ts';
-import { rememberDifferences } from '../../../src/framework/members/remembered-differences.ts';
 import { LONG_SCAN_BYTES } from '../../../src/protocol/long-scans.ts';
 import type { MemberStatus } from '../../../src/protocol/member-status.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
 import type { MemberState } from '../../../src/reconcile/decision.ts';
+import { NO_SPACE_WORK } from '../../../src/reconcile/space/space.ts';
+import { SmallWorld } from '../../reconcile/small-world.ts';
 import { silentLogger } from '../../silent-logger.ts';
 import { createMemoryStore } from '../../sim/memory-store.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
@@ -20,6 +21,19 @@ const formed: ClusterRecord = record({
   seats,
   epoch: { ...record().epoch, phase: 'formed', clusterId: 'c1' },
 });
+
+const INTENT = {
+  id: 'i',
+  slot: 'etcd-1',
+  reason: 'r',
+  openedAtMs: 0,
+  remove: null,
+  add: null,
+  committed: false,
+};
+const NOTHING_SEEN = new SmallWorld().observe(0);
+const voters = new Set(['m0', 'm1', 'm2']);
+const LISTED = { members: [], set: { voters, healthy: voters }, leaderId: 'm1' };
 
 interface Data {
   revision: string;
@@ -55,17 +69,20 @@ function world(store = createMemoryStore(), dbSizeInUseBytes = 1_000) {
         Object.assign(leader, { id: leader.id === 'm1' ? 'm2' : 'm1', moves: leader.moves + 1 }),
       ),
   );
-  const own = createDataComparison({
+  const comparison = new DataComparison({
     clock,
     scans,
+    store,
     onFound: (text, reason) => void told.push(`${text}: ${reason}`),
+    onChange: () => undefined,
   });
-  const comparison = rememberDifferences(own, store, clock);
   const members = (): readonly MemberState[] =>
     seats.map(({ id, task }, at) => {
       const { revision, applied: raftAppliedIndex } = data[at] ?? changed;
       const probed = probe({
         revision,
+        clusterId: 'c1',
+        raftIndex: raftAppliedIndex,
         raftAppliedIndex,
         dbSizeInUseBytes,
         memberId: `m${at}`,
@@ -96,7 +113,12 @@ function world(store = createMemoryStore(), dbSizeInUseBytes = 1_000) {
     },
     live: async (minutes: number): Promise<void> => {
       for (let second = 0; second < minutes * 60; second += 1) {
-        comparison.passed({ record: ours, seen: { members: new Map() }, decision: { members: members() } });
+        const states = members();
+        const views = states.map(
+          ({ seat: id, status }) => [id, { status, ageMs: 0, failingMs: 0, notServingMs: 0 }] as const,
+        );
+        const seen = { ...NOTHING_SEEN, monotonicMs: clock.monotonicMs(), members: new Map(views) };
+        comparison.passed({ record: ours, seen, decision: { members: states, listed: LISTED } });
         await clock.advance(1_000);
       }
     },
@@ -166,7 +188,7 @@ describe('a member that differs from the others', () => {
     await second.live(10);
     expect(second.comparison.newest()?.differing).toEqual(['etcd-0']);
     second.statuses[2] = {};
-    await second.live(1);
+    await second.live(1.1);
     expect(second.comparison.newest()?.differing).toEqual([]);
     const third = world(store);
     await third.live(0.1);
@@ -178,7 +200,7 @@ describe('a member that differs from the others', () => {
     changed.revision = '6';
     await live(3);
     expect(comparison.newest()).toMatchObject({ revision: '7', differing: ['etcd-0'] });
-    expect(asked).toEqual([]);
+    expect(asked.slice(0, 3)).toEqual(['etcd-0 at 6', 'etcd-1 at 7', 'etcd-2 at 7']);
     const other = world();
     other.changed.revision = '8';
     await other.live(3);
@@ -194,6 +216,61 @@ describe('a member that differs from the others', () => {
     await lagging.live(30);
     expect(lagging.comparison.newest()).toBeNull();
   });
+});
+
+describe('a doubt', () => {
+  const doubtOf = (id: string, refused = {}): Partial<ClusterRecord> => ({
+    space: { ...NO_SPACE_WORK, doubt: { id, alarms: [], refused } },
+  });
+  const hashesOf = ({ comparison }: ReturnType<typeof world>): unknown[] =>
+    [...(comparison.observe().comparison?.asked.values() ?? [])].map(({ answer }) => answer?.hash);
+
+  it('is answered by new hashes for each cause, whatever the supervisors remember', async () => {
+    const cluster = world();
+    const hash = { revision: '7', compactRevision: '3', hash: 1 };
+    cluster.statuses.fill({ space: { defragmented: null, compacted: null, hash } });
+    cluster.changeRecord(doubtOf('first'));
+    await cluster.live(0.1);
+    expect(hashesOf(cluster)).toEqual([1, 1, 1]);
+    cluster.changed.hash = 2;
+    cluster.changeRecord(doubtOf('second'));
+    await cluster.live(0.1);
+    expect(hashesOf(cluster)).toEqual([2, 1, 1]);
+    expect(cluster.comparison.newest()?.differing).toEqual(['etcd-0']);
+  });
+
+  it('takes no hash that etcd remembers from a compaction', async () => {
+    const cluster = world();
+    cluster.statuses[0] = { compactionHash: { revision: '7', compactRevision: '3', hash: 1 } };
+    cluster.changeRecord(doubtOf('first'));
+    await cluster.live(0.1);
+    expect(hashesOf(cluster)).toEqual([undefined, 1, 1]);
+  });
+
+  it('about a refused member is answered at the revision of its refusal', async () => {
+    const cluster = world();
+    const refusal = { revision: '5', compactRevision: '3', hash: 2 };
+    cluster.statuses[0] = { phase: 'backing-off', probe: null, differs: true, refusal };
+    cluster.changeRecord(doubtOf('first', { 'etcd-0': 0 }));
+    await cluster.live(0.1);
+    expect([cluster.asked, hashesOf(cluster)]).toEqual([
+      ['etcd-1 at 5', 'etcd-2 at 5'],
+      [1, 1, 2],
+    ]);
+  });
+});
+
+it('a new member counts as a copy, also for the next scheduler, until all are found equal', async () => {
+  const store = createMemoryStore();
+  const [first, next] = [world(store), world(store)];
+  const add = { seat: 'etcd-1', peerUrl: 'http://m1', memberId: null };
+  first.changeRecord({ intent: { ...INTENT, add } });
+  await first.live(0.1);
+  await next.live(0.1);
+  expect(next.comparison.observe().copies).toEqual(['etcd-1']);
+  first.changeRecord({ intent: null });
+  await first.live(0.1);
+  expect([first.asked.length, first.comparison.observe().copies]).toEqual([3, []]);
 });
 
 describe('members are not compared', () => {
@@ -213,16 +290,7 @@ describe('members are not compared', () => {
 
   it('while one of them is being changed', async () => {
     const { changeRecord, asked, live } = world();
-    const intent = {
-      id: 'i',
-      slot: 'etcd-1',
-      reason: 'r',
-      openedAtMs: 0,
-      remove: null,
-      add: null,
-      committed: false,
-    };
-    changeRecord({ intent });
+    changeRecord({ intent: INTENT });
     await live(10);
     expect(asked).toEqual([]);
     changeRecord({ intent: null });

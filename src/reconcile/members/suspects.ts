@@ -1,0 +1,50 @@
+import { block, type DraftSeat, type Pass } from '../pass.ts';
+import { verdictOf } from './comparison.ts';
+import { candidatesOf, handOver } from './handover.ts';
+import { type Membership, memberOf } from './membership.ts';
+
+/* A member that joins, or is far behind, gets the leader's database with any damage in it (rule E8). */
+
+export const HOW_TO_DECIDE =
+  'To decide yourself, run etcd-mesos leader move --to with the member that you trust';
+
+/** Whether the member's data is in doubt, and has not been shown to be right. */
+export function isSuspected(pass: Pass, membership: Membership | null, { id, slot }: DraftSeat): boolean {
+  if (pass.record.space?.doubt === undefined) return pass.seen.data?.suspects.includes(slot) === true;
+  return membership === null || verdictOf(pass, membership.set.voters)?.sound.has(id) !== true;
+}
+
+/** Returns the voters from which others may be filled, or `null` if no member is suspected. */
+export function sourcesOf(pass: Pass, membership: Membership): readonly string[] | null {
+  const { seats, space } = pass.record;
+  const trusted = space?.doubt?.trusted;
+  const voters = seats.filter((seat) => memberOf(membership, seat)?.isLearner === false);
+  const sources = voters.filter((seat) =>
+    trusted === undefined ? !isSuspected(pass, membership, seat) : seat.id === trusted,
+  );
+  return sources.length === voters.length ? null : sources.flatMap((seat) => seat.data?.memberId ?? []);
+}
+
+/** Whether a member may be filled from the leader now. If not, hands the leadership to a source. */
+export function makeSourceLead(pass: Pass, membership: Membership): boolean {
+  const sources = sourcesOf(pass, membership);
+  const { leaderId, contact } = membership;
+  if (sources === null || sources.includes(leaderId ?? '')) return true;
+  const heir = candidatesOf(pass, membership).find((id) => sources.includes(id));
+  if (heir !== undefined && contact.probe.memberId === leaderId)
+    handOver(pass, membership, heir, 'the leader’s data is in doubt, and another member would copy it');
+  return false;
+}
+
+/** A change waits unless a source stays, because the member that it removes may be the one that is right. */
+export function waitsForSource(pass: Pass, membership: Membership, leaving: string | undefined): boolean {
+  const isWaiting = sourcesOf(pass, membership)?.every((id) => id === leaving) === true;
+  if (isWaiting && pass.blocked.every(({ code }) => code !== 'corrupt'))
+    block(
+      pass,
+      'corrupt',
+      null,
+      `no member is added or removed while the data is in doubt. ${HOW_TO_DECIDE}`,
+    );
+  return isWaiting;
+}

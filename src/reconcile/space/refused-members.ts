@@ -1,0 +1,94 @@
+import type { MemberStatus } from '../../protocol/member-status.ts';
+import type { Doubt } from '../../protocol/record/open-changes.ts';
+import { isCorrupt } from '../losses.ts';
+import { type Question, questionOf, type Verdict } from '../members/comparison.ts';
+import { type Membership, witnessesOf } from '../members/membership.ts';
+import { mayResume, resumptionOf } from '../members/safe-to-start.ts';
+import { makeSourceLead } from '../members/suspects.ts';
+import { type Draft, type DraftSeat, freshStatus, order, type Pass } from '../pass.ts';
+import { quorumOf } from '../quorum.ts';
+
+/*
+ * etcd refuses to start a member that differs from any peer, so one damaged peer keeps an intact member down. Such a
+ * member is started without the check once it is shown to be right, or is trusted. If it cannot answer otherwise, it
+ * also runs for one comparison, and is stopped again unless that clears it (rule E8).
+ */
+
+/** A comparison can fail for a passing reason, such as a compaction in the middle of it. */
+export const TRIES_MAX = 3;
+/** etcd keeps this many entries for followers. One that is further behind gets the leader's database. */
+const CATCH_UP_ENTRIES = 5_000;
+
+interface Scene {
+  readonly pass: Pass;
+  readonly membership: Membership | null;
+  readonly doubt: Draft<Doubt>;
+  readonly verdict: Verdict | null;
+  readonly question: Question;
+  /** How many members run, or could be started for a comparison. */
+  readonly present: number;
+}
+
+export function tendRefused(
+  pass: Pass,
+  membership: Membership | null,
+  doubt: Draft<Doubt>,
+  verdict: Verdict | null,
+): void {
+  const question = questionOf(pass);
+  const refused = pass.record.seats.filter((seat) => seat.id in doubt.refused);
+  const running = new Set(question.running.map(({ seat }) => seat.id));
+  const waiting = refused.filter((seat) => !running.has(seat.id) && freshStatus(pass, seat) !== null);
+  const scene = { pass, membership, doubt, verdict, question, present: running.size + waiting.length };
+  for (const seat of refused) {
+    const { id } = seat;
+    const status = freshStatus(pass, seat);
+    if (isCorrupt(seat) || (running.has(id) && verdict?.sound.has(id) === true)) delete doubt.refused[id];
+    else if (status?.phase === 'running' && doubt.trusted === undefined) {
+      if (running.has(id) && hasFailedToClear(scene, seat)) doubt.refused[id] = scene.present;
+      if ((doubt.refused[id] ?? 0) >= scene.present)
+        stopEtcd(pass, seat, 'it has not been shown to be right');
+    } else if (status?.differs === true || (status?.phase === 'stopped' && doubt.refused[id] !== 0)) {
+      if (isWanted(scene, seat, status)) startUnchecked(pass, membership, seat);
+    }
+  }
+}
+
+function hasFailedToClear({ pass, verdict }: Scene, { id }: DraftSeat): boolean {
+  const isHopeless = (pass.seen.data?.comparison?.tries ?? 0) >= TRIES_MAX;
+  return verdict !== null && (verdict.differing.has(id) || verdict.objection !== null || isHopeless);
+}
+
+function isWanted(scene: Scene, { id }: DraftSeat, status: MemberStatus): boolean {
+  const { pass, membership, doubt, verdict, question, present } = scene;
+  const isDecided = doubt.trusted !== undefined;
+  // A comparison decides nothing unless a majority takes part beside the member that differs.
+  const quorum = quorumOf(membership?.set.voters.size ?? pass.record.size);
+  const mayDecide = !isDecided && present > Math.max(quorum, doubt.refused[id] ?? 0);
+  if (membership === null)
+    return (isDecided || mayDecide) && witnessesOf(pass).every(({ probe }) => probe.leaderId === null);
+  if (id === doubt.trusted) return true;
+  if (verdict?.sound.has(id) === true) return makeSourceLead(pass, membership);
+  return (
+    mayDecide && verdict !== null && id !== question.refused?.seat.id && !isFarBehind(membership, status)
+  );
+}
+
+function isFarBehind({ contact }: Membership, { floor }: MemberStatus): boolean {
+  const entries = Math.min(CATCH_UP_ENTRIES, contact.seat.pinned.etcd.snapshotCount);
+  return BigInt(contact.probe.raftIndex) - BigInt(floor?.index ?? 0) > entries;
+}
+
+function startUnchecked(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
+  if (seat.paused !== null || !mayResume(pass, membership, seat)) return;
+  const { kind, args } = resumptionOf(pass, seat);
+  const reason =
+    'restarting etcd without its startup corruption check, which also fails if a peer is corrupt';
+  order(pass, seat, { kind, args: { ...args, unchecked: true } }, reason);
+}
+
+export function stopEtcd(pass: Pass, seat: DraftSeat, reason: string): void {
+  const phase = freshStatus(pass, seat)?.phase;
+  if (phase === 'running' || phase === 'backing-off')
+    order(pass, seat, { kind: 'stop', args: { graceMs: pass.spec.killGraceMs } }, reason);
+}
