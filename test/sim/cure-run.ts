@@ -20,6 +20,7 @@ const AILMENTS: readonly ((stage: Stage) => Promise<void>)[] = [
   takeFlagBack,
   (stage) => renumber(stage, true),
   (stage) => renumber(stage, false),
+  harmWhileDown,
 ];
 
 export function cureScriptOf(
@@ -27,13 +28,14 @@ export function cureScriptOf(
   chance: Chance,
 ): { readonly world: Omit<WorldOptions, 'seed' | 'debug'>; readonly play: (stage: Stage) => Promise<void> } {
   const random = chance.stream('cure');
-  const size = random.pick([1, 3, 3, 3, 5]);
+  // Consecutive seeds take the ailments in turn.
+  const ailment = AILMENTS[seed % AILMENTS.length];
+  const size = Math.max(random.pick([1, 3, 3, 3, 5]), ailment === harmWhileDown ? 3 : 1);
   const hasTls = random.chance(0.5);
   const spec = { tls: { isRequired: hasTls, lifetimeMs: YEAR_MS } };
   const play = async (stage: Stage): Promise<void> => {
     await formCluster(stage.world, 3_000);
-    // Consecutive seeds take the ailments in turn.
-    await AILMENTS[seed % AILMENTS.length]?.(stage);
+    await ailment?.(stage);
     await settle(stage, { idleMs: 3_000 });
     const losses = stage.world.record()?.recoveries.flatMap(({ result }) => result?.loss.kind ?? []);
     assert(
@@ -79,6 +81,40 @@ async function takeFlagBack({ world, random }: Stage): Promise<void> {
   await world.run(30_000);
   assert(affected().length === 1, 'H7 violated: a flag that makes etcd crash has reached a second member');
   world.startWith({ etcd: simEtcdOptions() });
+  await world.runUntil('the old options heal the cluster', () => isHealthy(world), HEALTHY_WITHIN_MS);
+}
+
+/** A harmful change is made while tasks are down. More members go down afterwards, for reasons of their own. */
+async function harmWhileDown({ world, random, say }: Stage): Promise<void> {
+  const [first] = world.record()?.seats ?? [];
+  assert(first !== undefined, 'the cluster has a member');
+  const [{ etcd }, { resources }] = [first.pinned, first];
+  const isFlag = random.chance(0.5);
+  const harmed = new Set<string>();
+  world.setSickness(({ launch }) => {
+    const seat = world.record()?.seats.find(({ id }) => id === launch.seat);
+    if (launch.etcd.flags === undefined && seat?.resources.memMb === resources.memMb) return null;
+    harmed.add(launch.slot);
+    return isFlag ? 'etcd' : 'task';
+  });
+  const hosts = random.shuffle(world.seatHosts());
+  const smaller = { ...resources, memMb: resources.memMb - 64 };
+  world.startWith(isFlag ? { etcd: { ...etcd, flags: '--auth-token=jwt' } } : { resources: smaller });
+  for (const host of random.pick([hosts.slice(0, 1), hosts])) world.killSupervisor(host, { orphan: false });
+  await world.runUntil('a member has the change', () => harmed.size > 0, HEALTHY_WITHIN_MS);
+  await world.run(random.between(3_000, 20_000));
+  const others = hosts.slice(random.integer(1, hosts.length));
+  const endsTasks = random.chance(0.5);
+  say(`${endsTasks ? 'the tasks end' : 'etcd crashes a few times'} on ${others.join(', ')}`);
+  for (let times = endsTasks ? 1 : 4; times > 0; times -= 1) {
+    for (const host of others)
+      if (endsTasks) world.killSupervisor(host, { orphan: false });
+      else world.killEtcd(host);
+    await world.run(1_500);
+  }
+  await world.run(30_000);
+  assert(harmed.size === 1, 'H7 violated: a change that crashes a member has reached a second one');
+  world.startWith({ etcd, resources });
   await world.runUntil('the old options heal the cluster', () => isHealthy(world), HEALTHY_WITHIN_MS);
 }
 

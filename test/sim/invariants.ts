@@ -3,6 +3,7 @@ import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { Intent } from '../../src/protocol/record/open-changes.ts';
 import type { Acknowledgement } from './ledger.ts';
+import { isDamaged } from './model-corruption.ts';
 import type { EtcdObserver, EtcdProcess, ModelEtcd } from './model-etcd.ts';
 import {
   applyPayload,
@@ -525,6 +526,8 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     if (isUninstallConfirmed() || options.record()?.recovery?.kind === 'restore') return;
     if (options.record()?.epoch.clusterId !== clusterId || !isHealthy(clusterId, memberId)) return;
     if (options.record()?.disruption?.forced === true) return;
+    // Left alone, etcd would not be running on this data.
+    if (options.etcd().refused.has(process.data)) return;
     const voters = votersOf(state);
     // A recovery stops the survivors. It is not at fault if the quorum has returned too recently to be noticed.
     const isQuorumKnown = seenHealthyAmong(clusterId, voters).length >= quorumOf(voters.length);
@@ -593,7 +596,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
       if (process.data.clusterId !== clusterId || !state.members.has(process.data.memberId)) {
         problems.push(`${nameOf(process)} runs, but is not a member of the recorded cluster`);
       }
-      if (process.data.store.damage !== null) problems.push(`${nameOf(process)} has damaged data`);
+      if (isDamaged(process.data.store)) problems.push(`${nameOf(process)} has damaged data`);
       problems.push(...missingWrites(process));
     }
     return problems;

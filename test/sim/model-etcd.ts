@@ -12,6 +12,7 @@ import {
 import type { EtcdMember } from '../../src/protocol/member-status.ts';
 import { type EtcdCommandLine, parseEtcdCommandLine, portOf, schemeOf } from './etcd-command-line.ts';
 import { hashOf } from './model-backend.ts';
+import { differsFrom, mismatchLineOf } from './model-corruption.ts';
 import { type CreateFounder, createFounding, memberIdOf } from './model-founding.ts';
 import {
   copyOfData,
@@ -26,7 +27,7 @@ import {
   type Rejection,
   votersOf,
 } from './model-raft.ts';
-import { alarmsOf, exceedsQuota, hasAlarm, inUseOf } from './model-store.ts';
+import { alarmsOf, exceedsQuota, hasAlarm, inUseOf, type KeyStore } from './model-store.ts';
 import { createModelVersions, versionOfProgram } from './model-versions.ts';
 import type { RandomStream } from './prng.ts';
 import type { SimTls, TlsParty } from './sim-tls.ts';
@@ -69,6 +70,8 @@ export interface ModelEtcd {
   networkChanged(): void;
   /** All running etcd processes, in start order. */
   readonly running: ReadonlySet<EtcdProcess>;
+  /** The data on which etcd's check at the start has ever failed. */
+  readonly refused: ReadonlySet<DataDirectory>;
   /** Returns the leader with the highest term, or `null` if there is no leader. */
   leaderOf(clusterId: string): RaftNode | null;
   /** Whether the cluster could commit a write now. */
@@ -128,6 +131,8 @@ export interface ModelEtcdOptions {
   readonly onAcknowledged?: (node: RaftNode, key: string) => void;
   /** The extra write latency of this host's disk. Default: 0. */
   readonly diskMs?: (host: string) => number;
+  /** `false` stands for a supervisor of an earlier release, which does not read that line. Default: `true`. */
+  readonly logsRefusedHash?: boolean | undefined;
 }
 
 export interface EtcdObserver {
@@ -177,6 +182,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
   const versions = createModelVersions();
   const createFounder = createFounding();
   const running = new Set<EtcdProcess>();
+  const refused = new Set<DataDirectory>();
   /** Data of members that are being defragmented. */
   const rewriting = new Set<DataDirectory>();
   const hangs = new Set<{ readonly host: string }>();
@@ -284,6 +290,8 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
       const opened = open(host, version, commandLine);
       if ('rejection' in opened) {
         await clock.sleep(random.between(5, 500));
+        if (opened.store !== undefined && options.logsRefusedHash !== false)
+          spec.onLine?.(await mismatchLineOf(opened.store), 'stderr');
         fail(opened.rejection);
         return;
       }
@@ -337,13 +345,17 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     commandLine: EtcdCommandLine,
   ):
     | { readonly data: DataDirectory; readonly mode: EtcdProcess['mode'] }
-    | { readonly rejection: string } => {
+    | { readonly rejection: string; readonly store?: KeyStore } => {
     const key = directoryKey(host, commandLine.dataDirectory);
     const existing = directories.get(key);
     if (existing !== undefined) {
       if (!versions.serves(existing, version)) return { rejection: DOWNGRADE };
       if (commandLine.checksData && differsFromPeers(host, existing)) {
-        return { rejection: 'checkInitialHashKV failed: found data inconsistency with peers' };
+        refused.add(existing);
+        return {
+          rejection: 'checkInitialHashKV failed: found data inconsistency with peers',
+          store: existing.store,
+        };
       }
       return { data: existing, mode: 'resume' };
     }
@@ -358,7 +370,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
   const differsFromPeers = (host: string, { clusterId, memberId, members, store }: DataDirectory): boolean =>
     [...members.keys()].some((id) => {
       const peer = id === memberId ? null : raft.nodeOf(clusterId, id);
-      return peer !== null && options.reachable(host, peer.host) && peer.data.store.damage !== store.damage;
+      return peer !== null && options.reachable(host, peer.host) && differsFrom(store, peer.data.store);
     });
 
   const bootstrap = (host: string, commandLine: EtcdCommandLine): DataDirectory | string => {
@@ -825,6 +837,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     },
     networkChanged: raft.review,
     running,
+    refused,
     hasQuorum: (clusterId) =>
       [...raft.nodes].some((node) => node.data.clusterId === clusterId && raft.leadsQuorum(node)),
     leaderOf: (clusterId) => {

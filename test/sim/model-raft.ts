@@ -446,7 +446,8 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
     const { data } = follower;
     if (follower.role === 'leader') stepDown(follower);
     // A new member gets the leader's database, including any damage in it.
-    if (data.log.length === 0) data.store.damage = leader.data.store.damage;
+    const { damage, lostKey } = leader.data.store;
+    if (data.log.length === 0) Object.assign(data.store, { damage, lostKey });
     data.term = leader.data.term;
     if (follower.leader !== leader) {
       follower.leader = leader;

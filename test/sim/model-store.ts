@@ -2,7 +2,7 @@ import type { AlarmName } from '../../src/etcd/port.ts';
 
 /**
  * The model of etcd's key-value store: keys, the size of the database, compactions and alarms. Everything except {@link
- * KeyStore.fileBytes}, {@link KeyStore.damage} and {@link KeyStore.authentication} follows from the log.
+ * KeyStore.fileBytes}, the damage and {@link KeyStore.authentication} follows from the log.
  */
 export interface KeyStore {
   revision: number;
@@ -24,6 +24,8 @@ export interface KeyStore {
   fileBytes: number;
   /** A tag that identifies the corruption in this member's data, or `null` if the data is intact. */
   damage: string | null;
+  /** The key of a write that is in this member's log, but missing from its database. */
+  lostKey: string | null;
 }
 
 /** The change that a revision has made. */
@@ -66,6 +68,7 @@ export function createKeyStore(): KeyStore {
     alarms: new Set(),
     fileBytes: EMPTY_BYTES,
     damage: null,
+    lostKey: null,
   };
 }
 
@@ -81,6 +84,7 @@ export function applyToStore(store: KeyStore, payload: StorePayload): StoreRejec
   switch (payload.kind) {
     case 'put':
       if (hasAlarm(store, 'NOSPACE')) return 'no-space';
+      if (payload.key === store.lostKey) return null;
       supersede(store, payload.key);
       store.values.set(payload.key, payload.value);
       store.usedBytes += bytesOf(payload.key, payload.value);

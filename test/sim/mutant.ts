@@ -1,5 +1,6 @@
 import type { SchedulerSnapshot } from '../../src/framework/view/snapshot.ts';
 import type { Intent } from '../../src/protocol/record/open-changes.ts';
+import type { Verdict } from '../../src/reconcile/members/comparison.ts';
 import type { Membership } from '../../src/reconcile/members/membership.ts';
 import type { Draft, DraftSeat, Pass } from '../../src/reconcile/pass.ts';
 import type { ScenarioName } from './scenario-names.ts';
@@ -110,6 +111,13 @@ export interface Modules {
   'src/reconcile/recovery/stops.ts': typeof import('../../src/reconcile/recovery/stops.ts');
   'src/reconcile/recovery/write-loss.ts': typeof import('../../src/reconcile/recovery/write-loss.ts');
   'src/reconcile/space/compaction.ts': typeof import('../../src/reconcile/space/compaction.ts');
+  'src/reconcile/space/corruption.ts': {
+    condemn(pass: Pass, membership: Membership, verdict: Verdict): void;
+  };
+  'src/reconcile/space/refused-members.ts': { isWanted(): boolean; stopEtcd(): void };
+  'src/reconcile/members/suspects.ts': typeof import('../../src/reconcile/members/suspects.ts');
+  'src/reconcile/updates/cures.ts': { holdersOf(): readonly DraftSeat[] };
+  'src/framework/members/comparison-round.ts': typeof import('../../src/framework/members/comparison-round.ts');
   'src/reconcile/space/space.ts': {
     disarmAlarms(pass: Pass, membership: Membership, relief: unknown, fills: readonly unknown[]): void;
     windowOf(pass: Pass, membership: Membership): bigint;

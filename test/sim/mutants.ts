@@ -1,6 +1,7 @@
 import type { DraftSeat, Pass } from '../../src/reconcile/pass.ts';
 import type { Mutant } from './mutant.ts';
 import { ARCHIVE_MUTANTS } from './mutants-of-archives.ts';
+import { EVIDENCE_MUTANTS } from './mutants-of-evidence.ts';
 import { PLACE_MUTANTS } from './mutants-of-places.ts';
 import { SCHEDULER_MUTANTS } from './mutants-of-schedulers.ts';
 import { TLS_MUTANTS } from './mutants-of-tls.ts';
@@ -361,6 +362,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SCHEDULER_MUTANTS,
   ...ARCHIVE_MUTANTS,
   ...PLACE_MUTANTS,
+  ...EVIDENCE_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...TLS_MUTANTS,
 ];

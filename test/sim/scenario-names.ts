@@ -59,8 +59,8 @@ export type DisasterName = (typeof DISASTER_NAMES)[number];
 /**
  * `faults` injects random faults, and `disasters` a random disaster with random complications. `tls` switches, renews and
  * replaces certificates under random faults. `harm` makes the scheduler's host sick while clients are watched.
- * `cure` has members that crash until an option changes, and hosts with new addresses. Every other name stands for one fixed
- * course of events, in which the seed only varies the cluster and the timing.
+ * `cure` has members that crash until an option changes, and hosts with new addresses. `damage` has members that run with
+ * wrong data. Every other name stands for one fixed course of events, in which the seed only varies the cluster and the timing.
  */
 export const SCENARIO_NAMES = [
   'faults',
@@ -68,6 +68,7 @@ export const SCENARIO_NAMES = [
   'tls',
   'harm',
   'cure',
+  'damage',
   'stray-reservation',
   'recovery-forgotten',
   'store-fails',

@@ -1,6 +1,7 @@
 import { assert } from '../../src/base/assert.ts';
 import { describeCrash } from './crash-point.ts';
 import { cureScriptOf } from './cure-run.ts';
+import { damageScriptOf } from './damage-run.ts';
 import { FAULTS, faultsIn, losesData } from './faults.ts';
 import { ARCHIVE_THEME, startWithUnusableArchive } from './faults-of-archives.ts';
 import { startMessageFaults } from './faults-of-network.ts';
@@ -179,6 +180,7 @@ function scriptOf(
     };
   }
   if (scenario === 'cure') return cureScriptOf(seed, chance);
+  if (scenario === 'damage') return damageScriptOf(seed, chance);
   if (scenario === 'harm') return harmScriptOf(seed, chance);
   if (scenario === 'stray-reservation')
     return { world: { size: 3, hosts: 4, latencyMs: 1 }, play: leaveStrayReservation };

@@ -5,6 +5,7 @@ import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
 import type { Blocked, ClusterHealth } from '../../src/reconcile/decision.ts';
 import type { ModelEtcd, ModelEtcdClient, RequiresUser } from './model-etcd.ts';
+import type { DataDirectory } from './model-raft.ts';
 import type { Network } from './network.ts';
 import type { EpochChecks } from './recovery/epoch-checks.ts';
 import type { RecoveryFaults } from './recovery/sim-recovery.ts';
@@ -82,6 +83,7 @@ export interface World {
   client(): ModelEtcdClient | null;
   /** Corrupts the data of this host's member. Returns the member ID, or `null` if the host has no member. */
   damage(host: string): string | null;
+  dataOn(host: string): readonly DataDirectory[];
   /** Whether the run has ended. */
   readonly ended: boolean;
   /** Sends an operator command to the active scheduler and logs the response. */

@@ -20,6 +20,7 @@ import { createFenceCheck } from './fence-check.ts';
 import { createHealthCheck } from './health-check.ts';
 import { createInvariants } from './invariants.ts';
 import { type Ledger, startLedger } from './ledger.ts';
+import { rot } from './model-corruption.ts';
 import { createModelEtcd, type EtcdObserver, type EtcdProcess, type ModelEtcd } from './model-etcd.ts';
 import type { KeyStore } from './model-store.ts';
 import { USUAL_VERSION } from './model-versions.ts';
@@ -80,6 +81,8 @@ export interface WorldOptions {
   readonly hasCopy?: boolean;
   /** Whether the supervisors and schedulers can use TLS. Default: `false`. */
   readonly hasTls?: boolean;
+  /** See `ModelEtcdOptions`. */
+  readonly logsRefusedHash?: boolean;
   /** The scheduler options that differ from the simulation's defaults. */
   readonly spec?: SimOptions;
   /** The content of the file that `--initial-snapshot` names. */
@@ -226,6 +229,7 @@ export function createWorld(options: WorldOptions): World {
     reachable: network.reachable,
     latencyMs: network.latencyMs,
     tls,
+    logsRefusedHash: options.logsRefusedHash,
     diskMs: (host) => slowDisks.get(host) ?? 0,
     onAcknowledged: (node, key) => epochs.acknowledged(node, key),
     observer: {
@@ -697,9 +701,10 @@ export function createWorld(options: WorldOptions): World {
     damage: (host) => {
       const process = etcdOn(host).find(({ node }) => node !== null);
       if (process === undefined) return null;
-      process.data.store.damage = host;
+      rot(process.data.store, host);
       return process.data.memberId;
     },
+    dataOn,
     get ended() {
       return ended;
     },

@@ -1,0 +1,15 @@
+import { expect, test } from 'vitest';
+import { runScenario } from './scenario.ts';
+
+/** One seed for each discovery of `damage-run.ts`. `npm run sim -- --scenario damage` runs many more. */
+test.each([
+  { seed: 6, discovery: 'an intact member restarts' },
+  { seed: 7, discovery: 'the damaged member restarts' },
+  { seed: 20, discovery: 'a majority restarts' },
+  { seed: 3, discovery: 'the alarm is raised' },
+  { seed: 4, discovery: 'a host is lost after the comparison' },
+  { seed: 11, discovery: 'a host is lost before the comparison' },
+])('only damaged members are replaced if $discovery', async ({ seed }) => {
+  const { failure } = await runScenario({ seed, scenario: 'damage' });
+  expect(failure, `npm run sim -- --scenario damage --seed ${seed} --story`).toBeNull();
+});
