@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
+import { NO_SPACE_WORK } from '../../src/reconcile/space/space.ts';
 import { SmallWorld } from './small-world.ts';
 
 const QUOTA_BYTES = 2 ** 31;
@@ -143,6 +144,33 @@ describe('a defragment command', () => {
     expect(blocked(world).join()).toContain('defragment-waits');
     expect(tell(world, defragment(null, true)).outcome).toBe('done');
     world.until(() => world.alarms.length === 0);
+  });
+
+  it('forces only the member that it names, in place of a round that the scheduler has begun', () => {
+    const world = wholeWorld();
+    world.member('etcd-2').phase = 'backing-off';
+    const round = { id: 'r', by: 'etcd-mesos', reason: 'r', forced: false, atMs: 0, begun: 0 };
+    world.record = {
+      ...world.record,
+      space: { ...NO_SPACE_WORK, round: { ...round, slots: ['etcd-1', 'etcd-0'] } },
+    };
+    world.step();
+    expect(tell(world, defragment('etcd-1', true)).outcome).toBe('done');
+    world.until(isIdle(world));
+    expect(actionLog(world)).toEqual(['defragment etcd-1']);
+  });
+
+  it('forces an operator’s round only if it names all of its members', () => {
+    const world = wholeWorld();
+    tell(world, defragment());
+    world.until(() => world.record.space?.round?.slots.length === 2);
+    expect(tell(world, defragment('etcd-0', true))).toMatchObject({
+      outcome: 'refused',
+      hint: expect.stringContaining('etcd-mesos defragment --force'),
+    });
+    expect(world.record.space?.round?.forced).toBe(false);
+    expect(tell(world, defragment(null, true)).outcome).toBe('done');
+    expect(world.record.space?.round?.forced).toBe(true);
   });
 
   it('defragments only the remaining members after a scheduler crash', () => {

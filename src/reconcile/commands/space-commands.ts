@@ -71,14 +71,22 @@ function defragment(
   if (round !== null) {
     const rest = round.slots.join(', ');
     const isCovered = seats.every((seat) => round.slots.includes(seat.slot));
-    if (isCovered && force && !round.forced) {
+    // `--force` allows nothing for a member that the command does not name (rule H3).
+    const forcesAll = force && round.slots.every((one) => slot === null || one === slot);
+    if (isCovered && forcesAll && !round.forced) {
       pass.record.space = { ...(space ?? NO_SPACE_WORK), round: { ...round, by, forced: true } };
       return done(`defragmenting ${rest} even if the cluster temporarily loses quorum`);
     }
-    if (isCovered) return already(`${round.by} has already requested defragmentation of ${rest}`);
+    if (isCovered && (round.forced || !force))
+      return already(`${round.by} has already requested defragmentation of ${rest}`);
     // An operator's request replaces what the scheduler has planned by itself.
-    if (round.by !== BY_SCHEDULER)
-      return reject(`an earlier defragmentation of ${rest} is still pending (requested by ${round.by})`);
+    if (round.by !== BY_SCHEDULER && !forcesAll) {
+      const hint = force ? 'To force it for all members, run etcd-mesos defragment --force.' : WAIT_HINT;
+      return reject(
+        `an earlier defragmentation of ${rest} is still pending (requested by ${round.by})`,
+        hint,
+      );
+    }
   }
   for (const seat of seats) {
     const objection = objectionToOrder(pass, seat, 'defragment');
