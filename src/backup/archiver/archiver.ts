@@ -355,7 +355,7 @@ class RunningArchiver implements Archiver {
       await log.writeEntry(entry);
       return true;
     });
-    this.#fulls.noteWritten(log.writtenBytes - bytesBefore);
+    this.#fulls.noteWritten(log.writtenBytes - bytesBefore, log.position.lastRevision);
     return isWritten === true;
   }
 

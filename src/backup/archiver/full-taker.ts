@@ -96,6 +96,7 @@ export class FullTaker {
   #wake = new AbortController();
   /** The number of bytes that were logged since the last full backup started. */
   #logBytes = 0;
+  #loggedRevision = 0n;
   /** The start of the current backup interval. The interval restarts if the clock is set back to an earlier time. */
   #countedFromMs = Number.POSITIVE_INFINITY;
 
@@ -184,7 +185,10 @@ export class FullTaker {
     this.#need({ reason, verify: true, isMet: (_full, isLater) => isLater });
   }
 
-  noteWritten(bytes: number): void {
+  /** While the log catches up, it grows by revisions that the last full backup already contains. They do not count. */
+  noteWritten(bytes: number, revision: bigint): void {
+    this.#loggedRevision = revision;
+    if (this.#lastFull !== null && revision <= revisionOf(this.#lastFull)) return;
     const wasDue = this.#isLogLong;
     this.#logBytes += bytes;
     if (this.#isLogLong && !wasDue) this.#wake.abort();
@@ -297,7 +301,7 @@ export class FullTaker {
       const failure = verify ? await this.#verify(full, signal) : null;
       const isVerified = verify && failure === null;
       [this.#lastFull, this.#countedFromMs] = [full, Number.POSITIVE_INFINITY];
-      this.#logBytes -= bytesBefore;
+      this.#logBytes = this.#loggedRevision > revisionOf(full) ? this.#logBytes - bytesBefore : 0;
       this.#problem = failure === null ? null : `${failure.message}; to try again, run etcd-mesos backup now`;
       const { revision, sizeBytes } = full.document;
       logger.info('a full backup was taken', {

@@ -119,6 +119,24 @@ test('a full backup is taken when the log reaches its size limit, and then old b
   await run.stop();
 });
 
+test('a log that catches up leads to one full backup, however often it passes its size limit', async () => {
+  const world = await createWorld({ grows: false });
+  const first = world.begin();
+  await has(world, first, hasFull);
+  await first.stop();
+  world.member.write(2_000);
+  const { put } = world.store;
+  world.store.put = async (key, content, options) => {
+    if (!key.includes('full')) await world.clock.sleep(1_000);
+    return await put(key, content, options);
+  };
+  const run = world.begin({ generation: 2, limits: { logBytesPerFull: 5_000, batchBytesMax: 5_000 } });
+  await has(world, run, ({ archivedRevision }) => archivedRevision === world.member.revision, HOUR_MS);
+  await world.clock.advance(MINUTE_MS);
+  expect((await world.fulls()).slice(1)).toEqual([expect.stringMatching(/^\d+ bytes logged since/)]);
+  await world.clock.during(run.stop());
+});
+
 test('the log of earlier schedulers counts towards the size limit', async () => {
   const world = await createWorld();
   // No scheduler writes enough by itself.
