@@ -21,6 +21,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   'recovery-aged': async () => (await import('./recovery.ts')).recoveryOf(sizesMib, true),
   undo: async () => (await import('./undo.ts')).undoOf(sizesMib),
   tls: async () => (await import('./tls.ts')).tls,
+  watchers: async () => (await import('./watchers.ts')).watchers,
 };
 
 /** A larger store would exceed the default quota. */

@@ -11,6 +11,8 @@ export interface Clock {
   wallMs(): number;
   /** Milliseconds since an unspecified start. Never decreases. */
   monotonicMs(): number;
+  /** A total that grows with the monotonic time in which this process does not run. See `runningClock`. */
+  readonly pausedMs?: () => number;
   /**
    * Resolves after `durationMs` (0 … 2^31-1) of monotonic time, or when `signal` aborts. It never rejects, so the
    * caller has to check the signal.

@@ -3,7 +3,8 @@ import { type Clock, StateStoreError } from '../base/ports.ts';
 import type { PassParts } from './run-pass.ts';
 import { SchedulerError } from './scheduler-error.ts';
 
-export interface LoopParts extends Pick<PassParts, 'config' | 'clock' | 'log' | 'mesos' | 'monitor'> {
+export interface LoopParts
+  extends Pick<PassParts, 'config' | 'clock' | 'log' | 'mesos' | 'monitor' | 'watch'> {
   readonly wake: Wake;
   /** Resolves with the milliseconds until the next pass is due. */
   readonly pass: (signal: AbortSignal) => Promise<number>;
@@ -39,6 +40,8 @@ export async function runPasses(parts: LoopParts, signal: AbortSignal): Promise<
     if (mesos.isRemoved) return;
     if (mesos.view.subscriptions === 0) waitMs = Math.min(waitMs, timeLeftMs(parts, startMs));
     await wake.next(waitMs, signal);
+    // To a pass, a member that the scheduler has not asked lately looks like one that is down (rule E8).
+    await parts.watch.catchUp(signal);
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Clock, Ids } from '../base/ports.ts';
+import { runningClock } from '../base/running-clock.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { withShiftedClock } from '../reconcile/clock-jump.ts';
 import {
@@ -44,6 +45,8 @@ export interface Observed {
   readonly foreign: readonly Ownership[];
   readonly seen: Observation;
   readonly releases: ReleaseState;
+  /** The time of the running clock. */
+  readonly runningMs: number;
 }
 
 export interface Observer {
@@ -72,7 +75,8 @@ export function createObserver(parts: ObserverParts): Observer {
   const { config, clock, ids, keeper, mesos, watch, archiving, firstStartCheck } = parts;
   let history = createRevisionHistory(clock, config.spec.autoCompactionRetentionMs);
   const quorumHistory = createQuorumHistory();
-  /** The monotonic time of the previous observation. */
+  const running = runningClock(clock);
+  /** When the previous observation was made, by the running clock. */
   let lastMs: number | null = null;
   let clockOffsetMs = clock.wallMs() - clock.monotonicMs();
   let releases = NOTHING_MISSING;
@@ -80,7 +84,7 @@ export function createObserver(parts: ObserverParts): Observer {
 
   return {
     observe: (refusals = new Map()) => {
-      const atMs = clock.monotonicMs();
+      const [atMs, runningMs] = [clock.monotonicMs(), running.monotonicMs()];
       const wallMs = clock.wallMs();
       const before = keeper.current;
       const { view } = mesos;
@@ -97,7 +101,7 @@ export function createObserver(parts: ObserverParts): Observer {
         resources: config.spec.resources,
         isConfirmed: firstStartCheck.isConfirmed,
         wallMs,
-        monotonicMs: atMs,
+        monotonicMs: runningMs,
       });
       const members = watch.views();
       const strays = straysOf(offers, record);
@@ -113,7 +117,7 @@ export function createObserver(parts: ObserverParts): Observer {
         role,
         wallMs,
         monotonicMs: atMs,
-        elapsedMs: lastMs === null ? null : atMs - lastMs,
+        elapsedMs: lastMs === null ? null : Math.max(0, runningMs - lastMs),
         freshId: ids.uuid(),
         archive: archiving.observe(),
         expiredRevision: history.expiredRevision(members),
@@ -122,11 +126,11 @@ export function createObserver(parts: ObserverParts): Observer {
         authorities: parts.authorityKeeper?.observe(record),
         drill: parts.drills?.observe(record),
       });
-      return { before, record, view, offers, foreign: strays.foreign, seen, releases: state };
+      return { before, record, view, offers, foreign: strays.foreign, seen, releases: state, runningMs };
     },
     stored: (observed, record) => {
-      lastMs = observed.seen.monotonicMs;
-      const offsetMs = observed.seen.wallMs - lastMs;
+      lastMs = observed.runningMs;
+      const offsetMs = observed.seen.wallMs - observed.seen.monotonicMs;
       if (isClockJump(offsetMs - clockOffsetMs)) clockOffsetMs = offsetMs;
       if (record.epoch.number !== observed.before.epoch.number) {
         history = createRevisionHistory(clock, config.spec.autoCompactionRetentionMs);

@@ -1,5 +1,6 @@
 import { orAborted, withDeadline } from '../base/deadline.ts';
 import type { Clock } from '../base/ports.ts';
+import { runningClock } from '../base/running-clock.ts';
 import { type EtcdClient, EtcdError, type EtcdStatus } from '../etcd/port.ts';
 import type { EtcdMember, MemberStatus, Probe } from '../protocol/member-status.ts';
 import { FAILING_MS } from '../protocol/serving.ts';
@@ -87,6 +88,8 @@ const NO_ALARMS: KnownAlarms = { errors: '', alarms: [] };
 /** Polls the local etcd over loopback for the lifetime of one etcd process. */
 export class EtcdMonitor {
   readonly #options: EtcdMonitorOptions;
+  /** For timeouts. Ages are in real time. */
+  readonly #running: Clock;
   readonly #isVersionDue: () => boolean;
   readonly #areAlarmsDue: () => boolean;
   readonly #isAuthDue: () => boolean;
@@ -97,8 +100,8 @@ export class EtcdMonitor {
   #election: { readonly term: string | null; readonly atMs: number } | null = null;
   #pause = new AbortController();
   #confirmed: Confirmed | null = null;
-  /** The monotonic time at which a linearizable read last completed. */
-  #readAtMs: number | null = null;
+  /** When a linearizable read last completed, by both clocks. */
+  #lastRead: { readonly atMs: number; readonly runningMs: number } | null = null;
   /** The quorum check in progress, if any. */
   #confirmation: { isOutdated: boolean } | null = null;
   #isHandlingPoll = false;
@@ -107,6 +110,7 @@ export class EtcdMonitor {
 
   constructor(options: EtcdMonitorOptions) {
     this.#options = options;
+    this.#running = runningClock(options.clock);
     this.#isVersionDue = onceEvery(options.clock, VERSION_EVERY_MS);
     this.#areAlarmsDue = onceEvery(options.clock, ALARMS_EVERY_MS);
     this.#isAuthDue = onceEvery(options.clock, AUTH_EVERY_MS);
@@ -156,7 +160,10 @@ export class EtcdMonitor {
     const nowMs = this.#options.clock.monotonicMs();
     return {
       ageMs: Math.max(0, nowMs - oldestMs),
-      ...(this.#readAtMs === null ? {} : { readAgeMs: Math.max(0, nowMs - this.#readAtMs) }),
+      ...(this.#lastRead && {
+        readAgeMs: Math.max(0, nowMs - this.#lastRead.atMs),
+        readTriedMs: Math.max(0, this.#running.monotonicMs() - this.#lastRead.runningMs),
+      }),
       ...status,
       errors: [...status.errors],
       confirmedMembers: this.#confirmed?.members ?? null,
@@ -201,7 +208,7 @@ export class EtcdMonitor {
     const atMs = clock.monotonicMs();
     const confirmed = this.#confirmed !== null;
     try {
-      const answer = await withDeadline(clock, LOCAL_MS_MAX, signal, async (within) => {
+      const answer = await withDeadline(this.#running, LOCAL_MS_MAX, signal, async (within) => {
         const status = await client.status(within);
         return { status, members: status.isLearner ? [] : await client.members(within) };
       });
@@ -245,7 +252,7 @@ export class EtcdMonitor {
     this.#confirmation = confirmation;
     const atMs = clock.monotonicMs();
     try {
-      const confirmed = await withDeadline(clock, CONFIRM_MS_MAX, signal, async (within) => {
+      const confirmed = await withDeadline(this.#running, CONFIRM_MS_MAX, signal, async (within) => {
         const { needsUser } = await orAborted(within, this.#read(signal));
         if (!signal.aborted) this.#options.onQuorum(atMs);
         return { atMs, needsUser, members: await unlessRefused(client.members(within)) };
@@ -264,17 +271,19 @@ export class EtcdMonitor {
   /** The read outlives its quorum check. A late response is too old to act on, but tells a slow disk from a hung one. */
   async #read(signal: AbortSignal): ReturnType<EtcdClient['confirmQuorum']> {
     const { clock, client } = this.#options;
-    const result = await withDeadline(clock, FAILING_MS, signal, (within) => client.confirmQuorum(within));
-    this.#readAtMs = clock.monotonicMs();
+    const result = await withDeadline(this.#running, FAILING_MS, signal, (within) =>
+      client.confirmQuorum(within),
+    );
+    this.#lastRead = { atMs: clock.monotonicMs(), runningMs: this.#running.monotonicMs() };
     return result;
   }
 
   async #readVersion(signal: AbortSignal): Promise<void> {
     if (this.#seen.kind !== 'answered' || !this.#isVersionDue()) return;
-    const { clock, client, onChange } = this.#options;
+    const { client, onChange } = this.#options;
     const before = this.#clusterVersion;
     try {
-      this.#clusterVersion = await withDeadline(clock, LOCAL_MS_MAX, signal, client.clusterVersion);
+      this.#clusterVersion = await withDeadline(this.#running, LOCAL_MS_MAX, signal, client.clusterVersion);
     } catch {
       this.#clusterVersion = null;
     }
@@ -282,14 +291,14 @@ export class EtcdMonitor {
   }
 
   async #readAuthentication(signal: AbortSignal): Promise<void> {
-    const { clock, client, hasUser, onChange } = this.#options;
+    const { client, hasUser, onChange } = this.#options;
     const seen = this.#seen;
     const isLeader = seen.kind === 'answered' && seen.status.leaderId === seen.status.memberId;
     if (!isLeader) this.#isAuthEnabled = null;
     if (!isLeader || hasUser?.() !== true || !this.#isAuthDue()) return;
     const before = this.#isAuthEnabled;
     const read = withDeadline(
-      clock,
+      this.#running,
       LOCAL_MS_MAX,
       signal,
       async (within) => await client.authState?.(within),
@@ -307,9 +316,9 @@ export class EtcdMonitor {
     const errors = this.#seen.kind === 'answered' ? this.#seen.status.errors.join('\n') : '';
     if (errors === '') this.#known = NO_ALARMS;
     if (errors === this.#known.errors || this.#confirmed === null || !this.#areAlarmsDue()) return;
-    const { clock, client, onChange } = this.#options;
+    const { client, onChange } = this.#options;
     try {
-      const alarms = await withDeadline(clock, LOCAL_MS_MAX, signal, client.alarms);
+      const alarms = await withDeadline(this.#running, LOCAL_MS_MAX, signal, client.alarms);
       this.#known = { errors, alarms: [...alarms] };
     } catch {
       // Keep reporting the cached alarms until a request succeeds.

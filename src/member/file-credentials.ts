@@ -21,6 +21,7 @@ import { memberTlsSchema } from '../protocol/tls/member-tls.ts';
 import { keyPem, publicKeyText, selfSignedCertificate } from '../protocol/tls/self-signed.ts';
 import { DeliveryError, type MemberCredentials, type TlsDelivery } from './credentials.ts';
 import { replaceFile, syncDirectory } from './durable-file.ts';
+import { VolumeError } from './volume.ts';
 import { io } from './volume-files.ts';
 
 const DIRECTORY = 'tls';
@@ -48,11 +49,14 @@ export interface FileCredentials extends MemberCredentials {
 /**
  * Keeps a member's credentials in the directory `tls` of its volume. Nothing is written before the first delivery.
  * @param root returns the path of the data volume
+ * @param endTask called if the volume's key becomes readable after another has been shown. A task keeps one key, and
+ *   the next task gets the one that has a certificate (rule E7).
  */
 export function createFileCredentials(
   root: () => string,
   log: Logger,
   clock: Pick<Clock, 'wallMs'>,
+  endTask: (reason: Error) => void,
 ): FileCredentials {
   const inTurn = createWorkQueue();
   const directory = (): string => join(root(), DIRECTORY);
@@ -67,14 +71,19 @@ export function createFileCredentials(
     identities = { client: next === null ? null : identityOf(next, 'client') };
     isLoaded = true;
   };
+  const load = async (): Promise<void> => {
+    if (isLoaded) return;
+    const found = await io(directory(), () => readHeld(join(directory(), HELD_FILE), log));
+    if (found === null || ownKey === null || keyOf(found).equals(ownKey)) return hold(found);
+    const reason = new VolumeError('io', 'the member’s key has become readable; the next task will use it');
+    endTask(reason);
+    throw reason;
+  };
   return {
     publicKey: () => publicKeyText(createPublicKey(key())),
     stored: () => held?.state ?? null,
     files: () => filesIn(directory()),
-    load: async () =>
-      await inTurn(async () => {
-        if (!isLoaded) hold(await io(directory(), () => readHeld(join(directory(), HELD_FILE), log)));
-      }),
+    load: async () => await inTurn(load),
     restoreFiles: async () =>
       await inTurn(async () => {
         const files = held === null ? [] : await writeFiles(directory(), held);
@@ -82,6 +91,7 @@ export function createFileCredentials(
       }).catch((error: unknown) => log.warn('tls files not restored', { error })),
     store: async (delivery) =>
       await inTurn(async () => {
+        await load();
         const next = withDelivery(held, delivery, key());
         if (held !== null && next !== null) assertNoWorse(held, next, clock.wallMs());
         if (next !== null) await io(directory(), () => writeFiles(directory(), next));
@@ -90,10 +100,9 @@ export function createFileCredentials(
     clientIdentity: () => identities.client,
     serverIdentity: () =>
       (identities.server ??=
-        // The stored key differs if the volume became readable only after the scheduler had pinned a new key.
-        held !== null && keyOf(held).equals(key())
-          ? identityOf(held, 'server')
-          : { key: keyPem(key()), cert: selfSignedCertificate(key()), ca: held?.ca ?? '' }),
+        held === null
+          ? { key: keyPem(key()), cert: selfSignedCertificate(key()), ca: '' }
+          : identityOf(held, 'server')),
   };
 }
 

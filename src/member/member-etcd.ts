@@ -1,4 +1,5 @@
 import { type Clock, type Logger, ProcessError, type Processes } from '../base/ports.ts';
+import { runningClock } from '../base/running-clock.ts';
 import {
   compactionHashIn,
   refusedHashIn,
@@ -77,7 +78,7 @@ export class MemberEtcd {
     this.#flags = operatorFlagsOf(options.launch.etcd.flags);
     this.#onChange = onChange;
     this.process = new EtcdProcess({
-      clock: options.clock,
+      clock: runningClock(options.clock),
       processes: options.processes,
       onLine: (line) => {
         if (reportsLeaderChange(line)) this.#running?.monitor.noteElection();

@@ -56,6 +56,7 @@ export function createStatusBoard(clock: Clock): StatusBoard {
 const WITHOUT_MOVING = {
   ageMs: undefined,
   readAgeMs: undefined,
+  readTriedMs: undefined,
   raftIndex: undefined,
   raftAppliedIndex: undefined,
   revision: undefined,

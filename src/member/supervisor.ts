@@ -1,4 +1,5 @@
 import type { KeyObject } from 'node:crypto';
+import { runningClock } from '../base/running-clock.ts';
 import { NEWEST_MINOR } from '../protocol/etcd-versions.ts';
 import { PROTOCOL_VERSION } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
@@ -60,7 +61,8 @@ export interface SupervisorOptions extends MemberEtcdOptions {
 }
 
 export function createSupervisor(options: SupervisorOptions): Supervisor {
-  const { launch, clock, log, loadJobs, schedulerKey, credentials, killSelf } = options;
+  const { launch, log, loadJobs, schedulerKey, credentials, killSelf } = options;
+  const clock = runningClock(options.clock);
   const { cluster, slot, task } = launch;
   const owner = { volumeId: launch.volume.id, walVolumeId: launch.wal?.id ?? null, cluster, slot };
   const board = createStatusBoard(clock);
@@ -72,7 +74,7 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   const etcd = new MemberEtcd(options, volume, publish);
   const isEtcdDown = (): boolean => etcd.process.state === 'down';
   const jobs = new JobRunner({ clock, log, volume, loadJobs, isEtcdDown, onChange: publish });
-  const dataFiles = new DataFileServer({ clock, log, cluster, schedulerKey, jobs, loadJobs });
+  const dataFiles = new DataFileServer({ clock: options.clock, log, cluster, schedulerKey, jobs, loadJobs });
   const notice: ProxyNotice = new ProxyNotice(clock, () => status().sequence);
   const work = new OrderWork({
     clock,

@@ -58,6 +58,8 @@ const probeSchema = z.object({
    * `confirmedMembers`. Absent if it has completed none, or if the supervisor is of an earlier release.
    */
   readAgeMs: z.number().min(0).optional(),
+  /** The part of `readAgeMs` in which the supervisor has run, and so could try another read. */
+  readTriedMs: z.number().min(0).optional(),
   /** This member's local copy of the member list, which may be stale. */
   localMembers: z.array(etcdMemberSchema).readonly(),
 });

@@ -21,6 +21,8 @@ export interface ReadReport {
   readonly isBusy: boolean;
   /** How long ago a read last passed, or `null` if the status shows none. */
   readonly passAgeMs: number | null;
+  /** For how long since then the supervisor has run, if it says so. */
+  readonly triedMs?: number | undefined;
   readonly appliedIndex: string | null;
 }
 
@@ -46,6 +48,7 @@ export function readReportOf(status: MemberStatus, peers: readonly MemberStatus[
     process: phase !== 'running' || isLearner ? null : `${task}/${etcd?.pid}`,
     isBusy: busy !== null || isPausing === true,
     passAgeMs: passAgeOf(status),
+    triedMs: probe?.readTriedMs,
     appliedIndex: probe?.raftAppliedIndex ?? null,
   };
 }
@@ -85,7 +88,7 @@ export class ServingJudge {
 
   /** @param others the judges of the other members of the same cluster */
   note(report: ReadReport, atMs: number, others: readonly ServingJudge[]): void {
-    const { process, isBusy, passAgeMs, appliedIndex } = report;
+    const { process, isBusy, passAgeMs, triedMs = Number.POSITIVE_INFINITY, appliedIndex } = report;
     const isNew = process === null || (this.#process !== undefined && process !== this.#process);
     if (isNew) this.#hasServed = false;
     if (isNew || isBusy) this.#excusedAtMs = atMs;
@@ -100,7 +103,7 @@ export class ServingJudge {
 
     const passing = others.map((other) => other.#run).filter(({ lastMs }) => atMs - lastMs < FAILING_MS);
     const isFailing = atMs - this.#excusedAtMs >= FAILING_MS;
-    const seenFailingAtMs = Math.max(this.#excusedAtMs, this.#heard.firstMs);
+    const seenFailingAtMs = Math.max(this.#excusedAtMs, this.#heard.firstMs, atMs - triedMs);
     const isOutdone = passing.some(
       (run) => run.lastMs - Math.max(run.firstMs, seenFailingAtMs) >= FAILING_MS,
     );

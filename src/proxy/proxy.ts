@@ -1,5 +1,6 @@
 import { withDeadline } from '../base/deadline.ts';
 import type { Clock, HttpTransport, Logger } from '../base/ports.ts';
+import { runningClock } from '../base/running-clock.ts';
 import { compareViews } from '../protocol/api/endpoint-view.ts';
 import { type CutOffCause, encodeProxyReport, PROXY_REPORT_HEADER } from '../protocol/api/proxy-report.ts';
 import { type ProxyMember, type ProxyStatus, SOURCE_NAMES } from '../protocol/api/proxy-status.ts';
@@ -12,7 +13,7 @@ import { SourceBoard } from './discovery/source-board.ts';
 import type { Sources } from './discovery/sources.ts';
 import { Gateway, type GatewayOptions } from './gateway/gateway.ts';
 import { createMemberChecks } from './members/member-checks.ts';
-import { type AskPorts, askMember } from './members/member-report.ts';
+import { type AskPorts, askMember, isEtcdHealthy } from './members/member-report.ts';
 import { MemberTable, type MemberTableOptions, type SavedMembers } from './members/member-table.ts';
 import {
   areClientPortsClosed,
@@ -40,7 +41,7 @@ export interface EtcdProxy {
 
 export interface ProxyOptions
   extends Pick<MemberTableOptions, 'saved' | 'localHosts' | 'zone'>,
-    Pick<AskPorts, 'members' | 'openEtcd'>,
+    Pick<AskPorts, 'members' | 'openEtcd' | 'etcdHttp'>,
     Pick<ProofPorts, 'greet'>,
     Pick<GatewayOptions, 'writeNow' | 'connectionsMax' | 'allowedOrigins'> {
   readonly clock: Clock;
@@ -60,7 +61,8 @@ const TICK_MS = 250;
 const PORTS_CLOSED = 'the connections to the client port of every usable member have failed';
 
 export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy {
-  const { clock, log, transport, keeper, id } = options;
+  const { log, transport, keeper, id } = options;
+  const clock = runningClock(options.clock);
   const ended = new AbortController();
   const board = new SourceBoard(log);
   let saved = options.saved;
@@ -77,11 +79,12 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
       options.save(saved);
     },
   });
-  const gateway = new Gateway({ ...options, routing: () => table.routing() });
+  const gateway = new Gateway({ ...options, clock, routing: () => table.routing() });
   const checkNewMembers = createMemberChecks(
     {
       ...{ clock, log, table, id },
-      ask: (...request) => askMember(options, ...request),
+      ask: (...request) => askMember({ ...options, clock }, ...request),
+      isHealthy: (...request) => isEtcdHealthy(options, ...request),
       awaitAnswers: () => gateway.awaitAnswers(),
       isMovingFrom: (member) => gateway.isMovingFrom(member),
     },

@@ -134,7 +134,7 @@ export interface MemberView {
 export interface Observation {
   readonly wallMs: number;
   readonly monotonicMs: number;
-  /** Monotonic milliseconds since the previous observation, at most {@link ELAPSED_MS_MAX}. */
+  /** How long the scheduler has run since the previous observation, at most {@link ELAPSED_MS_MAX}. */
   readonly elapsedMs: number;
   /** A new UUID, from which all IDs created in this pass are derived. */
   readonly freshId: string;
@@ -196,6 +196,8 @@ export interface DrillContact {
 export interface ObservedArchive {
   /** The last archived revision, or `0` if unknown. */
   readonly archivedRevision: string;
+  /** Whether only the copy holds that revision, because the archive takes no writes. */
+  readonly isOnlyInCopy?: boolean;
   /** The last revision in the spool. Absent if the spool is empty. */
   readonly spooledRevision?: string | undefined;
   /** For how long the cluster has had a revision that is not archived. Default 0. */

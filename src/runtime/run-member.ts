@@ -4,6 +4,7 @@ import path from 'node:path';
 import * as z from 'zod';
 import { BUILD_ID, VERSION } from '../base/build.ts';
 import type { Clock, HttpTransport } from '../base/ports.ts';
+import { runningClock } from '../base/running-clock.ts';
 import { listenHosts } from '../etcd/arguments.ts';
 import { createLogin, type Login } from '../etcd/login.ts';
 import type { EtcdClient } from '../etcd/port.ts';
@@ -66,7 +67,7 @@ export async function runMember(options: {
   const { version, warnings, env } = await withWorkingSetpriv(
     etcdEnvironment(launch, environment),
     workDirectory,
-    (tried) => checkEtcd({ processes, clock }, { ...run, env: tried }),
+    (tried) => checkEtcd({ processes, clock: runningClock(clock) }, { ...run, env: tried }),
   );
   for (const warning of warnings) log.warn('known defect', { warning });
   const volumePath = path.resolve(workDirectory, launch.volume.path);
@@ -79,7 +80,12 @@ export async function runMember(options: {
   const hosts = listenHosts(launch.host, localAddresses());
   const connectionsMax = fitConnections(CONNECTIONS_MAX, openFilesMax, log);
   const volume = createFileVolume(volumePath, volumeOptions(launch, workDirectory));
-  const credentials = createFileCredentials(() => volume.roots().data, log, clock);
+  const credentials = createFileCredentials(
+    () => volume.roots().data,
+    log,
+    clock,
+    (reason) => stop.abort(reason),
+  );
   const password = createPasswordHolder();
   const loadClients = createClientLoader(clock, credentials, createLogin(password.secret, clock));
   let jobs: JobWork | null = null;
@@ -96,7 +102,7 @@ export async function runMember(options: {
       jobs ??= createMemberJobs(parts, volume, credentials);
       return jobs;
     },
-    orphans: createOrphans(launch, volumePath, clock),
+    orphans: createOrphans(launch, volumePath, runningClock(clock)),
     etcd: async (url) => (await loadClients()).connect(url),
     log,
     etcdLog: (line) => {

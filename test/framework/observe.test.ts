@@ -7,6 +7,7 @@ import { NOTHING_MISSING } from '../../src/framework/placement/released-seats.ts
 import type { Offer } from '../../src/mesos/wire.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import { NO_RESULTS } from '../../src/reconcile/recovery/requests.ts';
+import { createKillableProcess, pauseFor } from '../sim/killable-process.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 import { CONFIG, disruption, offer, ROLE, RUN, record, seat } from './fixtures.ts';
 
@@ -50,12 +51,13 @@ describe('the stored record', () => {
 describe('an observer', () => {
   function observing(first: ClusterRecord) {
     const clock = createVirtualClock();
+    const scheduler = createKillableProcess(clock);
     const keeper = { current: first };
     const observer = createObserver({
       scans: {},
       comparison: { observe: () => ({ comparison: null, suspects: [], copies: [] }) },
       config: CONFIG,
-      clock,
+      clock: scheduler.clock,
       ids: { uuid: () => 'id' },
       keeper,
       mesos: { view: EMPTY_VIEW },
@@ -72,7 +74,7 @@ describe('an observer', () => {
       }
       return observed;
     };
-    return { clock, pass };
+    return { clock, scheduler, pass };
   }
 
   it('preserves the age of a restart across clock jumps, even if the record was not stored', async () => {
@@ -93,6 +95,20 @@ describe('an observer', () => {
     const firstMs = ageMs();
     clock.jumpWall(-HOUR_MS);
     expect(ageMs()).toBe(firstMs);
+  });
+
+  it('leaves a pause out of the time that timeouts add up, but not out of the times that bound a loss', async () => {
+    const { clock, scheduler, pass } = observing(record({ disruption: disruption({ openedAtMs: 0 }) }));
+    const before = pass().seen;
+    await clock.advance(100);
+    await pauseFor(scheduler, clock, 4_000);
+    const { seen, record: after } = pass();
+    expect(seen).toMatchObject({
+      elapsedMs: 100,
+      wallMs: before.wallMs + 4_100,
+      monotonicMs: before.monotonicMs + 4_100,
+    });
+    expect([after, pass().record].map((one) => one.disruption?.openedAtMs)).toEqual([0, 0]);
   });
 
   it('measures elapsed time from the last pass that stored its record', async () => {

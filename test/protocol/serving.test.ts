@@ -129,3 +129,9 @@ test.for([
 ] as const)('what %s says about the last pass', ([, changes, passAgeMs]) => {
   expect(readReportOf(status({ phase: 'running', ...changes }))).toMatchObject({ passAgeMs });
 });
+
+test('a member is not blamed for reads that its starved supervisor had no time to try', () => {
+  const { run } = healthy();
+  expect(run(20_000, { triedMs: 900 })).toEqual(['serving', 'failing']);
+  expect(run(500, { triedMs: 5_000 })).toEqual(['blamed']);
+});

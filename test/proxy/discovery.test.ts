@@ -54,6 +54,7 @@ function world(savedView: EndpointView | null = null, changes: Partial<Sources> 
       clock,
       log: silentLogger,
       transport,
+      etcdHttp: transport,
       members: { status },
       saved: savedView && { view: savedView, dns: [], master: [] },
       save: () => undefined,

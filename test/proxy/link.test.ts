@@ -24,7 +24,7 @@ async function linkTo(context: TestContext, etcd: Server, write = writeNow) {
     accept: function accept(client) {
       link = new Link(client.on('error', ignore), address, {
         ...{ clock, writeNow: write, origins: new OriginCheck([]) },
-        ...{ onRequestsEnded: ignore, onRefused: ignore, onEarlyError: ignore },
+        ...{ onConnected: ignore, onRequestsEnded: ignore, onRefused: ignore, onEarlyError: ignore },
         onEnd: (_, isUnused) => isUnused && accept(client),
       });
     },

@@ -111,6 +111,17 @@ describe('a closed cluster', () => {
     expect(world.starts).not.toContain('open');
   });
 
+  it('keeps the certificate of a member whose supervisor cannot read its key', () => {
+    const world = worldThatIs('closed');
+    const { id, task, tls } = world.seat('etcd-1');
+    world.end('etcd-1', 'ended');
+    world.keys.set(id, 'a makeshift key');
+    world.until(() => world.seat('etcd-1').task !== task);
+    world.member('etcd-1').phase = 'failed';
+    world.wait(60);
+    expect(world.seat('etcd-1').tls).toEqual(tls);
+  });
+
   it('learns nothing from a program that answers in place of a relaunched supervisor', () => {
     const world = worldThatIs('closed');
     const { id } = world.seat('etcd-1');

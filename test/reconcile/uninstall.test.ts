@@ -80,6 +80,15 @@ describe('uninstall without --destroy-data', () => {
     );
   });
 
+  it('does not give the copy’s revision as the archive’s', () => {
+    const world = wholeWorld();
+    world.archive = { archivedRevision: '100', isOnlyInCopy: true, verifiedFull: null };
+    world.tell(REQUEST);
+    expect(blockedBy(world, 'uninstall-waits')).toContain(
+      'the archive takes no writes, and its copy ends at revision 100',
+    );
+  });
+
   it('can be confirmed later', () => {
     const world = wholeWorld();
     world.tell(REQUEST);

@@ -1,4 +1,5 @@
-import type { HttpTransport } from '../../src/base/ports.ts';
+import type { Clock, HttpTransport } from '../../src/base/ports.ts';
+import type { VirtualClock } from './virtual-clock.ts';
 
 /**
  * A simulated process that can be killed and paused. All its I/O goes through injected interfaces (ports). After the
@@ -16,16 +17,21 @@ export interface KillableProcess {
   awake(): Promise<void>;
   /** Aborts when the process is killed. */
   readonly killed: AbortSignal;
+  /** The host's clock as the process sees it. */
+  readonly clock: Clock;
   /** Wraps a stream from which the process reads. */
   stream<T>(source: AsyncIterable<T>): AsyncGenerator<T, void, undefined>;
   /** Wraps a port for this process. The methods in `passive` have no side effects and keep working after a kill. */
   port<T extends object>(port: T, passive?: readonly (keyof T)[]): T;
 }
 
-export function createKillableProcess(): KillableProcess {
+export function createKillableProcess(hostClock: Clock): KillableProcess {
   const killed = new AbortController();
   const never = new Promise<never>(() => {});
-  let pause: PromiseWithResolvers<void> | null = null;
+  let pause: (PromiseWithResolvers<void> & { readonly sinceMs: number }) | null = null;
+  let earlierPausesMs = 0;
+  const pausedMs = (): number =>
+    earlierPausesMs + (pause === null ? 0 : hostClock.monotonicMs() - pause.sinceMs);
 
   const awake = async (): Promise<void> => {
     while (pause !== null) await pause.promise;
@@ -43,15 +49,29 @@ export function createKillableProcess(): KillableProcess {
     }
   };
 
+  const port: KillableProcess['port'] = (wrapped, passive = []) =>
+    new Proxy(wrapped, {
+      get: (target, name) => {
+        const value: unknown = Reflect.get(target, name, target);
+        if (typeof value !== 'function' || passive.includes(name as never)) return value;
+        return (...args: unknown[]) => {
+          if (killed.signal.aborted) return never;
+          const result: unknown = value.apply(target, args);
+          return result instanceof Promise ? guard(result) : result;
+        };
+      },
+    });
+
   return {
     get alive() {
       return !killed.signal.aborted;
     },
     kill: () => killed.abort('killed'),
     pause: () => {
-      pause ??= Promise.withResolvers();
+      pause ??= { ...Promise.withResolvers<void>(), sinceMs: hostClock.monotonicMs() };
     },
     resume: () => {
+      earlierPausesMs = pausedMs();
       pause?.resolve();
       pause = null;
     },
@@ -72,19 +92,19 @@ export function createKillableProcess(): KillableProcess {
       }
     },
     killed: killed.signal,
-    port: (port, passive = []) =>
-      new Proxy(port, {
-        get: (target, name) => {
-          const value: unknown = Reflect.get(target, name, target);
-          if (typeof value !== 'function' || passive.includes(name as never)) return value;
-          return (...args: unknown[]) => {
-            if (killed.signal.aborted) return never;
-            const result: unknown = value.apply(target, args);
-            return result instanceof Promise ? guard(result) : result;
-          };
-        },
-      }),
+    port,
+    clock: port({ ...hostClock, pausedMs }, ['wallMs', 'monotonicMs', 'pausedMs']),
   };
+}
+
+export async function pauseFor(
+  killable: KillableProcess,
+  host: VirtualClock,
+  durationMs: number,
+): Promise<void> {
+  killable.pause();
+  await host.advance(durationMs);
+  killable.resume();
 }
 
 /** Data that arrives while the process is paused is read after it is resumed. */

@@ -86,7 +86,7 @@ function volumePathOf({ host, spec, disk }: SimMemberOptions, launch: Launch): s
 export function startSimMember(options: SimMemberOptions): SimMember {
   const { host, spec, clock, etcd } = options;
   const launch = launchOf(spec);
-  const killable = createKillableProcess();
+  const killable = createKillableProcess(clock);
   const stop = new AbortController();
   const children = new Set<RunningProcess>();
   const { promise: exit, resolve: ended } = Promise.withResolvers<ProcessExit>();
@@ -146,7 +146,7 @@ export function startSimMember(options: SimMemberOptions): SimMember {
     if (!orphan) for (const child of children) child.signal('SIGKILL');
   };
 
-  const ownClock = killable.port(clock, ['wallMs', 'monotonicMs']);
+  const ownClock = killable.clock;
   const credentials = options.tls && {
     credentials: killable.port(options.tls.credentials(host, volumePath), ['publicKey', 'stored', 'files']),
   };

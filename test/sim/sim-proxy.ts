@@ -67,6 +67,7 @@ export function startSimProxy(world: World, { scheduler, config, members }: SimP
     {
       ...{ clock, log, table, id: 'proxy' },
       ask: (...request) => askMember({ clock, members, openEtcd, keeper }, ...request),
+      isHealthy: () => Promise.resolve(false),
       isMovingFrom: () => false,
       awaitAnswers: () => Promise.resolve(),
     },

@@ -74,7 +74,8 @@ export interface SimSchedulerOptions {
 
 export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
   const { name, host, config, story, ids, random, orderKey } = options;
-  const killable = createKillableProcess();
+  const hostClock = { ...options.clock, wallMs: () => options.clock.wallMs() + options.skewMs() };
+  const killable = createKillableProcess(hostClock);
   const stop = new AbortController();
   const held: (() => void)[] = [];
   const crash = createCrashPoint(options.onCrash, (why, call) => {
@@ -83,8 +84,7 @@ export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
   });
   crash.plan(options.plan);
   killable.killed.addEventListener('abort', options.link.end);
-  const hostClock = { ...options.clock, wallMs: () => options.clock.wallMs() + options.skewMs() };
-  const clock = killable.port(hostClock, ['wallMs', 'monotonicMs']);
+  const { clock } = killable;
   const transport = killable.port(crash.transport(pausableTransport(options.link.transport, killable)));
   const members: Members = {
     ...withStatusListener(killable.port(crash.members(options.members)), options.onStatus),

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -191,6 +191,26 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
       await deliver('closed');
       await member.order(resume());
       await serving('closed');
+    });
+
+    test('a key that cannot be read is not replaced, and the task ends once it can be', async () => {
+      await deliver('closed');
+      const [before, file] = [await publicKey(), fileOf('credentials.json')];
+      const bytes = await readFile(file);
+      await relaunch(async () => {
+        await rm(file);
+        await symlink(file, file);
+      });
+      expect(await member.status()).toMatchObject({ phase: 'failed', dataProblem: null });
+      const receipt = await member.order(await authority.order(await publicKey(), 'closed'));
+      expect(receipt.outcome).not.toBe('done');
+      await writeFile(`${file}.good`, bytes);
+      await rename(`${file}.good`, file);
+      expect((await member.ended).stderr).toContain('the member’s key has become readable');
+      await member.start();
+      expect(await member.status()).toMatchObject({
+        tls: { publicKey: before, stored: { setup: { stage: 'closed' } } },
+      });
     });
 
     test('a connector with a certificate finds out that the port is closed, and verifies the member', async () => {

@@ -1,5 +1,6 @@
 import { withDeadline } from '../../base/deadline.ts';
 import type { Clock, Ids } from '../../base/ports.ts';
+import { runningClock } from '../../base/running-clock.ts';
 import { quote } from '../../base/shell-quote.ts';
 import type { MasterSource } from '../../mesos/master-source.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
@@ -98,7 +99,7 @@ async function askSupervisors(
   seats: readonly Seat[],
   signal: AbortSignal,
 ): Promise<{ readonly statuses: Statuses; readonly refusing: Seat | undefined }> {
-  const { clock } = ports;
+  const clock = runningClock(ports.clock);
   const untilMs = clock.monotonicMs() + TOTAL_TIMEOUT_MS;
   const statuses = new Map<string, MemberStatus>();
   const refusing = new Set<Seat>();

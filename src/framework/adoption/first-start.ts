@@ -1,5 +1,6 @@
 import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
+import { runningClock } from '../../base/running-clock.ts';
 import { isAccessDenied, isFinal, MesosError } from '../../mesos/errors.ts';
 import { createOperatorClient, type OperatorClientOptions } from '../../mesos/operator-client.ts';
 import type { OperatorAgent } from '../../mesos/operator-types.ts';
@@ -137,7 +138,7 @@ async function findInMesos(
   signal: AbortSignal,
 ): Promise<(Findings & { readonly facts: MasterFacts }) | null> {
   const { config, ports, log } = input;
-  const { clock } = ports;
+  const clock = runningClock(ports.clock);
   const client = createOperatorClient(ports);
   const startMs = clock.monotonicMs();
   const onWait = (message: string): void => input.monitor?.onStartWait({ code: 'mesos-unchecked', message });

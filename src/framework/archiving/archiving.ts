@@ -8,6 +8,7 @@ import type { Archive } from '../../backup/log/archive.ts';
 import type { Full } from '../../backup/log/full.ts';
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
+import { runningClock } from '../../base/running-clock.ts';
 import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import { highestUint64 } from '../../protocol/identifiers.ts';
 import { securestClientUrlOf } from '../../protocol/launch.ts';
@@ -183,7 +184,7 @@ class ClusterArchiving implements ConfiguredArchiving {
     if (record.epoch.number !== before.epoch.number) this.#fulls = this.#newFulls();
     if (record.outage?.id !== before.outage?.id) this.#looks = [];
     this.#uninstallingSinceMs = isUninstalling(record)
-      ? (this.#uninstallingSinceMs ?? this.#options.clock.monotonicMs())
+      ? (this.#uninstallingSinceMs ?? runningClock(this.#options.clock).monotonicMs())
       : null;
     this.#housekeeping.passed(record);
     this.#claims.passed(pass);
@@ -256,10 +257,11 @@ class ClusterArchiving implements ConfiguredArchiving {
     // that revision may have come from a member's disk and be missing from the archive.
     const archived = this.#awaitsFirstFull(numbers) ? 0n : (numbers?.archivedRevision ?? 0n);
     // A copy that only follows must not speak for an archive that is still catching up.
-    const archivedRevision = String(laterOf(archived, this.#standIn ? (this.#copy?.revision ?? 0n) : 0n));
+    const copied = this.#standIn ? (this.#copy?.revision ?? 0n) : 0n;
     const sinceMs = this.#uninstallingSinceMs;
     return {
-      archivedRevision,
+      archivedRevision: String(laterOf(archived, copied)),
+      ...(copied > archived && { isOnlyInCopy: true }),
       verifiedFull: this.#fulls.newest,
       ...status.backlog(),
       ...(sinceMs !== null && { closing: this.#closing(sinceMs) }),
@@ -311,7 +313,7 @@ class ClusterArchiving implements ConfiguredArchiving {
       (copy?.state === 'starting' || copy?.state === 'following') &&
       BigInt(copy.copiedRevision) < seenRevision;
     return {
-      waitedMs: this.#options.clock.monotonicMs() - sinceMs,
+      waitedMs: runningClock(this.#options.clock).monotonicMs() - sinceMs,
       receivedRevision: String(fullWanted === null ? seenRevision : 0n),
       isStored: archivedRevision >= seenRevision && !isCopying,
     };

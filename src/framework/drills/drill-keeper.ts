@@ -1,6 +1,7 @@
 import { CodedError, describeError } from '../../base/errors.ts';
 import type { Clock, Logger, StateStore } from '../../base/ports.ts';
 import { excerpt, printableAll } from '../../base/printable-text.ts';
+import { runningClock } from '../../base/running-clock.ts';
 import { type DrillReport, NAMED_MAX, NOT_MEASURED } from '../../protocol/api/drill-report.ts';
 import type { DrillsView, HeartbeatAnswer } from '../../protocol/api/drill-routes.ts';
 import type { LiveDrill } from '../../protocol/live-drill.ts';
@@ -39,7 +40,8 @@ export interface DrillKeeperParts {
 
 const RETRY_MS = 2_000;
 
-export function createDrillKeeper({ store, clock, log, onChange }: DrillKeeperParts): DrillKeeper {
+export function createDrillKeeper({ store, log, onChange, ...parts }: DrillKeeperParts): DrillKeeper {
+  const clock = runningClock(parts.clock);
   const history = createDrillHistory(store);
   let current: LiveDrill | undefined;
   /** Silence is counted from when this scheduler first saw the drill, so a takeover gives the command time. */

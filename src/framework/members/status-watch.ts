@@ -1,5 +1,6 @@
 import { withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
+import { runningClock } from '../../base/running-clock.ts';
 import { includesAddress } from '../../protocol/launch.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type Members, MembersError } from '../../protocol/members-port.ts';
@@ -15,6 +16,8 @@ export interface StatusWatch {
   askNow(task: string): void;
   /** Returns the latest known state of each member, keyed by seat ID. */
   views(): ReadonlyMap<string, MemberView>;
+  /** After a pause of the scheduler, resolves once each supervisor has answered again, or has had the time to. */
+  catchUp(signal: AbortSignal): Promise<void>;
   sequenceOf(seatId: string): number | null;
   stop(): void;
 }
@@ -31,6 +34,8 @@ const WATCHES_MAX = 288;
 const WAIT_MS = 1_000;
 /** Extra time allowed for the response to arrive, on top of the long-poll duration. */
 const RESPONSE_MS = 2_000;
+/** A shorter pause of the scheduler leaves the statuses fresh enough to decide on. */
+const PAUSE_MS_MIN = 500;
 const RETRY_FIRST_MS = 100;
 /** The retry delay while a new supervisor is starting. */
 const RETRY_STARTING_MS = 35;
@@ -50,11 +55,14 @@ interface Watch {
   /** When the supervisor last responded, according to the monotonic clock. */
   answeredAtMs: number;
   requestMs: number;
+  /** For how long in all the scheduler had been paused by then. */
+  pausedMs: number;
+  /** This and the following times are those of the running clock. */
   failingSinceMs: number | null;
   /** When Mesos last sent an update for the task. */
   updatedAtMs: number;
-  /** When the member first reported that it was not serving clients. */
-  notServingSinceMs: number | null;
+  /** For how long the member has been reporting that it does not serve clients, and when it last did. */
+  notServing: { readonly forMs: number; readonly atMs: number } | null;
   readonly judge: ServingJudge;
 }
 
@@ -64,13 +72,14 @@ export function createStatusWatch(options: {
   /** Called when a supervisor responds or stops responding. */
   readonly onChange: () => void;
 }): StatusWatch {
-  const { clock, members, onChange } = options;
+  const { members, onChange } = options;
+  const [clock, realClock] = [runningClock(options.clock), options.clock];
   const watches = new Map<string, Watch>();
 
   const poll = async (watch: Watch): Promise<void> => {
     const after = watch.status?.sequence;
     const wait = after === undefined ? null : { after, waitMs: WAIT_MS };
-    const askedAtMs = clock.monotonicMs();
+    const askedAtMs = realClock.monotonicMs();
     const answerMs = RESPONSE_MS + (wait?.waitMs ?? 0);
     const status = await withDeadline(clock, answerMs, watch.ended.signal, (signal) =>
       members.status(watch.target.url, wait, signal, watch.target.pin),
@@ -82,11 +91,12 @@ export function createStatusWatch(options: {
         `the supervisor at ${watch.target.url} belongs to a different task (${status.task})`,
       );
     }
-    watch.status = status;
-    watch.answeredAtMs = clock.monotonicMs();
-    watch.requestMs = watch.answeredAtMs - askedAtMs;
     watch.failingSinceMs = null;
-    watch.notServingSinceMs = servesClients(status) ? null : (watch.notServingSinceMs ?? watch.answeredAtMs);
+    const [atMs, realAtMs] = [clock.monotonicMs(), realClock.monotonicMs()];
+    // This answer has waited through a pause of the scheduler, and may be of any age.
+    if (realAtMs - askedAtMs > answerMs) return;
+    noteAnswer(watch, status, atMs, realAtMs);
+    watch.requestMs = realAtMs - askedAtMs;
     judgeReads(watch, status, [...watches.values()]);
   };
 
@@ -146,9 +156,10 @@ export function createStatusWatch(options: {
       }
     },
     views() {
-      const nowMs = clock.monotonicMs();
-      return new Map([...watches].map(([seat, watch]) => [seat, viewOf(watch, nowMs)]));
+      const [nowMs, realNowMs] = [clock.monotonicMs(), realClock.monotonicMs()];
+      return new Map([...watches].map(([seat, watch]) => [seat, viewOf(watch, nowMs, realNowMs)]));
     },
+    catchUp: async (signal) => await catchUp(watches, realClock, signal),
     sequenceOf: (seatId) => watches.get(seatId)?.status?.sequence ?? null,
     stop() {
       for (const seat of [...watches.keys()]) end(seat);
@@ -175,11 +186,43 @@ function newWatch(target: WatchTarget): Watch {
     status: null,
     answeredAtMs: 0,
     requestMs: 0,
+    pausedMs: 0,
     failingSinceMs: null,
     updatedAtMs: Number.NEGATIVE_INFINITY,
-    notServingSinceMs: null,
+    notServing: null,
     judge: new ServingJudge(),
   };
+}
+
+function noteAnswer(watch: Watch, status: MemberStatus, atMs: number, realAtMs: number): void {
+  watch.status = status;
+  watch.answeredAtMs = realAtMs;
+  watch.pausedMs = realAtMs - atMs;
+  // A supervisor that was silent has not observed etcd meanwhile.
+  const before = watch.notServing ?? { forMs: 0, atMs };
+  const forMs = before.forMs + Math.min(atMs - before.atMs, WAIT_MS + RESPONSE_MS);
+  watch.notServing = servesClients(status) ? null : { forMs, atMs };
+}
+
+async function catchUp(
+  watches: ReadonlyMap<string, Watch>,
+  realClock: Clock,
+  signal: AbortSignal,
+): Promise<void> {
+  const clock = runningClock(realClock);
+  const untilMs = clock.monotonicMs() + WAIT_MS + RESPONSE_MS;
+  const isBehind = (watch: Watch): boolean => isUnasked(watch, clock.monotonicMs(), realClock.monotonicMs());
+  while ([...watches.values()].some(isBehind) && clock.monotonicMs() < untilMs && !signal.aborted)
+    await clock.sleep(UNCHANGED_PAUSE_MS, signal);
+}
+
+/** Whether the status is old only because the scheduler was paused. */
+function isUnasked(watch: Watch, nowMs: number, realNowMs: number): boolean {
+  if (watch.status === null || watch.failingSinceMs !== null) return false;
+  return (
+    realNowMs - nowMs - watch.pausedMs >= PAUSE_MS_MIN &&
+    realNowMs - watch.answeredAtMs >= WAIT_MS + PAUSE_MS_MIN
+  );
 }
 
 function judgeReads(watch: Watch, status: MemberStatus, all: readonly Watch[]): void {
@@ -195,14 +238,13 @@ function isEnded(watch: Watch): boolean {
   return watch.ended.signal.aborted;
 }
 
-function viewOf(watch: Watch, nowMs: number): MemberView {
+function viewOf(watch: Watch, nowMs: number, realNowMs: number): MemberView {
   return {
     status: watch.status,
-    ageMs: watch.status === null ? Number.POSITIVE_INFINITY : nowMs - watch.answeredAtMs,
+    ageMs: watch.status === null ? Number.POSITIVE_INFINITY : realNowMs - watch.answeredAtMs,
     requestMs: watch.requestMs,
     failingMs: watch.failingSinceMs === null ? 0 : Math.max(1, nowMs - watch.failingSinceMs),
-    // Measure this duration only up to the supervisor's last response, because etcd may have recovered since then.
-    notServingMs: watch.notServingSinceMs === null ? 0 : watch.answeredAtMs - watch.notServingSinceMs,
+    notServingMs: watch.notServing?.forMs ?? 0,
     serving: watch.judge.verdict,
   };
 }

@@ -8,6 +8,7 @@ import { type LeaderChange, PATIENT_SETTLE_MS, SETTLE_MS } from '../members/lead
 import {
   type Eviction,
   evictionOf,
+  isCongested,
   type KnownMember,
   pickMember,
   type Routing,
@@ -18,6 +19,7 @@ import { GREETING_BYTES, type Protocol, protocolOf, type Target } from './member
 import { OriginCheck } from './origin-check.ts';
 
 export interface GatewayOptions {
+  /** The running clock. */
   readonly clock: Clock;
   readonly log: Logger;
   readonly routing: () => Routing;
@@ -125,12 +127,9 @@ export class Gateway {
       const isHeld = routing.leadership.holds(route.member, routing.nowMs);
       for (const link of route.links) link.tick(routing.nowMs, isHeld);
     }
-    const canForward = pickMember(routing, new Set()) !== null;
-    for (const client of [...this.#waiting]) {
-      if ((!canForward || client.protocol === null) && routing.nowMs < client.untilMs) continue;
-      this.#waiting.delete(client);
-      this.#dispatch(client, new Set());
-    }
+    for (const client of this.#waiting)
+      if (routing.nowMs >= client.untilMs) this.#dispatch(client, new Set());
+    this.#admit();
   }
 
   /** Whether clients have been asked to leave this member, and are still connected to it. */
@@ -183,6 +182,15 @@ export class Gateway {
     for (const link of this.#links()) link.drain(nowMs, GRACE_MS['proxy-stopping']);
   }
 
+  /** Forwards the waiting clients in their order, until one has to wait on. */
+  #admit(): void {
+    for (const client of this.#waiting) {
+      if (client.protocol === null) continue;
+      this.#dispatch(client, new Set());
+      if (this.#waiting.has(client)) return;
+    }
+  }
+
   #links(): Link[] {
     return [...this.#routes].flatMap(({ links }) => [...links]);
   }
@@ -196,7 +204,7 @@ export class Gateway {
       socket.off('readable', look).off('end', leave).pause().unshift(greeting);
       const protocol = protocolOf(greeting);
       client.protocol = protocol === 'tls' ? 'as-is' : protocol;
-      if (this.#waiting.delete(client)) this.#dispatch(client, new Set());
+      if (this.#waiting.has(client)) this.#dispatch(client, new Set());
     };
     const leave = (): void => void socket.destroy();
     this.#waiting.add(client);
@@ -211,15 +219,22 @@ export class Gateway {
     const access = member && this.#accessTo(member);
     if (socket.destroyed || this.#isStopping) socket.destroy();
     else if (routing.nowMs >= untilMs || protocol === null) this.#turnAway(socket, 'no-member');
-    else if (member === null || access?.kind === 'none' || routing.leadership.holds(member, routing.nowMs))
+    else if (
+      !member ||
+      access?.kind === 'none' ||
+      isCongested(member) ||
+      routing.leadership.holds(member, routing.nowMs)
+    ) {
       this.#waiting.add(client);
-    else {
+      return;
+    } else {
       const isAsIs = protocol === 'as-is';
       const tls =
         !isAsIs && access?.kind === 'tls' ? { context: access.contextFor(protocol), protocol } : undefined;
       const route = this.#routeTo(member, routing.followed?.clusterId ?? null, !isAsIs && tls === undefined);
       this.#connect(socket, route, tls, () => this.#dispatch(client, new Set([...tried, member])));
     }
+    this.#waiting.delete(client);
   }
 
   #accessTo(member: KnownMember): Access {
@@ -233,9 +248,14 @@ export class Gateway {
       route.links.delete(link);
       if (route.links.size === 0) this.#routes.delete(route);
       if (!isUnused) return;
+      member.handshakes -= 1;
       this.#failed += 1;
       member.failedAtMs = this.#options.clock.monotonicMs();
       retry();
+    };
+    const onConnected = (): void => {
+      member.handshakes -= 1;
+      this.#admit();
     };
     const onRefused = (): void => {
       this.#ended.origin += 1;
@@ -251,8 +271,9 @@ export class Gateway {
       keeper?.noteRefusal(`the TLS handshake with ${member.address.client} failed: ${describeError(error)}`);
     };
     const origins = new OriginCheck(allowedOrigins);
-    const ports = { clock, writeNow, onEnd, origins, onRefused, onEarlyError, onRequestsEnded };
+    const ports = { clock, writeNow, onConnected, onEnd, origins, onRefused, onEarlyError, onRequestsEnded };
     member.connections += 1;
+    member.handshakes += 1;
     route.links.add(new Link(client, { ...socketAddressOf(member.address.client), tls }, ports));
   }
 

@@ -20,9 +20,10 @@ const SPARE_BUFFERS_MAX = 16;
 const LARGE_COPY_BYTES = 64 * 1024;
 
 export interface LinkPorts {
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'sleep'>;
   readonly origins: OriginCheck;
   readonly onRequestsEnded: (count: number) => void;
+  readonly onConnected: () => void;
   /** Called at most once, when `origins` has refused a request. */
   readonly onRefused: () => void;
   /** Called if the member's socket fails before the member has sent anything. */
@@ -64,7 +65,9 @@ export class Link {
     this.#scheme = target.tls?.protocol === 'h2' ? new SchemeRewriter() : null;
     const callback = (size: number): boolean => this.#fromMember(readBuffer.subarray(0, size));
     const onread = { buffer: readBuffer, callback };
-    const member = connectToMember(target, onread, () => (client.destroyed ? this.close() : this.#start()));
+    const member = connectToMember(target, ports.clock, onread, () =>
+      client.destroyed ? this.close() : this.#start(),
+    );
     this.#member = member;
     member.on('error', (error) => {
       if (this.#memberFrames.protocol === 'unknown') ports.onEarlyError(error);
@@ -170,6 +173,7 @@ export class Link {
       this.#ports.onEnd(this, false);
     });
     this.#regulateClient();
+    this.#ports.onConnected();
   }
 
   /** Keeps reading from the client. Closing a socket with unread data resets it, which could discard the response. */

@@ -1,5 +1,6 @@
 import { connect, type OnReadOpts, type Socket } from 'node:net';
 import { connect as connectTls, type SecureContext } from 'node:tls';
+import type { Clock } from '../../base/ports.ts';
 
 /** The options for both sockets of a link. TCP keep-alive notices a peer whose host has died. */
 export const SOCKET_OPTIONS = {
@@ -11,7 +12,6 @@ export const SOCKET_OPTIONS = {
 
 /** Long enough for TCP to repeat one lost SYN. */
 const CONNECT_MS_MAX = 1_500;
-/** A starting kube-apiserver opens about 60 connections at once. */
 const HANDSHAKE_MS_MAX = 5_000;
 
 /** What a client speaks. */
@@ -34,10 +34,11 @@ export interface Target {
 /** Calls `onReady` once bytes may be sent. The socket is destroyed if that takes too long. */
 export function connectToMember(
   { host, port, tls }: Target,
+  clock: Pick<Clock, 'sleep'>,
   onread: OnReadOpts,
   onReady: () => void,
 ): Socket {
-  const options = { host, port, ...SOCKET_OPTIONS, timeout: CONNECT_MS_MAX, onread };
+  const options = { host, port, ...SOCKET_OPTIONS, onread };
   const socket =
     tls === undefined
       ? connect(options)
@@ -48,15 +49,17 @@ export function connectToMember(
           // The default depends on an environment variable.
           rejectUnauthorized: true,
         });
-  if (tls !== undefined) {
-    // A TLS socket ignores these options in its constructor.
-    socket.setNoDelay().setKeepAlive(true, SOCKET_OPTIONS.keepAliveInitialDelay);
-    socket.once('connect', () => socket.setTimeout(HANDSHAKE_MS_MAX));
-  }
+  // A TLS socket ignores these options in its constructor.
+  if (tls !== undefined) socket.setNoDelay().setKeepAlive(true, SOCKET_OPTIONS.keepAliveInitialDelay);
+  const settled = new AbortController();
+  void clock.sleep(CONNECT_MS_MAX, settled.signal).then(async () => {
+    if (!socket.connecting) await clock.sleep(HANDSHAKE_MS_MAX, settled.signal);
+    if (!settled.signal.aborted) socket.destroy();
+  });
   return socket
-    .on('timeout', () => socket.destroy())
+    .once('close', () => settled.abort('closed'))
     .once(tls === undefined ? 'connect' : 'secureConnect', () => {
-      socket.setTimeout(0);
+      settled.abort('connected');
       onReady();
     });
 }

@@ -3,11 +3,12 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { MembersError, type StatusWait } from '../../protocol/members-port.ts';
 import type { MemberAddress } from './address.ts';
-import type { MemberReport } from './member-report.ts';
+import { knowsLeader, type MemberReport } from './member-report.ts';
 import type { MemberTable } from './member-table.ts';
 import { type KnownMember, LEADERLESS_MS_MAX, latestReport, type MemberState, stateOf } from './routing.ts';
 
 export interface MemberChecksOptions {
+  /** The running clock. */
   readonly clock: Clock;
   readonly log: Logger;
   readonly table: MemberTable;
@@ -18,6 +19,7 @@ export interface MemberChecksOptions {
     wait: StatusWait | null,
     signal: AbortSignal,
   ) => Promise<MemberReport>;
+  readonly isHealthy: (address: MemberAddress, signal: AbortSignal) => Promise<boolean>;
   /** Resolves once the requests in flight are answered, or after a short time. */
   readonly awaitAnswers: () => Promise<void>;
   readonly isMovingFrom: (member: KnownMember) => boolean;
@@ -28,6 +30,8 @@ const CHECK_EVERY_MS = 500;
 /** The pause for a member that allows no long poll, and has just lost its quorum. */
 const UNSETTLED_EVERY_MS = 100;
 const CHECK_MS_MAX = 2_000;
+/** A supervisor that runs has newer facts than this. etcd then has as long again to answer for itself. */
+const OVERDUE_MS = LEADERLESS_MS_MAX / 2;
 
 /**
  * Returns a function that starts polling each new member in the table. Polling stops when the member leaves the table
@@ -40,6 +44,7 @@ export function createMemberChecks(options: MemberChecksOptions, signal: AbortSi
       if (polled.has(member)) continue;
       polled.add(member);
       void poll(member, options, signal);
+      void askBeforeEviction(member, options, signal);
     }
   };
 }
@@ -51,8 +56,9 @@ async function poll(member: KnownMember, options: MemberChecksOptions, signal: A
     const after = latestReport(member)?.sequence ?? null;
     const wait =
       after === null ? null : { after, waitMs: CHECK_EVERY_MS, proxy: id, isMoving: isMovingFrom(member) };
-    const dueAtMs = clock.monotonicMs() + (wait?.waitMs ?? 0);
-    const check = await withDeadline(clock, CHECK_MS_MAX + (wait?.waitMs ?? 0), signal, (within) =>
+    const waitMs = wait?.waitMs ?? 0;
+    const [dueAtMs, realDueAtMs] = [clock.monotonicMs() + waitMs, table.routing().realNowMs + waitMs];
+    const check = await withDeadline(clock, CHECK_MS_MAX + waitMs, signal, (within) =>
       ask(member.address, wait, within),
     ).then(
       (report) => ({ report }),
@@ -62,7 +68,8 @@ async function poll(member: KnownMember, options: MemberChecksOptions, signal: A
       }),
     );
     if (signal.aborted) return;
-    table.noteCheck(member, check, Math.min(dueAtMs, clock.monotonicMs()));
+    const { nowMs, realNowMs } = table.routing();
+    table.noteCheck(member, check, Math.min(dueAtMs, nowMs), Math.min(realDueAtMs, realNowMs));
     const state = stateOf(member, table.routing());
     const { slot, client } = member.address;
     if (state !== logged)
@@ -76,6 +83,23 @@ async function poll(member: KnownMember, options: MemberChecksOptions, signal: A
     // The next request tells the supervisor that it may go ahead.
     if (latestReport(member)?.handover != null) await awaitAnswers();
     await clock.sleep(pauseMsOf(member, after, dueAtMs, clock.monotonicMs()), signal);
+  }
+}
+
+/** A silent supervisor says nothing about its etcd, so the clients stay for as long as etcd itself answers (rule E8). */
+async function askBeforeEviction(
+  member: KnownMember,
+  { clock, table, isHealthy }: MemberChecksOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted && table.routing().members.includes(member)) {
+    const [report, askedAtMs] = [latestReport(member), clock.monotonicMs()];
+    const leftMs = member.servedAtMs + OVERDUE_MS - askedAtMs;
+    if (leftMs <= 0 && member.connections > 0 && (report === null || knowsLeader(report))) {
+      const answer = withDeadline(clock, OVERDUE_MS, signal, (within) => isHealthy(member.address, within));
+      if (await answer.catch(() => false)) member.servedAtMs = Math.max(member.servedAtMs, askedAtMs);
+    }
+    await clock.sleep(leftMs > 0 ? Math.ceil(leftMs) : CHECK_EVERY_MS, signal);
   }
 }
 

@@ -1,6 +1,7 @@
+import { readBody } from '../../base/body.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { withTls } from '../../base/http-address.ts';
-import type { Clock } from '../../base/ports.ts';
+import type { Clock, HttpTransport } from '../../base/ports.ts';
 import type { MemberStatus, Probe } from '../../protocol/member-status.ts';
 import { type Members, MembersError, type StatusWait } from '../../protocol/members-port.ts';
 import { type ReadReport, readReportOf } from '../../protocol/serving.ts';
@@ -56,12 +57,14 @@ export interface AskPorts {
   readonly clock: Clock;
   readonly members: Pick<Members, 'status'>;
   readonly openEtcd: (url: string) => Promise<Etcd>;
+  /** Reaches etcd's HTTP routes with the proxy's certificate. */
+  readonly etcdHttp: HttpTransport;
   readonly keeper: Pick<CertificateKeeper, 'accessTo' | 'noteRefusal'> | null;
 }
 
 /** Asks the member's supervisor. Asks etcd itself only if DNS has not named a supervisor. */
 export async function askMember(
-  ports: AskPorts,
+  ports: Omit<AskPorts, 'etcdHttp'>,
   { supervisor, client }: MemberAddress,
   wait: StatusWait | null,
   signal: AbortSignal,
@@ -79,6 +82,23 @@ export async function askMember(
   const etcd = await ports.openEtcd(url);
   return await askEtcd(etcd, client, ports.clock, signal).finally(() => etcd.close());
 }
+
+/** etcd's own health check does a linearizable read. Unlike {@link askEtcd}, it needs no gRPC client, which is slow to load. */
+export async function isEtcdHealthy(
+  { etcdHttp, keeper }: Pick<AskPorts, 'etcdHttp' | 'keeper'>,
+  { client }: MemberAddress,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const url = keeper?.accessTo(client.startsWith('https:')).kind === 'tls' ? withTls(client) : client;
+  const { status, body } = await etcdHttp.request({
+    method: 'GET',
+    url: `${url}/health`,
+    headers: {},
+    signal,
+  });
+  return (await readBody(body, HEALTH_BYTES_MAX)).text.includes('"health":"true"') && status === 200;
+}
+const HEALTH_BYTES_MAX = 1024;
 
 /** The read must end well before the whole check times out. */
 const READ_MS_MAX = 1_500;

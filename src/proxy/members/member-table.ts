@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { runningClock } from '../../base/running-clock.ts';
 import {
   compareViews,
   type EndpointView,
@@ -57,6 +58,7 @@ const placeOf = ({ client }: MemberAddress): string => client.replace(/^https?:/
  */
 export class MemberTable {
   readonly #options: MemberTableOptions;
+  readonly #clock: Clock;
   #known: SavedMembers = { view: null, master: [], dns: [] };
   #viewFrom = 'saved';
   /**
@@ -75,6 +77,7 @@ export class MemberTable {
 
   constructor(options: MemberTableOptions) {
     this.#options = options;
+    this.#clock = runningClock(options.clock);
     if (options.saved === null) return;
     this.#known = options.saved;
     const { view, followed } = options.saved;
@@ -99,8 +102,8 @@ export class MemberTable {
   /** `followed` is `null` until it is safe to forward, because saved addresses may belong to an old epoch. */
   routing(): Routing {
     const followed = this.#isOpen ? this.#followed : null;
-    const nowMs = this.#options.clock.monotonicMs();
-    return { members: this.#members, followed, leadership: this.#leadership, nowMs };
+    const [nowMs, realNowMs] = [this.#clock.monotonicMs(), this.#options.clock.monotonicMs()];
+    return { members: this.#members, followed, leadership: this.#leadership, nowMs, realNowMs };
   }
 
   offerView(view: EndpointView, from: string): void {
@@ -131,11 +134,20 @@ export class MemberTable {
     this.#reconsider();
   }
 
-  /** @param askedAtMs when the request was sent, or when a long poll's wait ended */
-  noteCheck(member: KnownMember, check: NonNullable<KnownMember['check']>, askedAtMs: number): void {
+  /** @param askedAtMs when the request was sent, or when a long poll's wait ended, by the running clock */
+  noteCheck(
+    member: KnownMember,
+    check: NonNullable<KnownMember['check']>,
+    askedAtMs: number,
+    realAskedAtMs = askedAtMs,
+  ): void {
     member.check = check;
     const report = latestReport(member);
-    if (report !== null && knowsLeader(report)) member.servedAtMs = askedAtMs - report.ageMs;
+    if (report !== null && knowsLeader(report)) {
+      // A supervisor that resumes after a pause first repeats what it saw before.
+      member.servedAtMs = Math.max(member.servedAtMs, askedAtMs - report.ageMs);
+      member.realServedAtMs = realAskedAtMs - report.ageMs;
+    }
     if (report !== null) {
       const others = this.#members.flatMap((other) =>
         other !== member && latestReport(other)?.clusterId === report.clusterId ? other.judge : [],
@@ -144,7 +156,7 @@ export class MemberTable {
     }
     if (report?.cluster != null && report.cluster === this.#followed?.cluster) this.#heardAtMs = askedAtMs;
     if (report === null || report.clusterId === this.#followed?.clusterId) {
-      const change = this.#leadership.note(member, this.#options.clock.monotonicMs());
+      const change = this.#leadership.note(member, this.#clock.monotonicMs());
       if (change !== null) this.#options.onNewLeader(change);
     }
     this.#reconsider();
@@ -166,7 +178,7 @@ export class MemberTable {
   }
 
   #reconsider(): void {
-    const nowMs = this.#options.clock.monotonicMs();
+    const nowMs = this.#clock.monotonicMs();
     const reports = this.#members.flatMap((member) => latestReport(member) ?? []);
     const areAllChecked = this.#members.every(({ check }) => check !== null);
     const isGone = areAllChecked && nowMs - this.#heardAtMs >= CLUSTER_GONE_MS;
@@ -189,7 +201,7 @@ export class MemberTable {
     this.#leadership = new LeaderChanges();
     if (cluster !== null && epoch !== null)
       this.#known = { ...this.#known, followed: { cluster, epoch, clusterId } };
-    if (cluster !== before?.cluster) this.#heardAtMs = this.#options.clock.monotonicMs();
+    if (cluster !== before?.cluster) this.#heardAtMs = this.#clock.monotonicMs();
     if (before?.cluster != null && cluster !== before.cluster)
       this.#options.log.warn('following another cluster, because the previous one is gone', { cluster });
     else this.#options.log.info('following an epoch', { cluster, epoch, clusterId });
@@ -216,8 +228,10 @@ export class MemberTable {
         judge: new ServingJudge(),
         check: null,
         servedAtMs: NEVER,
+        realServedAtMs: NEVER,
         failedAtMs: NEVER,
         connections: 0,
+        handshakes: 0,
       };
     });
   }

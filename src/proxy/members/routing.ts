@@ -5,7 +5,7 @@ import { type Health, knowsLeader, type MemberReport } from './member-report.ts'
 
 /* Pure functions that decide where a new connection goes, and what happens to the existing ones. */
 
-/** Everything that the proxy knows about one member. All times are monotonic. */
+/** Everything that the proxy knows about one member. Times are those of the running clock, which leaves out pauses. */
 export interface KnownMember {
   address: MemberAddress;
   isInView: boolean;
@@ -18,10 +18,14 @@ export interface KnownMember {
     | null;
   /** When the member was last seen with a leader. */
   servedAtMs: number;
+  /** The same in real time. */
+  realServedAtMs: number;
   readonly judge: ServingJudge;
   /** When a connection to the member last failed. */
   failedAtMs: number;
   connections: number;
+  /** Those of its connections that are still being established. */
+  handshakes: number;
 }
 
 export interface Routing {
@@ -29,6 +33,7 @@ export interface Routing {
   readonly followed: FollowedEpoch | null;
   readonly leadership: LeaderVerdicts;
   readonly nowMs: number;
+  readonly realNowMs: number;
 }
 
 /** What follows from the changes of leader. */
@@ -47,6 +52,11 @@ export const LEADERLESS_MS_MAX = 3_000;
 const AVOID_MS = 5_000;
 /** Long enough for one client to try every member, if each attempt times out. */
 const CLOSED_MS = 15_000;
+
+/** Further clients wait their turn. Thousands of TLS handshakes at once would starve the checks, and all time out. */
+const HANDSHAKES_MAX = 16;
+
+export const isCongested = ({ handshakes }: KnownMember): boolean => handshakes >= HANDSHAKES_MAX;
 
 export type MemberState =
   | 'serving'
@@ -68,7 +78,8 @@ export const servesTls = (member: KnownMember): boolean =>
 const isDraining = (member: KnownMember): boolean =>
   member.address.draining || latestReport(member)?.isPausing === true;
 
-export function stateOf(member: KnownMember, { followed, leadership, nowMs }: Routing): MemberState {
+export function stateOf(member: KnownMember, routing: Routing): MemberState {
+  const { followed, leadership, nowMs, realNowMs } = routing;
   const report = latestReport(member);
   if (report === null) return member.check === null ? 'unchecked' : 'unreachable';
   if (followed === null) return knowsLeader(report) ? 'unchecked' : 'no-leader';
@@ -81,6 +92,8 @@ export function stateOf(member: KnownMember, { followed, leadership, nowMs }: Ro
   if (report.clusterId === null) return 'down';
   if (report.clusterId !== followed.clusterId) return 'other-cluster';
   if (nowMs - member.servedAtMs >= LEADERLESS_MS_MAX) return 'down';
+  // An epoch may have ended while the proxy did not run, so new clients wait for a new answer.
+  if (realNowMs - member.realServedAtMs >= LEADERLESS_MS_MAX) return 'unchecked';
   if (leadership.isDeposed(member)) return 'deposed';
   if (member.judge.verdict.isBlamed) return 'stalled';
   return isDraining(member) ? 'draining' : 'serving';
@@ -97,6 +110,7 @@ export function pickMember(routing: Routing, tried: ReadonlySet<KnownMember>): K
     Number(!member.isInView),
     Number(latestReport(member)?.health !== 'quorum'),
     Number(!member.isNear),
+    Number(isCongested(member)),
     member.connections,
   ];
   const ranked = routing.members

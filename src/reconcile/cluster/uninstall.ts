@@ -58,10 +58,11 @@ function describeArchive({ seen, record }: Pass, membership: Membership | null):
     if (record.archive === null) return 'there is no archive';
     return `archiving is no longer enabled; older data is in ${record.archive.place}`;
   }
-  const { archivedRevision } = seen.archive;
+  const { archivedRevision, isOnlyInCopy } = seen.archive;
   if (archivedRevision === '0') return 'the state of the archive is not known yet';
   const newest = membership === null ? 'not known' : membership.contact.probe.revision;
-  return `the archive ends at revision ${archivedRevision} (current revision: ${newest})`;
+  const place = isOnlyInCopy === true ? 'the archive takes no writes, and its copy' : 'the archive';
+  return `${place} ends at revision ${archivedRevision} (current revision: ${newest})`;
 }
 
 /**

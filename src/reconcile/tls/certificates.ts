@@ -61,12 +61,16 @@ const OTHER_KEY_MS = 10_000;
 /** Returns the key of the seat's task, or `null` until it is known. A relaunched task normally has the old key. */
 function pinKey(pass: Pass, seat: DraftSeat, tls: Draft<SeatTls>): string | null {
   const { task } = seat;
-  const shown = freshStatus(pass, seat)?.tls?.publicKey;
+  const status = freshStatus(pass, seat);
+  const shown = status?.tls?.publicKey;
   const waitedMs = tls.otherKeyMs ?? 0;
   delete tls.otherKeyMs;
   if (shown === undefined) return null;
   if (tls.key?.task === task) return tls.key.publicKey;
-  if (shown !== (tls.grant?.publicKey ?? shown) && waitedMs < OTHER_KEY_MS) {
+  const isOther = shown !== (tls.grant?.publicKey ?? shown);
+  // A supervisor that cannot open its volume shows a makeshift key. The one with a certificate may still be there (E7).
+  if (isOther && status?.phase === 'failed' && status.dataProblem === null) return null;
+  if (isOther && waitedMs < OTHER_KEY_MS) {
     const evidence = evidenceOf(pass, task);
     if (evidence?.kind === 'alive' && evidence.state === 'TASK_RUNNING')
       tls.otherKeyMs = waitedMs + pass.seen.elapsedMs;

@@ -2,6 +2,7 @@ import { networkInterfaces } from 'node:os';
 import type { Logger } from '../../base/ports.ts';
 import { certificateProblem } from '../../protocol/tls/certificate-check.ts';
 import { CertificateKeeper, type CertificatePorts } from '../../proxy/certificate/certificate-keeper.ts';
+import type { AskPorts } from '../../proxy/members/member-report.ts';
 import type { ProxyOptions } from '../../proxy/proxy.ts';
 import { readTrust } from '../http/api-trust.ts';
 import { createConnector } from '../http/connector.ts';
@@ -11,10 +12,7 @@ import { createSystemIds } from '../machine/ids.ts';
 import { requestCertificate } from './request-certificate.ts';
 import { writeNow } from './write-now.ts';
 
-type Machine = Pick<
-  ProxyOptions,
-  'id' | 'clock' | 'transport' | 'members' | 'openEtcd' | 'greet' | 'keeper' | 'localHosts' | 'writeNow'
->;
+type Machine = Pick<ProxyOptions, 'id' | 'transport' | 'greet' | 'localHosts' | 'writeNow' | keyof AskPorts>;
 
 /** What a proxy needs to hold a certificate. Without `saved` and `save`, the certificate is kept only in memory. */
 export interface ProxyCredentials
@@ -45,6 +43,7 @@ export function openProxyMachine(
     clock,
     transport,
     members: connector.members,
+    etcdHttp: connector.http,
     openEtcd: async (url) => {
       // Most proxies never need the gRPC client, which takes time and memory to load.
       const { createEtcdClient } = await import('../../etcd/client.ts');

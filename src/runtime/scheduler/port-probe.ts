@@ -1,8 +1,10 @@
 import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { TLSSocket } from 'node:tls';
+import { runningClock } from '../../base/running-clock.ts';
 import type { PortAnswer } from '../../framework/recovery/recovery-ports.ts';
 import { publicKeyText } from '../../protocol/tls/self-signed.ts';
+import { createSystemClock } from '../machine/clock.ts';
 
 const PROBE_MS = 1_000;
 const OTHER_PROTOCOL = /^(HPE_|ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG))/;
@@ -13,9 +15,8 @@ export async function probePort(url: string, signal: AbortSignal): Promise<PortA
   const options = { agent: false, signal, rejectUnauthorized: false };
   const request = (url.startsWith('https:') ? httpsRequest : httpRequest)(url, options);
   const giveUp = (): void => resolve({ kind: request.socket?.connecting === false ? 'silent' : 'unknown' });
-  // If this process was busy, a response may be waiting unread. `setImmediate` lets Node.js read the response before
-  // `giveUp` runs.
-  const timer = setTimeout(() => setImmediate(giveUp), PROBE_MS);
+  const settled = new AbortController();
+  void runningClock(createSystemClock()).sleep(PROBE_MS, settled.signal).then(giveUp);
   request.on('error', (error) => resolve({ kind: kindOf(error) }));
   request.on('response', ({ statusCode, headersDistinct }) => {
     const clusterId = headersDistinct['x-etcd-cluster-id']?.[0] ?? null;
@@ -32,7 +33,7 @@ export async function probePort(url: string, signal: AbortSignal): Promise<PortA
   try {
     return await promise;
   } finally {
-    clearTimeout(timer);
+    settled.abort();
     request.destroy();
   }
 }

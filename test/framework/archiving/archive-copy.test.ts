@@ -328,3 +328,24 @@ describe('while the archive is away', () => {
     expect(spool.objects).toEqual(before);
   });
 });
+
+test('a revision that only the copy holds is observed as such', async () => {
+  const { member, faults, kept, copied, until } = setUp();
+  await copied();
+  expect(kept.archiving.observe().isOnlyInCopy).toBeUndefined();
+  faults.isArchiveAway = true;
+  member.write(5);
+  await until(() => kept.archiving.observe().archivedRevision === String(member.revision));
+  expect(kept.archiving.observe().isOnlyInCopy).toBe(true);
+});
+
+test('a pause of the scheduler does not use up an uninstall’s wait for the last writes', async () => {
+  const { clock, kept, copied } = setUp();
+  await copied();
+  kept.record = { ...kept.record, uninstall: { askedAtMs: 0, by: 'operator', confirmed: true, skipped: [] } };
+  await clock.advance(1_000);
+  const before = kept.archiving.observe().closing?.waitedMs ?? expect.unreachable();
+  await clock.advance(5_000);
+  Object.assign(clock, { pausedMs: () => 5_000 });
+  expect(kept.archiving.observe().closing?.waitedMs).toBe(before);
+});
