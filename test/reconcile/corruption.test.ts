@@ -187,7 +187,7 @@ describe.for([
     wait(world, 10);
     expect(world.member('etcd-2').phase).toBe(knowsRefusal ? 'backing-off' : 'stopped');
     expect([lostSlots(world), starts(world).length]).toEqual([[], knowsRefusal ? 0 : 1]);
-    expect(blocked(world).join()).toMatch(/^corrupt: etcd-2 reports .* run etcd-mesos leader move --to/);
+    expect(blocked(world).join()).toMatch(/^corrupt: etcd-2 reports .*etcd-mesos leader move --to/);
     expect(world.tell({ kind: 'move-leader', to: 'etcd-2', by }).outcome).toBe('done');
     for (const slot of others) {
       world.until(() => world.isWhole());
@@ -231,6 +231,8 @@ describe('a new member', () => {
     const world = wholeWorld();
     world.member('etcd-0').hash = 8;
     world.suspects = ['etcd-0', 'etcd-1', 'etcd-2'];
+    const replace = { kind: 'pod', verb: 'replace', slot: 'etcd-1', force: false, by } as const;
+    expect(world.tell(replace)).toMatchObject({ outcome: 'refused', hint: expect.stringContaining('leader move') });
     world.loseAgent('etcd-2');
     wait(world, 10);
     expect(actionLog(world).filter((deed) => deed.startsWith('member-'))).toEqual([]);

@@ -160,20 +160,24 @@ function operatorOf({ world, checks, intact }: Scene): () => void {
   const by = 'operator';
   const serves = (seat: { readonly host: string }): boolean =>
     [...world.etcd.running].some(({ host, serving }) => host === seat.host && serving);
+  let hasDecided = false;
   let actedAtMs = world.clock.monotonicMs();
   return () => {
     if (world.clock.monotonicMs() - actedAtMs < REACTION_MS) return;
     actedAtMs = world.clock.monotonicMs();
     const report = reportOf(world);
+    hasDecided &&= report !== '';
     const seats = world.record()?.seats ?? [];
     const wrong = seats.filter(({ host }) => world.dataOn(host).some(({ store }) => isDamaged(store)));
     const trusted = seats.find(({ host }) => intact.includes(host) && !world.isGone(host));
     if (report.includes('all voters have identical data'))
       assert(wrong.length === 0, 'E8 violated: the alarm is called groundless, but a member is damaged');
     if (report.includes('alarm disarm CORRUPT')) world.send({ kind: 'disarm', alarm: 'CORRUPT', by });
-    if (report.includes('leader move --to') && trusted !== undefined) {
+    if (report.includes('leader move --to') && trusted !== undefined && !hasDecided) {
       checks.operatorDecided();
-      world.send({ kind: 'move-leader', to: trusted.slot, by });
+      world.send({ kind: 'move-leader', to: trusted.slot, by }, ({ message }) => {
+        hasDecided = message.includes('will be filled from');
+      });
     }
     const [next] = wrong
       .filter(({ lost }) => lost === null)

@@ -115,7 +115,7 @@ export interface Modules {
     condemn(pass: Pass, membership: Membership, verdict: Verdict): void;
   };
   'src/reconcile/space/refused-members.ts': { isWanted(): boolean; stopEtcd(): void };
-  'src/reconcile/members/suspects.ts': typeof import('../../src/reconcile/members/suspects.ts');
+  'src/reconcile/members/suspects.ts': { sourcesOf(): null };
   'src/reconcile/updates/cures.ts': { holdersOf(): readonly DraftSeat[] };
   'src/framework/members/comparison-round.ts': typeof import('../../src/framework/members/comparison-round.ts');
   'src/reconcile/space/space.ts': {

@@ -3,6 +3,7 @@ import type { ComparedData } from '../../protocol/api/view.ts';
 import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import type { Decision } from '../../reconcile/decision.ts';
 import {
+  type Answer,
   type Comparison,
   isAnswered,
   judge,
@@ -88,9 +89,13 @@ export class DataComparison {
   passed(pass: ComparisonPass): void {
     const { record, decision } = pass;
     this.#options.scans.passed(pass);
-    if (this.#pass !== null && this.#pass.record.epoch.number !== record.epoch.number) {
+    const before = this.#pass?.record ?? record;
+    if (before.epoch.number !== record.epoch.number) {
       this.#compacted = null;
       this.#rest(FIRST_MS);
+    } else if (before.space?.doubt !== undefined && record.space?.doubt === undefined) {
+      // A doubt ends only when all voters that are left have been found equal.
+      this.#reportEqual(answersOf(this.#forDoubt?.asked ?? new Map()));
     }
     this.#pass = pass;
     this.#memory.passed(record);
@@ -147,7 +152,7 @@ export class DataComparison {
     const tries = isRepeated ? (this.#forDoubt?.tries ?? 0) + 1 : 1;
     this.#forDoubt = isRoutine ? null : { question: question.id, tries, asked };
     const tookMs = clock.monotonicMs() - (firstHashAtMs ?? clock.monotonicMs());
-    const outcome = this.#conclude(pass, question, asked, decision.listed?.set.voters.size ?? record.size);
+    const outcome = this.#conclude(pass, asked, decision.listed?.set.voters.size ?? record.size);
     if (outcome === 'equal' && isRoutine) this.#rest(Math.max(INTERVAL_MS, tookMs * REST_SHARE));
     else if (outcome === 'suspected') this.#rest(RECHECK_MS);
     else if (outcome !== 'unknown') this.#rest(Math.max(RECHECK_MS, tookMs * REST_SHARE));
@@ -158,36 +163,32 @@ export class DataComparison {
 
   #conclude(
     { record }: ComparisonPass,
-    { refused }: Question,
     asked: Comparison['asked'],
     voters: number,
   ): 'equal' | 'suspected' | 'differ' | 'unknown' {
-    const answers = new Map(
-      [...asked].flatMap(([id, { answer }]) => (answer === null ? [] : [[id, answer]])),
-    );
+    const answers = answersOf(asked);
+    const isRoutine = record.space?.doubt === undefined;
     const { copies, suspects } = this.#memory.known;
     const { sound, differing } = judge(answers, voters, copies);
-    const revision = highestUint64([...answers.values()].map((answer) => answer.revision));
     const slotsOf = (has: (id: string) => boolean): string[] =>
       record.seats.filter(({ id }) => asked.has(id) && has(id)).map(({ slot }) => slot);
     const [first] = answers.values();
-    if (first !== undefined) this.#noteCompaction(first.compactRevision, revision);
+    if (first !== undefined) this.#noteCompaction(first.compactRevision, revisionOf(answers));
     if (differing.size > 0) {
-      const found = { suspects: slotsOf((id) => !sound.has(id)) };
-      const isFirst = record.space?.doubt === undefined && suspects.length === 0;
+      const [slots, found] = [slotsOf((id) => differing.has(id)), { suspects: slotsOf((id) => !sound.has(id)) }];
+      const isFirst = isRoutine && suspects.length === 0;
       if (isFirst) this.#memory.note(found);
-      else
-        this.#report(
-          revision,
-          slotsOf((id) => differing.has(id)),
-          found,
-        );
+      else this.#report(revisionOf(answers), slots, found);
       return isFirst ? 'suspected' : 'differ';
     }
     if (sound.size < asked.size) return 'unknown';
-    if (refused === undefined && sound.size >= Math.max(voters, record.size))
-      this.#report(revision, [], { suspects: [], copies: copies.filter((id) => !sound.has(id)) });
+    if (isRoutine) this.#reportEqual(answers);
     return 'equal';
+  }
+
+  #reportEqual(answers: ReadonlyMap<string, Answer>): void {
+    const copies = this.#memory.known.copies.filter((id) => !answers.has(id));
+    this.#report(revisionOf(answers), [], { suspects: [], copies });
   }
 
   #report(revision: string, differing: string[], more: Partial<Pick<SeenData, 'suspects' | 'copies'>>): void {
@@ -208,6 +209,14 @@ export class DataComparison {
     if (to !== this.#compacted?.revision || to === newestRevision)
       this.#compacted = { revision: to, sinceMs: this.#options.clock.monotonicMs() };
   }
+}
+
+function answersOf(asked: Comparison['asked']): ReadonlyMap<string, Answer> {
+  return new Map([...asked].flatMap(([id, { answer }]) => (answer === null ? [] : [[id, answer]])));
+}
+
+function revisionOf(answers: ReadonlyMap<string, Answer>): string {
+  return highestUint64([...answers.values()].map(({ revision }) => revision));
 }
 
 /** Formats a mismatch for display, for example `etcd-1 differs from the others at revision 7`. */

@@ -6,7 +6,7 @@ import { stepDown } from '../members/handover.ts';
 import { LEARNER_LAG_MS, laggingLearnerOf } from '../members/lagging-learner.ts';
 import { hasCaughtUp, isServing, type Membership, mayServeSoon } from '../members/membership.ts';
 import { scanningSeatOf } from '../members/scans.ts';
-import { makeSourceLead, waitsForSource } from '../members/suspects.ts';
+import { HOW_TO_DECIDE, makeSourceLead, objectionToChanging } from '../members/suspects.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -56,7 +56,10 @@ function isDone(pass: Pass, membership: Membership, intent: Draft<Intent>): bool
   const { removing, adding, addSeat } = partiesOf(pass, membership, intent);
   const old = intent.remove?.seat == null ? undefined : seatById(pass, intent.remove.seat);
   const isOldBack = !intent.committed && old?.lost === null;
-  if (intent.add === null) return removing === undefined || (isOldBack && isServing(membership, old));
+  // A voter that somebody else has added is removed only as long as it has not started.
+  const isForeign =
+    intent.remove?.seat === null && removing?.isLearner === false && !['', intent.slot].includes(removing.name);
+  if (intent.add === null) return removing === undefined || isForeign || (isOldBack && isServing(membership, old));
   if (addSeat === undefined || addSeat.lost !== null) {
     // Keep the intent until `continueIntent` has removed the lost learner from the member list.
     if (mayStillBeAdded(pass, membership, intent)) return false;
@@ -80,7 +83,11 @@ export function continueIntent(pass: Pass, membership: Membership, intent: Draft
       remove(pass, membership, intent, adding, 'the learner’s seat was abandoned');
     return;
   }
-  if (waitsForSource(pass, membership, removing?.id)) return;
+  const objection = objectionToChanging(pass, membership, removing?.id);
+  if (objection !== null) {
+    if (pass.blocked.every(({ code }) => code !== 'corrupt')) block(pass, 'corrupt', null, `${objection}. ${HOW_TO_DECIDE}`);
+    return;
+  }
   if (intent.add !== null && adding?.isLearner !== false && !makeSourceLead(pass, membership)) return;
   if (adding === undefined || addSeat === undefined) {
     // Keep a healthy voter until its replacement is ready, regardless of why the voter's seat was abandoned.

@@ -21,7 +21,7 @@ import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { candidatesOf } from '../members/handover.ts';
 import { laggingLearnerOf } from '../members/lagging-learner.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
-import { isSuspected } from '../members/suspects.ts';
+import { HOW_TO_DECIDE, isSuspected, objectionToChanging } from '../members/suspects.ts';
 import { type DraftSeat, isSurplus, type Pass, seatsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { objectionToStoppingVoter } from '../quorum.ts';
@@ -227,6 +227,8 @@ function replace(
   }
   const member = memberOf(membership, seat);
   const serves = member !== undefined && membership.set.healthy.has(member.id);
+  const doubt = serves ? objectionToChanging(pass, membership, member.id) : null;
+  if (doubt !== null) return refused(`cannot replace ${slot}: ${doubt}`, `${HOW_TO_DECIDE}.`);
   const isParty = intent?.add?.seat === seat.id || intent?.remove?.seat === seat.id;
   const objection = serves
     ? objectionToMove(pass, membership)

@@ -1,4 +1,5 @@
-import { block, type DraftSeat, type Pass } from '../pass.ts';
+import type { DraftSeat, Pass } from '../pass.ts';
+import type { Objection } from '../quorum.ts';
 import { verdictOf } from './comparison.ts';
 import { candidatesOf, handOver } from './handover.ts';
 import { type Membership, memberOf } from './membership.ts';
@@ -6,7 +7,7 @@ import { type Membership, memberOf } from './membership.ts';
 /* A member that joins, or is far behind, gets the leader's database with any damage in it (rule E8). */
 
 export const HOW_TO_DECIDE =
-  'To decide yourself, run etcd-mesos leader move --to with the member that you trust';
+  'To decide yourself, name the member that you trust: `etcd-mesos leader move --to SLOT`';
 
 /** Whether the member's data is in doubt, and has not been shown to be right. */
 export function isSuspected(pass: Pass, membership: Membership | null, { id, slot }: DraftSeat): boolean {
@@ -15,7 +16,7 @@ export function isSuspected(pass: Pass, membership: Membership | null, { id, slo
 }
 
 /** Returns the voters from which others may be filled, or `null` if no member is suspected. */
-export function sourcesOf(pass: Pass, membership: Membership): readonly string[] | null {
+function sourcesOf(pass: Pass, membership: Membership): readonly string[] | null {
   const { seats, space } = pass.record;
   const trusted = space?.doubt?.trusted;
   const voters = seats.filter((seat) => memberOf(membership, seat)?.isLearner === false);
@@ -36,15 +37,8 @@ export function makeSourceLead(pass: Pass, membership: Membership): boolean {
   return false;
 }
 
-/** A change waits unless a source stays, because the member that it removes may be the one that is right. */
-export function waitsForSource(pass: Pass, membership: Membership, leaving: string | undefined): boolean {
-  const isWaiting = sourcesOf(pass, membership)?.every((id) => id === leaving) === true;
-  if (isWaiting && pass.blocked.every(({ code }) => code !== 'corrupt'))
-    block(
-      pass,
-      'corrupt',
-      null,
-      `no member is added or removed while the data is in doubt. ${HOW_TO_DECIDE}`,
-    );
-  return isWaiting;
+/** No member is added or removed unless a source stays, because the one that leaves may be the one that is right. */
+export function objectionToChanging(pass: Pass, membership: Membership, leaving: string | undefined): Objection {
+  const hasNoSource = sourcesOf(pass, membership)?.every((id) => id === leaving) === true;
+  return hasNoSource ? 'no member is added or removed while the data is in doubt' : null;
 }

@@ -100,7 +100,7 @@ function isKnownDown(pass: Pass, seat: DraftSeat): boolean {
 function isThrashing(pass: Pass, seat: DraftSeat, { probe, busy, isPausing }: MemberStatus): boolean {
   const { memMb } = seat.resources;
   const isAtLimit = Object.values(pass.record.memoryKills ?? {}).some((kill) => kill.memMb >= memMb);
-  const downMs = Math.max(viewOf(pass, seat)?.notServingMs ?? 0, probe?.readAgeMs ?? 0);
+  const downMs = Math.max(viewOf(pass, seat)?.notServingMs ?? 0, probe?.readTriedMs ?? probe?.readAgeMs ?? 0);
   const isDown = downMs >= THRASHING_MS && busy === null && isPausing !== true;
   return isAtLimit && isDown && pass.spec.resources.memMb > memMb;
 }
