@@ -49,9 +49,18 @@ export async function settle(
   if (world.isRecordRolledBack) await deleteRecord(run, isHealthyAgain, patienceMs);
   await world.runUntil('the cluster is healthy again', isHealthyAgain, HEALTHY_WITHIN_MS);
   await checkIdle(world, idleMs);
+  await awaitCopiedFull(world);
   const problems = await world.archiveProblems();
   if (problems.length > 0) throw new Error(`the archive is invalid: ${problems.join('; ')}`);
 }
+
+/** The copy works in rounds. One round may copy a gap, and only the next one the full backup that follows the gap. */
+async function awaitCopiedFull(world: World): Promise<void> {
+  const revision = BigInt(world.view()?.archive?.lastFull?.revision ?? 0);
+  const isCopied = (): boolean => BigInt(world.view()?.archive?.copy?.copiedRevision ?? revision) >= revision;
+  await world.runUntil('the copy has reached the last full backup', isCopied, COPIED_WITHIN_MS);
+}
+const COPIED_WITHIN_MS = 60_000;
 
 /**
  * A scheduler may detect that its cluster record is stale and refuse to act. If the cluster does not recover, the

@@ -272,6 +272,23 @@ describe('each side is pruned by itself', () => {
       [8, 8],
     ]);
   });
+
+  test('a full backup that follows a gap during a round is not claimed until the next round copies it', async () => {
+    const history = await SampleHistory.begin(createMemoryArchiveStore());
+    const to = createMemoryArchiveStore();
+    const put: ArchiveStore['put'] = async (key, ...rest) => {
+      if (key.endsWith('/data') && history.last === BASE) {
+        await history.log.writeGap({ reason: 'compacted', from: String(BASE + 1n), to: String(BASE + 8n) });
+        await history.full();
+      }
+      return await to.put(key, ...rest);
+    };
+    const copier = await copierOf(history.archive, { ...to, put });
+    await copier.copyAll();
+    expect([copier.current?.revision, copier.current?.lacksFull]).toEqual([BASE, true]);
+    await copier.copyAll();
+    expect([copier.current?.revision, copier.current?.lacksFull]).toEqual([BASE + 8n, false]);
+  });
 });
 
 describe('a copier leaves alone', () => {

@@ -17,8 +17,6 @@ export function meetCondition(stage: Stage, { advice, command }: Status): 'run' 
   const { world, random } = stage;
   const hostsIn = (text: string): readonly string[] =>
     world.hosts.filter((host) => text.includes(world.hostnameOf(host)));
-  // Masters come back by themselves.
-  if (advice.includes('Bring a Mesos master back first')) return 'read-again';
   if (
     advice.includes('If you can, repair the archive first') &&
     world.archive !== null &&

@@ -41,6 +41,8 @@ export function createOperator(stage: Stage, override: SourceChoice | null = nul
 
   const follow = (status: Status): void => {
     const { outlook, advice } = status;
+    // Masters come back by themselves. Until one has, the advice has not been followed.
+    if (advice.includes('Bring a Mesos master back first')) return;
     const times = followed.get(keyOf(status)) ?? 0;
     const quoted = `"${advice} ${status.command}"`;
     assert(times < REPEATS_MAX, `advice violated: ${quoted} was followed ${times} times: ${outlook.message}`);
