@@ -7,8 +7,20 @@ import { describeLoss } from './recovery-status.ts';
 
 /* Describes an outage for `status`, `recover` and the status page, and decides what the operator should do next. */
 
+type ShownMember = Pick<RecoveryOutlook['members'][number], 'slot' | 'hostname' | 'fate' | 'evidence'>;
+
+/** The members, followed by the voters without a seat. An operator treats those like unreachable hosts. */
+export function shownMembersOf({ members, seatless = [] }: RecoveryOutlook): readonly ShownMember[] {
+  const unseen = {
+    fate: 'unreachable',
+    evidence: 'not managed by the scheduler, and may still be running',
+  } as const;
+  return [...members, ...seatless.map(({ name, address }) => ({ slot: name, hostname: address, ...unseen }))];
+}
+
 /** Completes a sentence that begins with `this scheduler`. */
-export function outageHeadline({ recovery, size }: PublishedView, { members }: RecoveryOutlook): string {
+export function outageHeadline({ recovery, size }: PublishedView, outlook: RecoveryOutlook): string {
+  const members = shownMembersOf(outlook);
   const responding = members.filter(({ fate }) => fate === 'present' || fate === 'broken');
   const state = recovery.running?.kind === 'restore' ? 'is restoring the cluster' : 'sees no quorum';
   return `${state}, and has ${responding.length} of ${Math.max(size, members.length)} members within reach`;
@@ -29,7 +41,8 @@ export function deadHostDelayText({ pingTimeoutMs }: RecoveryOutlook): string {
 }
 
 /** The hosts that must be confirmed as off before a recovery. */
-export function unreachableHostsOf({ members }: RecoveryOutlook): readonly string[] {
+export function unreachableHostsOf(outlook: RecoveryOutlook): readonly string[] {
+  const members = shownMembersOf(outlook);
   return [...new Set(members.flatMap(({ fate, hostname }) => (fate === 'unreachable' ? hostname : [])))];
 }
 
@@ -95,8 +108,14 @@ function stepOf(view: PublishedView, outlook: RecoveryOutlook): NextStep {
 }
 
 /** Says what must be true before the operator runs `recover`. */
-function conditionOf({ members }: RecoveryOutlook): string {
+function conditionOf({ members, seatless }: Pick<RecoveryOutlook, 'members' | 'seatless'>): string {
   const unreachable = members.filter(({ fate }) => fate === 'unreachable');
+  if (seatless !== undefined)
+    return (
+      'Voters that the scheduler does not manage may be serving clients. If the quorum comes back, nothing is lost. ' +
+      'Otherwise stop each such etcd, and never start it again. ' +
+      (unreachable.length === 0 ? 'Then run this.' : conditionOf({ members }))
+    );
   if (unreachable.length === 0)
     return 'If a majority comes back with its disks, nothing is lost. Otherwise run this.';
   const oldAddresses = unreachable.flatMap(({ oldAddress }) => oldAddress ?? []);
@@ -126,8 +145,8 @@ function whyNoRecovery(outlook: RecoveryOutlook): string {
   return `No recovery can start yet.${members.some(({ fate }) => fate === 'silent') ? ` ${deadHostDelayText(outlook)}` : ''}`;
 }
 
-export function fateLines({ members }: RecoveryOutlook): readonly StatusLine[] {
-  return members.map(({ slot, hostname, fate, evidence }) =>
+export function fateLines(outlook: RecoveryOutlook): readonly StatusLine[] {
+  return shownMembersOf(outlook).map(({ slot, hostname, fate, evidence }) =>
     statusLine(slot, highlight(fate, fate === 'present' ? 'good' : 'bad'), ` on ${hostname}: ${evidence}`),
   );
 }

@@ -15,6 +15,7 @@ import {
   type RaftNode,
   votersOf,
 } from './model-raft.ts';
+import { FOREIGN_NETWORK } from './sim-config.ts';
 
 /**
  * Black-box checks of the invariants in docs/contributing/spec/invariants.md. The checks observe the simulated members,
@@ -319,6 +320,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     const rejection = applyPayload(state, payload);
     if (rejection !== null) return;
     if (payload.kind !== 'add' && payload.kind !== 'remove' && payload.kind !== 'promote') return;
+    if (isForeign(payload.kind === 'add' ? payload : member)) return;
     checkChange(leader, payload, { before, after: votersOf(state), wasLearner: member?.isLearner === true });
     checkIntent(payload, member?.peerUrl ?? null);
     if (payload.kind === 'remove') removals.set(`${clusterId}/${payload.memberId}`, clock.monotonicMs());
@@ -340,10 +342,12 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     const record = options.record();
     const beyond = (record?.seats ?? []).filter(({ slot }) => indexOf(slot) >= (record?.size ?? 0));
     const members = clusters.get(clusterId)?.members;
-    const staying = voters.filter((id) =>
-      beyond.every(
-        ({ host, ports }) => members?.get(id)?.peerUrl.endsWith(`//${host}:${ports.peer}`) !== true,
-      ),
+    const staying = voters.filter(
+      (id) =>
+        !isForeign(members?.get(id)) &&
+        beyond.every(
+          ({ host, ports }) => members?.get(id)?.peerUrl.endsWith(`//${host}:${ports.peer}`) !== true,
+        ),
     );
     return Math.max(0, ...sizes.map(({ size }) => size)) + voters.length - staying.length;
   };
@@ -642,6 +646,10 @@ export function createInvariants(options: InvariantsOptions): Invariants {
 function nameOf(process: EtcdProcess): string {
   return `etcd ${process.commandLine.name} (${process.data.memberId} on ${process.host})`;
 }
+
+/** An operator adds and removes such members, so the scheduler's rules for changes do not apply. */
+const isForeign = (member: { readonly peerUrl: string } | undefined): boolean =>
+  member?.peerUrl.includes(`//${FOREIGN_NETWORK}`) === true;
 
 const indexOf = (slot: string): number => Number(slot.slice('etcd-'.length));
 

@@ -83,6 +83,7 @@ export interface ModelEtcdClient extends EtcdClient {
   /** Resolves when the write is committed and applied. If the promise rejects, the outcome is unknown. */
   put(key: string, value: string, signal: AbortSignal): Promise<void>;
   delete(key: string, signal: AbortSignal): Promise<void>;
+  memberAddVoter(peerUrl: string, signal: AbortSignal): Promise<unknown>;
   /** Raises an alarm, as a member does when its data differs from another member's. */
   raiseAlarm(memberId: string, alarm: AlarmName, signal: AbortSignal): Promise<void>;
 }
@@ -594,7 +595,8 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
           return alarmsOf(node.data.store);
         }),
       memberAddLearner: (peerUrl, signal) =>
-        checkedChange(signal, (node) => addLearner(rejectLearner(node), peerUrl)),
+        checkedChange(signal, (node) => add(rejectLearner(node), peerUrl, true)),
+      memberAddVoter: (peerUrl, signal) => call(signal, (node) => add(rejectLearner(node), peerUrl, false)),
       memberRemove: (memberId, signal) =>
         checkedChange(signal, (node) => remove(rejectLearner(node), memberId)),
       memberPromote: (memberId, signal) =>
@@ -762,12 +764,12 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
     return sinceMs !== null && clock.monotonicMs() - sinceMs >= CONNECTED_MS_MIN;
   };
 
-  const addLearner = async (node: RaftNode, peerUrl: string): Promise<{ memberId: string }> => {
+  const add = async (node: RaftNode, peerUrl: string, isLearner: boolean): Promise<{ memberId: string }> => {
     // The member that gets the request does not check its own connection time.
     const others = votersOf(node.data).filter((id) => id !== node.data.memberId);
     if (!others.every((id) => connectedLongEnough(node, id))) throw rejected('unhealthy-cluster');
     const memberId = memberIdOf(peerUrl, String(Math.floor(clock.wallMs() / 1000)));
-    await proposed(node, { kind: 'add', memberId, peerUrl, isLearner: true });
+    await proposed(node, { kind: 'add', memberId, peerUrl, isLearner });
     return { memberId };
   };
 

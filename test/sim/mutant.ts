@@ -109,6 +109,7 @@ export interface Modules {
   'src/reconcile/recovery/situation.ts': { dropsAuthentication(): boolean };
   'src/reconcile/recovery/sources.ts': typeof import('../../src/reconcile/recovery/sources.ts');
   'src/reconcile/recovery/stops.ts': typeof import('../../src/reconcile/recovery/stops.ts');
+  'src/reconcile/recovery/voters.ts': typeof import('../../src/reconcile/recovery/voters.ts');
   'src/reconcile/recovery/write-loss.ts': typeof import('../../src/reconcile/recovery/write-loss.ts');
   'src/reconcile/space/compaction.ts': typeof import('../../src/reconcile/space/compaction.ts');
   'src/reconcile/space/corruption.ts': {

@@ -53,6 +53,8 @@ export const DISASTER_NAMES = [
   'site-lost',
   'site-lost-wrong-key',
   'site-lost-after-recovery',
+  'foreign-voters-cut-off',
+  'foreign-voters-survive',
 ] as const;
 export type DisasterName = (typeof DISASTER_NAMES)[number];
 

@@ -139,3 +139,6 @@ export function configOf(options: {
     uninstall: null,
   };
 }
+
+/** The addresses of hosts that run no agent, and on which an operator starts etcd by hand. */
+export const FOREIGN_NETWORK = '10.0.9.';

@@ -4,13 +4,14 @@ import type { EtcdBackend } from '../backend/backend.ts';
 import { hasUnknownFormat } from '../backend/backend-error.ts';
 import { openArchive } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
-import { findAncestry } from '../restore/ancestry.ts';
+import { findAncestry, withoutAncestors } from '../restore/ancestry.ts';
 import { copyFull } from '../restore/archive-source.ts';
 import type { RestoreProgress } from '../restore/restore-options.ts';
 import { planRestore, type RestorePlan } from '../restore/restore-plan.ts';
 import { parseTarget } from '../restore/restore-target.ts';
 import type { ArchiveStore } from '../store/store-port.ts';
 import { ArchivedHistory } from './archived-history.ts';
+import { hasNewerAuth, readAuthState } from './auth-state.ts';
 import type { BuildPorts } from './build-ports.ts';
 import { type AddNote, committedData, type SourceData } from './source-data.ts';
 import { checkVersion } from './suitability.ts';
@@ -84,8 +85,33 @@ export async function fromArchive(
 /** Restores the latest revision possible. */
 export async function fromHead(history: ArchivedHistory, ports: BuildPorts): Promise<SourceData> {
   const data = await fromBackups(history, candidatesOf(history), 0n, ports);
+  await addNewerAuth(data.copy, history);
   noteShortfall(history, data);
   return data;
+}
+
+/** Takes newer users and roles from any full backup of the epoch. A restore may have undone those of earlier epochs. */
+export async function addNewerAuth(copy: WorkingCopy, history: ArchivedHistory): Promise<void> {
+  const newestFirst = withoutAncestors(history.ancestry)
+    .fulls.map((full) => ({ full, authRevision: BigInt(full.document.authRevision ?? 0) }))
+    .toSorted((left, right) => Number(left.authRevision - right.authRevision))
+    .toReversed();
+  for (const { full, authRevision } of newestFirst) {
+    // `full.json` does not record whether authentication is enabled, so assume the newer state: enabled.
+    if (!hasNewerAuth({ authRevision, isAuthEnabled: true }, copy.backend)) return;
+    const auth = await history.inspect(full, readAuthState, (found) => hasNewerAuth(found, copy.backend));
+    if (auth === null) {
+      if (authRevision > copy.backend.authRevision)
+        history.note(
+          `Changes to users, roles or passwords that only full backup ${full.name} holds are lost.`,
+        );
+      continue;
+    }
+    if (!hasNewerAuth(auth, copy.backend)) return;
+    await copy.replaceAuth(auth);
+    history.note(`Users and roles were taken from full backup ${full.name}, because it had the newest ones.`);
+    return;
+  }
 }
 
 export function noteShortfall({ ancestry, note }: ArchivedHistory, { copy }: SourceData): void {

@@ -4,7 +4,7 @@ import { revisionOf } from '../log/full.ts';
 import { withoutAncestors } from '../restore/ancestry.ts';
 import { ArchivedHistory } from './archived-history.ts';
 import { hasNewerAuth, readAuthState } from './auth-state.ts';
-import { candidatesOf, fromBackups, noteShortfall, openHistory } from './backup-source.ts';
+import { addNewerAuth, candidatesOf, fromBackups, noteShortfall, openHistory } from './backup-source.ts';
 import type { BuildPorts, SalvageExtent } from './build-ports.ts';
 import { compareOverlap } from './overlap.ts';
 import { type AddNote, committedData, type SourceData } from './source-data.ts';
@@ -128,26 +128,6 @@ async function preferLaterBackup(
     if (!isDataError(error)) throw error;
     // Trying the backups has overwritten the salvaged copy of the disk, so create that copy again.
     return await withLog('whole-log', history, ports, Number.POSITIVE_INFINITY);
-  }
-}
-
-/** Takes the users and roles from a full backup if those on the disk are older. */
-async function addNewerAuth(copy: WorkingCopy, history: ArchivedHistory): Promise<void> {
-  const newestFirst = history.ancestry.fulls
-    .map((full) => ({ full, authRevision: BigInt(full.document.authRevision ?? 0) }))
-    .toSorted((left, right) => Number(left.authRevision - right.authRevision))
-    .toReversed();
-  for (const { full, authRevision } of newestFirst) {
-    // `full.json` does not record whether authentication is enabled, so assume the newer state: enabled.
-    if (!hasNewerAuth({ authRevision, isAuthEnabled: true }, copy.backend)) return;
-    const auth = await history.inspect(full, readAuthState, (found) => hasNewerAuth(found, copy.backend));
-    if (auth === null) continue;
-    if (!hasNewerAuth(auth, copy.backend)) return;
-    await copy.replaceAuth(auth);
-    history.note(
-      `Users and roles were taken from full backup ${full.name}, because those on the disk were older.`,
-    );
-    return;
   }
 }
 

@@ -1,6 +1,6 @@
 import { problemsAt } from '../../assessment/assess.ts';
 import { safetyLine, warningCodes } from '../../assessment/cluster-status.ts';
-import { nextStepOf, outageHeadline, riskLines } from '../../assessment/outage-status.ts';
+import { nextStepOf, outageHeadline, riskLines, shownMembersOf } from '../../assessment/outage-status.ts';
 import { highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
 import { describeJob } from '../../assessment/recovery-status.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -46,8 +46,8 @@ function situationLines({ mesos }: PublishedView, outlook: RecoveryOutlook): rea
 }
 
 /** Members about which the same is known share their lines. */
-function memberLines({ members }: RecoveryOutlook): readonly StatusLine[] {
-  const groups = Map.groupBy(members, ({ fate, evidence }) => `${fate} ${evidence}`);
+function memberLines(outlook: RecoveryOutlook): readonly StatusLine[] {
+  const groups = Map.groupBy(shownMembersOf(outlook), ({ fate, evidence }) => `${fate} ${evidence}`);
   return [...groups.values()].flatMap((group) => {
     const names = group.map(({ slot, hostname }) => `${slot} on ${hostname}`).join(', ');
     return group.slice(0, 1).map(({ fate, evidence }) => statusLine(fate, `${names}: ${evidence}`));

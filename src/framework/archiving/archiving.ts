@@ -6,6 +6,7 @@ import { laterOf } from '../../backup/backend/revision-key.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import type { Full } from '../../backup/log/full.ts';
+import { withNewestFullOf } from '../../backup/recovery/lent-full.ts';
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import { runningClock } from '../../base/running-clock.ts';
@@ -243,7 +244,8 @@ class ClusterArchiving implements ConfiguredArchiving {
     const name = recovery?.read?.place ?? 'archive';
     const archive = this.#looks.find(({ seen }) => seen.name === name)?.archive;
     if (archive == null) throw new ArchiveStoreError('unavailable', `${PLACE_WORDS[name]} cannot be read`);
-    return archive;
+    const other = this.#looks.find(({ seen }) => seen.name !== name)?.archive;
+    return other == null ? archive : await withNewestFullOf(other, archive, signal);
   }
 
   async flush(signal: AbortSignal): Promise<void> {

@@ -10,6 +10,8 @@ import {
   REPORTS_MAX,
   recoverySchema,
   reportSchema,
+  SEATLESS_MAX,
+  seatlessVoterSchema,
 } from './recovery.ts';
 import { leavingSchema, type Seat, seatSchema } from './seat.ts';
 import { tlsRecordSchema } from './tls-record.ts';
@@ -99,6 +101,8 @@ const epochSchema = z.strictObject({
    * quorum has confirmed them.
    */
   voters: z.array(z.string().min(1)).max(32).optional(),
+  /** The voters without a seat that a quorum last listed, or that a member has listed since. Absent if there are none. */
+  seatless: z.array(seatlessVoterSchema).max(SEATLESS_MAX).optional(),
 });
 export type Epoch = z.infer<typeof epochSchema>;
 

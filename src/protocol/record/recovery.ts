@@ -15,6 +15,17 @@ const stopSchema = z.strictObject({
 });
 export type Stop = z.infer<typeof stopSchema>;
 
+export const SEATLESS_MAX = 32;
+
+/** A voter that the scheduler can neither see nor stop, such as one that an operator has added by hand (rule E8). */
+export const seatlessVoterSchema = z.strictObject({
+  id: etcdId,
+  name: z.string(),
+  /** The host and port of its peer URL, which is what `--host-off` takes. */
+  address: z.string(),
+});
+export type SeatlessVoter = z.infer<typeof seatlessVoterSchema>;
+
 /** What the scheduler knew when the quorum disappeared. It is used to calculate how many writes may be lost. */
 export const outageSchema = z.strictObject({
   id: z.string().min(1),

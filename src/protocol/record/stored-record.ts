@@ -147,7 +147,7 @@ function from8(old: Fields): Fields {
 
 function needsSchema9(record: ClusterRecord): boolean {
   const { refused = {}, trusted } = record.space?.doubt ?? {};
-  return Object.keys(refused).length > 0 || trusted !== undefined;
+  return Object.keys(refused).length > 0 || trusted !== undefined || record.epoch.seatless !== undefined;
 }
 
 function inSchema8OrOlder(whole: ClusterRecord): Fields {

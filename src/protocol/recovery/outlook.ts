@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { slotName, uint64Text } from '../identifiers.ts';
-import { estimateSchema, lossSchema, SOURCE_CHOICES } from '../record/recovery.ts';
+import { estimateSchema, lossSchema, SOURCE_CHOICES, seatlessVoterSchema } from '../record/recovery.ts';
 
 /**
  * The state of a member while the cluster has no quorum.
@@ -59,6 +59,8 @@ export const outlookSchema = z.object({
       oldAddress: z.string().optional(),
     }),
   ),
+  /** The voters without a seat that nobody has confirmed as off. Absent if there are none. */
+  seatless: z.array(z.object(seatlessVoterSchema.shape)).optional(),
   /** The possible sources, best first. */
   choices: z.array(
     z.object({

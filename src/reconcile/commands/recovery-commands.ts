@@ -18,19 +18,20 @@ import { nameOf, type Pass } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
 import { fatesOf, isReportedAlive } from '../recovery/fates.ts';
 import { cancelRecovery, openRecovery, startNextAttempt } from '../recovery/lifecycle.ts';
-import { mayBeApproved } from '../recovery/lost-quorum.ts';
+import { mayBeApproved, whichSeatlessMayRun } from '../recovery/lost-quorum.ts';
 import { hasConfirmedQuorum, newOutage, vouchFor } from '../recovery/outage.ts';
 import { PAUSED } from '../recovery/policy.ts';
 import { placeToRead } from '../recovery/read-place.ts';
 import { describePoint } from '../recovery/report-text.ts';
 import { archiveProblemOf, isArchiveUnread } from '../recovery/sources.ts';
 import { noteApproval } from '../recovery/stops.ts';
+import { seatlessVotersOf } from '../recovery/voters.ts';
 import { choicesOf } from '../recovery/write-loss.ts';
 import { tlsObstacle } from '../tls/archived-state.ts';
 
 interface Approval {
   readonly by: string;
-  /** The names of unreachable hosts that the operator declares to be switched off. */
+  /** The names of unreachable hosts that the operator declares to be switched off, or addresses of voters without a seat. */
   readonly hostsOff: readonly string[];
   /** Whether to accept data with etcd authentication disabled, even if the old cluster required authentication. */
   readonly mayDropAuthentication: boolean;
@@ -178,10 +179,14 @@ function restore(pass: Pass, command: RestoreCommand): CommandAnswer {
  */
 function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): CommandAnswer | null {
   const fates = fatesOf(pass);
-  for (const host of hostsOff) {
+  const seatless = seatlessVotersOf(pass);
+  for (const { id } of seatless.filter(({ address }) => hostsOff.includes(address)))
+    outage.stopped = { [id]: { kind: 'ended', atMs: pass.seen.wallMs }, ...outage.stopped };
+  const addresses = seatless.map(({ address }) => address);
+  for (const host of hostsOff.filter((one) => !addresses.includes(one))) {
     const members = fates.filter(({ seat }) => seat.hostname === host);
     if (members.length === 0) {
-      const hosts = [...new Set(fates.map(({ seat }) => seat.hostname))].join(', ');
+      const hosts = [...new Set(fates.map(({ seat }) => seat.hostname)), ...addresses].join(', ');
       return refused(`no member is on host ${JSON.stringify(host)}`, `The members are on: ${hosts}.`);
     }
     const off = members.filter(
@@ -198,9 +203,16 @@ function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): 
   const unreachable = fatesOf(pass)
     .filter(({ fate }) => fate === 'unreachable')
     .map(({ seat }) => seat);
-  if (unreachable.length === 0) return null;
+  if (unreachable.length > 0) {
+    return refused(
+      `${unreachable.map(nameOf).join(' and ')} may still be running`,
+      'Make sure that these hosts are switched off. Then pass each host to --host-off.',
+    );
+  }
+  const running = whichSeatlessMayRun(pass);
+  if (running === null) return null;
   return refused(
-    `${unreachable.map(nameOf).join(' and ')} may still be running`,
-    'Make sure that these hosts are switched off. Then pass each host to --host-off.',
+    running,
+    'Stop each such etcd, and never start it again. Then pass each address to --host-off.',
   );
 }

@@ -74,9 +74,10 @@ function fateByStatus(pass: Pass, seat: DraftSeat, status: MemberStatus): Verdic
     return { fate: 'broken', evidence: problem };
   }
   if (identity === null || dataProblem !== null || showsEarlierEpoch(seat, status)) {
-    // Wait for a while, because the right disk may not have been mounted yet.
-    const isAwaited =
-      (pass.record.outage?.waitedMs ?? 0) < Math.min(volumeTimeoutMs, recovery.reseedTimeoutMs);
+    // The right disk may not have been mounted yet. The wait begins when the host is back, however long it was away.
+    const backMs = keepsFailing(seat) ? Infinity : Math.abs(pass.seen.wallMs - seat.launchedAtMs);
+    const waitedMs = Math.min(pass.record.outage?.waitedMs ?? 0, backMs);
+    const isAwaited = waitedMs < Math.min(volumeTimeoutMs, recovery.reseedTimeoutMs);
     return {
       fate: isAwaited ? 'ended' : 'broken',
       evidence: status.problem ?? 'the member’s data is not on its volume',

@@ -11,6 +11,7 @@ import { rulesOf } from '../recovery-kinds.ts';
 import type { MemberFate } from './fates.ts';
 import { PROBLEM_LENGTH_MAX } from './jobs.ts';
 import { newRecovery } from './new-recovery.ts';
+import { seatlessVotersOf } from './voters.ts';
 
 /* Opens, advances and closes `record.recovery`. */
 
@@ -76,6 +77,8 @@ export function startNextAttempt(pass: Pass, recovery: Recovery): void {
 /** Cancels a recovery. Any members that were stopped for it are then restarted with their unchanged data. */
 export function cancelRecovery(pass: Pass, recovery: Recovery, reason: string): void {
   closeRecovery(pass, recovery, { reason, result: null });
+  // The scheduler would not notice if such a voter started again, so its confirmation ends with the recovery.
+  for (const { id } of seatlessVotersOf(pass)) delete pass.record.outage?.stopped?.[id];
 }
 
 /** Replaces the recovery with its report. Call this while the record still has the old epoch. */

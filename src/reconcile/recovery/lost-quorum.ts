@@ -3,7 +3,7 @@ import { nameOf, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { type MemberFate, mayRunUnseen, seatIdsOf } from './fates.ts';
 import { electionLimitMs } from './outage.ts';
-import { isQuorum, mayHaveQuorumWithout } from './voters.ts';
+import { describeSeatless, isQuorum, mayHaveQuorumWithout, seatlessAtLarge } from './voters.ts';
 
 /* Decides whether the quorum is lost for good, and whether it is certain that the old cluster has stopped. */
 
@@ -55,4 +55,10 @@ export function whoMayStillRun(pass: Pass, fates: readonly MemberFate[]): Object
       return `etcd still responds at the address of ${nameOf(seat)}; stop that process`;
   }
   return null;
+}
+
+export function whichSeatlessMayRun(pass: Pass): Objection {
+  const voters = seatlessAtLarge(pass);
+  if (voters.length === 0) return null;
+  return `${describeSeatless(voters)} may still be running: the scheduler cannot see a voter that it does not manage`;
 }

@@ -10,7 +10,7 @@ import type { Objection } from '../quorum.ts';
 import { rulesOf } from '../recovery-kinds.ts';
 import { isAboutToReturn, type MemberFate } from './fates.ts';
 import { closeRecovery, nextEpochOf } from './lifecycle.ts';
-import { whoMayStillRun } from './lost-quorum.ts';
+import { whichSeatlessMayRun, whoMayStillRun } from './lost-quorum.ts';
 import { isTooOldToJoin } from './new-seats.ts';
 import { closeData } from './old-data-proofs.ts';
 import { describeChoice } from './report-text.ts';
@@ -36,7 +36,7 @@ export function objectionToNewEpoch(
   if (unread.length > 0 && !pass.seen.mesos.subscribed) return 'waiting for a Mesos master';
   const returning = unread.find(({ seat }) => isAboutToReturn(pass, seat));
   return returning === undefined
-    ? whoMayStillRun(pass, unread)
+    ? (whoMayStillRun(pass, unread) ?? whichSeatlessMayRun(pass))
     : `Mesos is offering the volume of ${nameOf(returning.seat)} again`;
 }
 

@@ -13,7 +13,13 @@ import { tlsObstacle } from '../tls/archived-state.ts';
 import { type MemberFate, seatIdsOf } from './fates.ts';
 import { FENCING_MS, fenceHosts, isDueForFencing, killFrozen, killSilent } from './fencing.ts';
 import { openRecovery } from './lifecycle.ts';
-import { hasFailedToElect, isBeyondRepair, isQuorumLost, whoMayStillRun } from './lost-quorum.ts';
+import {
+  hasFailedToElect,
+  isBeyondRepair,
+  isQuorumLost,
+  whichSeatlessMayRun,
+  whoMayStillRun,
+} from './lost-quorum.ts';
 import type { Situation } from './situation.ts';
 import { archiveProblemOf, isArchiveUnread, requestSurvey, unreadBeside } from './sources.ts';
 import { stoppedAtMsOf } from './stops.ts';
@@ -120,6 +126,8 @@ function objectionToActingAlone(pass: Pass, fates: readonly MemberFate[], loss: 
 /** Describes a member that may exist but is missing from the cluster record. Returns `null` if there is none. */
 export function unknownMemberOf(pass: Pass, fates: readonly MemberFate[]): Objection {
   const { epoch, size } = pass.record;
+  const seatless = whichSeatlessMayRun(pass);
+  if (seatless !== null) return seatless;
   const [stray] = pass.seen.mesos.strays;
   if (stray !== undefined)
     return `reservation ${stray.seat} is not in the cluster record and may hold newer data`;

@@ -3,12 +3,24 @@ import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { nameOf, type Pass } from '../pass.ts';
 import { isSourceCorrupt, rankedDisks, sourceSeatOf } from './sources.ts';
+import { describeSeatless, seatlessVotersOf } from './voters.ts';
+import { mayLoseOlderUsers } from './write-loss.ts';
+
+const USERS =
+  'The loss bound does not cover users, roles, passwords and the enabling of authentication: ' +
+  'any change to them after the last full backup may be lost';
 
 /** Explains which source a recovery used, and which sources it skipped. */
 export function describeChoice(pass: Pass, recovery: Recovery): string {
   const skipped = recovery.rejected.map(({ problem }) => `Not usable: ${problem}`);
   if (recovery.choice !== 'disks') skipped.push(...(recovery.read?.notes ?? []));
   if (isSourceCorrupt(pass, recovery)) skipped.push('The data on that disk was known to be corrupt');
+  if (recovery.choice !== 'disks' && mayLoseOlderUsers(pass, recovery)) skipped.push(USERS);
+  const seatless = describeSeatless(seatlessVotersOf(pass));
+  if (seatless !== '')
+    skipped.push(
+      `Not managed by the scheduler, not read, and confirmed as off by ${recovery.by}: ${seatless}`,
+    );
   return [describeSource(pass, recovery), ...skipped].join('. ');
 }
 

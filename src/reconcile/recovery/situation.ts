@@ -12,6 +12,7 @@ import { mayBeApproved } from './lost-quorum.ts';
 import { candidatesOf } from './new-seats.ts';
 import { archiveEndOf, archiveProblemOf, isArchiveUnread } from './sources.ts';
 import { stoppedAtMsOf } from './stops.ts';
+import { seatlessAtLarge } from './voters.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
 
 /** What the scheduler is doing about a lost quorum, or why it is doing nothing. */
@@ -74,6 +75,7 @@ export function publishSituation(
     block(pass, 'recovery-waits', null, message);
   if (outage === null) return;
   const { addresses } = pass.seen.recovery;
+  const seatless = [...seatlessAtLarge(pass)];
   pass.outlook = {
     outage: outage.id,
     state,
@@ -97,6 +99,7 @@ export function publishSituation(
         ? { isOrphan: true }
         : {}),
     })),
+    ...(seatless.length > 0 ? { seatless } : {}),
     choices: choicesOf(pass, fates).map((choice) => steadied(pass, choice)),
   };
 }

@@ -30,7 +30,7 @@ export function noteStops(pass: Pass, outage: Outage, fates: readonly MemberFate
   outage.stopped = stopped;
 }
 
-/** An operator's approval also vouches for the voters that have no seat. */
+/** An operator's approval also vouches for the voters that have no seat. It has named those whose ID is known. */
 export function noteApproval(pass: Pass, outage: Outage, fates: readonly MemberFate[]): void {
   const stop: Stop = { kind: 'ended', atMs: pass.seen.wallMs };
   const seatless = possibleVotersOf(pass).filter((id) => fates.every(({ seat }) => seat.id !== id));

@@ -1,6 +1,10 @@
+import { excerpt } from '../../base/printable-text.ts';
+import { etcdId } from '../../protocol/identifiers.ts';
+import type { EtcdMember } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import { type Membership, memberOf } from '../members/membership.ts';
-import { type Pass, seatsOf, slotsOf } from '../pass.ts';
+import { SEATLESS_MAX, type SeatlessVoter } from '../../protocol/record/recovery.ts';
+import { type Membership, memberOf, witnessesOf } from '../members/membership.ts';
+import { everySeatOf, type Pass, seatsOf, slotsOf } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
 
 /*
@@ -27,6 +31,51 @@ export function recordVoters(pass: Pass, membership: Membership | null): void {
     const { certain, uncertain } = votersBySeats(pass);
     if (uncertain.length === 0) epoch.voters = certain.toSorted();
   }
+  const seatless =
+    membership === null
+      ? [...(epoch.seatless ?? []), ...unconfirmedVotersOf(pass)]
+      : seatlessAmong(pass, membership.members);
+  const byId = new Map(seatless.map((voter) => [voter.id, voter]));
+  if (byId.size === 0) delete epoch.seatless;
+  else epoch.seatless = [...byId.values()].slice(0, SEATLESS_MAX);
+}
+
+/** Voters may have been added since a scheduler last saw a quorum. A member that lags also lists our former members. */
+function unconfirmedVotersOf(pass: Pass): readonly SeatlessVoter[] {
+  const { epoch, size } = pass.record;
+  return witnessesOf(pass)
+    .filter(({ probe }) => probe.clusterId === epoch.clusterId)
+    .flatMap(({ probe }) => seatlessAmong(pass, probe.localMembers))
+    .filter(({ name }) => !slotsOf(size).includes(name));
+}
+
+function seatlessAmong(pass: Pass, members: readonly EtcdMember[]): readonly SeatlessVoter[] {
+  const seated = everySeatOf(pass).map((seat) => memberOf({ members }, seat));
+  return members
+    .filter((member) => !member.isLearner && !seated.includes(member))
+    .map(({ id, name, peerUrls: [url = id] }) => ({
+      id,
+      name: excerpt(name) || id,
+      address: excerpt(url.replace(/^\w+:\/\//, '')),
+    }));
+}
+
+/** Earlier releases stored only the ID of such a voter. */
+export function seatlessVotersOf(pass: Pass): readonly SeatlessVoter[] {
+  const { voters = [], seatless = [] } = pass.record.epoch;
+  const bare = voters.filter((id) => etcdId.safeParse(id).success && seatless.every((one) => one.id !== id));
+  return [...seatless, ...bare.map((id) => ({ id, name: id, address: id }))].filter(({ id }) =>
+    everySeatOf(pass).every(({ data }) => data?.memberId !== id),
+  );
+}
+
+/** Only an operator's approval confirms that a voter without a seat is off (rule E8). */
+export function seatlessAtLarge(pass: Pass): readonly SeatlessVoter[] {
+  return seatlessVotersOf(pass).filter(({ id }) => pass.record.outage?.stopped?.[id] === undefined);
+}
+
+export function describeSeatless(voters: readonly SeatlessVoter[]): string {
+  return voters.map(({ name, address }) => `${name} on ${address}`).join(' and ');
 }
 
 /** An adopted cluster may have any number of voters that were never found, until a quorum has listed them. */
@@ -73,6 +122,7 @@ function votersOf(pass: Pass): Voters {
   const { epoch, intent } = pass.record;
   const { certain, uncertain } =
     epoch.voters === undefined ? votersBySeats(pass) : votersByList(pass, epoch.voters);
+  const added = seatlessVotersOf(pass).flatMap(({ id }) => (certain.includes(id) ? [] : id));
   const changing = startedSeats(pass)
     .map(({ id }) => id)
     .filter((id) => id === intent?.add?.seat);
@@ -80,7 +130,7 @@ function votersOf(pass: Pass): Voters {
     changing.push(intent.remove.seat ?? intent.remove.memberId);
   return {
     certain: certain.filter((id) => !changing.includes(id)),
-    uncertain: [...new Set([...uncertain, ...changing])],
+    uncertain: [...new Set([...uncertain, ...added, ...changing])],
   };
 }
 
@@ -96,8 +146,12 @@ export function isQuorum(pass: Pass, members: readonly string[]): boolean {
   return certain.filter((id) => members.includes(id)).length >= quorumOf(certain.length + others.length);
 }
 
-/** Whether a majority of the voters may exist that includes none of these members. */
+/**
+ * Whether a majority of the voters may exist that includes none of these members. One voter without a seat is enough for
+ * that, because whoever manages it may have changed the member list again.
+ */
 export function mayHaveQuorumWithout(pass: Pass, members: readonly string[]): boolean {
+  if (seatlessVotersOf(pass).some(({ id }) => !members.includes(id))) return true;
   const { certain, uncertain } = votersOf(pass);
   const othersIn = (voters: readonly string[]): number => voters.filter((id) => !members.includes(id)).length;
   return othersIn(certain) + othersIn(uncertain) >= quorumOf(certain.length + othersIn(uncertain));

@@ -92,11 +92,25 @@ export function lossOfRecovery(pass: Pass, recovery: Recovery): WriteLoss {
 
 export function riskOfRecovery(pass: Pass, recovery: Recovery): Risk {
   if (recovery.kind !== 'quorum-loss') return { loss: { kind: 'requested' } };
+  return riskOf(pass, recoveredDisksOf(pass, recovery), recovery.file?.committedRevision ?? null);
+}
+
+/** The times at which a disk and a revision were current are noted a few seconds apart. */
+const NOTED_APART_MS = 5_000;
+
+/** Changes to users and roles have no revision, so only a disk can prove since when none of them is missing. */
+export function mayLoseOlderUsers(pass: Pass, recovery: Recovery): boolean {
+  const { loss } = riskOfRecovery(pass, recovery);
+  const { loss: byDisks } = riskOf(pass, recoveredDisksOf(pass, recovery), null);
+  if (loss.kind !== 'possible' || byDisks.kind !== 'possible') return false;
+  return (byDisks.boundMs ?? Infinity) > (loss.boundMs ?? 0) + NOTED_APART_MS;
+}
+
+function recoveredDisksOf(pass: Pass, recovery: Recovery): readonly DraftSeat[] {
   const intact = disksCoveredBy(recovery.members, sourceSeatOf(recovery)).filter(
     ({ log }) => log?.damage === null,
   );
-  const disks = intact.flatMap(({ seat }) => seatById(pass, seat) ?? []);
-  return riskOf(pass, disks, recovery.file?.committedRevision ?? null);
+  return intact.flatMap(({ seat }) => seatById(pass, seat) ?? []);
 }
 
 /** Lists the possible sources, best first. The losses assume that the logs turn out to be intact. */

@@ -29,6 +29,13 @@ export function meetCondition(stage: Stage, { advice, command }: Status): 'run' 
   if (/a member’s host or the archive is back|add an agent or bring a host back/.test(advice))
     replaceHardware(stage);
   if (advice.includes('make sure that they are off')) for (const host of hostsIn(command)) world.reboot(host);
+  for (const { host, commandLine, kill } of advice.includes('never start it again')
+    ? world.etcd.running
+    : []) {
+    if (!command.split(' ').includes(`${host}:${commandLine.peerPort}`)) continue;
+    if (world.hosts.includes(host)) world.reboot(host);
+    else kill('SIGKILL');
+  }
   for (const host of advice.includes('until you stop that etcd') ? hostsIn(advice) : []) {
     world.killSupervisor(host, { orphan: false });
     world.killEtcd(host);

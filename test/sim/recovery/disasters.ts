@@ -12,6 +12,7 @@ import {
   switchOn,
   waitFor,
 } from './disaster.ts';
+import { FOREIGN_VOTER_DISASTERS } from './foreign-voters.ts';
 import { OLD_DATA_DISASTERS } from './old-data-disasters.ts';
 import { PATIENCE_MS } from './operator.ts';
 import { PLACE_DISASTERS } from './place-disasters.ts';
@@ -30,6 +31,7 @@ export const DISASTERS: Readonly<Record<DisasterName, Disaster>> = {
   ...SILENT_HOST_DISASTERS,
   ...OLD_DATA_DISASTERS,
   ...PLACE_DISASTERS,
+  ...FOREIGN_VOTER_DISASTERS,
   'disks-kept': {
     ends: 'resumed',
     strike: async (scene) => {

@@ -22,7 +22,9 @@ test('an operator who is told to bring a master back waits for it, however long 
   await formCluster(world, 1_000);
   await destroy(stage, world.seatHosts().slice(1));
   await world.runUntil('the scheduler asks', () => world.outlook()?.state === 'asking', PATIENCE_MS);
-  world.failOverMaster(6 * PATIENCE_MS);
+  world.failOverMaster(PATIENCE_MS);
+  const isNoticed = (): boolean => world.view()?.mesos.subscribed === false;
+  await world.runUntil('the scheduler misses the master', isNoticed, PATIENCE_MS);
   const operator = createOperator(stage);
   const isRecovered = (): boolean => {
     operator.attend();
