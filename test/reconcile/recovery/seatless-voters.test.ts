@@ -43,7 +43,7 @@ describe('voters without a seat', () => {
     world.untilEpoch(2);
     expect(world.report?.result?.loss).toEqual({
       kind: 'possible',
-      boundMs: expect.toSatisfy((boundMs) => boundMs >= 120_000),
+      boundMs: expect.toSatisfy((boundMs) => (boundMs ?? Infinity) >= 120_000),
     });
     expect(world.report?.reason).toContain('confirmed as off by an operator: other-0 on');
     expect(schemaOf(world)).toBeLessThan(9);

@@ -41,12 +41,12 @@ export function createOperator(stage: Stage, override: SourceChoice | null = nul
 
   const follow = (status: Status): void => {
     const { outlook, advice } = status;
+    world.story.add('operator', `reads: ${advice} ${status.command}`, outlook.message);
     // Masters come back by themselves. Until one has, the advice has not been followed.
     if (advice.includes('Bring a Mesos master back first')) return;
     const times = followed.get(keyOf(status)) ?? 0;
     const quoted = `"${advice} ${status.command}"`;
     assert(times < REPEATS_MAX, `advice violated: ${quoted} was followed ${times} times: ${outlook.message}`);
-    world.story.add('operator', `reads: ${advice} ${status.command}`, outlook.message);
     const isAllBack = times > 0 && !world.hosts.some((host) => world.isOff(host) || world.isMarkedGone(host));
     hasGivenUp = isAllBack && outlook.state === 'stuck' && advice.includes('nothing to recover from');
     const command = meetCondition(stage, status) === 'run' ? commandOf(status, source) : null;
