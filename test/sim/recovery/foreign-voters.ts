@@ -90,6 +90,10 @@ async function addVoter(world: World, host: string, name: string): Promise<void>
   assert(leader !== undefined, 'a healthy cluster has a leader');
   const [peerUrl, clientUrl] = [`http://${host}:2380`, `http://${host}:2379`];
   await clientOf(world, leader).memberAddVoter(peerUrl, never);
+  const { applied, clusterId } = leader.data;
+  // etcd refuses to join through a member that does not list it yet.
+  while ([...world.etcd.running].some(({ data }) => data.clusterId === clusterId && data.applied < applied))
+    await world.clock.sleep(10);
   const members = [...leader.data.members.values()];
   const flags = {
     name,
