@@ -349,3 +349,20 @@ test('a pause of the scheduler does not use up an uninstall’s wait for the las
   Object.assign(clock, { pausedMs: () => 5_000 });
   expect(kept.archiving.observe().closing?.waitedMs).toBe(before);
 });
+
+test('a recovery that reads the archive also gets the full backup that only the copy could store', async () => {
+  const { member, store, second, faults, kept, view, copied, until, choose } = setUp();
+  await copied();
+  faults.isArchiveAway = true;
+  member.write(1);
+  await until(() => view().isFed === true);
+  const before = fullsIn(second).length;
+  member.authRevision = 2n;
+  await until(() => fullsIn(second).length > before);
+  faults.isArchiveAway = false;
+  await choose();
+  const source = await kept.archiving.openSource(kept.record, never);
+  const listed = await Array.fromAsync(source.store.list('', { signal: never }), ({ key }) => key);
+  expect(listed).toContain(fullsIn(second).at(-1));
+  expect(fullsIn(store)).not.toContain(fullsIn(second).at(-1));
+});

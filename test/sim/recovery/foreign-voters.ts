@@ -76,13 +76,15 @@ async function addVoters(scene: Scene, count: number): Promise<readonly string[]
     const serves = (): boolean => foreignOf(world).some((one) => one.host === host && one.serving);
     await world.runUntil('the voter serves', serves, PATIENCE_MS);
   }
+  // The supervisors' lists must show that the last voter has started.
+  await world.run(3_000);
   return hosts;
 }
 
 async function showToScheduler({ world }: Scene): Promise<void> {
   world.startScheduler();
-  const isSeen = (): boolean => world.blocked().some(({ code }) => code === 'foreign-member');
-  await world.runUntil('status names the voters', isSeen, PATIENCE_MS);
+  const isSeen = (): boolean => (world.health()?.voters ?? 0) > world.size;
+  await world.runUntil('status counts the voters', isSeen, PATIENCE_MS);
 }
 
 async function addVoter(world: World, host: string, name: string): Promise<void> {
