@@ -232,7 +232,10 @@ describe('a new member', () => {
     world.member('etcd-0').hash = 8;
     world.suspects = ['etcd-0', 'etcd-1', 'etcd-2'];
     const replace = { kind: 'pod', verb: 'replace', slot: 'etcd-1', force: false, by } as const;
-    expect(world.tell(replace)).toMatchObject({ outcome: 'refused', hint: expect.stringContaining('leader move') });
+    expect(world.tell(replace)).toMatchObject({
+      outcome: 'refused',
+      hint: expect.stringContaining('leader move'),
+    });
     world.loseAgent('etcd-2');
     wait(world, 10);
     expect(actionLog(world).filter((deed) => deed.startsWith('member-'))).toEqual([]);

@@ -19,7 +19,7 @@ interface Scene extends Stage {
 }
 
 /** The scheduler compares the members a minute after its start, and reports a difference that it finds twice. */
-const COMPARED_MS = 65_000;
+const COMPARED_MS = 70_000;
 /** Longer than a member may serve wrong data. */
 const UNATTENDED_MS = 25_000;
 
@@ -87,7 +87,8 @@ async function damageMembers(stage: Stage): Promise<Scene> {
   if (random.chance(0.5)) members.sort((one, other) => Number(leads(other)) - Number(leads(one)));
   const victims = members.slice(0, random.chance(0.25) ? 2 : 1);
   for (const victim of victims) {
-    const lacks = victim === victims[0] && random.chance(0.35);
+    const { revision, compactRevision } = victim.data.store;
+    const lacks = victim === victims[0] && random.chance(0.35) && revision > compactRevision;
     const what = lacks ? 'lacks its last write' : 'has a wrong value';
     say(`the ${leads(victim) ? 'leader' : 'follower'} on ${victim.host} ${what}`);
     if (lacks) loseLastWrite(victim.data.store);

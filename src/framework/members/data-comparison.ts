@@ -175,7 +175,10 @@ export class DataComparison {
     const [first] = answers.values();
     if (first !== undefined) this.#noteCompaction(first.compactRevision, revisionOf(answers));
     if (differing.size > 0) {
-      const [slots, found] = [slotsOf((id) => differing.has(id)), { suspects: slotsOf((id) => !sound.has(id)) }];
+      const [slots, found] = [
+        slotsOf((id) => differing.has(id)),
+        { suspects: slotsOf((id) => !sound.has(id)) },
+      ];
       const isFirst = isRoutine && suspects.length === 0;
       if (isFirst) this.#memory.note(found);
       else this.#report(revisionOf(answers), slots, found);

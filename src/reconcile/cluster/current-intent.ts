@@ -58,8 +58,11 @@ function isDone(pass: Pass, membership: Membership, intent: Draft<Intent>): bool
   const isOldBack = !intent.committed && old?.lost === null;
   // A voter that somebody else has added is removed only as long as it has not started.
   const isForeign =
-    intent.remove?.seat === null && removing?.isLearner === false && !['', intent.slot].includes(removing.name);
-  if (intent.add === null) return removing === undefined || isForeign || (isOldBack && isServing(membership, old));
+    intent.remove?.seat === null &&
+    removing?.isLearner === false &&
+    !['', intent.slot].includes(removing.name);
+  if (intent.add === null)
+    return removing === undefined || isForeign || (isOldBack && isServing(membership, old));
   if (addSeat === undefined || addSeat.lost !== null) {
     // Keep the intent until `continueIntent` has removed the lost learner from the member list.
     if (mayStillBeAdded(pass, membership, intent)) return false;
@@ -85,7 +88,8 @@ export function continueIntent(pass: Pass, membership: Membership, intent: Draft
   }
   const objection = objectionToChanging(pass, membership, removing?.id);
   if (objection !== null) {
-    if (pass.blocked.every(({ code }) => code !== 'corrupt')) block(pass, 'corrupt', null, `${objection}. ${HOW_TO_DECIDE}`);
+    if (pass.blocked.every(({ code }) => code !== 'corrupt'))
+      block(pass, 'corrupt', null, `${objection}. ${HOW_TO_DECIDE}`);
     return;
   }
   if (intent.add !== null && adding?.isLearner !== false && !makeSourceLead(pass, membership)) return;

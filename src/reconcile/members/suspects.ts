@@ -38,7 +38,11 @@ export function makeSourceLead(pass: Pass, membership: Membership): boolean {
 }
 
 /** No member is added or removed unless a source stays, because the one that leaves may be the one that is right. */
-export function objectionToChanging(pass: Pass, membership: Membership, leaving: string | undefined): Objection {
+export function objectionToChanging(
+  pass: Pass,
+  membership: Membership,
+  leaving: string | undefined,
+): Objection {
   const hasNoSource = sourcesOf(pass, membership)?.every((id) => id === leaving) === true;
   return hasNoSource ? 'no member is added or removed while the data is in doubt' : null;
 }

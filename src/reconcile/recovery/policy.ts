@@ -2,9 +2,11 @@ import { formatAge } from '../../base/duration.ts';
 import { untestedOf } from '../../protocol/etcd-versions.ts';
 import type { Outage, WriteLoss } from '../../protocol/record/recovery.ts';
 import { timesOf } from '../clocks.ts';
+import { isCorrupt } from '../losses.ts';
 import { hasUnstartedDraft } from '../members/drafts.ts';
 import { isDisabled } from '../members/failing-launches.ts';
 import { contradictionOf, staleness } from '../members/staleness.ts';
+import { isSuspected } from '../members/suspects.ts';
 import type { RecoverySpec } from '../observation.ts';
 import { nameOf, type Pass, slotsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
@@ -120,6 +122,10 @@ export function whyNeverAutomatic(spec: RecoverySpec): string | null {
 function objectionToActingAlone(pass: Pass, fates: readonly MemberFate[], loss: WriteLoss): Objection {
   const { isAutomatic, maxLossMs } = pass.spec.recovery;
   if (!isAutomatic) return 'automatic recovery is disabled (--auto-reseed=false)';
+  const suspect = fates.find(
+    ({ seat, hasDisk }) => hasDisk && !isCorrupt(seat) && isSuspected(pass, null, seat),
+  );
+  if (suspect !== undefined) return `the data of ${nameOf(suspect.seat)} is in doubt`;
   return unknownMemberOf(pass, fates) ?? brakeOf(pass, fates) ?? excessOf(loss, maxLossMs);
 }
 

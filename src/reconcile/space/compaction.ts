@@ -19,7 +19,10 @@ export function compactExpired(pass: Pass, membership: Membership): void {
   const { archive, expiredRevision } = pass.seen;
   const { space, disruption } = pass.record;
   // A defragmentation that only waits must not stop the compaction, because it may wait for days.
-  const isComparing = space?.doubt !== undefined && verdictOf(pass, membership.set.voters) === null;
+  // A compaction would spoil a comparison, and etcd refuses it under the alarm.
+  const isComparing =
+    space?.doubt !== undefined &&
+    (space.doubt.alarms.length > 0 || verdictOf(pass, membership.set.voters) === null);
   const isBusy = space?.relief != null || isComparing || disruption?.kind === 'defragment';
   if (expiredRevision === null || isBusy) return;
   const isUrgent = usagesOf(membership).some(isLarge) && (archive?.lagMs ?? 0) >= ARCHIVE_MS_MAX;

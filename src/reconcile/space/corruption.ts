@@ -37,10 +37,16 @@ export function handleCorruption(pass: Pass, membership: Membership | null, spac
     return;
   }
   const voters = pass.record.seats.filter((seat) => memberOf(membership, seat)?.isLearner === false);
-  if (Object.keys(doubt.refused).length > 0)
-    block(pass, 'corrupt', null, `${describeCause(pass, doubt)}, and has not been shown to be right`);
-  else if (doubt.alarms.length > 0) endAlarm(pass, membership, verdict);
-  else if (voters.every(({ id }) => verdict.sound.has(id))) delete space.doubt;
+  const unproven = voters.find(
+    ({ id, lost }) => lost === null && (id in doubt.refused || !verdict.sound.has(id)),
+  );
+  if (unproven !== undefined) {
+    const remedy = `If that does not change, run \`etcd-mesos pod replace ${unproven.slot}\``;
+    const message = `${describeCause(pass, doubt)}; a majority agrees, but ${unproven.slot} has not been shown to serve the same data`;
+    block(pass, 'corrupt', null, `${message}. ${remedy}`);
+  } else if (doubt.alarms.length > 0) endAlarm(pass, membership, verdict);
+  else if (voters.every(({ id }) => verdict.sound.has(id)) && Object.keys(doubt.refused).length === 0)
+    delete space.doubt;
 }
 
 export function openDoubt({ seen }: Pass, space: DraftSpace): Draft<Doubt> {

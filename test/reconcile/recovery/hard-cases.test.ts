@@ -211,6 +211,17 @@ describe('a disk that is known to be corrupt', () => {
     return world;
   }
 
+  test('is not recovered from unasked while it is only suspected', () => {
+    const world = new RecoveryWorld({ hasArchive: true });
+    world.suspects = ['etcd-0'];
+    world.loseAgents('etcd-1', 'etcd-2');
+    world.run(5_000);
+    expect(world.last?.outlook).toMatchObject({
+      state: 'asking',
+      message: expect.stringContaining('in doubt'),
+    });
+  });
+
   test('loses to a sound disk with an equal log', () => {
     const world = worldWithCorruptSeat(5, 'etcd-2', 'etcd-3', 'etcd-4');
     world.untilEpoch(2);
