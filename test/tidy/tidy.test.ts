@@ -99,7 +99,7 @@ describe('the project', () => {
 
   it('has one version', () => {
     expect(VERSION).toBe(packageJson.version);
-    expect(/^## (.*)$/m.exec(textOf('CHANGELOG.md'))?.[1]).toBe(VERSION.replace(/\.0$/, ''));
+    expect(/^## (\d.*)$/m.exec(textOf('CHANGELOG.md'))?.[1]).toBe(VERSION.replace(/\.0$/, ''));
     const named = files
       .filter((file) => /^(README|docker\/Dockerfile|docs|package)/.test(file.path))
       .flatMap(
