@@ -27,10 +27,8 @@ export function releaseLeavingSeats(pass: Pass, membership: Membership | null): 
 
 function release(pass: Pass, membership: Membership | null, { seat, reason }: Draft<Leaving>): void {
   const refusal = objectionToDestroying(pass, membership, { kind: 'volume', seat });
-  if (
-    refusal?.code === 'old-data-kept' ||
-    (refusal?.code === 'volume-may-be-needed' && closeAsLastCopy(pass, seat))
-  ) {
+  const mayBeNeeded = refusal?.code === 'volume-may-be-needed' || refusal?.code === 'surplus-kept';
+  if (refusal?.code === 'old-data-kept' || (mayBeNeeded && closeAsLastCopy(pass, seat))) {
     setAside(pass, seat, null);
     return;
   }
@@ -55,7 +53,7 @@ function release(pass: Pass, membership: Membership | null, { seat, reason }: Dr
   }
 }
 
-/** If a recovery has no other source, turns the data of a replaced member into old data, which can be a source. */
+/** If a recovery has no other source, turns the data of a removed member into old data, which can be a source. */
 function closeAsLastCopy({ outlook, record, seen }: Pass, seat: DraftSeat): boolean {
   const { number: epoch, clusterId } = record.epoch;
   const isNothingLeft = outlook?.choices.length === 0 && (outlook.archiveRead || seen.archive === null);

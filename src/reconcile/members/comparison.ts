@@ -41,14 +41,18 @@ export interface Verdict {
   readonly differing: ReadonlySet<string>;
   /** Why the majority may be the one that is wrong. */
   readonly objection: string | null;
+  /** The members that equal the one that an operator trusts. That lets them run, but condemns no other (rule H3). */
+  readonly likeTrusted?: ReadonlySet<string>;
 }
+
+const keyOf = (one: Answer): string => `${one.revision} ${one.compactRevision} ${one.hash}`;
 
 export function judge(
   answers: ReadonlyMap<string, Answer>,
   voters: number,
   copies: readonly string[],
 ): Verdict {
-  const groups = Map.groupBy(answers, ([, one]) => `${one.revision} ${one.compactRevision} ${one.hash}`);
+  const groups = Map.groupBy(answers, ([, one]) => keyOf(one));
   const majority = [...groups.values()].find(({ length }) => length >= quorumOf(voters)) ?? [];
   const others = majority.length > 0 ? majority : [...answers];
   const differing = [...answers].filter(([, one]) => others.some(([, other]) => doDiffer(one, other)));
@@ -133,5 +137,8 @@ export function verdictOf(facts: Facts, voters: ReadonlySet<string>): Verdict | 
         id in refused && lost === null && voters.has(data?.memberId ?? '') && !answers.has(id),
     ) ||
     (trusted !== undefined && !verdict.sound.has(trusted));
-  return isDisputed ? { ...verdict, sound: new Set() } : verdict;
+  const standard = answers.get(trusted ?? '');
+  const alike = [...answers].filter(([, one]) => standard !== undefined && keyOf(one) === keyOf(standard));
+  const likeTrusted = new Set(alike.map(([id]) => id));
+  return { ...verdict, sound: isDisputed ? new Set() : verdict.sound, likeTrusted };
 }

@@ -123,7 +123,7 @@ function describeCause({ record }: Pass, { alarms: [alarm], refused }: Doubt): s
 function describeWait(pass: Pass, { trusted = '' }: Doubt, verdict: Verdict | null): string {
   const slot = seatById(pass, trusted)?.slot;
   if (slot !== undefined)
-    return `new members are filled from ${slot}. Replace each member that differs from it: \`etcd-mesos pod replace SLOT\``;
+    return `new members are filled from ${slot}. Replace each member that differs from it, first those that are down: \`etcd-mesos pod replace SLOT\``;
   const why =
     verdict?.objection == null
       ? ' until a majority of the voters report the same data hash'

@@ -6,11 +6,11 @@ import { type Membership, witnessesOf } from '../members/membership.ts';
 import { mayResume, resumptionOf } from '../members/safe-to-start.ts';
 import { makeSourceLead } from '../members/suspects.ts';
 import { type Draft, type DraftSeat, freshStatus, order, type Pass } from '../pass.ts';
-import { quorumOf } from '../quorum.ts';
+import { hasQuorum, quorumOf } from '../quorum.ts';
 
 /*
  * etcd refuses to start a member that differs from any peer, so one damaged peer keeps an intact member down. Such a
- * member is started without the check once it is shown to be right, or is trusted. If it cannot answer otherwise, it
+ * member is started without the check once it is shown to be right, or to equal a trusted one. If it cannot answer otherwise, it
  * also runs for one comparison, and is stopped again unless that clears it (rule E8).
  */
 
@@ -25,7 +25,7 @@ interface Scene {
   readonly doubt: Draft<Doubt>;
   readonly verdict: Verdict | null;
   readonly question: Question;
-  /** How many members run, or could be started for a comparison. */
+  /** How many members run, or could be started for a comparison. An operator's decision counts as one more. */
   readonly present: number;
 }
 
@@ -39,19 +39,33 @@ export function tendRefused(
   const refused = pass.record.seats.filter((seat) => seat.id in doubt.refused);
   const running = new Set(question.running.map(({ seat }) => seat.id));
   const waiting = refused.filter((seat) => !running.has(seat.id) && freshStatus(pass, seat) !== null);
-  const scene = { pass, membership, doubt, verdict, question, present: running.size + waiting.length };
+  const present = running.size + waiting.length + (doubt.trusted === undefined ? 0 : 1);
+  const scene = { pass, membership, doubt, verdict, question, present };
   for (const seat of refused) {
     const { id } = seat;
     const status = freshStatus(pass, seat);
-    if (isCorrupt(seat) || (running.has(id) && verdict?.sound.has(id) === true)) delete doubt.refused[id];
-    else if (status?.phase === 'running' && doubt.trusted === undefined) {
-      if (running.has(id) && hasFailedToClear(scene, seat)) doubt.refused[id] = scene.present;
-      if ((doubt.refused[id] ?? 0) >= scene.present)
-        stopEtcd(pass, seat, 'it has not been shown to be right');
+    if (isCorrupt(seat) || (running.has(id) && isCleared(verdict, id))) delete doubt.refused[id];
+    else if (status?.phase === 'running' && mayStop(scene, id)) {
+      if (running.has(id) && hasFailedToClear(scene, seat)) doubt.refused[id] = present;
+      if ((doubt.refused[id] ?? 0) >= present) stopEtcd(pass, seat, 'it has not been shown to be right');
     } else if (status?.differs === true || (status?.phase === 'stopped' && doubt.refused[id] !== 0)) {
       if (isWanted(scene, seat, status)) startUnchecked(pass, membership, seat);
     }
   }
+}
+
+function isCleared(verdict: Verdict | null, id: string): boolean {
+  return verdict?.sound.has(id) === true || verdict?.likeTrusted?.has(id) === true;
+}
+
+/** After an operator's decision, the refused members run if the quorum needs them, so that they can be replaced. */
+function mayStop({ pass, membership, doubt }: Scene, id: string): boolean {
+  if (doubt.trusted === undefined) return true;
+  if (membership === null || id === doubt.trusted) return false;
+  const healthy = new Set(membership.set.healthy);
+  for (const seat of pass.record.seats)
+    if (seat.id in doubt.refused) healthy.delete(seat.data?.memberId ?? '');
+  return hasQuorum({ ...membership.set, healthy });
 }
 
 function hasFailedToClear({ pass, verdict }: Scene, { id }: DraftSeat): boolean {
@@ -64,14 +78,13 @@ function isWanted(scene: Scene, { id }: DraftSeat, status: MemberStatus): boolea
   const isDecided = doubt.trusted !== undefined;
   // A comparison decides nothing unless a majority takes part beside the member that differs.
   const quorum = quorumOf(membership?.set.voters.size ?? pass.record.size);
-  const mayDecide = !isDecided && present > Math.max(quorum, doubt.refused[id] ?? 0);
+  const mayDecide = present > Math.max(quorum, doubt.refused[id] ?? 0);
   if (membership === null)
     return (isDecided || mayDecide) && witnessesOf(pass).every(({ probe }) => probe.leaderId === null);
   if (id === doubt.trusted) return true;
-  if (verdict?.sound.has(id) === true) return makeSourceLead(pass, membership);
-  return (
-    mayDecide && verdict !== null && id !== question.refused?.seat.id && !isFarBehind(membership, status)
-  );
+  if (isCleared(verdict, id)) return makeSourceLead(pass, membership);
+  if (!mayDecide || verdict === null || id === question.refused?.seat.id) return false;
+  return isDecided ? makeSourceLead(pass, membership) : !isFarBehind(membership, status);
 }
 
 function isFarBehind({ contact }: Membership, { floor }: MemberStatus): boolean {

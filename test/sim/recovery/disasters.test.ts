@@ -23,6 +23,12 @@ test('a recovery ends although every host is lost again after its repair', async
   expect(run.failure).toBeNull();
 });
 
+test('a volume that a scale-down has kept is a source when the last member is lost', async () => {
+  const { failure, story } = await runScenario({ scenario: 'disasters', seed: 5_100_060 });
+  expect(failure).toBeNull();
+  expect(story.join('\n')).toMatch(/from 5 to 1 members.*recovering from the disk of etcd-[1-4]/s);
+});
+
 test('while the archive is away, a replaced scheduler wakes up, and two recoveries read the copy', async () => {
   const { story } = await runScenario({ scenario: 'archive-away-twice', seed: 1 });
   expect(story.join('\n')).toMatch(/is paused.*straight to the copy.*is resumed/s);
