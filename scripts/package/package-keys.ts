@@ -173,6 +173,8 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   archiveKeepFulls: { key: 'archive.keep_fulls' },
   archiveKeepMs: { key: 'archive.keep_seconds' },
   archiveFormat: { key: 'archive.format' },
+  rehearseInto: { key: 'archive.rehearse_into' },
+  takeOverEpoch: { key: 'archive.take_over_epoch' },
   restoreWithNewCa: { key: 'archive.restore_with_new_ca' },
   // archive.s3_credentials_secret sets the variable of the AWS CLI, whose file may have several profiles.
   archiveS3CredentialsFile: null,

@@ -7,6 +7,7 @@ import { type InitialDataPorts, startFromArchive, withInitialSnapshot } from './
 import type { Archiving } from './archiving/archiving.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { RecordKeeper } from './record-keeper.ts';
+import { SchedulerError } from './scheduler-error.ts';
 import type { Monitor } from './view/monitor.ts';
 
 export interface TakeOverInput {
@@ -45,10 +46,20 @@ async function startOf(
     // If an uninstall was requested and the cluster record is gone, the uninstall has already finished.
     if (config.uninstall !== null) return null;
     const found = await firstStart(input, signal);
-    input.monitor.onStartWait(null);
-    const mustRestore = config.bootstrap === 'restore' && found.isEmpty === true;
-    const first = mustRestore ? await startFromArchive(found.record, input, signal) : found;
-    if (first.isEmpty === true) await input.archiving.assertNoArchive(input.monitor.onStartWait, signal);
+    const { onStartWait } = input.monitor;
+    onStartWait(null);
+    const isRehearsal = ports.archive?.rehearsed !== undefined;
+    if (isRehearsal && found.isEmpty !== true)
+      throw new SchedulerError(
+        'not-a-first-start',
+        `a rehearsal needs a Mesos without the cluster: ${found.text}`,
+        {
+          hint: 'Use another Mesos, or another --framework-name.',
+        },
+      );
+    const mustRestore = isRehearsal || (config.bootstrap === 'restore' && found.isEmpty === true);
+    const first = mustRestore ? await startFromArchive(found.record, input, onStartWait, signal) : found;
+    if (first.isEmpty === true) await input.archiving.assertNoArchive(onStartWait, signal);
     const record = await withInitialSnapshot(first.record, input, signal);
     await refuseFrozen(null, { config, store: ports.store, log });
     return { ...first, record, reason: 'no cluster record is stored' };

@@ -895,7 +895,7 @@ describe('starting with existing data', () => {
   /** Runs a scheduler until it has subscribed or failed, and returns its error. */
   async function startOnce({ clock, start }: ReturnType<typeof world>, ...options: Parameters<typeof start>) {
     const { scheduler, stop, run } = start(...options);
-    await clock.runUntil(() => run.ended || isSubscribed(scheduler)(), 5_000);
+    await clock.runUntil(() => run.ended || isSubscribed(scheduler)(), 60_000);
     stop.abort();
     await clock.runUntil(() => run.ended, 20_000);
     return run.error;
@@ -929,7 +929,8 @@ describe('starting with existing data', () => {
     const [{ clock, master, start }, archives] = [world(), createMemoryArchiveStore()];
     await sampleBackup(archives);
     master.answer('GET_FRAMEWORKS', { frameworks: [] });
-    const { scheduler, run } = start({ bootstrap: 'restore' }, archiveOn(archives), BAD);
+    const access = { ...archiveOn(archives), takesOverEpoch: 1 };
+    const { scheduler, run } = start({ bootstrap: 'restore' }, access, BAD);
     await clock.runUntil(isSubscribed(scheduler), 5_000);
     master.say(offersEvent(offers(3)));
     await clock.runUntil(() => run.ended, 10_000);
@@ -949,5 +950,21 @@ describe('starting with existing data', () => {
       epoch: { number: 1, phase: 'formed', clusterId: 'abc' },
       recovery: { kind: 'quorum-loss', choice: 'archive', by: '--bootstrap=restore' },
     });
+  });
+
+  it('rehearses only into an empty place, and is refused by the real one even without its option', async () => {
+    const [made, real, own] = [world(), createMemoryArchiveStore(), createMemoryArchiveStore()];
+    await sampleBackup(real);
+    const before = new Map(real.objects);
+    const into = (store: ArchiveStore) => ({ ...archiveOn(store), rehearsed: archiveOn(real) });
+    expect(await startOnce(made, {}, into(real))).toMatchObject({
+      hint: expect.stringContaining('empty') as string,
+    });
+    expect(await startOnce(made, {}, into(own))).toBeNull();
+    expect(stored(made.store)).toMatchObject({ cluster: 'etcd', archive: { made: false } });
+    const { scheduler } = made.start({ bootstrap: 'restore' }, archiveOn(real));
+    await made.clock.runUntil(() => scheduler.snapshot().archive?.state === 'refused', 5_000);
+    await made.clock.advance(30_000);
+    expect(real.objects).toEqual(before);
   });
 });

@@ -18,7 +18,7 @@ export const AS_ALICE = `${DIRECTLY} --cacert ca.pem --cert alice.crt --key alic
 export const readme = (text: string): CommandBlock =>
   commandBlocks('README.md').find(({ commands }) => commands.includes(text)) ?? expect.unreachable(text);
 
-async function startSite(operator: Operator, address: string, agentCount = 3): Promise<LocalCluster> {
+export async function startSite(operator: Operator, address: string, agentCount = 3): Promise<LocalCluster> {
   const agents = Array.from({ length: agentCount }, (_, at) => ({
     hostname: `agent${at + 1}`,
     cpus: 4,
@@ -52,7 +52,7 @@ export async function startCluster(
   return [operator, mesos];
 }
 
-async function awaitArchived(operator: Operator): Promise<void> {
+export async function awaitArchived(operator: Operator): Promise<void> {
   await until('the archive to catch up', PHASE_MS_MAX, async () => {
     const printed = await operator.run(`etcd-mesos status --json ${CONNECTION}`);
     const { archive, members } = publishedViewSchema.parse(JSON.parse(printed));

@@ -55,6 +55,8 @@ const COMMON = {
     keep_fulls: 2,
     keep_seconds: 86_400,
     given_up: 'lost-archive',
+    rehearse_into: 'rehearsal',
+    take_over_epoch: 3,
     restore_with_new_ca: true,
     format: 2,
   },

@@ -26,6 +26,8 @@ export interface ArchiveChecks extends ArchiveObserver {
   recordStored(record: ClusterRecord): void;
   /** Called when the cluster record is lost or rolled back. The next record may then lack the archive ID. */
   recordGone(): void;
+  /** Called when an operator allows a new archive in the place of this one. */
+  givenUp(id: string | null): void;
   /** Called when the members have compacted the history before this revision. */
   compacted(revision: bigint): void;
   /** Returns the last revision of a cluster that can be restored: 0 if there is none, `null` without an archive. */
@@ -62,6 +64,7 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
   const reported = new Map<string, bigint>();
   /** The archive ID, once a stored cluster record has marked the archive as created. */
   let createdId: string | null = null;
+  let givenUpId: string | null = null;
   /** The highest revision that an archiver had received while it used its spool. */
   let spooled = 0;
 
@@ -148,7 +151,7 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
       if (revision > (reported.get(archive.id) ?? 0n)) reported.set(archive.id, revision);
     },
     recordStored: ({ archive }) => {
-      if (createdId !== null && !(archive?.id === createdId && archive.made)) {
+      if (createdId !== null && createdId !== givenUpId && !(archive?.id === createdId && archive.made)) {
         onViolation(
           `the record refers to archive ${JSON.stringify(archive)}, but previously referred to ${createdId}`,
         );
@@ -157,6 +160,9 @@ export function createArchiveChecks(options: ArchiveChecksOptions): ArchiveCheck
     },
     recordGone: () => {
       createdId = null;
+    },
+    givenUp: (id) => {
+      givenUpId = id;
     },
     compacted: (revision) => {
       const archived = Math.max(spooled, ...[...reported.values()].map(Number));

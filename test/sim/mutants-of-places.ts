@@ -16,6 +16,16 @@ export const PLACE_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'rival-epoch-is-source',
+    about: 'a recovery offers the data of a later epoch that another cluster has started',
+    scenario: 'second-site',
+    replace: {
+      'src/framework/archiving/takeover.ts': {
+        ownEpochsOf: (original) => (archive, last) => ({ ...original(archive, last), store: archive.store }),
+      },
+    },
+  },
+  {
     name: 'unreadable-copy-is-empty',
     about: 'an empty cluster starts beside a copy whose key is wrong',
     scenario: 'site-lost-wrong-key',

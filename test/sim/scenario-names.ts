@@ -62,7 +62,8 @@ export type DisasterName = (typeof DISASTER_NAMES)[number];
  * `faults` injects random faults, and `disasters` a random disaster with random complications. `tls` switches, renews and
  * replaces certificates under random faults. `harm` makes the scheduler's host sick while clients are watched.
  * `cure` has members that crash until an option changes, and hosts with new addresses. `damage` has members that run with
- * wrong data. Every other name stands for one fixed course of events, in which the seed only varies the cluster and the timing.
+ * wrong data. In `second-site`, a restore elsewhere takes the places of a cluster that is only cut off.
+ * Every other name stands for one fixed course of events, in which the seed only varies the cluster and the timing.
  */
 export const SCENARIO_NAMES = [
   'faults',
@@ -71,6 +72,7 @@ export const SCENARIO_NAMES = [
   'harm',
   'cure',
   'damage',
+  'second-site',
   'stray-reservation',
   'recovery-forgotten',
   'store-fails',

@@ -16,6 +16,7 @@ import {
   worldFor,
 } from './recovery/disaster-run.ts';
 import { MEMBER_SIZES, OLD_DATA_DISASTERS } from './recovery/old-data-disasters.ts';
+import { secondSiteScriptOf } from './recovery/second-site.ts';
 import { DISASTER_NAMES, type DisasterName, type ScenarioName } from './scenario-names.ts';
 import { formCluster, isHealthy, settle } from './settling.ts';
 import type { SimStorage } from './sim-config.ts';
@@ -181,6 +182,7 @@ function scriptOf(
   }
   if (scenario === 'cure') return cureScriptOf(seed, chance);
   if (scenario === 'damage') return damageScriptOf(seed, chance);
+  if (scenario === 'second-site') return secondSiteScriptOf(seed, chance);
   if (scenario === 'harm') return harmScriptOf(seed, chance);
   if (scenario === 'stray-reservation')
     return { world: { size: 3, hosts: 4, latencyMs: 1 }, play: leaveStrayReservation };

@@ -41,8 +41,8 @@ export interface SimArchive {
   putBack(): void;
   /** Sets whether every call times out, or every read fails because the schedulers have another key. */
   ail(ailment: 'hangs' | 'wrong key' | null): void;
-  /** Takes a snapshot of the storage. The returned function goes back to it. */
-  remember(): () => void;
+  /** Takes a snapshot of the storage, or of these objects. The returned function goes back to it. */
+  remember(objects?: ReadonlyMap<string, Buffer>): () => void;
   /** Whether a scheduler on this host can read the storage now. */
   isReadable(host: string): boolean;
   /** The schedulers' spools, by host. */
@@ -272,8 +272,8 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
     ail: (next) => {
       ailment = next;
     },
-    remember: () => {
-      const objects = new Map(storage.objects);
+    remember: (given = storage.objects) => {
+      const objects = new Map(given);
       return () => {
         storage = createMemoryArchiveStore({ grows });
         for (const [key, bytes] of objects) storage.objects.set(key, bytes);

@@ -40,6 +40,8 @@ export interface World {
   readonly zooKeeperHost: string | null;
   /** What the next scheduler is started with. `orderKey` only names the key that opens the archived CA. */
   readonly site: { bootstrap: 'auto' | 'restore'; orderKey: string; restoresWithNewCa: boolean };
+  /** Restarts the schedulers with `--archive-given-up` for the archive in the record. */
+  giveUpArchive(): void;
   /** `null` if nothing is archived. */
   readonly archive: SimArchive | null;
   /** Returns the problems found in the archive's contents. */

@@ -262,6 +262,7 @@ export function createWorld(options: WorldOptions): World {
   });
   const { archive, checks: archiveChecks } = places;
   const site: World['site'] = { bootstrap: 'auto', orderKey: 'the kept key', restoresWithNewCa: false };
+  let givenUp: string | null = null;
   const disk = createSimDisk(etcd, {
     ...epochs.founding,
     deleting: (host, data) => epochs.deleting(host, data),
@@ -412,7 +413,9 @@ export function createWorld(options: WorldOptions): World {
         link: mesos.transport(host),
         members: createSimMembers({ clock, network, members, fromHost: host, onDone }),
         archive:
-          archive === null ? null : (own) => ({ ...archive.access({ host, clock: own }), restoresWithNewCa }),
+          archive === null
+            ? null
+            : (own) => ({ ...archive.access({ host, clock: own }), restoresWithNewCa, givenUp }),
       };
     },
     onFailure: (text) => failures.push(text),
@@ -878,6 +881,11 @@ export function createWorld(options: WorldOptions): World {
       // With the record gone, the reported log positions exist only on the members' volumes.
       invariants.schedulerGone();
       if (wasSizeRequested || acceptedSize !== sizeOption) openSizeRequest = acceptedSize;
+    },
+    giveUpArchive: () => {
+      givenUp = state.record()?.archive?.id ?? null;
+      schedulers.kill('to set --archive-given-up', 1_000, 'all');
+      archiveChecks.givenUp(givenUp);
     },
     get isRecordRolledBack() {
       return isRecordRolledBack;

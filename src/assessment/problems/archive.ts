@@ -67,12 +67,18 @@ export const ARCHIVE_PROBLEMS = {
       'etcd compacted or skipped revisions before they were read. They cannot be restored. A new full backup starts by itself, and ends the warning.',
     next: TEST_NOW,
   }),
+  'archive-in-use': row('warning', 'data', 'SchedulerAbsent', {
+    meaning:
+      'A restore watches whether the cluster [still lives](lost-site.md#if-the-cluster-still-lives), or has found that it does.',
+    remedy: 'Wait a minute. If the message asks, restart the scheduler with one of its answers.',
+  }),
   'archive-incomplete': row('grave', 'data', 'NoUsableBackup', {
     meaning: 'No full backup and log lead to the newest revision.',
     next: TEST_NOW,
   }),
   'archive-refused': row('grave', 'data', 'ArchiveStalled', {
-    meaning: 'The archive belongs to another cluster, is missing, is damaged, or has another writer.',
+    meaning:
+      'The archive belongs to another cluster, is missing, is damaged, or has [another writer](lost-site.md#two-clusters-claim-the-backups).',
     remedy: 'Only a copy gets new backups until you fix the cause in the message.',
     next: CHECK,
   }),

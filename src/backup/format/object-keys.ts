@@ -9,6 +9,7 @@ import { createHash } from 'node:crypto';
  *     epochs/<epoch>/packs/<group>/<from>-<to>    in format 3, segments that were moved into one object
  *     epochs/<epoch>/fulls/<full>/data            the etcd snapshot, in format 2 compressed with zstd
  *     epochs/<epoch>/fulls/<full>/full.json       the backup's metadata, which marks the backup as complete
+ *     life.json                                   the scheduler's latest sign of life
  *     recoveries/<hash of the ID>.json            the report of a recovery
  *     tests.json                                  the results of the last test restores
  *     tls/keys                                    the CAs' keys and the list of certificates, encrypted
@@ -17,6 +18,7 @@ import { createHash } from 'node:crypto';
  * Numbers are zero-padded so that keys sort in numeric order.
  */
 export const ARCHIVE_KEY = 'archive.json';
+export const LIFE_KEY = 'life.json';
 export const TESTS_KEY = 'tests.json';
 export const TLS_KEY = 'tls/keys';
 export const EPOCHS_PREFIX = 'epochs/';

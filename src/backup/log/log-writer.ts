@@ -281,5 +281,6 @@ function fenced(key: string, header: SegmentHeader, generation: number): Archive
     'fenced',
     `another scheduler has taken over: ${key} was written by generation ${header.generation} ` +
       `(this scheduler is generation ${generation})`,
+    { hint: 'If that is a mistake, stop it, and restart this scheduler.' },
   );
 }

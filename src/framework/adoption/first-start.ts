@@ -29,6 +29,7 @@ export interface FirstStart {
   readonly isEmpty?: boolean;
 }
 
+export type OnWait = Monitor['onStartWait'];
 export type FirstStartPorts = OperatorClientOptions & AdoptionPorts & OldClusterPorts;
 export interface FirstStartInput {
   readonly config: SchedulerConfig;

@@ -1,4 +1,3 @@
-import type { Finding } from '../../assessment/problems.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
@@ -14,12 +13,13 @@ import { BY_BOOTSTRAP_RESTORE, newRecovery } from '../../reconcile/recovery/new-
 import { tlsFromArchive } from '../../reconcile/tls/archived-state.ts';
 import { newTlsRecord } from '../../reconcile/tls/wanted-state.ts';
 import type { ArchiveAccess } from '../archiving/archive-access.ts';
-import { type Look, lookAt, type Place, placesIn } from '../archiving/places.ts';
+import { type Look, lookAt, ONLY_READS, type Place, placesIn } from '../archiving/places.ts';
 import type { SchedulerConfig } from '../config.ts';
 import type { RecoveryPorts } from '../recovery/recovery-ports.ts';
 import { SchedulerError } from '../scheduler-error.ts';
 import { lookAtKeys } from '../tls/tls-archiver.ts';
-import type { FirstStart } from './first-start.ts';
+import type { FirstStart, OnWait } from './first-start.ts';
+import { awaitNoWriter } from './living-writer.ts';
 import { isUnconfirmed } from './seats-found-in-offers.ts';
 
 /* To start a cluster with existing data, the scheduler adds a pending recovery to the first cluster record. */
@@ -73,15 +73,18 @@ export async function withInitialSnapshot(
 export async function startFromArchive(
   fresh: ClusterRecord,
   { config: { spec }, ports }: { readonly config: SchedulerConfig; readonly ports: InitialDataPorts },
+  onWait: OnWait,
   signal: AbortSignal,
 ): Promise<FirstStart> {
-  const { archive: access, authorities, clock, ids } = ports;
+  const { archive: access, authorities, clock, ids, log } = ports;
   if (access === null)
     throw cannotRestore({
       message: '--archive is not set',
       hint: 'Set --archive to the archive of the lost cluster.',
     });
-  const looks = await lookAtAll(access, clock, signal);
+  const { rehearsed } = access;
+  if (rehearsed) await assertUnused(access, clock, signal);
+  const looks = await lookAtAll(rehearsed ?? access, clock, signal);
   const source = placeToRestore(looks.map(({ seen }) => seen));
   if ('message' in source) throw cannotRestore(source);
   // The new epoch's number must be new to every place, even to one whose last epoch restores nothing.
@@ -98,6 +101,13 @@ export async function startFromArchive(
   const keys = keysToRestore(isOpen ? [] : [...found.values()]);
   if (keys.kind === 'unreadable' && access.restoresWithNewCa !== true)
     throw cannotRestore({ message: keys.problem, hint: ORDER_KEY_HINT });
+  const archives = looks.flatMap(({ archive }) => archive ?? []);
+  if (rehearsed) {
+    // Any other scheduler takes the CAs' keys from its own places later.
+    const wanted = keys.kind === 'holds' ? keys.tls.authorities.map((one) => one.id) : [];
+    for (const { store } of archives) await lookAtKeys(store, authorities?.packing, wanted, signal);
+  } else if (access.takesOverEpoch !== number)
+    await awaitNoWriter({ archives, epoch: number, onWait, clock, log }, signal);
   const recovery = newRecovery({
     cluster,
     epoch: number + 1,
@@ -113,13 +123,18 @@ export async function startFromArchive(
     }),
     cluster,
     epoch: { ...fresh.epoch, number, source: { kind: 'adopted' }, phase: 'formed', clusterId },
-    // If only the copy is left, the archive is created again with its ID, so that the copy goes on.
-    archive: { id, place: access.place, made: found.has('archive') },
+    // If only the copy is left, the archive is created again with its ID, so that the copy goes on. A rehearsal gets
+    // another ID, so that the real places refuse it even if it is restarted without its option.
+    archive: {
+      id: rehearsed ? ids.uuid() : id,
+      place: access.place,
+      made: !rehearsed && found.has('archive'),
+    },
     recovery: { ...recovery, choice: 'archive' },
   };
   return {
     record,
-    text: `restoring cluster ${cluster} from epoch ${source.end.newestEpoch} in ${source.place}`,
+    text: `${rehearsed ? 'rehearsing the restore of' : 'restoring'} cluster ${cluster} from epoch ${source.end.newestEpoch} in ${source.place}`,
   };
 }
 
@@ -133,13 +148,19 @@ function cannotRestore({ message, hint }: Required<Obstacle>): SchedulerError {
 
 async function lookAtAll(access: ArchiveAccess, clock: Clock, signal: AbortSignal): Promise<readonly Look[]> {
   const looks = await Promise.all(
-    placesIn(access, clock, null).map((place) => lookAt(place, { clock }, signal)),
+    placesIn(access, clock, null, ONLY_READS).map((place) => lookAt(place, { clock }, signal)),
   );
   signal.throwIfAborted();
   return looks;
 }
 
-export type OnWait = (reason: Finding | null) => void;
+async function assertUnused(access: ArchiveAccess, clock: Clock, signal: AbortSignal): Promise<void> {
+  const { seen } = await lookAt(placesIn(access, clock, null)[0], { clock }, signal);
+  if (seen.kind === 'absent') return;
+  const why = seen.kind === 'holds' ? 'already holds an archive' : `cannot be used: ${seen.problem}`;
+  const hint = 'Give --rehearse-into a new or an empty directory.';
+  throw cannotRestore({ message: `${seen.place} ${why}`, hint });
+}
 
 const RETRY_FIRST_MS = 1_000;
 const RETRY_MAX_MS = 30_000;

@@ -18,6 +18,8 @@ export interface PlaceAccess {
    * @param options.mayBeReadOnly accept a store that can only be read, for example because its disk is full
    */
   open(signal: AbortSignal, options?: { readonly mayBeReadOnly: boolean }): Promise<ArchiveStore>;
+  /** Given if `open` changes the place, for example to test it. */
+  readonly openToRead?: (signal: AbortSignal) => Promise<ArchiveStore>;
   readonly limits: Partial<ArchiverLimits>;
   /** Removes the backups that are old at `confirmedMs`. If `null`, all backups are kept. */
   readonly retain: ((archive: Archive, confirmedMs: number, signal: AbortSignal) => Promise<void>) | null;
@@ -34,6 +36,10 @@ export interface PlaceAccess {
 export interface ArchiveAccess extends PlaceAccess {
   /** `--restore-with-new-ca` */
   readonly restoresWithNewCa?: boolean;
+  /** `--take-over-epoch` */
+  readonly takesOverEpoch?: number | null;
+  /** With `--rehearse-into`, this is that directory, and these are the real places, which are only ever read. */
+  readonly rehearsed?: ArchiveAccess;
   /** The archive ID from `--archive-given-up`, or `null`. That archive is permanently lost and may be replaced. */
   readonly givenUp: string | null;
   /** The format from `--archive-format`. See `FormatChoice`. */

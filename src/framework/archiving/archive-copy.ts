@@ -55,7 +55,7 @@ export class ArchiveCopy {
     this.#options = options;
     this.#lag = new Lag(options.clock);
     this.#source = this.#newFollower();
-    const [view, onUpgrade] = [() => this.#asArchive(), () => this.#turn.abort()];
+    const [view, onUpgrade] = [() => this.#asArchive(), () => this.reopen()];
     this.#watch = watchArchive({ ...options.place, view }, options.clock, ended, options.housekeeping);
     this.#format = new FormatKeeper(
       { ...options, view, segmentMs: options.own.limits.segmentMs, onUpgrade },
@@ -106,6 +106,11 @@ export class ArchiveCopy {
       testObstacle: tests?.testObstacle ?? null,
       lastSurvey: this.#watch.published(this.#asArchive(), this.#record?.epoch.number ?? 0),
     };
+  }
+
+  /** Opens the copy anew, which checks whose it is. */
+  reopen(): void {
+    this.#turn.abort();
   }
 
   /** Never rejects. */

@@ -104,7 +104,7 @@ export class ArchiveWriter {
 
   async flush(signal: AbortSignal): Promise<void> {
     const { access, clock } = this.#options;
-    if (!isFormed(await this.#options.claims.firstPass((pass) => pass.record, signal))) return;
+    if (!hasDataFor(access, await this.#options.claims.firstPass((pass) => pass.record, signal))) return;
     if (this.#isBackingOff) this.restartNow();
     let progress = { revision: '', atMs: 0 };
     // Wait only for the revisions received so far, because a running cluster keeps producing new ones.
@@ -141,7 +141,10 @@ export class ArchiveWriter {
   async #archive(status: ArchivingStatus, signal: AbortSignal): Promise<void> {
     const { access, clock, ids, report, claims, copy, formats } = this.#options;
     if (status.state.kind === 'waiting') status.state = { kind: 'waiting', problem: null };
-    const formed = await claims.firstPass(({ record }) => (isFormed(record) ? record : null), signal);
+    const formed = await claims.firstPass(
+      ({ record }) => (hasDataFor(access, record) ? record : null),
+      signal,
+    );
     if (status.state.kind === 'waiting') status.state = { kind: 'starting', problem: null };
     const onSilence = (problem: string): void => {
       status.state = { kind: 'away', problem };
@@ -209,6 +212,15 @@ export class ArchiveWriter {
     this.#refusal = problem;
     return error.code !== 'fenced';
   }
+}
+
+/** A rehearsal begins with the real cluster's epoch, which it reads from the real places, and never writes. */
+export function isBorrowed({ rehearsed }: ArchiveAccess, { archive, epoch }: ClusterRecord): boolean {
+  return rehearsed !== undefined && archive?.made === false && epoch.source.kind === 'adopted';
+}
+
+export function hasDataFor(access: ArchiveAccess, record: ClusterRecord): boolean {
+  return isFormed(record) && !isBorrowed(access, record);
 }
 
 export function isFormed({ epoch }: ClusterRecord): boolean {

@@ -1,7 +1,6 @@
 import type { Archiver } from '../../backup/archiver/archiver.ts';
 import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
 import type { SpareHasher } from '../../backup/archiver/proof-taker.ts';
-import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
 import { laterOf } from '../../backup/backend/revision-key.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import type { Archive } from '../../backup/log/archive.ts';
@@ -11,26 +10,25 @@ import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import { runningClock } from '../../base/running-clock.ts';
 import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
-import { highestUint64 } from '../../protocol/identifiers.ts';
-import { securestClientUrlOf } from '../../protocol/launch.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import { timesOf } from '../../reconcile/clocks.ts';
-import { hidesStatus } from '../../reconcile/members/etcd-authentication.ts';
 import type { ObservedArchive } from '../../reconcile/observation.ts';
 import { bestPlace } from '../../reconcile/places/best-place.ts';
 import { PLACE_WORDS, type SeenPlace } from '../../reconcile/places/sight.ts';
-import { awaitEmptyPlaces, type OnWait } from '../adoption/initial-data.ts';
-import { votersToRead } from '../members/voters-to-read.ts';
+import type { OnWait } from '../adoption/first-start.ts';
+import { awaitEmptyPlaces } from '../adoption/initial-data.ts';
 import { requireArchive } from '../recovery/archive-queries.ts';
 import type { ArchiveAccess } from './archive-access.ts';
 import { type ArchivePass, ClaimStore } from './archive-claim.ts';
 import { ArchiveCopy } from './archive-copy.ts';
 import { type ArchiveWatch, watchArchive } from './archive-window.ts';
-import { ArchiveWriter, type WriterOptions } from './archive-writer.ts';
+import { ArchiveWriter, hasDataFor, isBorrowed, type WriterOptions } from './archive-writer.ts';
 import { FormatChoice } from './format-choice.ts';
 import { FormatKeeper } from './format-keeper.ts';
 import { Housekeeping } from './housekeeping.ts';
-import { type Look, lookAt, lookAtSpool, type Place, placesIn } from './places.ts';
+import { LifeKeeper } from './life-keeper.ts';
+import { clusterRevisionOf, sourcesOf } from './member-sources.ts';
+import { type Look, lookAt, lookAtSpool, ONLY_READS, type Place, placesIn } from './places.ts';
 import { createVerifiedFulls, type VerifiedFulls } from './verified-fulls.ts';
 
 /** Keeps every place up to date while this scheduler is active. The cluster keeps running even if that fails. */
@@ -120,6 +118,8 @@ class ClusterArchiving implements ConfiguredArchiving {
   readonly #format: FormatKeeper;
   readonly #writer: ArchiveWriter;
   readonly #copy: ArchiveCopy | undefined;
+  /** One for each of `places`. */
+  readonly #lives: readonly LifeKeeper[];
   readonly #ended = new AbortController();
   /** Those of the current epoch. */
   #fulls: VerifiedFulls;
@@ -151,7 +151,7 @@ class ClusterArchiving implements ConfiguredArchiving {
     const onUpgrade = (): void => this.#writer.restartNow();
     const { segmentMs } = access.limits;
     this.#format = new FormatKeeper(
-      { ...shared, place: this, view: first, segmentMs, onUpgrade },
+      { ...shared, place: this.places[0], view: first, segmentMs, onUpgrade },
       this.#ended.signal,
     );
     const fullNow = async (reason: string): Promise<Full> => await this.fullNow(reason);
@@ -162,6 +162,7 @@ class ClusterArchiving implements ConfiguredArchiving {
         { ...shared, own: housekeeping.around(access.copy), place: copy, first, fullNow },
         this.#ended.signal,
       );
+    this.#lives = this.places.map((place) => this.#lifeKeeperOf(place));
   }
 
   readonly window: ArchiveWatch['window'] = async () => await this.#watch.window();
@@ -172,6 +173,7 @@ class ClusterArchiving implements ConfiguredArchiving {
     await Promise.all([
       this.#writer.run(signal).then(() => fenced.abort()),
       this.#copy?.run(AbortSignal.any([signal, fenced.signal])),
+      ...this.#lives.map((one) => one.run(signal)),
     ]);
   }
 
@@ -226,9 +228,13 @@ class ClusterArchiving implements ConfiguredArchiving {
       (one) => one?.inMemory() ?? [],
     );
     const spool = await lookAtSpool(access, clock, signal);
-    const limitMs = isHurried && this.places.length > 1 ? HURRIED_MS : undefined;
+    const places =
+      access.rehearsed && isBorrowed(access, record)
+        ? placesIn(access.rehearsed, clock, () => Promise.resolve({ ...record, archive: null }), ONLY_READS)
+        : this.places;
+    const limitMs = isHurried && places.length > 1 ? HURRIED_MS : undefined;
     const options = { clock, record, waiting: [...spool.stretches, ...inMemory], limitMs };
-    const looks = await Promise.all(this.places.map((place) => lookAt(place, options, signal)));
+    const looks = await Promise.all(places.map((place) => lookAt(place, options, signal)));
     signal.throwIfAborted();
     const before = this.#standsIn;
     // A survey that outlasts its outage must not leave a warning behind.
@@ -273,11 +279,15 @@ class ClusterArchiving implements ConfiguredArchiving {
   view(): PublishedArchive {
     const { status, keptSpool } = this.#writer;
     const [view, standsIn] = [status.published(this.#options.access), this.#standsIn];
+    const [first, second] = this.#lives.map(
+      ({ takeover: problem }) => problem !== null && ({ state: 'refused', problem } as const),
+    );
     return {
       ...view,
+      ...first,
       ...this.#format.published(),
       ...(keptSpool !== null && { keptSpool }),
-      ...(this.#copy && { copy: { ...this.#copy.view(), ...(standsIn && { standsIn }) } }),
+      ...(this.#copy && { copy: { ...this.#copy.view(), ...second, ...(standsIn && { standsIn }) } }),
       lastSurvey: this.#watch.published(view, this.#claims.newest?.record.epoch.number ?? 0),
     };
   }
@@ -321,6 +331,22 @@ class ClusterArchiving implements ConfiguredArchiving {
     };
   }
 
+  #lifeKeeperOf(place: Place): LifeKeeper {
+    const { access, clock, log, report } = this.#options;
+    const copy = place.name === 'copy' ? this.#copy : undefined;
+    const record = (): ClusterRecord | null => {
+      const newest = this.#claims.newest?.record;
+      return newest && hasDataFor(access, newest) ? newest : null;
+    };
+    const revision = (): bigint => copy?.revision ?? this.#writer.status.numbers()?.archivedRevision ?? 0n;
+    const onTakeover = (text: string): void => {
+      report(`${PLACE_WORDS[place.name]} has been taken over`, text);
+      if (copy) copy.reopen();
+      else this.#writer.restartNow();
+    };
+    return new LifeKeeper({ place, record, revision, onTakeover, clock, log });
+  }
+
   #newFulls(): VerifiedFulls {
     const take = async (reason: string): Promise<Full> => {
       const { archiver: own, state } = this.#writer.status;
@@ -335,29 +361,3 @@ class ClusterArchiving implements ConfiguredArchiving {
 }
 
 const NOT_FORMED = 'the cluster has not formed yet';
-
-/**
- * Returns the voters that the archiver can read from. If there are none, falls back to members that reject anonymous
- * requests. Reading from these members fails, but the error tells the operator that credentials are missing.
- */
-export function sourcesOf({
-  record,
-  decision: { members },
-}: Pick<ArchivePass, 'record' | 'decision'>): readonly ArchiveSource[] {
-  const voters = votersToRead(members);
-  const hiding = members.filter(({ status }) => status !== null && hidesStatus(status));
-  return (voters.length > 0 ? voters : hiding).flatMap(({ seat, healthy, status }) => {
-    const revision = healthy && status?.probe != null ? BigInt(status.probe.revision) : undefined;
-    return record.seats
-      .filter(({ id }) => id === seat)
-      .map((one) => ({ url: securestClientUrlOf(one), revision }));
-  });
-}
-
-/** Returns the highest revision that a member of the current epoch reports, or 0. */
-function clusterRevisionOf({ record, decision }: ArchivePass): bigint {
-  const revisions = decision.members.flatMap(({ status }) =>
-    status?.probe?.clusterId === record.epoch.clusterId ? status.probe.revision : [],
-  );
-  return BigInt(highestUint64(['0', ...revisions]));
-}

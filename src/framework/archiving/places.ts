@@ -4,7 +4,7 @@ import { ArchiveError, isKeyError } from '../../backup/errors.ts';
 import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { boundedStore, limited } from '../../backup/store/bounded-store.ts';
-import { ArchiveStoreError } from '../../backup/store/store-port.ts';
+import { ArchiveStoreError, isNotFound } from '../../backup/store/store-port.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
@@ -14,37 +14,59 @@ import type { SeenPlace, SeenStore, Unreadable } from '../../reconcile/places/si
 import { findArchiveEnd } from '../recovery/archive-queries.ts';
 import type { ArchiveAccess, PlaceAccess } from './archive-access.ts';
 import { archiveIn, findOwnArchive } from './archive-opening.ts';
+import { findTakeover, type OwnEpochs, ownEpochsOf, type Takeover } from './takeover.ts';
 
 /* Looks at every place in the same way, and changes none. `src/reconcile/places/` draws the conclusions. */
 
 export interface Place extends Pick<PlaceAccess, 'place' | 'settings'> {
   readonly name: PlaceName;
   /** Resolves with `null` if the place is empty. A timeout applies to this call and to every later read. */
-  open(signal: AbortSignal, limitMs?: number): Promise<Archive | null>;
+  open(signal: AbortSignal, limitMs?: number): Promise<OwnEpochs | null>;
+  takeover(signal: AbortSignal): Promise<Takeover | null>;
 }
 
 const READ_MS = 30_000;
+/** For places that may be a living cluster's. */
+export const ONLY_READS = { onlyReads: true };
 
 /** @param recordOf gives the record that the places must match. `null` accepts the archive of any cluster. */
 export function placesIn(
   access: ArchiveAccess,
   clock: Clock,
   recordOf: ((signal: AbortSignal) => Promise<ClusterRecord>) | null,
+  { onlyReads } = { onlyReads: false },
 ): readonly [Place, ...Place[]] {
-  const placeOf = (name: PlaceName, own: PlaceAccess): Place => ({
-    ...own,
-    name,
-    open: async (signal, callMsMax = READ_MS) => {
-      const record = await recordOf?.(signal);
-      return await limited({ place: own.place, clock, callMsMax }, signal, async (within) => {
-        const store = boundedStore(await own.open(within, { mayBeReadOnly: true }), clock, READ_MS);
+  const placeOf = (name: PlaceName, own: PlaceAccess): Place => {
+    const find = (record: ClusterRecord | undefined, callMsMax: number, signal: AbortSignal) =>
+      limited({ place: own.place, clock, callMsMax }, signal, async (within): Promise<Archive | null> => {
+        // To a writer, a directory that does not exist yet is empty too.
+        const plain = await (onlyReads && own.openToRead
+          ? own
+              .openToRead(within)
+              .catch((error: unknown) => (isNotFound(error) ? null : Promise.reject(error)))
+          : own.open(within, { mayBeReadOnly: true }));
+        if (plain === null) return null;
+        const store = boundedStore(plain, clock, READ_MS);
         if (record === undefined) return await archiveIn(store, within);
         // The record proves only that the archive was created.
         const mustExist = name === 'archive' && record.archive?.made === true;
         return await findOwnArchive({ store, givenUp: access.givenUp, record, mustExist }, within);
       });
-    },
-  });
+    return {
+      ...own,
+      name,
+      open: async (signal, limitMs = READ_MS) => {
+        const record = await recordOf?.(signal);
+        const archive = await find(record, limitMs, signal);
+        return archive && ownEpochsOf(archive, record?.epoch.number ?? Number.POSITIVE_INFINITY);
+      },
+      takeover: async (signal) => {
+        const record = await recordOf?.(signal);
+        const archive = record && (await find(undefined, READ_MS, signal));
+        return archive ? await findTakeover(archive, { name, access, record }, signal) : null;
+      },
+    };
+  };
   return [placeOf('archive', access), ...(access.copy ? [placeOf('copy', access.copy)] : [])];
 }
 
@@ -83,8 +105,10 @@ export async function lookAt(place: Place, options: LookOptions, signal: AbortSi
       );
     const archive = epoch ? await withWaiting({ archive: stored, epoch, clock }, waiting, signal) : stored;
     const holdings = { archiveId: stored.id, owner: stored.owner, epochs, hasWaiting: archive !== stored };
+    const takeover = await place.takeover(signal);
+    const rival = takeover?.isDismissed === false && { rival: takeover.text };
     return {
-      seen: { ...named, ...holdings, kind: 'holds', end: await findArchiveEnd(archive, signal) },
+      seen: { ...named, ...holdings, ...rival, kind: 'holds', end: await findArchiveEnd(archive, signal) },
       archive,
     };
   } catch (error) {

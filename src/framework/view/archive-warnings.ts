@@ -46,7 +46,10 @@ function stateWarnings({
 }: PublishedArchive): readonly Finding[] {
   const why = problem === null ? '' : `: ${problem}`;
   if (state === 'refused') {
-    const way = copy === undefined ? '' : ` To go on with the copy instead, set --archive to ${copy.place}.`;
+    const way =
+      copy === undefined || copy.state === 'refused'
+        ? ''
+        : ` To go on with the copy instead, set --archive to ${copy.place}.`;
     const message = `writes to the archive ${place} are suspended until an operator fixes this problem${why}${way}`;
     return [{ code: 'archive-refused', message }];
   }

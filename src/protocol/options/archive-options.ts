@@ -36,6 +36,12 @@ export const archiveLocationKind: OptionKind<string> = {
   format: (value) => value,
 };
 
+const directoryKind: OptionKind<string> = {
+  ...pathKind,
+  parse: (text) =>
+    /^\s*\w+:\//.test(text) ? { problem: 'only a local directory is possible' } : pathKind.parse(text),
+};
+
 /** Parses an S3 endpoint, or returns `null` if it is invalid. The scheme defaults to https (http for loopback). */
 export function s3EndpointOf(text: string): string | null {
   const url = parseHttpAddress(text, HTTPS_PORT);
@@ -91,7 +97,30 @@ export const ARCHIVE_OPTIONS = {
     initial: null,
     mayBeAbsent: true,
     otherwise: 'the scheduler refuses to replace a lost archive with a new one',
-    about: 'ID of a permanently lost archive. Setting this allows the scheduler to create a new archive.',
+    about:
+      'ID of an archive that is lost, or that another cluster has taken over by mistake. ' +
+      'Setting this allows the scheduler to create a new archive.',
+    changes: 'restart',
+  }),
+  rehearseInto: option({
+    name: 'rehearse-into',
+    kind: directoryKind,
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'a restored cluster takes the archive and its copy over',
+    about:
+      'Makes --bootstrap=restore a rehearsal: the archive and its copy are only read, ' +
+      'and the restored cluster keeps its backups in this empty directory.',
+    changes: 'restart',
+  }),
+  takeOverEpoch: option({
+    name: 'take-over-epoch',
+    kind: integerKind(1, 99_999_999),
+    initial: null,
+    mayBeAbsent: true,
+    otherwise: 'a restore first watches the backups, and asks if their cluster still writes',
+    about:
+      'Lets --bootstrap=restore take the backups from the cluster of this epoch at once, even if that still runs.',
     changes: 'restart',
   }),
   restoreWithNewCa: option({

@@ -2,14 +2,14 @@ import { isNameTaskId } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type DraftSeat, everySeatOf, freshStatus, nameOf, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
-import { archiveEndOf } from '../recovery/sources.ts';
+import { placesOf } from '../recovery/sources.ts';
 import { type UnknownTask, unknownTasks } from './unknown-tasks.ts';
 
 /** The evidence that the cluster record is older than the cluster, strongest first. */
 export interface Staleness {
   /** The seats whose members were started after the record was written. What it calls an old disk may be among them. */
   readonly startedSince: readonly DraftSeat[];
-  /** Says who knows a later epoch than the record, or is `null`. */
+  /** Says which member knows a later epoch than the record, or is `null`. */
   readonly laterEpoch: string | null;
   /** The members' tasks that run, and are missing from the record. */
   readonly running: readonly UnknownTask[];
@@ -21,14 +21,12 @@ export interface Staleness {
 export function staleness(pass: Pass): Staleness {
   const { number } = pass.record.epoch;
   const seats = everySeatOf(pass);
-  const archived = archiveEndOf(pass)?.latestEpoch ?? 0;
   const ahead = seats.find((seat) => (freshStatus(pass, seat)?.fence.epoch ?? 0) > number);
-  const member = ahead === undefined ? null : `${nameOf(ahead)} belongs to a later epoch`;
   const isMember = ({ task, agentId }: UnknownTask): boolean =>
     !isNameTaskId(task) && !pass.seen.mesos.agentsGone.has(agentId ?? '');
   return {
     startedSince: seats.filter((seat) => isStartedSince(pass, freshStatus(pass, seat)?.identity ?? null)),
-    laterEpoch: archived > number ? `it has epoch ${number}, but the archive has epoch ${archived}` : member,
+    laterEpoch: ahead === undefined ? null : `${nameOf(ahead)} belongs to a later epoch`,
     running: unknownTasks(pass).filter(isMember),
     unreachable: unknownTasks(pass, 'unreachable').filter(isMember),
   };
@@ -42,10 +40,11 @@ function isStartedSince({ record }: Pass, identity: MemberStatus['identity']): b
   return phase === 'preparing' ? identity.attempt >= attempt : phase === 'go' && identity.attempt > attempt;
 }
 
-/** Returns an error message if the cluster record is certainly out of date, and `null` otherwise. */
+/** Returns an error message if the cluster record is out of date or another cluster claims to succeed it, or `null`. */
 export function contradictionOf(pass: Pass): Objection {
   const { laterEpoch, running } = staleness(pass);
-  if (laterEpoch === null && running.length === 0) return null;
+  if (laterEpoch === null && running.length === 0)
+    return placesOf(pass).flatMap((one) => (one.kind === 'holds' && one.rival) || [])[0] ?? null;
   const found = laterEpoch ?? `it does not contain the running task ${running[0]?.task}`;
   const remedy =
     'Start the scheduler with the current state, or move this state aside and use --bootstrap=adopt';

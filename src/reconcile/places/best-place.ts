@@ -6,10 +6,9 @@ import { describeUnreadable, type HoldingPlace, type SeenPlace } from './sight.t
 
 /* Chooses the place that a recovery reads (invariant S6). */
 
-/** The end of the chosen place. Only `highestRevision` and `latestEpoch` speak of all places. */
+/** The end of the chosen place. Only `highestRevision` speaks of all places. */
 export interface BestPlace extends ArchiveEnd {
   readonly name: PlaceName;
-  readonly latestEpoch: number;
   readonly hasWaiting: boolean;
   /** Says why the copy is read. Absent if it is not. */
   readonly standsIn?: string;
@@ -39,7 +38,6 @@ export function bestPlace(places: readonly SeenPlace[], reached: Recovery['reach
     name: best?.name ?? 'archive',
     hasWaiting: best?.hasWaiting ?? false,
     highestRevision: highestUint64(['0', ...holding.map(({ end }) => end.highestRevision)]),
-    latestEpoch: Math.max(0, ...holding.map(({ end }) => end.newestEpoch)),
     ...(best?.name === 'copy' && { standsIn: unreadable ?? `the archive ${short}` }),
   };
 }

@@ -26,6 +26,8 @@ export interface Holdings {
   readonly end: ArchiveEnd;
   /** Whether `end` includes revisions that wait in the spool or in memory. */
   readonly hasWaiting: boolean;
+  /** Describes a later epoch than the record's, which is no part of `epochs` or `end`, until an operator dismisses it. */
+  readonly rival?: string;
 }
 
 export type SeenStore = { readonly name: PlaceName; readonly place: string } & Sight<Holdings>;

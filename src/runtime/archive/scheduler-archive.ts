@@ -62,8 +62,14 @@ export async function archiveAccessOf(
       hint: 'Choose a place that neither is the archive, nor contains it, nor lies within it.',
     });
   }
+  const own = options.rehearseInto === null ? null : placeOf(options.rehearseInto, options);
+  if (own !== null && [place, second].some((real) => real !== null && overlap(own, real))) {
+    throw new StartError('archive-unusable', `--rehearse-into ${own.archive} is not apart from the backups`, {
+      hint: 'Choose a directory that is outside --archive and --archive-copy.',
+    });
+  }
   const { key, ...first } = await openerOf(place, 'archive', clock);
-  return {
+  const access: ArchiveAccess = {
     ...first,
     ...upkeepOf('archive', options, clock),
     copy:
@@ -75,6 +81,7 @@ export async function archiveAccessOf(
             openFirst: first.openToRead,
           },
     restoresWithNewCa: options.restoreWithNewCa === 'true',
+    takesOverEpoch: options.takeOverEpoch,
     givenUp: options.archiveGivenUp,
     format: ([1, 2, 3] as const).find((format) => format === options.archiveFormat),
     connect: (url) => createStreamClient(connector.etcd(url), clock, connector.http),
@@ -89,6 +96,8 @@ export async function archiveAccessOf(
     isSpoolInSandbox: sandboxKey !== null,
     fullSchedule: scheduleOf(options.archiveFullSchedule),
   };
+  if (own === null) return access;
+  return { ...access, ...(await openerOf(own, 'archive', clock)), copy: undefined, rehearsed: access };
 }
 
 function upkeepOf(

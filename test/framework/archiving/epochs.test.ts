@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
 import { segmentKey } from '../../../src/backup/format/object-keys.ts';
-import { beginEpoch } from '../../../src/backup/log/archive.ts';
+import { beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
 import { partsOf } from '../../../src/backup/store/store-port.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
@@ -10,7 +10,6 @@ import type { ArchiveAccess } from '../../../src/framework/archiving/archive-acc
 import { storeFinalFull } from '../../../src/framework/archiving/final-full.ts';
 import {
   findArchiveEnd,
-  requireArchive,
   resolveRestore,
 } from '../../../src/framework/recovery/archive-queries.ts';
 import { newRecovery } from '../../../src/reconcile/recovery/new-recovery.ts';
@@ -21,13 +20,15 @@ import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { cancelledRestore, record } from '../fixtures.ts';
 import { FORMED, type Kept, world } from './archiving-world.ts';
 
+const ANY = { archiveId: null, owner: null };
+
 /** Starts an archiver and waits for its first full backup, which has revision 1. */
 async function archiving(changes: Partial<ArchiveAccess> = {}) {
   const made = world();
   const cluster = { member: made.member };
   const kept = made.begin(FORMED, { connect: (url) => cluster.member.connect(url), ...changes });
   await made.clock.runUntil(() => kept.archiving.view().lastFull !== null, 5_000);
-  const archive = await requireArchive(kept.archiving, never);
+  const archive = await openArchive(await (changes.open?.(never) ?? made.store), ANY, never);
   const flush = async (of: Kept) => {
     let outcome: unknown = null;
     void of.archiving

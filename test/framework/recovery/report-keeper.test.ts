@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { reportKey } from '../../../src/backup/format/object-keys.ts';
 import type { Archive } from '../../../src/backup/log/archive.ts';
 import { putReport, readReports } from '../../../src/backup/log/recovery-reports.ts';
+import { ownEpochsOf } from '../../../src/framework/archiving/takeover.ts';
 import { createReportKeeper } from '../../../src/framework/recovery/report-keeper.ts';
 import { failingStore } from '../../backup/failing-store.ts';
 import { never, sampleArchive } from '../../backup/sample-log.ts';
@@ -12,7 +13,14 @@ import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { cancelledRestore, record } from '../fixtures.ts';
 
 const archivingOf = (archive: Archive) => ({
-  places: [{ name: 'archive', place: 'memory', open: () => Promise.resolve(archive) }] as const,
+  places: [
+    {
+      name: 'archive',
+      place: 'memory',
+      open: () => Promise.resolve(ownEpochsOf(archive, 1)),
+      takeover: () => Promise.resolve(null),
+    },
+  ] as const,
 });
 
 test('reports reach the log and the archive despite an outage, a restart and damage', async () => {

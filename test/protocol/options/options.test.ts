@@ -447,6 +447,8 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
   archiveS3Region: { good: [['eu-central-1', 'eu-central-1']], bad: ['', 'EU Central'], with: IN_S3 },
   archiveS3PathStyle: { good: [['true', 'true']], bad: ['yes'], with: IN_S3 },
   archiveS3CredentialsFile: { good: [['/aws', '/aws']], bad: [''], with: IN_S3 },
+  rehearseInto: { good: [['/rehearsal', '/rehearsal']], bad: ['', 's3://bucket/own'], with: IN_DIRECTORY },
+  takeOverEpoch: { good: [['3', 3]], bad: ['0', 'yes'], with: IN_DIRECTORY },
   restoreWithNewCa: { good: [['true', 'true']], bad: ['yes'], with: IN_DIRECTORY },
   archiveS3CaFile: { good: [['/ca.pem', '/ca.pem']], bad: [''], with: IN_S3 },
   archiveKeyFile: { good: [['/key', '/key']], bad: [''], with: IN_DIRECTORY },

@@ -111,10 +111,10 @@ describe('evidence', () => {
 
   test('a later epoch in the archive stops the recovery', () => {
     const world = new RecoveryWorld({ hasArchive: true });
-    world.archiveEnd = { newestEpoch: 2, highestRevision: '100', restorable: null };
+    world.rival = { rival: 'another cluster has started epoch 2' };
     world.loseAgents('etcd-1', 'etcd-2');
     world.run(10_000);
-    expectUntouched(world, 'stuck', /the archive has epoch 2/);
+    expectUntouched(world, 'stuck', /has started epoch 2/);
     expect(world.approve().outcome).toBe('refused');
   });
 

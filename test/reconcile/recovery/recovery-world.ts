@@ -47,6 +47,7 @@ export class RecoveryWorld extends SmallWorld {
     highestRevision: '100',
     restorable: { revision: '100', atMs: this.nowMs },
   };
+  rival: { readonly rival?: string } = {};
   /** `null` stands for an empty copy. */
   copyEnd: RecoveryWorld['archiveEnd'] | null = null;
   /** How far a build gets in a place whose data is damaged. */
@@ -145,7 +146,7 @@ export class RecoveryWorld extends SmallWorld {
             ? null
             : {
                 id: survey,
-                places: [seenPlace('archive', this.archiveEnd), seenPlace('copy', this.copyEnd)],
+                places: [seenPlace('archive', this.archiveEnd, this.rival), seenPlace('copy', this.copyEnd)],
                 ...this.restoreProblems,
               },
         archivedFile: archiveFile && { id: archiveFile.id, problem: this.archivingProblem },

@@ -43,6 +43,17 @@ test('a directory is reported with its absolute path, and created when it is ope
   expect(await access?.open(never)).toBe(store);
 });
 
+test('a rehearsal has no copy, and its directory must be apart from both places', async () => {
+  const places = [`--archive=${directory}/archive`, `--archive-copy=${directory}/copy`];
+  expect(await accessOf(...places, `--rehearse-into=${directory}/own`)).toMatchObject({
+    place: `${directory}/own`,
+    copy: undefined,
+    rehearsed: { place: `${directory}/archive`, copy: { place: `${directory}/copy` } },
+  });
+  for (const own of ['', '/archive', '/copy/own'])
+    await expect(accessOf(...places, `--rehearse-into=${directory}${own}`)).rejects.toThrow('is not apart');
+});
+
 test('both the archive and the spool are encrypted if a key is set', async () => {
   const key = path.join(directory, 'key');
   writeFileSync(key, `${'0123456789abcdef'.repeat(4)}\n`);

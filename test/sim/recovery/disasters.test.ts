@@ -29,6 +29,10 @@ test('a volume that a scale-down has kept is a source when the last member is lo
   expect(story.join('\n')).toMatch(/from 5 to 1 members.*recovering from the disk of etcd-[1-4]/s);
 });
 
+test('a site that was only cut off gets its backups going again', async () => {
+  await hashOfPassingRun('second-site', 4);
+});
+
 test('while the archive is away, a replaced scheduler wakes up, and two recoveries read the copy', async () => {
   const { story } = await runScenario({ scenario: 'archive-away-twice', seed: 1 });
   expect(story.join('\n')).toMatch(/is paused.*straight to the copy.*is resumed/s);

@@ -105,13 +105,13 @@ export const PLACE_DISASTERS = {
   },
 } satisfies Record<string, Disaster>;
 
-function placesOf({ archive }: World): [archive: SimArchive, copy: SimArchive] {
+export function placesOf({ archive }: World): [archive: SimArchive, copy: SimArchive] {
   assert(archive?.copy != null, 'this disaster needs a copy');
   return [archive, archive.copy];
 }
 
 /** Waits until the copy has a write that is yet to be made. An operator attends to any outage meanwhile. */
-async function awaitCopied(scene: Scene): Promise<void> {
+export async function awaitCopied(scene: Scene): Promise<void> {
   const { world } = scene;
   const operator = createOperator(scene);
   let before: number | undefined;
@@ -126,7 +126,7 @@ async function awaitCopied(scene: Scene): Promise<void> {
 }
 
 /** @param keepBroken repeats the damage that the repair of the hosts must not undo */
-async function loseMembersOnce(scene: Scene, keepBroken: () => void): Promise<void> {
+export async function loseMembersOnce(scene: Scene, keepBroken: () => void): Promise<void> {
   await destroy(scene, scene.world.seatHosts());
   await scene.world.run(1_000);
   replaceHardware(scene);
@@ -165,7 +165,7 @@ async function prepareHarm(
 const DOWN_MS = 8_000;
 
 /** Only the places and the operator's files are left. The schedulers of a new site start a day later. */
-async function loseSite(scene: Scene, harm: () => unknown): Promise<void> {
+export async function loseSite(scene: Scene, harm: () => unknown): Promise<void> {
   const { world, say } = scene;
   say('the site is lost');
   world.planCrash(null);
@@ -182,7 +182,7 @@ async function loseSite(scene: Scene, harm: () => unknown): Promise<void> {
   harm();
 }
 
-async function restoreSite({ world, say }: Scene): Promise<void> {
+export async function restoreSite({ world, say }: Scene): Promise<void> {
   say('the schedulers start with --bootstrap=restore');
   world.site.bootstrap = 'restore';
   world.epochs.restoreRequested();

@@ -1,0 +1,84 @@
+import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
+import { findLogEnd } from '../../backup/log/log-end.ts';
+import { readSign, type SignOfLife } from '../../backup/log/sign-of-life.ts';
+import { orAborted, withDeadline } from '../../base/deadline.ts';
+import { formatAge } from '../../base/duration.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { runningClock } from '../../base/running-clock.ts';
+import { SIGN_MS } from '../archiving/life-keeper.ts';
+import type { OnWait } from './first-start.ts';
+
+/** Long enough for one sign of life to be late or lost. */
+const WATCH_MS = 2 * SIGN_MS + 5_000;
+const LOOK_MS = 3_000;
+const LOOK_MS_MAX = 5_000;
+
+export interface WatchOptions {
+  readonly archives: readonly Archive[];
+  /** The newest epoch in any place. */
+  readonly epoch: number;
+  readonly onWait: OnWait;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/**
+ * Resolves once nobody has been seen to write to the places (rule H8). If somebody has, it asks until `signal` aborts. An
+ * exit would lead to one restart after another, until one of them met a pause of the living scheduler.
+ */
+export async function awaitNoWriter(options: WatchOptions, signal: AbortSignal): Promise<void> {
+  const { archives, epoch, onWait, log } = options;
+  const clock = runningClock(options.clock);
+  const look = async (): Promise<Traces[]> =>
+    await Promise.all(archives.map((archive) => tracesIn(archive, clock, signal)));
+  const first = await look();
+  if (first.some(({ sign }) => sign?.hasEnded === true && sign.epoch === epoch)) return;
+  const places = archives.map(({ store }) => store.place).join(' and ');
+  const limit = first.every(({ sign }) => sign == null)
+    ? '. Release 0.5 and earlier leave no signs of life, so their cluster goes unnoticed while it is idle'
+    : '';
+  const watching = `watching ${places} for ${formatAge(WATCH_MS)}, in case the cluster still lives${limit}`;
+  log.info('the restore waits', { reason: watching });
+  onWait({ code: 'archive-in-use', message: watching });
+  // Time counts only from a look that has seen something, up to another (rule E7).
+  let [sinceMs, untilMs] = [first.some(isSeen) ? clock.monotonicMs() : Number.POSITIVE_INFINITY, 0];
+  while (untilMs - sinceMs < WATCH_MS) {
+    await clock.sleep(LOOK_MS, signal);
+    signal.throwIfAborted();
+    const [atMs, traces] = [clock.monotonicMs(), await look()];
+    if (traces.some(isSeen)) [sinceMs, untilMs] = [Math.min(sinceMs, atMs), atMs];
+    const written = archives.find((_, at) => {
+      first[at] = { ...traces[at], ...first[at] };
+      return JSON.stringify({ ...first[at], ...traces[at] }) !== JSON.stringify(first[at]);
+    });
+    if (written === undefined) continue;
+    const message =
+      `nothing is restored, because a scheduler still writes to ${written.store.place}. ` +
+      'To rehearse, restart with --rehearse-into DIRECTORY, which only reads the backups. ' +
+      `To replace that cluster, stop it and restart. If it cannot be stopped, add --take-over-epoch ${epoch}, which ends its backups`;
+    log.error('the restore needs an answer', { reason: message });
+    onWait({ code: 'archive-in-use', message });
+    await orAborted(signal, new Promise<never>(() => undefined));
+  }
+}
+
+/** What every writer changes, of any release. A field is absent if it could not be read. */
+interface Traces {
+  readonly sign?: SignOfLife | null;
+  readonly logEnd?: string;
+}
+
+const isSeen = (traces: Traces): boolean => Object.keys(traces).length > 0;
+
+async function tracesIn(archive: Archive, clock: Clock, signal: AbortSignal): Promise<Traces> {
+  const attempt = (read: (within: AbortSignal) => Promise<Traces>): Promise<Traces> =>
+    withDeadline(clock, LOOK_MS_MAX, signal, read).catch(() => ({}));
+  const [sign, logEnd] = await Promise.all([
+    attempt(async (within) => ({ sign: await readSign(archive, within) })),
+    attempt(async (within) => {
+      const newest = (await scanEpochs(archive, within)).sound.at(-1);
+      return newest ? { logEnd: (await findLogEnd(archive, newest, within)).position.hash } : {};
+    }),
+  ]);
+  return { ...sign, ...logEnd };
+}

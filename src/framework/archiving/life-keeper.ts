@@ -1,0 +1,89 @@
+import { putSign } from '../../backup/log/sign-of-life.ts';
+import { withDeadline } from '../../base/deadline.ts';
+import { describeError } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
+import type { Place } from './places.ts';
+import type { OwnEpochs } from './takeover.ts';
+
+/** A place gets a sign of life this often, and is checked for a takeover. */
+export const SIGN_MS = 20_000;
+const TICK_MS = 5_000;
+const ROUND_MS_MAX = 60_000;
+const LAST_SIGN_MS_MAX = 5_000;
+
+export interface LifeOptions {
+  readonly place: Place;
+  /** `null` while the cluster has nothing to write. */
+  readonly record: () => ClusterRecord | null;
+  /** The last revision that the place has taken. */
+  readonly revision: () => bigint;
+  readonly onTakeover: (text: string) => void;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** Shows in one place that this cluster lives, and notices if another has taken the place all the same (rule H8). */
+export class LifeKeeper {
+  /** Describes the other cluster's epoch, and what to do. */
+  takeover: string | null = null;
+  readonly #options: LifeOptions;
+  #looked: { readonly epoch: number; readonly opened: OwnEpochs } | null = null;
+  #hasSaidEnded = false;
+
+  constructor(options: LifeOptions) {
+    this.#options = options;
+  }
+
+  /** Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, revision } = this.#options;
+    let shown = { revision: revision(), atMs: Number.NEGATIVE_INFINITY };
+    let lookedAtMs = Number.NEGATIVE_INFINITY;
+    while (!signal.aborted) {
+      await clock.sleep(TICK_MS, signal);
+      const [record, nowMs] = [this.#options.record(), clock.monotonicMs()];
+      if (record === null) continue;
+      // In a bucket, each write is billed, and a new segment is as good a sign.
+      const hasMoved = revision() !== shown.revision && this.#looked?.opened.store.growing === null;
+      const owesEnd = hasEnded(record) && !this.#hasSaidEnded;
+      const isDue = owesEnd || (!hasMoved && nowMs - shown.atMs >= SIGN_MS);
+      if (hasMoved || isDue) shown = { revision: revision(), atMs: nowMs };
+      // A scheduler ends within moments of an uninstall, and the restore after it must not wait.
+      if (signal.aborted) {
+        if (owesEnd) await this.#round(record, true, LAST_SIGN_MS_MAX, new AbortController().signal);
+      } else if (isDue || nowMs - lookedAtMs >= SIGN_MS) {
+        lookedAtMs = nowMs;
+        await this.#round(record, isDue, ROUND_MS_MAX, signal);
+      }
+    }
+  }
+
+  async #round(record: ClusterRecord, signs: boolean, limitMs: number, signal: AbortSignal): Promise<void> {
+    const { place, clock, log, onTakeover } = this.#options;
+    const { number: epoch } = record.epoch;
+    try {
+      await withDeadline(clock, limitMs, signal, async (within) => {
+        // A listing costs a dozen reads. Once it has shown no rival, a rival must begin with the next epoch.
+        const known = this.#looked?.epoch === epoch && this.takeover === null ? this.#looked.opened : null;
+        if (known === null || (await known.hasNextEpoch(within))) {
+          const [before, found] = [this.takeover, await place.takeover(within)];
+          this.takeover = found?.text ?? null;
+          if (before === null && found !== null) onTakeover(found.text);
+        }
+        if (this.takeover !== null || (known !== null && !signs)) return;
+        // The directory may have been emptied, or replaced by a different mount.
+        const opened = await place.open(within);
+        this.#looked = opened && { epoch, opened };
+        if (opened === null) return;
+        await putSign(opened, { epoch, atMs: clock.wallMs(), hasEnded: hasEnded(record) }, within);
+        this.#hasSaidEnded = hasEnded(record);
+      });
+    } catch (error) {
+      log.debug('cannot leave a sign of life', { place: place.place, error: describeError(error) });
+    }
+  }
+}
+
+/** From here on, the uninstall cannot be cancelled. */
+const hasEnded = (record: ClusterRecord): boolean => isUninstalling(record) && record.seats.length === 0;

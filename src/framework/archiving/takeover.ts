@@ -1,0 +1,73 @@
+import { ArchiveError } from '../../backup/errors.ts';
+import { epochKey, epochWithin } from '../../backup/format/object-keys.ts';
+import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
+import { timeText } from '../../backup/restore/restore-target.ts';
+import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { PlaceName } from '../../protocol/record/recovery.ts';
+import { isForeignEpoch } from '../../reconcile/places/best-place.ts';
+import { findArchiveEnd } from '../recovery/archive-queries.ts';
+import type { ArchiveAccess } from './archive-access.ts';
+
+/* A restore at another site may start an epoch in a place of this cluster. Only an operator knows which is real (H8). */
+
+export interface OwnEpochs extends Archive {
+  readonly hasNextEpoch: (signal: AbortSignal) => Promise<boolean>;
+}
+
+/** Hides the epochs after the record's from every reader, and lets nobody change a place that has one. */
+export function ownEpochsOf(archive: Archive, last: number): OwnEpochs {
+  const { store: whole } = archive;
+  const hasNextEpoch = async (signal: AbortSignal): Promise<boolean> =>
+    (await whole.head(epochKey(last + 1), signal)) !== null;
+  const ifOurs = async <T>(signal: AbortSignal, change: () => Promise<T>): Promise<T> => {
+    if (!(await hasNextEpoch(signal))) return await change();
+    throw new ArchiveError('other-owner', `another cluster has started epoch ${last + 1} in ${whole.place}`);
+  };
+  const store: ArchiveStore = {
+    ...whole,
+    put: (key, content, options) => ifOurs(options.signal, () => whole.put(key, content, options)),
+    remove: (key, signal) => ifOurs(signal, () => whole.remove(key, signal)),
+    async *list(prefix, options) {
+      for await (const object of whole.list(prefix, options)) {
+        if ((epochWithin(object.key) ?? 0) > last) return;
+        yield object;
+      }
+    },
+  };
+  return { ...archive, store, hasNextEpoch };
+}
+
+export interface Takeover {
+  /** Gives the other epoch's start and last write, and what to do in either case. */
+  readonly text: string;
+  /** Whether an operator has said that this cluster is the real one. */
+  readonly isDismissed: boolean;
+}
+
+/** Returns `null` unless another cluster has started the newest epoch, with the record's number or a later one. */
+export async function findTakeover(
+  archive: Archive,
+  { name, access, record }: { name: PlaceName; access: ArchiveAccess; record: ClusterRecord },
+  signal: AbortSignal,
+): Promise<Takeover | null> {
+  const { sound, damaged } = await scanEpochs(archive, signal);
+  const number = Math.max(sound.at(-1)?.document.epoch ?? 0, damaged.at(-1)?.number ?? 0);
+  const newest = sound.find(({ document }) => document.epoch === number)?.document;
+  const isTwin = number === record.epoch.number && newest && isForeignEpoch(record, { ...newest, number });
+  if (archive.owner !== record.cluster || (number <= record.epoch.number && !isTwin)) return null;
+  const lastMs = (await findArchiveEnd(archive, signal).catch(() => null))?.restorable?.atMs;
+  const when = (atMs?: number | null): string => (atMs == null ? 'an unknown time' : timeText(atMs));
+  const beside = (place: string): string => `${place.replace(/\/+$/, '')}-${number}`;
+  const copy = access.copy ? [`--archive-copy ${beside(access.copy.place)}`] : [];
+  const givenUp = `--archive-given-up ${record.archive?.id ?? archive.id}`;
+  const options = name === 'copy' ? copy : [`--archive ${beside(access.place)}`, ...copy, givenUp];
+  const text =
+    `another cluster has started epoch ${number} in ${archive.store.place} at ${when(newest?.createdAtMs)}, ` +
+    `and its last write there is from ${when(lastMs)}. ` +
+    'If that is the real cluster, stop this one; if it runs on this Mesos, start this scheduler with its state, or with ' +
+    'an empty state and --bootstrap=adopt. ' +
+    `If it is a mistake, restart this scheduler with ${options.join(' ')} (any empty place will do).` +
+    (name === 'copy' ? '' : ' Without a quorum, add only the last option, and recover first.');
+  return { text, isDismissed: access.givenUp === (record.archive?.id ?? archive.id) };
+}
