@@ -61,16 +61,19 @@ function isDone(pass: Pass, membership: Membership, intent: Draft<Intent>): bool
     intent.remove?.seat === null &&
     removing?.isLearner === false &&
     !['', intent.slot].includes(removing.name);
-  if (intent.add === null)
-    return removing === undefined || isForeign || (isOldBack && isServing(membership, old));
+  // While another voter is dead, etcd rejects new members, and the quorum may need this one. That voter must go first.
+  const isBlocked = deadVoters(pass, membership).some(({ member }) => member.id !== removing?.id);
+  if (intent.add === null) {
+    if (removing === undefined || isForeign || (isOldBack && isServing(membership, old))) return true;
+    const { set } = membership;
+    return isBlocked && set.healthy.has(removing.id) && objectionToRemoval(set, removing.id) !== null;
+  }
   if (addSeat === undefined || addSeat.lost !== null) {
     // Keep the intent until `continueIntent` has removed the lost learner from the member list.
     if (mayStillBeAdded(pass, membership, intent)) return false;
     return adding === undefined || !adding.isLearner;
   }
   if (adding !== undefined) return !adding.isLearner && removing === undefined;
-  // etcd rejects new members while a dead voter is in the member list, so that voter must be removed first.
-  const isBlocked = deadVoters(pass, membership).some(({ member }) => member.id !== removing?.id);
   if (removing === undefined || membership.set.healthy.has(removing.id)) {
     if (isBlocked) return true;
     if (removing === undefined) return replacementOfMemberWithoutSeat(pass, membership) !== undefined;

@@ -192,6 +192,8 @@ async function repair(run: DisasterRun): Promise<void> {
   // Members cannot be added while authentication is enabled.
   if (world.epochs.hasAuthentication) world.requireUser('no');
   replaceHardware(run);
+  // Members that have outlived their agents may be the last copies, so they are ended only once they have a successor.
+  await waitFor(world, () => world.hasDisk(world.epochs.clusterId) || !isServing(world), PATIENCE_MS);
   await settle(run, { approves: true, idleMs: 3_000, patienceMs: PATIENCE_MS });
 }
 

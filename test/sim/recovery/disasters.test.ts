@@ -24,9 +24,14 @@ test('a recovery ends although every host is lost again after its repair', async
 });
 
 test('a volume that a scale-down has kept is a source when the last member is lost', async () => {
-  const { failure, story } = await runScenario({ scenario: 'disasters', seed: 5_100_060 });
+  const { failure, story } = await runScenario({ scenario: 'disasters', disaster: 'corrupt-transfer', seed: 5_100_060 });
   expect(failure).toBeNull();
   expect(story.join('\n')).toMatch(/from 5 to 1 members.*recovering from the disk of etcd-[1-4]/s);
+});
+
+test('a member that only seemed dead does not keep a dead one from being replaced', async () => {
+  const run = await runScenario({ scenario: 'disasters', disaster: 'agents-wiped', seed: 6_100_079 });
+  expect(run.failure).toBeNull();
 });
 
 test('a site that was only cut off gets its backups going again', async () => {
