@@ -42,22 +42,24 @@ async function startOf(
 ): Promise<(FirstStart & { readonly reason: string }) | null> {
   const { config, ports, log } = input;
   const stored = await input.keeper.open();
+  const real = ports.archive?.rehearsed;
+  if (real && stored && (stored.archive?.place ?? real.place) === real.place)
+    throw notRehearsal(
+      'the stored state is that of the real cluster',
+      'Use an empty --state-dir, or another path in ZooKeeper.',
+    );
   if (stored === null) {
     // If an uninstall was requested and the cluster record is gone, the uninstall has already finished.
     if (config.uninstall !== null) return null;
     const found = await firstStart(input, signal);
     const { onStartWait } = input.monitor;
     onStartWait(null);
-    const isRehearsal = ports.archive?.rehearsed !== undefined;
-    if (isRehearsal && found.isEmpty !== true)
-      throw new SchedulerError(
-        'not-a-first-start',
-        `a rehearsal needs a Mesos without the cluster: ${found.text}`,
-        {
-          hint: 'Use another Mesos, or another --framework-name.',
-        },
+    if (real && found.isEmpty !== true)
+      throw notRehearsal(
+        `Mesos has the cluster: ${found.text}`,
+        'Use another Mesos, or another --framework-name.',
       );
-    const mustRestore = isRehearsal || (config.bootstrap === 'restore' && found.isEmpty === true);
+    const mustRestore = real !== undefined || (config.bootstrap === 'restore' && found.isEmpty === true);
     const first = mustRestore ? await startFromArchive(found.record, input, onStartWait, signal) : found;
     if (first.isEmpty === true) await input.archiving.assertNoArchive(onStartWait, signal);
     const record = await withInitialSnapshot(first.record, input, signal);
@@ -70,4 +72,8 @@ async function startOf(
   const record = await withInitialSnapshot({ ...stored, generation: stored.generation + 1 }, input, signal);
   const text = `this scheduler is taking over as generation ${record.generation}`;
   return { record, text, reason: 'an existing cluster record was found' };
+}
+
+function notRehearsal(why: string, hint: string): SchedulerError {
+  return new SchedulerError('not-a-first-start', `--rehearse-into is set, but ${why}`, { hint });
 }

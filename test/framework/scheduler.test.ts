@@ -952,6 +952,14 @@ describe('starting with existing data', () => {
     });
   });
 
+  it('does not rehearse with the state of the real cluster', async () => {
+    const made = world(await storeOf(record({ archive: { id: 'a1', place: '/mnt/archive', made: true } })));
+    const [rehearsed, own] = [archiveOn(createMemoryArchiveStore()), archiveOn(createMemoryArchiveStore())];
+    const saves = made.store.history.length;
+    const error = await startOnce(made, {}, { ...own, place: '/mnt/own', rehearsed });
+    expect([error, made.store.history.length]).toMatchObject([{ code: 'not-a-first-start' }, saves]);
+  });
+
   it('rehearses only into an empty place, and is refused by the real one even without its option', async () => {
     const [made, real, own] = [world(), createMemoryArchiveStore(), createMemoryArchiveStore()];
     await sampleBackup(real);
