@@ -1,24 +1,54 @@
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { describeError } from '../../base/errors.ts';
+import { secretProblem } from '../../text/secret-text.ts';
 import { readTextFile } from '../machine/text-file.ts';
 import type { S3Credentials } from './s3-client.ts';
 
-/** Reads an AWS credentials file with one profile of any name. Rejects with an {@link ArchiveStoreError} (`denied`). */
+const SETTING =
+  /^(export\s+|set\s+|\$env:)?(aws_(?:access_key_id|secret_access_key|session_token))\s*=(.*)$/is;
+/** In both formats, only a comment may follow a value, and it begins after a space. */
+const VALUE = /^\s*(?:'([^']*)';?|"((?:[^"\\]|\\.)*)";?|(?![#;]\s)([^\s"'‘“„].*?)??)(?:\s+[#;].*)?$/s;
+
+/**
+ * Reads one profile of any name, as in `~/.aws/credentials`, or a file of environment variables. Rejects with an
+ * {@link ArchiveStoreError} (`denied`), whose message never quotes a value.
+ */
 export async function readCredentialsFile(file: string): Promise<S3Credentials> {
   const text = await readTextFile(file).catch((cause: unknown) => {
     throw new ArchiveStoreError('denied', `${file} cannot be read: ${describeError(cause)}`, { cause });
   });
-  const valuesOf = (name: string): readonly string[] =>
-    [
-      ...text.matchAll(
-        new RegExp(`^[ \\t]*(?:export[ \\t]+)?aws_${name}[ \\t]*=[ \\t]*(["']?)(\\S+)\\1`, 'gim'),
-      ),
-    ].map(([, , value = '']) => value);
-  const [accessKeyId, ...others] = valuesOf('access_key_id');
-  const [[secretAccessKey], [sessionToken]] = [valuesOf('secret_access_key'), valuesOf('session_token')];
-  if (accessKeyId !== undefined && secretAccessKey !== undefined && others.length === 0)
-    return { accessKeyId, secretAccessKey, ...(sessionToken !== undefined && { sessionToken }) };
-  throw new ArchiveStoreError('denied', `${file} does not hold exactly one S3 access key`, {
-    hint: 'The file needs the lines aws_access_key_id = … and aws_secret_access_key = …, as in ~/.aws/credentials.',
-  });
+  const refusal = (why: string): ArchiveStoreError =>
+    new ArchiveStoreError('denied', `${file} does not hold exactly one S3 access key: ${why}`, {
+      hint: 'The file needs the lines aws_access_key_id = … and aws_secret_access_key = …, as in ~/.aws/credentials.',
+    });
+  const values = new Map<string, string>();
+  let isOtherProfile = false;
+  for (const [at, line] of text.split(/\r\n?|\n/).entries()) {
+    isOtherProfile ||= values.size > 0 && /^\s*\[/.test(line);
+    const [, command, written, rest = ''] = SETTING.exec(line.trim()) ?? [];
+    if (written === undefined) continue;
+    const [name, where] = [written.toLowerCase(), `${written} in line ${at + 1}`];
+    const [whole, single, double, bare = ''] = VALUE.exec(rest) ?? [];
+    if (whole === undefined)
+      throw refusal(`${where} has quotation marks that are curly, or do not enclose it`);
+    const value = single ?? double?.replace(/\\([$`"\\])/g, '$1') ?? bare;
+    if (/^\$(?:[({]|[A-Z_]+$)/.test(double ?? bare) || (command !== undefined && /\s|;$/.test(bare)))
+      throw refusal(`${where} needs a shell to be read; put the value itself in single quotation marks`);
+    // Only the secret is not sent in a header, and some servers allow spaces in it.
+    const isSecret = name === 'aws_secret_access_key';
+    const problem =
+      value && secretProblem(isSecret ? value.replaceAll(' ', '') : value, isSecret ? 'any' : 'header');
+    if (problem) throw refusal(`${where} ${problem}`);
+    if (isOtherProfile) throw refusal(`${where} belongs to a second profile`);
+    if ((values.get(name) ?? value) !== value) throw refusal(`${where} differs from an earlier line`);
+    values.set(name, value);
+  }
+  const required = (name: string): string => {
+    const value = values.get(name);
+    if (!value) throw refusal(`${name} is ${value === undefined ? 'missing' : 'empty'}`);
+    return value;
+  };
+  const [accessKeyId, secretAccessKey] = [required('aws_access_key_id'), required('aws_secret_access_key')];
+  const sessionToken = values.get('aws_session_token');
+  return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
 }

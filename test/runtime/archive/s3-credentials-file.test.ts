@@ -2,18 +2,51 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import type { S3Credentials } from '../../../src/runtime/archive/s3-client.ts';
 import { readCredentialsFile } from '../../../src/runtime/archive/s3-credentials-file.ts';
+
+async function read(text: string): Promise<S3Credentials> {
+  const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-credentials-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, 'file'), text);
+  return await readCredentialsFile(join(directory, 'file'));
+}
+const ID = 'aws_access_key_id = id\n';
 
 test.for([
   '[far-away]\r\naws_access_key_id = id\r\naws_secret_access_key = a/b+=\r\n',
   'aws_access_key_id = "id"\naws_secret_access_key = \'a/b+=\'',
   '# AWS_ACCESS_KEY_ID=old\nexport AWS_ACCESS_KEY_ID=id\nexport AWS_SECRET_ACCESS_KEY="a/b+="\n',
+  'AWS_ACCESS_KEY_ID=id # backups\nAWS_SECRET_ACCESS_KEY="a/b+=" # new\nAWS_SESSION_TOKEN=""',
+  `\uFEFF[a]\n${ID}${ID}aws_secret_access_key = a/b+= ; new\naws_session_token = # none\n[b]\nregion = x`,
+  '$Env:AWS_ACCESS_KEY_ID="id";\n$Env:AWS_SECRET_ACCESS_KEY="a/b+="',
 ])('reads %j', async (text) => {
-  const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-credentials-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  writeFileSync(join(directory, 'file'), text);
-  expect(await readCredentialsFile(join(directory, 'file'))).toEqual({
-    accessKeyId: 'id',
-    secretAccessKey: 'a/b+=',
-  });
+  expect(await read(text)).toEqual({ accessKeyId: 'id', secretAccessKey: 'a/b+=' });
+});
+
+test.for([
+  ['two words', 'two words'],
+  ['"two # words"', 'two # words'],
+  ['a#b;c$d', 'a#b;c$d'],
+  ['#a', '#a'],
+  ["'$HOME'", '$HOME'],
+  ['"a\\"b\\$c"', 'a"b$c'],
+])('reads the secret %s', async ([written, secret]) => {
+  expect((await read(`${ID}AWS_SECRET_ACCESS_KEY=${written}`)).secretAccessKey).toBe(secret);
+});
+
+test.for([
+  ['', 'aws_secret_access_key is missing'],
+  ['aws_secret_access_key = ""', 'aws_secret_access_key is empty'],
+  ['aws_secret_access_key = hidden\naws_secret_access_key = hidden2', 'line 3 differs from an earlier line'],
+  ['[other]\naws_secret_access_key = hidden', 'line 3 belongs to a second profile'],
+  ['aws_secret_access_key = "hidden', 'line 2 has quotation marks'],
+  ['aws_secret_access_key = “hidden”', 'line 2 has quotation marks'],
+  ['aws_secret_access_key = hid\u200Bden', 'line 2 contains an invisible character'],
+  ['export AWS_SECRET_ACCESS_KEY="$(cat hidden)"', 'line 2 needs a shell'],
+  ['export AWS_SECRET_ACCESS_KEY=hidden AWS_REGION=x', 'line 2 needs a shell'],
+])('names what is wrong with %j, but not the secret', async ([text, cause = '']) => {
+  const error = await read(ID + text).catch((thrown: unknown) => thrown);
+  expect(error).toMatchObject({ code: 'denied', message: expect.stringContaining(cause) });
+  expect(String(error)).not.toContain('hid');
 });
