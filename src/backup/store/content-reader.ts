@@ -69,13 +69,18 @@ export class ContentReader {
     await this.#parts.return();
   }
 
-  /** Returns up to `bytesMax` bytes, or `null` at the end of the stream. */
-  async #next(bytesMax: number): Promise<Uint8Array | null> {
+  async isAtEnd(): Promise<boolean> {
     while (this.#rest.byteLength === 0) {
       const { done, value } = await this.#parts.next();
-      if (done === true) return null;
+      if (done === true) return true;
       this.#rest = value;
     }
+    return false;
+  }
+
+  /** Returns up to `bytesMax` bytes, or `null` at the end of the stream. */
+  async #next(bytesMax: number): Promise<Uint8Array | null> {
+    if (this.#rest.byteLength === 0 && (await this.isAtEnd())) return null;
     const part = this.#rest.subarray(0, bytesMax);
     this.#rest = this.#rest.subarray(part.byteLength);
     return part;

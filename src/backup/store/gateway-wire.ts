@@ -96,6 +96,7 @@ export async function* unframed(
       held = Buffer.concat([held, piece]);
       if (held.length === HEADER_BYTES && held[0] === FRAME.data) {
         [dataBytesLeft, held] = [held.readUInt32LE(1), Buffer.alloc(0)];
+        if (dataBytesLeft === 0) yield held;
       }
     }
     if (held.length > ERROR_BYTES_MAX) break;

@@ -26,6 +26,7 @@ import {
 const FRAMES_KEPT = 16;
 const FRAMES_AT_ONCE = 8;
 const OBJECTS_KEPT = 64;
+const NOTHING = new Uint8Array();
 
 interface SealedObject {
   readonly seal: Seal;
@@ -102,7 +103,7 @@ export class SealedReader {
       const frames = seal.shape === 'whole' ? openWhole(seal, sealed) : openGrown(seal, sealed);
       for await (const { number, plain } of frames) {
         if (plain === null) throw this.#altered(name, number);
-        if (plain.byteLength > 0) yield plain;
+        yield plain;
       }
     } finally {
       await sealed.close();
@@ -145,7 +146,8 @@ export class SealedReader {
     if (kept !== undefined) return yield kept;
     const plainBytes = Math.min(sizeBytes - first * SEAL_FRAME_BYTES, count * SEAL_FRAME_BYTES);
     const offset = frameAt(first);
-    const sealed = await this.#bytesAt(name, offset, plainBytes + count * SEAL_TAG_BYTES, signal);
+    const range = { offset, length: plainBytes + count * SEAL_TAG_BYTES };
+    const sealed = yield* gather(this.#store.read(name, { range, signal }), NOTHING);
     for (let number = first; number < first + count; number += 1) {
       const frame = sealed.subarray(frameAt(number) - offset, frameAt(number + 1) - offset);
       const plain = seal.open(number, frame, sizeBytes <= (number + 1) * SEAL_FRAME_BYTES);
@@ -182,9 +184,18 @@ interface OpenedFrame {
 }
 
 async function* openWhole(seal: Seal, sealed: ContentReader): AsyncGenerator<OpenedFrame> {
-  for await (const { number, bytes, isLast } of sealed.frames(SEAL_FRAME_BYTES + SEAL_TAG_BYTES)) {
+  for (let [number, isLast] = [0, false]; !isLast; number += 1) {
+    const bytes = yield* gather(sealed.parts(SEAL_FRAME_BYTES + SEAL_TAG_BYTES), { number, plain: NOTHING });
+    isLast = await sealed.isAtEnd();
     yield { number, plain: seal.open(number, bytes, isLast) };
   }
+}
+
+/** Joins the parts, and yields `sign` meanwhile, so that no time limit takes a slow link for a dead one. */
+async function* gather<T>(content: AsyncIterable<Uint8Array>, sign: T): AsyncGenerator<T, Buffer, undefined> {
+  const parts: Uint8Array[] = [];
+  for await (const part of content) if (parts.push(part) > 1) yield sign;
+  return Buffer.concat(parts);
 }
 
 /** Decrypts an appendable object. Ignores a partially written final frame, which a crash can leave behind. */

@@ -1,8 +1,8 @@
 import { FINAL_FULL_REASON } from '../../backup/copy/epoch-copier.ts';
 import { ArchiveError, isDamage } from '../../backup/errors.ts';
 import { type Archive, type Epoch, loadEpoch } from '../../backup/log/archive.ts';
-import { dropFull, putFull, scanFulls, verifyFull } from '../../backup/log/full.ts';
-import { withDeadline } from '../../base/deadline.ts';
+import { dropFull, type Full, putFull, scanFulls, verifyFull } from '../../backup/log/full.ts';
+import { DeadlineError, orAborted } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
@@ -16,9 +16,8 @@ export interface FinalFullContent {
   readonly read: (signal: AbortSignal) => AsyncIterable<Uint8Array>;
 }
 
-/** The upload timeout is one minute, plus one second per MiB. */
-const UPLOAD_MS = 60_000;
-const BYTES_PER_MS_MIN = 1024;
+/** How long an upload may take in no data. A bucket takes a whole part, and is then busy with sending it. */
+const PAUSE = { msMin: 60_000, msMax: 10 * 60_000, bytesPerMs: 32 };
 
 const reasonOf = (recovery: string): string => FINAL_FULL_REASON + recovery;
 
@@ -45,9 +44,9 @@ export async function storeFinalFull(
   const { sound } = await scanFulls(archive, epoch, signal);
   const full =
     sound.find(({ document }) => document.sha256 === file.sha256 && document.reason === reason) ??
-    (await withDeadline(clock, UPLOAD_MS + Math.ceil(file.sizeBytes / BYTES_PER_MS_MIN), signal, (within) =>
+    (await whileProgressing(clock, file.sizeBytes, signal, (onProgress, within) =>
       putFull(
-        { archive, epoch, generation: record.generation, clock },
+        { archive, epoch, generation: record.generation, clock, onProgress },
         { data: read(within), about },
         within,
       ),
@@ -58,6 +57,27 @@ export async function storeFinalFull(
     if (isDamage(error)) await dropFull(archive, full, signal);
     throw error;
   }
+}
+
+async function whileProgressing(
+  clock: Clock,
+  sizeBytes: number,
+  signal: AbortSignal,
+  upload: (onProgress: () => void, within: AbortSignal) => Promise<Full>,
+): Promise<Full> {
+  const pauseMs = Math.min(PAUSE.msMax, PAUSE.msMin + Math.ceil(sizeBytes / PAUSE.bytesPerMs));
+  const stop = new AbortController();
+  let movedAtMs = clock.monotonicMs();
+  const leftMs = (): number => movedAtMs + pauseMs - clock.monotonicMs();
+  const onProgress = (): void => {
+    movedAtMs = clock.monotonicMs();
+  };
+  void (async () => {
+    while (leftMs() > 0 && !stop.signal.aborted) await clock.sleep(leftMs(), stop.signal);
+    stop.abort(new DeadlineError('deadline-passed', `the upload made no progress for ${pauseMs} ms`));
+  })();
+  const within = AbortSignal.any([signal, stop.signal]);
+  return await orAborted(within, upload(onProgress, within)).finally(() => stop.abort());
 }
 
 /** Returns the IDs of the restores that were cancelled in the current epoch, oldest first. */

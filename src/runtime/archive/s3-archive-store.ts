@@ -1,10 +1,9 @@
-import { randomUUID } from 'node:crypto';
-import { DeleteObjectCommand } from '@aws-sdk/client-s3';
 import { type ArchiveStore, ArchiveStoreError, assertKey } from '../../backup/store/store-port.ts';
 import { S3Bucket } from './s3-bucket.ts';
 import { connectS3, IDLE_MS_MAX, type S3Location } from './s3-client.ts';
 import { listBucket } from './s3-listing.ts';
-import { S3Uploads } from './s3-uploads.ts';
+import { proveS3, removeOldProbes } from './s3-proof.ts';
+import { PART_BYTES, S3Uploads } from './s3-uploads.ts';
 
 export interface S3ArchiveStore extends ArchiveStore {
   /**
@@ -16,14 +15,8 @@ export interface S3ArchiveStore extends ArchiveStore {
 }
 
 /**
- * The part size for multipart uploads. It is fixed because Cloudflare R2 requires parts of equal size. S3 allows 10,000
- * parts per upload, which is enough for the largest etcd database.
- */
-const PART_BYTES = 8 * 1024 * 1024;
-
-/**
- * Opens an archive on an S3-compatible server. Unless `readOnly` is set, it tests the bucket by writing and deleting an
- * object. Rejects with an {@link ArchiveStoreError}.
+ * Opens an archive on an S3-compatible server. Unless `readOnly` is set, it first tests the server with
+ * {@link proveS3}. Rejects with an {@link ArchiveStoreError}.
  */
 export async function openS3ArchiveStore(
   place: S3Location,
@@ -35,8 +28,8 @@ export async function openS3ArchiveStore(
   const uploads = new S3Uploads(bucket, partBytes);
   const close = (): void => connection.client.destroy();
   try {
-    const isConditional = readOnly ? false : await supportsConditionalWrites(bucket, uploads, signal);
-    if (!readOnly) await uploads.abortOld(signal);
+    const isConditional = readOnly ? false : await proveS3(connection, place, signal);
+    if (!readOnly) await Promise.all([uploads.abortOld(signal), removeOldProbes(bucket, signal)]);
     return {
       place: bucket.name,
       isConditional,
@@ -71,29 +64,5 @@ export async function openS3ArchiveStore(
   } catch (error) {
     close();
     throw error;
-  }
-}
-
-/** Writes an object twice, and returns whether the second write was rejected because the key already existed. */
-async function supportsConditionalWrites(
-  bucket: S3Bucket,
-  uploads: S3Uploads,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const key = `.probe-${randomUUID()}`;
-  const options = { ifAbsent: true, signal };
-  try {
-    await uploads.put(key, new Uint8Array([1]), options);
-    await uploads.put(key, new Uint8Array([2]), options);
-    return false;
-  } catch (error) {
-    const code = error instanceof ArchiveStoreError ? error.code : null;
-    if (code === 'exists') return true;
-    if (code !== 'unsuitable') throw error;
-    // The error may mean that `If-None-Match` is unsupported. To confirm this, retry without the header.
-    await uploads.put(key, new Uint8Array([3]), { ...options, ifAbsent: false });
-    return false;
-  } finally {
-    await bucket.client.send(new DeleteObjectCommand(bucket.at(key))).catch(() => undefined);
   }
 }

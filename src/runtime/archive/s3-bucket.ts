@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { Readable } from 'node:stream';
 import {
   DeleteObjectCommand,
   DeleteObjectsCommand,
@@ -22,12 +23,16 @@ import { assert } from '../../base/assert.ts';
 import { mapAhead } from '../../base/map-ahead.ts';
 import { keepNewest } from '../../base/newest-entries.ts';
 import type { S3Connection, S3Location } from './s3-client.ts';
-import { codeOf, storeError } from './s3-errors.ts';
+import { codeOf, StallError, storeError } from './s3-errors.ts';
 
 /** The maximum number of retries per request. The backoff delays add up to several seconds. */
 const RETRIES = 5;
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 5_000;
+/** Cleaning up has a limit of its own, because it also follows a cancellation. */
+export const CLEANING_MS_MAX = 10_000;
+/** A download that is silent for this long continues on another connection, before the scheduler gives it up. */
+const DOWNLOAD_SILENCE_MS = 20_000;
 const REMOVALS_AT_ONCE = 16;
 /** A busy cluster has this many `full.json` after a year. */
 const KNOWN_MAX = 4096;
@@ -46,12 +51,14 @@ export class S3Bucket {
   readonly #known = new Map<string, Buffer>();
   #removesMany = true;
 
-  constructor({ client, proxy, adapt }: S3Connection, { bucket, prefix }: S3Location) {
+  /** @param folder comes before each key, and is not shown in messages */
+  constructor({ client, proxy, adapt }: S3Connection, { bucket, prefix }: S3Location, folder = '') {
+    const root = prefix === '' ? '' : `${prefix}/`;
     this.client = client;
     this.#adapt = adapt;
     this.bucket = bucket;
-    this.prefix = prefix === '' ? '' : `${prefix}/`;
-    this.name = `s3://${bucket}/${this.prefix}`;
+    this.prefix = root + folder;
+    this.name = `s3://${bucket}/${root}`;
     this.#where = proxy === null ? this.name : `${this.name} through ${proxy}`;
   }
 
@@ -61,7 +68,7 @@ export class S3Bucket {
   }
 
   /** Sends a request, and retries it on transient errors. */
-  async request<T>(failure: string, signal: AbortSignal, send: () => Promise<T>): Promise<T> {
+  async request<T>(failure: string, signal: AbortSignal, send: (tries: number) => Promise<T>): Promise<T> {
     throwIfAborted(signal);
     let isAdapted = false;
     const shouldRetry = async (error: unknown): Promise<boolean> => {
@@ -169,7 +176,7 @@ export class S3Bucket {
         const command = new GetObjectCommand({ ...this.at(key), Range: wanted, IfMatch: etag });
         return await this.client.send(command, { abortSignal: signal });
       });
-      if (isPart && response.ContentRange === undefined) {
+      if (isPart && Number(/(\d+)-/.exec(response.ContentRange ?? '')?.[1]) !== offset) {
         throw new ArchiveStoreError(
           'unsuitable',
           `${failure} in ${this.name}: the server ignores range requests`,
@@ -213,7 +220,20 @@ function totalSizeOf({ ContentRange, ContentLength }: GetObjectCommandOutput): n
   return total === undefined ? (ContentLength ?? 0) : Number(total);
 }
 
-function bodyOf({ Body }: GetObjectCommandOutput): AsyncIterable<Uint8Array> {
-  assert(Body !== undefined && Symbol.asyncIterator in Body, 'the response body must be a stream on Node.js');
-  return Body as AsyncIterable<Uint8Array>;
+/** The time that the reader takes does not count as silence. */
+async function* bodyOf({ Body }: GetObjectCommandOutput): AsyncGenerator<Uint8Array, void, undefined> {
+  assert(Body instanceof Readable, 'the response body must be a stream on Node.js');
+  let isWaiting = true;
+  const onSilence = (): void => void (isWaiting && Body.destroy(new StallError(DOWNLOAD_SILENCE_MS)));
+  const timer = setTimeout(onSilence, DOWNLOAD_SILENCE_MS).unref();
+  try {
+    for await (const part of Body as AsyncIterable<Uint8Array>) {
+      isWaiting = false;
+      yield part;
+      isWaiting = true;
+      timer.refresh();
+    }
+  } finally {
+    clearTimeout(timer);
+  }
 }

@@ -38,7 +38,7 @@ export interface S3Connection {
 }
 
 const CONNECT_MS_MAX = 5_000;
-/** The timeout for the server to start its response. */
+/** The timeout for the server to start its response. An upload has a limit for its silence instead. */
 export const REQUEST_MS_MAX = 60_000;
 /** The socket idle timeout. A server can be silent for minutes while it receives or assembles a large object. */
 export const IDLE_MS_MAX = 5 * 60_000;

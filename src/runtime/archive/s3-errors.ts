@@ -8,6 +8,12 @@ import { problemsOfAwsSettings } from './aws-settings.ts';
 
 type Code = ArchiveStoreError['code'];
 
+export class StallError extends Error {
+  constructor(silentMs: number) {
+    super(`the transfer made no progress for ${Math.round(silentMs / 1000)} s`);
+  }
+}
+
 /** Maps S3 error names to error codes. Unlisted errors are classified by their HTTP status. */
 const CODES: Readonly<Record<string, Code>> = {
   NoSuchKey: 'not-found',
@@ -61,6 +67,8 @@ const HINTS: Partial<Readonly<Record<Code, string>>> = {
 const NOT_REACHED =
   'Check the S3 server address in --s3-endpoint. ' +
   'If the way there leads through a proxy, check HTTPS_PROXY and NO_PROXY.';
+const STALLED =
+  'The connection was open, but nothing moved. Check the load of the S3 server, and any proxy or firewall on the way.';
 const WRONG_TIME =
   'Correct the clock of this machine. S3 rejects requests if the clock is more than 15 minutes off.';
 const WRONG_LOCATION = 'Check the name and the region of the bucket.';
@@ -101,6 +109,9 @@ export function storeError(what: string, cause: unknown): ArchiveStoreError {
 function hintFor(error: unknown): string | null {
   if (isUntrusted(error)) return NOT_TRUSTED;
   const name = error instanceof Error ? error.name : '';
+  // Only its message tells the S3 client's timeout for a response from that for a connection.
+  if (error instanceof StallError || /requestTimeout|of inactivity/.test(describeError(error)))
+    return STALLED;
   if (name === 'RequestTimeTooSkewed') return WRONG_TIME;
   if (LOCATION_ERRORS.has(name)) return WRONG_LOCATION;
   return codeOf(error) === 'unavailable' && statusOf(error) === null ? NOT_REACHED : null;

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { Readable } from 'node:stream';
 import {
   AbortMultipartUploadCommand,
   type CompletedPart,
@@ -17,18 +18,28 @@ import {
   type PutOptions,
   throwIfAborted,
 } from '../../backup/store/store-port.ts';
-import type { S3Bucket } from './s3-bucket.ts';
+import { CLEANING_MS_MAX, type S3Bucket } from './s3-bucket.ts';
 import { IDLE_MS_MAX, REQUEST_MS_MAX } from './s3-client.ts';
+import { StallError } from './s3-errors.ts';
 
-/** An unfinished upload older than this is assumed to be left over from a crash. */
-const UPLOAD_AGE_MS_MAX = 24 * 60 * 60 * 1000;
+/** An unfinished upload or a test object that is older than this is assumed to be left over from a crash. */
+export const LEFTOVER_AGE_MS = 24 * 60 * 60 * 1000;
+/**
+ * The part size for multipart uploads. It is fixed because Cloudflare R2 requires parts of equal size. S3 allows 10,000
+ * parts per upload, which is enough for the largest etcd database.
+ */
+export const PART_BYTES = 8 * 1024 * 1024;
+/** A body is sent in slices, because only the end of a write shows progress. */
+const SLICE_BYTES = 64 * 1024;
+/** 1 Mbit/s. Buffers and proxies may swallow a whole body, and pass it on unseen at this rate. */
+const UNSEEN_BYTES_PER_MS = 125;
 
 /** Stores objects in a bucket. Streams that are longer than one part use a multipart upload. */
 export class S3Uploads {
   readonly #bucket: S3Bucket;
   readonly #partBytes: number;
 
-  constructor(bucket: S3Bucket, partBytes: number) {
+  constructor(bucket: S3Bucket, partBytes: number = PART_BYTES) {
     this.#bucket = bucket;
     this.#partBytes = partBytes;
   }
@@ -51,14 +62,12 @@ export class S3Uploads {
   }
 
   async #putWhole(key: string, bytes: Uint8Array, { ifAbsent, signal }: PutOptions): Promise<number> {
-    const { client } = this.#bucket;
     const input = { ...this.#bucket.at(key), ...withChecksum(bytes), ...conditionOf(ifAbsent) };
-    const requestTimeout = bytes.byteLength > this.#partBytes ? IDLE_MS_MAX : REQUEST_MS_MAX;
     let tries = 0;
     try {
       await this.#bucket.request(`${key} could not be stored`, signal, async () => {
         tries += 1;
-        await client.send(new PutObjectCommand(input), { abortSignal: signal, requestTimeout });
+        await this.#send(new PutObjectCommand(input), bytes, tries, signal);
       });
     } catch (error) {
       const exists = error instanceof ArchiveStoreError && error.code === 'exists';
@@ -66,6 +75,42 @@ export class S3Uploads {
       if (!exists || tries === 1 || !(await this.#holds(key, bytes, signal))) throw error;
     }
     return bytes.byteLength;
+  }
+
+  /** Takes any time, and fails only after a silence. Each try allows a longer one, since the link may be slower. */
+  async #send(
+    command: PutObjectCommand | UploadPartCommand,
+    bytes: Uint8Array,
+    tries: number,
+    signal: AbortSignal,
+  ): Promise<{ readonly ETag?: string | undefined }> {
+    const [{ client }, upload] = [this.#bucket, command as PutObjectCommand];
+    if (bytes.byteLength <= SLICE_BYTES) return await client.send(upload, { abortSignal: signal });
+    const silentMs = Math.min(IDLE_MS_MAX, tries * (REQUEST_MS_MAX + bytes.byteLength / UNSEEN_BYTES_PER_MS));
+    const stalled = new AbortController();
+    const timer = setTimeout(() => stalled.abort(), silentMs).unref();
+    const slices = function* (): Generator<Uint8Array, void, undefined> {
+      for (let at = 0; at < bytes.byteLength; at += SLICE_BYTES) {
+        timer.refresh();
+        yield bytes.subarray(at, at + SLICE_BYTES);
+      }
+    };
+    // This step follows the signing, which needs the body in one piece.
+    upload.middlewareStack.add(
+      (next) => (call) =>
+        next({ ...call, request: { ...(call.request as object), body: Readable.from(slices()) } }),
+      { step: 'deserialize', priority: 'low' },
+    );
+    try {
+      return await client.send(upload, {
+        abortSignal: AbortSignal.any([signal, stalled.signal]),
+        requestTimeout: 0,
+      });
+    } catch (error) {
+      throw stalled.signal.aborted ? new StallError(silentMs) : error;
+    } finally {
+      clearTimeout(timer);
+    }
   }
 
   async #holds(key: string, bytes: Uint8Array, signal: AbortSignal): Promise<boolean> {
@@ -86,7 +131,7 @@ export class S3Uploads {
   ): Promise<number> {
     const { client } = this.#bucket;
     const { ifAbsent, signal } = options;
-    const request = async <T>(send: () => Promise<T>): Promise<T> =>
+    const request = async <T>(send: (tries: number) => Promise<T>): Promise<T> =>
       await this.#bucket.request(`${key} could not be stored`, signal, send);
     const { UploadId } = await request(
       async () =>
@@ -99,8 +144,8 @@ export class S3Uploads {
       for (let filled = part.byteLength; filled > 0; ) {
         const PartNumber = done.length + 1;
         const input = { ...upload, PartNumber, ...withChecksum(part.subarray(0, filled)) };
-        const { ETag } = await request(
-          async () => await client.send(new UploadPartCommand(input), { abortSignal: signal }),
+        const { ETag } = await request((tries) =>
+          this.#send(new UploadPartCommand(input), input.Body, tries, signal),
         );
         done.push({ PartNumber, ETag });
         sizeBytes += filled;
@@ -111,7 +156,10 @@ export class S3Uploads {
       return sizeBytes;
     } catch (error) {
       // If the abort fails too, the uploaded parts remain until `abortOld` or a bucket lifecycle rule removes them.
-      await client.send(new AbortMultipartUploadCommand(upload)).catch(() => undefined);
+      const abortSignal = AbortSignal.timeout(CLEANING_MS_MAX);
+      const abort = (): Promise<unknown> =>
+        client.send(new AbortMultipartUploadCommand(upload), { abortSignal });
+      await this.#bucket.request(`${key} could not be aborted`, abortSignal, abort).catch(() => undefined);
       throw error;
     }
   }
@@ -143,7 +191,7 @@ export class S3Uploads {
    */
   async abortOld(signal: AbortSignal): Promise<void> {
     const { client, bucket: Bucket, prefix } = this.#bucket;
-    const sinceMs = Date.now() - UPLOAD_AGE_MS_MAX;
+    const sinceMs = Date.now() - LEFTOVER_AGE_MS;
     try {
       const command = new ListMultipartUploadsCommand({ Bucket, Prefix: prefix + EPOCHS_PREFIX });
       const { Uploads = [] } = await client.send(command, { abortSignal: signal });

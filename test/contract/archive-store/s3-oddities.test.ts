@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { fullDataKey, fullName } from '../../../src/backup/format/object-keys.ts';
-import { readWhole } from '../../../src/backup/store/store-port.ts';
+import { partsOf, readWhole } from '../../../src/backup/store/store-port.ts';
 import { openS3ArchiveStore, type S3ArchiveStore } from '../../../src/runtime/archive/s3-archive-store.ts';
-import type { S3Credentials } from '../../../src/runtime/archive/s3-client.ts';
+import { IDLE_MS_MAX, type S3Credentials } from '../../../src/runtime/archive/s3-client.ts';
 import { clock } from '../../wait.ts';
 
 /*
@@ -109,15 +109,16 @@ function complete(id: number, response: Response): true {
   );
 }
 
-/** Lists seven keys per page. */
+/** Lists up to seven keys per page. */
 function list(query: URLSearchParams, response: Response): true {
   const after = query.get('continuation-token') ?? query.get('start-after') ?? '';
   const found = [...objects.keys()]
     .filter((key) => key.startsWith(query.get('prefix') ?? '') && key > after)
     .toSorted();
-  const page = found.slice(0, 7);
+  const page = found.slice(0, Math.min(7, Number(query.get('max-keys') ?? 7)));
   const contents = page.map((key) => `<Contents><Key>${key}</Key></Contents>`).join('');
-  const more = found.length > 7 ? `<NextContinuationToken>${page.at(-1)}</NextContinuationToken>` : '';
+  const more =
+    found.length > page.length ? `<NextContinuationToken>${page.at(-1)}</NextContinuationToken>` : '';
   return xml(response, 200, `<ListBucketResult>${contents}${more}</ListBucketResult>`);
 }
 
@@ -132,9 +133,14 @@ function listUploads(query: URLSearchParams, response: Response): true {
   return xml(response, 200, `<ListMultipartUploadsResult>${shown.join('')}</ListMultipartUploadsResult>`);
 }
 
+let onData: (sizeBytes: number) => void = () => undefined;
+
 const server = createServer((request, response) => {
   const parts: Buffer[] = [];
-  request.on('data', (part: Buffer) => parts.push(part));
+  request.on('data', (part: Buffer) => {
+    parts.push(part);
+    onData(part.byteLength);
+  });
   request.on('end', () => {
     const { pathname, searchParams: query } = new URL(request.url ?? '', 'http://any');
     const { method = '', headers } = request;
@@ -147,11 +153,12 @@ const server = createServer((request, response) => {
 
 beforeEach(async () => {
   objects.clear();
-  [uploads, requests, quirk] = [[], [], () => false];
+  [uploads, requests, quirk, onData] = [[], [], () => false, () => undefined];
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 });
 afterEach(async () => {
+  vi.useRealTimers();
   store?.close();
   server.closeAllConnections();
   await new Promise((resolve) => server.close(resolve));
@@ -159,6 +166,7 @@ afterEach(async () => {
 
 async function open(
   options: {
+    readonly readOnly?: boolean;
     readonly idleMsMax?: number;
     readonly partBytes?: number;
     readonly credentials?: S3Credentials | null;
@@ -503,4 +511,135 @@ test('a frozen object counts as damaged, and its storage class is named', async 
     code: 'corrupt',
     message: expect.stringContaining('GLACIER'),
   });
+});
+
+const isListing = ({ query }: Request): boolean => query.has('list-type');
+/** Lists as if the request had another parameter, or none. */
+const listsWith =
+  (name: string, change: (value: string) => string | null): Quirk =>
+  (request, response) => {
+    const [{ query }, value] = [request, request.query.get(name)];
+    if (!isListing(request) || value === null) return false;
+    const changed = change(value);
+    if (changed === null) query.delete(name);
+    else query.set(name, changed);
+    return list(query, response);
+  };
+
+test.for<readonly [string, Quirk]>([
+  ['ignores start-after', listsWith('start-after', () => null)],
+  [
+    'obeys start-after only for a key that exists',
+    listsWith('start-after', (key) => (objects.has(key) ? key : null)),
+  ],
+  [
+    'lists nothing after a key that does not exist',
+    listsWith('start-after', (key) => (objects.has(key) ? key : '~')),
+  ],
+  ['ignores its own token', listsWith('continuation-token', () => null)],
+  ['ends a listing after one page', listsWith('continuation-token', () => '~')],
+  ['lists new objects late', (request, response) => isListing(request) && page(response, [], '')],
+  ['does not sort', (request, response) => isListing(request) && page(response, [...objects.keys()], '')],
+  [
+    'ignores ranges',
+    ({ key, headers }, response) =>
+      headers.range !== undefined && send(objects.get(key) ?? Buffer.of(), {}, response),
+  ],
+  [
+    'sends another range',
+    ({ key, headers }, response) =>
+      headers.range !== undefined && send(objects.get(key) ?? Buffer.of(), { range: 'bytes=0-1' }, response),
+  ],
+  [
+    'sends other bytes',
+    ({ headers }, response) => headers.range !== undefined && send(Buffer.alloc(9), headers, response),
+  ],
+])('a server that %s is refused, and nothing stays there', async ([, habit]) => {
+  quirk = habit;
+  await expect(open()).rejects.toMatchObject({ code: 'unsuitable' });
+  expect([...objects.keys()]).toEqual([]);
+});
+
+test('opening a bucket for reading sends no request', async () => {
+  await open({ readOnly: true });
+  expect(requests).toEqual([]);
+});
+
+test('the test objects and a failed upload are deleted even if a connection breaks', async () => {
+  const breakOnce = (): Quirk =>
+    once(
+      ({ method }) => method === 'DELETE',
+      (response) => response.destroy() && true,
+    );
+  quirk = breakOnce();
+  const opened = await open({ partBytes: 10 });
+  const breaks = breakOnce();
+  quirk = (request, response) =>
+    isComplete(request) ? reject(response, 412, 'PreconditionFailed') : breaks(request, response);
+  await expect(opened.put('a', partsOf(Buffer.alloc(15)), put)).rejects.toMatchObject({ code: 'exists' });
+  expect([[...objects.keys()], uploads]).toEqual([[], []]);
+});
+
+test('test objects that were left behind are deleted after a day', async () => {
+  const ages = { '.probe-old': 2 * DAY_MS, '.probe-running/c': 0, 'archive.json': 2 * DAY_MS };
+  const listed = Object.entries(ages).map(([key, ageMs]) => {
+    objects.set(key, Buffer.of(1));
+    return `<Contents><Key>${key}</Key><LastModified>${new Date(clock.wallMs() - ageMs).toISOString()}</LastModified></Contents>`;
+  });
+  quirk = ({ query }, response) => query.get('prefix') === '.probe-' && page(response, [], listed.join(''));
+  await open();
+  expect([...objects.keys()]).toEqual(['.probe-running/c', 'archive.json']);
+});
+
+const useModelTime = (): void => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+
+test('an upload at 1 Mbit/s takes as long as it needs', async () => {
+  const opened = await open();
+  requests = [];
+  useModelTime();
+  onData = (sizeBytes) => void vi.advanceTimersByTime(sizeBytes / 125);
+  await opened.put('pack', Buffer.alloc(5 * PART_BYTES), put);
+  await opened.put('large', parts(9), put);
+  expect(requests.filter(({ method }) => method === 'PUT')).toHaveLength(3);
+});
+
+test('an upload that stalls is sent again, and then fails with that cause', async () => {
+  const opened = await open();
+  requests = [];
+  useModelTime();
+  quirk = (_, response) => {
+    // Once the client has given up, the pause before its next try passes.
+    response.once('close', () => vi.advanceTimersByTime(5_000));
+    vi.advanceTimersByTime(IDLE_MS_MAX);
+    return true;
+  };
+  const failure = await opened.put('a', Buffer.alloc(100_000), put).catch((error: unknown) => error);
+  expect(failure).toMatchObject({
+    message: expect.stringContaining('made no progress'),
+    hint: expect.stringContaining('The connection was open'),
+  });
+  expect(requests.length).toBeGreaterThan(1);
+});
+
+test('a download continues on another connection after a silence, but not because its reader is slow', async () => {
+  const opened = await open();
+  objects.set('a', Buffer.from('first, second, third'));
+  let stalled: Response | undefined;
+  quirk = once(
+    ({ key }) => key === 'a',
+    (response) => {
+      stalled = response.writeHead(200, { etag: '"e"', 'content-length': 20 });
+      return stalled.write('first, ') || true;
+    },
+  );
+  useModelTime();
+  const reader = opened.read('a', { signal: never })[Symbol.asyncIterator]();
+  await reader.next();
+  vi.advanceTimersByTime(60_000);
+  stalled?.write('SECOND, ');
+  expect(String((await reader.next()).value)).toBe('SECOND, ');
+  const last = reader.next();
+  await vi.advanceTimersByTimeAsync(21_000);
+  vi.useRealTimers();
+  expect(String((await last).value)).toBe('third');
 });
