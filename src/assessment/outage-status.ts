@@ -32,6 +32,13 @@ export function riskLines({ state, choices: [best], mayRecover }: RecoveryOutloo
   return [statusLine('at risk', `in a recovery now, ${describeLoss(best)}`)];
 }
 
+/** Returns no line if the outlook's message says it all. */
+export function unreadLines({ unread, message }: RecoveryOutlook): readonly StatusLine[] {
+  return unread === undefined || message.includes(unread)
+    ? []
+    : [statusLine('not read', highlight(unread, 'warning'))];
+}
+
 export function deadHostDelayText({ pingTimeoutMs }: RecoveryOutlook): string {
   const time =
     pingTimeoutMs === undefined
@@ -134,7 +141,9 @@ function conditionOf({ members, seatless }: Pick<RecoveryOutlook, 'members' | 's
 
 function whyNoRecovery(outlook: RecoveryOutlook): string {
   const { mayRecover, members } = outlook;
-  if (mayRecover) return 'There is nothing to recover from until a member’s host or the archive is back.';
+  const archive =
+    outlook.unread === undefined ? 'or the archive is back' : 'is back, or the backups can be read';
+  if (mayRecover) return `There is nothing to recover from until a member’s host ${archive}.`;
   const orphans = members.flatMap(({ isOrphan, hostname }) => (isOrphan === true ? hostname : []));
   if (orphans.length > 0) {
     return (
@@ -157,6 +166,7 @@ export function outageLines(view: PublishedView): readonly StatusLine[] {
   const { advice, command } = nextStepOf(view, outlook);
   return [
     statusLine(null, highlight(outlook.message, outlook.state === 'waiting' ? 'warning' : 'bad')),
+    ...unreadLines(outlook),
     ...fateLines(outlook),
     statusLine(null, advice),
     statusLine(null, `etcd-mesos ${command}`),

@@ -15,6 +15,7 @@ import { weightAfter } from '../log/log-weight.ts';
 import type { LogWriter } from '../log/log-writer.ts';
 import { remembering } from '../log/segment-bytes.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
+import { forReading } from '../store/unreadable-parts.ts';
 import type { RestoreTester } from './restore-tester.ts';
 
 export interface KnownFull extends Full {
@@ -116,7 +117,7 @@ export class FullTaker {
 
   /** Loads the list of full backups. If the log does not lead from any of them to its end, schedules a new backup. */
   async load({ base, position: end }: LogWriter, signal: AbortSignal): Promise<void> {
-    const [{ archive }, epoch] = [this.#options, remembering(this.#options.epoch)];
+    const [archive, epoch] = [forReading(this.#options.archive), remembering(this.#options.epoch)];
     const { sound: fulls } = await scanFulls(archive, epoch, signal, 'recent');
     const newest = fulls.at(-1);
     this.#lastFull = newest ?? null;

@@ -6,6 +6,7 @@ import { fullDataKey, fullKey, fullsPrefix } from '../format/object-keys.ts';
 import { type Archive, beginEpoch, type Epoch, loadEpoch } from '../log/archive.ts';
 import { byRevision, type Full, lossOfData, revisionOf, scanFulls } from '../log/full.ts';
 import { findLogEnd } from '../log/log-end.ts';
+import { isUnread } from '../store/unreadable-parts.ts';
 import type { VerifyProgress } from '../upkeep/verify.ts';
 import { CopiedLog } from './copied-log.ts';
 import { copyFull } from './copy-full.ts';
@@ -44,6 +45,8 @@ export class EpochCopier {
   /** The listing of the original's full backups when they were last copied. */
   #listed = '';
   #reached = 0n;
+  /** The full backups that the copy has, but cannot read. They must not hold up later ones. */
+  #unread: readonly string[] = [];
 
   /** @param signal cancels this call and all later ones */
   static async open(options: CopierOptions, original: Epoch, signal: AbortSignal): Promise<EpochCopier> {
@@ -53,7 +56,9 @@ export class EpochCopier {
     const epoch = await beginEpoch(archive, { epoch: number, clusterId, parent, atMs }, signal);
     const log = await CopiedLog.open({ archive, epoch, clock, ids }, signal);
     const copier = new EpochCopier(options, { original, epoch, log }, signal);
-    for (const full of (await scanFulls(archive, epoch, signal, 'recent')).sound.toSorted(byRevision)) {
+    const { sound, damaged } = await scanFulls(archive, epoch, signal, 'recent');
+    copier.#unread = damaged.flatMap(({ name, error }) => (isUnread(error) ? name : []));
+    for (const full of sound.toSorted(byRevision)) {
       if ((await lossOfData(archive, full, signal)) === null) copier.#newestFull = full;
     }
     return copier;
@@ -161,6 +166,7 @@ export class EpochCopier {
     for (const { error } of damaged) onDamage(error.message);
     for (const full of sound.toSorted(byRevision)) {
       if (this.#newestFull !== undefined && byRevision(full, this.#newestFull) <= 0) continue;
+      if (this.#unread.includes(full.name)) continue;
       if (!hasEnded && full.document.reason.startsWith(FINAL_FULL_REASON)) continue;
       const [step, total] = [`copying full backup ${full.name}`, full.document.sizeBytes];
       const onBytes = (done: number): void => onProgress?.({ step, done, total, unit: 'bytes' });

@@ -6,6 +6,7 @@ import { revisionOf as revisionOfFull } from '../log/full.ts';
 import type { LogRun } from '../log/log-runs.ts';
 import {
   type Ancestry,
+  assertEndIsRead,
   epochAtTime,
   findAncestry,
   revisionAtTime,
@@ -79,6 +80,7 @@ export async function periodOf(
   const epoch = options.epoch ?? (to.kind === 'time' ? await epochAtTime(archive, to.atMs, signal) : null);
   let ancestry = await findAncestry(archive, epoch, signal);
   if (from === null) ancestry = await withAllFulls(archive, ancestry, signal);
+  if (to.kind !== 'revision') assertEndIsRead(archive, ancestry);
   const end = laterOf(ancestry.head, ancestry.branches.at(-1)?.end?.lastRevision ?? 0n);
   if (from?.kind === 'time' && from.atMs > nowMs)
     throw new RestoreError('bad-target', `--from is in the future. The current time is ${timeText(nowMs)}`);

@@ -14,6 +14,7 @@ import {
 } from '../format/documents.ts';
 import { ARCHIVE_KEY, EPOCHS_PREFIX, epochKey, epochPrefix, epochWithin } from '../format/object-keys.ts';
 import { type ArchiveStore, ArchiveStoreError, type ListedObject } from '../store/store-port.ts';
+import { damageOf } from '../store/unreadable-parts.ts';
 import { identityFromContents } from './identity-from-contents.ts';
 import type { LogMemory } from './log-memory.ts';
 
@@ -301,8 +302,7 @@ export async function scanEpochs(archive: Archive, signal: AbortSignal): Promise
       const epoch = await loadEpoch(archive, number, signal);
       if (epoch !== null) sound.push(epoch);
     } catch (error) {
-      if (!isDamage(error)) throw error;
-      damaged.push({ number, error });
+      damaged.push({ number, error: isDamage(error) ? error : await damageOf(archive.store, error, signal) });
     }
   }
   return { sound, damaged };
@@ -323,9 +323,12 @@ export async function* epochNumbers(
 }
 
 async function nextEpoch(store: ArchiveStore, after: string, signal: AbortSignal): Promise<number | null> {
-  for await (const { key } of store.list(EPOCHS_PREFIX, { after, expected: 1, signal })) {
+  const options = { after, expected: 1, marksUnreadable: true, signal };
+  for await (const { key, unreadable } of store.list(EPOCHS_PREFIX, options)) {
     const number = epochWithin(key);
-    if (number !== null) return number;
+    // An unreadable folder is listed also if `after` lies within it.
+    if (number !== null && key > after) return number;
+    if (key === EPOCHS_PREFIX && unreadable !== undefined) throw unreadable;
   }
   return null;
 }

@@ -12,6 +12,7 @@ import { ArchiveError, isDamage } from '../errors.ts';
 import { encodeDocument, type FullDocument, fullDocumentSchema } from '../format/documents.ts';
 import { fullDataKey, fullKey, fullName, fullOf, fullsPrefix } from '../format/object-keys.ts';
 import { callsAtOnce, isNotFound, type ListedObject } from '../store/store-port.ts';
+import { damageOf } from '../store/unreadable-parts.ts';
 import { type Archive, type Epoch, lineageOf, loadDocument } from './archive.ts';
 import { databaseFile, putData, readData, storedBytesOf } from './full-data.ts';
 import { sizeOf } from './log-segments.ts';
@@ -167,7 +168,7 @@ async function withRevisions(archive: Archive, full: Full, signal: AbortSignal):
 /** The full backups of an epoch, oldest first. */
 export interface Fulls {
   readonly sound: readonly Full[];
-  /** The backups whose `full.json` is damaged. */
+  /** The backups whose `full.json` is damaged, or that cannot be read. */
   readonly damaged: readonly DamagedFull[];
   /** Whether older backups were left unread. */
   readonly isPartial: boolean;
@@ -188,9 +189,14 @@ export async function scanFulls(
   which: 'all' | 'recent' = 'all',
 ): Promise<Fulls> {
   const [{ store }, number] = [archive, epoch.document.epoch];
-  const listed = await Array.fromAsync(store.list(fullsPrefix(number), { signal }));
+  const listed = await Array.fromAsync(store.list(fullsPrefix(number), { marksUnreadable: true, signal }));
   const sizes = new Map(listed.map(({ key, sizeBytes }) => [key, sizeBytes]));
-  const all = listed.filter(({ key }) => fullOf(key) !== null);
+  const closed = new Map<string, DamagedFull>();
+  for (const { key, unreadable } of listed) {
+    const name = key.slice(fullsPrefix(number).length).split('/')[0] ?? '';
+    if (unreadable) closed.set(name, { name, error: await damageOf(store, unreadable, signal) });
+  }
+  const all = listed.filter(({ key }) => fullOf(key) !== null && !closed.has(fullOf(key) ?? ''));
   const wanted = which === 'all' ? all : recentOf(all);
   const read = async (object: ListedObject): Promise<readonly (Full | DamagedFull)[]> => {
     const name = fullOf(object.key) ?? '';
@@ -203,14 +209,14 @@ export async function scanFulls(
       if (isDamage(error)) return [{ name, error }];
       // Ignore a backup that was deleted after it was listed.
       if (error instanceof ArchiveError && error.code === 'missing') return [];
-      throw error;
+      return [{ name, error: await damageOf(store, error, signal) }];
     }
   };
   const found = (await Array.fromAsync(mapAhead(wanted, callsAtOnce(store), read))).flat();
   const sound = found.filter((one) => 'document' in one);
   const isPartial = wanted.length < all.length;
   if (isPartial && sound.length === 0) return await scanFulls(archive, epoch, signal);
-  return { sound, damaged: found.filter((one) => 'error' in one), isPartial };
+  return { sound, damaged: [...closed.values(), ...found.filter((one) => 'error' in one)], isPartial };
 }
 
 /** A name has the time of a scheduler's clock, so a backup counts as old only if the store's clock agrees (rule H2). */
@@ -237,8 +243,9 @@ export async function listFulls(
   throw new ArchiveError('corrupt', first.error.message, {
     cause: first.error,
     hint:
+      first.error.hint ??
       `Restore ${fullKey(epoch.document.epoch, first.name)} from a copy of the archive, ` +
-      'or delete its directory to discard the backup.',
+        'or delete its directory to discard the backup.',
   });
 }
 

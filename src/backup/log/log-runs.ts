@@ -2,6 +2,7 @@ import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import type { SegmentHeader } from '../format/documents.ts';
 import { type LogBounds, segmentKey } from '../format/object-keys.ts';
+import { whyUnread } from '../store/unreadable-parts.ts';
 import type { Archive, Epoch } from './archive.ts';
 import { missingWithin, segmentFrom } from './log-listing.ts';
 import { type Moment, revisionByTime } from './log-moments.ts';
@@ -68,10 +69,12 @@ export async function listRuns(
 export interface LogHole extends LogRun {
   /** The key of the first missing segment. */
   readonly key: string;
+  /** Set if that segment is there, but cannot be read. */
+  readonly unread?: string | undefined;
 }
 
-export function describeHole({ key, after, last }: LogHole): string {
-  return `${key} is missing${after < last ? `, with revisions ${after + 1n} to ${last}` : ''}`;
+export function describeHole({ key, unread = `${key} is missing`, after, last }: LogHole): string {
+  return `${unread}${after < last ? `, with revisions ${after + 1n} to ${last}` : ''}`;
 }
 
 /** Finds the holes that a reader of `span` would meet, oldest first. Lists those segments, but does not read them. */
@@ -97,8 +100,9 @@ export async function findHoles(
       (await lastRevisionOf(archive, epoch, missing.first - 1, signal)) || span.after,
       last,
     );
+    const key = segmentKey(epoch.document.epoch, missing.first);
     if (await isHole(archive, epoch, missing, signal))
-      holes.push({ after, last, key: segmentKey(epoch.document.epoch, missing.first) });
+      holes.push({ after, last, key, unread: whyUnread(archive.store, key) });
   }
   return holes;
 }

@@ -40,8 +40,9 @@ export async function putReport(
 export async function readReports({ store }: Archive, signal: AbortSignal): Promise<ArchivedReports> {
   const reports: RecoveryReport[] = [];
   const damaged: { object: string; problem: string }[] = [];
-  for await (const { key } of store.list(REPORTS_PREFIX, { signal })) {
-    if (!key.endsWith('.json')) continue;
+  for await (const { key, unreadable } of store.list(REPORTS_PREFIX, { marksUnreadable: true, signal })) {
+    if (unreadable !== undefined) damaged.push({ object: key, problem: unreadable.message });
+    if (unreadable !== undefined || !key.endsWith('.json')) continue;
     try {
       const bytes = await readWhole(store, key, { bytesMax: REPORT_BYTES_MAX, signal });
       reports.push(decodeDocument(documentSchema, key, bytes).report);

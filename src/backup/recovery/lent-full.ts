@@ -3,6 +3,7 @@ import { ArchiveError } from '../errors.ts';
 import { fullKey, fullsPrefix } from '../format/object-keys.ts';
 import { type Archive, scanEpochs } from '../log/archive.ts';
 import { byRevision, scanFulls } from '../log/full.ts';
+import { sizeOf } from '../log/log-segments.ts';
 import type { ArchiveStore } from '../store/store-port.ts';
 
 /**
@@ -21,8 +22,7 @@ export async function withNewestFullOf(
   if (shared === undefined || other.id !== archive.id) return archive;
   const { epoch } = shared.document;
   const full = (await scanFulls(other, shared, signal, 'recent')).sound.toSorted(byRevision).at(-1);
-  if (full === undefined || (await archive.store.head(fullKey(epoch, full.name), signal)) !== null)
-    return archive;
+  if (full === undefined || (await sizeOf(archive, fullKey(epoch, full.name), signal))) return archive;
   const folder = `${fullsPrefix(epoch)}${full.name}/`;
   const lent = await Array.fromAsync(other.store.list(folder, { signal }));
   // The other place must not hold up a recovery that can do without it. The build skips a damaged backup, and says so.

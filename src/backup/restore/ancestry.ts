@@ -1,4 +1,5 @@
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
+import { logPrefix, segmentKey } from '../format/object-keys.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
 import { byRevision, type DamagedFull, type Full, revisionOf, scanFulls } from '../log/full.ts';
 import { findLogEnd } from '../log/log-end.ts';
@@ -169,6 +170,25 @@ export async function epochAtTime(
       hint: `Select one with --epoch. Available epochs: ${epochs.map(({ epoch }) => epoch).join(', ')}.`,
     },
   );
+}
+
+/** Names an unreadable part of the epoch's log that may hold later revisions than `head`. */
+export function unreadBeyond({ store }: Archive, { epoch, branches }: Ancestry): string | undefined {
+  const { epoch: number } = epoch.document;
+  const last = segmentKey(number, branches.at(-1)?.end?.sequence ?? 0);
+  for (const [key, why] of store.unread ?? []) {
+    if (key.startsWith(logPrefix(number)) && (key > last || last.startsWith(key))) return why;
+  }
+  return undefined;
+}
+
+/** For whoever was asked for the newest revision, and must not give an earlier one without a word. */
+export function assertEndIsRead(archive: Archive, ancestry: Ancestry): void {
+  const why = unreadBeyond(archive, ancestry);
+  if (why === undefined) return;
+  throw new RestoreError('unreachable', `the log may go on after revision ${ancestry.head}, but ${why}`, {
+    hint: `Make that readable, or do without it: --to ${ancestry.head}.`,
+  });
 }
 
 /** Returns only the log and the usable full backups that the epoch itself has archived. */

@@ -5,6 +5,7 @@ import { type Full, revisionOf } from '../log/full.ts';
 import { ArchivedHistory } from '../recovery/archived-history.ts';
 import { type BackupPorts, fromCandidate, loadBackup } from '../recovery/backup-source.ts';
 import { isDataError } from '../recovery/unusable-source.ts';
+import { forReading } from '../store/unreadable-parts.ts';
 import { findAncestry, withoutAncestors } from './ancestry.ts';
 import { RestoreError } from './restore-error.ts';
 import type { RestoredSnapshot, RestoreOptions } from './restore-options.ts';
@@ -41,11 +42,11 @@ async function writeAsRecovery(file: WorkFile, full: Full, options: RestoreOptio
  * `null`. Rejects if the store fails, or with an `ArchiveError` if the stored bytes are damaged.
  */
 export async function testRestore(
-  archive: Archive,
+  stored: Archive,
   full: Full,
   options: Pick<RestoreOptions, 'work'> & Control,
 ): Promise<string | null> {
-  const { work, signal } = options;
+  const [archive, { work, signal }] = [forReading(stored), options];
   let history: ArchivedHistory | undefined;
   const file = await work.newFile('result');
   try {

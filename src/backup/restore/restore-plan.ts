@@ -7,6 +7,7 @@ import type { Moment } from '../log/log-moments.ts';
 import { describeHole } from '../log/log-runs.ts';
 import {
   type Ancestry,
+  assertEndIsRead,
   epochAtTime,
   findAncestry,
   isLogged,
@@ -93,6 +94,7 @@ export async function planRestore(
   if (revision === null || newest === undefined) {
     throw unreachable(ancestry, target, revision, await restorableRanges(archive, ancestry, signal));
   }
+  if (target.kind !== 'revision' && revision === ancestry.head) assertEndIsRead(archive, ancestry);
   const atMs = await timeOfRevision(archive, ancestry, revision, signal);
   if (target.kind === 'time' && atMs !== target.atMs)
     await refuseGap(archive, ancestry, { revision, atMs: target.atMs }, signal);

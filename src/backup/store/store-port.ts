@@ -18,7 +18,10 @@ export interface ArchiveStore {
    * same key with `ifAbsent`, only one succeeds.
    */
   put(key: string, content: ObjectContent, options: PutOptions): Promise<StoredObject>;
-  /** Streams an object or a byte range. The first iteration rejects with `not-found` if the object does not exist. */
+  /**
+   * Streams an object or a byte range. The first iteration rejects with `not-found` if the object does not exist. An empty
+   * part shows that bytes are arriving which cannot be passed on yet.
+   */
   read(key: string, options: ReadOptions): AsyncIterable<Uint8Array>;
   /** `null` if there is no such object. */
   head(key: string, signal: AbortSignal): Promise<StoredObject | null>;
@@ -30,6 +33,8 @@ export interface ArchiveStore {
   readonly removeAll?: ((keys: readonly string[], signal: AbortSignal) => Promise<void>) | undefined;
   /** `false` if `ifAbsent` is checked in a separate request, so that two calls that race may both succeed. */
   readonly isConditional?: boolean | undefined;
+  /** Only in a view from `passingOver`: the objects and folders that it could not read, with the reason. */
+  readonly unread?: ReadonlyMap<string, string> | undefined;
   /** The API for appendable objects, or `null` if the store (such as S3) does not support appending. */
   readonly growing: GrowingObjects | null;
 }
@@ -49,6 +54,8 @@ export interface ListOptions {
   readonly after?: string;
   /** How many keys the caller expects to take. It only sets the size of the first request. */
   readonly expected?: number | undefined;
+  /** Asks for {@link ListedObject.unreadable}. Otherwise a folder that cannot be read fails the listing. */
+  readonly marksUnreadable?: boolean;
   readonly signal: AbortSignal;
 }
 /** The optional fields are present if the store lists them at no cost. */
@@ -59,6 +66,8 @@ export interface ListedObject {
   readonly storedAtMs?: number | undefined;
   /** Of a small object. It changes whenever the object does. */
   readonly version?: string | undefined;
+  /** Why a directory cannot read this file, or this folder, whose key ends with a slash. */
+  readonly unreadable?: ArchiveStoreError;
 }
 export interface StoredObject extends ListedObject {
   readonly sizeBytes: number;

@@ -3,6 +3,7 @@ import { type Archive, type Epoch, type Epochs, epochNumbers } from '../log/arch
 import { missingWithin } from '../log/log-listing.ts';
 import { isHole } from '../log/log-runs.ts';
 import { findBounds } from '../log/log-search.ts';
+import { whyUnread } from '../store/unreadable-parts.ts';
 import type { Problem } from './survey.ts';
 
 /**
@@ -40,6 +41,7 @@ async function* holesOf(
   const bounds = await findBounds(archive, epoch, signal);
   if (bounds === null) return;
   for await (const { first, last } of missingWithin(archive, epoch, bounds, signal)) {
+    if (whyUnread(archive.store, segmentKey(epoch.document.epoch, first)) !== undefined) continue;
     if (!(await isHole(archive, epoch, { first, last }, signal))) continue;
     const which = first === last ? 'is' : `and all segments up to ${last} are`;
     const problem = `${which} missing, so a restore cannot reach segment ${last + 1} or any later one`;

@@ -7,6 +7,7 @@ import { planRestore } from '../restore/restore-plan.ts';
 import { disagreementText } from '../restore/restore-proofs.ts';
 import type { RestoreReport } from '../restore/restore-report.ts';
 import { isUnusableFull } from '../restore/splice-restore.ts';
+import { forReading } from '../store/unreadable-parts.ts';
 
 /** The result of a test restore, in which the restored data is checked against the hashes that members reported. */
 export interface ArchiveVerification {
@@ -24,9 +25,10 @@ export interface ArchiveVerification {
 
 /** Runs a test restore of the latest revision and discards the output. Rejects if the store or the disk fails. */
 export async function verifyNewest(
-  archive: Archive,
+  stored: Archive,
   options: Pick<RestoreOptions, 'work' | 'signal'> & { readonly nowMs: number },
 ): Promise<ArchiveVerification> {
+  const archive = forReading(stored);
   try {
     const plan = await planRestore(archive, { kind: 'head' }, options);
     const { file, report } = await restoreAsRecovery({ ...options, archive, plan, acceptsMismatch: true });

@@ -8,6 +8,7 @@ import { baseOfLog, describeHole } from '../log/log-runs.ts';
 import { findAncestry, withAllFulls } from '../restore/ancestry.ts';
 import { type OlderLog, withoutLosses } from '../restore/losses.ts';
 import { rangesIn } from '../restore/restore-plan.ts';
+import { otherUnread } from '../store/unreadable-parts.ts';
 
 /** An overview of an archive for text or JSON output. Building the overview does not read entire logs. */
 export interface ArchiveSurvey {
@@ -16,7 +17,7 @@ export interface ArchiveSurvey {
   readonly owner: string;
   /** Oldest first. */
   readonly epochs: readonly EpochSurvey[];
-  /** The epochs that cannot be restored because their `epoch.json` or the end of their log is damaged. */
+  /** The epochs that cannot be restored because their `epoch.json` or the end of their log is damaged, and what is unreadable. */
   readonly damaged: readonly Problem[];
 }
 export interface EpochSurvey {
@@ -93,7 +94,14 @@ export async function surveyArchive(
     });
   }
   const { store, id: archiveId, owner } = archive;
-  return { place: store.place, archiveId, owner, epochs, damaged: problems };
+  const named = [...problems, ...epochs.flatMap(({ damaged, holes }) => [...damaged, ...holes])];
+  return {
+    place: store.place,
+    archiveId,
+    owner,
+    epochs,
+    damaged: [...problems, ...otherUnread(store, named)],
+  };
 }
 
 async function surveyHistory(

@@ -18,6 +18,7 @@ import { disagreementText, type ProofReport } from '../restore/restore-proofs.ts
 import { isUnusableFull } from '../restore/splice-restore.ts';
 import type { WorkDirectory } from '../restore/work-directory.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
+import { otherUnread } from '../store/unreadable-parts.ts';
 import { LogTally, type TalliedRun } from './log-tally.ts';
 import { findMissing } from './missing-objects.ts';
 import { damagedEpoch, type Problem } from './survey.ts';
@@ -89,6 +90,7 @@ export async function verifyArchive(archive: Archive, options: VerifyOptions): P
   for (const epoch of epochs.sound) await verifier.verifyEpoch(epoch);
   verifier.addProblems(await Array.fromAsync(findMissing(archive, epochs, signal)));
   verifier.addProblems((await readReports(archive, signal)).damaged);
+  verifier.addProblems(otherUnread(archive.store, verifier.problems));
   const { place } = archive.store;
   if (epochs.sound.length > 0) await verifier.verifyNewestRevision();
   else if (verifier.problems.length === 0) {

@@ -1,6 +1,11 @@
 import { type Command, Option } from 'commander';
 import { standInText } from '../../assessment/copy-status.ts';
-import { deadHostDelayText, fateLines, unreachableHostsOf } from '../../assessment/outage-status.ts';
+import {
+  deadHostDelayText,
+  fateLines,
+  unreachableHostsOf,
+  unreadLines,
+} from '../../assessment/outage-status.ts';
 import { statusLine } from '../../assessment/phrase.ts';
 import { describeLoss, verdictOf } from '../../assessment/recovery-status.ts';
 import { printable } from '../../base/printable-text.ts';
@@ -144,11 +149,12 @@ function outlookIn({ recovery, framework, health }: PublishedView): RecoveryOutl
   });
 }
 
-function choose({ choices }: RecoveryOutlook, wanted: SourceChoice | undefined): RecoveryChoice {
+function choose({ choices, unread }: RecoveryOutlook, wanted: SourceChoice | undefined): RecoveryChoice {
   const choice = choices.find(({ source }) => wanted === undefined || source === wanted);
   if (choice !== undefined) return choice;
   if (choices.length === 0) {
-    throw new RecoveryCommandError('no-source', 'there is nothing to recover from at the moment', {
+    const why = unread === undefined ? '' : `: ${printable(unread)}`;
+    throw new RecoveryCommandError('no-source', `there is nothing to recover from at the moment${why}`, {
       hint: 'Bring back a member’s host or the archive. See docs/recovery.md.',
     });
   }
@@ -167,6 +173,7 @@ function renderOutlook(name: string, outlook: RecoveryOutlook, paint: Paint): st
       `This scheduler sees no quorum in ${name}. Its last known revision is ${outlook.knownRevision}.`,
     ),
     ...paragraph(`${outlook.state}: ${outlook.message}`),
+    ...labelledSection('backups', unreadLines(outlook), paint),
     ...labelledSection('members', fateLines(outlook), paint),
     ...labelledSection('choices for --source, best first', choices, paint),
   ]);

@@ -1,6 +1,12 @@
 import { problemsAt } from '../../assessment/assess.ts';
 import { safetyLine, warningCodes } from '../../assessment/cluster-status.ts';
-import { nextStepOf, outageHeadline, riskLines, shownMembersOf } from '../../assessment/outage-status.ts';
+import {
+  nextStepOf,
+  outageHeadline,
+  riskLines,
+  shownMembersOf,
+  unreadLines,
+} from '../../assessment/outage-status.ts';
 import { highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
 import { describeJob } from '../../assessment/recovery-status.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -41,6 +47,7 @@ function situationLines({ mesos }: PublishedView, outlook: RecoveryOutlook): rea
   return [
     statusLine(state, highlight(message, state === 'asking' || state === 'stuck' ? 'bad' : 'warning')),
     ...(mesos.subscribed ? [] : [statusLine('mesos', problem)]),
+    ...unreadLines(outlook),
     ...riskLines(outlook),
   ];
 }

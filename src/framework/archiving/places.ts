@@ -5,6 +5,7 @@ import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { boundedStore, limited } from '../../backup/store/bounded-store.ts';
 import { ArchiveStoreError, isNotFound } from '../../backup/store/store-port.ts';
+import { passingOver } from '../../backup/store/unreadable-parts.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
@@ -46,7 +47,7 @@ export function placesIn(
               .catch((error: unknown) => (isNotFound(error) ? null : Promise.reject(error)))
           : own.open(within, { mayBeReadOnly: true }));
         if (plain === null) return null;
-        const store = boundedStore(plain, clock, READ_MS);
+        const store = passingOver(boundedStore(plain, clock, READ_MS));
         if (record === undefined) return await archiveIn(store, within);
         // The record proves only that the archive was created.
         const mustExist = name === 'archive' && record.archive?.made === true;

@@ -12,7 +12,13 @@ import {
   safetyLine,
   summaryLines,
 } from '../../assessment/cluster-status.ts';
-import { fateLines, nextStepOf, outageHeadline, riskLines } from '../../assessment/outage-status.ts';
+import {
+  fateLines,
+  nextStepOf,
+  outageHeadline,
+  riskLines,
+  unreadLines,
+} from '../../assessment/outage-status.ts';
 import { type Phrase, plainText, statusLine } from '../../assessment/phrase.ts';
 import { printable, printableAll } from '../../base/printable-text.ts';
 import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
@@ -121,7 +127,7 @@ function outageHtml(view: PublishedView, outlook: RecoveryOutlook): Html {
   const isRunning = outlook.state === 'recovering';
   const facts = isRunning
     ? progressHtml(view)
-    : html`<p class="sentence">${textHtml(outlook.message)}</p>${linesHtml([...riskLines(outlook), ...fateLines(outlook)])}`;
+    : html`<p class="sentence">${textHtml(outlook.message)}</p>${linesHtml([...unreadLines(outlook), ...riskLines(outlook), ...fateLines(outlook)])}`;
   return html`<section class="panel outage"><h2>${mark(isRunning ? 'warning' : 'bad')} ${OUTAGE_TITLES[outlook.state]}</h2>${facts}${nextHtml(view, nextStepOf(view, outlook))}</section>`;
 }
 

@@ -4,7 +4,7 @@ import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { revisionOf, scanFulls } from '../../backup/log/full.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
 import { whyUnreadable } from '../../backup/recovery/readable-point.ts';
-import { findAncestry } from '../../backup/restore/ancestry.ts';
+import { findAncestry, unreadBeyond } from '../../backup/restore/ancestry.ts';
 import { lastRestorable, planRestore } from '../../backup/restore/restore-plan.ts';
 import { parseTarget, withAbsoluteTime } from '../../backup/restore/restore-target.ts';
 import { withDeadline } from '../../base/deadline.ts';
@@ -50,7 +50,14 @@ export async function findArchiveEnd(archive: Archive, signal: AbortSignal): Pro
   // A backup in an unknown format is no source for a recovery.
   const fulls = ancestry.fulls.filter(({ document }) => document.revision !== null);
   const last = await lastRestorable(archive, { ...ancestry, fulls }, signal);
+  const [first, ...others] = archive.store.unread?.values() ?? [];
+  const beyond = unreadBeyond(archive, ancestry);
+  const unread = first && {
+    problem: `${beyond ?? first}${others.length === 0 ? '' : `, and ${others.length} more`}`,
+    mayHoldLater: beyond !== undefined || (last?.to ?? 0n) < ancestry.head,
+  };
   return {
+    ...(unread && { unread }),
     format: archive.format,
     newestEpoch: ancestry.epoch.document.epoch,
     highestRevision: String(revisions.reduce(laterOf)),

@@ -42,6 +42,8 @@ export const outlookSchema = z.object({
   archiveRead: z.boolean().default(false),
   /** Whether the archive is being read, and no attempt has failed yet. */
   isReadingArchive: z.boolean().default(false),
+  /** What cannot be read of the archive, its copy and the spool, and why. Absent if nothing has failed. */
+  unread: z.string().optional(),
   /** Whether the scheduler would accept an approval that confirms all unreachable hosts as off. */
   mayRecover: z.boolean().default(true),
   /** How long Mesos takes to call a dead host unreachable. Absent if the master does not tell. */

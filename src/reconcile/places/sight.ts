@@ -48,3 +48,11 @@ export function describeUnreadable(places: readonly SeenPlace[]): string | null 
   );
   return texts.length === 0 ? null : texts.join('; ');
 }
+
+/** Like {@link describeUnreadable}, but also names the parts that a readable place has passed over. */
+export function describeUnread(places: readonly SeenPlace[]): string | null {
+  const parts = places.flatMap((one) =>
+    one.kind === 'holds' && one.end.unread ? `in ${PLACE_WORDS[one.name]}, ${one.end.unread.problem}` : [],
+  );
+  return [describeUnreadable(places) ?? [], parts].flat().join('; ') || null;
+}

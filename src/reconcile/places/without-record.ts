@@ -1,6 +1,13 @@
 import type { ArchivedTls } from '../../protocol/record/tls-record.ts';
 import { bestPlace } from './best-place.ts';
-import { describeUnreadable, type HoldingPlace, PLACE_WORDS, type SeenStore, type Sight } from './sight.ts';
+import {
+  describeUnread,
+  describeUnreadable,
+  type HoldingPlace,
+  PLACE_WORDS,
+  type SeenStore,
+  type Sight,
+} from './sight.ts';
 
 /* What a scheduler that has no cluster record may conclude from the places. */
 
@@ -45,7 +52,7 @@ function describeHoldings({ archiveId, owner, end }: HoldingPlace): string {
 export function placeToRestore(places: readonly SeenStore[]): HoldingPlace | Required<Obstacle> {
   const holding = places.filter((one) => one.kind === 'holds');
   const best = holding.find(({ name, end }) => name === bestPlace(places)?.name && end.restorable !== null);
-  const unreadable = describeUnreadable(places);
+  const unreadable = (best === undefined ? describeUnread : describeUnreadable)(places);
   const isRefused = places.some((one) => one.kind === 'unreadable' && one.cause !== undefined);
   if (unreadable !== null && (best === undefined || isRefused)) {
     const without =

@@ -1,12 +1,12 @@
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { Pass } from '../pass.ts';
 import { type BestPlace, bestPlace } from '../places/best-place.ts';
-import { describeUnreadable } from '../places/sight.ts';
+import { describeUnread, describeUnreadable } from '../places/sight.ts';
 import { type StepOutcome, stalled } from '../recovery-kinds.ts';
 import { PROBLEM_LENGTH_MAX } from './jobs.ts';
 import { startNextAttempt } from './lifecycle.ts';
 import { BY_BOOTSTRAP_RESTORE } from './new-recovery.ts';
-import { archiveEndOf, placesOf, unreadBeside } from './sources.ts';
+import { archiveEndOf, placesOf } from './sources.ts';
 
 /* Keeps `recovery.read`: the one place that an attempt reads, whichever scheduler serves it. */
 
@@ -16,7 +16,10 @@ const reachOf = (place: BestPlace | null): bigint => BigInt(place?.restorable?.r
 export function placeToRead(pass: Pass): Recovery['read'] {
   const best = archiveEndOf(pass);
   if (best === null) return undefined;
-  const unread = unreadBeside(pass);
+  // `standsIn` names an archive that cannot be read at all.
+  const unread = describeUnread(
+    placesOf(pass).filter(({ name, kind }) => name !== 'archive' || kind === 'holds'),
+  );
   const notes = [
     ...(best.standsIn === undefined ? [] : [`The archive’s copy was read, because ${best.standsIn}`]),
     ...(best.hasWaiting ? ['The revisions that waited in the spool were read too'] : []),
@@ -37,7 +40,8 @@ export function followPlaces(pass: Pass, recovery: Recovery): StepOutcome | null
   if (builder === null) {
     // Elsewhere the loss bound decides. An approval without a bound was given for the place that was shown (rule H3).
     const withdrawn = recovery.maxLossMs === null && reachOf(best) < promised ? failure : null;
-    const unread = recovery.by === BY_BOOTSTRAP_RESTORE ? describeUnreadable(placesOf(pass)) : withdrawn;
+    const doubtful = placesOf(pass).filter((one) => one.kind !== 'holds' || one.end.unread?.mayHoldLater);
+    const unread = recovery.by === BY_BOOTSTRAP_RESTORE ? describeUnread(doubtful) : withdrawn;
     if (unread !== null)
       return stalled(`${unread}. It may hold later writes than revision ${reachOf(best)}`, 'asking');
     recovery.read = placeToRead(pass);

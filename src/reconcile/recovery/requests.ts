@@ -52,6 +52,8 @@ export interface ArchiveEnd {
   readonly restorable: { readonly revision: string; readonly atMs: number | null } | null;
   /** Absent if no archive has been created. */
   readonly format?: number;
+  /** Set if parts of the archive cannot be read. They may or may not lead beyond `restorable`. */
+  readonly unread?: { readonly problem: string; readonly mayHoldLater: boolean };
 }
 
 export const NO_ARCHIVE_END: ArchiveEnd = { newestEpoch: 0, highestRevision: '0', restorable: null };

@@ -6,11 +6,12 @@ import {
 import { contradictionOf } from '../members/staleness.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import { block, type DraftSeat, evidenceOf, type Pass } from '../pass.ts';
+import { describeUnread } from '../places/sight.ts';
 import { lacksAuthority, needsNewAuthority } from '../tls/archived-state.ts';
 import type { MemberFate } from './fates.ts';
 import { mayBeApproved } from './lost-quorum.ts';
 import { candidatesOf } from './new-seats.ts';
-import { archiveEndOf, archiveProblemOf, isArchiveUnread } from './sources.ts';
+import { archiveEndOf, archiveProblemOf, isArchiveUnread, placesOf } from './sources.ts';
 import { stoppedAtMsOf } from './stops.ts';
 import { seatlessAtLarge } from './voters.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
@@ -76,6 +77,7 @@ export function publishSituation(
   if (outage === null) return;
   const { addresses } = pass.seen.recovery;
   const seatless = [...seatlessAtLarge(pass)];
+  const unread = describeUnread(placesOf(pass));
   pass.outlook = {
     outage: outage.id,
     state,
@@ -87,6 +89,7 @@ export function publishSituation(
     ...(needsAgent(pass) ? { needsAgent: true } : {}),
     archiveRead: archiveEndOf(pass) !== null,
     isReadingArchive: isArchiveUnread(pass) && archiveProblemOf(pass) === null,
+    ...(unread === null ? {} : { unread }),
     mayRecover: contradictionOf(pass) === null && !lacksAuthority(pass) && mayBeApproved(pass, fates),
     pingTimeoutMs: pass.seen.mesos.pingTimeoutMs,
     members: fates.map(({ seat, status, fate, evidence, isElsewhere }) => ({

@@ -3,6 +3,7 @@ import { type Archive, openArchive } from '../../backup/log/archive.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
 import { type ArchiveKey, archiveKeyOf } from '../../backup/store/sealing.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
+import { passingOver } from '../../backup/store/unreadable-parts.ts';
 import { type Synthesis, type SynthesisOptions, synthesizeFull } from '../../backup/upkeep/synthesis.ts';
 import { type Verification, type VerifyOptions, verifyArchive } from '../../backup/upkeep/verify.ts';
 import { describeError, hintOf } from '../../base/errors.ts';
@@ -34,25 +35,30 @@ export interface ArchiveLocation {
   readonly optionPrefix?: string | undefined;
 }
 
-/** Opens an archive read-only. Rejects with an `ArchiveError`, `ArchiveStoreError` or `StartError`. */
+/**
+ * Opens an archive read-only, and passes over its unreadable parts. Rejects with an `ArchiveError`, `ArchiveStoreError`
+ * or `StartError`.
+ */
 export async function openArchiveToRead(place: ArchiveLocation, signal: AbortSignal): Promise<Archive> {
-  return await openArchiveToChange(place, { readOnly: true }, signal);
+  return await openArchiveToChange(place, { readOnly: true, viewOf: passingOver }, signal);
 }
 
-/** Like {@link openArchiveToRead}, but also allows writing unless `readOnly` is set. */
+/** Opens an archive in which an unreadable part is an error. Allows writing unless `readOnly` is set. */
 export async function openArchiveToChange(
   place: ArchiveLocation,
-  options: { readonly readOnly: boolean },
+  { readOnly, viewOf }: { readonly readOnly: boolean; readonly viewOf?: typeof passingOver },
   signal: AbortSignal,
 ): Promise<Archive> {
   const key = place.keyFile === undefined ? null : await readArchiveKey('--key-file', place.keyFile);
-  const store = await openArchiveStore(place, options, signal);
+  const store = await openArchiveStore(place, { readOnly, ownerModels: [place.archive] }, signal);
   const decrypted = key === null ? store : sealedStore(store, key);
-  return await openArchive(decrypted, { archiveId: null, owner: null }, signal).catch((error: unknown) => {
-    if (key !== null && error instanceof Error && isKeyError(error))
-      error.message += ` (check ${place.keyFile})`;
-    throw error;
-  });
+  return await openArchive(viewOf?.(decrypted) ?? decrypted, { archiveId: null, owner: null }, signal).catch(
+    (error: unknown) => {
+      if (key !== null && error instanceof Error && isKeyError(error))
+        error.message += ` (check ${place.keyFile})`;
+      throw error;
+    },
+  );
 }
 
 export function isInS3(archive: string): boolean {
@@ -74,7 +80,7 @@ export async function readArchiveKey(option: string, file: string): Promise<Arch
  */
 export async function openArchiveStore(
   place: Omit<ArchiveLocation, 'keyFile'>,
-  options: { readonly readOnly: boolean },
+  options: { readonly readOnly: boolean; readonly ownerModels?: readonly string[] },
   signal: AbortSignal,
 ): Promise<ArchiveStore> {
   const [, bucket, prefix = ''] = /^s3:\/\/([^/]+)\/?(.*)$/.exec(place.archive) ?? [];

@@ -4,6 +4,7 @@ import type { CopierOptions } from '../../backup/copy/epoch-copier.ts';
 import { openCopy } from '../../backup/copy/open-copy.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import type { ArchiveFormat } from '../../backup/format/documents.ts';
+import { ARCHIVE_KEY } from '../../backup/format/object-keys.ts';
 import { findAncestry } from '../../backup/restore/ancestry.ts';
 import { lastRestorable } from '../../backup/restore/restore-plan.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
@@ -13,7 +14,7 @@ import {
   type ArchiveLocation,
   isInS3,
   openArchiveStore,
-  openArchiveToRead,
+  openArchiveToChange,
   readArchiveKey,
 } from './archive-place.ts';
 
@@ -43,14 +44,16 @@ export async function copyArchive(
   { onProgress, signal }: Required<Pick<CopierOptions, 'onProgress'>> & { readonly signal: AbortSignal },
 ): Promise<CopyReport> {
   const { keyFile, archive: place } = places.to;
-  const from = await openArchiveToRead(places.from, signal);
+  // A gap in the copy would outlast whatever keeps us from reading a segment.
+  const from = await openArchiveToChange(places.from, { readOnly: true }, signal);
   if (overlap(places.from, places.to)) {
     throw new ArchiveError('other-owner', `${place} is not apart from ${from.store.place}`, {
       hint: 'Copy to a place that neither is the archive, nor contains it, nor lies within it.',
     });
   }
   const key = keyFile === undefined ? null : await readArchiveKey('--to-key-file', keyFile);
-  const store = await openArchiveStore(places.to, { readOnly: false }, signal);
+  const ownerModels = [place, path.join(places.from.archive, ARCHIVE_KEY), path.dirname(place)];
+  const store = await openArchiveStore(places.to, { readOnly: false, ownerModels }, signal);
   const keyHint = 'Pass the copy’s key in --to-key-file, or --decrypt if it has none.';
   // The members are not known here, but they read the original.
   const forNew = (): Promise<ArchiveFormat> => Promise.resolve(from.format === 3 && isInS3(place) ? 3 : 2);

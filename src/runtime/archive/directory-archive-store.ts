@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { constants, type Dirent } from 'node:fs';
-import { access, link, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
+import { access, link, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import path from 'node:path';
 import {
   type ArchiveStore,
@@ -16,6 +16,8 @@ import {
 import { describeError, hasCode } from '../../base/errors.ts';
 import { syncDirectory } from '../../member/durable-file.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
+import type { FileOwner } from '../restore/output-place.ts';
+import { giveTo, ownerOfArchive } from './archive-owner.ts';
 import { GrowingFile, readFileParts, writeNewFile } from './object-file.ts';
 
 /** The directory for temporary files. Object keys never start with a dot, so this name cannot clash with a key. */
@@ -32,12 +34,16 @@ const DIRECTORY_MODE = 0o700;
  *
  * Rejects with an {@link ArchiveStoreError} if the directory cannot be created or written, or lacks hard link support.
  * @param options.readOnly if true, the directory must already exist, and only read access is needed
+ * @param options.ownerModels see {@link ownerOfArchive}
  */
 export async function openDirectoryArchiveStore(
   root: string,
-  { readOnly = false } = {},
+  {
+    readOnly = false,
+    ownerModels = [],
+  }: { readonly readOnly?: boolean; readonly ownerModels?: readonly string[] } = {},
 ): Promise<ArchiveStore> {
-  const directory = new ObjectDirectory(root);
+  const directory = new ObjectDirectory(root, readOnly ? null : await ownerOfArchive(root, ownerModels));
   const attempt = async <T>(failure: string, work: () => Promise<T>): Promise<T> => {
     try {
       return await work();
@@ -93,8 +99,7 @@ export async function openDirectoryArchiveStore(
     growing: {
       create: async (key, first, signal) => {
         await put(key, first, { ifAbsent: true, signal });
-        const open = async () => await GrowingFile.open(directory.pathOf(key));
-        const file = await attempt(`cannot append to ${key}`, open);
+        const file = await attempt(`cannot append to ${key}`, () => GrowingFile.open(directory.pathOf(key)));
         return {
           append: async (bytes) =>
             await attempt(`failed to append to ${key}`, async () => await file.append(bytes)),
@@ -109,10 +114,12 @@ export async function openDirectoryArchiveStore(
 class ObjectDirectory {
   readonly #root: string;
   readonly #drafts: string;
+  readonly #owner: FileOwner | null;
   /** Directories whose entry in the parent directory has been synced to disk. */
   readonly #synced = new Set<string>();
 
-  constructor(root: string) {
+  constructor(root: string, owner: FileOwner | null) {
+    this.#owner = owner;
     this.#root = root;
     this.#drafts = path.join(root, DRAFTS);
   }
@@ -147,6 +154,7 @@ class ObjectDirectory {
     const draft = path.join(this.#drafts, randomUUID());
     try {
       const sizeBytes = await writeNewFile(draft, content, options.signal);
+      await giveTo(this.#owner, draft);
       await this.#publishDraft(draft, file, options.ifAbsent);
       return sizeBytes;
     } finally {
@@ -184,6 +192,12 @@ class ObjectDirectory {
     const directory = path.dirname(file);
     if (this.#synced.has(directory)) return;
     const first = await makeDirectory(directory, { mode: DIRECTORY_MODE });
+    for (
+      let made = path.resolve(directory);
+      made.length >= (first?.length ?? Infinity);
+      made = path.dirname(made)
+    )
+      await giveTo(this.#owner, made);
     const shortest = Math.min(this.#root.length + 1, first?.length ?? Number.POSITIVE_INFINITY);
     for (let made = directory; made.length >= shortest; made = path.dirname(made)) {
       await syncDirectory(path.dirname(made));
@@ -210,10 +224,21 @@ class ObjectDirectory {
 async function* listFiles(
   root: string,
   prefix: string,
-  { after = '', signal }: ListOptions,
+  options: ListOptions,
   folder = '',
 ): AsyncGenerator<ListedObject, void, undefined> {
-  const keys = (await entriesOf(path.join(root, folder)))
+  const { after = '', marksUnreadable = false, signal } = options;
+  const marked = (key: string, error: unknown): ListedObject => {
+    if (!marksUnreadable || key === '') throw error;
+    return { key, unreadable: storeError(root, `${key} cannot be read`, error) };
+  };
+  let entries: readonly Dirent[];
+  try {
+    entries = await entriesOf(path.join(root, folder));
+  } catch (error) {
+    return yield marked(folder, error);
+  }
+  const keys = entries
     .filter((entry) => !entry.name.startsWith('.') && (entry.isDirectory() || entry.isFile()))
     .map((entry) => folder + entry.name + (entry.isDirectory() ? '/' : ''))
     .toSorted((left, right) => (left < right ? -1 : 1));
@@ -222,9 +247,21 @@ async function* listFiles(
     if (key.endsWith('/')) {
       const mayHold = key.startsWith(prefix) || prefix.startsWith(key);
       const isBefore = key < after && !after.startsWith(key);
-      if (mayHold && !isBefore) yield* listFiles(root, prefix, { after, signal }, key);
-    } else if (key.startsWith(prefix) && key > after) yield { key };
+      if (mayHold && !isBefore) yield* listFiles(root, prefix, options, key);
+    } else if (key.startsWith(prefix) && key > after) {
+      const checked = marksUnreadable ? unlessAbsent(tryReading(path.join(root, key))) : Promise.resolve();
+      yield await checked.then(
+        () => ({ key }),
+        (error: unknown) => marked(key, error),
+      );
+    }
   }
+}
+
+/** Opens only a file that is not plainly ours, because on a network mount that costs a request. */
+async function tryReading(file: string): Promise<void> {
+  const { uid, mode } = await stat(file);
+  if (uid !== process.geteuid?.() || (mode & constants.S_IRUSR) === 0) await (await open(file)).close();
 }
 
 const entriesOf = async (directory: string): Promise<readonly Dirent[]> =>

@@ -14,6 +14,7 @@ import {
 import { boundedStore, boundedStream } from '../../backup/store/bounded-store.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import { passingOver } from '../../backup/store/unreadable-parts.ts';
 import { describeError } from '../../base/errors.ts';
 import { hideCredentials } from '../../base/hide-credentials.ts';
 import { type Clock, type HttpTransport, HttpTransportError } from '../../base/ports.ts';
@@ -52,7 +53,7 @@ export function initialSnapshotOf(
   const openStore = async (signal: AbortSignal): Promise<ArchiveStore> => {
     const plain = await openArchiveStore(placeOf(location, options), { readOnly: true }, signal);
     const store = keyFile === null ? plain : sealedStore(plain, await readArchiveKey(KEY_OPTION, keyFile));
-    return boundedStore(store, clock, STALL_MS);
+    return passingOver(boundedStore(store, clock, STALL_MS));
   };
   const checkFile = async (file: ReadFile, signal: AbortSignal): Promise<CheckedSnapshot> => {
     checked = await checkSnapshotFile(boundedStream(limit, signal, file), options.quotaBytes);
