@@ -54,6 +54,16 @@ describe('recover', () => {
     await expect(result.stdout + result.stderr).toMatchFileSnapshot('golden/recover.txt');
   });
 
+  test('says what could not be read if there is nothing to recover from', async () => {
+    const unread = 'the archive cannot be read: EACCES';
+    const result = await run(
+      'recover --host-off agent-1 --yes',
+      '',
+      viewWith({ outlook: { ...OUTLOOK, choices: [], unread } }),
+    );
+    expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('EACCES'), commands: [] });
+  });
+
   test('warns that the archive may lack the authentication that the cluster had', async () => {
     const view = viewWith({ outlook: { ...OUTLOOK, authentication: true } });
     const { stdout, stderr } = await run('recover --host-off agent-1 --source archive', '\n', view);

@@ -6,7 +6,7 @@ const CHECK = { advice: 'To check the archive:', command: 'backup status' };
 export const ARCHIVE_PROBLEMS = {
   'archive-away': row('grave', 'data', 'ArchiveStalled', {
     meaning:
-      'The storage accepts no writes. New revisions wait in memory, and on the scheduler’s disk up to `--archive-spool-size`.',
+      'The storage accepts no writes, or is [not suitable](s3.md#servers). New revisions wait in memory, and on the scheduler’s disk up to `--archive-spool-size`.',
     remedy: 'Repair the storage.',
     next: CHECK,
   }),
@@ -43,7 +43,7 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-damaged': row('warning', 'data', 'Warning', {
     meaning:
-      'A full backup or a log segment is [damaged or missing](backup.md#damaged-or-missing-objects). The warning lasts until it is back, or its time is pruned.',
+      'A full backup or a log segment is [damaged, missing](backup.md#damaged-or-missing-objects) or [unreadable](backup.md#unreadable-files). The warning lasts until it is back, or its time is pruned.',
     remedy: 'See what is left with `backup list`, and find out what changes the storage.',
     next: CHECK,
   }),

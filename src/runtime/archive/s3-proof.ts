@@ -73,11 +73,17 @@ async function proveReading(bucket: S3Bucket, signal: AbortSignal): Promise<void
     throw refusal('the server answers a range request with other bytes');
   for (const [prefix, after] of LISTINGS) {
     // A first page of one key makes the server continue a listing.
-    const found = await Array.fromAsync(listBucket(bucket, prefix, { after, expected: 1, signal }));
+    const listing = listBucket(bucket, prefix, { after, expected: 1, signal });
+    const found = await Array.fromAsync(listing).catch((error: unknown) => {
+      // The listing's own objection would name keys that the operator does not know.
+      if (error instanceof ArchiveStoreError && error.code === 'unsuitable' && error.cause === undefined)
+        return [];
+      throw error;
+    });
     const stored = KEYS.filter((key) => key.startsWith(prefix) && key > after).toSorted();
     if (found.map(({ key }) => key).join() === stored.join()) continue;
-    const which = after === '' ? 'objects that it has just stored' : 'what follows a key (start-after)';
-    throw refusal(`the server does not list exactly ${which}`);
+    const which = after === '' ? 'the objects that it has just stored' : 'what follows a key (start-after)';
+    throw refusal(`the server does not correctly list ${which}`);
   }
 }
 

@@ -18,13 +18,22 @@ async function startWorld() {
     ofNewest: null as string | Error | null,
     ofFull: null as string | null,
     ofListing: null as Error | null,
+    unreadable: '',
   };
+  const denied = () => new ArchiveStoreError('denied', `${trouble.unreadable} cannot be read: EACCES`);
   const access: Partial<ArchiveAccess> = {
     open: async () => ({
       ...store,
-      list: (prefix, options) => {
+      async *list(prefix, options) {
         if (trouble.ofListing !== null) throw trouble.ofListing;
-        return store.list(prefix, options);
+        for await (const one of store.list(prefix, options))
+          yield options.marksUnreadable && one.key === trouble.unreadable
+            ? { ...one, unreadable: denied() }
+            : one;
+      },
+      async *read(key, options) {
+        if (key === trouble.unreadable) throw denied();
+        yield* store.read(key, options);
       },
     }),
     testRestore: async () => trouble.ofFull,
@@ -151,4 +160,17 @@ test('an archive that takes writes but cannot be listed is not called restorable
   trouble.ofListing = null;
   await clock.advance(2 * MINUTE_MS);
   expect(codes()).toEqual([]);
+});
+
+test('an unreadable segment is noticed, and the next scheduler goes on with a new full backup', async () => {
+  const { clock, trouble, codes, view, segments, restart } = await startWorld();
+  await restart();
+  await restart();
+  trouble.unreadable = segments().at(-3) ?? '';
+  await clock.advance(2 * MINUTE_MS);
+  expect(codes()).toEqual(['archive-incomplete', 'archive-damaged']);
+  expect(view().lastSurvey?.damage).toEqual([expect.stringContaining('EACCES')]);
+  await restart();
+  await clock.advance(2 * MINUTE_MS);
+  expect([view().state, codes()]).toEqual(['following', ['archive-damaged']]);
 });
