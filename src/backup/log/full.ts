@@ -12,7 +12,7 @@ import { ArchiveError, isDamage } from '../errors.ts';
 import { encodeDocument, type FullDocument, fullDocumentSchema } from '../format/documents.ts';
 import { fullDataKey, fullKey, fullName, fullOf, fullsPrefix } from '../format/object-keys.ts';
 import { callsAtOnce, isNotFound, type ListedObject } from '../store/store-port.ts';
-import { damageOf } from '../store/unreadable-parts.ts';
+import { damageOf, isUnread } from '../store/unreadable-parts.ts';
 import { type Archive, type Epoch, lineageOf, loadDocument } from './archive.ts';
 import { databaseFile, putData, readData, storedBytesOf } from './full-data.ts';
 import { sizeOf } from './log-segments.ts';
@@ -240,10 +240,10 @@ export async function listFulls(
   const { sound, damaged } = await scanFulls(archive, epoch, signal);
   const [first] = damaged;
   if (first === undefined) return sound;
+  if (isUnread(first.error)) throw first.error;
   throw new ArchiveError('corrupt', first.error.message, {
     cause: first.error,
     hint:
-      first.error.hint ??
       `Restore ${fullKey(epoch.document.epoch, first.name)} from a copy of the archive, ` +
         'or delete its directory to discard the backup.',
   });

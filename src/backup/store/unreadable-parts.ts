@@ -9,6 +9,8 @@ import { type ArchiveStore, ArchiveStoreError } from './store-port.ts';
  * round it as round a damaged one, and names it. Whoever continues a log or deletes uses the plain store, and fails.
  */
 
+const UNREADABLE_HINT = 'Check the owner and the permissions of that part of the archive.';
+
 /** Returns the damage that a failed read amounts to. Rethrows the error if it may concern the whole place. */
 export async function damageOf(
   store: ArchiveStore,
@@ -21,8 +23,6 @@ export async function damageOf(
   if (!mayBePart || (await store.head(ARCHIVE_KEY, signal).catch(() => null)) === null) throw error;
   return new ArchiveError('corrupt', error.message, { hint: UNREADABLE_HINT });
 }
-
-const UNREADABLE_HINT = 'Check the owner and the permissions of that part of the archive.';
 
 /** Whether the damage is only that the part cannot be read. */
 export const isUnread = ({ hint }: ArchiveError): boolean => hint === UNREADABLE_HINT;

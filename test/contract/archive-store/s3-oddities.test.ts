@@ -609,7 +609,7 @@ test('an upload that stalls is sent again, and then fails with that cause', asyn
   useModelTime();
   quirk = (_, response) => {
     // Once the client has given up, the pause before its next try passes.
-    response.once('close', () => vi.advanceTimersByTime(5_000));
+    response.once('close', () => vi.isFakeTimers() && vi.advanceTimersByTime(5_000));
     vi.advanceTimersByTime(IDLE_MS_MAX);
     return true;
   };

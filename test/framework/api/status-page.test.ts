@@ -4,6 +4,7 @@ import { plain } from '../../../src/cli/common/colours.ts';
 import { renderStatus } from '../../../src/cli/status/status-table.ts';
 import { NO_HISTORY } from '../../../src/framework/page/page-data.ts';
 import type { PublishedView } from '../../../src/protocol/api/view.ts';
+import { OUTLOOK, viewWith } from '../sample-recovery.ts';
 import { emptySlot, sampleArchive, sampleMember, sampleView } from '../sample-view.ts';
 import { apiOf, FAR, FORMING, gateOf, get } from './api-fixture.ts';
 
@@ -109,4 +110,9 @@ test('every link stays below a path prefix and works without a token', async () 
     expect(new URL(link, prefix).href).toBe(prefix + link);
     expect((await get(sampleView(), `/${link}`)).status, link).toBe(200);
   }
+});
+
+test('in an outage, the page says what could not be read', async () => {
+  const unread = 'the archive cannot be read: EACCES';
+  expect(await pageOf(viewWith({ outlook: { ...OUTLOOK, choices: [], unread } }))).toContain(unread);
 });
