@@ -68,20 +68,22 @@ async function proveReading(bucket: S3Bucket, signal: AbortSignal): Promise<void
     new ArchiveStoreError('unsuitable', `backups in ${bucket.name} could not be restored: ${why}`, {
       hint: 'Use a server that meets the requirements in docs/s3.md.',
     });
-  const part = await buffer(bucket.read(KEYS[0], { range: { offset: 1, length: 2 }, signal }));
-  if (!part.equals(CONTENT.subarray(1, 3)))
-    throw refusal('the server answers a range request with other bytes');
+  // A reader's own objection would name keys that the operator does not know.
+  const orNothing = (error: unknown): null => {
+    if (error instanceof ArchiveStoreError && error.code === 'unsuitable' && error.cause === undefined)
+      return null;
+    throw error;
+  };
+  const part = await buffer(bucket.read(KEYS[0], { range: { offset: 1, length: 2 }, signal })).catch(
+    orNothing,
+  );
+  if (!part?.equals(CONTENT.subarray(1, 3))) throw refusal('the server does not honour range requests');
   for (const [prefix, after] of LISTINGS) {
     // A first page of one key makes the server continue a listing.
     const listing = listBucket(bucket, prefix, { after, expected: 1, signal });
-    const found = await Array.fromAsync(listing).catch((error: unknown) => {
-      // The listing's own objection would name keys that the operator does not know.
-      if (error instanceof ArchiveStoreError && error.code === 'unsuitable' && error.cause === undefined)
-        return [];
-      throw error;
-    });
+    const found = await Array.fromAsync(listing).catch(orNothing);
     const stored = KEYS.filter((key) => key.startsWith(prefix) && key > after).toSorted();
-    if (found.map(({ key }) => key).join() === stored.join()) continue;
+    if (found?.map(({ key }) => key).join() === stored.join()) continue;
     const which = after === '' ? 'the objects that it has just stored' : 'what follows a key (start-after)';
     throw refusal(`the server does not correctly list ${which}`);
   }

@@ -23,14 +23,25 @@ async function listen(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** Stores the bodies of PUT requests, and returns them to GET requests. */
+/** As much of S3 as it takes to be accepted. */
 function objectStore(): (request: IncomingMessage, response: ServerResponse) => void {
   const objects = new Map<string, Buffer>();
   return (request, response) => {
-    const { pathname } = new URL(request.url ?? '', 'http://store');
+    const { pathname, searchParams: query } = new URL(request.url ?? '', 'http://store');
     void buffer(request).then((body) => {
       if (request.method === 'PUT') objects.set(pathname, body);
-      response.end(request.method === 'GET' ? (objects.get(pathname) ?? '<List></List>') : '');
+      if (request.method !== 'GET') return response.end();
+      const [object, range] = [objects.get(pathname), /(\d+)-(\d+)/.exec(request.headers.range ?? '')];
+      if (range !== null) {
+        response.writeHead(206, { 'content-range': `bytes ${range[0]}/${object?.length}` });
+        return response.end(object?.subarray(Number(range[1]), Number(range[2]) + 1));
+      }
+      const listed = [...objects.keys()]
+        .map((path) => path.slice('/bucket/'.length))
+        .filter((key) => key.startsWith(query.get('prefix') ?? '') && key > (query.get('start-after') ?? ''))
+        .toSorted()
+        .map((key) => `<Contents><Key>${key}</Key></Contents>`);
+      return response.end(object ?? `<List>${listed.join('')}</List>`);
     });
   };
 }
