@@ -16,8 +16,12 @@ export interface PlaceAccess {
   /**
    * Opens the archive store for writing, or rejects with an `ArchiveStoreError`. Safe to call repeatedly.
    * @param options.mayBeReadOnly accept a store that can only be read, for example because its disk is full
+   * @param options.mustSuit but not one that could never hold an archive, because no cluster depends on it yet
    */
-  open(signal: AbortSignal, options?: { readonly mayBeReadOnly: boolean }): Promise<ArchiveStore>;
+  open(
+    signal: AbortSignal,
+    options?: { readonly mayBeReadOnly: boolean; readonly mustSuit?: boolean },
+  ): Promise<ArchiveStore>;
   /** Given if `open` changes the place, for example to test it. */
   readonly openToRead?: (signal: AbortSignal) => Promise<ArchiveStore>;
   readonly limits: Partial<ArchiverLimits>;

@@ -45,7 +45,7 @@ export function placesIn(
           ? own
               .openToRead(within)
               .catch((error: unknown) => (isNotFound(error) ? null : Promise.reject(error)))
-          : own.open(within, { mayBeReadOnly: true }));
+          : own.open(within, { mayBeReadOnly: true, mustSuit: recordOf === null }));
         if (plain === null) return null;
         const store = passingOver(boundedStore(plain, clock, READ_MS));
         if (record === undefined) return await archiveIn(store, within);

@@ -88,13 +88,14 @@ export async function openerOf(location: ArchiveLocation, of: PlaceOption, clock
       storage: isInS3(place) ? `the ${prefix}s3 options${credentials}` : '',
     },
     openToRead: (signal) => open(true, signal),
-    open: async (signal, { mayBeReadOnly } = { mayBeReadOnly: false }) => {
+    open: async (signal, { mayBeReadOnly, mustSuit } = { mayBeReadOnly: false }) => {
       // A copy's directory is prepared again for each writer, because it is filled again if it was emptied.
       if (of === 'archiveCopy' && !mayBeReadOnly && !isInS3(place)) opened.delete(false);
       try {
         return await open(false, signal);
       } catch (error) {
         if (!mayBeReadOnly || !(error instanceof ArchiveStoreError)) throw error;
+        if (mustSuit === true && error.code === 'unsuitable') throw error;
         const refuse = (): Promise<never> => Promise.reject(error);
         const growing = isInS3(place) ? null : { create: refuse };
         return {

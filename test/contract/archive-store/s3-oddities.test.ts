@@ -7,8 +7,13 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { fullDataKey, fullName } from '../../../src/backup/format/object-keys.ts';
 import { partsOf, readWhole } from '../../../src/backup/store/store-port.ts';
+import { lookAt, placesIn } from '../../../src/framework/archiving/places.ts';
+import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
+import { objectionToFirstStart } from '../../../src/reconcile/places/without-record.ts';
 import { openS3ArchiveStore, type S3ArchiveStore } from '../../../src/runtime/archive/s3-archive-store.ts';
 import { IDLE_MS_MAX, type S3Credentials } from '../../../src/runtime/archive/s3-client.ts';
+import { archiveAccessOf } from '../../../src/runtime/archive/scheduler-archive.ts';
+import { record } from '../../framework/fixtures.ts';
 import { clock } from '../../wait.ts';
 
 /*
@@ -558,6 +563,24 @@ test.for<readonly [string, Quirk]>([
   quirk = habit;
   await expect(open()).rejects.toMatchObject({ code: 'unsuitable' });
   expect([...objects.keys()]).toEqual([]);
+});
+
+test('a refused server keeps a new cluster waiting, but an existing one may still read there', async (context) => {
+  quirk = listsWith('start-after', () => null);
+  context.onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('AWS_ACCESS_KEY_ID', 'test').stubEnv('AWS_SECRET_ACCESS_KEY', 'secret');
+  const s3 = ['--archive=s3://bucket', `--archive-s3-endpoint=${endpoint}`, '--archive-s3-path-style=true'];
+  const { options } = resolveOptions({
+    argv: ['--master=127.0.0.1:5050', ...s3],
+    environment: {},
+    file: null,
+  });
+  const access = (await archiveAccessOf(options, clock)) ?? expect.unreachable();
+  const { seen } = await lookAt(placesIn(access, clock, null)[0], { clock }, never);
+  expect(objectionToFirstStart([seen])).toEqual({
+    message: expect.stringContaining('start-after') as string,
+  });
+  expect(await placesIn(access, clock, () => Promise.resolve(record()))[0].open(never)).toBeNull();
 });
 
 test('opening a bucket for reading sends no request', async () => {
