@@ -4,8 +4,8 @@
  */
 export interface Comparison {
   readonly name: string;
-  readonly unit: 's' | 'ms' | 'MB' | 'KB' | 'CPU s' | 'offers' | 'writes' | 'requests';
-  /** The highest acceptable result. */
+  readonly unit: 's' | 'ms' | 'MB' | 'KB' | 'CPU s' | 'offers' | 'writes' | 'writes/s' | 'requests';
+  /** The highest acceptable result, or the lowest for a rate. */
   readonly aim: number;
   /** Whether `aim` limits the ratio to the baseline (default), the absolute value, or the excess over the baseline. */
   readonly judged?: 'ratio' | 'value' | 'excess';
@@ -80,8 +80,9 @@ function aimOf({ judged = 'ratio', aim, unit }: BenchResult): string {
   return { ratio: `${aim}`, value: `${aim} ${unit}`, excess: `+${aim} ${unit}` }[judged];
 }
 
-function isMet({ judged = 'ratio', value, floor, ratio, aim }: BenchResult): boolean {
-  return { ratio, value, excess: value - floor }[judged] <= aim;
+function isMet({ judged = 'ratio', value, floor, ratio, aim, unit }: BenchResult): boolean {
+  const result = { ratio, value, excess: value - floor }[judged];
+  return unit === 'writes/s' ? result >= aim : result <= aim;
 }
 
 export function median(values: readonly number[]): number {

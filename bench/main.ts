@@ -14,6 +14,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   deploy: async () => (await import('./deploy-repair.ts')).deploy,
   repair: async () => (await import('./deploy-repair.ts')).repair,
   profile: async () => (await import('./deploy-repair.ts')).profile,
+  'log-rate': async () => (await import('./log-rate.ts')).logRate,
   offers: async () => (await import('./offers.ts')).offers,
   pause: async () => (await import('./pause.ts')).pause,
   proxy: async () => (await import('./proxy.ts')).proxy,

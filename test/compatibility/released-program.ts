@@ -27,6 +27,12 @@ export const PREVIOUS: Release = {
 export const WITH_TLS: Release = { name: '0.3', commit: 'c6a646a7', optionTable: PREVIOUS.optionTable };
 /** The first release with archive format 2, and with a copy. */
 export const WITH_COPY: Release = { name: '0.4', commit: '1c75a9cb', optionTable: PREVIOUS.optionTable };
+/** The last release that logs a lease's TTL before its first key. */
+export const WITH_TTLS_FIRST: Release = {
+  name: '0.5',
+  commit: '15a430b9',
+  optionTable: PREVIOUS.optionTable,
+};
 export const RELEASES: readonly Release[] = [FIRST, PREVIOUS];
 
 /** Builds a release and returns its entry script. */

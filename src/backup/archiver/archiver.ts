@@ -13,6 +13,7 @@ import { type ArchiverStatus, backlogOf, createLagMeter } from './archiver-statu
 import { watchAuth } from './auth-watch.ts';
 import { FullTaker, type FullTakerOptions } from './full-taker.ts';
 import type { HeadStart } from './head-start.ts';
+import { LeaseGrants } from './lease-grants.ts';
 import { LogQueue, type Spooling } from './log-queue.ts';
 import { ProofTaker, type SpareHasher } from './proof-taker.ts';
 import { Pruner } from './pruner.ts';
@@ -246,12 +247,15 @@ class RunningArchiver implements Archiver {
     const spooling = await this.#openSpool(log, author);
     const queue = new LogQueue({ bytesMax, batchBytesMax, clock, spooling });
     this.#queue = queue;
-    const watcher = this.#createWatcher(queue, spooling?.after ?? lastRevision);
+    const onMissing = (revision: bigint): void => this.#fulls.needForLeases(revision);
+    const leases = new LeaseGrants({ ...this.#options, queue, member: () => this.#memberUrl, onMissing });
+    const watcher = this.#createWatcher(queue, leases, spooling?.after ?? lastRevision);
     this.#watcher = watcher;
     watcher.adopt(this.#options.headStart?.take() ?? []);
     const { stopping, closed } = this.#shutdown;
     const parts = [
       watcher.run(stopping),
+      leases.run(stopping),
       this.#writeQueue(queue, log),
       queue.spill(stopping),
       this.#proofs.run((proof) => {
@@ -316,7 +320,7 @@ class RunningArchiver implements Archiver {
     }
   }
 
-  #createWatcher(queue: LogQueue, after: bigint): RevisionWatcher {
+  #createWatcher(queue: LogQueue, leases: LeaseGrants, after: bigint): RevisionWatcher {
     const { epoch, members, connect, clock, logger } = this.#options;
     return new RevisionWatcher({
       clusterId: epoch.document.clusterId,
@@ -324,6 +328,7 @@ class RunningArchiver implements Archiver {
       members,
       connect,
       queue,
+      leases,
       clock,
       logger,
       onGap: (gap) => this.#onGap(gap),
@@ -344,7 +349,7 @@ class RunningArchiver implements Archiver {
       if (entry === null) continue;
       if (!(await this.#write(log, entry))) return;
       await queue.drop();
-      if (restMs > 0 && queue.isEmpty) await this.#options.clock.sleep(restMs, stopping);
+      if (restMs > 0 && !queue.hasNext) await this.#options.clock.sleep(restMs, stopping);
     }
   }
 

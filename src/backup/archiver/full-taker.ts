@@ -150,6 +150,13 @@ export class FullTaker {
     });
   }
 
+  /** Schedules a full backup that has the leases which were used up to `revision`. */
+  needForLeases(revision: bigint): void {
+    const reason = 'the log lacks the TTLs of some leases';
+    this.#needs = this.#needs.filter((need) => need.reason !== reason);
+    this.#need({ reason, verify: false, isMet: (full) => revisionOf(full) >= revision });
+  }
+
   /** Schedules a full backup after a change to users or roles, because the log does not record those changes. */
   needAfterAuthChange(authRevision: bigint): void {
     this.#need({

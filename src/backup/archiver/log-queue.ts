@@ -36,8 +36,8 @@ export interface Spooling {
 export interface Arrival {
   /** The wall-clock arrival time. */
   readonly atMs: number;
-  /** The leases that appear for the first time in these revisions. */
-  readonly leases: readonly LeaseGrant[];
+  /** The IDs of the leases that these revisions use. */
+  readonly leases: readonly bigint[];
   readonly revisions: readonly RevisionEvents[];
 }
 
@@ -45,7 +45,7 @@ type Item =
   | {
       readonly kind: 'revision';
       readonly atMs: number;
-      readonly leases: readonly LeaseGrant[];
+      leases: readonly LeaseGrant[];
       readonly revision: RevisionEvents;
       readonly sizeBytes: number;
     }
@@ -71,6 +71,8 @@ export class LogQueue {
   #markers = 0;
   /** The entry that {@link peek} last returned. Cleared by {@link drop}. */
   #head: { readonly entry: LogEntry; isSpooled: boolean } | null = null;
+  /** The newest revision, while it waits for {@link release}. It and all later entries stay in memory until then. */
+  #held: Extract<Item, { kind: 'revision' }> | null = null;
   /** The last revision that was moved from memory to the spool or the archive. */
   #lastRevision: bigint;
   /** Whether to write the queued revisions now, without waiting for a full batch. */
@@ -89,10 +91,14 @@ export class LogQueue {
     await this.#until(() => this.#hasRoom, signal);
   }
 
-  addRevisions({ atMs, leases, revisions }: Arrival): void {
+  /**
+   * Releases the revision that was held.
+   * @param leases the TTLs of leases that earlier revisions use
+   * @param holdsLast whether the last revision waits for {@link release}
+   */
+  addRevisions({ atMs, revisions }: Arrival, leases: readonly LeaseGrant[] = [], holdsLast = false): void {
     for (const [index, revision] of revisions.entries()) {
       const sizeBytes = eventsSizeBytes(revision.events);
-      // Attach the leases to the first revision so that they are logged before any event that uses them.
       const item = {
         kind: 'revision',
         atMs,
@@ -102,7 +108,15 @@ export class LogQueue {
       } as const;
       this.#items.push(item);
       this.#itemsBytes += sizeBytes;
+      this.#held = holdsLast ? item : null;
     }
+    this.#notify();
+  }
+
+  /** Lets the held revision be written, together with these TTLs. */
+  release(leases: readonly LeaseGrant[]): void {
+    if (this.#held !== null) this.#held.leases = this.#held.leases.concat(leases);
+    this.#held = null;
     this.#notify();
   }
 
@@ -133,14 +147,18 @@ export class LogQueue {
     this.#notify();
   }
 
-  /** Returns the oldest entry without removing it, or `null` if the queue is empty. */
+  /** Returns the oldest entry without removing it, or `null` if the queue is empty. Waits while that entry is held. */
   async peek(signal: AbortSignal): Promise<LogEntry | null> {
-    return await this.#exclusively(async () => {
-      const spooled = await this.#peekSpool(signal);
-      const entry = spooled ?? (signal.aborted ? null : this.#firstInMemory());
-      this.#head = entry === null ? null : { entry, isSpooled: spooled !== null };
-      return entry;
-    });
+    for (;;) {
+      const found = await this.#exclusively(async () => {
+        const spooled = await this.#peekSpool(signal);
+        const entry = spooled ?? (signal.aborted ? null : this.#firstInMemory());
+        this.#head = entry === null ? null : { entry, isSpooled: spooled !== null };
+        return entry;
+      });
+      if (found !== null || signal.aborted || this.#items.length === 0) return found;
+      await this.#until(() => this.hasNext, signal);
+    }
   }
 
   /** Removes the entry that {@link peek} returned. Call this once the entry is durably archived. */
@@ -182,7 +200,7 @@ export class LogQueue {
   inMemory(): readonly Pick<Stretch, 'gap' | 'after' | 'last' | 'entries'>[] {
     const stretches = [];
     for (let items = this.#items; ; ) {
-      const entry = this.#firstInMemory(items);
+      const entry = this.#firstInMemory(items, null);
       if (entry === null) return stretches;
       const [last, count] = [
         lastRevisionOf(entry),
@@ -197,6 +215,11 @@ export class LogQueue {
 
   get isEmpty(): boolean {
     return this.#items.length === 0 && !this.#isSpooled;
+  }
+
+  /** Whether an entry can be written now. */
+  get hasNext(): boolean {
+    return this.#isSpooled || (this.#items.length > 0 && this.#items[0] !== this.#held);
   }
 
   /** The number of bytes buffered in memory. */
@@ -238,19 +261,20 @@ export class LogQueue {
   }
 
   /** Returns the oldest entry in memory, combining consecutive revisions into one batch. */
-  #firstInMemory(items: readonly Item[] = this.#items): LogEntry | null {
+  #firstInMemory(items: readonly Item[] = this.#items, held: Item | null = this.#held): LogEntry | null {
     const [first] = items;
+    if (first === held) return null;
     if (first?.kind !== 'revision') return first ?? null;
     const revisions: ArchivedRevision[] = [];
     const leases: LeaseGrant[] = [];
     let sizeBytes = 0;
     for (const item of items) {
-      if (item.kind !== 'revision' || sizeBytes >= this.#options.batchBytesMax) break;
+      if (item === held || item.kind !== 'revision' || sizeBytes >= this.#options.batchBytesMax) break;
       // End the batch if the clock went backwards, because no revision may be older than the batch's timestamp.
       if (item.atMs < first.atMs) break;
       const isLater = item.atMs > first.atMs;
       revisions.push(isLater ? { ...item.revision, atMs: item.atMs } : item.revision);
-      leases.push(...item.leases);
+      for (const lease of item.leases) leases.push(lease);
       sizeBytes += item.sizeBytes;
     }
     return { kind: 'batch', batch: { atMs: first.atMs, leases, revisions } };

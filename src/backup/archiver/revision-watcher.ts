@@ -4,9 +4,8 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { etcdErrorOf } from '../../etcd/error-texts.ts';
 import { EtcdError, type StreamClient, type WatchResponse } from '../../etcd/port.ts';
-import type { LeaseGrant } from '../format/batch.ts';
 import type { Gap } from '../format/documents.ts';
-import { LeaseGrants } from './lease-grants.ts';
+import type { LeaseGrants } from './lease-grants.ts';
 import type { Arrival, LogQueue } from './log-queue.ts';
 import { createWatchAssembly, type WatchEnding } from './watch-assembly.ts';
 
@@ -26,6 +25,8 @@ export interface RevisionWatcherOptions {
   readonly members: (signal: AbortSignal) => Promise<readonly ArchiveSource[]>;
   readonly connect: (url: string) => StreamClient;
   readonly queue: Pick<LogQueue, 'room' | 'addRevisions' | 'addGap'>;
+  /** If set, revisions reach the queue through it, and the TTLs of their leases follow. */
+  readonly leases?: Pick<LeaseGrants, 'addRevisions' | 'clear'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Called when revisions are missing, after the gap has been added to the queue. */
@@ -67,7 +68,6 @@ const FRAGMENT_MS_MAX = 5_000;
 /** Watches the entire keyspace on a single member, and queues each revision once all its events have arrived. */
 export class RevisionWatcher {
   readonly #options: RevisionWatcherOptions;
-  readonly #leases: LeaseGrants;
   /** The next revision to receive. */
   #next: bigint;
   /**
@@ -84,7 +84,6 @@ export class RevisionWatcher {
 
   constructor(options: RevisionWatcherOptions) {
     this.#options = options;
-    this.#leases = new LeaseGrants(options.clock);
     this.#next = options.start;
   }
 
@@ -96,7 +95,7 @@ export class RevisionWatcher {
   /** Restarts the watch at revision `to + 1`. Used when buffered revisions were lost before they were archived. */
   rewind(to: bigint): void {
     this.#continueAfter(to);
-    this.#leases.clear();
+    this.#options.leases?.clear();
     this.#watch.abort();
   }
 
@@ -107,7 +106,8 @@ export class RevisionWatcher {
     if (first === undefined || last === undefined || this.#next > first) return;
     if (this.#next < first)
       this.#skip({ reason: 'begin', from: String(this.#next || 1n), to: String(first - 1n) });
-    for (const arrival of arrivals) this.#options.queue.addRevisions(arrival);
+    const { queue, leases = queue } = this.#options;
+    for (const arrival of arrivals) leases.addRevisions(arrival);
     this.#continueAfter(last);
   }
 
@@ -174,7 +174,7 @@ export class RevisionWatcher {
     behindMax: bigint | null,
     signal: AbortSignal,
   ): Promise<'again' | 'ended'> {
-    const { clusterId, connect, queue, clock } = this.#options;
+    const { clusterId, connect, queue, leases: entrance = queue, clock } = this.#options;
     const client = connect(url);
     try {
       const newest = await this.#checkedRevision(client, signal);
@@ -182,7 +182,6 @@ export class RevisionWatcher {
       const wholeAgainMs = isWhole ? Number.POSITIVE_INFINITY : clock.monotonicMs() + FRAGMENTS_MS_MIN;
       const assembly = createWatchAssembly(clusterId, this.#next, this.#lastEvents);
       const start = this.#lastEvents.length === 0 ? this.#next : this.#next - 1n;
-      let grants: LeaseGrant[] = [];
       const responses = isWhole
         ? client.watchAll(start, signal, true)
         : this.#fragments(client, start, signal);
@@ -191,15 +190,8 @@ export class RevisionWatcher {
         if (!this.#hasWatched) this.#options.onFirstWatch?.();
         this.#hasWatched = true;
         const { revisions, leases, ending } = assembly.take(response);
-        const readTtl = async (id: bigint) =>
-          await this.#request(signal, async (within) => await client.leaseTtl(id, within));
-        grants.push(...(await this.#leases.missingOf(leases, readTtl)));
         if (signal.aborted) throw new EtcdError('aborted', 'the watch was aborted');
-        if (revisions.length > 0) {
-          queue.addRevisions({ atMs: clock.wallMs(), leases: grants, revisions });
-          this.#leases.remember(grants);
-          grants = [];
-        }
+        if (revisions.length > 0) entrance.addRevisions({ atMs: clock.wallMs(), leases, revisions });
         [this.#next, this.#lastEvents] = [assembly.next, assembly.lastEvents];
         if (ending?.kind === 'compacted' && start < this.#next && ending.compactRevision <= this.#next) {
           // etcd compacted only revisions that were already received. Restart the watch at the first new revision.
@@ -261,7 +253,8 @@ export class RevisionWatcher {
    * an error, but its later events might not continue the archived history.
    */
   async #checkedRevision(client: StreamClient, signal: AbortSignal): Promise<bigint> {
-    const status = await this.#request(signal, async (within) => await client.status(within));
+    const deadline = startDeadline(this.#options.clock, REQUEST_TIMEOUT_MS, signal);
+    const status = await client.status(deadline.signal).finally(() => deadline.release());
     if (status.clusterId !== this.#options.clusterId) throw this.#otherCluster(status.clusterId);
     const revision = BigInt(status.revision);
     const { restoredAt = 0n } = this.#options;
@@ -310,14 +303,5 @@ export class RevisionWatcher {
       'other',
       `the member belongs to cluster ${clusterId}, not ${this.#options.clusterId}`,
     );
-  }
-
-  async #request<T>(signal: AbortSignal, send: (within: AbortSignal) => Promise<T>): Promise<T> {
-    const deadline = startDeadline(this.#options.clock, REQUEST_TIMEOUT_MS, signal);
-    try {
-      return await send(deadline.signal);
-    } finally {
-      deadline.release();
-    }
   }
 }

@@ -20,7 +20,7 @@ export interface WatchAssembly {
 export interface WatchStep {
   /** The revisions that this response completes, in order and without gaps. */
   readonly revisions: readonly RevisionEvents[];
-  /** The IDs of all leases that this response's events use. */
+  /** The IDs of all leases that these revisions use. */
   readonly leases: readonly bigint[];
   /** The reason why the watch cannot continue, or `null` if it can. */
   readonly ending: WatchEnding | null;
@@ -46,6 +46,7 @@ export function createWatchAssembly(
   let next = start;
   /** The events received so far for revision `next`. */
   let open = new EventCollector();
+  const openLeases = new Set<bigint>();
   let lastEvents = before;
   let searchAt = 0;
 
@@ -66,6 +67,8 @@ export function createWatchAssembly(
       if (open.length === 0) return;
       const events = open.finish();
       revisions.push({ revision: next, events });
+      for (const lease of openLeases) leases.add(lease);
+      openLeases.clear();
       [lastEvents, open] = [events.length > USUAL_EVENTS_MAX ? [] : [...events], new EventCollector()];
       next += 1n;
     };
@@ -87,7 +90,7 @@ export function createWatchAssembly(
       if (modRevision > next) closeRevision();
       if (modRevision !== next) return endedBy({ kind: 'lost', from: next, to: modRevision - 1n });
       open.push(event);
-      if (lease !== 0n) leases.add(lease);
+      if (lease !== 0n) openLeases.add(lease);
     }
     if (!response.isFragment) closeRevision();
     return endedBy(endingOf(response));

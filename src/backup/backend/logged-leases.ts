@@ -18,10 +18,13 @@ export class LoggedLeases {
   /** The ID and the TTL of each number. */
   #fields = new BigInt64Array(2048).fill(NOT_GRANTED);
 
-  /** @param ttlSeconds `null` if the lease had expired */
-  grant(id: bigint, ttlSeconds: bigint | null): void {
-    const number = this.#numberOf(id);
-    this.#fields[2 * number + 1] = ttlSeconds ?? ENDED_LEASE_TTL_SECONDS;
+  /**
+   * @param ttlSeconds `null` if the lease had expired
+   * @param isLate whether it was logged after the restored revision. The ID may belong to another lease by then.
+   */
+  grant(id: bigint, ttlSeconds: bigint | null, isLate: boolean): void {
+    const at = 2 * this.#numberOf(id) + 1;
+    if (!isLate || this.#fields[at] === NOT_GRANTED) this.#fields[at] = ttlSeconds ?? ENDED_LEASE_TTL_SECONDS;
   }
 
   use(id: bigint): void {
@@ -40,7 +43,7 @@ export class LoggedLeases {
         const lease = next;
         next = (await stored.next()).value;
         if (key?.equals(lease.key) === true) return lease.value;
-        writer.append(lease.key, lease.value);
+        writer.append(lease.key, this.#corrected(lease.key, lease.value));
         await writer.drain();
       }
       return undefined;
@@ -58,6 +61,15 @@ export class LoggedLeases {
     }
     await copyUpTo(null);
     return unknown;
+  }
+
+  /** A full backup that was built from the log may have been built before a lease's TTL followed. */
+  #corrected(key: Buffer, value: Buffer): Uint8Array {
+    const number = this.#numbers.find(key, hashOf(key));
+    if (number < 0) return value;
+    const [id, granted = NOT_GRANTED] = [key.readBigUInt64BE(), this.#fields[2 * number + 1]];
+    const isGuess = value.equals(leaseValue(id, UNKNOWN_LEASE_TTL_SECONDS));
+    return isGuess && granted > ENDED_LEASE_TTL_SECONDS ? leaseValue(id, granted) : value;
   }
 
   #numberOf(id: bigint): number {

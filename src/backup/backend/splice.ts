@@ -14,7 +14,10 @@ import { sealSnapshot } from './snapshot-file.ts';
 export interface SpliceBatch {
   /** Consecutive revisions. The first few may already be in the full backup. */
   readonly revisions: readonly RevisionEvents[];
-  /** The leases that this batch's events refer to. These leases may be missing from the full backup. */
+  /**
+   * The TTLs of leases that this batch or an earlier one uses, and that the full backup may lack. Those of a batch
+   * without revisions replace no earlier TTL.
+   */
   readonly leases: readonly SplicedLease[];
 }
 export interface SplicedLease {
@@ -133,8 +136,8 @@ async function spliceKeys(writer: BoltWriter, options: SpliceOptions): Promise<S
   let [revision, count] = [full.revision, 0];
   for await (const batch of batches) {
     signal?.throwIfAborted();
-    if (revision === end) break;
-    for (const { id, ttlSeconds } of batch.leases) leases.grant(id, ttlSeconds);
+    const isLate = revision === end || batch.revisions.length === 0;
+    for (const { id, ttlSeconds } of batch.leases) leases.grant(id, ttlSeconds, isLate);
     for (const { revision: next, events } of batch.revisions) {
       if (revision === end) break;
       if (next <= revision && count === 0) continue;

@@ -70,7 +70,11 @@ export class ArchivedHistory {
   }
 
   /** Yields the consecutive revisions after `after`, up to `to`. Stops early if the log is damaged. */
-  async *changes(after: bigint, to: bigint): AsyncGenerator<SpliceBatch, void, undefined> {
+  async *changes(
+    after: bigint,
+    to: bigint,
+    withLateTtls = false,
+  ): AsyncGenerator<SpliceBatch, void, undefined> {
     const source = {
       archive: this.archive,
       plan: { ancestry: this.ancestry, revision: to },
@@ -78,10 +82,9 @@ export class ArchivedHistory {
     };
     let last = after;
     try {
-      for await (const batch of changesAfter(source, after, this.logNotes)) {
+      for await (const batch of changesAfter(source, after, this.logNotes, withLateTtls)) {
         const revisions = batch.revisions.filter(({ revision }) => revision > after && revision <= to);
-        if (revisions.length === 0) continue;
-        if (revisions[0]?.revision !== last + 1n) break;
+        if ((revisions[0]?.revision ?? last + 1n) !== last + 1n) break;
         last += BigInt(revisions.length);
         yield { revisions, leases: batch.leases };
       }
@@ -96,7 +99,7 @@ export class ArchivedHistory {
   /** Appends the logged revisions up to `to`, or as many as can be read. */
   async extend(copy: WorkingCopy, to: bigint): Promise<Appended> {
     if (to <= copy.backend.revision) return { events: 0, unknownLeases: [] };
-    const appended = await copy.append(this.changes(copy.backend.revision, to));
+    const appended = await copy.append(this.changes(copy.backend.revision, to, true));
     const { length } = appended.unknownLeases;
     if (length > 0) {
       this.note(

@@ -2,6 +2,7 @@ import type { WritableFile } from '../bolt/file-port.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Batch } from '../format/batch.ts';
 import { type Full, readFull } from '../log/full.ts';
+import { ArchiveStoreError } from '../store/store-port.ts';
 import { readLogs } from './ancestry.ts';
 import { RestoreError } from './restore-error.ts';
 import type { RestoreOptions } from './restore-options.ts';
@@ -30,9 +31,13 @@ export async function copyFull(
   }
 }
 
+/** How far beyond its target a restore reads, because a lease's TTL follows its first key in the log. */
+const LATE_TTL_MS = 10_000;
+
 /**
  * Yields the logged changes after `revision`, up to the plan's target revision. Throws an `unreachable`
  * {@link RestoreError} if the log cannot be read that far.
+ * @param withLateTtls whether to go on with batches that have no revisions, only the TTLs of the next seconds
  */
 export async function* changesAfter(
   {
@@ -44,20 +49,29 @@ export async function* changesAfter(
   },
   revision: bigint,
   notes: LogNotes,
+  withLateTtls = false,
 ): AsyncGenerator<Batch, void, undefined> {
   if (plan.revision <= revision) return;
-  let last = revision;
+  let [last, lastMs] = [revision, 0];
   try {
     for await (const item of readLogs(archive, plan.ancestry, revision + 1n, signal)) {
+      if (last >= plan.revision) {
+        if (item.kind !== 'batch') continue;
+        yield { atMs: item.batch.atMs, leases: item.batch.leases, revisions: [] };
+        if (Math.abs((item.times.at(-1) ?? 0) - lastMs) > LATE_TTL_MS) return;
+        continue;
+      }
       if (item.kind === 'segment') notes.segments += 1;
       else if (item.kind === 'proof') notes.proofs.add(item.proof);
       if (item.kind !== 'batch' || item.position.lastRevision <= revision) continue;
       yield item.batch;
-      last = item.batch.revisions.at(-1)?.revision ?? last;
-      // Stop at the target revision, so that corruption in later segments does not affect the restore.
-      if (last >= plan.revision) return;
+      [last, lastMs] = [item.batch.revisions.at(-1)?.revision ?? last, item.times.at(-1) ?? 0];
+      if (last >= plan.revision && !withLateTtls) return;
     }
   } catch (error) {
+    // Trouble beyond the target must not fail a restore. Its report names the leases that have no TTL.
+    if (last >= plan.revision && (error instanceof ArchiveError || error instanceof ArchiveStoreError))
+      return;
     if (!(error instanceof ArchiveError)) throw error;
     throw new RestoreError(
       'unreachable',

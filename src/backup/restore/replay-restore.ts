@@ -105,7 +105,7 @@ async function replayInto(
   }
   const notes: LogNotes = { segments: 0, proofs: createProofCollection() };
   const client = createReplayClient({ url: etcd.url }, options.host.clock);
-  const changes = changesAfter(options, fullRevision, notes);
+  const changes = changesAfter(options, fullRevision, notes, true);
   const { revision, events, unknownLeases } = await replay(client, changes, {
     after: fullRevision,
     to: plan.revision,

@@ -100,21 +100,19 @@ export async function replay(
 }> {
   const { after, to, times, signal } = options;
   const present = new Set(await client.leases(signal));
-  const archived = new Map<bigint, bigint | null>();
-  const unknown = new Set<bigint>();
+  const archived = new Map<bigint, bigint>();
+  const used = new Set<bigint>();
   const ensureLease = async (id: bigint): Promise<void> => {
     if (!present.has(id)) await client.grantLease(id, REPLAY_TTL_SECONDS, signal);
     present.add(id);
-    const ttlSeconds = archived.get(id);
-    if (ttlSeconds !== undefined) times.set(id, ttlSeconds ?? ENDED_LEASE_TTL_SECONDS);
-    else if (!times.has(id)) {
-      unknown.add(id);
-      times.set(id, UNKNOWN_LEASE_TTL_SECONDS);
-    }
+    used.add(id);
   };
   let [revision, count] = [after, 0];
   for await (const batch of batches) {
-    for (const { id, ttlSeconds } of batch.leases) archived.set(BigInt.asUintN(64, id), ttlSeconds);
+    for (const { id: signed, ttlSeconds } of batch.leases) {
+      const id = BigInt.asUintN(64, signed);
+      if (revision < to || !archived.has(id)) archived.set(id, ttlSeconds ?? ENDED_LEASE_TTL_SECONDS);
+    }
     for (const { revision: next, events } of batch.revisions) {
       if (next <= revision || next > to) continue;
       const operations = Array.from(events, operationOf);
@@ -135,7 +133,9 @@ export async function replay(
       `the archive ends at revision ${revision}, but revision ${to} was requested`,
     );
   }
-  return { revision, events: count, unknownLeases: [...unknown] };
+  const unknownLeases = [...used].filter((id) => !archived.has(id) && !times.has(id));
+  for (const id of used) times.set(id, archived.get(id) ?? times.get(id) ?? UNKNOWN_LEASE_TTL_SECONDS);
+  return { revision, events: count, unknownLeases };
 }
 
 function operationOf(bytes: Uint8Array): ReplayOperation {

@@ -110,7 +110,7 @@ async function writeCompact(file: WorkFile, full: Full, options: RestoreOptions)
     const notes: LogNotes = { segments: 0, proofs: createProofCollection() };
     const result = await splice(withProgress(file, full, options), {
       full: base,
-      batches: changesAfter(options, base.revision, notes),
+      batches: changesAfter(options, base.revision, notes, true),
       revision: plan.revision,
       signal,
       ...(raiseBy === undefined ? {} : { raiseTo: plan.revision + raiseBy }),

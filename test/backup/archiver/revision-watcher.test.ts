@@ -27,57 +27,6 @@ const leasedPut = (revision: bigint, lease: bigint): Buffer =>
     ],
   ]);
 
-test('lease TTLs are re-read after a minute in case an ID was reused, but an expired lease keeps its TTL', async () => {
-  let aheadMs = 0;
-  let ttlSeconds: bigint | null = 3600n;
-  let revision = 1n;
-  let answered: (() => void) | null = null;
-  const client = {
-    ...createFakeMember().connect('http://m0'),
-    leaseTtl: async () => await Promise.resolve(ttlSeconds),
-    async *watchAll() {
-      for (;;) {
-        await new Promise<void>((resolve) => {
-          answered = resolve;
-        });
-        const header = { clusterId: FAKE_CLUSTER, memberId: 'f', revision };
-        yield watchAnswer(header, [leasedPut(revision, 7n)]);
-      }
-    },
-  };
-  const queue = sampleQueue({ batchBytesMax: 1 });
-  const over = new AbortController();
-  const watcher = new RevisionWatcher({
-    clusterId: FAKE_CLUSTER,
-    start: 2n,
-    members: async () => await Promise.resolve([{ url: 'http://m0' }]),
-    connect: () => client,
-    queue,
-    clock: { ...clock, monotonicMs: () => clock.monotonicMs() + aheadMs },
-    logger: silentLogger,
-    onGap: () => expect.fail('there is none'),
-  });
-  void watcher.run(over.signal);
-  const putOnce = async () => {
-    const answer = await until('it waits', 20_000, () => answered);
-    revision += 1n;
-    answered = null;
-    answer();
-    const entry = await until('it came', 20_000, async () => await queue.peek(never));
-    await queue.drop();
-    return entry.kind === 'batch' ? entry.batch.leases.map((lease) => lease.ttlSeconds) : null;
-  };
-  expect(await putOnce()).toEqual([3600n]);
-  ttlSeconds = 60n;
-  expect(await putOnce()).toEqual([]);
-  aheadMs += 60_000;
-  expect(await putOnce()).toEqual([60n]);
-  aheadMs += 60_000;
-  ttlSeconds = null;
-  expect(await putOnce()).toEqual([]);
-  over.abort();
-});
-
 test('a restored member with a diverged history is detected at the last known revision', async () => {
   const member = createFakeMember();
   const queue = sampleQueue();

@@ -94,6 +94,12 @@ test('ignores duplicate events from old etcd versions', () => {
   expect(shown(again.revisions)).toEqual(shown([sampleRevision(5n)]));
 });
 
+test('returns a lease only with the revision that uses it', () => {
+  const assembly = createWatchAssembly('abc', 3n);
+  expect(assembly.take(answer(eventsOf(3n, 4n), { isFragment: true })).leases).toEqual([]);
+  expect(assembly.take(answer(eventsOf(5n, 5n))).leases).toEqual([4n]);
+});
+
 test('returns the leases in a response, and the reason why a watch was cancelled', () => {
   const assembly = createWatchAssembly('abc', 1n);
   expect(assembly.take(answer(eventsOf(1n, 9n))).leases).toEqual([4n, 8n]);
