@@ -247,15 +247,16 @@ class RunningArchiver implements Archiver {
     const spooling = await this.#openSpool(log, author);
     const queue = new LogQueue({ bytesMax, batchBytesMax, clock, spooling });
     this.#queue = queue;
+    const { stopping, closed } = this.#shutdown;
     const onMissing = (revision: bigint): void => this.#fulls.needForLeases(revision);
-    const leases = new LeaseGrants({ ...this.#options, queue, member: () => this.#memberUrl, onMissing });
+    const member = (): string | null => this.#memberUrl;
+    const leases = new LeaseGrants({ ...this.#options, queue, member, onMissing, stopping });
     const watcher = this.#createWatcher(queue, leases, spooling?.after ?? lastRevision);
     this.#watcher = watcher;
     watcher.adopt(this.#options.headStart?.take() ?? []);
-    const { stopping, closed } = this.#shutdown;
     const parts = [
       watcher.run(stopping),
-      leases.run(stopping),
+      leases.run(),
       this.#writeQueue(queue, log),
       queue.spill(stopping),
       this.#proofs.run((proof) => {

@@ -13,6 +13,7 @@ export interface LeaseGrantsOptions {
   readonly queue: Pick<LogQueue, 'addRevisions' | 'release'>;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly stopping: AbortSignal;
   /** Called when the log lacks TTLs, with the revision from which a full backup has them. */
   readonly onMissing: (revision: bigint) => void;
 }
@@ -91,32 +92,28 @@ export class LeaseGrants {
   }
 
   /** Runs until `stopping` has aborted and the queue holds no revision back. */
-  async run(stopping: AbortSignal): Promise<void> {
-    const { clock, onMissing } = this.#options;
-    stopping.addEventListener('abort', () => this.#wake(), { once: true });
-    for (
-      let [calls, restEndsMs] = [0, Number.NEGATIVE_INFINITY];
-      !stopping.aborted || this.#holdTicks > 0;
-    ) {
-      if (this.#open.size === 0 && this.#quietTicks === 0 && this.#holdTicks === 0 && !this.#isMissing) {
+  async run(): Promise<void> {
+    const [{ clock, onMissing, stopping }, { signal }] = [this.#options, this.#ended];
+    stopping.addEventListener('abort', () => this.#proceed(), { once: true });
+    signal.addEventListener('abort', () => this.#wake(), { once: true });
+    let [calls, restEndsMs] = [0, Number.NEGATIVE_INFINITY];
+    for (this.#proceed(); !signal.aborted; this.#proceed()) {
+      if (this.#open.size === 0 && this.#quietTicks === 0 && !this.#isMissing) {
         await new Promise<void>((resolve) => {
           this.#wake = resolve;
         });
-        continue;
       }
-      await clock.sleep(TICK_MS, this.#holdTicks > 0 ? undefined : stopping);
+      await clock.sleep(TICK_MS, signal);
       if (this.#holdTicks === 1) this.#release();
       if (this.#quietTicks === 1 && this.#answered.length > 0) this.#isMissing = true;
       this.#holdTicks = Math.max(0, this.#holdTicks - 1);
       this.#quietTicks = Math.max(0, this.#quietTicks - 1);
-      this.#proceed();
       if (!this.#isMissing || clock.monotonicMs() < restEndsMs) continue;
       calls += 1;
       restEndsMs = clock.monotonicMs() + backoffMs(calls, REST_FIRST_MS, REST_MAX_MS);
       this.#isMissing = false;
       onMissing(this.#usedAt);
     }
-    this.#ended.abort();
     this.#source?.client.close();
   }
 
@@ -126,8 +123,9 @@ export class LeaseGrants {
   }
 
   #proceed(): void {
-    const { member, connect } = this.#options;
+    const { member, connect, stopping } = this.#options;
     if (this.#open.size === 0) this.#release();
+    if (stopping.aborted && this.#holdTicks === 0) this.#ended.abort();
     if (this.#unasked.length === 0 || this.#ended.signal.aborted) return;
     // A shutdown ends the watch first.
     const url = member() ?? (this.#holdTicks > 0 ? this.#source?.url : undefined);

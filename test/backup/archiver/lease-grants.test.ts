@@ -43,9 +43,10 @@ function setUp() {
     queue,
     clock,
     logger: silentLogger,
+    stopping: stop.signal,
     onMissing: (revision) => log.fullsAt.push(revision),
   });
-  const ended = leases.run(stop.signal);
+  const ended = leases.run();
   const writeLog = async (): Promise<void> => {
     while (!closed.signal.aborted) {
       await queue.ready(0, closed.signal);
