@@ -1,5 +1,5 @@
 import { backoffMs } from '../../base/backoff.ts';
-import { withDeadline } from '../../base/deadline.ts';
+import { startDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { StreamClient } from '../../etcd/port.ts';
@@ -20,6 +20,8 @@ export interface LeaseGrantsOptions {
 
 /** The maximum number of concurrent TTL requests. With 20 ms to the member, it allows 12,800 a second. */
 const REQUESTS_MAX = 256;
+/** Requests start in groups, one for each turn of the event loop. Long turns would slow the watch and the log's writer. */
+const GROUP_MAX = 16;
 const REQUEST_TIMEOUT_MS = 5_000;
 const TRIES_MAX = 8;
 const RETRY_MS = 250;
@@ -53,6 +55,7 @@ export class LeaseGrants {
   #unasked: bigint[] = [];
   #answered: LeaseGrant[] = [];
   #requests = 0;
+  #isTurnUsed = false;
   #source: { readonly url: string; readonly client: StreamClient } | null = null;
   /** The last revision that used a lease whose TTL was not known. */
   #usedAt = 0n;
@@ -126,7 +129,8 @@ export class LeaseGrants {
     const { member, connect, stopping } = this.#options;
     if (this.#open.size === 0) this.#release();
     if (stopping.aborted && this.#holdTicks === 0) this.#ended.abort();
-    if (this.#unasked.length === 0 || this.#ended.signal.aborted) return;
+    const count = Math.min(this.#unasked.length, GROUP_MAX, REQUESTS_MAX - this.#requests);
+    if (count === 0 || this.#isTurnUsed || this.#ended.signal.aborted) return;
     // A shutdown ends the watch first.
     const url = member() ?? (this.#holdTicks > 0 ? this.#source?.url : undefined);
     if (url === undefined) return;
@@ -134,21 +138,27 @@ export class LeaseGrants {
       this.#source?.client.close();
       this.#source = { url, client: connect(url) };
     }
-    const first = Math.max(0, this.#unasked.length - (REQUESTS_MAX - this.#requests));
-    for (const id of this.#unasked.splice(first)) void this.#ask(this.#source.client, id);
+    void this.#askAll(this.#source.client, this.#unasked.splice(-count));
   }
 
-  async #ask(client: StreamClient, id: bigint): Promise<void> {
-    const [{ clock, logger }, { signal }] = [this.#options, this.#ended];
+  async #askAll(client: StreamClient, ids: readonly bigint[]): Promise<void> {
+    const deadline = startDeadline(this.#options.clock, REQUEST_TIMEOUT_MS, this.#ended.signal);
+    void Promise.all(ids.map((id) => this.#ask(client, id, deadline.signal))).finally(deadline.release);
+    this.#isTurnUsed = true;
+    await this.#options.clock.sleep(0);
+    this.#isTurnUsed = false;
+    this.#proceed();
+  }
+
+  async #ask(client: StreamClient, id: bigint, signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#options;
     this.#requests += 1;
     try {
-      const ttlSeconds = await withDeadline(clock, REQUEST_TIMEOUT_MS, signal, (within) =>
-        client.leaseTtl(id, within),
-      );
+      const ttlSeconds = await client.leaseTtl(id, signal);
       if (this.#open.delete(id)) this.#note({ id, ttlSeconds });
     } catch (error) {
       logger.debug('failed to read a lease’s TTL', { problem: describeError(error) });
-      await clock.sleep(RETRY_MS, signal);
+      await clock.sleep(RETRY_MS, this.#ended.signal);
       const tries = (this.#open.get(id) ?? TRIES_MAX) + 1;
       if (tries < TRIES_MAX) {
         this.#open.set(id, tries);

@@ -37,6 +37,7 @@ function setUp() {
         etcd.requestsMax = Math.max(etcd.requestsMax, etcd.requests);
         await clock.sleep(etcd.answerMs, signal);
         etcd.requests -= 1;
+        signal.throwIfAborted();
         return etcd.ttlSeconds;
       },
     }),
@@ -96,6 +97,14 @@ test('the last write takes its own TTLs along, also those of a transaction with 
   await clock.runUntilIdle();
   expect(log).toMatchObject({ lagsMs: [80], ttls: { length: 1000 }, fullsAt: [] });
   expect(etcd.requestsMax).toBe(256);
+});
+
+test('a backlog of leases leaves each turn of the event loop time for the watch and the writer', async () => {
+  const { clock, etcd, write } = setUp();
+  write(idsUpTo(1000));
+  write([1001n]);
+  await clock.settle();
+  expect(etcd.asked).toHaveLength(16);
 });
 
 test('a member that hangs delays only the newest revision, by less than a second', async () => {
