@@ -8,7 +8,6 @@ import { createInterface } from 'node:readline';
 import { listEpochs, openArchive } from '../src/backup/log/archive.ts';
 import { headerOf } from '../src/etcd/messages.ts';
 import { decodeFields, encodeFields, uint64Of } from '../src/etcd/protobuf.ts';
-import { startSlowLink } from '../test/archive/slow-link.ts';
 import { contentOf, never } from '../test/backup/sample-log.ts';
 import { clock, until } from '../test/wait.ts';
 import { type ArchivePlace, openPlace } from './archive-place.ts';
@@ -17,13 +16,13 @@ import { builtProgram } from './built-program.ts';
 import { type Benchmark, type BenchResult, summarise } from './harness.ts';
 import type { LagTarget } from './lag-run.ts';
 
-const WRITES = 40_000;
+const WRITES = 20_000;
 const WRITERS = 128;
 const VALUE = Buffer.alloc(256, 'v');
 const ROUND_TRIP_MS = 20;
 const LAG_MS_MAX = 2000;
 /** A rate that the log does not follow is lowered by this factor, at most so many times. */
-const [STEP, STEPS_MAX] = [0.85, 10];
+const [STEP, STEPS_MAX] = [0.8, 10];
 
 interface Load {
   readonly isLeased: boolean;
@@ -77,9 +76,12 @@ async function withEtcd<T>(work: (url: string, directory: string) => Promise<T>)
 }
 
 async function follow(program: string, load: Load, url: string, directory: string): Promise<Outcome> {
-  const link = await startSlowLink(url, ROUND_TRIP_MS);
+  // In this process, the writers would add their own delays to the link's.
+  const linkArgs = [join(import.meta.dirname, 'link-run.ts'), url, String(ROUND_TRIP_MS)];
+  const link = spawn(process.execPath, linkArgs, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const linkUrl = String(await once(link.stdout, 'data'));
   const target: LagTarget = { place: { directory: join(directory, 'archive') }, segmentMs: 25 };
-  const archiver = spawn(process.execPath, [program, link.url, JSON.stringify(target)], {
+  const archiver = spawn(process.execPath, [program, linkUrl, JSON.stringify(target)], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const ended = once(archiver, 'close');
@@ -96,11 +98,12 @@ async function follow(program: string, load: Load, url: string, directory: strin
       acknowledgedMs[revision] = performance.timeOrigin + performance.now();
     });
     await until('all revisions are archived', 120_000, () => archived > WRITES);
+    // The last revision waits for the TTLs, so a log that has them all has them within the same lag.
     return { perSecond, lagMs, missingTtls: load.isLeased ? WRITES - (await loggedTtls(target.place)) : 0 };
   } finally {
     archiver.kill('SIGKILL');
     await ended;
-    link.close();
+    link.kill('SIGKILL');
   }
 }
 
