@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { ArchiverOptions } from '../../src/backup/archiver/archiver.ts';
 import { ENDED_LEASE_TTL_SECONDS } from '../../src/backup/backend/logged-leases.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
-import { never } from '../backup/sample-log.ts';
+import { contentOf, never } from '../backup/sample-log.ts';
 import { scenarioEtcd } from '../real-etcd/binaries.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
 import { clock, until } from '../wait.ts';
@@ -59,7 +59,10 @@ test('a lease that is revoked before the archiver reads its TTL is restored as e
   const seen = await observe(etcd3);
   await etcd3.leaseClient.leaseRevoke({ ID: String(REVOKED) });
   revocation.resolve();
-  await until('the revocation is archived', 30_000, () => archiver.status().archivedRevision > seen.revision);
+  await until('a write has taken both TTLs into the log', 30_000, async () => {
+    await etcd3.kv.put({ key: Buffer.from('later') });
+    return (await contentOf(target)).leases.length === 2;
+  });
 
   const { backend, snapshot } = await restoreTo(target.archive, seen.revision, directory);
   onTestFinished(async () => await snapshot.close());
