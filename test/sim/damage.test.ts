@@ -10,6 +10,7 @@ test.each([
   { seed: 4, discovery: 'a host is lost after the comparison' },
   { seed: 11, discovery: 'a host is lost before the comparison' },
   { seed: 8069, discovery: 'an intact member is still refused when the operator decides' },
+  { seed: 20_425, discovery: 'the scheduler restarts after the refused member is condemned' },
 ])('only damaged members are replaced if $discovery', async ({ seed }) => {
   const { failure } = await runScenario({ seed, scenario: 'damage' });
   expect(failure, `npm run sim -- --scenario damage --seed ${seed} --story`).toBeNull();

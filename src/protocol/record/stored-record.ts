@@ -146,8 +146,10 @@ function from8(old: Fields): Fields {
 }
 
 function needsSchema9(record: ClusterRecord): boolean {
-  const { refused = {}, trusted } = record.space?.doubt ?? {};
-  return Object.keys(refused).length > 0 || trusted !== undefined || record.epoch.seatless !== undefined;
+  const { alarms, refused = {}, trusted } = record.space?.doubt ?? {};
+  // A doubt outlasts its cause, and only an alarm is found again.
+  const hasDoubt = alarms?.length === 0 || Object.keys(refused).length > 0 || trusted !== undefined;
+  return hasDoubt || record.epoch.seatless !== undefined;
 }
 
 function inSchema8OrOlder(whole: ClusterRecord): Fields {
