@@ -276,6 +276,21 @@ describe('seats whose record was lost', () => {
   });
 });
 
+it('releases the unused seats of a slot, however many come before the one that has the member', () => {
+  const world = wholeWorld(1);
+  const [held] = world.record.seats as [Seat];
+  const unused = ['a', 'b'].map((id) => ({
+    ...held,
+    id,
+    task: `task-${id}`,
+    host: `host-${id}`,
+    data: null,
+  }));
+  world.record = { ...world.record, seats: [...unused, held] };
+  world.step();
+  expect(world.record.seats.map(({ id }) => id)).toEqual([held.id]);
+});
+
 describe('two seats of one slot, whose record was lost,', () => {
   /** Moves the only member to another agent, while supervisors reject orders of this kind. */
   function moveUntil(kind: string, done: (world: SmallWorld) => boolean): SmallWorld {

@@ -136,8 +136,7 @@ export function releaseUnusedSeats(pass: Pass, membership: Membership | null): v
     // During an outage, old data may be needed. An abandoned seat is only launched again as an old disk.
     const isHeld = isPartOfIntent(pass, seat) && (pass.record.outage === null || seat.oldData === undefined);
     if (seat.data?.started === true || isHeld || isMember(seat)) continue;
-    const holder = seatsOf(pass, seat.slot).find((other) => other.id !== seat.id && other.lost === null);
-    const isSpare = holder !== undefined && isMember(holder);
+    const isSpare = seatsOf(pass, seat.slot).some((other) => other.lost === null && isMember(other));
     if (seat.lost !== null || isSpare) {
       retire(pass, seat, seat.lost?.message ?? 'the slot no longer needs a replacement');
     }
