@@ -47,6 +47,7 @@ export interface Modules {
   'src/framework/record-keeper.ts': typeof import('../../src/framework/record-keeper.ts');
   'src/framework/take-over.ts': typeof import('../../src/framework/take-over.ts');
   'src/framework/archiving/kept-spool.ts': { append(): Promise<void> };
+  'src/framework/archiving/takeover.ts': typeof import('../../src/framework/archiving/takeover.ts');
   'src/framework/view/warnings.ts': { stallWarnings(snapshot: SchedulerSnapshot): readonly unknown[] };
   'src/member/cluster-orders.ts': { promote(): Promise<void> };
   'src/member/member-decisions.ts': typeof import('../../src/member/member-decisions.ts');
