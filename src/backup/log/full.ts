@@ -245,7 +245,7 @@ export async function listFulls(
     cause: first.error,
     hint:
       `Restore ${fullKey(epoch.document.epoch, first.name)} from a copy of the archive, ` +
-        'or delete its directory to discard the backup.',
+      'or delete its directory to discard the backup.',
   });
 }
 

@@ -66,7 +66,8 @@ function isDone(pass: Pass, membership: Membership, intent: Draft<Intent>): bool
   if (intent.add === null) {
     if (removing === undefined || isForeign || (isOldBack && isServing(membership, old))) return true;
     const { set } = membership;
-    return isBlocked && set.healthy.has(removing.id) && objectionToRemoval(set, removing.id) !== null;
+    const isNeeded = set.healthy.has(removing.id) && objectionToRemoval(set, removing.id) !== null;
+    return isBlocked && isNeeded && !intent.committed;
   }
   if (addSeat === undefined || addSeat.lost !== null) {
     // Keep the intent until `continueIntent` has removed the lost learner from the member list.

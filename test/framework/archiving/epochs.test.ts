@@ -8,10 +8,7 @@ import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
 import type { ArchiveAccess } from '../../../src/framework/archiving/archive-access.ts';
 import { storeFinalFull } from '../../../src/framework/archiving/final-full.ts';
-import {
-  findArchiveEnd,
-  resolveRestore,
-} from '../../../src/framework/recovery/archive-queries.ts';
+import { findArchiveEnd, resolveRestore } from '../../../src/framework/recovery/archive-queries.ts';
 import { newRecovery } from '../../../src/reconcile/recovery/new-recovery.ts';
 import { failingStore } from '../../backup/failing-store.ts';
 import { createFakeMember } from '../../backup/fake-member.ts';

@@ -24,7 +24,11 @@ test('a recovery ends although every host is lost again after its repair', async
 });
 
 test('a volume that a scale-down has kept is a source when the last member is lost', async () => {
-  const { failure, story } = await runScenario({ scenario: 'disasters', disaster: 'corrupt-transfer', seed: 5_100_060 });
+  const { failure, story } = await runScenario({
+    scenario: 'disasters',
+    disaster: 'corrupt-transfer',
+    seed: 5_100_060,
+  });
   expect(failure).toBeNull();
   expect(story.join('\n')).toMatch(/from 5 to 1 members.*recovering from the disk of etcd-[1-4]/s);
 });
