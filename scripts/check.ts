@@ -10,7 +10,7 @@ import { SET_UP_REPEATED } from '../test/wait.ts';
  * ./scripts/check [--all | --changed] [--matrix] [--require] [STAGE...]
  *
  *     STAGE       names of stages below; default: all except those marked `onlyNamed`. A suite's name is its path in test/
- *     --all       every stage but `conformance`; of slow scenarios that overlap, the commit chooses some
+ *     --all       every stage but `conformance`. Unless stages are named, the commit chooses among slow scenarios that overlap
  *     --changed   only lint, types, and the unit tests that uncommitted changes affect
  *     --matrix    leaves nothing to the commit's choice: every scenario runs with every etcd version
  *     --require   skipped tests count as failed
@@ -85,7 +85,7 @@ const STAGES: readonly Stage[] = [
   { name: 'biome', command: ['biome', 'ci', '--error-on-warnings', '.'], limitMin: 5, kind: 'computing' },
   { name: 'oxlint', command: ['oxlint', '--deny-warnings'], limitMin: 5, kind: 'computing' },
   { name: 'types', command: ['tsc', '--noEmit'], limitMin: 5, kind: 'computing' },
-  tests('unit', 25),
+  tests('unit', 35),
   tests('sim', 20),
   { ...tests('sim/mutants', 25), onlyNamed: true },
   { ...tests('sim/lives', 20), onlyNamed: true },
@@ -171,7 +171,8 @@ async function main(): Promise<number> {
   };
   const chosen = values.changed ? stagesOfChanges() : STAGES.filter(isChosen);
   await mkdir(resultsDirectory, { recursive: true });
-  const once = values.all && !values.matrix ? sampled(chosen) : chosen;
+  const isSample = !values.matrix && (values.all || (positionals.length === 0 && !values.changed));
+  const once = isSample ? sampled(chosen, values.all) : chosen;
   const results = await runStages(values.matrix ? await forEveryEtcd(chosen) : once);
   const total = results.map(({ counts }) => counts).reduce(add, NOTHING);
   const isEmpty =
@@ -238,10 +239,10 @@ function withProcesses(project: string, limitMin: number): Stage {
 }
 
 /** Lets the commit choose among the overlapping files, and among the variants within a file (test/sample.ts). */
-function sampled(stages: readonly Stage[]): readonly Stage[] {
+function sampled(stages: readonly Stage[], hasLongSuites: boolean): readonly Stage[] {
   const { seeds } = commitSeeds(commitOf(root), OVERLAPPING.length);
   const others = OVERLAPPING.flatMap((files, at) => rotated(files, seeds[at] ?? 0).slice(1));
-  process.stdout.write(`left to other commits: ${others.join(', ')}\n`);
+  if (hasLongSuites) process.stdout.write(`left to other commits: ${others.join(', ')}\n`);
   const exclusions = others.map((name) => `--exclude=test/${name}.test.ts`);
   return stages.map((stage) =>
     stage.hasTests === true

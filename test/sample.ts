@@ -10,7 +10,7 @@ export function seedOfTestFile(): number {
   return commitSeeds(`${commitOf(ROOT)} ${file}`, 1).seeds[0] ?? 0;
 }
 
-/** Returns every variant of a slow scenario. In `./scripts/check --all`, returns `count` that the commit chooses. */
+/** Returns every variant of a slow scenario. In a `./scripts/check` that names no stage, returns `count` that the commit chooses. */
 export function sampleOf<const T>(cases: readonly T[], count = 1): readonly T[] {
   if (process.env['TEST_SAMPLE'] !== 'true') return cases;
   const chosen = rotated(cases, seedOfTestFile() >>> 8).slice(0, count);
