@@ -141,9 +141,7 @@ function conditionOf({ members, seatless }: Pick<RecoveryOutlook, 'members' | 's
 
 function whyNoRecovery(outlook: RecoveryOutlook): string {
   const { mayRecover, members } = outlook;
-  const archive =
-    outlook.unread === undefined ? 'or the archive is back' : 'is back, or the backups can be read';
-  if (mayRecover) return `There is nothing to recover from until a member’s host ${archive}.`;
+  if (mayRecover) return 'There is nothing to recover from until a member’s host or the archive is back.';
   const orphans = members.flatMap(({ isOrphan, hostname }) => (isOrphan === true ? hostname : []));
   if (orphans.length > 0) {
     return (
