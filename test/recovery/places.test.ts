@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { renameSync, rmSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { runCli } from '../cli/run-cli.ts';
@@ -66,4 +66,12 @@ test('a scheduler that starts in order to uninstall first archives the last writ
     const to = ['--to', String(last), '--snapshot-file', `${place}.db`];
     outputOf(await runCli(['restore', '--archive', place, ...to], {}, null, PHASE_MS_MAX));
   }
+
+  const logged = (text: string): boolean =>
+    readFileSync(join(trial.directory, 'scheduler.log'), 'utf8').includes(text);
+  await until('the end of the uninstall', PHASE_MS_MAX, () => logged('the backups are kept'));
+  await trial.scheduler().stop();
+  trial.start(...args, '--bootstrap=restore', '--restore-with-new-ca');
+  await trial.recovered(2);
+  expect([logged('restoring cluster'), logged('the restore waits')]).toEqual([true, false]);
 });
