@@ -200,6 +200,19 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
     key: 'recovery.initial_snapshot_key_secret',
     secret: 'the key of the archive at recovery.initial_snapshot, if that archive is encrypted',
   },
+  moveFrom: { key: 'recovery.move_from' },
+  moveFromCaFile: {
+    key: 'recovery.move_from_ca_secret',
+    secret: 'the CA of the etcd at recovery.move_from (PEM)',
+  },
+  moveFromCertificateFile: {
+    key: 'recovery.move_from_certificate_secret',
+    secret: 'a client certificate for the etcd at recovery.move_from (PEM)',
+  },
+  moveFromKeyFile: {
+    key: 'recovery.move_from_key_secret',
+    secret: 'the key of recovery.move_from_certificate_secret (PEM)',
+  },
 
   artifactImage: {
     key: 'artifact.image',

@@ -79,8 +79,17 @@ export function summaryLines(view: PublishedView): readonly StatusLine[] {
       `; Mesos kills the members if no scheduler is connected for ${timeout}`,
     ),
     ...tlsLines(view.tls),
+    ...moveLines(view),
     ...lastRecoveryLines(view),
   ];
+}
+
+function moveLines({ move }: PublishedView): readonly StatusLine[] {
+  if (move === undefined) return [];
+  const { state, from, old, proxies } = move;
+  const source = `${from.join(',')}${old === null ? '' : ` (etcd ${old.version}, revision ${old.revision})`}`;
+  const behind = state === 'moved' ? '' : `, behind ${countOf(proxies.length, 'proxy', 'proxies')}`;
+  return [statusLine('move', `${state}; the old cluster is ${source}${behind}`)];
 }
 
 export const MEMBER_HEADINGS = [

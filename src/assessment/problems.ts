@@ -2,6 +2,7 @@ import type { Tone } from './phrase.ts';
 import { type ProblemRow, row } from './problem-row.ts';
 import { ARCHIVE_PROBLEMS } from './problems/archive.ts';
 import { MEMBER_PROBLEMS } from './problems/members.ts';
+import { MOVE_PROBLEMS } from './problems/move.ts';
 import { OPERATION_PROBLEMS } from './problems/operations.ts';
 import { PROXY_PROBLEMS } from './problems/proxies.ts';
 import { RECOVERY_PROBLEMS } from './problems/recovery.ts';
@@ -20,6 +21,7 @@ export const PROBLEMS = {
   operations: OPERATION_PROBLEMS,
   tls: TLS_PROBLEMS,
   proxies: PROXY_PROBLEMS,
+  move: MOVE_PROBLEMS,
 };
 
 type Topic = keyof typeof PROBLEMS;

@@ -17,6 +17,10 @@ const STEPS: Readonly<Record<string, string>> = {
   build: 'build the new database',
   fetch: 'launch the other members and copy the database',
   'write-drafts': 'write the data directories',
+  hold: 'hold the clients’ requests',
+  quiet: 'watch for clients that bypass the proxies',
+  fence: 'fence the old cluster',
+  compare: 'compare the data with the old cluster',
   start: 'start the new cluster',
 } satisfies Record<RecoveryReport['times'][number]['step'], string>;
 
@@ -24,6 +28,8 @@ const KINDS: Readonly<Record<string, string>> = {
   'quorum-loss': 'recovery from a lost quorum',
   restore: 'restore',
   'initial-snapshot': 'start from --initial-snapshot',
+  'move-in': 'cut-over from the old cluster',
+  'move-rehearsal': 'rehearsal of the cut-over',
 } satisfies Record<RecoveryReport['kind'], string>;
 
 export const describeStep = (step: string): string => STEPS[step] ?? step;

@@ -19,7 +19,7 @@ export interface CommandEntry {
 
 /** The headings of `--help`. Any other command is for daily operation. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Set up:': ['init', 'start', 'check', 'permissions', 'uninstall'],
+  'Set up:': ['init', 'start', 'check', 'permissions', 'move-in', 'uninstall'],
   'Look:': ['describe', 'status', 'endpoints', 'space', 'debug', 'diagnostics', 'help'],
   'Back up and recover:': ['backup', 'restore', 'recover', 'recovery', 'drill'],
   'Run a process:': ['scheduler', 'proxy', 'run-member', 'local'],
@@ -49,6 +49,11 @@ export const COMMANDS: readonly CommandEntry[] = [
     name: 'permissions',
     summary: 'Print the Mesos ACLs and DC/OS grants that the scheduler needs',
     load: () => import('./permissions.ts'),
+  },
+  {
+    name: 'move-in',
+    summary: 'Take over the data and the clients of a running etcd, with a short pause',
+    load: () => import('./recovery/move-in.ts'),
   },
   {
     name: 'status',

@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { type ChannelOptions, Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
 import { jsonOf, readBody } from '../base/body.ts';
 import { withDeadline } from '../base/deadline.ts';
-import { describeError } from '../base/errors.ts';
+import { describeError, hasCode } from '../base/errors.ts';
 import { withoutBrackets } from '../base/http-address.ts';
 import type { Clock, HttpTransport } from '../base/ports.ts';
 import { authenticate, readAuthState } from './auth-calls.ts';
@@ -13,7 +13,6 @@ import {
   compactMethod,
   confirmMethod,
   defragmentMethod,
-  disarmMethod,
   downgradeMethod,
   hashKvMethod,
   keySizesMethod,
@@ -23,6 +22,7 @@ import {
   memberRemoveMethod,
   memberUpdateMethod,
   moveLeaderMethod,
+  setAlarmMethod,
   statusMethod,
   type UnaryMethod,
 } from './messages.ts';
@@ -73,7 +73,7 @@ export function createEtcdClient(
   endpoint: EtcdEndpoint,
   clock: Clock,
   transport: HttpTransport | null = null,
-): EtcdClient {
+): EtcdClient & Required<Pick<EtcdClient, 'authState'>> & { readonly raiseAlarm: EtcdClient['disarm'] } {
   const { call, close } = openChannel(endpoint, clock);
   /** This channel has no response size limit, because --max-request-bytes may allow a single very large value. */
   let unlimited: ReturnType<typeof openChannel> | null = null;
@@ -111,7 +111,10 @@ export function createEtcdClient(
     defragment: async (signal) => void (await call(defragmentMethod, null, signal, LONG_CALL_MS_MAX)),
     compact: async (revision, physical, signal) =>
       void (await call(compactMethod, { revision, physical }, signal, LONG_CALL_MS_MAX)),
-    disarm: async (memberId, alarm, signal) => void (await call(disarmMethod, { memberId, alarm }, signal)),
+    disarm: async (memberId, alarm, signal) =>
+      void (await call(setAlarmMethod, { memberId, alarm, isRaised: false }, signal)),
+    raiseAlarm: async (memberId, alarm, signal) =>
+      void (await call(setAlarmMethod, { memberId, alarm, isRaised: true }, signal)),
     hashKv: (revision, signal) => requestHashKv(call, revision, signal),
     keySizes: async (from, countMax, signal, to = new Uint8Array([0])) =>
       await (countMax === 1 ? callUnlimited : call)(keySizesMethod, { from, to, countMax }, signal),
@@ -199,7 +202,7 @@ export function openChannel(endpoint: EtcdEndpoint, clock: Clock, options: Chann
     }
     return current.client;
   };
-  const login = endpoint.url.startsWith('http:') ? endpoint.login : undefined;
+  const login = endpoint.url.startsWith('http:') || endpoint.logsInWithTls ? endpoint.login : undefined;
   const token = (): string | null => login?.token(endpoint.url) ?? null;
   return {
     client,
@@ -220,11 +223,12 @@ export function openChannel(endpoint: EtcdEndpoint, clock: Clock, options: Chann
       try {
         return await unary(client(), method, request, { ...limits, token: used });
       } catch (error) {
-        if (login === undefined || !(error instanceof EtcdError && error.code === 'needs-user')) throw error;
+        const lacksUser = hasCode(error, 'needs-user') || (used === null && hasCode(error, 'denied'));
+        if (login === undefined || !lacksUser) throw error;
         const renewal = login.renew(
           endpoint.url,
           used,
-          async (secret) => await logIn(endpoint.url, secret, clock),
+          async (secret) => await logIn(endpoint, secret, clock),
         );
         const waitMs = method.path === statusMethod.path ? STATUS_LOGIN_MS_MAX : callMsMax;
         await withDeadline(clock, waitMs, signal, async () => await renewal).catch(() => undefined);
@@ -241,11 +245,11 @@ export function openChannel(endpoint: EtcdEndpoint, clock: Clock, options: Chann
 }
 
 async function logIn(
-  url: string,
+  endpoint: EtcdEndpoint,
   { password, voterUrl }: RootPassword,
   clock: Clock,
 ): Promise<string | null> {
-  const { call, closed, close } = openChannel({ url }, clock);
+  const { call, closed, close } = openChannel({ ...endpoint, login: undefined }, clock);
   try {
     return await withDeadline(clock, LOGIN_MS_MAX, closed, (signal) =>
       authenticate(call, { name: 'root', password }, signal),
@@ -253,7 +257,7 @@ async function logIn(
   } catch (error) {
     if (voterUrl === null || !(error instanceof EtcdError && error.code === 'refused-on-learner'))
       throw error;
-    return await logIn(voterUrl, { password, voterUrl: null }, clock);
+    return await logIn({ url: voterUrl }, { password, voterUrl: null }, clock);
   } finally {
     close();
   }

@@ -35,6 +35,7 @@ const TEXTS: readonly (readonly [text: string, code: EtcdError['code']])[] = [
   ['invalid auth token', 'needs-user'],
   ['revision of auth store is old', 'needs-user'],
   ['revision in header is old', 'needs-user'],
+  ['permission denied', 'denied'],
   ['authentication failed', 'wrong-password'],
   ['authentication is not enabled', 'auth-disabled'],
   ['required revision has been compacted', 'compacted'],

@@ -96,12 +96,15 @@ export const alarmMethod: UnaryMethod<null, readonly EtcdAlarm[]> = {
       .map((alarm) => ({ memberId: hexOf(uint64Of(alarm, 1)), alarm: alarmName(uint64Of(alarm, 2)) })),
 };
 
-/** Disarms an alarm by sending an Alarm request with the action DEACTIVATE (2). */
-export const disarmMethod: UnaryMethod<{ memberId: string; alarm: AlarmName }, 'answered'> = {
+/** Sends an Alarm request with the action ACTIVATE (1) or DEACTIVATE (2). */
+export const setAlarmMethod: UnaryMethod<
+  { memberId: string; alarm: AlarmName; isRaised: boolean },
+  'answered'
+> = {
   path: '/etcdserverpb.Maintenance/Alarm',
-  encode: ({ memberId, alarm }) =>
+  encode: ({ memberId, alarm, isRaised }) =>
     encodeFields([
-      [1, 2n],
+      [1, isRaised ? 1n : 2n],
       [2, BigInt(`0x${memberId}`)],
       [3, BigInt(ALARMS.indexOf(alarm))],
     ]),

@@ -16,6 +16,8 @@ export interface EtcdEndpoint {
   readonly identity?: () => ClientIdentity | null;
   /** Used for `http`, once etcd asks for a user. */
   readonly login?: Login | undefined;
+  /** Uses `login` for `https` too, once etcd refuses the certificate's user. */
+  readonly logsInWithTls?: true;
 }
 
 /**
@@ -229,6 +231,8 @@ export class EtcdError extends CodedError<
   | 'corrupt-cluster'
   /** etcd rejects the request, because it has no user or its token is no longer valid. */
   | 'needs-user'
+  /** The user lacks the right to this request. */
+  | 'denied'
   /** etcd rejects a login, because the user or the password is wrong. */
   | 'wrong-password'
   /** etcd rejects a login, because authentication is disabled. */

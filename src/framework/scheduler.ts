@@ -43,7 +43,7 @@ import { createRecordKeeper } from './record-keeper.ts';
 import { resolveRestore } from './recovery/archive-queries.ts';
 import { createGateway, type Gateway } from './recovery/gateway.ts';
 import type { RecoveryPorts } from './recovery/recovery-ports.ts';
-import { createRecoveryWork } from './recovery/recovery-work.ts';
+import { createRecoveryWork, type RecoveryWork } from './recovery/recovery-work.ts';
 import { createReportKeeper } from './recovery/report-keeper.ts';
 import { createTickets, type Tickets } from './recovery/tickets.ts';
 import { createPass, type PassParts } from './run-pass.ts';
@@ -87,6 +87,7 @@ export interface Scheduler {
   knownReports(): readonly RecoveryReport[];
   readonly archiveWindow: Archiving['window'];
   readonly serveSource: Gateway;
+  readonly noteMovingProxy: RecoveryWork['noteProxy'];
   readonly drills: Drills;
   readonly certificates: ClientCertificates;
   snapshot(): SchedulerSnapshot;
@@ -225,6 +226,7 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
     knownReports: parts.reports.known,
     archiveWindow: archiving.window,
     drills: parts.drills,
+    noteMovingProxy: parts.recoveryWork.noteProxy,
     serveSource: createGateway({ ...ports, archiving, tickets, record: () => monitor.snapshot().record }),
     certificates: createClientCertificates({
       ...parts,

@@ -67,7 +67,7 @@ export const PROXY_SERIES: readonly MetricSeries<ProxyStatus>[] = [
   labelled(
     'counter',
     'proxy_connections_ended_total',
-    'Connections that the proxy has ended: `old-epoch`, `leader-lost`, `member-failing`, `member-leaving`, `no-member`, `limit` or `origin`.',
+    'Connections that the proxy has ended: `old-epoch`, `leader-lost`, `member-failing`, `member-leaving`, `cut-over`, `no-member`, `limit` or `origin`.',
     ['reason'],
     ({ connections }) => Object.entries(connections.ended).map(([reason, count]) => [{ reason }, count]),
   ),

@@ -2,7 +2,13 @@ import { withDeadline } from '../base/deadline.ts';
 import type { Clock, HttpTransport, Logger } from '../base/ports.ts';
 import { runningClock } from '../base/running-clock.ts';
 import { compareViews } from '../protocol/api/endpoint-view.ts';
-import { type CutOffCause, encodeProxyReport, PROXY_REPORT_HEADER } from '../protocol/api/proxy-report.ts';
+import {
+  type CutOffCause,
+  encodeMoveReport,
+  encodeProxyReport,
+  MOVE_REPORT_HEADER,
+  PROXY_REPORT_HEADER,
+} from '../protocol/api/proxy-report.ts';
 import { type ProxyMember, type ProxyStatus, SOURCE_NAMES } from '../protocol/api/proxy-status.ts';
 import type { CertificateKeeper } from './certificate/certificate-keeper.ts';
 import { type ProofPorts, proofByMembers } from './certificate/member-proof.ts';
@@ -15,6 +21,7 @@ import { Gateway, type GatewayOptions } from './gateway/gateway.ts';
 import { createMemberChecks } from './members/member-checks.ts';
 import { type AskPorts, askMember, isEtcdHealthy } from './members/member-report.ts';
 import { MemberTable, type MemberTableOptions, type SavedMembers } from './members/member-table.ts';
+import { askOldMember, moveReportOf } from './members/old-members.ts';
 import {
   areClientPortsClosed,
   isUsable,
@@ -43,7 +50,7 @@ export interface ProxyOptions
   extends Pick<MemberTableOptions, 'saved' | 'localHosts' | 'zone'>,
     Pick<AskPorts, 'members' | 'openEtcd' | 'etcdHttp'>,
     Pick<ProofPorts, 'greet'>,
-    Pick<GatewayOptions, 'writeNow' | 'connectionsMax' | 'allowedOrigins'> {
+    Pick<GatewayOptions, 'writeNow' | 'connectionsMax' | 'allowedOrigins' | 'old'> {
   readonly clock: Clock;
   readonly log: Logger;
   readonly transport: HttpTransport;
@@ -83,8 +90,12 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
   const checkNewMembers = createMemberChecks(
     {
       ...{ clock, log, table, id },
-      ask: (...request) => askMember({ ...options, clock }, ...request),
-      isHealthy: (...request) => isEtcdHealthy(options, ...request),
+      ask: (address, wait, signal) =>
+        address.oldCluster === undefined
+          ? askMember({ ...options, clock }, address, wait, signal)
+          : askOldMember({ ...options, clock }, address, signal),
+      isHealthy: async (address, signal) =>
+        address.oldCluster === undefined && (await isEtcdHealthy(options, address, signal)),
       awaitAnswers: () => gateway.awaitAnswers(),
       isMovingFrom: (member) => gateway.isMovingFrom(member),
     },
@@ -117,7 +128,13 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
   return {
     accept: (client, lendsCertificate) => gateway.accept(client, lendsCertificate),
     run: async (signal) => {
-      const report = () => ({ [PROXY_REPORT_HEADER]: encodeProxyReport(id, cutOffCauseOf(table, keeper)) });
+      const report = () => {
+        const moving = moveReportOf(table.routing(), gateway.hasOpaqueClient());
+        return {
+          [PROXY_REPORT_HEADER]: encodeProxyReport(id, cutOffCauseOf(table, keeper)),
+          ...(moving && { [MOVE_REPORT_HEADER]: encodeMoveReport(moving) }),
+        };
+      };
       const discovery = { ...sources, clock, transport, table, board, report };
       checkNewMembers();
       await Promise.all([

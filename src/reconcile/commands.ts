@@ -3,6 +3,7 @@ import { type AppliedCommand, already, type CommandContext, refused, WAIT_HINT }
 import { applyCertificateCommand, type CertificateCommand } from './commands/certificate-commands.ts';
 import { applyDiscardCommand, type DiscardCommand } from './commands/discard-command.ts';
 import { applyDrillCommand, type DrillCommand } from './commands/drill-command.ts';
+import { applyMoveCommand, type MoveCommand } from './commands/move-commands.ts';
 import { applyPlanCommand, type PlanCommand } from './commands/plan-commands.ts';
 import { applyPodCommand, type MoveLeaderCommand, type PodCommand } from './commands/pod-commands.ts';
 import { applyRecoveryCommand, type RecoveryCommand } from './commands/recovery-commands.ts';
@@ -26,6 +27,7 @@ export type OperatorCommand =
   | DisarmCommand
   | ScaleCommand
   | RecoveryCommand
+  | MoveCommand
   | DiscardCommand
   | DrillCommand
   | TlsCommand
@@ -50,6 +52,7 @@ export function applyCommand(
   }
   if (command.kind === 'tls') return applyTlsCommand(record, command, context);
   if (command.kind === 'certificate') return applyCertificateCommand(record, command, context.seen);
+  if (command.kind === 'move-in') return applyMoveCommand(record, command, context);
   if (command.kind === 'discard-disk') return applyDiscardCommand(record, command, context);
   if (command.kind === 'recover' || command.kind === 'restore')
     return applyRecoveryCommand(record, command, context);

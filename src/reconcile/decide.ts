@@ -20,6 +20,7 @@ import { block, type Pass, startPass } from './pass.ts';
 import { isReconciled, permittedActions } from './permits.ts';
 import { finishRecovery } from './recovery/finish.ts';
 import { cancelRecovery } from './recovery/lifecycle.ts';
+import { askOld, awaitCutOver, tendMove } from './recovery/move-in.ts';
 import { listKeptData, noteOldData } from './recovery/old-data-proofs.ts';
 import { tendOldDisks } from './recovery/old-disks.ts';
 import { excuseExpired } from './recovery/outage.ts';
@@ -49,6 +50,9 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
 
   // Every later phase judges by the record, so the record first takes in what has happened.
   takeStock(pass);
+
+  // A cluster that is not ours may be fenced, or may have taken writes that ours lacks.
+  if (tendMove(pass)) return decisionOf(pass, { actions: [], membership: null, givenUp: false });
 
   // An operator has given the data up. Anything else would only rebuild what is being removed.
   if (isUninstalling(pass.record)) return decideUninstall(pass);
@@ -105,9 +109,10 @@ function settleEpoch(pass: Pass): Stage {
 
 function formOrAdopt(pass: Pass): void {
   if (pass.record.epoch.phase === 'adopting') adopt(pass);
-  else if (pass.record.recovery === null) form(pass);
+  else if (pass.record.recovery === null && pass.record.move === undefined) form(pass);
   else {
     releaseUnusedSeats(pass, null);
+    if (pass.record.recovery === null) awaitCutOver(pass);
     if (!refuseDefectiveEtcd(pass)) recover(pass, null);
   }
 }
@@ -192,6 +197,7 @@ function decisionOf(
   const actions = withoutEarlyStarts(pass, rest.actions);
   const members = memberStatesOf(pass, membership);
   listKeptData(pass);
+  askOld(pass);
   return {
     record: pass.record,
     wants: pass.seen.mesos.subscribed ? pass.wants.filter((want) => isReconciled(pass, want)) : [],

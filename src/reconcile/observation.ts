@@ -48,6 +48,10 @@ export interface Spec {
   readonly recovery: RecoverySpec;
   /** Whether a drill may break the running cluster (`--allow-drills`). Default false. */
   readonly allowsDrills?: boolean;
+  /** The client URLs of a running etcd whose data a new cluster waits for (`--move-from`). */
+  readonly moveFrom?: readonly string[] | undefined;
+  /** Whether `--etcd-password-file` is set. Default false. */
+  readonly hasPassword?: boolean;
   /** Default: off, with a lifetime of a year. */
   readonly tls?: TlsSpec;
 }

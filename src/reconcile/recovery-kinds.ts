@@ -1,13 +1,13 @@
-import type { Recovery, RecoveryStep } from '../protocol/record/recovery.ts';
+import { MOVE_KINDS, type Recovery, type RecoveryStep } from '../protocol/record/recovery.ts';
 import type { StepResult } from './recovery/situation.ts';
 
 /* All recoveries run the same steps. The table below defines how the kinds differ. */
 
 interface Rules {
-  readonly steps: readonly RecoveryStep[];
+  readonly steps: readonly [RecoveryStep, ...RecoveryStep[]];
   /** The steps that wait until the archive has been read. */
   readonly needArchive: readonly RecoveryStep[];
-  /** Whether an old cluster exists, whose members can cancel the recovery by returning. */
+  /** Whether an earlier epoch exists, whose members can cancel the recovery by returning. */
   readonly hasOldCluster: boolean;
   /**
    * What happens if a step cannot go on by itself.
@@ -18,8 +18,8 @@ interface Rules {
   readonly attemptsMax: number;
 }
 
-const NEW_DATA: readonly RecoveryStep[] = ['build', 'fetch', 'write-drafts'];
-const RESTORE_STEPS: readonly RecoveryStep[] = ['read-logs', 'archive-disks', ...NEW_DATA];
+const NEW_DATA = ['build', 'fetch', 'write-drafts'] as const;
+const RESTORE_STEPS = ['read-logs', 'archive-disks', ...NEW_DATA] as const;
 const RESTORE_ATTEMPTS_MAX = 5;
 
 const QUORUM_LOSS: Rules = {
@@ -29,6 +29,8 @@ const QUORUM_LOSS: Rules = {
   onStall: 'wait',
   attemptsMax: Number.POSITIVE_INFINITY,
 };
+
+const MOVE = { needArchive: [], hasOldCluster: false, onStall: 'cancel', attemptsMax: 1 } as const;
 
 const RULES: Readonly<Record<Recovery['kind'], Rules>> = {
   'quorum-loss': QUORUM_LOSS,
@@ -40,10 +42,18 @@ const RULES: Readonly<Record<Recovery['kind'], Rules>> = {
     attemptsMax: RESTORE_ATTEMPTS_MAX,
   },
   'initial-snapshot': { ...QUORUM_LOSS, needArchive: [], hasOldCluster: false },
+  'move-in': { ...MOVE, steps: ['hold', 'quiet', 'fence', ...NEW_DATA, 'compare'] },
+  'move-rehearsal': { ...MOVE, steps: [...NEW_DATA, 'compare'] },
 };
 
 export function rulesOf({ kind }: Pick<Recovery, 'kind'>): Rules {
   return RULES[kind];
+}
+
+export function isMove<R extends Pick<Recovery, 'kind'>>(
+  recovery: R | null,
+): recovery is R & { kind: (typeof MOVE_KINDS)[number] } {
+  return MOVE_KINDS.some((kind) => kind === recovery?.kind);
 }
 
 /** An obstacle that may pass. A recovery that waits for it shows the state `shownAs`. */

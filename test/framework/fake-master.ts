@@ -139,6 +139,7 @@ export const RECOVERY_PORTS: RecoveryPorts = {
   fence: null,
   checkPower: null,
   initialSnapshot: null,
+  oldMember: () => Promise.reject(new Error('there is no move')),
 };
 
 export function createFakeMembers(

@@ -141,6 +141,14 @@ export const EVERY_OPTION = {
   withInitialSnapshot: {
     recovery: { initial_snapshot: 's3://bucket/other', initial_snapshot_key_secret: 'archive-key' },
   },
+  withMove: {
+    recovery: {
+      move_from: 'https://127.0.0.1:1',
+      move_from_ca_secret: 'api-certificate',
+      move_from_certificate_secret: 'api-certificate',
+      move_from_key_secret: 'api-key',
+    },
+  },
   withPlainCredentials: merge(COMMON, {
     service: { api_token: API_TOKEN },
     archive: {

@@ -58,6 +58,7 @@ test.for([
       leaderId: '7',
       raftTerm: '2',
       isLearner: false,
+      errors: [],
     });
     const ports = { ...UNUSED, openEtcd: async () => ({ status, confirmQuorum, close: () => undefined }) };
     const report = await clock.during(

@@ -76,10 +76,11 @@ export async function serveArchive(context: TestContext, archive: Archive): Prom
   const schedulerUrl = `http://127.0.0.1:${server.port}`;
   const tickets = createTickets({ clock, orderKey: createOrderKey().key, recovery: { schedulerUrl } });
   const gateway = createGateway({
+    clock,
     tickets,
     record: () => current,
     archiving: { openSource: () => Promise.resolve(archive) },
-    recovery: { initialSnapshot: null },
+    recovery: { initialSnapshot: null, oldMember: () => Promise.reject(new Error('there is no move')) },
   });
   // The tickets of the other jobs are signed at time 0, and all orders must agree on the scheduler's clock.
   return { ...tickets.issue(current, 'archive', seat().task), sentAtMs: 0 };

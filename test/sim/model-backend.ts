@@ -6,7 +6,14 @@ import type { RevisionEvents } from '../../src/backup/format/events.ts';
 import { encodeFields } from '../../src/etcd/protobuf.ts';
 import { readDatabase, writeDatabase } from '../backup/bolt/database.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
-import { applyToStore, type Change, createKeyStore, type KeyStore, recordsOf } from './model-store.ts';
+import {
+  type alarmsOf,
+  applyToStore,
+  type Change,
+  createKeyStore,
+  type KeyStore,
+  recordsOf,
+} from './model-store.ts';
 
 /* Converts the model's store to etcd's real formats and back, so that the real backup and restore code can run on it. */
 
@@ -17,7 +24,11 @@ export const AUTH_REVISION = 1n;
 export const UNKNOWN_STORAGE_VERSION = '3.99.0';
 
 /** Returns the store as a bbolt database, without a trailing hash. etcd stores its storage version since 3.6. */
-export async function databaseOf(store: KeyStore, storageVersion = '3.5.0'): Promise<Buffer> {
+export async function databaseOf(
+  store: KeyStore,
+  storageVersion = '3.5.0',
+  alarms: ReturnType<typeof alarmsOf> = [],
+): Promise<Buffer> {
   const versions = Number(storageVersion.split('.')[1]) >= 6 ? [Buffer.from(storageVersion)] : [];
   const authRevision = Buffer.alloc(8);
   authRevision.writeBigUInt64BE(AUTH_REVISION);
@@ -39,9 +50,20 @@ export async function databaseOf(store: KeyStore, storageVersion = '3.5.0'): Pro
         'auth',
         [pair('authEnabled', Buffer.of(Number(store.authentication))), pair('authRevision', authRevision)],
       ],
+      ...(alarms.length === 0
+        ? []
+        : [['alarm', alarms.map(alarmPairOf).sort(([a], [b]) => a.compare(b))] as const]),
     ]),
   );
   return file.bytes;
+}
+
+function alarmPairOf({ memberId, alarm }: ReturnType<typeof alarmsOf>[number]): readonly [Buffer, Buffer] {
+  const key = encodeFields([
+    [1, BigInt(`0x${memberId}`)],
+    [2, alarm === 'CORRUPT' ? 2n : 1n],
+  ]);
+  return [key, Buffer.alloc(0)];
 }
 
 /** Loads a bbolt database as etcd does when it starts. */

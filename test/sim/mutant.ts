@@ -1,4 +1,5 @@
 import type { SchedulerSnapshot } from '../../src/framework/view/snapshot.ts';
+import type { Move } from '../../src/protocol/record/move.ts';
 import type { Intent } from '../../src/protocol/record/open-changes.ts';
 import type { Verdict } from '../../src/reconcile/members/comparison.ts';
 import type { Membership } from '../../src/reconcile/members/membership.ts';
@@ -104,6 +105,9 @@ export interface Modules {
   'src/reconcile/recovery/finish.ts': typeof import('../../src/reconcile/recovery/finish.ts');
   'src/reconcile/recovery/late-disks.ts': { lastQuorumAtMs(): null };
   'src/reconcile/recovery/lost-quorum.ts': typeof import('../../src/reconcile/recovery/lost-quorum.ts');
+  'src/reconcile/recovery/move-in.ts': { mayStart(pass: Pass, move: Move): boolean };
+  'src/reconcile/recovery/move-steps.ts': { differenceOf(): null };
+  'src/reconcile/recovery/old-etcd.ts': { alarmsToLift(pass: Pass, move: Move): readonly string[] };
   'src/reconcile/recovery/new-data.ts': { isRaisedEnough(): boolean };
   'src/reconcile/recovery/outage.ts': typeof import('../../src/reconcile/recovery/outage.ts');
   'src/reconcile/recovery/policy.ts': { brakeOf(): null };

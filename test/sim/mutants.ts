@@ -2,6 +2,7 @@ import type { DraftSeat, Pass } from '../../src/reconcile/pass.ts';
 import type { Mutant } from './mutant.ts';
 import { ARCHIVE_MUTANTS } from './mutants-of-archives.ts';
 import { EVIDENCE_MUTANTS } from './mutants-of-evidence.ts';
+import { MOVE_MUTANTS } from './mutants-of-moves.ts';
 import { PLACE_MUTANTS } from './mutants-of-places.ts';
 import { SCHEDULER_MUTANTS } from './mutants-of-schedulers.ts';
 import { TLS_MUTANTS } from './mutants-of-tls.ts';
@@ -365,6 +366,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...EVIDENCE_MUTANTS,
   ...RECOVERY_MUTANTS,
   ...TLS_MUTANTS,
+  ...MOVE_MUTANTS,
 ];
 
 const NO_DETAILS = { source: '', reason: '', message: '' };

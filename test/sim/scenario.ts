@@ -6,6 +6,7 @@ import { FAULTS, faultsIn, losesData } from './faults.ts';
 import { ARCHIVE_THEME, startWithUnusableArchive } from './faults-of-archives.ts';
 import { startMessageFaults } from './faults-of-network.ts';
 import { harmScriptOf } from './harm-run.ts';
+import { moveScriptOf } from './move-run.ts';
 import { type Chance, createChance, type RandomStream } from './prng.ts';
 import {
   endWithDisaster,
@@ -183,6 +184,7 @@ function scriptOf(
   if (scenario === 'cure') return cureScriptOf(seed, chance);
   if (scenario === 'damage') return damageScriptOf(seed, chance);
   if (scenario === 'second-site') return secondSiteScriptOf(seed, chance);
+  if (scenario === 'move-in') return moveScriptOf(seed, chance);
   if (scenario === 'harm') return harmScriptOf(seed, chance);
   if (scenario === 'stray-reservation')
     return { world: { size: 3, hosts: 4, latencyMs: 1 }, play: leaveStrayReservation };

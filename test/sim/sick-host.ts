@@ -5,18 +5,24 @@ import type { SimState } from './sim-state.ts';
 export interface SickHost {
   /** How far their clocks are ahead. */
   skewMs: number;
-  store: 'works' | 'refuses' | 'hangs';
+  /** With `hides-result`, a write is stored but fails, and nothing can be read. */
+  store: 'works' | 'refuses' | 'hangs' | 'hides-result';
 }
 
 /** Lets `host` decide whether the record can be saved. */
 export function onSickHost(state: SimState, host: SickHost, clock: Clock): SimState {
+  const answered = <T>(result: T): T => {
+    if (host.store === 'hides-result') throw new StateStoreError('unavailable', 'the connection was lost');
+    return result;
+  };
   const sick = (store: StateStore): StateStore => ({
     ...store,
     save: async (bytes, version) => {
       while (host.store === 'hangs') await clock.sleep(1_000);
       if (host.store === 'refuses') throw new StateStoreError('unavailable', 'the simulated disk is full');
-      return await store.save(bytes, version);
+      return answered(await store.save(bytes, version));
     },
+    load: () => (host.store === 'hides-result' ? store.load().then(answered) : store.load()),
   });
   return {
     ...state,

@@ -57,6 +57,7 @@ export type SimOptions = Partial<
     | 'artifact'
     | 'autoCompactionRetentionMs'
     | 'etcd'
+    | 'moveFrom'
     | 'resources'
     | 'updateStrategy'
     | 'volumeTimeoutMs'

@@ -28,7 +28,10 @@ export interface SimScheduler {
   readonly alive: boolean;
   readonly paused: boolean;
   /** Returns the active scheduler instance, or `null` while the process is on standby. */
-  acting(): Pick<Scheduler, 'snapshot' | 'submit' | 'fullNow' | 'serveSource' | 'certificates'> | null;
+  acting(): Pick<
+    Scheduler,
+    'snapshot' | 'submit' | 'fullNow' | 'serveSource' | 'certificates' | 'noteMovingProxy'
+  > | null;
   readonly crash: CrashPoint;
   /** Simulates SIGKILL. */
   kill(): void;

@@ -1,4 +1,5 @@
 import type { PublishedView } from '../../src/protocol/api/view.ts';
+import type { Members } from '../../src/protocol/members-port.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import type { RecoveryOutlook } from '../../src/protocol/recovery/outlook.ts';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
@@ -184,6 +185,8 @@ export interface World {
   readonly sickHost: SickHost;
   /** The active scheduler, or `null`. */
   scheduler(): ReturnType<SimScheduler['acting']>;
+  /** The supervisors, as the clients' host reaches them. */
+  readonly clientMembers: Members;
   startProxy(): SimClient;
   readonly epochs: EpochChecks;
   readonly recoveryFaults: RecoveryFaults;

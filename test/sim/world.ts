@@ -2,6 +2,7 @@ import { assert } from '../../src/base/assert.ts';
 import { describeError } from '../../src/base/errors.ts';
 import type { SchedulerConfig } from '../../src/framework/config.ts';
 import { ownerOf } from '../../src/framework/mesos/labels.ts';
+import type { RecoveryPorts } from '../../src/framework/recovery/recovery-ports.ts';
 import { DECISION_REFUSED } from '../../src/framework/view/monitor.ts';
 import { publishedViewOf } from '../../src/framework/view/published-view.ts';
 import type { ContainerSpec } from '../../src/local/containers/container-runtime.ts';
@@ -87,6 +88,8 @@ export interface WorldOptions {
   readonly spec?: SimOptions;
   /** The content of the file that `--initial-snapshot` names. */
   readonly initialSnapshot?: KeyStore;
+  /** Connects to the cluster that `--move-from` names. */
+  readonly oldMember?: RecoveryPorts['oldMember'];
   readonly debug: boolean;
   readonly onLine?: (line: string) => void;
 }
@@ -290,6 +293,7 @@ export function createWorld(options: WorldOptions): World {
       return off.length > 0;
     },
     initialSnapshot: options.initialSnapshot,
+    oldMember: options.oldMember,
   });
 
   const servingChecks = createServingChecks({
@@ -630,16 +634,13 @@ export function createWorld(options: WorldOptions): World {
 
   for (const host of hosts) startAgent(host);
   const scheduler = () => schedulers.acting()?.acting() ?? null;
+  const clientMembers = createSimMembers({ clock, network, members, fromHost: CLIENT_HOST });
   const world: World = {
     sickHost,
     site,
     scheduler,
-    startProxy: () =>
-      startSimProxy(world, {
-        scheduler,
-        config: currentConfig,
-        members: createSimMembers({ clock, network, members, fromHost: CLIENT_HOST }),
-      }),
+    clientMembers,
+    startProxy: () => startSimProxy(world, { scheduler, config: currentConfig, members: clientMembers }),
     clock,
     network,
     story,

@@ -6,7 +6,7 @@ import { laterOf } from '../backend/revision-key.ts';
 import { fromArchive } from './backup-source.ts';
 import type { BuildPorts } from './build-ports.ts';
 import { fromDisk, fromDiskAndArchive } from './disk-source.ts';
-import { fromInitialSnapshot } from './initial-source.ts';
+import { fromInitialSnapshot, originOf } from './initial-source.ts';
 import type { AddNote, SourceData } from './source-data.ts';
 import { classifyErrors } from './unusable-source.ts';
 
@@ -26,6 +26,7 @@ export async function buildDataFile(
     const notes = new Set<string>();
     const data = await load(source, ports, (note) => notes.add(note));
     const { revision, isAuthEnabled } = data.copy.backend;
+    const origin = 'isMove' in source && { origin: await originOf(data.copy) };
     const raiseTo = raiseAbove === null ? null : laterOf(revision, BigInt(raiseAbove)) + REVISION_BUMP;
     const { sha256, sizeBytes } = await data.copy.seal(raiseTo);
     if (sizeBytes >= LONG_SCAN_BYTES && data.archiveRevision !== null && data.provenRevision !== revision)
@@ -49,6 +50,7 @@ export async function buildDataFile(
       forkRevision: data.forkRevision?.toString() ?? null,
       provenRevision: data.provenRevision?.toString() ?? null,
       authentication: isAuthEnabled,
+      ...origin,
       // If there are too many notes, keep the last ones, because they describe the result.
       notes: [...notes].slice(-NOTES_MAX).map((note) => printable(note.slice(0, NOTE_CHARACTERS_MAX))),
     };

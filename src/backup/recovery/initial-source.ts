@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import { type DataFile, LEASE_COUNTS_MAX } from '../../protocol/recovery/jobs.ts';
 import type { EtcdBackend } from '../backend/backend.ts';
 import { recordsUpTo } from '../backend/key-list.ts';
 import { isTombstone } from '../backend/revision-key.ts';
@@ -36,6 +37,22 @@ async function load(ports: BuildPorts, note: AddNote): Promise<SourceData> {
   const copy = await WorkingCopy.open(file, ports);
   await checkVersion(copy.backend, ports.etcdVersion);
   return committedData(copy);
+}
+
+/** Describes the snapshot of a move, so that the scheduler can compare it with the old cluster (rule M3). */
+export async function originOf(copy: WorkingCopy): Promise<DataFile['origin']> {
+  const { backend } = copy;
+  const counts = new Map<bigint, number>();
+  for await (const { ttlSeconds } of backend.leases())
+    counts.set(ttlSeconds, (counts.get(ttlSeconds) ?? 0) + 1);
+  const leases = [...counts].map(([ttl, count]) => ({ ttlSeconds: Number(ttl), count }));
+  return {
+    alarms: (await backend.alarms()).flatMap(({ alarm, memberId }) => (alarm === 'CORRUPT' ? memberId : [])),
+    hash: await copy.hash(),
+    compactRevision: String(backend.compactRevision),
+    authRevision: String(backend.authRevision),
+    leases: leases.sort((one, other) => one.ttlSeconds - other.ttlSeconds).slice(0, LEASE_COUNTS_MAX),
+  };
 }
 
 const NO_HASH_NOTE =

@@ -18,7 +18,7 @@ export type Appended = Pick<SpliceResult, 'events' | 'unknownLeases'>;
 
 /**
  * The backend in a job's work file. Edits fill the file's free pages first, because etcd's quota applies to the size of
- * the file. Only {@link check}, {@link hashFor} and {@link seal} read the entire file.
+ * the file. Only the check, the hashes and the seal read the entire file.
  */
 export class WorkingCopy {
   readonly #file: EditableFile;
@@ -77,6 +77,11 @@ export class WorkingCopy {
 
   async replaceAuth(state: AuthState): Promise<void> {
     await this.#edit((writer) => writeAuthState(writer, state));
+  }
+
+  /** Computes the HashKV result at the latest revision. */
+  async hash(): Promise<number> {
+    return (await hashKv(await openBackend(tracked(this.#file, 'hashing the data', this.#job)))).hash;
   }
 
   /** Computes the HashKV result that corresponds to `proof`. */

@@ -3,8 +3,10 @@ import { InvalidArgumentError, Option } from 'commander';
 import { baseOf, hostPort, isLoopback, parseHttpAddress } from '../../base/http-address.ts';
 import { defaultStatusPort } from '../../protocol/api/proxy-status.ts';
 import { type Endpoint, urlOf } from '../../protocol/launch.ts';
+import { MOVE_KEYS } from '../../protocol/options/move-options.ts';
 import { credentialKind, hostKind, mastersKind, textKind } from '../../protocol/options/option-kinds.ts';
-import { OPTIONS } from '../../protocol/options/options.ts';
+import { OPTIONS, optionSpec } from '../../protocol/options/options.ts';
+import type { MoveOptions } from '../../runtime/http/old-etcd.ts';
 import type { LogLevel } from '../../runtime/log/logger.ts';
 import type { ListenAddress } from '../../runtime/proxy/client-listeners.ts';
 import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
@@ -13,7 +15,7 @@ import { API_PORT } from '../common/scheduler-flags.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-export interface ProxyFlags {
+export interface ProxyFlags extends Partial<MoveOptions> {
   readonly frameworkName?: string;
   readonly master?: readonly string[];
   readonly scheduler?: readonly string[];
@@ -128,6 +130,9 @@ export function proxyOptions(environment: Environment): readonly Option[] {
       parserOf(credentialKind),
     ),
     option('--master-ca-file <path>', 'CA certificates for HTTPS connections to the masters', parsePath),
+    ...MOVE_KEYS.map(optionSpec).map(({ name, kind, about }) =>
+      option(`--${name} <${kind.name.toLowerCase()}>`, about, parserOf(kind)),
+    ),
     option(
       '--log-level <level>',
       'debug, info, warn, error or silent',
@@ -143,14 +148,17 @@ export function conflictIn(flags: ProxyFlags): string | null {
 }
 
 function tokenConflictIn(flags: ProxyFlags): string | null {
-  if (flags.proxyTokenFile === undefined) return null;
+  const lender = flags.proxyTokenFile
+    ? '--proxy-token-file'
+    : flags.moveFromCertificateFile && '--move-from-certificate-file';
+  if (!lender) return null;
   if (flags.discoverySrv !== undefined && flags.master === undefined && flags.scheduler === undefined)
-    return '--proxy-token-file needs --master or --scheduler, because DNS does not name the scheduler';
+    return `${lender} needs --master or --scheduler, because DNS does not name the scheduler`;
   const exposed = flags.listenClientUrls
     ?.filter((address) => 'host' in address)
     .find(({ scheme, host }) => scheme !== 'https' && !isLoopback(host));
   if (exposed === undefined) return null;
-  return `with --proxy-token-file, ${urlOf(exposed)} would open the cluster to the network; use unix://, a loopback address, or https:// for clients that have their own certificates`;
+  return `with ${lender}, ${urlOf(exposed)} would open the cluster to the network; use unix://, a loopback address, or https:// for clients that have their own certificates`;
 }
 
 function secretConflictIn({ principal, secretFile, serviceAccountFile }: ProxyFlags): string | null {
@@ -179,6 +187,10 @@ export function roleOptionsOf(flags: ProxyFlags, environment: Environment): Prox
     secretFile: flags.secretFile ?? null,
     serviceAccount: flags.serviceAccountFile ?? null,
     masterCaFile: flags.masterCaFile ?? null,
+    moveFrom: flags.moveFrom ?? null,
+    moveFromCaFile: flags.moveFromCaFile ?? null,
+    moveFromCertificateFile: flags.moveFromCertificateFile ?? null,
+    moveFromKeyFile: flags.moveFromKeyFile ?? null,
     logLevel: flags.logLevel,
     sandbox: environment['MESOS_SANDBOX'],
   };

@@ -14,7 +14,7 @@ import { acrossRestart } from '../operations/scheduler-restart.ts';
 import { RecoveryCommandError } from './recovery-error.ts';
 import { renderReport } from './report-table.ts';
 
-/* Code shared by `recover` and `restore --into-cluster`. Both approve a new epoch and wait until it serves clients. */
+/* Code shared by `recover`, `restore --into-cluster` and `move-in`. All approve a new epoch and wait until it serves clients. */
 
 export interface ApprovalFlags extends OperationFlags {
   readonly hostOff?: readonly string[];
@@ -75,6 +75,7 @@ export async function approve(
   client: SchedulerClient,
   flags: ApprovalFlags,
   request: { readonly path: string; readonly body: object },
+  resultOf = resultOfRecovery,
 ): Promise<void> {
   const { hostOff: hostsOff, allowNoAuthentication } = flags;
   const isQuiet = flags.json === true;
@@ -110,7 +111,7 @@ export async function approve(
   printResult(flags, report, (paint) => renderReport(report, paint));
 }
 
-function resultOf(id: string, { recovery: { running, last, outlook } }: PublishedView): Result {
+function resultOfRecovery(id: string, { recovery: { running, last, outlook } }: PublishedView): Result {
   if (running?.id === id) {
     const needsOperator = outlook?.state === 'asking' || outlook?.state === 'stuck';
     return needsOperator ? { isDone: false, text: `the recovery cannot continue: ${outlook.message}` } : null;

@@ -1,9 +1,15 @@
 import * as z from 'zod';
 import { assess } from '../../assessment/assess.ts';
 import { hostPort, withoutBrackets } from '../../base/http-address.ts';
-import { PROXY_REPORT_HEADER, parseProxyReport } from '../../protocol/api/proxy-report.ts';
+import {
+  MOVE_REPORT_HEADER,
+  PROXY_REPORT_HEADER,
+  parseMoveReport,
+  parseProxyReport,
+} from '../../protocol/api/proxy-report.ts';
 import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
 import { DISCOVERY, discoveryDomainOf, vipOf } from '../../protocol/dns-names.ts';
+import type { MovingProxy } from '../../reconcile/recovery/requests.ts';
 import type { ProxyReports } from '../view/proxy-reports.ts';
 import {
   type ApiContext,
@@ -25,9 +31,10 @@ export interface EndpointSource {
   readonly view: () => PublishedView | null;
   /** Default: what proxies report is ignored. */
   readonly noteProxy?: ProxyReports['note'];
+  readonly noteMovingProxy?: (proxy: MovingProxy) => void;
 }
 
-export function endpointRoutes({ view, noteProxy }: EndpointSource): readonly ApiRoute[] {
+export function endpointRoutes({ view, noteProxy, noteMovingProxy }: EndpointSource): readonly ApiRoute[] {
   return [
     status(
       '/v1/endpoints',
@@ -47,6 +54,9 @@ export function endpointRoutes({ view, noteProxy }: EndpointSource): readonly Ap
         const report = parseProxyReport(context.req.header(PROXY_REPORT_HEADER));
         if (report !== null)
           noteProxy?.({ ...report, address: originOf(context), isServing: assess(current).isServing });
+        const moving = current.move && parseMoveReport(context.req.header(MOVE_REPORT_HEADER));
+        if (report && moving)
+          noteMovingProxy?.({ ...moving, id: report.id, address: originOf(context) ?? 'an unknown address' });
         if (current.endpoints.client.length === 0) return notFormed(context, current);
         if (name === 'etcd-servers') return context.text(`${current.endpoints.client.join(',')}\n`);
         const urls = name === 'peer' ? current.endpoints.peer : current.endpoints.client;

@@ -63,8 +63,15 @@ export function trustOf(
  * shows that too, whereas a silent member in a rebuilt record only looks plain. A record without TLS may be an old
  * one, so a member must have confirmed it.
  */
-function needsPlain({ endpoints: { client, secure }, members, tls }: PublishedView): boolean | null {
+function needsPlain({
+  endpoints: { client, secure },
+  members,
+  tls,
+  endpointView,
+}: PublishedView): boolean | null {
   const wantsTls = tls?.wanted === 'required';
+  // The endpoints are those of a move's old cluster, and our members will start as the record wants them.
+  if (endpointView?.old !== undefined) return !wantsTls;
   if (client.length === 0 || (!wantsTls && !members.some((one) => one.wasHealthy ?? one.healthy)))
     return null;
   const isPlain = (url: string): boolean => url.startsWith('http:');

@@ -14,24 +14,26 @@ import type { HttpRequest, HttpResponse } from '../../base/ports.ts';
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import { TICKET_HEADER, TicketError } from '../../protocol/recovery/ticket.ts';
 import { servesPlain } from '../../protocol/tls/member-tls.ts';
+import { isMove } from '../../reconcile/recovery-kinds.ts';
 import type { Archiving } from '../archiving/archiving.ts';
+import { type OldEtcdPorts, oldSnapshot } from './old-etcd.ts';
 import type { RecoveryPorts, RecoverySource } from './recovery-ports.ts';
 import type { Tickets } from './tickets.ts';
 
 /**
- * Lets a member read the archive or the initial snapshot during a recovery. Only a ticket grants access: the API token
+ * Lets a member read the archive, the initial snapshot or that of a move during a recovery. Only a ticket grants access: the API token
  * is neither needed nor accepted. Never rejects. See `gateway-wire.ts` for the format.
  */
 export type Gateway = (
   request: Pick<HttpRequest, 'url' | 'headers' | 'signal'> & { readonly isPlain?: boolean },
 ) => Promise<HttpResponse>;
 
-export interface GatewayParts {
+export interface GatewayParts extends OldEtcdPorts {
   /** Returns `null` while the scheduler is starting. */
   readonly record: () => ClusterRecord | null;
   readonly tickets: Pick<Tickets, 'open'>;
   readonly archiving: Pick<Archiving, 'openSource'>;
-  readonly recovery: Pick<RecoveryPorts, 'initialSnapshot'>;
+  readonly recovery: Pick<RecoveryPorts, 'initialSnapshot' | 'oldMember'>;
 }
 
 export function createGateway(parts: GatewayParts): Gateway {
@@ -70,11 +72,14 @@ export function createGateway(parts: GatewayParts): Gateway {
 }
 
 async function openSource(
-  { archiving, recovery }: GatewayParts,
+  parts: GatewayParts,
   record: ClusterRecord,
   file: GatewayFile,
   signal: AbortSignal,
 ): Promise<RecoverySource> {
+  const [{ archiving, recovery }, { move }] = [parts, record];
+  if (move !== undefined && isMove(record.recovery))
+    return { kind: 'file', sizeBytes: null, read: (reading) => oldSnapshot(parts, move, reading) };
   if (file === 'archive')
     return { kind: 'archive', store: (await archiving.openSource(record, signal)).store };
   if (recovery.initialSnapshot === null) throw new Error('--initial-snapshot is not set');

@@ -1,4 +1,5 @@
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import type { Probe } from '../../protocol/member-status.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { PowerState } from '../../reconcile/recovery/requests.ts';
 
@@ -19,6 +20,31 @@ export interface RecoveryPorts {
   readonly checkPower: HostCommand<PowerState['answer']> | null;
   /** `null` if `--initial-snapshot` is not set. */
   readonly initialSnapshot: InitialSnapshot | null;
+  /** Connects to a member of a move's old cluster. Rejects if the credentials for it are unusable. */
+  readonly oldMember: (url: string) => Promise<OldMember>;
+}
+
+/** The part of etcd's clients that a move needs. */
+export interface OldMember {
+  status(
+    this: void,
+    signal: AbortSignal,
+  ): Promise<Pick<Probe, 'clusterId' | 'version' | 'revision'> & { readonly errors: readonly string[] }>;
+  confirmQuorum(signal: AbortSignal): Promise<unknown>;
+  raiseAlarm(memberId: string, alarm: 'CORRUPT', signal: AbortSignal): Promise<void>;
+  disarm(memberId: string, alarm: 'CORRUPT', signal: AbortSignal): Promise<void>;
+  hashKv(
+    revision: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly hash: number; readonly compactRevision: string }>;
+  authState(signal: AbortSignal): Promise<{ readonly isEnabled: boolean; readonly revision: bigint } | null>;
+  keySizes(
+    from: Uint8Array,
+    countMax: number,
+    signal: AbortSignal,
+    to: Uint8Array,
+  ): Promise<{ readonly keys: readonly unknown[] }>;
+  snapshot(signal: AbortSignal): AsyncIterable<Uint8Array>;
 }
 
 /**

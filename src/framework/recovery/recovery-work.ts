@@ -5,6 +5,7 @@ import { supervisorUrlOf } from '../../protocol/launch.ts';
 import type { Members } from '../../protocol/members-port.ts';
 import { pinOf } from '../../protocol/members-port.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { PROXIES_MAX } from '../../protocol/record/move.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { downloadDataFile } from '../../protocol/recovery/download.ts';
 import type { Decision } from '../../reconcile/decision.ts';
@@ -12,6 +13,8 @@ import type { Observation } from '../../reconcile/observation.ts';
 import type { Survey } from '../../reconcile/places/sight.ts';
 import type {
   AddressState,
+  MovingProxy,
+  OldAnswer,
   PowerState,
   RecoveryObservation,
   RecoveryRequests,
@@ -23,6 +26,7 @@ import { requireArchive, unreadable } from '../archiving/places.ts';
 import type { Monitor } from '../view/monitor.ts';
 import { probeAddresses } from './address-probe.ts';
 import { surveyFor } from './archive-queries.ts';
+import { askingOld } from './old-etcd.ts';
 import type { RecoveryPorts } from './recovery-ports.ts';
 import { RequestedWork, type Work } from './requested-work.ts';
 import type { Tickets } from './tickets.ts';
@@ -30,6 +34,7 @@ import type { Tickets } from './tickets.ts';
 /** Carries out the {@link RecoveryRequests} of each decision in the background. */
 export interface RecoveryWork extends AfterPass<RecoveryPass> {
   observe(): RecoveryObservation;
+  readonly noteProxy: (proxy: MovingProxy) => void;
   stop(): void;
 }
 
@@ -43,7 +48,7 @@ export interface RecoveryWorkParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly members: Members;
-  readonly recovery: Pick<RecoveryPorts, 'probe' | 'fence' | 'checkPower'>;
+  readonly recovery: Pick<RecoveryPorts, 'probe' | 'fence' | 'checkPower' | 'oldMember'>;
   readonly archiving: Pick<Archiving, 'open' | 'flush' | 'survey' | 'view'>;
   readonly tickets: Pick<Tickets, 'issue'>;
   readonly monitor: Pick<Monitor, 'report'>;
@@ -61,6 +66,8 @@ type Outcome = { readonly problem: string | null };
 const PROBE_INTERVAL_MS = 1_000;
 /** Probe results and a pass's requests expire at this age. They get this old only if the scheduler has stalled. */
 const AGE_MS_MAX = 6_000;
+/** A proxy that follows the old cluster of a move reports twice a second. */
+const PROXY_AGE_MS_MAX = 3_000;
 /** The first answers decide the loss bound, so they come quickly. Later ones spare the power controller. */
 const POWER_CHECK_FIRST_MS = 500;
 const POWER_CHECK_MAX_MS = 10_000;
@@ -81,13 +88,25 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
   const fences = new RequestedWork<Outcome>(onChange);
   const surveys = new RequestedWork<Survey>(onChange);
   const files = new RequestedWork<Outcome>(onChange);
+  const olds = new RequestedWork<OldAnswer>(() => {
+    old = olds.results()[0]?.[1] ?? old;
+    onChange();
+  });
+  /** It outlasts its request, so that the status does not flicker between two steps. */
+  let old: OldAnswer | undefined;
+  const proxies = new Map<string, { readonly proxy: MovingProxy; readonly atMs: number }>();
+  const heardProxies = (): readonly MovingProxy[] => {
+    for (const [id, { atMs }] of proxies)
+      if (clock.monotonicMs() - atMs > PROXY_AGE_MS_MAX) proxies.delete(id);
+    return [...proxies.values()].map(({ proxy }) => proxy);
+  };
   let lastPassMs = 0;
   const isRecent = (atMs: number): boolean => clock.monotonicMs() - atMs < AGE_MS_MAX;
   return {
     afterPass: (pass) => {
       lastPassMs = clock.monotonicMs();
-      const { probe, power, fence, survey, archiveFile: file } = pass.decision.requests;
-      const { epoch, outage } = pass.record;
+      const { probe, power, fence, survey, archiveFile: file, old: asked } = pass.decision.requests;
+      const { epoch, outage, move } = pass.record;
       const version = `${epoch.number} ${outage?.id}`;
       const of = ({ id, task }: Seat) => ({ id, version: `${version} ${task}` });
       probes.follow(probe.map((seat) => ({ ...of(seat), work: probing(parts, seat, epoch.clusterId) })));
@@ -97,6 +116,17 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
         (await probeAddresses(parts, seat, epoch.clusterId, signal)) !== 'answers' && isRecent(lastPassMs);
       fences.follow(fence.map((seat) => ({ ...of(seat), work: fencing(parts, seat, isStillDue) })));
       surveys.follow(survey === null ? [] : [{ id: survey, version, work: surveying(parts, pass) }]);
+      olds.follow(
+        asked && move
+          ? [
+              {
+                id: asked.id,
+                version: `${move.clusterId} ${asked.isUrgent}`,
+                work: askingOld(parts, move, asked),
+              },
+            ]
+          : [],
+      );
       files.follow(
         file === null
           ? []
@@ -111,10 +141,18 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
         fenced: new Map(fences.results()),
         survey: surveys.results().map(([id, result]) => ({ id, ...result }))[0] ?? null,
         archivedFile: files.results().map(([id, result]) => ({ id, ...result }))[0] ?? null,
+        old,
+        proxies: heardProxies(),
       };
     },
+    noteProxy: (proxy) => {
+      const before = proxies.get(proxy.id)?.proxy;
+      if (before === undefined && heardProxies().length >= PROXIES_MAX) return;
+      proxies.set(proxy.id, { proxy, atMs: clock.monotonicMs() });
+      if (before?.held !== proxy.held || before.obstacle !== proxy.obstacle) onChange();
+    },
     stop: () => {
-      for (const work of [probes, powers, fences, surveys, files]) work.follow([]);
+      for (const work of [probes, powers, fences, surveys, files, olds]) work.follow([]);
     },
   };
 }

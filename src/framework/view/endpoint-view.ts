@@ -14,24 +14,33 @@ export function nextEndpointView(
   record: ClusterRecord,
   { name, apiUrl, endpointsNodeUrl }: FrameworkConfig,
 ): EndpointView | null {
-  const { number: epoch, phase, clusterId } = record.epoch;
-  const members = record.seats
-    .filter(({ data }) => data?.epoch === epoch)
-    .map((seat) => memberOf(seat, record));
-  if (phase !== 'formed' || clusterId === null || members.length === 0) return previous;
+  const served = servedOf(record);
+  const seats = record.seats.filter(({ data, lost }) =>
+    served?.old ? lost === null : data?.epoch === served?.epoch,
+  );
+  if (served === null || seats.length === 0) return previous;
   const counter = previous?.counter ?? 0;
   const view: EndpointView = {
     framework: name,
     cluster: record.cluster,
-    epoch,
-    clusterId,
+    ...served,
     generation: record.generation,
     counter,
     scheduler: apiUrl ?? null,
     zookeeper: endpointsNodeUrl ?? null,
-    members,
+    members: seats.map((seat) => memberOf(seat, record)),
   };
   return JSON.stringify(view) === JSON.stringify(previous) ? previous : { ...view, counter: counter + 1 };
+}
+
+/** Proxies never return to an earlier epoch, so they learn of a move's first one only when it has started (rule M5). */
+function servedOf({ epoch, move }: ClusterRecord): Pick<EndpointView, 'epoch' | 'clusterId' | 'old'> | null {
+  const { number, phase, clusterId } = epoch;
+  if (move === undefined || move.state === 'moved')
+    return phase === 'formed' && clusterId !== null ? { epoch: number, clusterId } : null;
+  if (move.clusterId === null || phase === 'adopting') return null;
+  const hold = move.cutOver && { id: move.cutOver.alarm, forMs: move.cutOver.pauseMsMax };
+  return { epoch: 0, clusterId: move.clusterId, old: { clients: move.from, hold } };
 }
 
 function memberOf(seat: Seat, { disruption }: ClusterRecord): ViewMember {

@@ -11,6 +11,7 @@ import type { SchedulerConfig } from '../config.ts';
 import { plansOf } from './plans.ts';
 import { endpointsOf } from './published-endpoints.ts';
 import { membersOf } from './published-members.ts';
+import { moveOf } from './published-move.ts';
 import { recoveryOf } from './published-recovery.ts';
 import { tlsViewOf } from './published-tls.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
@@ -50,7 +51,7 @@ export function publishedViewOf(
     epoch: record === null ? null : epochOf(record),
     health: decision?.health ?? { state: 'forming', voters: 0, healthyVoters: 0, leader: null },
     members,
-    endpoints: record?.epoch.phase === 'formed' ? endpointsOf(record, members) : { client: [], peer: [] },
+    endpoints: servedEndpointsOf(snapshot, members) ?? { client: [], peer: [] },
     endpointView: snapshot.endpointView,
     intent: record?.intent == null ? null : intentOf(record.intent, decision?.listed?.members ?? null),
     disruption: record?.disruption == null ? null : disruptionOf(record, record.disruption),
@@ -58,6 +59,7 @@ export function publishedViewOf(
     archive: snapshot.archive,
     comparison: snapshot.comparison,
     recovery: recoveryOf(snapshot, config.spec),
+    ...(record?.move && { move: moveOf(snapshot) }),
     tls: tlsViewOf(snapshot, config.spec),
     authentication: record?.authentication ?? false,
     ...(by.drills && { drills: by.drills }),
@@ -90,9 +92,16 @@ export function publishedEndpointsOf(
   snapshot: Pick<SchedulerSnapshot, 'record' | 'observation' | 'decision' | 'endpointView'>,
 ): NodeEndpoints | null {
   const { record, endpointView: view } = snapshot;
-  return record?.epoch.phase === 'formed'
-    ? { ...endpointsOf(record, membersOf(record, snapshot)), view }
-    : null;
+  const endpoints = record && servedEndpointsOf(snapshot, membersOf(record, snapshot));
+  return endpoints && { ...endpoints, view };
+}
+
+function servedEndpointsOf(
+  { record, endpointView }: Pick<SchedulerSnapshot, 'record' | 'endpointView'>,
+  members: PublishedView['members'],
+): PublishedView['endpoints'] | null {
+  if (endpointView?.old !== undefined) return { client: endpointView.old.clients, peer: [] };
+  return record?.epoch.phase === 'formed' ? endpointsOf(record, members) : null;
 }
 
 function epochOf(record: ClusterRecord): PublishedView['epoch'] {

@@ -1,11 +1,12 @@
 import { describeJob, describeStep } from '../../assessment/recovery-status.ts';
 import type { PlanStatus } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import { RECOVERY_STEPS } from '../../protocol/record/recovery.ts';
+import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import { slotsOf } from '../../reconcile/pass.ts';
 import { isPaused } from '../../reconcile/paused-plans.ts';
+import { rulesOf } from '../../reconcile/recovery-kinds.ts';
 import { type Phase, phaseOf, type Step, step } from './plan-parts.ts';
 import { runningRecoveryOf } from './published-recovery.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
@@ -37,19 +38,23 @@ const OUTAGE_STATUSES: Readonly<Record<RecoveryOutlook['state'], PlanStatus>> = 
 
 function clusterSteps(record: ClusterRecord, { observation, decision }: Known): Step[] {
   const running = runningRecoveryOf(record, observation);
-  if (running !== null) {
+  if (running !== null && record.recovery !== null) {
     const details = running.jobs.map((job) => `${job.slot}: ${describeJob(job)}`);
-    return newEpochSteps(running.kind, running.step, details);
+    return newEpochSteps(record.recovery, running.step, details);
   }
   const outlook = decision?.outlook ?? null;
   if (outlook !== null) return [step('detect', OUTAGE_STATUSES[outlook.state], outlook.message)];
   const last = record.recoveries.at(-1);
-  return last?.state === 'starting' ? newEpochSteps(last.kind, 'start', []) : [];
+  return last?.state === 'starting' ? newEpochSteps(last, 'start', []) : [];
 }
 
 /** @param details the progress of the current step */
-function newEpochSteps(kind: string, current: string, details: readonly string[]): Step[] {
-  const names = [...RECOVERY_STEPS.filter((name) => name !== 'archive-disks' || kind === 'restore'), 'start'];
+function newEpochSteps(
+  recovery: Pick<Recovery, 'kind'>,
+  current: string,
+  details: readonly string[],
+): Step[] {
+  const names = [...rulesOf(recovery).steps, 'start'];
   return names.map((name, at) =>
     name === current
       ? step(name, 'STARTED', [describeStep(name), ...details].join('; '))

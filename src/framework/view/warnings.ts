@@ -17,6 +17,7 @@ import {
   openFilesWarningsOf,
 } from './host-warnings.ts';
 import { memoryKillWarningsOf } from './memory-warnings.ts';
+import { moveWarningsOf } from './published-move.ts';
 import { recoveryWarningsOf } from './published-recovery.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 import { tlsWarningsOf } from './tls-warnings.ts';
@@ -32,6 +33,7 @@ export function warningsOf(
     ...stallWarnings(snapshot),
     ...(record === null ? [] : recoveryWarningsOf(record, snapshot.atMs)),
     ...(record === null ? [] : [...concentrationsOf(record), ...unusedImagesOf(record)]),
+    ...moveWarningsOf(snapshot),
     ...loopbackWarningsOf(members, urls),
     ...openFilesWarningsOf(snapshot),
     ...diskSpaceWarningsOf(members, record?.seats ?? []),

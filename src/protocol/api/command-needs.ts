@@ -10,7 +10,10 @@ const NEEDS: readonly (readonly [Need, RegExp | null])[] = [
   ...Object.values(RESTRICTED_ROUTES).map(({ access, command }) => [access, command] as const),
   [GET, /^(status|endpoints|debug offers|tls ca|recovery show|drill (run|history|show))\b/],
   [GET, /^((pod|plan|alarm|recovery) list|(pod|plan|update|tls|backup) status|pod info|plan show)\b/],
-  [POST, /^((pod|plan|update|tls|leader|alarm) \w+|scale|defragment|backup now|drill abort|uninstall)\b/],
+  [
+    POST,
+    /^((pod|plan|update|tls|leader|alarm|move-in) \w+|scale|defragment|backup now|drill abort|uninstall)\b/,
+  ],
   ['archive', /^(backup (?!copy)\w+|restore)\b/],
 ];
 

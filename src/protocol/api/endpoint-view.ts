@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { etcdId } from '../identifiers.ts';
+import { OLD_URLS_MAX } from '../record/move.ts';
 
 /*
  * The endpoint view tells proxies where the members are. The scheduler publishes it as `view` in
@@ -30,7 +31,8 @@ export const endpointViewSchema = z.object({
   framework: name,
   /** The UUID that the scheduler created for the cluster. It stays the same in all epochs. */
   cluster: name,
-  epoch: z.number().int().min(1),
+  /** 0 stands for the old cluster of a move. */
+  epoch: z.number().int().min(0),
   /** The etcd cluster ID of this epoch, in hexadecimal. */
   clusterId: etcdId,
   /** The generation of the scheduler that published the view. */
@@ -43,6 +45,14 @@ export const endpointViewSchema = z.object({
   zookeeper: z.string().max(8192).nullable(),
   /** All members of this epoch, including learners and members that are down. */
   members: z.array(viewMemberSchema).min(1).max(VIEW_MEMBERS_MAX),
+  /** Present in epoch 0, whose `members` are those that wait for the data. */
+  old: z
+    .object({
+      clients: z.array(httpUrl).max(OLD_URLS_MAX),
+      /** Asks the proxies to hold all requests, for at most `forMs` from when they first see it. */
+      hold: z.object({ id: etcdId, forMs: z.number().min(0) }).nullable(),
+    })
+    .optional(),
 });
 export type EndpointView = z.infer<typeof endpointViewSchema>;
 

@@ -1,6 +1,7 @@
 /*
  * What a proxy says about itself when it asks a scheduler for the endpoints. That request needs no token, because a
- * proxy without a valid one must be heard too. So a report has no free text, and only operators ever act on it.
+ * proxy without a valid one must be heard too. So a report has no free text, and no data depends on it: a
+ * false one can at most keep a cut-over from starting, or let the requests fail that it claims to hold.
  */
 
 /** Has the proxy's random ID. If the proxy cannot serve, a space and a {@link CutOffCause} follow. */
@@ -21,4 +22,25 @@ export function encodeProxyReport(id: string, cause: CutOffCause | null): string
 export function parseProxyReport(header: string | undefined): ProxyReport | null {
   const [, id, cause = null] = /^([\w-]{1,64})(?: ([a-z-]{1,32}))?$/.exec(header ?? '') ?? [];
   return id === undefined ? null : { id, cause };
+}
+
+/** Sent beside the report while the proxy follows the old cluster of a move. */
+export const MOVE_REPORT_HEADER = 'x-etcd-mesos-proxy-move';
+
+export interface MoveReport {
+  readonly connections: number;
+  /** The ID of the hold, once no request is on its way any more. */
+  readonly held: string | null;
+  /** `own-tls` or `no-new-member`. */
+  readonly obstacle: string | null;
+}
+
+export function encodeMoveReport({ connections, held, obstacle }: MoveReport): string {
+  return `${connections};${held ?? ''};${obstacle ?? ''}`;
+}
+
+export function parseMoveReport(header: string | undefined): MoveReport | null {
+  const [, count, held = null, obstacle = null] =
+    /^(\d{1,9});([0-9a-f]{1,16})?;([a-z-]{1,32})?$/.exec(header ?? '') ?? [];
+  return count === undefined ? null : { connections: Number(count), held, obstacle };
 }

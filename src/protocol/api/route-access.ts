@@ -25,6 +25,8 @@ export const RESTRICTED_ROUTES = {
   'GET /v1/recoveries/:id': { access: 'read', command: null },
   'GET /v1/restore': { access: 'read', command: null },
   'GET /v1/space': { access: 'read', command: /^space\b/ },
+  'POST /v1/move-in/continue': { access: 'destroy', command: /^move-in continue\b/ },
+  'POST /v1/move-in/cut-over': { access: 'destroy', command: /^move-in cut-over\b/ },
   'POST /v1/old-disks/:seat/discard': { access: 'destroy', command: /^recovery discard\b/ },
   'POST /v1/recover': { access: 'destroy', command: /^recover\b/ },
   'POST /v1/restore': { access: 'destroy', command: /^restore .*--into-cluster\b/ },

@@ -4,6 +4,7 @@ import { SUPERVISOR_PHASES } from '../member-status.ts';
 import { archiveViewSchema } from './archive-view.ts';
 import { drillsViewSchema } from './drill-routes.ts';
 import { endpointViewSchema } from './endpoint-view.ts';
+import { moveViewSchema } from './move.ts';
 import { NO_RECOVERY, recoveryViewSchema } from './recoveries.ts';
 import type { TimelineEvent } from './timeline.ts';
 import { tlsViewSchema } from './tls-view.ts';
@@ -243,7 +244,7 @@ export const publishedViewSchema = z.object({
   /** Whether the data is safe (`yes`, `not-proven`, `not-fully` or `no`), and why not. Absent up to release 0.4. */
   safety: z.object({ verdict: z.string(), codes: z.array(z.string()) }).optional(),
   members: z.array(memberViewSchema),
-  /** The client and peer URLs. Both lists are empty until the cluster has formed. */
+  /** The client and peer URLs. Until the cluster has formed, there are only those of a move's old cluster. */
   endpoints: z.object({
     client: z.array(z.string()),
     /** The `https` client URLs, while a switch keeps both schemes open. */
@@ -296,6 +297,8 @@ export const publishedViewSchema = z.object({
   /** The result of the last consistency check between members, or `null` if no check has run yet. */
   comparison: comparedDataSchema.nullable().default(null),
   recovery: recoveryViewSchema.default(NO_RECOVERY),
+  /** Present while the cluster has a move from a running etcd. */
+  move: moveViewSchema.optional(),
   /** Whether etcd's authentication is enabled. Absent if the scheduler is too old to say. */
   authentication: z.boolean().optional(),
   /** Absent if the scheduler is too old for drills. */

@@ -14,6 +14,12 @@ export function archiveRules(given: GivenOptions): readonly Rule[] {
   return [
     ...placeRules(given),
     [isUseless, name, `${name} is set without --initial-snapshot`, 'Remove this option.'],
+    [
+      given.moveFrom !== null && given.initialSnapshot !== null,
+      '--move-from',
+      '--move-from and --initial-snapshot are both set',
+      'A new cluster has one source. Remove one of them.',
+    ],
   ];
 }
 

@@ -36,16 +36,16 @@ export function warningsOf(options: SchedulerOptions): readonly string[] {
  * agents then probably do too.
  */
 function loopbackWarnings(options: SchedulerOptions): readonly string[] {
-  const { listen, masterUrls, archive, initialSnapshot } = options;
+  const { listen, masterUrls, archive, initialSnapshot, moveFrom } = options;
+  const source = archive ? '--archive' : initialSnapshot ? '--initial-snapshot' : moveFrom && '--move-from';
   const isLocal = (address: string): boolean => {
     const url = URL.parse(address.replace(/,.*/, ''));
     return url !== null && isLoopback(url.hostname);
   };
   const isHidden = isLoopback(listen) && !masterUrls.every(isLocal);
-  if (!isHidden || (archive === null && initialSnapshot === null)) return [];
+  if (!isHidden || source === null) return [];
   return [
-    `--listen is ${listen}: members on other hosts cannot reach the scheduler, so they cannot restore data from ` +
-      (archive === null ? '--initial-snapshot' : '--archive'),
+    `--listen is ${listen}: members on other hosts cannot reach the scheduler, so they cannot restore data from ${source}`,
   ];
 }
 

@@ -5,6 +5,7 @@ import { ARCHIVE_OPTIONS } from './archive-options.ts';
 import { ARTIFACT_OPTIONS } from './artifact-options.ts';
 import { ETCD_TUNING } from './etcd-tuning.ts';
 import { MASTER_OPTIONS } from './master-options.ts';
+import { MOVE_OPTIONS } from './move-options.ts';
 import {
   choiceKind,
   decimalKind,
@@ -414,6 +415,7 @@ export const OPTIONS = {
   ...TLS_OPTIONS,
   ...ACCESS_OPTIONS,
   ...RECOVERY_OPTIONS,
+  ...MOVE_OPTIONS,
   allowDrills: option({
     name: 'allow-drills',
     kind: switchKind,

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { etcdId, operatorName, slotName, uint64Text, wallMs } from '../identifiers.ts';
 import { liveDrillSchema } from '../live-drill.ts';
+import { moveSchema } from './move.ts';
 import { notesShape } from './notes.ts';
 import { disruptionSchema, intentSchema, rolloutSchema, spaceSchema } from './open-changes.ts';
 import {
@@ -69,7 +70,7 @@ const epochSchema = z.strictObject({
     /** A recovery restored the cluster. The cluster ID was known in advance, so the epoch began as `formed`. */
     z.strictObject({
       kind: z.literal('restored'),
-      /** The epoch that the data came from, and the data's last revision. `null` for `--initial-snapshot`. */
+      /** The epoch that the data came from, and the data's last revision. `null` for another cluster's data. */
       parent: z.strictObject({ epoch: z.number().int().min(1), revision: uint64Text }).nullable(),
       /** The revision at which this epoch began. */
       firstRevision: uint64Text,
@@ -197,6 +198,8 @@ export const recordSchema = z.strictObject({
   authentication: z.boolean(),
   /** Absent only if the cluster is open. What the members' volumes know overrules an older state. Owner: tls/ */
   tls: tlsRecordSchema.optional(),
+  /** Present from a first start with `--move-from`, until that option is removed after the move. Owner: recovery/ */
+  move: moveSchema.optional(),
   /** Set from the first sign that a majority is down until a quorum reads again. Owner: recovery/ */
   outage: outageSchema.nullable(),
   /** While it is set, the old epoch's data is unchanged, and other work rests. Owner: recovery/ */

@@ -65,8 +65,11 @@ export const outageSchema = z.strictObject({
 });
 export type Outage = z.infer<typeof outageSchema>;
 
+/** The cut-over from a running etcd, and its rehearsal, which starts no epoch. */
+export const MOVE_KINDS = ['move-in', 'move-rehearsal'] as const;
+
 /** `quorum-loss` restores the latest state. `restore` and `initial-snapshot` restore a state that an operator chose. */
-const kindSchema = z.enum(['quorum-loss', 'restore', 'initial-snapshot']);
+const kindSchema = z.enum(['quorum-loss', 'restore', 'initial-snapshot', ...MOVE_KINDS]);
 
 /** The data that a recovery may use. `all` is the most up-to-date disk plus the archive's later revisions. */
 export const SOURCE_CHOICES = ['all', 'disks', 'archive'] as const;
@@ -80,10 +83,12 @@ export type PlaceName = z.infer<typeof placeSchema>;
  * data before it is replaced.
  */
 export const RECOVERY_STEPS = ['read-logs', 'archive-disks', 'build', 'fetch', 'write-drafts'] as const;
-export type RecoveryStep = (typeof RECOVERY_STEPS)[number];
+const STEPS = [...RECOVERY_STEPS, 'hold', 'quiet', 'fence', 'compare'] as const;
+/** Includes the steps that only a move has. */
+export type RecoveryStep = (typeof STEPS)[number];
 
 const stepTimesSchema = z
-  .array(z.strictObject({ step: z.enum(['detect', ...RECOVERY_STEPS, 'start']), tookMs: z.number().min(0) }))
+  .array(z.strictObject({ step: z.enum(['detect', ...STEPS, 'start']), tookMs: z.number().min(0) }))
   .max(8);
 
 /** What is known about one member of the old cluster. */
@@ -133,7 +138,7 @@ export const recoverySchema = z.strictObject({
   /** Each attempt has its own cluster token. */
   attempt: z.number().int().min(1),
   token: z.string().min(1),
-  step: z.enum(RECOVERY_STEPS),
+  step: z.enum(STEPS),
   stepStartedAtMs: wallMs,
   /** The time spent waiting for more members to get the data file. */
   waitedMs: z.number().min(0),

@@ -7,6 +7,7 @@ import {
   recordSchema,
   seatsOf,
 } from './cluster-record.ts';
+import { MOVE_KINDS } from './recovery.ts';
 import { seatsFromSchema5, seatsToSchema5 } from './schema-5-seats.ts';
 
 /** The maximum size of a serialized cluster record. */
@@ -151,7 +152,9 @@ function needsSchema9(record: ClusterRecord): boolean {
   const hasDoubt = alarms?.length === 0 || Object.keys(refused).length > 0 || trusted !== undefined;
   // Earlier releases would replace the operator's CA unasked.
   const hasGivenCa = record.tls?.authorities.some(({ isGiven }) => isGiven) === true;
-  return hasDoubt || hasGivenCa || record.epoch.seatless !== undefined;
+  const hasMove =
+    record.move !== undefined || record.recoveries.some(({ kind }) => MOVE_KINDS.some((one) => one === kind));
+  return hasDoubt || hasGivenCa || hasMove || record.epoch.seatless !== undefined;
 }
 
 function inSchema8OrOlder(whole: ClusterRecord): Fields {

@@ -37,8 +37,8 @@ const sourceSchema = z.discriminatedUnion('kind', [
     clusterId: etcdId,
   }),
   z.object({ kind: z.literal('archive'), ...archivePointSchema.shape }),
-  /** The snapshot file or archive that `--initial-snapshot` names. */
-  z.object({ kind: z.literal('initial-snapshot') }),
+  /** The snapshot file or archive that `--initial-snapshot` names, or the snapshot of a move. */
+  z.object({ kind: z.literal('initial-snapshot'), isMove: z.literal(true).optional() }),
 ]);
 export type BuildSource = z.infer<typeof sourceSchema>;
 
@@ -79,6 +79,23 @@ export const logReadingSchema = z.object({
 });
 export type LogReading = z.infer<typeof logReadingSchema>;
 
+export const LEASE_COUNTS_MAX = 8;
+/** How many leases there are of the shortest TTLs. */
+export const leaseCountsSchema = z
+  .array(z.object({ ttlSeconds: z.number(), count: z.number().int() }))
+  .max(LEASE_COUNTS_MAX);
+
+/** What the snapshot of a move held before it was sealed. */
+const originSchema = z.object({
+  /** The member IDs of the CORRUPT alarms. */
+  alarms: z.array(etcdId),
+  /** What HashKV gives at the file's revision. */
+  hash: z.number().int(),
+  compactRevision: uint64Text,
+  authRevision: uint64Text,
+  leases: leaseCountsSchema,
+});
+
 export const dataFileSchema = z.object({
   sha256: sha256Text,
   sizeBytes: z.number().int().min(0),
@@ -100,6 +117,7 @@ export const dataFileSchema = z.object({
   provenRevision: uint64Text.nullable(),
   /** Whether etcd authentication is enabled in the file. */
   authentication: z.boolean(),
+  origin: originSchema.optional(),
   /** Anything else that the report should mention, such as a damaged backup that was skipped. */
   notes: z.array(z.string().max(500)).max(8),
 });

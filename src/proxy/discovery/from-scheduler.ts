@@ -1,10 +1,13 @@
 import { backoffMs } from '../../base/backoff.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
+import { isHolding } from '../members/routing.ts';
 import { readJson } from '../read-json.ts';
 import { type Discovery, endpointsSchema, viewIn } from './sources.ts';
 
 const POLL_MS = 500;
+/** A cut-over goes on when this proxy reports that it holds all requests. */
+const POLL_IN_HOLD_MS = 100;
 /** While the ZooKeeper node is watched, the API is polled only in case the node has moved or is out of date. */
 const POLL_BESIDE_NODE_MS = 10_000;
 const REQUEST_MS_MAX = 2_000;
@@ -61,12 +64,16 @@ export async function pollScheduler(discovery: Discovery, signal: AbortSignal): 
 
   let polledAtMs = Number.NEGATIVE_INFINITY;
   while (!signal.aborted) {
-    if (!board.isOk('zookeeper') || clock.monotonicMs() - polledAtMs >= POLL_BESIDE_NODE_MS) {
+    if (
+      !board.isOk('zookeeper') ||
+      table.known.view?.old ||
+      clock.monotonicMs() - polledAtMs >= POLL_BESIDE_NODE_MS
+    ) {
       const problems = await poll();
       polledAtMs = clock.monotonicMs();
       if (problems !== null && !signal.aborted) board.noteFailure('scheduler', problems.join('; '));
     }
-    await clock.sleep(POLL_MS, signal);
+    await clock.sleep(isHolding(table.routing()) ? POLL_IN_HOLD_MS : POLL_MS, signal);
   }
 }
 

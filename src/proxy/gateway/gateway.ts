@@ -5,6 +5,7 @@ import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import type { Access, CertificateKeeper } from '../certificate/certificate-keeper.ts';
 import { socketAddressOf } from '../members/address.ts';
 import { type LeaderChange, PATIENT_SETTLE_MS, SETTLE_MS } from '../members/leader-changes.ts';
+import { accessToOld, type OldMembers } from '../members/old-members.ts';
 import {
   type Eviction,
   evictionOf,
@@ -27,6 +28,8 @@ export interface GatewayOptions {
   readonly connectionsMax: number;
   /** If `null`, the proxy has no token, and forwards all bytes as they are. */
   readonly keeper: Pick<CertificateKeeper, 'accessTo' | 'noteRefusal'> | null;
+  /** Set if the proxy has `--move-from`. */
+  readonly old?: OldMembers | undefined;
   /** The web pages that may use etcd. Default: none. */
   readonly allowedOrigins?: readonly string[];
 }
@@ -39,6 +42,7 @@ const GRACE_MS: Readonly<Record<Eviction | 'proxy-stopping', number>> = {
   'leader-lost': 0,
   'member-failing': 1_000,
   'member-leaving': 5_000,
+  'cut-over': 1_000,
   'proxy-stopping': 2_000,
 };
 
@@ -59,6 +63,9 @@ interface Client {
   readonly untilMs: number;
 }
 
+const isOverdue = ({ untilMs }: Client, { nowMs, hold }: Routing): boolean =>
+  nowMs >= Math.max(untilMs, hold?.patientUntilMs ?? untilMs);
+
 /** The links to one member in one epoch. */
 interface Route {
   readonly member: KnownMember;
@@ -78,6 +85,7 @@ export class Gateway {
     'leader-lost': 0,
     'member-failing': 0,
     'member-leaving': 0,
+    'cut-over': 0,
     'no-member': 0,
     limit: 0,
     origin: 0,
@@ -110,8 +118,9 @@ export class Gateway {
       return;
     }
     this.#accepted += 1;
-    const untilMs = this.#options.clock.monotonicMs() + WAIT_MS_MAX;
-    if (lendsCertificate && this.#options.keeper !== null)
+    const { clock, keeper, old } = this.#options;
+    const untilMs = clock.monotonicMs() + WAIT_MS_MAX;
+    if (lendsCertificate && (keeper !== null || old !== undefined))
       this.#awaitGreeting({ socket, protocol: null, untilMs });
     else this.#dispatch({ socket, protocol: 'as-is', untilMs }, new Set());
   }
@@ -127,9 +136,13 @@ export class Gateway {
       const isHeld = routing.leadership.holds(route.member, routing.nowMs);
       for (const link of route.links) link.tick(routing.nowMs, isHeld);
     }
-    for (const client of this.#waiting)
-      if (routing.nowMs >= client.untilMs) this.#dispatch(client, new Set());
+    for (const client of this.#waiting) if (isOverdue(client, routing)) this.#dispatch(client, new Set());
     this.#admit();
+  }
+
+  /** Whether a client speaks TLS itself. It cannot be asked to reconnect, and it trusts only one cluster's CA. */
+  hasOpaqueClient(): boolean {
+    return this.#links().some(({ isOpaque }) => isOpaque);
   }
 
   /** Whether clients have been asked to leave this member, and are still connected to it. */
@@ -213,12 +226,12 @@ export class Gateway {
   }
 
   #dispatch(client: Client, tried: ReadonlySet<KnownMember>): void {
-    const { socket, protocol, untilMs } = client;
+    const { socket, protocol } = client;
     const routing = this.#options.routing();
     const member = pickMember(routing, tried);
     const access = member && this.#accessTo(member);
     if (socket.destroyed || this.#isStopping) socket.destroy();
-    else if (routing.nowMs >= untilMs || protocol === null) this.#turnAway(socket, 'no-member');
+    else if (isOverdue(client, routing) || protocol === null) this.#turnAway(socket, 'no-member');
     else if (
       !member ||
       access?.kind === 'none' ||
@@ -238,6 +251,7 @@ export class Gateway {
   }
 
   #accessTo(member: KnownMember): Access {
+    if (member.address.oldCluster !== undefined) return accessToOld(this.#options.old, member.address.client);
     return this.#options.keeper?.accessTo(servesTls(member)) ?? { kind: 'plain' };
   }
 

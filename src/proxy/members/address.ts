@@ -9,6 +9,8 @@ export const memberAddressSchema = z.object({
   slot: slot.nullable(),
   seat: seat.nullable(),
   supervisor: supervisor.nullable(),
+  /** The cluster ID, if this is a member of a move's old cluster. */
+  oldCluster: z.string().optional(),
 });
 export type MemberAddress = z.infer<typeof memberAddressSchema>;
 

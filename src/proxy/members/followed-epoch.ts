@@ -27,7 +27,7 @@ export function isPassedOver(
   followed: FollowedEpoch | null,
   { cluster, epoch, clusterId }: EndpointView,
 ): boolean {
-  if (followed?.cluster !== cluster) return false;
+  if (followed?.cluster !== cluster || epoch === 0) return false;
   if (followed.epoch !== epoch) return (followed.epoch ?? 0) > epoch;
   return clusterId !== null && (followed.clusterId ?? clusterId) !== clusterId;
 }
@@ -45,8 +45,11 @@ export function withReports(
   const known = followed?.cluster ?? null;
   const cluster = known === null || mayChangeCluster ? (commonestCluster(reports) ?? known) : known;
   if (cluster === null) return byRevision(followed, reports);
-  const own = reports.filter((report) => report.cluster === cluster);
   const before = cluster === known ? followed : null;
+  // The supervisors of a move know the first epoch long before it is committed, but have its data only afterwards.
+  const own = reports.filter(
+    (one) => one.cluster === cluster && (before?.epoch !== 0 || one.clusterId !== null),
+  );
   const epoch = Math.max(before?.epoch ?? 0, ...own.map((report) => report.epoch ?? 0));
   const reported = own.find((report) => report.epoch === epoch && knowsLeader(report))?.clusterId ?? null;
   const clusterId = before?.epoch === epoch ? (before.clusterId ?? reported) : reported;

@@ -4,6 +4,7 @@ import { withTls } from '../../base/http-address.ts';
 import type { Clock, HttpTransport } from '../../base/ports.ts';
 import type { MemberStatus, Probe } from '../../protocol/member-status.ts';
 import { type Members, MembersError, type StatusWait } from '../../protocol/members-port.ts';
+import { alarmsIn, isMoveAlarm } from '../../protocol/record/move.ts';
 import { type ReadReport, readReportOf } from '../../protocol/serving.ts';
 import { servesTls } from '../../protocol/tls/member-tls.ts';
 import type { CertificateKeeper } from '../certificate/certificate-keeper.ts';
@@ -38,8 +39,19 @@ export interface MemberReport {
   readonly servesTls?: boolean;
 }
 
-/** `quorum` means that a linearizable read has succeeded. `leader` only means that the member knows a leader. */
-export type Health = 'quorum' | 'leader' | 'no-leader' | 'learner' | 'defragmenting' | 'bad-data' | 'down';
+/**
+ * `quorum` means that a linearizable read has succeeded. `leader` only means that the member knows a leader. A `fenced`
+ * member has the alarm of a move.
+ */
+export type Health =
+  | 'quorum'
+  | 'leader'
+  | 'no-leader'
+  | 'learner'
+  | 'defragmenting'
+  | 'bad-data'
+  | 'fenced'
+  | 'down';
 
 export const knowsLeader = ({ health }: MemberReport): boolean => health === 'quorum' || health === 'leader';
 
@@ -47,7 +59,7 @@ type EtcdStatus = Pick<Probe, 'clusterId' | 'memberId' | 'revision' | 'leaderId'
 
 /** The part of an etcd client that a check needs. */
 interface Etcd {
-  status(signal: AbortSignal): Promise<EtcdStatus>;
+  status(signal: AbortSignal): Promise<EtcdStatus & { readonly errors: readonly string[] }>;
   /** Also resolves if etcd has confirmed the quorum, and then refuses the caller's user. */
   confirmQuorum(signal: AbortSignal): Promise<unknown>;
   close(): void;
@@ -90,20 +102,26 @@ export async function isEtcdHealthy(
   signal: AbortSignal,
 ): Promise<boolean> {
   const url = keeper?.accessTo(client.startsWith('https:')).kind === 'tls' ? withTls(client) : client;
-  const { status, body } = await etcdHttp.request({
-    method: 'GET',
-    url: `${url}/health`,
-    headers: {},
-    signal,
-  });
-  return (await readBody(body, HEALTH_BYTES_MAX)).text.includes('"health":"true"') && status === 200;
+  return (await readHealth(etcdHttp, `${url}/health`, signal)) === 'true';
+}
+
+/** Returns `true`, or else etcd's whole answer. */
+export async function readHealth(http: HttpTransport, url: string, signal: AbortSignal): Promise<string> {
+  const { status, body } = await http.request({ method: 'GET', url, headers: {}, signal });
+  const { text } = await readBody(body, HEALTH_BYTES_MAX);
+  return text.includes('"health":"true"') && status === 200 ? 'true' : `${status} ${text}`;
 }
 const HEALTH_BYTES_MAX = 1024;
 
 /** The read must end well before the whole check times out. */
 const READ_MS_MAX = 1_500;
 
-async function askEtcd(etcd: Etcd, url: string, clock: Clock, signal: AbortSignal): Promise<MemberReport> {
+export async function askEtcd(
+  etcd: Etcd,
+  url: string,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<MemberReport> {
   const before = await etcd.status(signal);
   const mayRead = before.leaderId !== null && !before.isLearner;
   const hasPassed =
@@ -114,18 +132,20 @@ async function askEtcd(etcd: Etcd, url: string, clock: Clock, signal: AbortSigna
     ));
   // A read that waits for a lost leader fails as soon as there is a new one.
   const status = mayRead && !hasPassed ? await etcd.status(signal) : before;
-  const { clusterId, revision, leaderId, isLearner } = status;
+  const { clusterId, revision, leaderId, isLearner, errors } = status;
   const asVoter = leaderId === null ? 'no-leader' : hasPassed ? 'quorum' : 'leader';
+  const health = alarmsIn(errors).some(isMoveAlarm) ? 'fenced' : isLearner ? 'learner' : asVoter;
+  return { ...directReportOf(url, health, clusterId), revision: BigInt(revision), raft: raftOf(status) };
+}
+
+export function directReportOf(url: string, health: Health, clusterId: string | null): MemberReport {
   return {
-    ...{ cluster: null, slot: null, seat: null, epoch: null, clusterId },
-    revision: BigInt(revision),
-    health: isLearner ? 'learner' : asVoter,
-    ageMs: 0,
-    ...{ raft: raftOf(status), sequence: null, handover: null },
+    ...{ cluster: null, slot: null, seat: null, epoch: null, clusterId, revision: 0n },
+    ...{ health, ageMs: 0, raft: null, sequence: null, handover: null },
     reads: {
-      process: isLearner ? null : url,
+      process: health === 'learner' || health === 'fenced' ? null : url,
       isBusy: false,
-      passAgeMs: hasPassed ? 0 : null,
+      passAgeMs: health === 'quorum' ? 0 : null,
       appliedIndex: null,
     },
   };

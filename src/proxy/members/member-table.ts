@@ -8,11 +8,11 @@ import {
   VIEW_MEMBERS_MAX,
 } from '../../protocol/api/endpoint-view.ts';
 import { ServingJudge } from '../../protocol/serving.ts';
-import { type MemberAddress, memberAddressSchema, socketAddressOf } from './address.ts';
+import { bareAddress, type MemberAddress, memberAddressSchema, socketAddressOf } from './address.ts';
 import { type FollowedEpoch, isPassedOver, RESET_HINT, withReports, withView } from './followed-epoch.ts';
 import { type LeaderChange, LeaderChanges } from './leader-changes.ts';
 import { knowsLeader } from './member-report.ts';
-import { type KnownMember, latestReport, type Routing } from './routing.ts';
+import { type Hold, type KnownMember, latestReport, type Routing } from './routing.ts';
 
 const addresses = z.array(memberAddressSchema).max(VIEW_MEMBERS_MAX).default([]);
 
@@ -74,6 +74,7 @@ export class MemberTable {
   #ignored: { readonly view: EndpointView; readonly from: string } | null = null;
   #areSourcesTried = false;
   #isOpen = false;
+  #hold: Hold | undefined;
 
   constructor(options: MemberTableOptions) {
     this.#options = options;
@@ -83,6 +84,7 @@ export class MemberTable {
     const { view, followed } = options.saved;
     if (followed !== undefined) this.#followed = { ...followed, revision: 0n };
     if (view !== null) this.#followed = withView(this.#followed, view);
+    this.#noteHold();
     this.#listMembers();
   }
 
@@ -103,14 +105,23 @@ export class MemberTable {
   routing(): Routing {
     const followed = this.#isOpen ? this.#followed : null;
     const [nowMs, realNowMs] = [this.#clock.monotonicMs(), this.#options.clock.monotonicMs()];
-    return { members: this.#members, followed, leadership: this.#leadership, nowMs, realNowMs };
+    return {
+      members: this.#members,
+      followed,
+      leadership: this.#leadership,
+      hold: this.#hold,
+      nowMs,
+      realNowMs,
+    };
   }
 
   offerView(view: EndpointView, from: string): void {
     const current = this.#known.view;
     const isOtherCluster = current !== null && current.cluster !== view.cluster;
     const [before, followed] = [this.#ignored, this.#followed];
-    if (isOtherCluster || view.epoch < (current?.epoch ?? 0)) this.#ignored = { view, from };
+    // A move may be set up anew, and both clusters then stand for the same etcd.
+    if (isOtherCluster && current.clusterId === view.clusterId) this.#accept(view, from);
+    else if (isOtherCluster || view.epoch < (current?.epoch ?? 0)) this.#ignored = { view, from };
     else if (current !== null && compareViews(view, current) < 0) this.#older = view.members;
     else this.#accept(view, from);
     if (this.#followed === followed && isPassedOver(followed, view)) {
@@ -154,7 +165,9 @@ export class MemberTable {
       );
       member.judge.note(report.reads, askedAtMs, others);
     }
-    if (report?.cluster != null && report.cluster === this.#followed?.cluster) this.#heardAtMs = askedAtMs;
+    const isOld = member.address.oldCluster !== undefined && report?.clusterId === this.#followed?.clusterId;
+    if (isOld || (report?.cluster != null && report.cluster === this.#followed?.cluster))
+      this.#heardAtMs = askedAtMs;
     if (report === null || report.clusterId === this.#followed?.clusterId) {
       const change = this.#leadership.note(member, this.#clock.monotonicMs());
       if (change !== null) this.#options.onNewLeader(change);
@@ -175,6 +188,15 @@ export class MemberTable {
     this.#ignored = null;
     this.#isOpen = true;
     this.#follow(withView(this.#followed, view));
+    this.#noteHold();
+  }
+
+  /** A hold ends by the proxy's own clock, so that clients do not depend on the scheduler (rule M4). */
+  #noteHold(): void {
+    const [wanted, nowMs] = [this.#known.view?.old?.hold, this.#clock.monotonicMs()];
+    if (wanted == null) this.#hold &&= { ...this.#hold, untilMs: NEVER };
+    else if (wanted.id !== this.#hold?.id)
+      this.#hold = { id: wanted.id, untilMs: nowMs + wanted.forMs, patientUntilMs: nowMs + 2 * wanted.forMs };
   }
 
   #reconsider(): void {
@@ -209,7 +231,8 @@ export class MemberTable {
 
   #listMembers(): void {
     const { view, master, dns } = this.#known;
-    const inView: readonly MemberAddress[] = view?.members ?? [];
+    const old = view?.old?.clients.map((url) => ({ ...bareAddress(url, null), oldCluster: view.clusterId }));
+    const inView: readonly MemberAddress[] = [...(old ?? []), ...(view?.members ?? [])];
     const all = [...inView, ...this.#older, ...master, ...dns];
     const { localHosts } = this.#options;
     const isLocal = ({ client }: MemberAddress): boolean => localHosts.includes(socketAddressOf(client).host);

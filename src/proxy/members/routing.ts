@@ -32,9 +32,20 @@ export interface Routing {
   readonly members: readonly KnownMember[];
   readonly followed: FollowedEpoch | null;
   readonly leadership: LeaderVerdicts;
+  /** The latest hold of a move. It has ended once `untilMs` has passed. */
+  readonly hold?: Hold | undefined;
   readonly nowMs: number;
   readonly realNowMs: number;
 }
+
+export interface Hold {
+  readonly id: string;
+  readonly untilMs: number;
+  /** No waiting client is turned away before this. The new members may start long after the hold's limit. */
+  readonly patientUntilMs: number;
+}
+
+export const isHolding = ({ hold, nowMs }: Routing): boolean => hold !== undefined && nowMs < hold.untilMs;
 
 /** What follows from the changes of leader. */
 export interface LeaderVerdicts {
@@ -65,6 +76,8 @@ export type MemberState =
   | 'unreachable'
   | 'other-cluster'
   | 'old-epoch'
+  | 'not-started'
+  | 'held'
   | 'stalled'
   | 'deposed'
   | Exclude<Health, 'quorum' | 'leader'>;
@@ -81,13 +94,15 @@ const isDraining = (member: KnownMember): boolean =>
 export function stateOf(member: KnownMember, routing: Routing): MemberState {
   const { followed, leadership, nowMs, realNowMs } = routing;
   const report = latestReport(member);
+  if (member.address.oldCluster !== undefined && isHolding(routing)) return 'held';
   if (report === null) return member.check === null ? 'unchecked' : 'unreachable';
   if (followed === null) return knowsLeader(report) ? 'unchecked' : 'no-leader';
   const { seat } = member.address;
   if (report.cluster !== null && report.cluster !== followed.cluster) return 'other-cluster';
   // The supervisor's port now belongs to another member, whose client port may be different.
   if (seat !== null && report.seat !== seat) return 'unreachable';
-  if (report.epoch !== null && report.epoch !== followed.epoch) return 'old-epoch';
+  if (report.epoch !== null && report.epoch !== followed.epoch)
+    return followed.epoch === 0 ? 'not-started' : 'old-epoch';
   if (report.health !== 'quorum' && report.health !== 'leader') return report.health;
   if (report.clusterId === null) return 'down';
   if (report.clusterId !== followed.clusterId) return 'other-cluster';
@@ -127,7 +142,7 @@ export function areClientPortsClosed(routing: Routing): boolean {
 }
 
 /** Why the proxy ends the connections to a member. */
-export type Eviction = 'old-epoch' | 'leader-lost' | 'member-leaving' | 'member-failing';
+export type Eviction = 'old-epoch' | 'leader-lost' | 'member-leaving' | 'member-failing' | 'cut-over';
 
 /**
  * Returns `null` if the connections may stay. They stay even on a failing member if no better member exists.
@@ -139,6 +154,7 @@ export function evictionOf(member: KnownMember, clusterId: string | null, routin
   if (!routing.members.includes(member)) return 'member-leaving';
   const state = stateOf(member, routing);
   if (state === 'serving') return null;
+  if (state === 'held' || state === 'fenced') return 'cut-over';
   const isBetter = (other: KnownMember): boolean =>
     latestReport(other)?.health === 'quorum' &&
     !hasJustFailed(other, routing) &&

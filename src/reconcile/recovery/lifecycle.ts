@@ -25,6 +25,7 @@ export function openRecovery(pass: Pass, fates: readonly MemberFate[], request: 
   record.recovery = {
     ...newRecovery({ ...request, cluster: record.cluster, epoch: nextEpochOf(pass), freshId, wallMs }),
     ...request,
+    step: rulesOf(request).steps[0],
     times: request.kind === 'quorum-loss' ? [{ step: 'detect', tookMs: detectMs }] : [],
     members: fates.map(({ seat: { id, slot, hostname }, hasDisk, isElsewhere, fate, evidence }) => ({
       slot,
@@ -39,7 +40,7 @@ export function openRecovery(pass: Pass, fates: readonly MemberFate[], request: 
 }
 
 /**
- * Returns the epoch that a recovery will start. With `--initial-snapshot`, this is the first epoch, which has not been
+ * Returns the epoch that a recovery will start. With another cluster's data, this is the first epoch, which has not been
  * used yet.
  */
 export function nextEpochOf({ record: { epoch } }: Pass): number {
@@ -58,6 +59,10 @@ function timesOf({ times, step, stepStartedAtMs }: Recovery, wallMs: number): Re
   const tookMs = Math.max(0, wallMs - stepStartedAtMs);
   if (times.every((one) => one.step !== step)) return [...times, { step, tookMs }];
   return times.map((one) => (one.step === step ? { step, tookMs: one.tookMs + tookMs } : one));
+}
+
+export function tookMsOf({ seen }: Pass, recovery: Recovery): number {
+  return timesOf(recovery, seen.wallMs).reduce((sum, { tookMs }) => sum + tookMs, 0);
 }
 
 /**

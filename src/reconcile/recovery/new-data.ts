@@ -194,6 +194,7 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
   const message = `${founders.length} of ${seats.length} members have written their data directory`;
   if (founders.length < seats.length)
     return recovering(problem === null ? message : `${message}; ${problem}`);
+  if (recovery.step !== rulesOf(recovery).steps.at(-1)) return 'done';
   // The loss bound may have grown since the file was fetched (invariant E2).
   const excess = objectionToFile(pass, recovery);
   if (excess !== null) return { state: 'asking', message: excess };

@@ -31,23 +31,29 @@ export function replaceUnusableSeats(pass: Pass, { members }: Recovery, fates: r
   }
 }
 
-/**
- * If the recovery creates the whole cluster, replaces seats that differ from the configured version or etcd options.
- * The operator may have changed those because the data needs a newer etcd or a higher quota, and no update can run yet.
- */
+/** Only a recovery that creates the whole cluster can replace its seats. */
 export function replaceOutdatedSeats(pass: Pass, recovery: Recovery): void {
+  if (recovery.members.length > 0 || !retireOutdatedSeats(pass)) return;
+  recovery.rejected = [];
+  startNextAttempt(pass, recovery);
+}
+
+/**
+ * Before the first start, retires the seats that differ from the configured version or etcd options, and returns whether
+ * there were any. The operator may have changed those because the data needs a newer etcd or a higher quota, and no update
+ * can run yet.
+ */
+export function retireOutdatedSeats(pass: Pass): boolean {
   const { spec, record } = pass;
   const isBlank = (seat: DraftSeat): boolean => {
     const status = liveStatus(pass, seat);
     return seat.data === null && status?.identity === null && status.dataProblem === null;
   };
   // Replace all seats at once, because a new seat takes its version from the others.
-  if (recovery.members.length > 0 || !record.seats.every(isBlank)) return;
+  if (!record.seats.every(isBlank)) return false;
   const outdated = record.seats.filter(({ pinned }) => !isSamePinned(pinned, spec));
-  if (outdated.length === 0) return;
   for (const seat of outdated) retire(pass, seat, 'the configuration has changed before the first start');
-  recovery.rejected = [];
-  startNextAttempt(pass, recovery);
+  return outdated.length > 0;
 }
 
 /** Returns the seats that are ready to receive the recovered data, at most one per slot. */

@@ -3,6 +3,7 @@ import type { BuildSource } from '../../protocol/recovery/jobs.ts';
 import { compareLogs } from '../members/seat-data.ts';
 import type { Pass } from '../pass.ts';
 import { archiveEndOf } from '../places/survey.ts';
+import { isMove } from '../recovery-kinds.ts';
 import { bestEarlierDisk, type EarlierDisk, earlierDiskOf, sourceIdOf } from './old-sources.ts';
 import { isRejected, type ReadDisk, rankedDisks, withoutCorrupt } from './sources.ts';
 
@@ -56,6 +57,7 @@ function earlierSource({ seen }: Pass, disk: EarlierDisk, addArchive: boolean): 
 /** Returns the source that every member can read. */
 function sharedSourceOf(pass: Pass, { kind, choice, point, read }: Recovery): BuildSource | null {
   if (kind === 'initial-snapshot') return { kind };
+  if (isMove({ kind })) return { kind: 'initial-snapshot', isMove: true };
   if (choice === 'disks') return null;
   if (point !== null) return { kind: 'archive', ...point };
   const end = archiveEndOf(pass);

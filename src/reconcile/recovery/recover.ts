@@ -9,6 +9,7 @@ import { rulesOf, type StepOutcome, stalled } from '../recovery-kinds.ts';
 import { tlsObstacle } from '../tls/archived-state.ts';
 import { fatesOf, type MemberFate } from './fates.ts';
 import { cancelRecovery, countStall, enterStep } from './lifecycle.ts';
+import { awaitFence, awaitQuiet, compareAndCommit, holdRequests } from './move-steps.ts';
 import { buildFile, fetchFile, writeDrafts } from './new-data.ts';
 import { replaceOutdatedSeats, replaceUnusableSeats } from './new-seats.ts';
 import { archiveDisks, readLogs } from './old-data.ts';
@@ -99,6 +100,10 @@ const STEPS: Readonly<Record<RecoveryStep, Step>> = {
   build: buildFile,
   fetch: fetchFile,
   'write-drafts': writeDrafts,
+  hold: holdRequests,
+  quiet: awaitQuiet,
+  fence: awaitFence,
+  compare: compareAndCommit,
 };
 
 /** The archive is a source, and also shows whether another scheduler has started a later epoch (invariant S6). */

@@ -31,6 +31,10 @@ export function describePoint({ epoch, target, full }: ArchivePoint): string {
 function describeSource(pass: Pass, recovery: Recovery): string {
   const { kind, point, choice, by } = recovery;
   if (kind === 'initial-snapshot') return 'the cluster was created from --initial-snapshot';
+  if (kind === 'move-in') {
+    const { clusterId, cutOver } = pass.record.move ?? {};
+    return `the old cluster ${clusterId} was fenced by the alarm ${cutOver?.alarm}, and had the same revision, hash and users`;
+  }
   if (point !== null) return `${by} requested a restore to ${describePoint(point)}`;
   const builder = seatsOf(pass.record).find(({ id }) => id === recovery.builder?.seat);
   if (builder !== undefined && recovery.builder?.earlierEpoch !== undefined)

@@ -1,3 +1,5 @@
+import type { MoveReport } from '../../protocol/api/proxy-report.ts';
+import type { CutOver } from '../../protocol/record/move.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import type { Survey } from '../places/sight.ts';
@@ -18,6 +20,49 @@ export interface RecoveryRequests {
   readonly survey: string | null;
   /** Download this data file from the seat's supervisor, and archive it as a full backup of the current epoch. */
   readonly archiveFile: { readonly id: string; readonly seat: Seat; readonly file: DataFile } | null;
+  /** Present while the record has a move. */
+  readonly old?: OldEtcdRequest;
+}
+
+/** Changes and reads the old cluster of a move, and then looks at it. Each new ID starts anew. */
+export interface OldEtcdRequest {
+  readonly id: string;
+  /** Whether clients wait for the answer. */
+  readonly isUrgent: boolean;
+  /** The member IDs of CORRUPT alarms. */
+  readonly raise?: string;
+  readonly lift?: readonly string[];
+  readonly reads?: 'hash' | 'users';
+}
+
+export interface OldAnswer extends OldEtcdRequest {
+  /** The monotonic time at which the quorum was asked, or at which the request failed. */
+  readonly atMs: number;
+  /** Whether any member has answered, with or without a quorum. */
+  readonly isRunning: boolean;
+  /** `null` if the request has failed. It then has a `problem`. */
+  readonly state: OldState | null;
+  readonly problem?: string;
+}
+
+/** What a quorum of the old cluster has confirmed. */
+export interface OldState extends Pick<CutOver, 'hashed'> {
+  readonly clusterId: string;
+  readonly version: string;
+  readonly revision: string;
+  /** The member IDs of all alarms. */
+  readonly alarms: readonly string[];
+  /** The first answer to the same request. */
+  readonly first: { readonly revision: string; readonly ageMs: number };
+  /** `null` if etcd does not tell. */
+  readonly users?: { readonly isEnabled: boolean; readonly revision: string } | null;
+  readonly hasElections?: boolean;
+}
+
+/** A proxy that has just said that it follows the old cluster. */
+export interface MovingProxy extends MoveReport {
+  readonly id: string;
+  readonly address: string;
 }
 
 export const NO_REQUESTS: RecoveryRequests = {
@@ -54,6 +99,9 @@ export interface RecoveryObservation {
   readonly survey: ({ readonly id: string } & Survey) | null;
   /** The final result of the latest `archiveFile` request. */
   readonly archivedFile: { readonly id: string; readonly problem: string | null } | null;
+  /** The latest answer of the old cluster of a move, to whichever request. */
+  readonly old?: OldAnswer | undefined;
+  readonly proxies?: readonly MovingProxy[];
 }
 
 export const NO_RESULTS: RecoveryObservation = {

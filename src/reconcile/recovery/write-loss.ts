@@ -9,6 +9,7 @@ import { isCorrupt } from '../losses.ts';
 import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
 import { PLACE_WORDS } from '../places/sight.ts';
 import { archiveEndOf, unreadBeside } from '../places/survey.ts';
+import { isMove } from '../recovery-kinds.ts';
 import { isTooOldForRecovery } from '../versions/older-supervisors.ts';
 import type { MemberFate } from './fates.ts';
 import { earlierDiskChoices } from './old-sources.ts';
@@ -92,7 +93,8 @@ export function lossOfRecovery(pass: Pass, recovery: Recovery): WriteLoss {
 }
 
 export function riskOfRecovery(pass: Pass, recovery: Recovery): Risk {
-  if (recovery.kind !== 'quorum-loss') return { loss: { kind: 'requested' } };
+  // A move is committed only if the data equals the old cluster's (rule M3).
+  if (recovery.kind !== 'quorum-loss') return { loss: { kind: isMove(recovery) ? 'complete' : 'requested' } };
   return riskOf(pass, recoveredDisksOf(pass, recovery), recovery.file?.committedRevision ?? null);
 }
 

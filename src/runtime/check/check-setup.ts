@@ -1,16 +1,22 @@
 import { access, constants } from 'node:fs/promises';
 import { withDeadline } from '../../base/deadline.ts';
 import { DAY_MS } from '../../base/duration.ts';
+import { reachOld } from '../../framework/recovery/old-etcd.ts';
 import { memorySharesOf } from '../../framework/tasks/member-task.ts';
 import { judgeVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { formatSize } from '../../protocol/options/option-kinds.ts';
 import { mistakesOf } from '../../protocol/options/option-mistakes.ts';
 import { warningsOf } from '../../protocol/options/option-warnings.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { alarmsIn } from '../../protocol/record/move.ts';
 import { AUTHORITY_NOTICE_MS } from '../../protocol/tls/authority.ts';
+import { objectionToOld } from '../../reconcile/recovery/old-etcd.ts';
 import { readManifest } from '../artifact/manifest.ts';
 import { findEtcdFor } from '../artifact/member-artifact.ts';
+import { openOldEtcd } from '../http/old-etcd.ts';
+import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
+import { openPasswordFile } from '../password/password-file.ts';
 import { assertCurrent, readGivenAuthority } from '../tls/given-authority.ts';
 import { type CheckLine, failureOf, type Judged, judged, type SetupCheck } from './check-line.ts';
 import { judgeMaster, judgePermissions, readMesos } from './check-master.ts';
@@ -47,6 +53,11 @@ export async function checkSetup(options: SchedulerOptions, signal: AbortSignal)
       bounded(() => checkGivenCa(options)),
     ),
     about('etcd', '--etcd-binary or --artifact-file', etcd),
+    about(
+      'options',
+      '--move-from and its files',
+      bounded((within) => checkOldCluster(options, within)),
+    ),
     about('master', '--master, and that the masters run', mesos.then(judgeMaster)),
     about('permissions', '--principal', mesos.then(judgePermissions, unseen)),
     about('agents', '--placement', mesos.then(judgeRoom, unseen)),
@@ -91,6 +102,21 @@ async function checkGivenCa(options: SchedulerOptions): Promise<readonly Judged[
     isLasting
       ? judged('passed', observed)
       : judged('warning', observed, 'Ask for a CA that lasts for years.'),
+  ];
+}
+
+async function checkOldCluster(options: SchedulerOptions, signal: AbortSignal): Promise<readonly Judged[]> {
+  const [{ moveFrom: from, etcdPasswordFile }, clock] = [options, createSystemClock()];
+  if (from === null) return [];
+  const password = await openPasswordFile(etcdPasswordFile, clock, createLogger({ level: 'silent' }));
+  const old = await openOldEtcd(options, clock, password?.login);
+  const ports = { clock, recovery: { oldMember: old.member } };
+  const { status } = await reachOld(ports, { from, clusterId: null }, signal).finally(old.close);
+  const objection = objectionToOld({ ...status, alarms: alarmsIn(status.errors) }, null);
+  return [
+    objection === null
+      ? judged('passed', `the old cluster ${status.clusterId} runs etcd ${status.version}, and has a quorum`)
+      : judged('failed', objection, 'See docs/migrate.md. After a move, remove --move-from.'),
   ];
 }
 

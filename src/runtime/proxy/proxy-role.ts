@@ -11,6 +11,7 @@ import { heldSchema } from '../../proxy/certificate/certificate-keeper.ts';
 import { savedMembersSchema } from '../../proxy/members/member-table.ts';
 import { createProxy } from '../../proxy/proxy.ts';
 import { createProxyApi } from '../../proxy/proxy-api.ts';
+import { type MoveOptions, openOldEtcd } from '../http/old-etcd.ts';
 import { createLogger, type LogLevel } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
@@ -21,7 +22,7 @@ import { openProxyMachine } from './proxy-machine.ts';
 import { openSources, type SourceOptions } from './proxy-sources.ts';
 import { openSavedFile } from './saved-file.ts';
 
-export interface ProxyRoleOptions extends SourceOptions {
+export interface ProxyRoleOptions extends SourceOptions, MoveOptions {
   readonly listen: readonly ListenAddress[];
   /** If `null`, the proxy holds no certificate. */
   readonly tokenFile: string | null;
@@ -69,8 +70,9 @@ export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): 
   const { zone, allowedOrigins } = options;
   const openFilesMax = readOpenFilesLimit();
   const connectionsMax = fitConnections(options.connectionsMax, openFilesMax, log);
+  const old = options.moveFrom === null ? undefined : await openOldEtcd(options, machine.clock);
   const proxy = createProxy(
-    { ...machine, log, zone, connectionsMax, allowedOrigins, saved: saved.initial, save },
+    { ...machine, old, log, zone, connectionsMax, allowedOrigins, saved: saved.initial, save },
     sources,
   );
   const listeners = await listenForClients(options.listen, {
@@ -105,7 +107,14 @@ export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): 
   signal.addEventListener('abort', listeners.close);
   if (signal.aborted) listeners.close();
   await proxy.run(signal);
-  await Promise.all([api.close(), saved.close(), certificate?.close(), sources.close(), machine.close()]);
+  await Promise.all([
+    api.close(),
+    saved.close(),
+    certificate?.close(),
+    sources.close(),
+    machine.close(),
+    old?.close(),
+  ]);
   log.info('proxy stopped');
 }
 

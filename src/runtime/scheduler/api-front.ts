@@ -192,6 +192,7 @@ function activeApiOf(
     programOutputs: options.programOutputs,
     diagnostics: monitoring.diagnostics,
     noteProxy: monitoring.noteProxy,
+    noteMovingProxy: (proxy) => source?.scheduler()?.noteMovingProxy(proxy),
     logger: log,
   });
 }

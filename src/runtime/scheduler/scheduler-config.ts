@@ -66,6 +66,8 @@ export function schedulerConfigOf(
       etcd: etcdOptionsOf(options),
       resources: { cpus: options.cpus, memMb: options.memMb, diskMb: options.diskMb },
       allowsDrills: options.allowDrills === 'true',
+      moveFrom: options.moveFrom ?? undefined,
+      hasPassword: options.etcdPasswordFile !== null,
       updateStrategy: options.updateStrategy,
       updateStepTimeoutMs: options.updateStepTimeoutMs,
       tls: {

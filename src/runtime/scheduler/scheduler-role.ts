@@ -16,6 +16,7 @@ import type { EtcdProgram } from '../artifact/etcd-program.ts';
 import { findEtcdFor, prepareMemberArtifact } from '../artifact/member-artifact.ts';
 import { SCHEDULER_LOG_LINES } from '../diagnostics/own-diagnostics.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
+import { type OldEtcd, openOldEtcd } from '../http/old-etcd.ts';
 import { rotateLogs } from '../log/log-rotation.ts';
 import { createLogger } from '../log/logger.ts';
 import { createRecentLines, type RecentLines } from '../log/recent-lines.ts';
@@ -131,6 +132,7 @@ async function runWith(
     fence: fenceCommand === null ? null : await fenceCommandOf(fenceCommand, outputs),
     checkPower: powerCheckCommand === null ? null : await powerCheckOf(powerCheckCommand, outputs),
   };
+  const old = await openOldEtcd(options, clock, password?.login);
   const state = await openSchedulerState(options, log);
   const ended = new AbortController();
   if (sandbox !== undefined) void rotateLogs({ directory: sandbox, clock, log }, ended.signal);
@@ -148,6 +150,7 @@ async function runWith(
         archive,
         password,
         hostCommands,
+        old,
         outputs,
         connectionsMax,
         state,
@@ -159,7 +162,7 @@ async function runWith(
     );
   } finally {
     ended.abort();
-    await Promise.all([state.close(), tls.close()]);
+    await Promise.all([state.close(), tls.close(), old.close()]);
   }
 }
 
@@ -188,6 +191,7 @@ interface Parts {
   readonly archive: ArchiveAccess | null;
   readonly password: SchedulerPorts['password'];
   readonly hostCommands: Pick<RecoveryPorts, 'fence' | 'checkPower'>;
+  readonly old: OldEtcd;
   readonly outputs: ProgramOutputs;
   readonly connectionsMax: number;
   readonly state: SchedulerState;
@@ -288,7 +292,7 @@ async function keepServing(log: Logger, signal: AbortSignal): Promise<void> {
 }
 
 function portsOf(
-  { options, log, access, archive, password, hostCommands, state, tls, clock }: Parts,
+  { options, log, access, archive, password, hostCommands, old, state, tls, clock }: Parts,
   schedulerUrl: string,
   transports: { readonly memberTransport: HttpTransport; readonly masterTransport: HttpTransport },
 ): ActiveSchedulerOptions['ports'] {
@@ -309,6 +313,7 @@ function portsOf(
       schedulerUrl,
       probe: probePort,
       ...hostCommands,
+      oldMember: old.member,
       initialSnapshot: initialSnapshotOf(options, { transport: memberTransport, clock }),
     },
   };

@@ -146,10 +146,26 @@ async function schedulerFiles(setup: Setup, { runWith }: Facts): Promise<Files> 
   return { [DCOS_FILE]: jsonText(await packageOptionsOf(setup, { scheduler })) };
 }
 
-async function proxyFiles({ options: { frameworkName, masterUrls, masterCaFile } }: Setup): Promise<Files> {
+/** The files that a proxy shares with the scheduler. */
+const FOR_PROXIES = ['masterCaFile', 'moveFromCaFile', 'moveFromCertificateFile', 'moveFromKeyFile'] as const;
+
+async function proxyFiles({ options, files }: Setup): Promise<Files> {
+  const { frameworkName, masterUrls, moveFrom } = options;
   const service = serviceOf('proxy', frameworkName);
+  const shared = FOR_PROXIES.filter((key) => key in files);
+  const copies: Record<string, string> = {};
+  for (const key of shared)
+    copies[`${PROXY_FOLDER}/${files[key]}`] = await readSecretText(
+      `--${optionSpec(key).name}`,
+      options[key] ?? '',
+    );
   const values = {
-    ...valuesOf({ frameworkName, masterUrls, masterCaFile: masterCaFile && 'master-ca' }),
+    ...valuesOf({
+      frameworkName,
+      masterUrls,
+      moveFrom,
+      ...Object.fromEntries(shared.map((key) => [key, files[key]])),
+    }),
     'proxy-token-file': 'proxy.token',
     'data-dir': `/var/lib/${service}`,
     // A folder below /run would be replaced at each restart, and a container that has mounted it would lose the socket.
@@ -158,8 +174,6 @@ async function proxyFiles({ options: { frameworkName, masterUrls, masterCaFile }
   return {
     [`${PROXY_FOLDER}/${PROXY_FILE}`]: jsonText(values),
     [`${PROXY_FOLDER}/${service}.service`]: await unitOf('proxy', service),
-    ...(masterCaFile && {
-      [`${PROXY_FOLDER}/master-ca`]: await readSecretText('--master-ca-file', masterCaFile),
-    }),
+    ...copies,
   };
 }

@@ -66,15 +66,19 @@ export async function startCluster(request: StartRequest): Promise<void> {
   assertComplete(setup);
   for (const gap of gapsOf(setup)) say(gap);
   const started = await launch(setup, request);
-  const { archive } = await awaitServing(started);
-  if (archive !== null && archive.lastVerification === null) step(...started.command('backup', 'now'));
+  const { archive, move } = await awaitServing(started);
+  const awaitsMove = move?.state === 'waiting';
+  if (!awaitsMove && archive !== null && archive.lastVerification === null)
+    step(...started.command('backup', 'now'));
   // Otherwise a scheduler that loses its state later would restore without being asked to.
   if (flags.length > 0)
     await awaitServing(await launch(await readSetup(directory), { ...request, flags: [] }));
   const hasUnit = ![DCOS_FILE, MARATHON_FILE].some((name) => existsSync(path.join(directory, name)));
   if (hasUnit) say(`Clients connect to ${await startProxy(proxy)}`);
   process.stdout.write(outputOf(...started.command('status')));
-  say(`Next: ${lineOf(['etcd-mesos', 'drill', 'run', 'lose-majority', '--config', directory])}`);
+  if (awaitsMove) say('Move each client to a proxy, one at a time. See docs/migrate.md.');
+  const next = awaitsMove ? ['move-in', 'cut-over'] : ['drill', 'run', 'lose-majority'];
+  say(`Next: ${lineOf(['etcd-mesos', ...next, '--config', directory])}`);
 }
 
 /** With its record, a scheduler ignores `--bootstrap`, and it may be the one that a living cluster depends on. */
@@ -165,6 +169,8 @@ async function awaitServing({ command, log, hasEnded }: Started): Promise<Publis
     const view = printed.startsWith('{') ? publishedViewSchema.parse(JSON.parse(printed)) : null;
     if (view?.health.state === 'degraded') degradedPolls += 1;
     if (view !== null && (view.health.state === 'healthy' || degradedPolls > DEGRADED_POLLS_MAX)) return view;
+    // The old cluster of a move serves, and the members wait for an operator.
+    if (view?.endpointView?.old && view.members.every(({ phase }) => phase === 'idle')) return view;
     const absent = { code: 'absent', message: `no scheduler answers yet; see ${lineOf(log)}` };
     for (const { code, message } of view === null ? [absent] : view.blocked) {
       if (code === 'archive-in-use')

@@ -54,7 +54,11 @@ async function served() {
     tickets,
     record: () => current,
     archiving: { openSource: () => Promise.resolve(archive) },
-    recovery: { initialSnapshot: { place: 'a.db', check: () => Promise.resolve(), open } },
+    recovery: {
+      initialSnapshot: { place: 'a.db', check: () => Promise.resolve(), open },
+      oldMember: () => Promise.reject(new Error('there is no move')),
+    },
+    clock,
   });
   const transport = createHttpTransport();
   onTestFinished(async () => {

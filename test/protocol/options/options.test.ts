@@ -356,6 +356,26 @@ const TABLE: Record<FlagKey, { good: [string, unknown][]; bad: string[]; with?: 
     bad: [''],
     with: ['--initial-snapshot=/mnt/other'],
   },
+  moveFrom: {
+    good: [
+      ['http://10.0.0.1:2379', ['http://10.0.0.1:2379']],
+      [
+        'HTTPS://A.example:2379/, https://[::1]:2379,https://a.example:2379',
+        ['https://a.example:2379', 'https://[::1]:2379'],
+      ],
+    ],
+    bad: [
+      '',
+      '10.0.0.1:2379',
+      'http://10.0.0.1',
+      'http://a:2379/v3',
+      'http://root:secret@a:2379',
+      'http://a:2379,',
+    ],
+  },
+  moveFromCaFile: { good: [['/etc/ca.crt', '/etc/ca.crt']], bad: [''] },
+  moveFromCertificateFile: { good: [['/etc/client.crt', '/etc/client.crt']], bad: [''] },
+  moveFromKeyFile: { good: [['/etc/client.key', '/etc/client.key']], bad: [''] },
   autoReseed: {
     good: [
       ['false', 'false'],

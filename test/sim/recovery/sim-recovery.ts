@@ -48,6 +48,7 @@ export interface SimRecoveryOptions {
   /** Tells the power check whether a host is off. */
   readonly confirmOff: (hostname: string) => boolean;
   readonly initialSnapshot: KeyStore | undefined;
+  readonly oldMember: RecoveryPorts['oldMember'] | undefined;
 }
 
 const PROBE_TIMEOUT_MS = 1_000;
@@ -100,6 +101,7 @@ export function createSimRecovery(options: SimRecoveryOptions): SimRecovery {
           }
         : null,
       initialSnapshot: initialSnapshot === undefined ? null : snapshotFileOf(initialSnapshot),
+      oldMember: options.oldMember ?? (() => Promise.reject(new Error('there is no move'))),
     }),
     memberPorts: (fromHost) => {
       const peers = createSimMembers({ clock, network, members, fromHost });

@@ -1,0 +1,35 @@
+import type { Finding } from '../../assessment/problems.ts';
+import type { PublishedMove } from '../../protocol/api/move.ts';
+import { breachSinceCommit } from '../../reconcile/recovery/move-in.ts';
+import { obstacleOf } from '../../reconcile/recovery/move-steps.ts';
+import { latestAnswer } from '../../reconcile/recovery/old-etcd.ts';
+import type { SchedulerSnapshot } from './snapshot.ts';
+
+type Source = Pick<SchedulerSnapshot, 'record' | 'observation'>;
+
+export function moveOf({ record, observation: seen }: Source): PublishedMove | undefined {
+  if (record?.move === undefined) return undefined;
+  const { state, from, cutOver, rehearsal } = record.move;
+  const old = (seen && latestAnswer({ seen }))?.state;
+  const step = record.recovery === null ? 'aborting' : 'cutting-over';
+  return {
+    state: state === 'waiting' && cutOver !== null ? step : state,
+    from,
+    old: old == null ? null : { clusterId: old.clusterId, version: old.version, revision: old.revision },
+    proxies: (seen?.recovery.proxies ?? []).map((proxy) => {
+      const { id, address, connections } = proxy;
+      return { id, address, connections, obstacle: obstacleOf(proxy) };
+    }),
+    rehearsal,
+  };
+}
+
+export function moveWarningsOf({ record, observation: seen }: Source): readonly Finding[] {
+  const answer = seen && latestAnswer({ seen });
+  if (record?.move?.state !== 'moved' || answer?.isRunning !== true) return [];
+  const breach = answer.state && breachSinceCommit({ record }, answer.state);
+  if (breach !== null)
+    return [{ code: 'old-cluster-writable', message: `${breach}; what is written there never arrives here` }];
+  const message = `the old cluster at ${record.move.from.join(',')} still serves old data and keeps leases alive`;
+  return [{ code: 'old-cluster-runs', message }];
+}

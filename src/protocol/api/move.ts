@@ -1,0 +1,34 @@
+import * as z from 'zod';
+import { HOUR_MS, SECOND_MS } from '../../base/duration.ts';
+import { PROXIES_MAX, rehearsalSchema } from '../record/move.ts';
+
+/** The `move` field of `GET /v1/view`. */
+export const moveViewSchema = z.object({
+  /** `waiting`, `cutting-over`, `aborting`, `committed` or `moved`. */
+  state: z.string(),
+  from: z.array(z.string()),
+  /** `null` unless the old cluster's quorum has just answered. */
+  old: z.object({ clusterId: z.string(), version: z.string(), revision: z.string() }).nullable(),
+  /** The proxies that follow the old cluster. `obstacle` says why one cannot take part in a cut-over. */
+  proxies: z.array(
+    z.object({
+      id: z.string(),
+      address: z.string(),
+      connections: z.number(),
+      obstacle: z.string().nullable(),
+    }),
+  ),
+  rehearsal: rehearsalSchema.nullable(),
+});
+export type PublishedMove = z.infer<typeof moveViewSchema>;
+
+export const PAUSE_LIMITS_MS = [SECOND_MS, HOUR_MS] as const;
+
+/** The body of `POST /v1/move-in/cut-over`. */
+export const cutOverRequestSchema = z.strictObject({
+  /** The IDs of the proxies that the operator has seen. */
+  proxies: z.array(z.string().max(64)).max(PROXIES_MAX),
+  maxPauseMs: z.number().min(PAUSE_LIMITS_MS[0]).max(PAUSE_LIMITS_MS[1]),
+  allowDirectWrites: z.boolean().default(false),
+});
+export type CutOverRequest = z.infer<typeof cutOverRequestSchema>;

@@ -1,0 +1,85 @@
+import * as z from 'zod';
+import { etcdId, uint64Text, wallMs } from '../identifiers.ts';
+import { leaseCountsSchema } from '../recovery/jobs.ts';
+
+/* A move from a running etcd, the "old cluster". The rules M1 to M7 are in docs/contributing/spec/move-in.md. */
+
+export const OLD_URLS_MAX = 16;
+export const PROXIES_MAX = 256;
+export const ALARMS_MAX = 64;
+
+/** The old cluster is fenced by a CORRUPT alarm for a member ID that begins with these digits, "mov" in ASCII. */
+const ALARM_PREFIX = '6d6f76';
+const ID_DIGITS = 16;
+
+export const newAlarmId = (freshId: string): string =>
+  (ALARM_PREFIX + freshId.replaceAll('-', '')).slice(0, ID_DIGITS);
+
+/** Whether some scheduler has raised the alarm for a move. */
+export const isMoveAlarm = (memberId: string): boolean =>
+  memberId.length === ID_DIGITS && memberId.startsWith(ALARM_PREFIX);
+
+/**
+ * Returns the member IDs of the alarms in the `errors` of etcd's status. Asking for the list of alarms instead would add
+ * an entry to the log of a cluster that we only read.
+ */
+export function alarmsIn(errors: readonly string[]): string[] {
+  return errors
+    .filter((text) => /\balarm:/.test(text))
+    .map((text) => BigInt(/\bmemberID:\s*(\d+)/.exec(text)?.[1] ?? 0).toString(16));
+}
+
+export const hashedSchema = z.strictObject({
+  revision: uint64Text,
+  compactRevision: uint64Text,
+  hash: z.number().int(),
+});
+
+const cutOverSchema = z.strictObject({
+  /** The member ID of this try's alarm. It also names the hold of the proxies. */
+  alarm: etcdId,
+  pauseMsMax: z.number().min(0),
+  /** The proxies that the operator was shown. */
+  proxies: z.array(z.string()).max(PROXIES_MAX),
+  allowsDirectWrites: z.boolean(),
+  /** Stored before the alarm is raised (rule M1). */
+  isRaised: z.boolean(),
+  /** The old cluster's hash under the alarm. */
+  hashed: hashedSchema.optional(),
+});
+export type CutOver = z.infer<typeof cutOverSchema>;
+
+export const rehearsalSchema = z.object({
+  /** The ID of its recovery. */
+  id: z.string(),
+  atMs: wallMs,
+  /** How long clients are expected to wait in a cut-over. */
+  pauseMs: z.number().min(0),
+  sizeBytes: z.number().min(0),
+  leases: leaseCountsSchema,
+  /** Whether the data has the leases by which Kubernetes elects its controllers. */
+  hasElections: z.boolean(),
+});
+export type Rehearsal = z.infer<typeof rehearsalSchema>;
+
+export const moveSchema = z.strictObject({
+  /**
+   * - `waiting`: the old cluster has the data. Each rehearsal and each cut-over is a recovery in this state.
+   * - `committed`: the first epoch is stored, but none of its members is known to have started.
+   * - `moved`: our members serve the data.
+   */
+  state: z.enum(['waiting', 'committed', 'moved']),
+  /** The old cluster's client URLs. */
+  from: z.array(z.string()).max(OLD_URLS_MAX),
+  /** Pinned by the first answer. No other cluster is ever read or fenced. */
+  clusterId: etcdId.nullable(),
+  /** The generation that opened the latest recovery. */
+  generation: z.number().int(),
+  /** The alarms of the latest tries. A request that arrives late can raise one long after its try was aborted. */
+  alarms: z.array(etcdId).max(ALARMS_MAX),
+  /** Set from the operator's command on. After an abort, it is kept until the alarm is known to be lifted. */
+  cutOver: cutOverSchema.nullable(),
+  /** The latest one that has passed. */
+  rehearsal: rehearsalSchema.nullable(),
+});
+export type Move = z.infer<typeof moveSchema>;

@@ -1,0 +1,94 @@
+import type { CutOverRequest } from '../../protocol/api/move.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { ALARMS_MAX, type Move, newAlarmId } from '../../protocol/record/move.ts';
+import {
+  type AppliedCommand,
+  already,
+  answerCommand,
+  type CommandAnswer,
+  type CommandContext,
+  done,
+  refused,
+  WAIT_HINT,
+} from '../command-answers.ts';
+import type { Draft, Pass } from '../pass.ts';
+import type { Objection } from '../quorum.ts';
+import { cancelRecovery, openRecovery } from '../recovery/lifecycle.ts';
+import { obstacleOf } from '../recovery/move-steps.ts';
+import { candidatesOf } from '../recovery/new-seats.ts';
+import { latestAnswer, objectionToOld } from '../recovery/old-etcd.ts';
+import { isMove } from '../recovery-kinds.ts';
+import { isDelivered } from '../tls/certificates.ts';
+
+export type MoveCommand = { readonly kind: 'move-in'; readonly by: string } & (
+  | { readonly verb: 'rehearse' | 'abort' | 'continue' }
+  | ({ readonly verb: 'cut-over' } & CutOverRequest)
+);
+
+export function applyMoveCommand(
+  record: ClusterRecord,
+  command: MoveCommand,
+  context: CommandContext,
+): AppliedCommand {
+  return answerCommand(record, context, (pass) => {
+    const { move, recovery } = pass.record;
+    if (move === undefined)
+      return refused('there is no move', 'A move needs a new cluster whose scheduler has --move-from.');
+    if (command.verb === 'continue') return startAnyway(move);
+    if (move.state !== 'waiting')
+      return refused(
+        'the cut-over has been committed',
+        'The only way back is a snapshot of the new cluster.',
+      );
+    if (command.verb !== 'abort') return begin(pass, move, command);
+    if (!isMove(recovery)) return already('neither a cut-over nor a rehearsal is in progress');
+    cancelRecovery(pass, recovery, `${command.by} has aborted it`);
+    return done('aborted; the old cluster keeps its clients');
+  });
+}
+
+function startAnyway(move: Draft<Move>): CommandAnswer {
+  if (move.state === 'waiting')
+    return refused('no cut-over has been committed', 'Run etcd-mesos move-in cut-over.');
+  if (move.state === 'moved') return already('the new members have been started');
+  move.state = 'moved';
+  return done('the new members start with the data of the cut-over');
+}
+
+function begin(pass: Pass, move: Draft<Move>, command: MoveCommand): CommandAnswer {
+  const { record, seen } = pass;
+  if (record.recovery !== null || move.cutOver !== null)
+    return refused('another try is in progress', WAIT_HINT);
+  const isRehearsal = command.verb !== 'cut-over';
+  const objection = objectionToTry(pass, move) ?? (isRehearsal ? null : objectionToProxies(pass, command));
+  if (objection !== null) return refused(objection, 'Nothing was changed. See etcd-mesos status.');
+  if (!isRehearsal && move.rehearsal === null)
+    return refused('no rehearsal has passed', 'Run etcd-mesos move-in rehearse.');
+  const { id } = openRecovery(pass, [], { kind: isRehearsal ? 'move-rehearsal' : 'move-in', by: command.by });
+  move.generation = record.generation;
+  if (isRehearsal) return { ...done('the rehearsal has begun; it only reads the old cluster'), recovery: id };
+  const { proxies, maxPauseMs: pauseMsMax, allowDirectWrites: allowsDirectWrites } = command;
+  const alarm = newAlarmId(seen.freshId);
+  move.alarms = [...move.alarms, alarm].slice(-ALARMS_MAX);
+  move.cutOver = { alarm, pauseMsMax, proxies, allowsDirectWrites, isRaised: false };
+  return { ...done('the cut-over has begun'), recovery: id };
+}
+
+function objectionToTry(pass: Pass, { clusterId }: Move): Objection {
+  const { state = null, problem = null } = latestAnswer(pass) ?? {};
+  const objection = state === null ? problem : objectionToOld(state, null);
+  if (objection !== null || state === null || clusterId === null)
+    return objection ?? 'the old cluster has not answered yet';
+  const { size, seats, epoch } = pass.record;
+  const ready = candidatesOf(pass).filter((seat) => isDelivered(pass, seat)).length;
+  const isReady = epoch.phase === 'preparing' && ready === size && seats.length === size;
+  return isReady ? null : `${ready} of ${size} new members are ready`;
+}
+
+/** The operator has judged by the list whether all clients are behind a proxy (rule H3). */
+function objectionToProxies({ seen }: Pass, { proxies: listed }: CutOverRequest): Objection {
+  const { proxies = [] } = seen.recovery;
+  if (proxies.length !== listed.length || proxies.some(({ id }) => !listed.includes(id)))
+    return 'the proxies have changed since they were listed';
+  return proxies.flatMap((proxy) => obstacleOf(proxy) ?? [])[0] ?? null;
+}

@@ -1,0 +1,88 @@
+import { assert } from '../../src/base/assert.ts';
+import { type AlarmRequest, OLD_URLS, type OldEtcd } from './old-etcd.ts';
+import type { World } from './world.ts';
+
+/* The rules of a move, judged by what the two clusters are sent and by what they acknowledge. */
+
+/** From the scheduler's last look at the old cluster until the first new member runs. */
+const LAST_CHECK_MS = 6_000;
+
+export class MoveChecks {
+  /** The writes that clients sent through a proxy, and that failed. */
+  failedWrites = 0;
+  /** Whether an operator has agreed to lose what the old cluster has taken since the commit. */
+  isLossAccepted = false;
+  /** Whether a record with the first epoch was ever stored. */
+  isCommitted = false;
+  readonly #world: World;
+  readonly #acknowledged: { readonly key: string; readonly isOld: boolean }[] = [];
+  readonly #lifted = new Set<string>();
+  readonly #recorded = new Set<string>();
+  #violation: string | null = null;
+  #liftedByHandAtMs = Number.NEGATIVE_INFINITY;
+  #startedAtMs: number | null = null;
+  #keys = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+    void world
+      .recordWhere(({ epoch }) => epoch.phase === 'formed')
+      .then(() => Object.assign(this, { isCommitted: true }));
+  }
+
+  /** How many writes the old or the new cluster has acknowledged. */
+  count(where: 'old' | 'new'): number {
+    return this.#acknowledged.filter(({ isOld }) => isOld === (where === 'old')).length;
+  }
+
+  /** Whether nothing could have kept both clusters from taking writes. */
+  get isExcused(): boolean {
+    return this.isLossAccepted || this.#liftedByHandAtMs > (this.#startedAtMs ?? Number.NaN) - LAST_CHECK_MS;
+  }
+
+  liftedByHand(): void {
+    this.#liftedByHandAtMs = this.#world.clock.monotonicMs();
+  }
+
+  requested({ memberId, raised }: AlarmRequest): void {
+    const { move, recovery, epoch } = this.#world.record() ?? {};
+    const isOpen = move?.cutOver?.alarm === memberId && recovery != null;
+    for (const alarm of move?.alarms ?? []) this.#recorded.add(alarm);
+    if (!this.#recorded.has(memberId)) this.#violation = `M1 violated: the alarm ${memberId} is in no record`;
+    else if (raised && this.#lifted.has(memberId)) this.#violation = `M1 violated: ${memberId} is used again`;
+    else if (!raised && epoch?.phase === 'formed') this.#violation = 'M5 violated: a lift after the commit';
+    else if (!raised && isOpen) this.#violation = 'M4 violated: a lift before the abort is stored';
+    if (!raised) this.#lifted.add(memberId);
+  }
+
+  /** Returns whether the write was acknowledged. */
+  async write(old: OldEtcd, url: string): Promise<boolean> {
+    this.#keys += 1;
+    const [key, isOld] = [`moved-${this.#keys}`, OLD_URLS.includes(url)];
+    const isDone = isOld ? old.put(key) : await this.#put(url, key);
+    if (isDone) this.#acknowledged.push({ key, isOld });
+    return isDone;
+  }
+
+  async #put(url: string, key: string): Promise<boolean> {
+    const client = this.#world.etcd.connect('10.0.3.1', url);
+    const put = client.put(key, key, new AbortController().signal).finally(client.close);
+    return await put.then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /** Call often. */
+  check(): void {
+    assert(this.#violation === null, this.#violation ?? '');
+    if (this.#world.etcds().length > 0) this.#startedAtMs ??= this.#world.clock.monotonicMs();
+    assert(this.isExcused || !this.hasLostWrites, 'M3 or M5 violated: only the old cluster has a write');
+  }
+
+  get hasLostWrites(): boolean {
+    return [...this.#world.etcd.running].some(({ data, serving }) =>
+      this.#acknowledged.some(({ key, isOld }) => serving && isOld && !data.store.values.has(key)),
+    );
+  }
+}
