@@ -117,8 +117,8 @@ export function createOrderSender(options: OrderSenderOptions): OrderSender {
     if (before === undefined || clock.monotonicMs() >= before.notBeforeMs) return false;
     const { settled } = before;
     // Wait the entire delay after a failure. Do the same after a cluster-wide change, because the change may take time
-    // to reach all members.
-    if (settled === null || isClusterChange(action.body)) return true;
+    // to reach all members. A supervisor also takes a while to read the alarms anew.
+    if (settled === null || isClusterChange(action.body) || action.body.kind === 'disarm') return true;
     return settled.sequence === options.sequenceOf(settled.seat);
   };
 
