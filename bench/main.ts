@@ -16,6 +16,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   repair: async () => (await import('./deploy-repair.ts')).repair,
   profile: async () => (await import('./deploy-repair.ts')).profile,
   'log-rate': async () => (await import('./log-rate.ts')).logRate,
+  'move-in': async () => (await import('./move-in.ts')).moveInOf(sizesMib),
   offers: async () => (await import('./offers.ts')).offers,
   pause: async () => (await import('./pause.ts')).pause,
   proxy: async () => (await import('./proxy.ts')).proxy,
@@ -58,14 +59,14 @@ if (!areNamesKnown || !areSizesValid || !areCountsValid) {
   process.stderr.write(
     `usage: npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…] [--size MIB] [--rate N] [--mem MIB]\n` +
       `NAME is one of ${Object.keys(BENCHMARKS).join(', ')}; N is at least 1.\n` +
-      `--sizes lists the store sizes for recovery and undo, each from 0 to ${SIZE_MIB_MAX} MiB.\n` +
+      `--sizes lists the store sizes for recovery, move-in and undo, each from 0 to ${SIZE_MIB_MAX} MiB.\n` +
       '--size and --rate are the store size and the writes a second for day, bad-day, limits and largest.\n' +
       '--mem is the memory of each member for limits.\n',
   );
   process.exit(2);
 }
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
-if (positionals.some((name) => /^(archive|recovery|undo|day|bad-day|limits|largest)/.test(name)))
+if (positionals.some((name) => /^(archive|recovery|move-in|undo|day|bad-day|limits|largest)/.test(name)))
   await (await import('./kubernetes-writes.ts')).recordKubernetes(note);
 const results: BenchResult[] = [];
 for (const load of loaders) {

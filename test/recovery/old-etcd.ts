@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
+import type { PublishedView } from '../../src/protocol/api/view.ts';
 import type { Cleanup } from '../cleanups.ts';
 import { PHASE_MS_MAX, type Trial } from '../production/trial.ts';
 import type { ProxyProcess } from '../proxy/proxy-process.ts';
@@ -104,10 +105,13 @@ export async function startMovingProxy(
 }
 
 export async function awaitReadyToMove(trial: Trial): Promise<void> {
-  await until('the new members and the proxies', PHASE_MS_MAX, async () => {
-    const { move, members, blocked, endpointView, size } = await trial.scheduler().view();
-    const areProxiesReady = move?.proxies.length && move.proxies.every(({ obstacle }) => obstacle === null);
-    const areIdle = endpointView?.members.length === size && members.every(({ phase }) => phase === 'idle');
-    return areProxiesReady && areIdle && blocked.map(({ code }) => code).join() === 'move-waits';
-  });
+  await until('the new members and the proxies', PHASE_MS_MAX, async () =>
+    isReadyToMove(await trial.scheduler().view()),
+  );
+}
+
+export function isReadyToMove({ move, members, blocked, endpointView, size }: PublishedView): boolean {
+  const areProxiesReady = move?.proxies.length && move.proxies.every(({ obstacle }) => obstacle === null);
+  const areIdle = endpointView?.members.length === size && members.every(({ phase }) => phase === 'idle');
+  return areProxiesReady === true && areIdle && blocked.map(({ code }) => code).join() === 'move-waits';
 }
