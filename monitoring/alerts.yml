@@ -109,6 +109,18 @@ groups:
           description: Run etcd-mesos recover.
           runbook_url: docs/troubleshoot.md#etcdmesosrecoveryneedsoperator
 
+      - alert: EtcdMesosMoveNeedsOperator
+        expr: |
+          etcd_mesos:problems{code=~"move-needs-approval|old-cluster-fenced|old-cluster-writable"}
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosMoveNeedsOperator"}
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The move into {{ $labels.framework }} is in trouble: {{ $labels.code }}.'
+          description: Either no cluster takes writes, or two do. Run etcd-mesos status.
+          runbook_url: docs/troubleshoot.md#etcdmesosmoveneedsoperator
+
       - alert: EtcdMesosMemberDown
         expr: |
           max without (instance) (
@@ -321,7 +333,7 @@ groups:
 
       - alert: EtcdMesosWarning
         expr: |
-          etcd_mesos:problems{code!~"adopting|adoption-contradiction|adoption-incomplete|agent-draining|archive-away|archive-behind|archive-copy-behind|archive-copy-damaged|archive-copy-stalled|archive-copy-unproven|archive-format-unknown|archive-full-old|archive-full-unverified|archive-in-use|archive-incomplete|archive-refused|archive-unchecked|archive-unfenced|archive-unproven|archive-verification-failed|artifact-missing|ca-file-unused|ca-key-single|certificate-expired|cluster-open|corrupt|cure-lacks-room|decision-refused|decommission-waits|defragment-given-up|defragment-waits|deploy-paused|disk-nearly-full|disk-space-unknown|disruption-given-up|disruption-waits|downgrade-enabled|drill-failed|drill-unproven|etcd-alarm|etcd-defects|etcd-refused|foreign-member|foreign-reservations|foreign-volume|forming|launch-backs-off|launches-fail|learner-lags|loss-possible|member-away|member-failed|member-in-doubt|member-paused|member-unhealthy|member-without-place|members-differ|mesos-unchecked|mesos-unreachable|name-backs-off|needs-user|no-free-host|no-quorum|no-space|not-authorized|offers-never-fit|old-data-kept|old-disk-unread|old-scheme-open|older-supervisor|order-failed|order-refused|order-unanswered|place-incomplete|plan-stopped|proxy-cut-off|quorum-unconfirmed|quota-reached|record-in-doubt|recovering|recovery-impossible|recovery-needs-approval|recovery-paused|recovery-waits|restart-loses-data|restore-unproven|scheduler-stuck|single-member|size-waits|slow-disk|state-not-stored|supervisor-silent|surplus-kept|taking-over|tls-option-off|tls-waits|uninstall-cancelled|uninstall-stops-members|uninstall-waits|uninstalling|unknown-reservations|unknown-tasks|unsafe|update-failed|update-pending|update-refused|update-waits|volume-blank|volume-may-be-needed|voters-missing|waits-for-full|waits-for-name|waits-for-offers|waits-for-successor|waits-for-volume"}
+          etcd_mesos:problems{code!~"adopting|adoption-contradiction|adoption-incomplete|agent-draining|archive-away|archive-behind|archive-copy-behind|archive-copy-damaged|archive-copy-stalled|archive-copy-unproven|archive-format-unknown|archive-full-old|archive-full-unverified|archive-in-use|archive-incomplete|archive-refused|archive-unchecked|archive-unfenced|archive-unproven|archive-verification-failed|artifact-missing|ca-file-unused|ca-key-single|certificate-expired|cluster-open|corrupt|cure-lacks-room|decision-refused|decommission-waits|defragment-given-up|defragment-waits|deploy-paused|disk-nearly-full|disk-space-unknown|disruption-given-up|disruption-waits|downgrade-enabled|drill-failed|drill-unproven|etcd-alarm|etcd-defects|etcd-refused|foreign-member|foreign-reservations|foreign-volume|forming|launch-backs-off|launches-fail|learner-lags|loss-possible|member-away|member-failed|member-in-doubt|member-paused|member-unhealthy|member-without-place|members-differ|mesos-unchecked|mesos-unreachable|move-needs-approval|move-waits|name-backs-off|needs-user|no-free-host|no-quorum|no-space|not-authorized|offers-never-fit|old-cluster-fenced|old-cluster-unusable|old-cluster-writable|old-data-kept|old-disk-unread|old-scheme-open|older-supervisor|order-failed|order-refused|order-unanswered|place-incomplete|plan-stopped|proxy-cut-off|quorum-unconfirmed|quota-reached|record-in-doubt|recovering|recovery-impossible|recovery-needs-approval|recovery-paused|recovery-waits|restart-loses-data|restore-unproven|scheduler-stuck|single-member|size-waits|slow-disk|state-not-stored|supervisor-silent|surplus-kept|taking-over|tls-option-off|tls-waits|uninstall-cancelled|uninstall-stops-members|uninstall-waits|uninstalling|unknown-reservations|unknown-tasks|unsafe|update-failed|update-pending|update-refused|update-waits|volume-blank|volume-may-be-needed|voters-missing|waits-for-full|waits-for-name|waits-for-offers|waits-for-successor|waits-for-volume"}
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosWarning"}
         for: 15m
         labels:
@@ -333,7 +345,7 @@ groups:
 
       - alert: EtcdMesosBlocked
         expr: |
-          etcd_mesos:problems{code=~"adopting|adoption-contradiction|adoption-incomplete|agent-draining|artifact-missing|certificate-expired|cure-lacks-room|decommission-waits|defragment-given-up|defragment-waits|deploy-paused|disruption-given-up|disruption-waits|downgrade-enabled|etcd-refused|foreign-member|foreign-reservations|foreign-volume|forming|launch-backs-off|launches-fail|learner-lags|member-away|member-failed|member-in-doubt|member-paused|member-without-place|name-backs-off|needs-user|no-free-host|not-authorized|offers-never-fit|old-data-kept|old-disk-unread|older-supervisor|order-failed|order-refused|order-unanswered|place-incomplete|plan-stopped|quota-reached|record-in-doubt|recovering|recovery-paused|recovery-waits|restart-loses-data|size-waits|supervisor-silent|surplus-kept|taking-over|tls-waits|uninstall-cancelled|uninstall-stops-members|uninstall-waits|unknown-reservations|unknown-tasks|unsafe|update-failed|update-refused|update-waits|volume-blank|volume-may-be-needed|waits-for-full|waits-for-name|waits-for-offers|waits-for-successor|waits-for-volume"}
+          etcd_mesos:problems{code=~"adopting|adoption-contradiction|adoption-incomplete|agent-draining|artifact-missing|certificate-expired|cure-lacks-room|decommission-waits|defragment-given-up|defragment-waits|deploy-paused|disruption-given-up|disruption-waits|downgrade-enabled|etcd-refused|foreign-member|foreign-reservations|foreign-volume|forming|launch-backs-off|launches-fail|learner-lags|member-away|member-failed|member-in-doubt|member-paused|member-without-place|name-backs-off|needs-user|no-free-host|not-authorized|offers-never-fit|old-cluster-unusable|old-data-kept|old-disk-unread|older-supervisor|order-failed|order-refused|order-unanswered|place-incomplete|plan-stopped|quota-reached|record-in-doubt|recovering|recovery-paused|recovery-waits|restart-loses-data|size-waits|supervisor-silent|surplus-kept|taking-over|tls-waits|uninstall-cancelled|uninstall-stops-members|uninstall-waits|unknown-reservations|unknown-tasks|unsafe|update-failed|update-refused|update-waits|volume-blank|volume-may-be-needed|waits-for-full|waits-for-name|waits-for-offers|waits-for-successor|waits-for-volume"}
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosBlocked"}
         for: 15m
         labels:
@@ -345,7 +357,7 @@ groups:
 
       - alert: EtcdMesosNotice
         expr: |
-          etcd_mesos:problems{code=~"ca-file-unused|ca-key-single|cluster-open|disk-space-unknown|old-scheme-open|tls-option-off"}
+          etcd_mesos:problems{code=~"ca-file-unused|ca-key-single|cluster-open|disk-space-unknown|move-waits|old-scheme-open|tls-option-off"}
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosNotice"}
         for: 1h
         labels:

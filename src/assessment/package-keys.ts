@@ -10,6 +10,7 @@ export const PACKAGE_KEYS: Readonly<Partial<Record<OptionKey, string | null>>> =
   listen: null,
   masterUrls: 'mesos.master',
   memMb: 'node.mem',
+  moveFrom: 'recovery.move_from',
   placement: 'node.placement_constraint',
   reseedTimeoutMs: 'recovery.reseed_timeout_seconds',
   stateDir: null,

@@ -18,6 +18,7 @@ type Alert =
   | 'MemberDown'
   | 'MembersDiffer'
   | 'MesosUnreachable'
+  | 'MoveNeedsOperator'
   | 'NoQuorum'
   | 'NoUsableBackup'
   | 'Notice'

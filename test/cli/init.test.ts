@@ -1,12 +1,13 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { quote } from '../../src/base/shell-quote.ts';
 import { PROGRAM } from '../built-program.ts';
 import { skipWithout } from '../needs.ts';
+import { makePki } from '../tls/company-pki.ts';
 import { runCli } from './run-cli.ts';
 
 function newPaths(): { readonly directory: string; readonly archive: string } {
@@ -71,4 +72,26 @@ test('init writes nothing if the check fails', async () => {
   expect(stdout).toMatch(/^master +failed/m);
   expect([code, stderr]).toEqual([1, expect.stringContaining('nothing was written')]);
   expect([directory, archive].filter((name) => existsSync(name))).toEqual([]);
+});
+
+test('init gives the proxies what they need to reach the old cluster of a move', async (context) => {
+  skipWithout(context, 'openssl');
+  const { directory, archive } = newPaths();
+  const { certificate } = makePki(dirname(archive), 'old');
+  const files = { ca: certificate, certificate, key: certificate.replace(/crt$/, 'key') };
+  const { code, stderr } = await runCli([
+    ...['init', '--no-check', '--config', directory, '--master=127.0.0.1:1', '--archive', archive],
+    '--move-from=https://127.0.0.1:1',
+    ...Object.entries(files).map(([name, file]) => `--move-from-${name}-file=${file}`),
+  ]);
+  expect(code, stderr).toBe(0);
+  for (const options of [join(directory, 'options.json'), join(directory, 'proxy/proxy.json')]) {
+    const values = JSON.parse(readFileSync(options, 'utf8')) as Record<string, string>;
+    expect(values['move-from']).toBe('https://127.0.0.1:1');
+    for (const [name, file] of Object.entries(files)) {
+      const copy = join(dirname(options), values[`move-from-${name}-file`] ?? '');
+      expect(readFileSync(copy, 'utf8').trim()).toBe(readFileSync(file, 'utf8').trim());
+      expect(statSync(copy).mode & 0o077).toBe(0);
+    }
+  }
 });

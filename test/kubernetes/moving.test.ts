@@ -15,7 +15,7 @@ import { freePorts, until } from '../wait.ts';
 import { KUBERNETES_DIR, skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
 import { createKubeClient, type KubeClient } from './kube-client.ts';
 
-/* Follows "Move an existing control plane" in docs/kubernetes.md. */
+/* Follows "From a snapshot" in docs/migrate.md. */
 
 const SECRETS = '/api/v1/namespaces/shop/secrets';
 interface List {

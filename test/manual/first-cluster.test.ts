@@ -3,6 +3,8 @@ import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { quote } from '../../src/base/shell-quote.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
+import { scenarioEtcd } from '../real-etcd/binaries.ts';
+import { isReadyToMove, pkiIn, startOldCluster } from '../recovery/old-etcd.ts';
 import { seedOfTestFile } from '../sample.ts';
 import { until } from '../wait.ts';
 import { commandBlocks, isAsShown } from './command-blocks.ts';
@@ -111,4 +113,34 @@ test('one command rehearses that beside the living cluster, which notices nothin
     members: members.map(({ memberId }) => ({ memberId })),
     archive: { state: 'following' },
   });
+});
+
+test('docs/migrate.md moves in from a closed etcd with init and start, and its directory restores a lost site', async (context) => {
+  const { directory, places, run, view, startSite, wipe } = await newHost(context, userWithBuild);
+  const pki = pkiIn(directory);
+  const old = await startOldCluster(context, scenarioEtcd(), { directory: join(directory, 'old'), pki });
+  await old.etcdctl('put greeting hello');
+  const mesos = await startSite('10.0.0.1', 'first');
+  places.set('https://10.0.1.1:2379,https://10.0.1.2:2379,https://10.0.1.3:2379', old.urls.join());
+  places.set('/etc/kubernetes/pki/etcd/ca.crt', pki.ca);
+  places.set('/etc/kubernetes/pki/apiserver-etcd-client', pki.client);
+  const [setUp = '', cutOver = ''] = commandBlocks('docs/migrate.md').map(({ commands }) => commands);
+  expect(await run(`{ ${setUp} } 2>&1`)).toContain('Next: etcd-mesos move-in cut-over');
+  expect(await run(`${ETCDCTL} put greeting before --prev-kv`)).toBe('OK\ngreeting\nhello\n');
+  await until('the proxy to be ready', PHASE_MS_MAX, async () => isReadyToMove(await view()));
+  expect(await run(`echo y | { ${cutOver} }`)).toContain('no acknowledged write is lost');
+  await old.kill(0, 1, 2);
+  expect(await run(`${ETCDCTL} put greeting after --prev-kv`)).toBe('OK\ngreeting\nbefore\n');
+  await until('a first backup', PHASE_MS_MAX, async () => (await view()).recovery.last?.state === 'finished');
+
+  // The copy of the directory that an operator has kept still names the old cluster.
+  await until('the archive to catch up', PHASE_MS_MAX, async () => {
+    const { members, archive } = await view();
+    return members.every(({ revision }) => revision === '4' && archive?.archivedRevision === revision);
+  });
+  wipe();
+  await mesos.close();
+  await startSite('10.1.0.1', 'second');
+  await run(`echo y | ${restore.commands}`);
+  expect(await run(`${ETCDCTL} get greeting`)).toBe('greeting\nafter\n');
 });

@@ -95,6 +95,6 @@ export async function newHost(context: TestContext, userIn: (directory: string) 
   };
   const run = (commands: string): Promise<string> => shell(local(commands), user);
   const view = async (): Promise<PublishedView> =>
-    publishedViewSchema.parse(JSON.parse(await run('etcd-mesos status --json --config ~/etcd')));
+    publishedViewSchema.parse(JSON.parse(await run('etcd-mesos status --json --config ~/etcd || true')));
   return { directory, name, services, user, places, local, run, view, startSite, wipe };
 }

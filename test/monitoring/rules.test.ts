@@ -245,6 +245,7 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
       ArchiveStalled: { ...warning('archive-behind'), archive: sampleArchive({ lagMs: 61_000 }) },
       NoUsableBackup: warning('archive-full-old'),
       WritesMayBeLost: warning('loss-possible'),
+      MoveNeedsOperator: warning('old-cluster-writable'),
       CopyStalled: warning('archive-copy-stalled'),
       DiskNearlyFull: warning('disk-nearly-full'),
       SlowDisk: warning('slow-disk'),

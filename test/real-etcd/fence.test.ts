@@ -25,7 +25,9 @@ describe.each(etcdBinaries())('etcd $version.text', (binary) => {
       for (const { process } of victims) process.signal('SIGKILL');
       await Promise.all(victims.map(({ process }) => process.exit));
       await meanwhile?.();
-      members = await Promise.all(members.map((one) => (victims.includes(one) ? cluster.restart(one) : one)));
+      members = await Promise.all(
+        members.map(async (one) => (victims.includes(one) ? await cluster.restart(one) : one)),
+      );
     };
     /** The revision, the alarms and the result of a write, for each member. */
     const states = () =>

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { globSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
@@ -138,6 +138,9 @@ test('a cut-over that fails leaves the clients with the old cluster, and can be 
   const before = await revision();
   expect(await trial.command('move-in', 'rehearse')).toMatch(/pause +about [\d.]+s/);
   expect(await revision()).toBe(before);
+  await until('the rehearsal’s data to be deleted', PHASE_MS_MAX, () =>
+    trial.record().seats.every((seat) => globSync(`${trial.volumeOf(seat)}/**/db`).length === 0),
+  );
   expect(await trial.cli('move-in', 'cut-over')).toMatchObject({
     code: 1,
     stderr: expect.stringContaining('Nothing was changed'),

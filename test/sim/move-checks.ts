@@ -22,11 +22,17 @@ export class MoveChecks {
   #liftedByHandAtMs = Number.NEGATIVE_INFINITY;
   #startedAtMs: number | null = null;
   #keys = 0;
+  /** How many writes were acknowledged before the latest comparison began. Nothing excuses the loss of one. */
+  #beforeComparison = 0;
 
   constructor(world: World) {
     this.#world = world;
     void world
-      .recordWhere(({ epoch }) => epoch.phase === 'formed')
+      .recordWhere(({ epoch, move, recovery }) => {
+        if (recovery?.step === 'write-drafts') this.#beforeComparison = this.#acknowledged.length;
+        for (const alarm of move?.alarms ?? []) this.#recorded.add(alarm);
+        return epoch.phase === 'formed';
+      })
       .then(() => Object.assign(this, { isCommitted: true }));
   }
 
@@ -47,7 +53,6 @@ export class MoveChecks {
   requested({ memberId, raised }: AlarmRequest): void {
     const { move, recovery, epoch } = this.#world.record() ?? {};
     const isOpen = move?.cutOver?.alarm === memberId && recovery != null;
-    for (const alarm of move?.alarms ?? []) this.#recorded.add(alarm);
     if (!this.#recorded.has(memberId)) this.#violation = `M1 violated: the alarm ${memberId} is in no record`;
     else if (raised && this.#lifted.has(memberId)) this.#violation = `M1 violated: ${memberId} is used again`;
     else if (!raised && epoch?.phase === 'formed') this.#violation = 'M5 violated: a lift after the commit';
@@ -77,12 +82,19 @@ export class MoveChecks {
   check(): void {
     assert(this.#violation === null, this.#violation ?? '');
     if (this.#world.etcds().length > 0) this.#startedAtMs ??= this.#world.clock.monotonicMs();
+    assert(!this.#lacksOneOf(this.#beforeComparison), 'M3 violated: the comparison has missed a write');
     assert(this.isExcused || !this.hasLostWrites, 'M3 or M5 violated: only the old cluster has a write');
   }
 
   get hasLostWrites(): boolean {
+    return this.#lacksOneOf(this.#acknowledged.length);
+  }
+
+  #lacksOneOf(count: number): boolean {
     return [...this.#world.etcd.running].some(({ data, serving }) =>
-      this.#acknowledged.some(({ key, isOld }) => serving && isOld && !data.store.values.has(key)),
+      this.#acknowledged.some(
+        ({ key, isOld }, at) => serving && isOld && at < count && !data.store.values.has(key),
+      ),
     );
   }
 }

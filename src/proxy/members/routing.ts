@@ -101,8 +101,8 @@ export function stateOf(member: KnownMember, routing: Routing): MemberState {
   if (report.cluster !== null && report.cluster !== followed.cluster) return 'other-cluster';
   // The supervisor's port now belongs to another member, whose client port may be different.
   if (seat !== null && report.seat !== seat) return 'unreachable';
-  if (report.epoch !== null && report.epoch !== followed.epoch)
-    return followed.epoch === 0 ? 'not-started' : 'old-epoch';
+  if (report.epoch !== null && followed.epoch === 0) return 'not-started';
+  if (report.epoch !== null && report.epoch !== followed.epoch) return 'old-epoch';
   if (report.health !== 'quorum' && report.health !== 'leader') return report.health;
   if (report.clusterId === null) return 'down';
   if (report.clusterId !== followed.clusterId) return 'other-cluster';

@@ -87,7 +87,7 @@ function objectionToTry(pass: Pass, { clusterId }: Move): Objection {
 
 /** The operator has judged by the list whether all clients are behind a proxy (rule H3). */
 function objectionToProxies({ seen }: Pass, { proxies: listed }: CutOverRequest): Objection {
-  const { proxies = [] } = seen.recovery;
+  const { proxies } = seen.recovery;
   if (proxies.length !== listed.length || proxies.some(({ id }) => !listed.includes(id)))
     return 'the proxies have changed since they were listed';
   return proxies.flatMap((proxy) => obstacleOf(proxy) ?? [])[0] ?? null;

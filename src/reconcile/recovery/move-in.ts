@@ -2,10 +2,9 @@ import { formatDuration } from '../../base/duration.ts';
 import { isUninstalling } from '../../protocol/record/cluster-record.ts';
 import { isMoveAlarm, type Move } from '../../protocol/record/move.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
-import { block, type Draft, type Facts, freshStatus, nameOf, type Pass } from '../pass.ts';
+import { block, type Draft, type Facts, freshStatus, nameOf, order, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { isMove } from '../recovery-kinds.ts';
-import { finishRecovery } from './finish.ts';
 import { cancelRecovery, tookMsOf } from './lifecycle.ts';
 import { retireOutdatedSeats } from './new-seats.ts';
 import { breachOf, currentAnswer, HOW_TO_LIFT, latestAnswer, objectionToOld, requestOf } from './old-etcd.ts';
@@ -119,7 +118,11 @@ function explainWait(pass: Pass, move: Move): void {
 /** Keeps the seats empty and up to date between the tries. */
 export function awaitCutOver(pass: Pass): void {
   retireOutdatedSeats(pass);
-  finishRecovery(pass, null);
+  // A supervisor keeps a draft of the order's own attempt, and each try has written one for the attempt in the record.
+  const { epoch, seats } = pass.record;
+  const later = { ...pass, record: { ...pass.record, epoch: { ...epoch, attempt: epoch.attempt + 1 } } };
+  for (const seat of seats.filter((one) => freshStatus(pass, one)?.recovery?.hasWorkFiles))
+    order(later, seat, { kind: 'discard', args: { what: 'work-files' } }, 'the try is over');
 }
 
 /** A scheduler may have been away since the commit, and an operator may have gone back to the old cluster (rule M5). */

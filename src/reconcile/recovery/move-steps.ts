@@ -18,8 +18,8 @@ import { cancelled, recovering } from './situation.ts';
 /** How long the old revision must stand still before the fence (rule M2). */
 const QUIET_MS = 500;
 /** What a cut-over takes beyond its rehearsal: the hold, the quiet, the fence, and the start of etcd on the data. */
-const FIXED_MS = 3_300;
-const START_BYTES_PER_MS = 800_000;
+const FIXED_MS = 2_100;
+const START_BYTES_PER_MS = 300_000;
 
 const PROXY_OBSTACLES: Readonly<Record<string, string>> = {
   'own-tls': 'has a client that speaks TLS itself',
@@ -38,7 +38,7 @@ function partsOf(pass: Pass): { move: Draft<Move>; cutOver: Draft<CutOver>; old:
 
 export function holdRequests(pass: Pass): StepOutcome {
   const { cutOver } = partsOf(pass);
-  const { proxies = [] } = pass.seen.recovery;
+  const { proxies } = pass.seen.recovery;
   if (cutOver.proxies.some((id) => proxies.every((proxy) => proxy.id !== id)))
     return cancelled('a proxy has fallen silent before it confirmed its hold');
   const [obstacle] = proxies.flatMap((proxy) => obstacleOf(proxy) ?? []);

@@ -101,7 +101,7 @@ export interface RecoveryObservation {
   readonly archivedFile: { readonly id: string; readonly problem: string | null } | null;
   /** The latest answer of the old cluster of a move, to whichever request. */
   readonly old?: OldAnswer | undefined;
-  readonly proxies?: readonly MovingProxy[];
+  readonly proxies: readonly MovingProxy[];
 }
 
 export const NO_RESULTS: RecoveryObservation = {
@@ -110,4 +110,5 @@ export const NO_RESULTS: RecoveryObservation = {
   fenced: new Map(),
   survey: null,
   archivedFile: null,
+  proxies: [],
 };

@@ -62,7 +62,7 @@ async function readIdentity({ moveFromCaFile, moveFromCertificateFile, moveFromK
   const read = async (option: string, file: string | null, label: string): Promise<string> => {
     const text = file === null ? '' : await readSecretText(`--move-from-${option}-file`, file);
     if (file !== null && !text.includes(`${label}-----`))
-      throw new Error(`${file} (--move-from-${option}-file) has no ${label} in PEM format`);
+      throw new Error(`${file} (--move-from-${option}-file) has no ${label.toLowerCase()} in PEM format`);
     return text;
   };
   const identity: ClientIdentity = {

@@ -56,6 +56,8 @@ const LEAST_ROLE: Readonly<Record<string, Role>> = {
   'POST /v1/recover': 'destroy',
   'POST /v1/restore': 'destroy',
   'POST /v1/old-disks/:seat/discard': 'destroy',
+  'POST /v1/move-in/cut-over': 'destroy',
+  'POST /v1/move-in/continue': 'destroy',
   'POST /v1/uninstall': 'destroy',
   [`POST ${UNDO_PATH}`]: 'destroy',
   'POST /v1/tls/issue': 'destroy',

@@ -12,6 +12,7 @@ import { lacksZooKeeper, skipWithout } from '../../needs.ts';
 import { PHASE_MS_MAX } from '../../production/trial.ts';
 import { ADMIN_TOKEN } from '../../readme-set-up.ts';
 import { type RecoveryTrial, startRecoveryTrial } from '../../recovery/trial.ts';
+import { makePki } from '../../tls/company-pki.ts';
 import { freePorts, until } from '../../wait.ts';
 import { startZooKeeper } from '../../zookeeper-server.ts';
 
@@ -21,7 +22,7 @@ const PLACES = [
   ...['secret-file', 'service-account-file', 'zk-auth-file', 'order-key-file', 'etcd-password-file'],
   ...['api-token', 'api-token-file', 'api-roles-file', 'api-key-file', 'webui-url', 'artifact-uri'],
   ...['archive-key-file', 'archive-s3-endpoint', 'initial-snapshot', 'initial-snapshot-key-file'],
-  ...['archive-copy-key-file', 'archive-copy-s3-endpoint'],
+  ...['archive-copy-key-file', 'archive-copy-s3-endpoint', 'tls-ca-key-file', 'move-from-key-file'],
   ...['fence-command', 'power-check-command', 'aws-secret', 'aws-session', 'dcos-login', 'key', 'value'],
 ];
 const SECRETS = new Map(PLACES.map((place) => [place, randomBytes(32).toString('hex')]));
@@ -313,4 +314,20 @@ test('downloads that fail leak nothing', async (context) => {
   expect(await check(trial, ADMIN_TOKEN)).toMatchObject({
     scheduler: { options: { 'artifact-uri': '(omitted)' } },
   });
+});
+
+test('a CA of the operator’s, and the credentials for a move, leak nothing', async (context) => {
+  skipWithout(context, 'openssl');
+  const trial = await startRecoveryTrial(context);
+  const ca = makePki(trial.directory, 'given-ca');
+  trial.start(
+    ...ca.args,
+    `--move-from=https://${await startRefusingServer()}`,
+    `--move-from-certificate-file=${ca.certificate}`,
+    fileOption(trial, 'move-from-key-file'),
+  );
+  await until('the key to be refused', PHASE_MS_MAX, async () =>
+    (await trial.scheduler().view()).blocked.some(({ message }) => message.includes('--move-from-key-file')),
+  );
+  expect(await check(trial, ADMIN_TOKEN)).toMatchObject({ status: { move: { state: 'waiting' } } });
 });

@@ -131,6 +131,7 @@ export class RecoveryWorld extends SmallWorld {
         markedGone: new Set([...this.agentsGone].filter((id) => !this.reborn.has(id))),
       },
       recovery: {
+        proxies: [],
         addresses: new Map(probe.map(({ id, hostname }) => [id, this.addresses.get(hostname) ?? 'unknown'])),
         power: new Map(
           power.map(({ id, hostname }) => [id, { answer: this.power.get(hostname) ?? 'unknown' }]),

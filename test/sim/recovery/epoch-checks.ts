@@ -165,7 +165,8 @@ export class EpochChecks {
 
   /** Called just before a supervisor or an agent deletes a member's data. */
   deleting(host: string, data: DataDirectory): void {
-    if (this.#record?.uninstall?.confirmed !== true) this.#lastCopies.deleting(host, data);
+    if (this.#record?.uninstall?.confirmed === true) return;
+    this.#lastCopies.deleting(host, data);
     const isRestored = data.clusterId === this.#current?.clusterId && this.#current.firstData !== null;
     if (isRestored && (this.#options.stateOf(data.clusterId) ?? data).members.has(data.memberId)) {
       this.#options.onViolation(
