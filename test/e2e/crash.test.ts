@@ -89,6 +89,8 @@ const MAY_HAPPEN: readonly string[] = [
   'save that a seat is found again',
   'save the learner of an intent',
   'save the field epoch.voters',
+  // The members are compared after one has joined, unless the scheduler is killed first.
+  'order hash-kv',
 ];
 
 const SIZE = 3;

@@ -65,7 +65,10 @@ test('a member whose data differs from the others is reported until it is replac
     (await trial.scheduler().view()).warnings.find(({ code }) => code === 'members-differ')?.message;
   const warning = await until('the difference to be found', FOUND_MS_MAX, warningOf);
   expect(warning).toMatch(/^etcd-0 differs from the others at revision \d+/);
-  expect(await trial.command('status')).toContain('members-differ');
+  expect(await trial.cli('status')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('members-differ'),
+  });
 
   // A new member copies the leader's data, so etcd-0 must not be the leader. The exit code is ignored because etcd-1
   // may already be the leader.
@@ -131,9 +134,13 @@ test('a refused start costs only the damaged member, whether that leads or is th
   for (const isLeaderDamaged of [true, false]) {
     const { record } = await trial.settled('the members to agree', ({ space }) => space === null);
     // Until a new member has been compared, it does not count towards a majority.
-    await until('a comparison', FOUND_MS_MAX, async () =>
-      isLeaderDamaged ? true : (await trial.scheduler().view()).comparison?.differing.length === 0,
-    );
+    await until('a comparison', FOUND_MS_MAX, async () => {
+      const { comparison, story } = await trial.scheduler().view();
+      const joined = story.findLast(({ text }) => text.startsWith('promote member'));
+      return (
+        isLeaderDamaged || (joined && comparison?.differing.length === 0 && comparison.atMs > joined.atMs)
+      );
+    });
     const leading = await trial.leader();
     const [leader, follower] = record.seats.toSorted(
       (a, b) => Number(b.slot === leading) - Number(a.slot === leading),

@@ -42,12 +42,15 @@ async function clusterWithData(context: TestContext, ...args: readonly string[])
   return cluster;
 }
 
-/** Returns a check that no file was added, removed or changed. The real scheduler may close its open segment. */
+/**
+ * Returns a check that no file was added, removed or changed. The real scheduler may close its open segment, and
+ * leaves signs of life.
+ */
 async function rememberArchive({ archive, scheduler }: RealCluster): Promise<() => Promise<void>> {
   const read = async () => {
     const entries = readdirSync(archive, { recursive: true, withFileTypes: true });
     const files = entries
-      .filter((entry) => entry.isFile())
+      .filter((entry) => entry.isFile() && !entry.name.includes('life.json'))
       .map((entry) => join(entry.parentPath, entry.name));
     const revision = (await scheduler().view()).archive?.archivedRevision;
     return { revision, files: new Map(files.sort().map((file) => [file, readFileSync(file)])) };
