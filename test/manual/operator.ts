@@ -41,8 +41,11 @@ export async function startOperator(): Promise<Operator> {
     ...['10.0.0.5:23400', '10.1.0.5:23400'].map((address) => [address, `127.0.0.1:${port}`] as const),
     ...['/mnt/', '/run/', '/var/lib/'].map((folder) => [folder, `${directory}/`] as const),
   ]);
-  const local = (text: string): string =>
-    [...places].reduce((result, [example, place]) => result.replaceAll(example, place), text);
+  // One pass, because a place may contain an example: the port 23809 begins with 2380.
+  const local = (text: string): string => {
+    const examples = [...places.keys()].map((example) => example.replaceAll(/\W/g, '\\$&'));
+    return text.replaceAll(new RegExp(examples.join('|'), 'g'), (example) => places.get(example) ?? example);
+  };
   /** What earlier blocks have exported stays set, as in one terminal. */
   let exported = '';
   const script = (commands: string): string => `exec 2>&1; cd '${directory}'\n${local(exported + commands)}`;

@@ -1,4 +1,5 @@
-import { glob, open } from 'node:fs/promises';
+import { globSync, readFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, type TestContext, test } from 'vitest';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
@@ -8,7 +9,7 @@ import { skipWithout } from '../needs.ts';
 import { awaitStatus, followStatus } from '../production/advice.ts';
 import { ask } from '../tls/requests.ts';
 import { until } from '../wait.ts';
-import { releaseOf } from './releases.ts';
+import { releaseFrom, releaseOf } from './releases.ts';
 import { type OperationsTrial, PHASE_MS_MAX, seatOf, startTrial } from './trial.ts';
 
 /* A single transaction can make the members' data diverge without etcd noticing (etcd-io/etcd#18667). */
@@ -119,17 +120,20 @@ test('the alarm CORRUPT ends as status advises, whether no member differs, one, 
   await trial.expectNoLostWrites();
 });
 
+const databaseIn = (volume: string): string => globSync(`${volume}/**/member/snap/db`)[0] ?? '';
+
 /** Changes a value in the member's file, as a failing disk would. */
 async function rot(volume: string, right: string, wrong: string): Promise<boolean> {
-  const [path = ''] = await Array.fromAsync(glob(`${volume}/**/member/snap/db`));
-  await using file = await open(path, 'r+');
+  await using file = await open(databaseIn(volume), 'r+');
   const bytes = await file.readFile();
   for (let at = bytes.indexOf(right); at >= 0; at = bytes.indexOf(right, at + 1)) await file.write(wrong, at);
   return bytes.includes(right);
 }
 
-test('a refused start costs only the damaged member, whether that leads or is the refused one', async () => {
-  const trial = await startTrial('refused-start', { agents: 4 });
+test('a refused start costs only the damaged member, whether that leads or is the refused one', async (context) => {
+  // In so young a cluster, the check of etcd 3.4 passes at once, and refuses nobody.
+  const schedulerArgs = ['--etcd-binary', releaseFrom(context, 6).path];
+  const trial = await startTrial('refused-start', { agents: 4, schedulerArgs });
   openTrial = trial;
   for (const isLeaderDamaged of [true, false]) {
     const { record } = await trial.settled('the members to agree', ({ space }) => space === null);
@@ -152,6 +156,10 @@ test('a refused start costs only the damaged member, whether that leads or is th
     // Later writes fill the page, so that etcd no longer moves the value.
     for (let count = 0; count < 4; count += 1)
       await call(leader, 'kv/put', { key: base64('filler'), value: base64('x'.repeat(8_192)) });
+    // etcd's check at the start covers only what the follower's file has.
+    await until('the follower to store the value', PHASE_MS_MAX, () =>
+      readFileSync(databaseIn(trial.volumeOf(follower))).includes(right),
+    );
     await until('the value to be in the file', PHASE_MS_MAX, () =>
       rot(trial.volumeOf(damaged), right, wrong),
     );
