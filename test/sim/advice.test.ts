@@ -195,6 +195,19 @@ const CASES: readonly Case[] = [
     follow: switchOn,
   },
   {
+    code: 'adoption-incomplete',
+    options: { size: 1, hosts: 1 },
+    cause: async (world, hosts) => {
+      world.startWithSize(3);
+      await until(world, 'the scale-up has begun', () => world.record()?.size === 3);
+      await switchOff(world, hosts);
+      await world.wipeRecord();
+      await switchOn(world, hosts);
+    },
+    advice: 'If they were never added, restart it with the --cluster-size that the cluster had',
+    follow: (world) => world.takeBackScaleUp(),
+  },
+  {
     code: 'certificate-expired',
     options: { spec: { tls: { isRequired: true, lifetimeMs: 20_000 } } },
     cause: async (world) => {

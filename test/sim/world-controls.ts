@@ -104,6 +104,8 @@ export interface World {
   repeatSizeRequest(size?: number): void;
   /** Restarts the scheduler with a new `--cluster-size`, at most once per run. Returns whether it was restarted. */
   startWithSize(size: number): boolean;
+  /** Restarts the scheduler with the earlier `--cluster-size`, if etcd's voters are too few for a quorum of the new one. */
+  takeBackScaleUp(): void;
   /** Restarts the scheduler with changed options. Omitted options keep their values. */
   startWith(changes: SimOptions): void;
   /** The etcd version in the scheduler's options. */

@@ -446,6 +446,10 @@ export function createWorld(options: WorldOptions): World {
     openSizeRequest = size;
     if ((await requestSize(size)) !== 'unanswered' && openSizeRequest === size) openSizeRequest = null;
   };
+  const restartWithSize = (size: number): void => {
+    [sizeOption, acceptedSize, wasSizeRequested] = [size, size, true];
+    schedulers.kill(`to restart it with --cluster-size ${size}`, 100, 'all');
+  };
   const resendSizeRequest = async (): Promise<void> => {
     if (openSizeRequest === null || state.record()?.epoch.phase !== 'formed') return;
     const size = openSizeRequest;
@@ -731,9 +735,13 @@ export function createWorld(options: WorldOptions): World {
     },
     startWithSize: (size) => {
       if (sizeOption !== options.size || size === sizeOption) return false;
-      [sizeOption, acceptedSize, wasSizeRequested] = [size, size, true];
-      schedulers.kill(`to restart it with --cluster-size ${size}`, 100, 'all');
+      restartWithSize(size);
       return true;
+    },
+    takeBackScaleUp: () => {
+      const [newest] = world.hosts.flatMap(world.dataOn).toSorted((one, other) => other.commit - one.commit);
+      const voters = [...(newest?.members.values() ?? [])].filter(({ isLearner }) => !isLearner).length;
+      if (voters > 0 && 2 * voters < sizeOption) restartWithSize(voters % 2 === 1 ? voters : voters - 1);
     },
     startWith: (changes) => {
       specChanges = { ...specChanges, ...changes };
@@ -875,7 +883,7 @@ export function createWorld(options: WorldOptions): World {
     reactivate,
     wipeRecord: async () => {
       schedulers.kill('together with its state', 1_000, 'all');
-      // Before an adoption, the operator sets `--cluster-size` to the size of the existing cluster.
+      // Before an adoption, the operator sets `--cluster-size` to the size that was last asked for.
       sizeOption = state.record()?.size ?? sizeOption;
       invariants.recordGone();
       archiveChecks.recordGone();

@@ -61,6 +61,8 @@ export function adopt(pass: Pass): void {
 
 const IF_LOST =
   'If they are lost, restart the scheduler with --bootstrap=restore, and then run etcd-mesos recover';
+/** Only an operator knows this. A disk from before a scale-up looks the same, and would serve as a second cluster. */
+const IF_NEVER_ADDED = 'If they were never added, restart it with the --cluster-size that the cluster had';
 
 /** A reservation of a later epoch shows that a recovery has replaced the data that was found (invariant S5). */
 function awaitsLaterEpoch(pass: Pass, readings: readonly Reading[], found: number): boolean {
@@ -190,7 +192,8 @@ function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigi
   const held = readings.filter((reading) => reading.kind === 'held');
   const unread = readings.filter((reading) => reading.kind === 'unread');
   const slots = new Set(held.map(({ seat }) => seat.slot)).size;
-  const all = Math.max(sizeOption ?? size, new Set(seats.map((seat) => seat.slot)).size);
+  const reserved = new Set(seats.map((seat) => seat.slot)).size;
+  const all = Math.max(sizeOption ?? size, reserved);
   const isMinority = slots < quorumOf(all) && !areQuorum(pass, origin);
   if ((unread.length > 0 || isMinority) && epoch.waitedMs < pass.spec.bootstrapWindowMs) {
     epoch.waitedMs += pass.seen.elapsedMs;
@@ -204,11 +207,12 @@ function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigi
   else if (origin.number > 1 || slots + emptySlots(readings) >= all) startHeld(pass, held, origin);
   const where = held.map(({ seat }) => nameOf(seat)).join(', ');
   const message = `found ${slots} of ${all} members (${where}), but a quorum needs ${quorumOf(all)}`;
+  const advice = all > reserved ? `${IF_LOST}. ${IF_NEVER_ADDED}` : IF_LOST;
   block(
     pass,
     'adoption-incomplete',
     null,
-    `${message}; waiting for the agents of the remaining members. ${IF_LOST}`,
+    `${message}; waiting for the agents of the remaining members. ${advice}`,
   );
   return false;
 }
