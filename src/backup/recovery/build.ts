@@ -6,7 +6,7 @@ import { laterOf } from '../backend/revision-key.ts';
 import { fromArchive } from './backup-source.ts';
 import type { BuildPorts } from './build-ports.ts';
 import { fromDisk, fromDiskAndArchive } from './disk-source.ts';
-import { fromInitialSnapshot, originOf } from './initial-source.ts';
+import { fromInitialSnapshot } from './initial-source.ts';
 import type { AddNote, SourceData } from './source-data.ts';
 import { classifyErrors } from './unusable-source.ts';
 
@@ -26,7 +26,6 @@ export async function buildDataFile(
     const notes = new Set<string>();
     const data = await load(source, ports, (note) => notes.add(note));
     const { revision, isAuthEnabled } = data.copy.backend;
-    const origin = 'isMove' in source && { origin: await originOf(data.copy) };
     const raiseTo = raiseAbove === null ? null : laterOf(revision, BigInt(raiseAbove)) + REVISION_BUMP;
     const { sha256, sizeBytes } = await data.copy.seal(raiseTo);
     if (sizeBytes >= LONG_SCAN_BYTES && data.archiveRevision !== null && data.provenRevision !== revision)
@@ -50,7 +49,7 @@ export async function buildDataFile(
       forkRevision: data.forkRevision?.toString() ?? null,
       provenRevision: data.provenRevision?.toString() ?? null,
       authentication: isAuthEnabled,
-      ...origin,
+      ...(data.origin && { origin: data.origin }),
       // If there are too many notes, keep the last ones, because they describe the result.
       notes: [...notes].slice(-NOTES_MAX).map((note) => printable(note.slice(0, NOTE_CHARACTERS_MAX))),
     };
@@ -59,6 +58,7 @@ export async function buildDataFile(
 
 async function load(source: BuildSource, ports: BuildPorts, note: AddNote): Promise<SourceData> {
   if (source.kind === 'archive') return await fromArchive(source, ports, note);
-  if (source.kind === 'initial-snapshot') return await fromInitialSnapshot(ports, note);
+  if (source.kind === 'initial-snapshot')
+    return await fromInitialSnapshot(source.isMove === true, ports, note);
   return source.addArchive ? await fromDiskAndArchive(ports, note) : await fromDisk('whole-log', ports);
 }

@@ -15,11 +15,18 @@ import { checkSize, checkVersion } from './suitability.ts';
 import { WorkingCopy } from './working-copy.ts';
 
 /** Loads the snapshot file or the other cluster's archive that `--initial-snapshot` names. */
-export async function fromInitialSnapshot(ports: BuildPorts, note: AddNote): Promise<SourceData> {
+export async function fromInitialSnapshot(
+  isMove: boolean,
+  ports: BuildPorts,
+  note: AddNote,
+): Promise<SourceData> {
   const data = await load(ports, note);
+  // Clients wait during a move, so its hash comes first and brings the check with it.
+  const moved = isMove && { origin: await originOf(data.copy) };
+  await data.copy.check();
   if (!(await hasKeys(data.copy.backend)))
     note('The snapshot has no keys. Check that it was taken from the right cluster.');
-  return data;
+  return { ...data, ...moved };
 }
 
 async function load(ports: BuildPorts, note: AddNote): Promise<SourceData> {
@@ -34,13 +41,14 @@ async function load(ports: BuildPorts, note: AddNote): Promise<SourceData> {
   checkSize((await openBolt(file)).sizeBytes, ports.quotaBytes);
   if (lacksHash(file.sizeBytes)) note(NO_HASH_NOTE);
   else await checkedDatabase(file);
-  const copy = await WorkingCopy.open(file, ports);
+  const copy = await WorkingCopy.openUnchecked(file, ports);
   await checkVersion(copy.backend, ports.etcdVersion);
   return committedData(copy);
 }
 
 /** Describes the snapshot of a move, so that the scheduler can compare it with the old cluster (rule M3). */
-export async function originOf(copy: WorkingCopy): Promise<DataFile['origin']> {
+async function originOf(copy: WorkingCopy): Promise<DataFile['origin']> {
+  const hash = await copy.hash();
   const { backend } = copy;
   const counts = new Map<bigint, number>();
   for await (const { ttlSeconds } of backend.leases())
@@ -48,7 +56,7 @@ export async function originOf(copy: WorkingCopy): Promise<DataFile['origin']> {
   const leases = [...counts].map(([ttl, count]) => ({ ttlSeconds: Number(ttl), count }));
   return {
     alarms: (await backend.alarms()).flatMap(({ alarm, memberId }) => (alarm === 'CORRUPT' ? memberId : [])),
-    hash: await copy.hash(),
+    hash,
     compactRevision: String(backend.compactRevision),
     authRevision: String(backend.authRevision),
     leases: leases.sort((one, other) => one.ttlSeconds - other.ttlSeconds).slice(0, LEASE_COUNTS_MAX),

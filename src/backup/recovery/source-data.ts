@@ -1,3 +1,4 @@
+import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import type { WorkingCopy } from './working-copy.ts';
 
 /**
@@ -11,6 +12,7 @@ export interface SourceData {
   readonly archiveRevision: bigint | null;
   readonly forkRevision: bigint | null;
   readonly provenRevision: bigint | null;
+  readonly origin?: DataFile['origin'];
 }
 
 /** Adds a sentence to the recovery report. */

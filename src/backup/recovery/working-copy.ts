@@ -40,7 +40,7 @@ export class WorkingCopy {
     return copy;
   }
 
-  /** Leaves the check to {@link hashFor}, which reads the same pages. No edit and no seal goes without the check. */
+  /** Leaves the check to the first hash, which reads the same pages. No edit and no seal goes without the check. */
   static async openUnchecked(file: EditableFile, job: JobControl): Promise<WorkingCopy> {
     return new WorkingCopy(file, await openBackend(file), job);
   }
@@ -81,7 +81,10 @@ export class WorkingCopy {
 
   /** Computes the HashKV result at the latest revision. */
   async hash(): Promise<number> {
-    return (await hashKv(await openBackend(tracked(this.#file, 'hashing the data', this.#job)))).hash;
+    return await this.#checkedHash(
+      await openBackend(tracked(this.#file, 'hashing the data', this.#job)),
+      hashKv,
+    );
   }
 
   /** Computes the HashKV result that corresponds to `proof`. */
@@ -92,19 +95,28 @@ export class WorkingCopy {
     return likely.isExact || likely.hash === proof.hash ? likely.hash : (await hashKv(backend, at)).hash;
   }
 
-  /** Also checks the structure if that is still due. A method of its own, so that its table of keys is freed on return. */
+  /** A method of its own, so that its table of keys is freed on return. */
   async #likelyHash(
     backend: EtcdBackend,
     at: Omit<HashKv, 'hash'>,
   ): Promise<{ readonly hash: number; readonly isExact: boolean }> {
     const skips = await likelySkips(backend, at);
+    const hash = await this.#checkedHash(backend, (scanned) => hashKv(scanned, at, skips));
+    return { hash, isExact: skips === null };
+  }
+
+  /** Checks the structure in the same scan, if that is still due. */
+  async #checkedHash(
+    backend: EtcdBackend,
+    hashOf: (scanned: ScannedBackend) => Promise<HashKv>,
+  ): Promise<number> {
     let hash = Number.NaN;
     const compute = async (scanned: ScannedBackend): Promise<void> => {
-      ({ hash } = await hashKv(scanned, at, skips));
+      ({ hash } = await hashOf(scanned));
     };
     if (this.#freePages === null) this.#freePages = await checkStructure(backend, compute);
     else await compute(backend);
-    return { hash, isExact: skips === null };
+    return hash;
   }
 
   /** Turns the file into a snapshot without members or alarms, optionally at a raised revision. */
