@@ -1,4 +1,4 @@
-import { MOVE_KINDS, type Recovery, type RecoveryStep } from '../protocol/record/recovery.ts';
+import type { Recovery, RecoveryStep } from '../protocol/record/recovery.ts';
 import type { StepResult } from './recovery/situation.ts';
 
 /* All recoveries run the same steps. The table below defines how the kinds differ. */
@@ -48,12 +48,6 @@ const RULES: Readonly<Record<Recovery['kind'], Rules>> = {
 
 export function rulesOf({ kind }: Pick<Recovery, 'kind'>): Rules {
   return RULES[kind];
-}
-
-export function isMove<R extends Pick<Recovery, 'kind'>>(
-  recovery: R | null,
-): recovery is R & { kind: (typeof MOVE_KINDS)[number] } {
-  return MOVE_KINDS.some((kind) => kind === recovery?.kind);
 }
 
 /** An obstacle that may pass. A recovery that waits for it shows the state `shownAs`. */

@@ -66,7 +66,13 @@ export const outageSchema = z.strictObject({
 export type Outage = z.infer<typeof outageSchema>;
 
 /** The cut-over from a running etcd, and its rehearsal, which starts no epoch. */
-export const MOVE_KINDS = ['move-in', 'move-rehearsal'] as const;
+const MOVE_KINDS = ['move-in', 'move-rehearsal'] as const;
+
+export function isMove<R extends Pick<Recovery, 'kind'>>(
+  recovery: R | null,
+): recovery is R & { kind: (typeof MOVE_KINDS)[number] } {
+  return MOVE_KINDS.some((kind) => kind === recovery?.kind);
+}
 
 /** `quorum-loss` restores the latest state. `restore` and `initial-snapshot` restore a state that an operator chose. */
 const kindSchema = z.enum(['quorum-loss', 'restore', 'initial-snapshot', ...MOVE_KINDS]);

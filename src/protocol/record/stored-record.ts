@@ -7,7 +7,7 @@ import {
   recordSchema,
   seatsOf,
 } from './cluster-record.ts';
-import { MOVE_KINDS } from './recovery.ts';
+import { isMove } from './recovery.ts';
 import { seatsFromSchema5, seatsToSchema5 } from './schema-5-seats.ts';
 
 /** The maximum size of a serialized cluster record. */
@@ -152,8 +152,7 @@ function needsSchema9(record: ClusterRecord): boolean {
   const hasDoubt = alarms?.length === 0 || Object.keys(refused).length > 0 || trusted !== undefined;
   // Earlier releases would replace the operator's CA unasked.
   const hasGivenCa = record.tls?.authorities.some(({ isGiven }) => isGiven) === true;
-  const hasMove =
-    record.move !== undefined || record.recoveries.some(({ kind }) => MOVE_KINDS.some((one) => one === kind));
+  const hasMove = record.move !== undefined || record.recoveries.some(isMove);
   return hasDoubt || hasGivenCa || hasMove || record.epoch.seatless !== undefined;
 }
 

@@ -1,6 +1,7 @@
 import type { CutOverRequest } from '../../protocol/api/move.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { ALARMS_MAX, type Move, newAlarmId } from '../../protocol/record/move.ts';
+import { isMove } from '../../protocol/record/recovery.ts';
 import {
   type AppliedCommand,
   already,
@@ -17,7 +18,6 @@ import { cancelRecovery, openRecovery } from '../recovery/lifecycle.ts';
 import { obstacleOf } from '../recovery/move-steps.ts';
 import { candidatesOf } from '../recovery/new-seats.ts';
 import { latestAnswer, objectionToOld } from '../recovery/old-etcd.ts';
-import { isMove } from '../recovery-kinds.ts';
 import { isDelivered } from '../tls/certificates.ts';
 
 export type MoveCommand = { readonly kind: 'move-in'; readonly by: string } & (

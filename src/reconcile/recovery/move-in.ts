@@ -1,10 +1,10 @@
 import { formatDuration } from '../../base/duration.ts';
 import { isUninstalling } from '../../protocol/record/cluster-record.ts';
 import { isMoveAlarm, type Move } from '../../protocol/record/move.ts';
-import type { Recovery } from '../../protocol/record/recovery.ts';
+import { isMove, type Recovery } from '../../protocol/record/recovery.ts';
 import { block, type Draft, type Facts, freshStatus, nameOf, order, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
-import { isMove } from '../recovery-kinds.ts';
+import { rulesOf } from '../recovery-kinds.ts';
 import { cancelRecovery, tookMsOf } from './lifecycle.ts';
 import { retireOutdatedSeats } from './new-seats.ts';
 import { breachOf, currentAnswer, HOW_TO_LIFT, latestAnswer, objectionToOld, requestOf } from './old-etcd.ts';
@@ -84,7 +84,8 @@ function failureOf(pass: Pass, { generation, cutOver }: Move, recovery: Recovery
   if (generation !== record.generation) return 'a new scheduler has taken over';
   if (cutOver !== null && tookMsOf(pass, recovery) > cutOver.pauseMsMax)
     return `the pause has reached its limit of ${formatDuration(cutOver.pauseMsMax)}`;
-  if (recovery.attempt > 1) return recovery.rejected[0]?.problem ?? 'a member has lost the data';
+  if (recovery.attempt > rulesOf(recovery).attemptsMax)
+    return recovery.rejected[0]?.problem ?? 'a member has lost the data';
   for (const seat of record.seats) {
     if (seat.taskEnd !== null || seat.lost !== null) return `${nameOf(seat)} has failed`;
     const job = freshStatus(pass, seat)?.recovery?.job;

@@ -1,9 +1,9 @@
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { isMoveAlarm, type Move } from '../../protocol/record/move.ts';
+import { isMove } from '../../protocol/record/recovery.ts';
 import { FRESH_MS } from '../observation.ts';
 import { type Pass, viewOf } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
-import { isMove } from '../recovery-kinds.ts';
 import { jobIdOf } from './lifecycle.ts';
 import type { OldAnswer, OldEtcdRequest, OldState } from './requests.ts';
 

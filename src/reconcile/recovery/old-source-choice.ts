@@ -1,9 +1,8 @@
-import type { Recovery } from '../../protocol/record/recovery.ts';
+import { isMove, type Recovery } from '../../protocol/record/recovery.ts';
 import type { BuildSource } from '../../protocol/recovery/jobs.ts';
 import { compareLogs } from '../members/seat-data.ts';
 import type { Pass } from '../pass.ts';
 import { archiveEndOf } from '../places/survey.ts';
-import { isMove } from '../recovery-kinds.ts';
 import { bestEarlierDisk, type EarlierDisk, earlierDiskOf, sourceIdOf } from './old-sources.ts';
 import { isRejected, type ReadDisk, rankedDisks, withoutCorrupt } from './sources.ts';
 

@@ -1,7 +1,7 @@
 import { formatAge } from '../../base/duration.ts';
 import { untestedOf } from '../../protocol/etcd-versions.ts';
 import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
-import type { Recovery, WriteLoss } from '../../protocol/record/recovery.ts';
+import { isMove, type Recovery, type WriteLoss } from '../../protocol/record/recovery.ts';
 import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
 import { timesOf } from '../clocks.ts';
 import { areVotersKnown, mayHaveQuorumWithout } from '../cluster/voters.ts';
@@ -9,7 +9,6 @@ import { isCorrupt } from '../losses.ts';
 import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
 import { PLACE_WORDS } from '../places/sight.ts';
 import { archiveEndOf, unreadBeside } from '../places/survey.ts';
-import { isMove } from '../recovery-kinds.ts';
 import { isTooOldForRecovery } from '../versions/older-supervisors.ts';
 import type { MemberFate } from './fates.ts';
 import { earlierDiskChoices } from './old-sources.ts';
