@@ -40,7 +40,12 @@ function kubeadmPki(directory: string): OldPki {
   };
 }
 
-async function startKubernetes(context: TestContext, secrets: string, etcdUrl: string) {
+async function startKubernetes(
+  context: TestContext,
+  secrets: string,
+  etcdFlags: string,
+  names = CONTROLLERS,
+) {
   const run = (program: string, flags: string): number => {
     const log = openSync(join(secrets, `${program}.log`), 'a');
     const child = spawn(join(KUBERNETES_DIR, program), flags.split(/\s+/), {
@@ -53,7 +58,7 @@ async function startKubernetes(context: TestContext, secrets: string, etcdUrl: s
   const [port = 0] = await freePorts(1);
   const apiserver = run(
     'kube-apiserver',
-    `--etcd-servers=${etcdUrl} --secure-port=${port} --bind-address=127.0.0.1 --advertise-address=127.0.0.1
+    `${etcdFlags} --secure-port=${port} --bind-address=127.0.0.1 --advertise-address=127.0.0.1
     --tls-cert-file=apiserver.pem --tls-private-key-file=apiserver.pem --client-ca-file=ca.crt
     --service-account-key-file=service-account.key --service-account-signing-key-file=service-account.key
     --service-account-issuer=https://kubernetes.default.svc.cluster.local --service-cluster-ip-range=10.96.0.0/12`,
@@ -69,7 +74,7 @@ async function startKubernetes(context: TestContext, secrets: string, etcdUrl: s
     `https://127.0.0.1:${port}`,
   );
   writeFileSync(join(secrets, 'local.yaml'), config);
-  const controllers = CONTROLLERS.map((name) => run(name, '--kubeconfig=local.yaml --secure-port=0'));
+  const controllers = names.map((name) => run(name, '--kubeconfig=local.yaml --secure-port=0'));
   return { api, pids: [apiserver, ...controllers] };
 }
 
@@ -108,6 +113,9 @@ test('Kubernetes moves from three etcd 3.4 members to our 3.6 under writes, and 
   const trial = await startRecoveryTrial(context);
   const pki = kubeadmPki(trial.directory);
   const old = await startOldCluster(context, from, { directory: join(trial.directory, 'old'), pki });
+  const secrets = makeSecrets(trial.directory, 'secrets');
+  const tls = `--etcd-cafile=${pki.ca} --etcd-certfile=${pki.client}.crt --etcd-keyfile=${pki.client}.key`;
+  const direct = await startKubernetes(context, secrets, `--etcd-servers=${old.urls} ${tls}`, []);
   trial.start(
     `--etcd-binary=${to.path}`,
     '--artifact',
@@ -116,7 +124,10 @@ test('Kubernetes moves from three etcd 3.4 members to our 3.6 under writes, and 
     ...old.flags,
   );
   const proxy = await startMovingProxy(trial, old);
-  const { api, pids } = await startKubernetes(context, makeSecrets(trial.directory, 'secrets'), proxy.url);
+  const { api, pids } = await startKubernetes(context, secrets, `--etcd-servers=${proxy.url}`);
+  // The clients move one at a time, so one kube-apiserver still writes directly while another uses the proxy.
+  const early = await direct.api.json('POST', '/api/v1/namespaces', { metadata: { name: 'early' } });
+  for (const pid of direct.pids) process.kill(pid, 'SIGKILL');
   const leaders = await leadersAfter(api, clock.wallMs());
   const maps = await startConfigMaps(context, () => api);
   await until('the controllers to work', PHASE_MS_MAX, () =>
@@ -132,6 +143,7 @@ test('Kubernetes moves from three etcd 3.4 members to our 3.6 under writes, and 
   expect(await maps.check()).toEqual({ lost: [], relists: 0 });
   console.log(`the longest pause was ${maps.longestPauseMs(beganAtMs)} ms`);
   expect(maps.failures).toEqual([]);
+  expect(await api.json('GET', '/api/v1/namespaces/early')).toEqual(early);
   expect(await leadersAfter(api, clock.wallMs())).toEqual(leaders);
   expect(pids.filter(isRunning)).toEqual(pids);
   expect(await cacheFills(api)).toEqual(fills);

@@ -1,11 +1,13 @@
-import { spawn } from 'node:child_process';
-import { globSync, writeFileSync } from 'node:fs';
+import { spawn, spawnSync } from 'node:child_process';
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
+import { skipWithout } from '../needs.ts';
 import { releaseOf } from '../operations/releases.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startWriter } from '../production/writer.ts';
+import { buildGoClients, startGoClients } from '../proxy/cluster/go-clients.ts';
 import { acceptedEtcds, type EtcdBinary, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { etcdctlOf } from '../tls/proxy-users.ts';
 import { until } from '../wait.ts';
@@ -36,7 +38,7 @@ async function prepare(
       ...old.flags,
       ...flags,
     );
-  return { trial, old, start };
+  return { trial, old, start, pki };
 }
 
 async function awaitCodes(trial: RecoveryTrial, wanted: string): Promise<void> {
@@ -96,8 +98,9 @@ test.for([5, 6])('a cluster moves in from etcd 3.%i, with its watches and leases
 });
 
 test.for([false, true])('users move too, and keep their passwords; with TLS: %s', async (hasTls, context) => {
-  const from = scenarioEtcd();
-  const { trial, old, start } = await prepare(context, from, { isOpen: true, hasTls, size: 1 });
+  skipWithout(context, 'go');
+  const [from, program] = [scenarioEtcd(), await buildGoClients()];
+  const { trial, old, start, pki } = await prepare(context, from, { isOpen: true, hasTls, size: 1 });
   const lines = ['user add root:top', 'user grant-role root root', 'user add shop:till', 'role add shop'];
   for (const line of [
     ...lines,
@@ -112,12 +115,51 @@ test.for([false, true])('users move too, and keep their passwords; with TLS: %s'
   const proxy = await startMovingProxy(trial, old);
   const shop = etcdctlOf(from, `--endpoints=${proxy.url}`, '--user=shop:till');
   await shop('put price 1');
+  const connected = startGoClients(program, 2, [
+    `-endpoints=${proxy.url}`,
+    '-user=root:top',
+    '-swap',
+    '-watch',
+    '-rest=50ms',
+  ]);
+  context.onTestFinished(connected.close);
+  await connected.awaitWrites();
 
   await trial.command(...CUT_OVER);
+  await connected.awaitWrites();
+  await connected.stopWriters();
+  expect(connected.writes.filter(({ error }) => error !== undefined)).toEqual([]);
+  await until('the watch to show every write', PHASE_MS_MAX, () =>
+    connected.writes.every((write) => connected.events.some(({ id }) => id === write.id)),
+  );
   expect(await shop('put price 2 --prev-kv')).toBe('OK\nprice\n1\n');
   await expect(shop('get other')).rejects.toThrow('permission denied');
   await trial.members();
+  if (pki === undefined) return;
+  // The directory has the members' sandboxes and volumes, the record, and every log (rule M7).
+  const key = `${pki.client}.key`;
+  const line = readFileSync(key, 'utf8').split('\n').at(-4) ?? '';
+  expect(spawnSync('grep', ['-rlF', line, trial.directory], { encoding: 'utf8' }).stdout).toBe(`${key}\n`);
 });
+
+/** Begins a cut-over that fences the old cluster, and is kept from its commit until the returned function is called. */
+async function stallCutOver(
+  trial: RecoveryTrial,
+  proxyPort: number,
+  ...flags: readonly string[]
+): Promise<() => void> {
+  // The hold waits for this unfinished request, which leaves time to freeze a supervisor.
+  const request = connect(proxyPort, '127.0.0.1').on('error', () => undefined);
+  request.write('POST /v3/kv/put HTTP/1.1\r\nhost: etcd\r\ncontent-length: 9\r\n\r\n');
+  const last = trial.record().seats.find(({ slot }) => slot === 'etcd-2') ?? expect.unreachable('no seat');
+  const begun = trial.command(...CUT_OVER, '--no-wait', ...flags);
+  await trial.awaitStep('hold');
+  trial.hosts.signalSupervisor('SIGSTOP', last);
+  request.destroy();
+  await begun;
+  await trial.awaitStep('fetch');
+  return () => trial.hosts.signalSupervisor('SIGCONT', last);
+}
 
 test('a cut-over that fails leaves the clients with the old cluster, and can be repeated', async (context) => {
   const from = scenarioEtcd();
@@ -154,19 +196,24 @@ test('a cut-over that fails leaves the clients with the old cluster, and can be 
   await direct.stop();
   await expectOldServes('bypassed');
 
-  // The hold waits for this unfinished request. A frozen supervisor then keeps the cut-over from its commit.
-  const request = connect(proxy.port, '127.0.0.1').on('error', () => undefined);
-  request.write('POST /v3/kv/put HTTP/1.1\r\nhost: etcd\r\ncontent-length: 9\r\n\r\n');
-  const last = trial.record().seats.find(({ slot }) => slot === 'etcd-2') ?? expect.unreachable('no seat');
-  const begun = trial.command(...CUT_OVER, '--no-wait');
-  await trial.awaitStep('hold');
-  trial.hosts.signalSupervisor('SIGSTOP', last);
-  request.destroy();
-  await begun;
-  await trial.awaitStep('fetch');
+  let thaw = await stallCutOver(trial, proxy.port);
+  expect(await trial.command('move-in', 'abort')).toContain('the old cluster takes writes');
+  await old.etcdctl('put unfenced 1');
+  thaw();
+  await expectOldServes('aborted');
+
+  thaw = await stallCutOver(trial, proxy.port, '--max-pause=30s');
+  await trial.scheduler().kill();
+  thaw();
+  await old.etcdctl('alarm disarm');
+  await etcdctl('put where alone');
+  start();
+  await expectOldServes('disarmed');
+
+  thaw = await stallCutOver(trial, proxy.port);
   await trial.scheduler().kill();
   await expect(old.etcdctl('put fenced 1')).rejects.toThrow('corrupt cluster');
-  trial.hosts.signalSupervisor('SIGCONT', last);
+  thaw();
   start();
   await expectOldServes('killed');
   expect(trial.record().recoveries.at(-1)).toMatchObject({

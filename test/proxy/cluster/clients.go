@@ -30,6 +30,7 @@ var (
 	cert      = flag.String("cert", "", "for TLS")
 	key       = flag.String("key", "", "for TLS")
 	ca        = flag.String("cacert", "", "for TLS")
+	user      = flag.String("user", "", "NAME:PASSWORD")
 	output    sync.Mutex
 )
 
@@ -51,6 +52,7 @@ func must[T any](value T, err error) T {
 
 func connect() *clientv3.Client {
 	config := clientv3.Config{Endpoints: strings.Split(*endpoints, ","), Logger: zap.NewNop()}
+	config.Username, config.Password, _ = strings.Cut(*user, ":")
 	if *cert != "" {
 		config.TLS = must(transport.TLSInfo{CertFile: *cert, KeyFile: *key, TrustedCAFile: *ca}.ClientConfig())
 	}
