@@ -95,7 +95,12 @@ async function measure(clients: string, sizeMib: number, note: (line: string) =>
     await writer.awaitWrites();
 
     const command = async (...args: readonly string[]): Promise<string> => {
-      const { code, stdout, stderr } = await runCli(['move-in', ...args, `--scheduler=${api}`]);
+      const { code, stdout, stderr } = await runCli(
+        ['move-in', ...args, `--scheduler=${api}`],
+        {},
+        null,
+        STEP_MS_MAX,
+      );
       if (code !== 0) throw new Error(`move-in ${args[0]} has failed: ${stdout}${stderr}`);
       return stdout;
     };
