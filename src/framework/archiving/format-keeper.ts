@@ -33,6 +33,8 @@ export class FormatKeeper {
   #found: Pick<PublishedStorage, 'unpacked' | 'packedUpTo' | 'problem'> = {};
   /** The newest full backup when the place was last opened. */
   #openedAfter: string | undefined;
+  /** The epoch at that time. An open place takes any later one for another cluster's. */
+  #openedIn = 0;
   /** The next pack cannot be complete before the log has both. */
   #due: { readonly revision: bigint; readonly atMs: number } | null = null;
   #notBeforeMs = 0;
@@ -78,8 +80,9 @@ export class FormatKeeper {
     this.#notBeforeMs = Number.POSITIVE_INFINITY;
     try {
       await passes.whileCalm(ended, async (signal) => {
-        if (lastFull !== this.#openedAfter) await this.#open(signal);
-        this.#openedAfter = lastFull;
+        const { number } = (await passes.record(signal)).epoch;
+        if (lastFull !== this.#openedAfter || number !== this.#openedIn) await this.#open(signal);
+        [this.#openedAfter, this.#openedIn] = [lastFull, number];
         await this.#pack(signal);
       });
       [this.#notBeforeMs, this.#failures] = [0, 0];

@@ -117,6 +117,33 @@ test('an outage interrupts the pruning, which begins anew after it', async () =>
   expect(runs).toBe(2);
 });
 
+test('packing that a recovery has interrupted does not take the new epoch for another cluster’s', async () => {
+  const { begin, clock, member, archived } = world();
+  const { store } = new CountingBucket();
+  const put: ArchiveStore['put'] = async (key, content, options) => {
+    if (!key.includes('/packs/') || kept.record.epoch.number > 1)
+      return await store.put(key, content, options);
+    kept.record = { ...kept.record, outage: OUTAGE };
+    await once(options.signal, 'abort');
+    throw options.signal.reason;
+  };
+  const kept: Kept = begin(FORMED, { open: () => Promise.resolve({ ...store, put }) });
+  await clock.runUntil(() => kept.archiving.view().lastFull !== null, WAIT_MS);
+  for (let count = 0; count < 560; count += 1) {
+    member.write(1);
+    await archived(kept);
+  }
+  await clock.runUntil(() => kept.record.outage !== null, WAIT_MS);
+
+  const source = { kind: 'restored', parent: { epoch: 1, revision: '561' }, firstRevision: '561' } as const;
+  kept.record = { ...kept.record, epoch: { ...kept.record.epoch, number: 2, clusterId: 'def', source } };
+  await clock.advance(5_000);
+  kept.record = { ...kept.record, outage: null };
+  await clock.advance(5_000);
+  expect(kept.archiving.view().storage).not.toHaveProperty('problem');
+  expect(await Array.fromAsync(store.list('epochs/00000001/packs/', { signal: never }))).toHaveLength(1);
+});
+
 test('the status says when the server cannot fence', async () => {
   const { begin, clock } = world({
     ...createMemoryArchiveStore({ grows: false }),
