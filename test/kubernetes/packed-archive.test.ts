@@ -5,7 +5,6 @@ import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { s3ServerProgram, startS3Server } from '../contract/archive-store/s3-server.ts';
 import { skipUnless } from '../needs.ts';
-import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
 import { resultOf } from '../recovery/clients.ts';
 import { startRecoveryTrial } from '../recovery/trial.ts';
@@ -48,14 +47,17 @@ test('Kubernetes returns from S3 when every member is lost while the archive is 
   const dnsServer = (await startMesosNames(context, trial.mesos)).address;
   const plane = await startControlPlane(context, app, { directory: trial.directory, secrets, dnsServer });
   const maps = await startConfigMaps(context, () => plane.api, 1);
-  await until('the first pack', FILLED_MS_MAX, () => packs().length > 0);
+  // The backup must fall into the second pack. Packing yields to clients, so the first pack may come too late for that.
+  await until('a log for one pack', FILLED_MS_MAX, () =>
+    existsSync(join(epoch, 'log/000000000/000000000510')),
+  );
   await trial.command('backup', 'now');
   // The recovery will need the second pack, and the segments of the third, which is due now.
   await until('a log for three packs', FILLED_MS_MAX, () =>
     existsSync(join(epoch, 'log/000000001/000000001532')),
   );
   front.latencyMs = 20;
-  await until('the third pack', PHASE_MS_MAX, () => packs().length === 3);
+  await until('the third pack', FILLED_MS_MAX, () => packs().length >= 3);
   const pruning = backup('prune', '--keep-fulls=1', '--keep=1s', '--yes');
   await trial.hosts.powerOff(...seats);
   const held = await trial.heldRevision();
