@@ -88,6 +88,8 @@ async function measure(clients: string, sizeMib: number, note: (line: string) =>
       `-endpoints=127.0.0.1:${proxyPort}`,
       '-name=move/',
       '-watch',
+      // A watch that replays the whole store stalls the member that it reaches.
+      '-from=0',
       '-rest=20ms',
       '-timeout=5m',
     ]);
@@ -112,7 +114,8 @@ async function measure(clients: string, sizeMib: number, note: (line: string) =>
     // The writer gives up its lease in a long pause, which `awaitWrites` takes for a failure.
     const doneMs = Date.now();
     await until('a write', STEP_MS_MAX, () => writer.haveWrittenSince(doneMs));
-    if (writer.writes.some(({ error }) => error !== undefined)) throw new Error('a write has failed');
+    const failed = writer.writes.find(({ error }) => error !== undefined);
+    if (failed !== undefined) throw new Error(`a write has failed: ${failed.error}`);
     return { pause: writer.longestPauseMs(fromMs, Date.now()) / 1000, predicted, byHand };
   } finally {
     await cleanUp(false);

@@ -27,6 +27,7 @@ var (
 	rest      = flag.Duration("rest", 5*time.Millisecond, "between two requests of a writer")
 	swaps     = flag.Bool("swap", false, "count with compare-and-swap, in place of plain puts")
 	watches   = flag.Bool("watch", false, "watch all keys and keep a lease alive, on the connection of every other writer")
+	from      = flag.Int64("from", 1, "the revision at which the watch begins, or 0 for the next one")
 	cert      = flag.String("cert", "", "for TLS")
 	key       = flag.String("key", "", "for TLS")
 	ca        = flag.String("cacert", "", "for TLS")
@@ -102,7 +103,7 @@ func write(stopped context.Context, client *clientv3.Client, writer int) {
 
 // watch is what kube-apiserver does: its watches require a leader.
 func watch(client *clientv3.Client) {
-	for response := range client.Watch(clientv3.WithRequireLeader(context.Background()), "", clientv3.WithPrefix(), clientv3.WithRev(1)) {
+	for response := range client.Watch(clientv3.WithRequireLeader(context.Background()), "", clientv3.WithPrefix(), clientv3.WithRev(*from)) {
 		for _, event := range response.Events {
 			report(line{"kind": "event", "id": string(event.Kv.Key), "revision": event.Kv.ModRevision})
 		}
