@@ -87,6 +87,11 @@ test.for(['archive', 'far-away'])(
 
 test('one command rehearses that beside the living cluster, which notices nothing', async (context) => {
   const { directory, name, user, local, run, view } = await startCluster(context);
+  // The living scheduler writes these at its own pace, some after a place has caught up.
+  const late = ['archive', 'far-away'].flatMap((place) =>
+    ['life.json', 'tests.json', 'tls/keys'].map((file) => join(directory, 'mnt', place, file)),
+  );
+  await until('the living cluster’s own files', PHASE_MS_MAX, () => late.map((file) => statSync(file)));
   const contents = (): Promise<string> =>
     run('cd ~/etcd && find . -type f -exec cksum {} + | sort; ls /mnt/*');
   const [before, { members, epoch }] = [await contents(), await view()];
