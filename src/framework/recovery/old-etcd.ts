@@ -35,7 +35,8 @@ export function askingOld(ports: OldEtcdPorts, target: Target, request: OldEtcdR
         const member = await reachOld(ports, target, signal, heard);
         const read = await carryOut(member, request, signal);
         const atMs = clock.monotonicMs();
-        const { clusterId, version, revision, errors } = await currentStatus(ports, member.client, signal);
+        // A linearizable read on any member shows what was carried out, so one that has stalled since is passed over.
+        const { clusterId, version, revision, errors } = (await reachOld(ports, target, signal)).status;
         first ??= { revision, atMs };
         const since = { revision: first.revision, ageMs: atMs - first.atMs };
         const state = { clusterId, version, revision, alarms: alarmsIn(errors), first: since, ...read };
@@ -94,23 +95,16 @@ export async function reachOld(
     if (found.clusterId !== (clusterId ?? found.clusterId))
       throw new Error(`it belongs to the cluster ${found.clusterId}, not to ${clusterId}`);
     heard.isRunning = true;
-    return { client, status: await currentStatus(ports, client, signal) };
+    const status = await withDeadline(runningClock(ports.clock), QUORUM_MS_MAX, signal, async (within) => {
+      await client.confirmQuorum(within);
+      return await client.status(within);
+    });
+    return { client, status };
   };
   const tries = from.map((url) =>
     reach(url).catch((error: unknown) => Promise.reject(`${url}: ${describeError(error)}`)),
   );
   return await Promise.any(tries).catch(({ errors }: AggregateError) => {
     throw new Error(errors.slice(0, 3).join('; '));
-  });
-}
-
-async function currentStatus(
-  { clock }: OldEtcdPorts,
-  client: OldMember,
-  signal: AbortSignal,
-): Promise<Reached['status']> {
-  return await withDeadline(runningClock(clock), QUORUM_MS_MAX, signal, async (within) => {
-    await client.confirmQuorum(within);
-    return await client.status(within);
   });
 }
