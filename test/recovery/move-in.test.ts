@@ -121,12 +121,15 @@ test.for([false, true])('users move too, and keep their passwords; with TLS: %s'
     '-swap',
     '-watch',
     '-rest=50ms',
+    // The client gives its lease up in a pause of two thirds of this.
+    '-ttl=45',
   ]);
   context.onTestFinished(connected.close);
   await connected.awaitWrites();
 
   await trial.command(...CUT_OVER);
   await connected.awaitWrites();
+  await connected.awaitRenewal();
   await connected.stopWriters();
   expect(connected.writes.filter(({ error }) => error !== undefined)).toEqual([]);
   await until('the watch to show every write', PHASE_MS_MAX, () =>

@@ -28,6 +28,7 @@ var (
 	swaps     = flag.Bool("swap", false, "count with compare-and-swap, in place of plain puts")
 	watches   = flag.Bool("watch", false, "watch all keys and keep a lease alive, on the connection of every other writer")
 	from      = flag.Int64("from", 1, "the revision at which the watch begins, or 0 for the next one")
+	ttl       = flag.Int64("ttl", 10, "of the lease, in seconds")
 	cert      = flag.String("cert", "", "for TLS")
 	key       = flag.String("key", "", "for TLS")
 	ca        = flag.String("cacert", "", "for TLS")
@@ -114,7 +115,7 @@ func watch(client *clientv3.Client) {
 }
 
 func keepAlive(client *clientv3.Client) {
-	lease := must(client.Grant(context.Background(), 10))
+	lease := must(client.Grant(context.Background(), *ttl))
 	for range must(client.KeepAlive(context.Background(), lease.ID)) {
 		report(line{"kind": "renewal"})
 	}
