@@ -47,9 +47,10 @@ interface Stage {
   readonly onlyNamed?: true;
   /**
    * The `computing` stages use the time that the `waiting` ones leave. Two `exclusive` stages
-   * never run together, because they use fixed ports, control groups or Docker.
+   * never run together, because they use fixed ports, control groups or Docker. Those that are `alone` end before any
+   * other begins.
    */
-  readonly kind: 'computing' | 'exclusive' | 'waiting';
+  readonly kind: 'alone' | 'computing' | 'exclusive' | 'waiting';
 }
 
 interface Counts {
@@ -79,9 +80,14 @@ interface VitestResults {
   }[];
 }
 
+/** Kubernetes gives a leader 10 seconds, and beside two other stages the pause of a move takes three times as long. */
+const KUBERNETES_MOVE = 'test/kubernetes/move-in.test.ts';
+
 /** Stages start in this order: the basics, and then the longest suites first, so that none runs alone at the end. */
 const STAGES: readonly Stage[] = [
-  { name: 'build', command: ['node', 'scripts/build.ts'], limitMin: 2, kind: 'computing' },
+  // Tests with real processes run the built program.
+  { name: 'build', command: ['node', 'scripts/build.ts'], limitMin: 2, kind: 'alone' },
+  { ...long('kubernetes', 15, KUBERNETES_MOVE), name: 'kubernetes/move-in', kind: 'alone' },
   { name: 'biome', command: ['biome', 'ci', '--error-on-warnings', '.'], limitMin: 5, kind: 'computing' },
   { name: 'oxlint', command: ['oxlint', '--deny-warnings'], limitMin: 5, kind: 'computing' },
   { name: 'types', command: ['tsc', '--noEmit'], limitMin: 5, kind: 'computing' },
@@ -103,7 +109,7 @@ const STAGES: readonly Stage[] = [
   withProcesses('e2e', 25),
   withProcesses('compatibility', 20),
   long('recovery', 100),
-  long('kubernetes', 80),
+  long('kubernetes', 80, `--exclude=${KUBERNETES_MOVE}`),
   long('production', 60),
   long('operations', 60),
   long('drills/cluster', 60),
@@ -203,8 +209,7 @@ async function runStages(stages: readonly Stage[]): Promise<readonly Result[]> {
   const runLane = async (...turns: readonly (readonly Stage['kind'][])[]): Promise<void> => {
     for (const kinds of turns) for (const stage of pending) if (kinds.includes(stage.kind)) await take(stage);
   };
-  // Tests with real processes run the built program.
-  for (const stage of pending) if (stage.name === 'build') await take(stage);
+  await runLane(['alone']);
   // Three clusters fill two processors.
   await Promise.all([
     runLane(['computing'], ['waiting']),
@@ -267,10 +272,10 @@ async function forEveryEtcd(stages: readonly Stage[]): Promise<readonly Stage[]>
 }
 
 /** Creates a long suite. It reports each test and its error at once, so that a stage that is stopped has told them. */
-function long(project: string, limitMin: number): Stage {
+function long(project: string, limitMin: number, ...filters: readonly string[]): Stage {
   const stage = withProcesses(project, limitMin);
   const command = stage.command.map((word) => (word === '--reporter=default' ? '--reporter=verbose' : word));
-  return { ...stage, command, onlyNamed: true };
+  return { ...stage, command: [...command, ...filters], onlyNamed: true };
 }
 
 function onMesos(stage: Stage): Stage {
