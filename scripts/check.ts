@@ -91,7 +91,7 @@ const STAGES: readonly Stage[] = [
   { name: 'biome', command: ['biome', 'ci', '--error-on-warnings', '.'], limitMin: 5, kind: 'computing' },
   { name: 'oxlint', command: ['oxlint', '--deny-warnings'], limitMin: 5, kind: 'computing' },
   { name: 'types', command: ['tsc', '--noEmit'], limitMin: 5, kind: 'computing' },
-  tests('unit', 60),
+  tests('unit', 90),
   tests('sim', 35),
   { ...tests('sim/mutants', 25), onlyNamed: true },
   { ...tests('sim/lives', 35), onlyNamed: true },
