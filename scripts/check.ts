@@ -83,7 +83,7 @@ interface VitestResults {
 /** Kubernetes gives a leader 10 seconds, and beside two other stages the pause of a move takes three times as long. */
 const KUBERNETES_MOVE = 'test/kubernetes/move-in.test.ts';
 
-/** Stages start in this order: the basics, and then the longest suites first, so that none runs alone at the end. */
+/** Stages start in this order: the basics, the exclusive ones, and then the longest, so that none runs alone at the end. */
 const STAGES: readonly Stage[] = [
   // Tests with real processes run the built program.
   { name: 'build', command: ['node', 'scripts/build.ts'], limitMin: 2, kind: 'alone' },
@@ -106,6 +106,8 @@ const STAGES: readonly Stage[] = [
   onMesos(long('proxy-real-mesos', 60)),
   onMesos(long('kubernetes-real-mesos', 60)),
   { ...long('docker', 60), kind: 'exclusive', hasScenarios: false },
+  { ...long('manual', 75), kind: 'exclusive' },
+  { ...long('package/start', 30), kind: 'exclusive' },
   withProcesses('e2e', 25),
   withProcesses('compatibility', 20),
   long('recovery', 100),
@@ -115,10 +117,8 @@ const STAGES: readonly Stage[] = [
   long('drills/cluster', 60),
   long('tls', 60),
   long('proxy/cluster', 45),
-  { ...long('manual', 75), kind: 'exclusive' },
   long('archive', 30),
   long('monitoring/cluster', 30),
-  { ...long('package/start', 30), kind: 'exclusive' },
   withProcesses('real-etcd', 20),
   long('e2e/crash', 20),
   { ...withProcesses('contract', 15), hasScenarios: false },
