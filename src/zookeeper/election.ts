@@ -4,7 +4,7 @@ import type { Clock, Ids, Leadership, LeadershipTerm, Logger } from '../base/por
 import { isCode, isTransient, ZooKeeperError } from './errors.ts';
 import { childPath, type FrameworkNodes, sequenceOf } from './nodes.ts';
 import type { ZooKeeper, ZooKeeperSession } from './port.ts';
-import { ensureNode } from './tree.ts';
+import { createNode } from './tree.ts';
 
 export interface ElectionOptions {
   readonly zooKeeper: ZooKeeper;
@@ -123,12 +123,11 @@ async function ownName(
 }
 
 async function enter({ id, url, nodes }: Candidate, session: ZooKeeperSession): Promise<void> {
-  await ensureNode(session, nodes.election, nodes);
   const data = Buffer.from(JSON.stringify({ id, url }), 'utf8');
-  await session.create(childPath(nodes.election, `${id}-`), data, {
+  await createNode(session, childPath(nodes.election, `${id}-`), nodes, {
+    data,
     ephemeral: true,
     sequential: true,
-    acl: nodes.acl,
   });
 }
 

@@ -1,25 +1,42 @@
 import { isCode, ZooKeeperError } from './errors.ts';
 import { aclOf, childPath, type FrameworkNodes, parentPath } from './nodes.ts';
-import { ALL_PERMS, OPEN_ACL, type Permission, PUBLIC_READ, type ZooKeeperSession } from './port.ts';
+import { ALL_PERMS, type CreateOptions, OPEN_ACL, PUBLIC_READ, type ZooKeeperSession } from './port.ts';
 
 /** Maximum number of nodes to traverse. A framework never has more than about 700. */
 const NODES_MAX = 5_000;
+/** Each scheduler that completes an uninstall removes the folders once, and a service has only a few schedulers. */
+const CREATIONS_MAX = 10;
+
+type Owner = Pick<FrameworkNodes, 'base' | 'acl'>;
 
 /**
- * Creates the node and any missing ancestors. `base` and its descendants get `acl`. The ancestors of `base` get an open
- * ACL, because frameworks with different credentials may share them.
+ * Creates the node and any missing ancestors, even if another scheduler removes those meanwhile. `base` and its
+ * descendants get `acl`. The ancestors of `base` get an open ACL, because frameworks with different credentials may share
+ * them.
  */
-export async function ensureNode(
+export async function createNode(
   session: ZooKeeperSession,
   path: string,
-  { base, acl }: { readonly base: string; readonly acl: readonly Permission[] },
+  owner: Owner,
+  { data, ...kind }: { readonly data: Uint8Array } & Omit<CreateOptions, 'acl'>,
 ): Promise<void> {
+  const isOurs = path === owner.base || path.startsWith(`${owner.base}/`);
+  for (let tries = 1; ; tries += 1) {
+    await ensureNode(session, parentPath(path) ?? '/', owner);
+    try {
+      await session.create(path, data, { ...kind, acl: isOurs ? owner.acl : OPEN_ACL });
+      return;
+    } catch (error) {
+      if (!isCode(error, 'no-node') || tries === CREATIONS_MAX) throw error;
+    }
+  }
+}
+
+/** Creates an empty node with {@link createNode}, unless the node exists. */
+export async function ensureNode(session: ZooKeeperSession, path: string, owner: Owner): Promise<void> {
   if (path === '/' || (await session.stat(path)) !== null) return;
-  const parent = parentPath(path);
-  if (parent !== null) await ensureNode(session, parent, { base, acl });
-  const isOurs = path === base || path.startsWith(`${base}/`);
   try {
-    await session.create(path, new Uint8Array(), { acl: isOurs ? acl : OPEN_ACL });
+    await createNode(session, path, owner, { data: new Uint8Array() });
   } catch (error) {
     if (!isCode(error, 'node-exists')) throw error;
   }

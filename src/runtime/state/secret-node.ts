@@ -1,7 +1,7 @@
 import { isCode } from '../../zookeeper/errors.ts';
 import type { FrameworkNodes } from '../../zookeeper/nodes.ts';
 import type { ZooKeeper } from '../../zookeeper/port.ts';
-import { ensureNode } from '../../zookeeper/tree.ts';
+import { createNode } from '../../zookeeper/tree.ts';
 
 /** Where the schedulers share their keys. */
 export interface SecretNodes {
@@ -28,10 +28,9 @@ export async function writeSecretNode(
   text: string,
 ): Promise<void> {
   const session = await zooKeeper.session();
-  await ensureNode(session, nodes.base, nodes);
   const data = Buffer.from(text, 'utf8');
   try {
-    await session.create(node, data, { acl: nodes.acl });
+    await createNode(session, node, nodes, { data });
   } catch (error) {
     if (!isCode(error, 'node-exists')) throw error;
     await session.set(node, data, null);

@@ -16,7 +16,7 @@ import { RECORD_BYTES_MAX } from '../../protocol/record/stored-record.ts';
 import { isCode, isTransient, ZooKeeperError } from '../../zookeeper/errors.ts';
 import { childPath, type FrameworkNodes, sequenceOf } from '../../zookeeper/nodes.ts';
 import type { ZooKeeper, ZooKeeperSession } from '../../zookeeper/port.ts';
-import { ensureNode, removeTree, restrictTree } from '../../zookeeper/tree.ts';
+import { createNode, ensureNode, removeTree, restrictTree } from '../../zookeeper/tree.ts';
 import { decodeStateFile, encodeStateFile } from './state-header.ts';
 
 export interface ZooKeeperStateStoreOptions {
@@ -183,9 +183,8 @@ async function appendEntry(
   text: string,
 ): Promise<void> {
   const folder = logFolder(nodes, kind);
-  await ensureNode(session, folder, nodes);
   const data = encodeStateFile({ version: 1, bytes: Buffer.from(text, 'utf8') });
-  await session.create(childPath(folder, 'entry-'), data, { sequential: true, acl: nodes.acl });
+  await createNode(session, childPath(folder, 'entry-'), nodes, { data, sequential: true });
   const names = await entryNames(session, folder).catch(() => []);
   if (names.length <= LOG_ENTRIES_MAX + LOG_SLACK_ENTRIES) return;
   for (const name of names.slice(0, -LOG_ENTRIES_MAX)) {
