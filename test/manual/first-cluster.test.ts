@@ -3,12 +3,12 @@ import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { quote } from '../../src/base/shell-quote.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
-import { scenarioEtcd } from '../real-etcd/binaries.ts';
+import { acceptedEtcds, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { isReadyToMove, pkiIn, startOldCluster } from '../recovery/old-etcd.ts';
 import { seedOfTestFile } from '../sample.ts';
 import { until } from '../wait.ts';
 import { commandBlocks, isAsShown } from './command-blocks.ts';
-import { AS_ALICE, ETCDCTL, newHost } from './new-host.ts';
+import { AS_ALICE, builtEtcd, ETCDCTL, newHost } from './new-host.ts';
 import { newUser, shell, start, TOOLCHAINS, type User } from './new-user.ts';
 
 /* From the README's install to a first drill, a rehearsal and a lost site. */
@@ -123,7 +123,9 @@ test('one command rehearses that beside the living cluster, which notices nothin
 test('docs/migrate.md moves in from a closed etcd with init and start, and its directory restores a lost site', async (context) => {
   const { directory, places, run, view, startSite, wipe } = await newHost(context, userWithBuild);
   const pki = pkiIn(directory);
-  const old = await startOldCluster(context, scenarioEtcd(), { directory: join(directory, 'old'), pki });
+  const ours = builtEtcd() ?? expect.unreachable();
+  const from = scenarioEtcd(acceptedEtcds().filter(({ version }) => version.minor <= ours.version.minor));
+  const old = await startOldCluster(context, from, { directory: join(directory, 'old'), pki });
   await old.etcdctl('put greeting hello');
   const mesos = await startSite('10.0.0.1', 'first');
   places.set('https://10.0.1.1:2379,https://10.0.1.2:2379,https://10.0.1.3:2379', old.urls.join());

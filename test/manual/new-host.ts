@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
   chmodSync,
@@ -17,7 +17,8 @@ import type { LocalCluster } from '../../src/local/cluster/local-cluster.ts';
 import { type PublishedView, publishedViewSchema } from '../../src/protocol/api/view.ts';
 import { agentNames } from '../e2e/small-agents.ts';
 import { startMesos } from '../mesos-under-test.ts';
-import { findProgram, skipUnless, skipWithout } from '../needs.ts';
+import { skipUnless, skipWithout } from '../needs.ts';
+import { type EtcdBinary, installedEtcds } from '../real-etcd/binaries.ts';
 import { shell, type User } from './new-user.ts';
 
 /* A host on which `start` may create its users and files. Their names are random, and they are removed. */
@@ -28,21 +29,18 @@ export const AS_ALICE =
   'etcdctl --endpoints "$(etcd-mesos endpoints etcd-servers --config ~/etcd)" --cacert ca.pem --cert alice.crt --key alice.key';
 
 /** The etcd that `build-etcd` would build. Building it takes minutes, which test-installed spends. */
-function builtEtcd(): string | undefined {
-  const [, version] =
+export function builtEtcd(): EtcdBinary | undefined {
+  const [, wanted] =
     /server\/v3 v(\S+)/.exec(readFileSync(join(import.meta.dirname, '../../docker/etcd/go.mod'), 'utf8')) ??
     [];
-  return [findProgram('etcd') ?? '', ...(process.env['ETCD_BINARIES'] ?? '').split(':')].find(
-    (file) =>
-      existsSync(file) && execFileSync(file, ['--version'], { encoding: 'utf8' }).includes(`: ${version}\n`),
-  );
+  return installedEtcds().find(({ version }) => version.text === wanted);
 }
 
 /** @param userIn makes the user who types the commands */
 export async function newHost(context: TestContext, userIn: (directory: string) => Promise<User>) {
   skipWithout(context, 'git', 'npm', 'etcd', 'etcdctl', 'systemd-analyze', 'useradd', 'setpriv');
   skipUnless(context, process.getuid?.() === 0, 'root');
-  const etcd = builtEtcd() ?? '';
+  const etcd = builtEtcd()?.path ?? '';
   skipUnless(context, etcd !== '', 'the image’s etcd version in ETCD_BINARIES');
   const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-first-'));
   chmodSync(directory, 0o755);
