@@ -83,47 +83,50 @@ interface VitestResults {
 /** Kubernetes gives a leader 10 seconds, and beside two other stages the pause of a move takes three times as long. */
 const KUBERNETES_MOVE = 'test/kubernetes/move-in.test.ts';
 
+/** Only ends a long suite that hangs: each test has its own timeout, and on a busy machine a suite can take an hour. */
+const LONG_MIN = 120;
+
 /** Stages start in this order: the basics, the exclusive ones, and then the longest, so that none runs alone at the end. */
 const STAGES: readonly Stage[] = [
   // Tests with real processes run the built program.
   { name: 'build', command: ['node', 'scripts/build.ts'], limitMin: 2, kind: 'alone' },
-  { ...long('kubernetes', 15, KUBERNETES_MOVE), name: 'kubernetes/move-in', kind: 'alone' },
+  { ...long('kubernetes', KUBERNETES_MOVE), name: 'kubernetes/move-in', kind: 'alone' },
   { name: 'biome', command: ['biome', 'ci', '--error-on-warnings', '.'], limitMin: 5, kind: 'computing' },
   { name: 'oxlint', command: ['oxlint', '--deny-warnings'], limitMin: 5, kind: 'computing' },
   { name: 'types', command: ['tsc', '--noEmit'], limitMin: 5, kind: 'computing' },
   tests('unit', 90),
   tests('sim', 35),
-  { ...tests('sim/mutants', 25), onlyNamed: true },
-  { ...tests('sim/lives', 35), onlyNamed: true },
+  { ...tests('sim/mutants', LONG_MIN), onlyNamed: true },
+  { ...tests('sim/lives', LONG_MIN), onlyNamed: true },
   tests('format-1', 10),
   tests('package', 10),
   tests('replay', 10),
-  { ...tests('fuzz', 15), onlyNamed: true },
+  { ...tests('fuzz', LONG_MIN), onlyNamed: true },
   onMesos(withProcesses('real-mesos', 10)),
-  onMesos(long('real-mesos-posix', 240)),
-  { ...onMesos(long('real-mesos-linux', 240)), obstacle: whyNoLinuxIsolation },
-  onMesos(long('recovery-real-mesos', 60)),
-  onMesos(long('proxy-real-mesos', 60)),
-  onMesos(long('kubernetes-real-mesos', 60)),
-  { ...long('docker', 60), kind: 'exclusive', hasScenarios: false },
-  { ...long('manual', 75), kind: 'exclusive' },
-  { ...long('package/start', 30), kind: 'exclusive' },
+  { ...onMesos(long('real-mesos-posix')), limitMin: 240 },
+  { ...onMesos(long('real-mesos-linux')), limitMin: 240, obstacle: whyNoLinuxIsolation },
+  onMesos(long('recovery-real-mesos')),
+  onMesos(long('proxy-real-mesos')),
+  onMesos(long('kubernetes-real-mesos')),
+  { ...long('docker'), kind: 'exclusive', hasScenarios: false },
+  { ...long('manual'), kind: 'exclusive' },
+  { ...long('package/start'), kind: 'exclusive' },
   withProcesses('e2e', 25),
   withProcesses('compatibility', 20),
-  long('recovery', 100),
-  long('kubernetes', 80, `--exclude=${KUBERNETES_MOVE}`),
-  long('production', 60),
-  long('operations', 60),
-  long('drills/cluster', 60),
-  long('tls', 60),
-  long('proxy/cluster', 45),
-  long('archive', 30),
-  long('monitoring/cluster', 30),
+  long('recovery'),
+  long('kubernetes', `--exclude=${KUBERNETES_MOVE}`),
+  long('production'),
+  long('operations'),
+  long('drills/cluster'),
+  long('tls'),
+  long('proxy/cluster'),
+  long('archive'),
+  long('monitoring/cluster'),
   withProcesses('real-etcd', 20),
-  long('e2e/crash', 20),
+  long('e2e/crash'),
   { ...withProcesses('contract', 15), hasScenarios: false },
-  long('page', 15),
-  { ...long('conformance', 300), kind: 'exclusive' },
+  long('page'),
+  { ...long('conformance'), limitMin: 300, kind: 'exclusive' },
 ];
 
 /**
@@ -272,8 +275,8 @@ async function forEveryEtcd(stages: readonly Stage[]): Promise<readonly Stage[]>
 }
 
 /** Creates a long suite. It reports each test and its error at once, so that a stage that is stopped has told them. */
-function long(project: string, limitMin: number, ...filters: readonly string[]): Stage {
-  const stage = withProcesses(project, limitMin);
+function long(project: string, ...filters: readonly string[]): Stage {
+  const stage = withProcesses(project, LONG_MIN);
   const command = stage.command.map((word) => (word === '--reporter=default' ? '--reporter=verbose' : word));
   return { ...stage, command: [...command, ...filters], onlyNamed: true };
 }
