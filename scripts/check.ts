@@ -82,6 +82,8 @@ interface VitestResults {
 
 /** Kubernetes gives a leader 10 seconds, and beside two other stages the pause of a move takes three times as long. */
 const KUBERNETES_MOVE = 'test/kubernetes/move-in.test.ts';
+/** It fills every core itself. Beside two other stages it is left a tenth of one, and its limits no longer fit. */
+const BUSY_HOST = 'test/archive/busy-host.test.ts';
 
 /** Only ends a long suite that hangs: each test has its own timeout, and on a busy machine a suite can take an hour. */
 const LONG_MIN = 120;
@@ -91,6 +93,7 @@ const STAGES: readonly Stage[] = [
   // Tests with real processes run the built program.
   { name: 'build', command: ['node', 'scripts/build.ts'], limitMin: 2, kind: 'alone' },
   { ...long('kubernetes', KUBERNETES_MOVE), name: 'kubernetes/move-in', kind: 'alone' },
+  { ...long('archive', BUSY_HOST), name: 'archive/busy-host', kind: 'alone' },
   { name: 'biome', command: ['biome', 'ci', '--error-on-warnings', '.'], limitMin: 5, kind: 'computing' },
   { name: 'oxlint', command: ['oxlint', '--deny-warnings'], limitMin: 5, kind: 'computing' },
   { name: 'types', command: ['tsc', '--noEmit'], limitMin: 5, kind: 'computing' },
@@ -120,7 +123,7 @@ const STAGES: readonly Stage[] = [
   long('drills/cluster'),
   long('tls'),
   long('proxy/cluster'),
-  long('archive'),
+  long('archive', `--exclude=${BUSY_HOST}`),
   long('monitoring/cluster'),
   withProcesses('real-etcd', 20),
   long('e2e/crash'),
