@@ -27,13 +27,13 @@ describe.skipIf(lacksZooKeeper())('a scheduler beside another that completes an 
     });
     const [session, other] = await Promise.all([ours.session(), theirs.session()]);
     const create: ZooKeeperSession['create'] = session.create.bind(session);
-    let creations = 0;
+    const asked: string[] = [];
     session.create = async (...request) => {
-      creations += 1;
-      if (isRemovedBefore(creations)) await forgetFramework(other, nodes);
+      asked.push(request[0]);
+      if (isRemovedBefore(asked.length)) await forgetFramework(other, nodes);
       return await create(...request);
     };
-    return { nodes, zooKeeper: ours, other };
+    return { nodes, zooKeeper: ours, other, asked };
   }
 
   test.each([2, 3])('is elected if the folders vanish before it creates node %i', async (at) => {
@@ -59,10 +59,11 @@ describe.skipIf(lacksZooKeeper())('a scheduler beside another that completes an 
     expect(await readSecretNode(shared, shared.nodes.orderKey)).toBe('the key');
   });
 
-  test('gives up if the folder vanishes every time', async () => {
+  test('gives up after ten tries if the folder vanishes every time', async () => {
     const shared = await world('endless', () => true);
     await expect(writeSecretNode(shared, shared.nodes.orderKey, 'the key')).rejects.toMatchObject({
       code: 'no-node',
     });
+    expect(shared.asked.filter((path) => path === shared.nodes.orderKey)).toHaveLength(10);
   });
 });
