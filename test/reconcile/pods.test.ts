@@ -4,6 +4,7 @@ import type { Seat } from '../../src/protocol/record/seat.ts';
 import type { CommandAnswer } from '../../src/reconcile/command-answers.ts';
 import type { PodVerb } from '../../src/reconcile/commands/pod-commands.ts';
 import { applyCommand } from '../../src/reconcile/commands.ts';
+import { FRESH_MS, type MemberView } from '../../src/reconcile/observation.ts';
 import { SmallWorld } from './small-world.ts';
 
 function wholeWorld(size = 3): SmallWorld {
@@ -320,6 +321,47 @@ describe('leader move', () => {
     expect(world.last?.health.leader).toBe(world.member('etcd-0').memberId);
   });
 
+  describe.each<[string, (view: MemberView) => MemberView]>([
+    ['whose supervisor is late', (view) => ({ ...view, ageMs: FRESH_MS + 1 })],
+    [
+      'whose last read was slow',
+      ({ status, ...view }) => ({
+        ...view,
+        status: status && { ...status, probe: status.probe && { ...status.probe, confirmedMembers: null } },
+      }),
+    ],
+  ])('from a leader %s', (_what, slowed) => {
+    function commandedWorld(): { world: SmallWorld; recover: () => void } {
+      const world = wholeWorld();
+      world.leader = world.member('etcd-0').memberId;
+      const observe = world.observe.bind(world);
+      world.observe = (elapsedMs) => {
+        const seen = observe(elapsedMs);
+        const views = [...seen.members].map(
+          ([id, view]) => [id, id === world.seat('etcd-0').id ? slowed(view) : view] as const,
+        );
+        return { ...seen, members: new Map(views) };
+      };
+      expect(moveLeader(world, 'etcd-2').message).toBe('transferring leadership from etcd-0 to etcd-2');
+      return { world, recover: () => Object.assign(world, { observe }) };
+    }
+
+    it('waits for the leader', () => {
+      const { world, recover } = commandedWorld();
+      for (let second = 0; second < 5; second += 1) world.step(1_000);
+      expect(world.story).toEqual([]);
+      recover();
+      world.until(() => world.record.disruption === null);
+      expect(world.last?.health.leader).toBe(world.member('etcd-2').memberId);
+    });
+
+    it('is cancelled if the leader stays so', () => {
+      const { world } = commandedWorld();
+      world.until(() => world.record.disruption === null, 20, 1_000);
+      expect(world.story).toEqual([]);
+    });
+  });
+
   it.each([
     ['a member that is down', 'etcd-1', 'etcd-1 is not a healthy voter'],
     ['a slot that does not exist', 'etcd-9', 'etcd-9 is not a healthy voter'],
@@ -331,6 +373,13 @@ describe('leader move', () => {
       outcome: 'refused',
       message: `cannot transfer leadership: ${why}`,
     });
+  });
+
+  it('is rejected if the leader has no seat', () => {
+    const world = wholeWorld();
+    world.leader = world.member('etcd-0').memberId;
+    world.record = { ...world.record, seats: world.record.seats.filter(({ slot }) => slot !== 'etcd-0') };
+    expect(moveLeader(world, null).message).toContain('the leader is not managed by this framework');
   });
 
   it('is rejected while there is no leader', () => {

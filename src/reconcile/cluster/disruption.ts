@@ -253,8 +253,7 @@ function moveLeader(
   const { heir, by, reason } = disruption;
   if (membership === null || leaderId === null || pass.record.intent !== null) return;
   if (heir === null || !membership.set.healthy.has(heir) || !membership.set.voters.has(heir)) return;
-  disruption.begun = true;
-  handOver(pass, membership, heir, `${reason}, by ${by}`);
+  if (handOver(pass, membership, heir, `${reason}, by ${by}`)) disruption.begun = true;
 }
 
 /** Returns the defragmentation timeout, which is long enough to read the database and to write it at 20 MB/s. */

@@ -20,7 +20,7 @@ import { abandonSeat } from '../losses.ts';
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
 import { candidatesOf } from '../members/handover.ts';
 import { laggingLearnerOf } from '../members/lagging-learner.ts';
-import { type Membership, memberOf } from '../members/membership.ts';
+import { type Membership, memberOf, seatOfMember } from '../members/membership.ts';
 import { HOW_TO_DECIDE, isSuspected, objectionToChanging } from '../members/suspects.ts';
 import { type DraftSeat, isSurplus, type Pass, seatsOf } from '../pass.ts';
 import { isPaused } from '../paused-plans.ts';
@@ -261,22 +261,22 @@ function moveLeader(pass: Pass, membership: Membership | null, { to, by }: MoveL
   if (membership === null || membership.leaderId === null) {
     return reject(authenticationObstacle(pass) ?? 'the cluster has no leader');
   }
-  const { contact, leaderId } = membership;
+  const { leaderId } = membership;
   if (disruption !== null) return reject(`${describeDisruption(disruption)} is in progress`);
   if (intent !== null)
     return reject(`a membership change for ${intent.slot} is in progress: ${intent.reason}`);
-  if (contact.probe.memberId !== leaderId) return reject('the leader’s supervisor is not responding');
+  const leader = seatOfMember(pass, membership, leaderId);
+  if (leader === undefined) return reject('the leader is not managed by this framework');
   if (membership.set.voters.size === 1) {
     return refused(
       'cannot transfer leadership: there is no other member',
       'Add members with etcd-mesos scale 3.',
     );
   }
-  const leader = contact.seat;
   if (to === leader.slot) return already(`${to} is already the leader`);
   const candidates = candidatesOf(pass, membership).filter((id) => id !== leaderId);
   const wanted = to === null ? candidates[0] : candidates.find((id) => isAt(pass, membership, id, to));
-  const target = pass.record.seats.find((seat) => memberOf(membership, seat)?.id === wanted);
+  const target = wanted === undefined ? undefined : seatOfMember(pass, membership, wanted);
   if (wanted === undefined || target === undefined) {
     return reject(to === null ? 'no other voter is healthy' : `${to} is not a healthy voter`);
   }

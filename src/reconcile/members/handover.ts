@@ -19,10 +19,7 @@ export function stepDown(
   const heir = candidatesOf(pass, membership).find((id) => id !== memberId);
   if (membership.leaderId !== memberId || heir === undefined) return null;
   const isHealthy = membership.set.healthy.has(memberId);
-  if (isHealthy && membership.contact.probe.memberId === memberId) {
-    handOver(pass, membership, heir, reason);
-    return 'ordered';
-  }
+  if (isHealthy && handOver(pass, membership, heir, reason)) return 'ordered';
   const seat = seatOfMember(pass, membership, memberId);
   const view = seat && viewOf(pass, seat);
   const isFaulty = !isHealthy && membership.witnesses.some((one) => one.seat === seat);
@@ -44,7 +41,13 @@ export function candidatesOf(pass: Pass, { set, witnesses }: Membership): string
     .map(({ probe }) => probe.memberId);
 }
 
-/** Orders the leader to transfer leadership. Callers repeat the order until the transfer succeeds. */
-export function handOver(pass: Pass, membership: Membership, heir: string, reason: string): void {
-  order(pass, membership.contact.seat, { kind: 'move-leader', args: { memberId: heir } }, reason);
+/**
+ * Orders the leader to transfer leadership. Callers repeat the order until the transfer succeeds.
+ * Returns `false`, and orders nothing, while the leader's status or its last read is late.
+ */
+export function handOver(pass: Pass, membership: Membership, heir: string, reason: string): boolean {
+  const { contact, leaderId } = membership;
+  if (contact.probe.memberId !== leaderId) return false;
+  order(pass, contact.seat, { kind: 'move-leader', args: { memberId: heir } }, reason);
+  return true;
 }

@@ -29,10 +29,9 @@ function sourcesOf(pass: Pass, membership: Membership): readonly string[] | null
 /** Whether a member may be filled from the leader now. If not, hands the leadership to a source. */
 export function makeSourceLead(pass: Pass, membership: Membership): boolean {
   const sources = sourcesOf(pass, membership);
-  const { leaderId, contact } = membership;
-  if (sources === null || sources.includes(leaderId ?? '')) return true;
+  if (sources === null || sources.includes(membership.leaderId ?? '')) return true;
   const heir = candidatesOf(pass, membership).find((id) => sources.includes(id));
-  if (heir !== undefined && contact.probe.memberId === leaderId)
+  if (heir !== undefined)
     handOver(pass, membership, heir, 'the leader’s data is in doubt, and another member would copy it');
   return false;
 }
