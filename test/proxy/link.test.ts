@@ -171,9 +171,7 @@ test.for<readonly [string, (link: Link, member: Socket) => unknown]>([
     link().requests.suspectUnanswered(0);
     end(link(), socket);
     const response = await dropped;
-    expect([response.status, await response.text()]).toEqual([
-      504,
-      expect.stringContaining('may have been applied'),
-    ]);
+    const text = expect.stringContaining('may have been applied') as string;
+    expect([response.status, await response.json()]).toEqual([504, { error: text, code: 14, message: text }]);
   },
 );

@@ -105,9 +105,15 @@ const isCall = ({ isSent = false, sentAtMs, hasResponseHeaders }: Stream): boole
 const isUnanswered = ({ sentAtMs }: Stream, sinceMs: number): boolean =>
   sentAtMs !== null && sentAtMs >= sinceMs;
 
+/** gRPC's code for a failure that passes. Clients of etcd's JSON API go by it too: without it, Patroni gives up its lock. */
+const UNAVAILABLE = 14;
+const NO_RESPONSE = 'the proxy got no response from etcd; the request may have been applied';
+
 /** For HTTP/1. curl repeats any request, even a POST, if a reused connection is closed without a response. */
 export const NO_ANSWER = responseOf('504 Gateway Timeout', {
-  error: 'the proxy got no response from etcd; the request may have been applied',
+  error: NO_RESPONSE,
+  code: UNAVAILABLE,
+  message: NO_RESPONSE,
 });
 
 /** Never REFUSED_STREAM: it promises that nothing was applied, and gRPC then repeats the request by itself. */
@@ -130,6 +136,6 @@ const HEAD = fieldsOf({ ':status': '504', 'content-type': 'application/grpc' });
  * reads, resumes watches and keep-alives, and reports writes as failed. It would give up a watch after "no leader".
  */
 const TIMED_OUT = fieldsOf({
-  'grpc-status': '14',
+  'grpc-status': String(UNAVAILABLE),
   'grpc-message': 'etcdserver: request timed out, possibly due to previous leader failure',
 });
