@@ -6,15 +6,17 @@ import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-a
 import { yearArchive } from '../backup/upkeep/year-archive.ts';
 import { outputOf } from '../production/trial.ts';
 import { temporaryDirectory } from '../proxy/proxy-process.ts';
-import { runCli } from './run-cli.ts';
+import { clockAt, runCli } from './run-cli.ts';
+
+const NOW_MS = Date.parse('2026-06-16T09:00:00Z');
 
 test('a year is thinned and pinned by commands, and no pruning without a confirmed change deletes more', async (context) => {
   const directory = temporaryDirectory(context);
   const place = join(directory, 'archive');
-  const { backups } = await yearArchive(await openDirectoryArchiveStore(place), Date.now() - DAY_MS);
-  const run = (line: string, environment = {}) =>
-    runCli([...line.split(' '), '--archive', place], environment);
-  const command = async (line: string, environment = {}) => outputOf(await run(line, environment));
+  const { backups } = await yearArchive(await openDirectoryArchiveStore(place), NOW_MS - DAY_MS);
+  const run = (line: string, nowMs = NOW_MS) =>
+    runCli([...line.split(' '), '--archive', place], clockAt(nowMs));
+  const command = async (line: string, nowMs = NOW_MS) => outputOf(await run(line, nowMs));
   const kept = () =>
     globSync('epochs/*/fulls/*', { cwd: place })
       .map((name) => name.slice(-24))
@@ -32,12 +34,8 @@ test('a year is thinned and pinned by commands, and no pruning without a confirm
   const expected = [...new Set([...firsts, pinned, ...backups.slice(-61)].map(({ name }) => name))].sort();
   expect(kept()).toEqual(expected);
 
-  const ahead = `const now = Date.now; Date.now = () => now() + ${YEAR_MS};`;
-  for (const environment of [
-    {},
-    { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(ahead)}` },
-  ])
-    expect(await command('backup prune --yes', environment)).toContain('0 objects deleted');
+  for (const nowMs of [NOW_MS, NOW_MS + YEAR_MS])
+    expect(await command('backup prune --yes', nowMs)).toContain('0 objects deleted');
   const listed = await command('backup list');
   expect(listed).toMatch(/thinned: monthly=12\npin audit: full backup/);
   expect(listed).not.toMatch(/missing|cannot|nothing|no log/);

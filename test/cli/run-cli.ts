@@ -11,6 +11,12 @@ export interface CliResult {
 /** Time limit for a command. */
 const COMMAND_TIMEOUT_MS = 60_000;
 
+/** The environment of a command whose clock starts at this time. */
+export function clockAt(wallMs: number): Readonly<Record<string, string>> {
+  const script = `const now = Date.now, start = now(); Date.now = () => now() - start + ${wallMs};`;
+  return { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(script)}` };
+}
+
 /**
  * Runs the CLI as a child process that inherits only PATH and HOME.
  * @param once a signal to send as soon as the given text appears in the output or the given promise resolves

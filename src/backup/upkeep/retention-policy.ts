@@ -1,7 +1,13 @@
 import { assert } from '../../base/assert.ts';
 import { DAY_MS } from '../../base/duration.ts';
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
-import { NO_THINNING, PERIODS, type Period, type Thinning } from '../../protocol/options/thinning.ts';
+import {
+  longerOf,
+  NO_THINNING,
+  PERIODS,
+  type Period,
+  type Thinning,
+} from '../../protocol/options/thinning.ts';
 import type { EpochDocument } from '../format/documents.ts';
 import { byRevision, type Full, revisionOf } from '../log/full.ts';
 import { isPinOf, type Pin } from '../log/stored-retention.ts';
@@ -14,6 +20,16 @@ export interface RetentionPolicy {
   /** How far back point-in-time restores must remain possible. */
   readonly keepMs: number;
   readonly thinning?: Thinning;
+}
+
+/** The shortest policy that keeps all that any of these keeps. */
+export function longestOf(policies: readonly RetentionPolicy[]): Required<RetentionPolicy> {
+  assert(policies.length > 0, 'no policy is given');
+  return {
+    keepFulls: Math.max(...policies.map(({ keepFulls }) => keepFulls)),
+    keepMs: Math.max(...policies.map(({ keepMs }) => keepMs)),
+    thinning: policies.map(({ thinning = NO_THINNING }) => thinning).reduce(longerOf),
+  };
 }
 
 /** The full backups of one epoch, and the range of revisions that its log covers. */

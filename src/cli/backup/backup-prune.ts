@@ -5,17 +5,21 @@ import { countOf, formatBytes } from '../../base/quantities.ts';
 import {
   formatThinning,
   isThinning,
+  longerOf,
+  NO_THINNING,
   parseThinning,
   type Thinning,
   thinningKind,
 } from '../../protocol/options/thinning.ts';
-import type { RemovalPlan } from '../../runtime/archive/archive-place.ts';
+import type { RemovalPlan, RetentionPolicy } from '../../runtime/archive/archive-place.ts';
+import { isDirectory } from '../common/directory-defaults.ts';
 import { integerParser, parserOf } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import { type ArchiveFlags, addArchiveOptions } from './archive-flags.ts';
 import { progressOn } from './progress.ts';
 
 interface PruneFlags extends ArchiveFlags {
+  readonly config?: string;
   readonly keepFulls?: number;
   readonly keepThinned?: string;
   /** How long revisions stay restorable, in milliseconds. */
@@ -25,6 +29,7 @@ interface PruneFlags extends ArchiveFlags {
 
 const DEFAULT_FULLS = 7;
 const DEFAULT_DAYS = 30;
+const USUAL: RetentionPolicy = { keepFulls: DEFAULT_FULLS, keepMs: DEFAULT_DAYS * 24 * HOUR_MS };
 const FEW_OBJECTS = 1000;
 const never = new AbortController().signal;
 
@@ -52,7 +57,8 @@ export function registerPrune(command: Command): void {
       'after',
       `
 The newest revision always stays restorable, and the archive's rule and pins
-hold. With a rule, the scheduler's retention is the default.`,
+hold. With a rule, the scheduler's retention is the default. With --config,
+the default is the longer of that and the directory's retention.`,
     )
     .action(prune);
 }
@@ -70,15 +76,15 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
   const archive = await openArchiveToChange(flags, { readOnly: !yes }, never);
   const [stored, atMs] = [await readRetention(archive, never), createSystemClock().wallMs()];
   const confirmed = (keepThinned && parseThinning(keepThinned)) || undefined;
-  const window = {
-    keepFulls: keepFulls ?? stored.window?.keepFulls ?? DEFAULT_FULLS,
-    keepMs: keep ?? stored.window?.keepMs ?? DEFAULT_DAYS * 24 * HOUR_MS,
-  };
-  const plan = await planRemovals(archive, { ...window, confirmed }, atMs, never);
+  const defaults = await defaultsOf(flags, stored.window);
+  const window = { keepFulls: keepFulls ?? defaults.keepFulls, keepMs: keep ?? defaults.keepMs };
+  const thinning = longerOf(stored.thinning, defaults.thinning ?? NO_THINNING);
+  const plan = await planRemovals(archive, { ...window, thinning, confirmed }, atMs, never);
   const isJson = flags.json === true;
   if (!isJson) {
     for (const damaged of plan.damagedEpochs) process.stdout.write(`${describeDamagedEpoch(damaged)}\n`);
-    process.stdout.write(renderRule(stored, confirmed, yes) + renderPlan(plan, window.keepMs, yes));
+    const rule = confirmed === undefined ? { ...stored, thinning } : stored;
+    process.stdout.write(renderRule(rule, confirmed, yes) + renderPlan(plan, window.keepMs, yes));
   }
   const progress = progressOn(process.stderr, { isWanted: !isJson });
   const onProgress = (done: number): void => {
@@ -100,6 +106,15 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
   }
   if (isJson) process.stdout.write(`${prettyJson({ ...plan, removedObjects })}\n`);
   else if (yes) process.stdout.write(`${countOf(removedObjects, 'object')} deleted\n`);
+}
+
+async function defaultsOf(
+  { config, archive }: PruneFlags,
+  stored: RetentionPolicy | null,
+): Promise<RetentionPolicy> {
+  if (!isDirectory(config)) return stored ?? USUAL;
+  const { retentionDefaults } = await import('../../runtime/setup/command-defaults.ts');
+  return await retentionDefaults(config, archive, stored, USUAL);
 }
 
 function renderRule(

@@ -9,7 +9,7 @@ export const configOption = (description: string): Option =>
   new Option('--config <directory>', description).env('ETCD_MESOS_CONFIG');
 
 /** The variable may also name a file that only the scheduler's user can reach, which never concerned other commands. */
-function isDirectory(name: unknown): name is string {
+export function isDirectory(name: unknown): name is string {
   try {
     return typeof name === 'string' && statSync(name).isDirectory();
   } catch {

@@ -129,6 +129,7 @@ export {
   type RemovalPlan,
   removePlanned,
 } from '../../backup/upkeep/retention.ts';
+export type { RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
 export { replaceRule } from '../../backup/upkeep/stored-rule.ts';
 export type { ArchiveSurvey, FullSurvey, Problem } from '../../backup/upkeep/survey.ts';
 export { surveyArchive } from '../../backup/upkeep/survey.ts';

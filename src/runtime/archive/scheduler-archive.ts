@@ -18,7 +18,6 @@ import type { ArchiveAccess, PlaceAccess } from '../../framework/archiving/archi
 import { ARCHIVE_OPTIONS } from '../../protocol/options/archive-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { scheduleOf } from '../../protocol/options/schedule.ts';
-import { NO_THINNING, parseThinning } from '../../protocol/options/thinning.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';
 import type { Connector } from '../http/connector.ts';
 import { freeBytesAt, sizeText } from '../machine/free-space.ts';
@@ -27,7 +26,7 @@ import { makeDirectory } from '../machine/make-directory.ts';
 import { StartError } from '../start-error.ts';
 import { overlap } from './copy-archive.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
-import { openerOf, placeOf } from './scheduler-places.ts';
+import { openerOf, placeOf, policyOf } from './scheduler-places.ts';
 
 /** Subdirectories of the state directory. */
 const SPOOL_DIRECTORY = 'spool';
@@ -106,14 +105,9 @@ function upkeepOf(
   options: SchedulerOptions,
   clock: Clock,
 ): Pick<PlaceAccess, 'limits' | 'policy' | 'retain' | 'verification' | 'testRestore'> {
-  const { archiveCopy, archiveKeepFulls: keepFulls, stateDir } = options;
+  const { archiveCopy, stateDir } = options;
   const isCopy = name === 'copy';
-  const keepMs = (isCopy ? options.archiveCopyKeepMs : null) ?? options.archiveKeepMs;
-  const policy = {
-    keepFulls,
-    keepMs,
-    thinning: parseThinning(options.archiveKeepThinned ?? '') ?? NO_THINNING,
-  };
+  const policy = policyOf(options, isCopy ? 'archiveCopy' : 'archive');
   const ageClock = cautiousClock(clock);
   const [schedule, laterMs] = [scheduleOf(options.archiveVerifySchedule), isCopy ? TEST_LATER_MS : 0];
   const [newest, fulls] = TEST_DIRECTORIES[name];

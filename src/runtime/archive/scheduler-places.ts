@@ -5,10 +5,12 @@ import { sealedStore } from '../../backup/store/sealed-store.ts';
 import type { ArchiveKey } from '../../backup/store/sealing.ts';
 import { createTurns, serialStore } from '../../backup/store/serial-store.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
+import type { RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { PlaceAccess } from '../../framework/archiving/archive-access.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { NO_THINNING, parseThinning } from '../../protocol/options/thinning.ts';
 import {
   PLACE_OPTIONS,
   PLACE_PREFIXES,
@@ -34,6 +36,15 @@ export function placeOf(
     archive: isPath(archive) ? path.resolve(archive) : archive,
     ...placeValuesOf(options, of, placeValuesOf(options, 'archive')),
     optionPrefix: `--${PLACE_PREFIXES[of]}`,
+  };
+}
+
+/** What the options say to keep in the archive or in its copy. */
+export function policyOf(options: SchedulerOptions, of: PlacePrefix): Required<RetentionPolicy> {
+  return {
+    keepFulls: options.archiveKeepFulls,
+    keepMs: (of === 'archiveCopy' ? options.archiveCopyKeepMs : null) ?? options.archiveKeepMs,
+    thinning: parseThinning(options.archiveKeepThinned ?? '') ?? NO_THINNING,
   };
 }
 

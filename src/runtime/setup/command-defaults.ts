@@ -1,9 +1,11 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
+import { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
 import { withTls } from '../../base/http-address.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
-import { placeOf } from '../archive/scheduler-places.ts';
+import type { PlacePrefix } from '../../protocol/stores/place-options.ts';
+import { placeOf, policyOf } from '../archive/scheduler-places.ts';
 import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { ADMIN_TOKEN_FILE, PROXY_FILE, PROXY_FOLDER, type Values } from './directory-options.ts';
@@ -23,15 +25,42 @@ export async function commandDefaults(
   const { options } = await readSetup(directory);
   if (options.archive === null)
     throw new SetupError('directory-incomplete', `the options in ${directory} name no archive`);
-  const places = (['archive', 'archiveCopy'] as const).flatMap((key) =>
-    options[key] === null ? [] : [placeOf(options[key], options, key)],
-  );
-  const named = placeOf(archive ?? options.archive, options).archive;
+  const named = archive ?? options.archive;
+  const own = ownPlaceAt(named, options);
   return {
-    ...places.find((place) => place.archive === named),
+    ...(own && placeOf(named, options, own)),
     tokenFile: process.env['ETCD_MESOS_API_TOKEN'] ? undefined : path.resolve(directory, ADMIN_TOKEN_FILE),
     scheduler: needsScheduler ? await schedulerUrlOf(options) : undefined,
   };
+}
+
+const OWN_PLACES = ['archive', 'archiveCopy'] as const;
+
+function ownPlaceAt(location: string, options: SchedulerOptions): PlacePrefix | undefined {
+  const { archive } = placeOf(location, options);
+  return OWN_PLACES.find(
+    (key) => options[key] !== null && placeOf(options[key], options).archive === archive,
+  );
+}
+
+/**
+ * Returns what a command keeps at a location unless a value is typed.
+ * @param stored what the location itself stores, if anything
+ * @param usual what holds where neither the location nor the directory says anything
+ */
+export async function retentionDefaults(
+  directory: string,
+  location: string,
+  stored: RetentionPolicy | null,
+  usual: RetentionPolicy,
+): Promise<RetentionPolicy> {
+  const { options } = await readSetup(directory);
+  const own = ownPlaceAt(location, options);
+  // Another name may lead to either of the cluster's own locations, through a link or a second mount.
+  if (own === undefined)
+    return longestOf([stored ?? usual, ...OWN_PLACES.map((key) => policyOf(options, key))]);
+  const set = policyOf(options, own);
+  return stored === null ? set : longestOf([stored, set]);
 }
 
 export function localUrlOf({ listen, port, tls }: SchedulerOptions): string {
