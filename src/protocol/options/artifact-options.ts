@@ -19,7 +19,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   artifactImage: option({
     name: 'artifact-image',
-    kind: textKind(IMAGE, 'the name of a container image, such as registry.example/etcd-mesos:0.5.0'),
+    kind: textKind(IMAGE, 'the name of a container image, such as registry.example/etcd-mesos:0.7.0'),
     whenAbsent: 'members run from a tarball',
     about:
       'Container image that members run from, normally the scheduler’s own image. If an agent cannot start ' +
