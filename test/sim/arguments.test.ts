@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ArgumentsError, parseSimArguments } from './arguments.ts';
 import { MUTANTS } from './mutants.ts';
+import { type RunSpec, replayOf } from './report.ts';
 
 describe('the arguments of the simulation', () => {
   test('default to 200 seeds starting at 1, with persistent volumes', () => {
@@ -27,6 +28,18 @@ describe('the arguments of the simulation', () => {
     expect(parseSimArguments(args)).toEqual(expected);
   });
 
+  test('replay a seed with the disaster that it was given', () => {
+    const spec: RunSpec = {
+      seed: 7,
+      scenario: 'disasters',
+      disaster: 'forked-log',
+      storage: 'persistent',
+      mutant: null,
+    };
+    const args = replayOf(spec).replace('npm run sim -- ', '').split(' ');
+    expect(parseSimArguments(args)).toMatchObject(spec);
+  });
+
   test('select the search for all planted bugs, or for some', () => {
     const [first] = MUTANTS;
     const name = first?.name ?? '';
@@ -47,6 +60,9 @@ describe('the arguments of the simulation', () => {
     [['--storage', 'floppy'], "--storage takes persistent, sandbox or mount, not 'floppy'"],
     [['--scenario', 'flood'], "not 'flood'"],
     [['--scenario', 'restore', '--storage', 'sandbox'], '--scenario restore needs volumes'],
+    [['--seed', '1', '--scenario', 'disasters', '--disaster', 'flood'], "not 'flood'"],
+    [['--seed', '1', '--disaster', 'restore'], '--disaster requires --scenario disasters'],
+    [['--scenario', 'disasters', '--disaster', 'restore'], '--disaster requires --seed'],
     [['--mutant', 'none'], "not 'none'"],
     [['--mutants', '--seeds', '501'], "--seeds takes an integer from 1 to 500, not '501'"],
     [['--seed', '1', '--seeds', '2'], '--seeds cannot be combined with --seed'],

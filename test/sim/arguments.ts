@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { MUTANTS } from './mutants.ts';
-import { SCENARIO_NAMES, type ScenarioName } from './scenario-names.ts';
+import { DISASTER_NAMES, type DisasterName, SCENARIO_NAMES, type ScenarioName } from './scenario-names.ts';
 import type { SimStorage } from './sim-config.ts';
 
 /** The command line of `npm run sim`, parsed. */
@@ -11,6 +11,7 @@ export type SimCommand =
       readonly seed: number;
       readonly scenario: ScenarioName;
       readonly fault: string | undefined;
+      readonly disaster: DisasterName | undefined;
       readonly storage: SimStorage;
       readonly mutant: string | null;
       /** Prints the story (the simulation's event log) during the run. */
@@ -43,6 +44,7 @@ npm run sim -- --mutants [--mutant NAME]... [--seeds N]   plant bugs: each must 
     --storage persistent|sandbox|mount   where members keep their data (persistent)
     --mutant NAME                        with --seed: plant this bug in the run
     --fault NAME                         with --seed: inject only this fault
+    --disaster NAME                      with --seed and --scenario disasters: use this disaster
     --save-seeds                         with --mutants: save the seeds that detect them
     --jobs N                             number of processes (one per core)`;
 
@@ -80,13 +82,14 @@ export function parseSimArguments(args: readonly string[]): SimCommand {
       seed,
       scenario,
       fault,
+      disaster: disasterOf(given.disaster, scenario),
       storage,
       mutant: names[0] ?? null,
       story: story || trace,
       trace,
     };
   }
-  assertAbsent(given, 'requires --seed', ['story', 'trace', 'fault']);
+  assertAbsent(given, 'requires --seed', ['story', 'trace', 'fault', 'disaster']);
   if (given.mutants === true || names.length > 0) {
     assertAbsent(given, 'cannot be combined with --mutants', [
       'from',
@@ -125,6 +128,7 @@ function parsed(args: readonly string[]) {
         trace: { type: 'boolean' },
         scenario: { type: 'string' },
         fault: { type: 'string' },
+        disaster: { type: 'string' },
         storage: { type: 'string' },
         'until-failure': { type: 'boolean' },
         mutants: { type: 'boolean' },
@@ -163,6 +167,14 @@ function scenarioOf(text: string | undefined, storage: SimStorage): ScenarioName
     throw new ArgumentsError(`--scenario takes ${SCENARIO_NAMES.join(', ')}, not '${text}'`);
   if (scenario === 'faults' || storage !== 'sandbox') return scenario;
   throw new ArgumentsError(`--scenario ${scenario} needs volumes; use --storage persistent or mount`);
+}
+
+function disasterOf(text: string | undefined, scenario: ScenarioName): DisasterName | undefined {
+  if (text === undefined) return undefined;
+  if (scenario !== 'disasters') throw new ArgumentsError('--disaster requires --scenario disasters');
+  const disaster = DISASTER_NAMES.find((known) => known === text);
+  if (disaster !== undefined) return disaster;
+  throw new ArgumentsError(`--disaster takes ${DISASTER_NAMES.join(', ')}, not '${text}'`);
 }
 
 function mutantOf(name: string): string {

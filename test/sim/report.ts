@@ -1,4 +1,4 @@
-import type { ScenarioName } from './scenario-names.ts';
+import type { DisasterName, ScenarioName } from './scenario-names.ts';
 import type { SimStorage } from './sim-config.ts';
 import { STORY_HEADER } from './story.ts';
 
@@ -26,16 +26,19 @@ export interface RunSpec {
   readonly scenario?: ScenarioName;
   /** The name of the only fault to inject. */
   readonly fault?: string | undefined;
+  /** For `disasters`: the disaster to use in place of the one that the seed picks. */
+  readonly disaster?: DisasterName | undefined;
   readonly storage: SimStorage;
   /** The name of the planted bug. */
   readonly mutant: string | null;
 }
 
-export function replayOf({ seed, scenario = 'faults', fault, storage, mutant }: RunSpec): string {
+export function replayOf({ seed, scenario = 'faults', fault, disaster, storage, mutant }: RunSpec): string {
   const flags = [
     `--seed ${seed}`,
     ...(scenario === 'faults' ? [] : [`--scenario ${scenario}`]),
     ...(fault === undefined ? [] : [`--fault '${fault}'`]),
+    ...(disaster === undefined ? [] : [`--disaster ${disaster}`]),
     ...(storage === 'persistent' ? [] : [`--storage ${storage}`]),
     ...(mutant === null ? [] : [`--mutant ${mutant}`]),
     '--story',

@@ -8,8 +8,8 @@ export async function runSeed(
   spec: RunSpec,
   output: { readonly debug?: boolean; readonly onLine?: (line: string) => void } = {},
 ): Promise<SeedReport> {
-  const { seed, storage, scenario = 'faults', fault } = spec;
-  const outcome = await runScenario({ seed, storage, scenario, fault, ...output });
+  const { seed, storage, scenario = 'faults', fault, disaster } = spec;
+  const outcome = await runScenario({ seed, storage, scenario, fault, disaster, ...output });
   const { hash, plan, failure, virtualMs, steps } = outcome;
   return {
     seed,

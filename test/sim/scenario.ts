@@ -62,7 +62,7 @@ export interface ScenarioOptions {
    */
   readonly fault?: string | undefined;
   /** For `disasters`: keeps a seed's disaster when others are added to the list. */
-  readonly disaster?: DisasterName;
+  readonly disaster?: DisasterName | undefined;
   readonly debug?: boolean;
   readonly onLine?: (line: string) => void;
 }
