@@ -1,26 +1,79 @@
-import { expect, test } from 'vitest';
-import { runScenario } from './scenario.ts';
+import { test } from 'vitest';
+import { expectSituation } from './situation.ts';
+
+const KEY_LOST: RegExp = /cannot sign certificates problem=the key of the CA \S+ is lost/;
+const RECORD_LOST: RegExp = /found [1-9] seats of cluster .* no cluster record is stored/;
 
 /** One seed for each story of `tls-run.ts`. `npm run sim -- --scenario tls` runs many more. */
 test.each([
-  { seed: 6, story: 'is switched to TLS and back' },
-  { seed: 7, story: 'comes back in the same epoch after everything has expired' },
-  { seed: 2, story: 'gets a new certificate authority, and then survives a disaster' },
-  { seed: 3, story: 'is turned around in the middle of a switch' },
-  { seed: 10, story: 'survives the loss of the authority’s key' },
-  { seed: 5, story: 'stays closed without the option and without its record' },
-])('a simulated cluster $story', async ({ seed }) => {
-  const { failure } = await runScenario({ seed, scenario: 'tls' });
-  expect(failure, `npm run sim -- --scenario tls --seed ${seed} --story`).toBeNull();
+  {
+    seed: 6,
+    story: 'is switched to TLS and back',
+    situation: [
+      /is done the peer port changes to https/,
+      /is done the client port stops serving http\n/,
+      /is done the peer port changes to http\n/,
+      /is done the client port stops serving https/,
+    ],
+  },
+  {
+    seed: 7,
+    story: 'comes back in the same epoch after everything has expired',
+    situation: [
+      /the schedulers are away until all certificates have expired/,
+      /scheduler \d+ is started/,
+      /certificates are due for renewal/,
+    ],
+  },
+  {
+    seed: 2,
+    story: 'gets a new certificate authority, and then survives a disaster',
+    situation: [
+      /done the certificate authority is being replaced/,
+      /is done etcd must load its TLS setup/,
+      /starting epoch 2/,
+    ],
+  },
+  {
+    seed: 27,
+    story: 'is turned around in the middle of a switch',
+    situation: [
+      // The peer ports change last, so the switch is unfinished as long as none of them has.
+      /is done the client port also serves https(?:(?!the peer port changes).)*the switch away from TLS has been started/s,
+    ],
+  },
+  {
+    seed: 10,
+    story: 'survives the loss of the authority’s key',
+    situation: [KEY_LOST, /done the certificate authority is being replaced/],
+  },
+  {
+    seed: 5,
+    story: 'stays closed without the option and without its record',
+    situation: [/the scheduler restarts without --tls/, RECORD_LOST],
+  },
+])('a simulated cluster $story', async ({ seed, situation }) => {
+  await expectSituation({ seed, scenario: 'tls' }, situation);
 });
 
 test.each([
-  { seed: 5, ailment: 'a wrong clock' },
-  { seed: 1, ailment: 'a lost key' },
-  { seed: 2, ailment: 'a failing store' },
-  { seed: 3, ailment: 'a lost record' },
-  { seed: 4, ailment: 'a --force that was meant for something else' },
-])('a scheduler with $ailment turns no client away', async ({ seed }) => {
-  const { failure } = await runScenario({ seed, scenario: 'harm' });
-  expect(failure, `npm run sim -- --scenario harm --seed ${seed} --story`).toBeNull();
+  {
+    seed: 5,
+    ailment: 'a wrong clock',
+    situation: [/the scheduler starts with a clock that is \S+ days ahead/, /this scheduler is taking over/],
+  },
+  { seed: 1, ailment: 'a lost key', situation: [KEY_LOST] },
+  { seed: 2, ailment: 'a failing store', situation: [/the scheduler’s store (hangs|refuses)/] },
+  { seed: 3, ailment: 'a lost record', situation: [RECORD_LOST] },
+  {
+    seed: 4,
+    ailment: 'a --force that was meant for something else',
+    situation: [
+      /done the certificate authority is being replaced/,
+      /somebody runs tls (close|enable) --force/,
+      /is done etcd must load its TLS setup/,
+    ],
+  },
+])('a scheduler with $ailment turns no client away', async ({ seed, situation }) => {
+  await expectSituation({ seed, scenario: 'harm' }, situation);
 });

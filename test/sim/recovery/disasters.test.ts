@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { sampleOf } from '../../sample.ts';
 import { explain } from '../report.ts';
 import { runSeed } from '../run-seed.ts';
-import { runScenario } from '../scenario.ts';
 import { DISASTER_NAMES, type ScenarioName } from '../scenario-names.ts';
+import { expectSituation } from '../situation.ts';
 
 async function hashOfPassingRun(scenario: ScenarioName, seed: number): Promise<string> {
   const report = await runSeed({ seed, scenario, storage: 'persistent', mutant: null });
@@ -23,40 +23,73 @@ test('the same seed produces the same disaster', async () => {
 });
 
 test('a recovery ends although every host is lost again after its repair', async () => {
-  const run = await runScenario({ scenario: 'disasters', disaster: 'everything-lost', seed: 881_901_500 });
-  expect(run.failure).toBeNull();
+  await expectSituation({ scenario: 'disasters', disaster: 'everything-lost', seed: 881_901_500 }, [
+    /the hosts and the network are repaired/,
+    /majority lost again/,
+    /reads: The recovery waits for an agent with room/,
+    /the hosts and the network are repaired/,
+    /the recovery from a lost quorum has finished/,
+  ]);
 });
 
 test('a volume that a scale-down has kept is a source when the last member is lost', async () => {
-  const { failure, story } = await runScenario({
-    scenario: 'disasters',
-    disaster: 'corrupt-transfer',
-    seed: 5_100_060,
-  });
-  expect(failure).toBeNull();
-  expect(story.join('\n')).toMatch(/from 5 to 1 members.*recovering from the disk of etcd-[1-4]/s);
+  await expectSituation({ scenario: 'disasters', disaster: 'corrupt-transfer', seed: 5_100_060 }, [
+    /from 5 to 1 members/,
+    /etcd-1: leaves .* is not needed in a cluster of size 1/,
+    /the disks of \S+ are lost/,
+    /recovering from the disk of etcd-[1-4] .* which holds epoch 1/,
+  ]);
 });
 
 test('a member that only seemed dead does not keep a dead one from being replaced', async () => {
-  const run = await runScenario({ scenario: 'disasters', disaster: 'agents-wiped', seed: 6_100_079 });
-  expect(run.failure).toBeNull();
+  await expectSituation({ scenario: 'disasters', disaster: 'agents-wiped', seed: 6_100_079 }, [
+    /their agents lose their state, but the members keep running/,
+    /host lost \(10\.0\.0\.1,/,
+    /etcd-1: membership change started: remove its member/,
+    /etcd-1: membership change cancelled/,
+    /etcd-0: membership change started: replace its member/,
+  ]);
 });
 
 test('a member that a scale-down was removing is not awaited once its agent is gone', async () => {
-  await hashOfPassingRun('disasters', 7_200_470);
+  const { story } = await expectSituation(
+    { scenario: 'disasters', disaster: 'hosts-rebuilt', seed: 7_200_470 },
+    [
+      /etcd-1: membership change started: remove its member etcd-1 is not needed/,
+      /etcd-1: its task is reported as lost .*agent-2\.example removed/,
+      /starting epoch 2/,
+      /etcd-1: membership change finished etcd-1 is not needed/,
+    ],
+  );
+  // A scheduler that awaits the member recovers too, but only after the operator has vouched for its host.
+  expect(story.filter((line) => line.includes('agent-2.example counts as switched off'))).toEqual([]);
 });
 
 test('`recover` does not wait for the volume of a task that an update has just ended', async () => {
-  await hashOfPassingRun('disasters', 7_300_444);
+  await expectSituation({ scenario: 'disasters', disaster: 'false-host-off', seed: 7_300_444 }, [
+    /etcd-1: its task is being stopped the update/,
+    /etcd-1: its task has terminated TASK_KILLED/,
+    /the recovery from a lost quorum has begun by operator/,
+    /etcd-1: placed on .* the task has terminated, and its volume may return/,
+  ]);
 });
 
 test('a site that was only cut off gets its backups going again', async () => {
-  await hashOfPassingRun('second-site', 4);
+  await expectSituation({ scenario: 'second-site', seed: 4 }, [
+    /a second site has restored from both places/,
+    /the scheduler restarts with empty places/,
+    /is archiving to the archive/,
+    /the site is lost/,
+    /restoring cluster \S+ from epoch \d+ in the archive/,
+  ]);
 });
 
 test('while the archive is away, a replaced scheduler wakes up, and two recoveries read the copy', async () => {
-  const { story } = await runScenario({ scenario: 'archive-away-twice', seed: 1 });
-  expect(story.join('\n')).toMatch(/is paused.*straight to the copy.*is resumed/s);
+  const { story } = await expectSituation({ scenario: 'archive-away-twice', seed: 1 }, [
+    /is paused/,
+    /straight to the copy/,
+    /is resumed/,
+  ]);
   expect(story.filter((line) => /starting epoch.*copy was read/.test(line))).toHaveLength(2);
 });
 
@@ -64,7 +97,11 @@ test.for([
   { seed: 1, store: 'hangs' },
   { seed: 2, store: 'refuses' },
 ])('a quorum that is lost while the store $store is not shown as healthy', async ({ seed, store }) => {
-  const report = await runSeed({ seed, scenario: 'store-fails', storage: 'persistent', mutant: null });
-  expect(report.failure, explain(report)).toBeNull();
-  expect(report.faults).toContain(`store ${store}`);
+  const { faults } = await expectSituation({ scenario: 'store-fails', seed }, [
+    /scenario store (hangs|refuses)/,
+    /the disks of .* are lost/,
+    /the store works again/,
+    /cluster is quorum-lost/,
+  ]);
+  expect(faults).toContain(`store ${store}`);
 });
