@@ -8,6 +8,7 @@ import {
 } from './memory-authorities.ts';
 import { swapHosts } from './swapped-hosts.ts';
 import type { VirtualClock } from './virtual-clock.ts';
+import { SLEEP_MS_MAX } from './virtual-clock.ts';
 
 /**
  * The TLS files of all volumes, and the handshakes between their users. As in etcd, a certificate is read at every
@@ -87,7 +88,8 @@ export function createSimTls(clock: VirtualClock): SimTls {
           volumes.set(place, files);
           changed();
           const leftMs = files.certificate.notAfterMs - clock.wallMs();
-          if (leftMs > 0) void clock.sleep(leftMs + 1).then(changed);
+          // No run lasts as long as the longest sleep.
+          if (leftMs > 0 && leftMs < SLEEP_MS_MAX) void clock.sleep(leftMs + 1).then(changed);
         },
       };
     },

@@ -34,7 +34,7 @@ export interface VirtualClockOptions {
 }
 
 /** The maximum delay of a Node.js timer. */
-const SLEEP_MS_MAX = 2 ** 31 - 1;
+export const SLEEP_MS_MAX = 2 ** 31 - 1;
 
 interface Timer {
   readonly dueMs: number;
