@@ -16,7 +16,8 @@ export async function openPlace(place: ArchivePlace, signal: AbortSignal): Promi
 /** An S3 server on loopback, behind TLS and uneven latency. */
 export async function startBenchS3(): Promise<S3Server> {
   const program = s3ServerProgram();
-  if (program === null) throw new Error('versitygw is missing: ./scripts/check builds it if Go is installed');
+  if (program === null)
+    throw new Error('versitygw is missing: ./scripts/check contract builds it if Go is installed');
   return await startS3Server(program);
 }
 

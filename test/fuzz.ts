@@ -1,31 +1,27 @@
 import { test } from 'vitest';
-import { commitOf, commitSeeds } from './sim/commit.ts';
+import { FUZZ_SCALE, SEED } from './seed.ts';
 import { createChance, type RandomStream } from './sim/prng.ts';
 
-/** The seed of random tests. It is new for each commit, unless the variable SEED sets it. */
-export const SEED: number = Number(
-  process.env['SEED'] ?? commitSeeds(commitOf(import.meta.dirname), 1).seeds[0],
-);
-
-const FUZZ_MS = Number(process.env['FUZZ_S'] ?? 1) * 1000;
-/** When its time is over, a fuzzer has until this run to reach its cases. A count is fair to a slow machine. */
-const RUNS_MAX = 4000;
-const OVERTIME_MS = 300_000;
+/** After its usual runs, a fuzzer has this many more to reach its cases. */
+const EXTRA_RUNS_MAX = 4000;
+const TIMEOUT_MS = 300_000;
 
 /** One random run. It must not depend on earlier runs. It calls `reach` for each case that occurs. */
 export type FuzzRun = (random: RandomStream, reach: (name: string) => void) => void | Promise<void>;
 
 /**
- * Defines a test that repeats a random run for FUZZ_S seconds, and then until it has reached its cases. Each run has
- * its own seed, so the command in a failure begins with the run that failed.
+ * Defines a test that repeats a random run `count` times FUZZ_SCALE, and then until it has reached its cases. Each run
+ * has its own seed, so the command in a failure begins with the run that failed.
+ * @param count as many runs as take about a second
  * @param rates each case must occur more often than this, per run. Otherwise the test would prove too little.
  */
 export function fuzzTest(
   name: string,
+  count: number,
   rates: Readonly<Record<string, number>>,
   prepare: () => FuzzRun | Promise<FuzzRun>,
 ): void {
-  test(name, { timeout: FUZZ_MS + OVERTIME_MS }, async ({ task: { file }, signal }) => {
+  test(name, { timeout: TIMEOUT_MS * FUZZ_SCALE }, async ({ task: { file }, signal }) => {
     const again = (seed: number): string =>
       `to reproduce: SEED=${seed} npx vitest run --project ${file.projectName} ${file.name}`;
     console.log(again(SEED));
@@ -37,8 +33,8 @@ export function fuzzTest(
     let runs = 0;
     const rare = (): string[] =>
       Object.entries(rates).flatMap(([each, rate]) => ((counts[each] ?? 0) > rate * runs ? [] : [each]));
-    const endMs = performance.now() + FUZZ_MS;
-    while (performance.now() < endMs || (rare().length > 0 && runs < RUNS_MAX)) {
+    const usual = count * FUZZ_SCALE;
+    while (runs < usual || (rare().length > 0 && runs < usual + EXTRA_RUNS_MAX)) {
       signal.throwIfAborted();
       const seed = SEED + runs;
       try {

@@ -41,7 +41,7 @@ export async function startMesos(
   return await startTwiceAtMost({ ...cluster, programs });
 }
 
-/** This is the only thing that a test repeats: nothing has been asserted yet. scripts/check.ts counts the lines. */
+/** This is the only thing that a test repeats: nothing has been asserted yet. scripts/check counts the lines. */
 async function startTwiceAtMost(options: Parameters<typeof startLocalCluster>[0]): Promise<LocalCluster> {
   try {
     return await startLocalCluster(options);

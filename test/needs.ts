@@ -3,10 +3,16 @@ import { join } from 'node:path';
 import type { TestContext } from 'vitest';
 import { ZOOKEEPER_JAR } from './zookeeper-server.ts';
 
+declare module 'vitest' {
+  interface TaskMeta {
+    /** For the summary of scripts/check. Vitest's JSON results lack the reason of a skip. */
+    unmetRequirement?: string;
+  }
+}
+
 /** Skips the test with a reason if one of these programs is not in PATH. */
 export function skipWithout(context: TestContext, ...programs: readonly string[]): void {
-  if (!lacks(...programs)) return;
-  context.skip('a required program is missing');
+  for (const program of programs) skipUnless(context, findProgram(program) !== null, `${program} in PATH`);
 }
 
 /** Returns true if any of these programs is missing from PATH. Logs the missing programs. */
@@ -43,5 +49,6 @@ function isExecutable(path: string): boolean {
 export function skipUnless(context: TestContext, isPossible: boolean, requirement: string): void {
   if (isPossible) return;
   console.log(`tests are skipped: unmet requirement: ${requirement}`);
+  context.task.meta.unmetRequirement = requirement;
   context.skip(`unmet requirement: ${requirement}`);
 }

@@ -6,8 +6,8 @@
 root=$(cd "$(dirname "$0")/.." && pwd)
 cd "$root"
 
-# npm exports its settings to scripts. `engine-strict` would stop an old Node.js from installing the newer toolchain, and
-# the others would make the installations below install less than the build needs.
+# npm exports its settings to scripts. A user's `engine-strict` would stop an old Node.js from installing the newer toolchain,
+# and the others would make the installations below install less than the build needs.
 unset npm_config_engine_strict npm_config_dry_run npm_config_omit npm_config_production NODE_ENV
 
 toolchain=.cache/toolchain
@@ -19,12 +19,33 @@ node_floor=$(sed -n 's/^ *"version": ">=\([0-9.]*\)".*/\1/p' package.json)
 mkdir -p .cache
 
 prepare() {
-  # If two of these scripts run at once, the second one waits, then finds everything installed.
-  if command -v flock >/dev/null 2>&1; then exec 9>.cache/lock && flock 9; fi
+  lacking=
+  note_lacking npm npm
+  note_lacking etcd-server etcd
+  note_lacking etcd-client etcdctl
+  note_lacking util-linux setpriv
+  note_lacking ca-certificates /etc/ssl/certs/ca-certificates.crt
+  locked install_basics
+}
+
+# A machine that has npm needs neither root nor apt for this.
+prepare_without_etcd() {
+  lacking=
+  note_lacking 'npm ca-certificates' npm
+  locked install_basics
+}
+
+install_basics() {
+  install_lacking || exit 1
   PATH="$root/$toolchain/node_modules/.bin:$PATH"
   export PATH
-  install_system_packages
   prepare_node
+}
+
+# locked COMMAND...: if two of these scripts run at once, the second one waits, then finds everything installed.
+locked() {
+  if has flock; then exec 9>.cache/lock && flock 9; fi
+  "$@"
   exec 9>&-
 }
 
@@ -41,105 +62,55 @@ fail() { say "$*"; exit 1; }
 
 # --- Debian's packages ------------------------------------------------------------------------------------------
 
-extra_packages=
-
-# want_package PACKAGE FILE: only some tests need this package, which provides FILE. `prepare` installs it for root.
-want_package() {
-  [ ! -e "$2" ] || return 0
-  if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
-    extra_packages="$extra_packages $1"
-  else
-    say "Some tests are skipped here; to run them: apt-get install -y --no-install-recommends $1"
-  fi
+# has NAME: whether this program is in PATH, or this absolute path exists.
+has() {
+  case $1 in
+  /*) [ -e "$1" ] ;;
+  *) command -v "$1" >/dev/null 2>&1 ;;
+  esac
 }
 
-install_system_packages() {
-  missing=$extra_packages
-  command -v npm >/dev/null 2>&1 || missing="$missing npm"
-  command -v etcd >/dev/null 2>&1 || missing="$missing etcd-server"
-  command -v etcdctl >/dev/null 2>&1 || missing="$missing etcd-client"
-  command -v setpriv >/dev/null 2>&1 || missing="$missing util-linux"
-  [ -e /etc/ssl/certs/ca-certificates.crt ] || missing="$missing ca-certificates"
-  [ -n "$missing" ] || return 0
-  missing=${missing# }
+# note_lacking PACKAGE NAME: adds the package to $lacking unless the machine has NAME.
+note_lacking() { has "$2" || lacking="${lacking:+$lacking }$1"; }
 
-  line="apt-get update && apt-get install -y --no-install-recommends $missing"
-  command -v apt-get >/dev/null 2>&1 ||
-    fail "Missing Debian packages: $missing, and there is no apt-get. Install the same programs in another way, then run this again."
-  if [ "$(id -u)" = 0 ]; then
+# Installs the packages in $lacking. If that is not possible, prints the command to run and returns 1.
+install_lacking() {
+  [ -n "$lacking" ] || return 0
+  line="apt-get update && apt-get install -y --no-install-recommends $lacking"
+  if ! has apt-get; then
+    say "Missing Debian packages: $lacking, and there is no apt-get. Install the same programs in another way, then run this again."
+    return 1
+  elif [ "$(id -u)" = 0 ]; then
     as_root=
-  elif command -v sudo >/dev/null 2>&1 && sudo -n true 2>/dev/null; then
+  elif has sudo && sudo -n true 2>/dev/null; then
     as_root='sudo -n'
   else
-    say "Missing Debian packages: $missing. Run this command, then run this again:"
-    fail "  su -c '$line'"
+    say "Missing Debian packages: $lacking. Run this command, then run this again:"
+    say "  su -c '$line'"
+    return 1
   fi
-  say "Installing $missing"
+  say "Installing $lacking"
   log=.cache/apt.log
-  # $as_root and $missing must be split into words. Services started by a package must not inherit the lock.
+  # Debian starts these servers on their default ports, now and at every boot. One that was there before is left alone.
+  services=
+  case " $lacking " in *' etcd-server '*) has /etc/init.d/etcd || services=etcd ;; esac
+  case " $lacking " in *' prometheus '*) has /etc/init.d/prometheus || services="$services prometheus" ;; esac
+  # $as_root and $lacking must be split into words. Services started by a package must not inherit the lock.
   # shellcheck disable=SC2086
   {
     $as_root env DEBIAN_FRONTEND=noninteractive apt-get update >"$log" 2>&1 &&
       $as_root env DEBIAN_FRONTEND=noninteractive \
-        apt-get install -y --no-install-recommends $missing >>"$log" 2>&1
+        apt-get install -y --no-install-recommends $lacking >>"$log" 2>&1
   } 9>&- || {
     tail -n 20 "$log" >&2
-    say "apt-get could not install $missing; see $log. Run this again after this command has succeeded:"
-    fail "  $line"
+    say "apt-get could not install $lacking; see $log. Run this again after this command has succeeded:"
+    say "  $line"
+    return 1
   }
-  # Debian's package starts its own etcd on the default ports, now and at every boot.
-  case " $missing " in
-  *' etcd-server '*)
+  for service in $services; do
     # shellcheck disable=SC2086
-    { $as_root invoke-rc.d etcd stop && $as_root update-rc.d etcd disable; } >>"$log" 2>&1 9>&- || true
-    ;;
-  esac
-}
-
-# Builds a real S3 server for tests, once, if Go is new enough and its modules are available. The build takes
-# two minutes of CPU time. If it fails, only the tests with this server are skipped.
-versitygw_pinned=v1.8.0
-versitygw_minutes=8
-
-build_s3_server() {
-  folder=.cache/versitygw
-  if [ -n "${VERSITYGW:-}" ] || command -v versitygw >/dev/null 2>&1; then return 0; fi
-  if ! command -v go >/dev/null 2>&1; then
-    [ -x "$folder/versitygw" ] || say 'Tests against a real S3 server are skipped here: Go is not installed, so it cannot be built.'
-    return 0
-  fi
-  if go version -m "$folder/versitygw" 2>/dev/null | grep -q "versitygw[[:space:]]$versitygw_pinned"; then return 0; fi
-  say "Building versitygw $versitygw_pinned, an S3 server for tests, into $folder"
-  fresh="$root/$folder.$$"
-  # The build is much faster without inlining and debug information, and with less frequent garbage collection.
-  if GOBIN="$fresh" GOFLAGS=-mod=mod GOTOOLCHAIN=local CGO_ENABLED=0 GOGC=400 timeout "${versitygw_minutes}m" \
-    go install -trimpath -gcflags='all=-l -dwarf=false' -ldflags='-s -w' \
-    "github.com/versity/versitygw/cmd/versitygw@$versitygw_pinned" >.cache/versitygw.log 2>&1; then
-    rm -rf "$folder"
-    mv "$fresh" "$folder"
-  else
-    tail -n 3 .cache/versitygw.log >&2
-    say "Tests against a real S3 server are skipped here: the build failed, see .cache/versitygw.log."
-    rm -rf "$fresh"
-  fi
-}
-
-# Builds the Kubernetes programs for tests, once, unless they are in PATH or KUBERNETES_DIR. The build takes more than
-# ten minutes. If it fails, the tests with Kubernetes are skipped.
-kubernetes_pinned=v1.34.4
-
-build_kubernetes() {
-  [ -z "${KUBERNETES_DIR:-}" ] || return 0
-  if command -v kube-apiserver >/dev/null 2>&1; then return 0; fi
-  export KUBERNETES_DIR="$root/.cache/kubernetes-$kubernetes_pinned"
-  say "Looking for Kubernetes $kubernetes_pinned in $KUBERNETES_DIR, and building what is missing"
-  {
-    KUBERNETES_VERSION=$kubernetes_pinned scripts/build-kubernetes "$KUBERNETES_DIR" &&
-      scripts/build-kubernetes "$KUBERNETES_DIR" coredns
-  } >.cache/kubernetes.log 2>&1 || {
-    tail -n 3 .cache/kubernetes.log >&2
-    say 'Tests with Kubernetes are skipped here: the build failed, see .cache/kubernetes.log.'
-  }
+    { $as_root invoke-rc.d "$service" stop && $as_root update-rc.d "$service" disable; } >>"$log" 2>&1 9>&- || true
+  done
 }
 
 # --- node and npm -----------------------------------------------------------------------------------------------

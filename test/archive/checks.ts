@@ -14,9 +14,9 @@ import { createWorkDirectory } from '../../src/runtime/machine/local-work-direct
 import { lookUp } from '../backup/backend-content.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
 import { contentOf, never } from '../backup/sample-log.ts';
-import { SEED } from '../fuzz.ts';
 import { type EtcdBinary, etcdBinaries, restoreProgram } from '../real-etcd/binaries.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
+import { SEED } from '../seed.ts';
 import { clock } from '../wait.ts';
 import type { ArchiveTarget } from './archiving.ts';
 import { type LoneEtcd, restoreSnapshot, startLoneEtcd } from './lone-etcd.ts';

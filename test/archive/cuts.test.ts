@@ -1,10 +1,10 @@
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { RevisionEvents } from '../../src/backup/format/events.ts';
-import { SEED } from '../fuzz.ts';
 import { etcdBinaries } from '../real-etcd/binaries.ts';
 import { type CuttingLanes, expectFollowed, startCuttingLanes } from '../real-etcd/cut-streams.ts';
 import { awaitLeader, type PlainCluster, startPlainCluster } from '../real-etcd/plain-cluster.ts';
+import { SEED } from '../seed.ts';
 import { createChance } from '../sim/prng.ts';
 import { scaled } from './scale.ts';
 import { recordWatch } from './watch-recorder.ts';

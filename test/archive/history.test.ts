@@ -8,7 +8,7 @@ import { listFulls, revisionOf } from '../../src/backup/log/full.ts';
 import { RestoreError } from '../../src/backup/restore/restore-error.ts';
 import { verifyArchive } from '../../src/backup/upkeep/verify.ts';
 import { contentOf, never, shown } from '../backup/sample-log.ts';
-import { SEED } from '../fuzz.ts';
+import { SEED } from '../seed.ts';
 import { createChance, type RandomStream } from '../sim/prng.ts';
 import { type ArchivedHistory, copyOfMemory, recordArchivedHistory } from './archived-history.ts';
 import type { ArchiveTarget } from './archiving.ts';

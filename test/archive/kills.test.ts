@@ -8,10 +8,9 @@ import { restorableRanges } from '../../src/backup/restore/restore-plan.ts';
 import { verifyArchive } from '../../src/backup/upkeep/verify.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { contentOf, never, shown } from '../backup/sample-log.ts';
-import { SEED } from '../fuzz.ts';
 import { type ArchiverProcess, startArchiver } from '../real-etcd/archiving-process.ts';
 import { scenarioEtcd } from '../real-etcd/binaries.ts';
-import { sampleOf } from '../sample.ts';
+import { SEED } from '../seed.ts';
 import { createChance, type RandomStream } from '../sim/prng.ts';
 import { clock, until } from '../wait.ts';
 import { type ArchiveTarget, createArchiveTarget } from './archiving.ts';
@@ -27,12 +26,10 @@ import { runWorkload } from './workload.ts';
 const KILLS = scaled(10);
 const AFTER_START_MS_MAX = 700;
 
-describe.for(
-  sampleOf([
-    ['without compactions', false],
-    ['with compactions', true],
-  ]),
-)('archivers that are killed repeatedly, %s,', ([, compacts]) => {
+describe.for([
+  ['without compactions', false],
+  ['with compactions', true],
+] as const)('archivers that are killed repeatedly, %s,', ([, compacts]) => {
   const binary = scenarioEtcd();
   let directory: string;
   beforeEach(async () => {

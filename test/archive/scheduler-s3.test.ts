@@ -11,7 +11,6 @@ import { lacks } from '../needs.ts';
 import { PHASE_MS_MAX, startTrial, type Trial } from '../production/trial.ts';
 import type { Writer } from '../production/writer.ts';
 import { restoreProgram, scenarioEtcd } from '../real-etcd/binaries.ts';
-import { sampleOf } from '../sample.ts';
 import { until } from '../wait.ts';
 import { missingFromData } from './checks.ts';
 
@@ -118,12 +117,10 @@ describe.skipIf(program === null || lacks('setpriv'))('an archive in S3', () => 
     await expectCompleteArchive();
   });
 
-  test.for(
-    sampleOf([
-      ['was unresponsive', 'SIGSTOP'],
-      ['was down', 'SIGKILL'],
-    ]),
-  )('has every acknowledged write after the server %s for a while', async ([, signal]) => {
+  test.for([
+    ['was unresponsive', 'SIGSTOP'],
+    ['was down', 'SIGKILL'],
+  ] as const)('has every acknowledged write after the server %s for a while', async ([, signal]) => {
     await awaitWrites(40);
     server.signal(signal);
     await awaitArchive('the outage is reported', ({ state }) => state === 'away');

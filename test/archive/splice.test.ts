@@ -12,8 +12,8 @@ import { writeReplayBase } from '../../src/backup/restore/replay.ts';
 import { createLocalFile, type LocalFile, openLocalFile } from '../../src/runtime/machine/local-file.ts';
 import { revisionsOf } from '../backup/backend-content.ts';
 import { createMemoryFile } from '../backup/memory-file.ts';
-import { SEED } from '../fuzz.ts';
 import type { EtcdBinary } from '../real-etcd/binaries.ts';
+import { SEED } from '../seed.ts';
 import { createChance, type RandomStream } from '../sim/prng.ts';
 import { until } from '../wait.ts';
 import {

@@ -6,7 +6,7 @@ import { createMetrics } from '../../src/framework/view/metrics.ts';
 import { publishedViewSchema } from '../../src/protocol/api/view.ts';
 import { EVERY_PROBLEM } from './every-problem.ts';
 
-/* test/monitoring/rules.test.ts takes the same clusters through the alerts. */
+/* test/monitoring/rules.slow.test.ts takes the same clusters through the alerts. */
 
 test.for(EVERY_PROBLEM)('with $code, every surface answers $verdict', async ({ code, data, verdict }) => {
   const view = assessed(data.view);

@@ -34,7 +34,7 @@ describe.for([
   ['with append support', true],
   ['without append support', false],
 ] as const)('an altered archive in a store %s', ([, grows]) => {
-  fuzzTest('is read unchanged, read in part, or refused', { refused: 0.25, shorter: 0.01 }, async () => {
+  fuzzTest('is read unchanged, read in part, or refused', 20, { refused: 0.25, shorter: 0.01 }, async () => {
     const store = createMemoryArchiveStore({ grows });
     await fill(store);
     const whole = new Map(store.objects);

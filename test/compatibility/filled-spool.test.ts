@@ -5,11 +5,10 @@ import { runCli } from '../cli/run-cli.ts';
 import { outputOf, PHASE_MS_MAX } from '../production/trial.ts';
 import { awaitCopied } from '../recovery/second-site.ts';
 import { startRecoveryTrial } from '../recovery/trial.ts';
-import { sampleOf } from '../sample.ts';
 import { until } from '../wait.ts';
 import { releasedProgram, WITH_COPY } from './released-program.ts';
 
-test.for(sampleOf(['serves', 'is lost']))(
+test.for(['serves', 'is lost'])(
   'the copy and the filled spool of 0.4 are taken over with nothing lost, if the member %s',
   async (member, context) => {
     const released = await releasedProgram(context, WITH_COPY);

@@ -23,7 +23,6 @@ import { lacksZooKeeper, skipWithout } from '../needs.ts';
 import { PHASE_MS_MAX, type SettledCluster, seatOf, startTrial, type Trial } from '../production/trial.ts';
 import { acceptedEtcds, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { createKvClient } from '../real-etcd/kv-client.ts';
-import { sampleOf } from '../sample.ts';
 import { clock, until } from '../wait.ts';
 import { startZooKeeper } from '../zookeeper-server.ts';
 import { exitCodes, expectCompatible, observeApi } from './answers.ts';
@@ -190,7 +189,7 @@ async function defaultsOf(sources: string, release: Release): Promise<Readonly<R
   return Object.fromEntries(specs.map(({ name, kind, initial }) => [name, kind.format(initial)]));
 }
 
-describe.for(sampleOf(RELEASES))('release $name:', (release) => {
+describe.for(RELEASES)('release $name:', (release) => {
   test('a command that fails has the same exit code', async (context) => {
     const released = await exitCodes(await releasedProgram(context, release));
     expect(new Set(Object.values(released)).size).toBeGreaterThan(2);
@@ -301,7 +300,7 @@ describe.for(sampleOf(RELEASES))('release $name:', (release) => {
   });
 });
 
-test.for(sampleOf([...RELEASES, WITH_TLS]))(
+test.for([...RELEASES, WITH_TLS])(
   'an archive of release $name is continued, upgraded, converted and pruned',
   async (release, context) => {
     const released = await releasedProgram(context, release);

@@ -5,7 +5,6 @@ import { quote } from '../../src/base/shell-quote.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { acceptedEtcds, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { isReadyToMove, pkiIn, startOldCluster } from '../recovery/old-etcd.ts';
-import { seedOfTestFile } from '../sample.ts';
 import { until } from '../wait.ts';
 import { commandBlocks, isAsShown } from './command-blocks.ts';
 import { AS_ALICE, builtEtcd, ETCDCTL, newHost } from './new-host.ts';
@@ -44,28 +43,30 @@ async function startCluster(context: TestContext) {
   return { ...host, mesos };
 }
 
-test('the README’s install and three commands give a closed cluster whose data is safe', async (context) => {
-  const toolchain = TOOLCHAINS[seedOfTestFile() % TOOLCHAINS.length] ?? expect.unreachable();
-  const { directory, name, services, run, view, startSite } = await newHost(context, (at) =>
-    newUser(at, toolchain),
-  );
-  await run(`${install.commands}rm -r dist node_modules src`);
-  await startSite('10.0.0.1', 'first');
-  expect(await run(three.commands)).toContain('lose-majority: passed');
-  const shown = await run(status.commands);
-  expect(isAsShown(shown, status.output.replace('etcd', name)), shown).toBe(true);
-  expect(await view()).toMatchObject(SAFE);
-  for (const service of services) {
-    const pid = readFileSync(join(directory, `tools/bin/${service}.pid`), 'utf8').trim();
-    expect(await run(`ps -o user:32= -p ${pid}`)).toBe(`${service}\n`);
-  }
-  expect(await run('systemd-analyze verify ~/etcd/*.service ~/etcd/proxy/*.service 2>&1')).not.toContain(
-    name,
-  );
-  expect(await run(`ls /etc/etcd-proxy-${name}`)).toBe('proxy.json\nproxy.token\n');
-  expect(await run(CONNECT)).toMatch(/\nOK\n.*\nOK\n$/s);
-  expect(await run('cat "$(etcd-mesos --help | tail -n 1 | xargs)"')).toContain(init.commands);
-});
+test.for(TOOLCHAINS)(
+  'the README’s install and three commands give a closed cluster whose data is safe, with Node.js $node',
+  async (toolchain, context) => {
+    const { directory, name, services, run, view, startSite } = await newHost(context, (at) =>
+      newUser(at, toolchain),
+    );
+    await run(`${install.commands}rm -r dist node_modules src`);
+    await startSite('10.0.0.1', 'first');
+    expect(await run(three.commands)).toContain('lose-majority: passed');
+    const shown = await run(status.commands);
+    expect(isAsShown(shown, status.output.replace('etcd', name)), shown).toBe(true);
+    expect(await view()).toMatchObject(SAFE);
+    for (const service of services) {
+      const pid = readFileSync(join(directory, `tools/bin/${service}.pid`), 'utf8').trim();
+      expect(await run(`ps -o user:32= -p ${pid}`)).toBe(`${service}\n`);
+    }
+    expect(await run('systemd-analyze verify ~/etcd/*.service ~/etcd/proxy/*.service 2>&1')).not.toContain(
+      name,
+    );
+    expect(await run(`ls /etc/etcd-proxy-${name}`)).toBe('proxy.json\nproxy.token\n');
+    expect(await run(CONNECT)).toMatch(/\nOK\n.*\nOK\n$/s);
+    expect(await run('cat "$(etcd-mesos --help | tail -n 1 | xargs)"')).toContain(init.commands);
+  },
+);
 
 test.for(['archive', 'far-away'])(
   'one command brings a lost site back without /mnt/%s',

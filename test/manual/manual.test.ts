@@ -3,11 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { skipWithout } from '../needs.ts';
-import { sampleOf } from '../sample.ts';
 import { commandBlocks } from './command-blocks.ts';
 import { newUser, shell, start, TOOLCHAINS } from './new-user.ts';
 
-test.for(sampleOf(TOOLCHAINS))('README.md, the trial, with Node.js $node', async (toolchain, context) => {
+test.for(TOOLCHAINS)('README.md, the trial, with Node.js $node', async (toolchain, context) => {
   skipWithout(context, 'git', 'npm', 'etcd', 'etcdctl');
   const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-manual-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));

@@ -2,7 +2,6 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { etcdProcesses } from '../e2e/etcd-on-mesos.ts';
 import { skipWithout } from '../needs.ts';
-import { sampleOf } from '../sample.ts';
 import { until } from '../wait.ts';
 import { expectSameMembers, PHASE_MS_MAX, startTrial, type Trial } from './trial.ts';
 
@@ -20,7 +19,7 @@ beforeEach(async (context) => {
 });
 afterEach(async ({ task }) => await trial?.end(task.result?.state === 'fail'));
 
-test.for(sampleOf(['the same order key', 'another order key']))(
+test.for(['the same order key', 'another order key'])(
   'a cluster is restored from its volumes alone, with %s',
   async (key) => {
     const keyOf = (name: string): string[] => ['--order-key-file', join(trial.directory, `${name}.pem`)];

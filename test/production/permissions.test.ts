@@ -6,7 +6,6 @@ import { runCli } from '../cli/run-cli.ts';
 import type { SchedulerProcess } from '../e2e/scheduler-process.ts';
 import { isRealMesos } from '../mesos-under-test.ts';
 import { skipWithout } from '../needs.ts';
-import { sampleOf } from '../sample.ts';
 import { until } from '../wait.ts';
 import { expectSameMembers, PHASE_MS_MAX, startTrial, type Trial } from './trial.ts';
 
@@ -63,48 +62,45 @@ const CASES = [
   ...(isRealMesos ? [{ name: 'a pre-reserved role', args: ['--pre-reserved-role', PUBLIC_ROLE] }] : []),
 ];
 
-test.for(sampleOf(CASES))(
-  'the printed ACLs suffice from deployment to uninstall: $name',
-  async ({ args }) => {
-    const options = ['--framework-name', '/team/etcd', ...args];
-    trial = await startStrictMesos(options);
-    const secretFile = join(trial.directory, 'secret');
-    writeFileSync(secretFile, SECRET, { mode: 0o600 });
-    const files = ['--secret-file', secretFile, '--order-key-file', join(trial.directory, 'order-key.pem')];
-    const start = (memMb: string): SchedulerProcess => trial.start(...options, ...files, '--mem', memMb);
+test.for(CASES)('the printed ACLs suffice from deployment to uninstall: $name', async ({ args }) => {
+  const options = ['--framework-name', '/team/etcd', ...args];
+  trial = await startStrictMesos(options);
+  const secretFile = join(trial.directory, 'secret');
+  writeFileSync(secretFile, SECRET, { mode: 0o600 });
+  const files = ['--secret-file', secretFile, '--order-key-file', join(trial.directory, 'order-key.pem')];
+  const start = (memMb: string): SchedulerProcess => trial.start(...options, ...files, '--mem', memMb);
 
-    const first = start('256');
-    const formed = await trial.settled('three members');
-    const { ledger, stop } = await trial.startWriter();
-    await stop();
+  const first = start('256');
+  const formed = await trial.settled('three members');
+  const { ledger, stop } = await trial.startWriter();
+  await stop();
 
-    const [replaced] = formed.record.seats;
-    await command(first, 'pod', 'replace', replaced?.slot ?? '');
-    await trial.settled('a replaced member', ({ seats }) => seats.every(({ id }) => id !== replaced?.id));
-    await first.stop();
+  const [replaced] = formed.record.seats;
+  await command(first, 'pod', 'replace', replaced?.slot ?? '');
+  await trial.settled('a replaced member', ({ seats }) => seats.every(({ id }) => id !== replaced?.id));
+  await first.stop();
 
-    const second = start('320');
-    const resized = await trial.settled('resized members', ({ seats }) =>
-      seats.every(({ resources }) => resources?.memMb === 320),
-    );
-    await second.stop();
+  const second = start('320');
+  const resized = await trial.settled('resized members', ({ seats }) =>
+    seats.every(({ resources }) => resources?.memMb === 320),
+  );
+  await second.stop();
 
-    trial.deleteState();
-    const third = start('320');
-    const adopted = await trial.settled('the adopted cluster');
-    expectSameMembers(resized, adopted);
-    expect(adopted.record.seats.map(({ task }) => task).sort()).toEqual(
-      resized.record.seats.map(({ task }) => task).sort(),
-    );
-    await trial.expectAllWrites(adopted, ledger);
+  trial.deleteState();
+  const third = start('320');
+  const adopted = await trial.settled('the adopted cluster');
+  expectSameMembers(resized, adopted);
+  expect(adopted.record.seats.map(({ task }) => task).sort()).toEqual(
+    resized.record.seats.map(({ task }) => task).sort(),
+  );
+  await trial.expectAllWrites(adopted, ledger);
 
-    await command(third, 'uninstall', '--destroy-data');
-    await until(
-      'the end of the uninstall',
-      PHASE_MS_MAX,
-      async () => (await third.view()).uninstall?.done === true,
-    );
-    expect((await third.view()).uninstall?.skipped).toEqual([]);
-    expect(await trial.reservations()).toEqual(new Map());
-  },
-);
+  await command(third, 'uninstall', '--destroy-data');
+  await until(
+    'the end of the uninstall',
+    PHASE_MS_MAX,
+    async () => (await third.view()).uninstall?.done === true,
+  );
+  expect((await third.view()).uninstall?.skipped).toEqual([]);
+  expect(await trial.reservations()).toEqual(new Map());
+});

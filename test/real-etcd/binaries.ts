@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'vitest';
 import { type EtcdVersion, judgeVersion, parseEtcdVersion } from '../../src/protocol/etcd-versions.ts';
-import { seedOfTestFile } from '../sample.ts';
+import { USUAL_ETCD } from '../suites.ts';
 
 export interface EtcdBinary {
   readonly path: string;
@@ -42,9 +42,10 @@ export function acceptedEtcds(): readonly EtcdBinary[] {
     .toSorted((one, other) => one.version.minor - other.version.minor);
 }
 
-/** The releases for tests of etcd's formats and clients, which run with each of them. */
+/** The releases for tests of etcd's formats and clients, which run with each of them, or with that of TEST_ETCD. */
 export function etcdBinaries(): readonly EtcdBinary[] {
-  const binaries = acceptedEtcds();
+  const accepted = acceptedEtcds();
+  const binaries = process.env['TEST_ETCD'] && accepted.length > 0 ? [scenarioEtcd()] : accepted;
   console.log(`etcd versions found: ${binaries.map((binary) => binary.version.text).join(', ') || 'none'}`);
   // Callers define their tests per binary. If there is no binary, a skipped test explains why nothing ran.
   if (binaries.length === 0) test.skip('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
@@ -52,17 +53,14 @@ export function etcdBinaries(): readonly EtcdBinary[] {
 }
 
 /**
- * Chooses the one release with which a scenario runs. TEST_ETCD=3.6 asks for that version, or the nearest candidate.
+ * Chooses the one release with which a scenario runs: the version in TEST_ETCD or the usual one, or the nearest candidate.
  * @param candidates oldest first
  */
 export function scenarioEtcd(candidates = acceptedEtcds()): EtcdBinary {
-  const wanted = process.env['TEST_ETCD'] || null;
-  const minor = Number(/^3\.(\d+)$/.exec(wanted ?? '3.0')?.[1]);
+  const wanted = process.env['TEST_ETCD'] || USUAL_ETCD;
+  const minor = Number(/^3\.(\d+)$/.exec(wanted)?.[1]);
   if (Number.isNaN(minor)) throw new Error(`TEST_ETCD must be a version such as 3.6, not ${wanted}`);
-  const chosen =
-    wanted === null
-      ? candidates[seedOfTestFile() % candidates.length]
-      : (candidates.find(({ version }) => version.minor >= minor) ?? candidates.at(-1));
+  const chosen = candidates.find(({ version }) => version.minor >= minor) ?? candidates.at(-1);
   if (chosen === undefined) throw new Error('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
   console.log(`the scenario uses etcd ${chosen.version.text}; again: TEST_ETCD=3.${chosen.version.minor}`);
   return chosen;

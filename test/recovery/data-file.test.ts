@@ -26,9 +26,8 @@ import { createMemoryFile } from '../backup/memory-file.ts';
 import { type Built, buildInMemory } from '../backup/recovery/build-in-memory.ts';
 import { never } from '../backup/sample-log.ts';
 import { restoreProgram } from '../real-etcd/binaries.ts';
+import { SEED } from '../seed.ts';
 import { createChance } from '../sim/prng.ts';
-
-const SEED = Number(process.env['SEED'] ?? 1);
 
 describe.for(restorableBinaries())('a data file for etcd $version.text', (binary) => {
   let directory: string;

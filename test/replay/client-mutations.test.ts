@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { SEED } from '../seed.ts';
 import { createChance } from '../sim/prng.ts';
 import { ReplayMismatch, replayClient } from './client-replay.ts';
 import { type Mutation, mutations, wireParts } from './mutate.ts';
 import { MESOS_VERSIONS, readTrace, type TraceEntry, traceNames } from './trace.ts';
 
 const MUTATIONS = Number(process.env['MUTATIONS'] ?? 30);
-const SEED = Number(process.env['SEED'] ?? 1);
 
 describe('a recording with one changed field', () => {
   console.log(`seed ${SEED}; to reproduce: SEED=${SEED} npx vitest run --project replay client-mutations`);

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { SEED } from '../seed.ts';
 import { createChance } from '../sim/prng.ts';
 import { type Mutation, mutations, type Parts } from './mutate.ts';
 import { type ServerCase, serverCases } from './server-cases.ts';
@@ -6,7 +7,6 @@ import { batchAllocations, ReplayDifference, replayServer } from './server-repla
 import { MESOS_VERSIONS } from './trace.ts';
 
 const MUTATIONS = Number(process.env['MUTATIONS'] ?? 30);
-const SEED = Number(process.env['SEED'] ?? 1);
 
 /** Selects the fields that the server sends, except the transfer encoding and the randomly generated stream ID. */
 const serverParts: Parts = (entry) => {

@@ -3,7 +3,7 @@ import path from 'node:path';
 import type { Mutant } from './mutant.ts';
 import { MUTANTS } from './mutants.ts';
 import type { RunSpec, SeedReport } from './report.ts';
-import { createSeedRunner, HANGS, type SeedRunner, SeedRunnerError } from './seed-runner.ts';
+import { createRunnerPool, HANGS, type SeedRunner, SeedRunnerError } from './seed-runner.ts';
 
 /** The result of searching for a seed that exposes a planted bug. */
 export interface Hunt {
@@ -27,8 +27,7 @@ const SEEDS_FILE = path.join(import.meta.dirname, 'mutant-seeds.json');
 
 export interface Hunter {
   /**
-   * Searches for a seed that fails with the bug planted and passes without it. Tries the saved seed first, then 1, 2,
-   * and so on.
+   * Searches for a seed that fails with the bug planted and passes without it. Tries the saved seed first.
    * @param seedsMax the maximum number of seeds to try. Default: {@link DETECTION_SEEDS_MAX}.
    */
   hunt(mutant: Mutant, seedsMax?: number): Promise<Hunt>;
@@ -37,25 +36,22 @@ export interface Hunter {
 }
 
 export function createHunter(): Hunter {
-  const runners = new Set<SeedRunner>();
-  /** Processes are reused, because a new one takes longer to load and warm up than a run takes. */
-  const idle: SeedRunner[] = [];
+  const runner = createRunnerPool();
   /** Control runs without a planted bug, cached by seed because one seed may expose several bugs. */
   const controls = new Map<string, Promise<SeedReport>>();
 
-  const search = async (runner: SeedRunner, mutant: Mutant, seedsMax: number): Promise<Hunt> => {
-    const { name, scenario = 'faults', fault } = mutant;
+  const hunt = async (mutant: Mutant, seedsMax = DETECTION_SEEDS_MAX): Promise<Hunt> => {
     let tried = 0;
     let unclear = '';
     for (const seed of seedsFor(mutant, seedsMax)) {
       tried += 1;
-      const spec: RunSpec = { seed, scenario, fault, storage: 'persistent', mutant: name };
+      const spec: RunSpec = { ...chosenRunOf(mutant), seed, mutant: mutant.name };
       const report = await reportOrProblem(runner, spec);
       if (typeof report === 'string') return missed(mutant, tried, report);
       if (report.failure === null) continue;
       if (report.failure.includes(HANGS) || IS_BROKEN.test(report.failure))
         return missed(mutant, tried, `seed ${seed}: ${report.failure}`);
-      const key = `${scenario} ${fault} ${seed}`;
+      const key = `${spec.scenario} ${spec.fault} ${seed}`;
       const control = controls.get(key) ?? runner.run({ ...spec, mutant: null });
       controls.set(key, control);
       const { failure } = await control;
@@ -65,20 +61,7 @@ export function createHunter(): Hunter {
     return missed(mutant, tried, `not detected in ${tried} seeds${unclear}`);
   };
 
-  return {
-    hunt: async (mutant, seedsMax = DETECTION_SEEDS_MAX) => {
-      const runner = idle.pop() ?? createSeedRunner();
-      runners.add(runner);
-      try {
-        return await search(runner, mutant, seedsMax);
-      } finally {
-        idle.push(runner);
-      }
-    },
-    end: () => {
-      for (const runner of runners) runner.end();
-    },
-  };
+  return { hunt, end: runner.end };
 }
 
 /** Returns the report, or an error message if the process exited without sending a report. */
@@ -91,9 +74,19 @@ async function reportOrProblem(runner: SeedRunner, spec: RunSpec): Promise<SeedR
   }
 }
 
-function seedsFor({ name }: Mutant, seedsMax: number): readonly number[] {
+/** The run that detects this bug, without the bug. */
+export function chosenRunOf({ name, scenario = 'faults', fault }: Mutant): RunSpec {
+  return { seed: savedSeeds()[name] ?? 1, scenario, fault, storage: 'persistent', mutant: null };
+}
+
+/** A seed that another bug has chosen adds no run to the first tier, so those come right after the bug's own. */
+function seedsFor(mutant: Mutant, seedsMax: number): readonly number[] {
+  const alike = MUTANTS.filter(
+    ({ scenario, fault }) => scenario === mutant.scenario && fault === mutant.fault,
+  );
+  const chosen = [mutant, ...alike].map((one) => chosenRunOf(one).seed);
   const others = Array.from({ length: seedsMax }, (_, index) => index + 1);
-  return [...new Set([savedSeeds()[name] ?? 1, ...others])].slice(0, seedsMax);
+  return [...new Set([...chosen, ...others])].slice(0, seedsMax);
 }
 
 export function savedSeeds(): Readonly<Record<string, number>> {

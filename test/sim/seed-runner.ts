@@ -6,7 +6,7 @@ import { type RunSpec, reportOfEnd, type SeedReport } from './report.ts';
 /** Runs seeds in a child process that is started on first use. */
 export interface SeedRunner {
   /**
-   * Runs one seed at a time. A run that takes too long is killed and reported as failed. Rejects if the process cannot
+   * A run that takes too long is killed and reported as failed. Rejects if the process cannot
    * run seeds, for example because a bug cannot be planted.
    */
   run(spec: RunSpec): Promise<SeedReport>;
@@ -28,6 +28,7 @@ export class SeedRunnerError extends Error {
   override readonly name = 'SeedRunnerError';
 }
 
+/** Runs one seed at a time. */
 export function createSeedRunner(runMsMax = RUN_MS_MAX): SeedRunner {
   let worker: Worker | null = null;
   let runs = 0;
@@ -58,6 +59,26 @@ export function createSeedRunner(runMsMax = RUN_MS_MAX): SeedRunner {
     return await promise.finally(() => clearTimeout(timer));
   };
   return { run, end };
+}
+
+/** Runs any number of seeds at once. Processes are reused, because a new one takes longer to warm up than a run takes. */
+export function createRunnerPool(): SeedRunner {
+  const runners = new Set<SeedRunner>();
+  const idle: SeedRunner[] = [];
+  return {
+    run: async (spec) => {
+      const runner = idle.pop() ?? createSeedRunner();
+      runners.add(runner);
+      try {
+        return await runner.run(spec);
+      } finally {
+        idle.push(runner);
+      }
+    },
+    end: () => {
+      for (const runner of runners) runner.end();
+    },
+  };
 }
 
 interface Worker {

@@ -10,7 +10,7 @@ export interface ProjectFile {
 
 export const projectRoot = path.resolve(import.meta.dirname, '../..');
 
-const TOP_FOLDERS = ['.ci', 'bench', 'docker', 'docs', 'package', 'scripts', 'src', 'test'];
+const TOP_FOLDERS = ['.ci', '.github', 'bench', 'docker', 'docs', 'package', 'scripts', 'src', 'test'];
 /** Generated files in the project root. In a Git worktree, `.git` is a file. */
 const NOT_WRITTEN = ['package-lock.json', '.git'];
 /** This folder holds unmodified recordings of other programs. */

@@ -8,7 +8,6 @@ import { skipWithout } from '../needs.ts';
 import { expectSameMembers, PHASE_MS_MAX } from '../production/trial.ts';
 import { keysOf } from '../recovery/clients.ts';
 import { type RecoveryTrial, startClosedCluster } from '../recovery/trial.ts';
-import { sampleOf } from '../sample.ts';
 import { until } from '../wait.ts';
 import { expectAccepted, expectRefused } from './etcdctl.ts';
 
@@ -41,7 +40,7 @@ test('a damaged key is not replaced, and a copy of it helps without a restart', 
   await expectAccepted(await trial.issue('alice'), trial.record().seats);
 });
 
-test.for(sampleOf(['alone', 'with the record', 'with the record and the order key']))(
+test.for(['alone', 'with the record', 'with the record and the order key'])(
   'the key is lost %s',
   async (how, context) => {
     const trial = await startClosedCluster(context);

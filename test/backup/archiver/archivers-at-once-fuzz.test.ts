@@ -19,6 +19,7 @@ describe.for([
 ] as const)('concurrent archivers with a store %s', ([, grows]) => {
   fuzzTest(
     'write one log, with everything that was acknowledged',
+    12,
     { durable: 10, fenced: 0.5, read: 0.5 },
     () => async (random, reach) => await randomRun(random, reach, grows),
   );

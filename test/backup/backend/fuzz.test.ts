@@ -15,6 +15,7 @@ const HASH_BYTES = 32;
 
 fuzzTest(
   'operations on a corrupted backend either succeed or fail with a clear error',
+  300,
   { done: 0.01, malformed: 0.01, 'schema-unknown': 0.01, corrupt: 0.01 },
   () => {
     const bases = RECORDED_VERSIONS.map((version) => recordedSnapshot(version).subarray(0, -HASH_BYTES));

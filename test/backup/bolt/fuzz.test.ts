@@ -10,6 +10,7 @@ import { pairsOf, writeDatabase } from './database.ts';
 
 fuzzTest(
   'is either read or rejected with a clear error after any corruption',
+  1000,
   { read: 0.001, corrupt: 0.001, truncated: 0.001, 'not-a-database': 0.001 },
   async () => {
     const bases = [...RECORDED_VERSIONS.map(recordedSnapshot), await branched()];

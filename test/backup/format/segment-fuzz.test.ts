@@ -28,6 +28,7 @@ import { sampleArchive, sampleRevisions, sampleWriter } from '../sample-log.ts';
 
 fuzzTest(
   'a segment is decoded, or rejected with a clear error, whatever its frames contain',
+  1000,
   { read: 0.01, corrupt: 0.01 },
   async () => {
     const bases = (await sampleSegments(1)).map((bytes) =>
@@ -45,6 +46,7 @@ fuzzTest(
 
 fuzzTest(
   'a segment of format 2 is decoded, or rejected with a clear error, whatever its frames contain',
+  1500,
   { read: 0.01, corrupt: 0.01 },
   async () => {
     const bases = await sampleSegments(2);
@@ -69,6 +71,7 @@ fuzzTest(
 
 fuzzTest(
   'a document is decoded, or rejected with a clear error, whatever it contains',
+  4000,
   { read: 0.002, corrupt: 0.002, unsupported: 0.002 },
   () => (random, reach) => {
     const { schema, document } = random.pick(DOCUMENTS);

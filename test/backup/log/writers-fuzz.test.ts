@@ -16,6 +16,7 @@ describe.for([
 ] as const)('a log in a store %s', ([, grows]) => {
   fuzzTest(
     'loses or alters nothing that was acknowledged, despite random failures and pauses',
+    3,
     { acknowledged: 5, failed: 1, fenced: 1 },
     () => async (random, reach) => await randomWriters(random, reach, grows),
   );

@@ -124,6 +124,7 @@ test('a missing pack is a hole, and the numbers of a pack are not used again if 
 
 fuzzTest(
   'a pack that is altered or cut short yields only what was written, and is named',
+  20,
   { refused: 0.3 },
   async () => {
     const place = await archived();
@@ -151,6 +152,7 @@ fuzzTest(
 
 fuzzTest(
   'a packer that dies at any request leaves the log whole, and the next one finishes',
+  4,
   { died: 0.3 },
   () => async (random, reach) => {
     const place = await archived();
@@ -173,6 +175,7 @@ fuzzTest(
 
 fuzzTest(
   'two packers, a pruner, a takeover and a replaced writer never disturb a reader',
+  3,
   { packed: 0.3 },
   () => async (random, reach) => {
     const place = await archived();

@@ -28,11 +28,16 @@ export async function yearArchive(
   store: ArchiveStore,
   lastDayMs: number,
   {
+    days = DAYS,
     isIdle = false,
     afterFull,
-  }: { isIdle?: boolean; afterFull?: (archive: Archive, nowMs: number) => Promise<unknown> } = {},
+  }: {
+    days?: number;
+    isIdle?: boolean;
+    afterFull?: (archive: Archive, nowMs: number) => Promise<unknown>;
+  } = {},
 ): Promise<{ readonly archive: Archive; readonly backups: readonly DailyBackup[] }> {
-  const startMs = (Math.floor(lastDayMs / DAY_MS) - DAYS + 1) * DAY_MS;
+  const startMs = (Math.floor(lastDayMs / DAY_MS) - days + 1) * DAY_MS;
   const archive = await createArchive(store, { archiveId: 'a1', owner: 'etcd', atMs: startMs }, never);
   const backups: DailyBackup[] = [];
   let revision = 10;
@@ -52,7 +57,7 @@ export async function yearArchive(
     return { epoch, log };
   };
   let { epoch, log } = await begin(null, 0n, revision, startMs);
-  for (let day = 0; day < DAYS; day += 1) {
+  for (let day = 0; day < days; day += 1) {
     const dayMs = startMs + day * DAY_MS;
     if (day === RESTORE_DAY || day === RECOVERY_DAY) {
       await log.close();
@@ -64,7 +69,7 @@ export async function yearArchive(
     const date = new Date(atMs).toISOString().slice(0, 10);
     backups.push({ name, epoch: epoch.document.epoch, revision: BigInt(revision), atMs, date });
     await afterFull?.(archive, atMs + 1);
-    if (isIdle || day === DAYS - 1) continue;
+    if (isIdle || day === days - 1) continue;
     revision += 1;
     await log.write({
       atMs: dayMs + 12 * HOUR_MS,

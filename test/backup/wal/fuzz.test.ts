@@ -7,6 +7,7 @@ const SCRIPT = 'e1.1 e1.2 c1.1 e1.3 | c1.1 e2.2 c2.2 s2.2 e2.3 | c2.2 s3.9 c3.9 
 
 fuzzTest(
   'reads a prefix of an altered log, and reports any loss but a torn end',
+  5000,
   { complete: 0.01, torn: 0.01, damaged: 0.01 },
   async () => {
     const logs = [

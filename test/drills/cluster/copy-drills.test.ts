@@ -1,17 +1,15 @@
 import { expect, test } from 'vitest';
 import { DRILLS } from '../../../src/drills/catalog.ts';
-import { sampleOf } from '../../sample.ts';
 import { startLoneCopy } from './lone-copy.ts';
 import { OPERATOR_KEYS, operatorData } from './operator-data.ts';
 
 test('every drill passes on a copy with data, and leaves the data unchanged', async (context) => {
-  const drills = sampleOf(DRILLS, 4);
-  const names = drills.map(({ name }) => name);
+  const names = DRILLS.map(({ name }) => name);
   const reports = await startLoneCopy(context, ...names, ...(await operatorData(context))).reports(0);
   const data = { keys: OPERATOR_KEYS, intact: true };
   expect(reports).toMatchObject(names.map((name) => ({ name, outcome: 'passed', data })));
   for (const [at, { name, writes, recovery }] of reports.entries()) {
-    const hasNewEpoch = ['new-epoch', 'restore'].includes(drills[at]?.repair ?? '');
+    const hasNewEpoch = ['new-epoch', 'restore'].includes(DRILLS[at]?.repair ?? '');
     expect(recovery?.truthful ?? null, name).toBe(hasNewEpoch || null);
     if (!hasNewEpoch) expect(writes?.missing, name).toBe(0);
   }

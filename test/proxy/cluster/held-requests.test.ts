@@ -2,11 +2,10 @@ import { expect, test } from 'vitest';
 import { clientUrlOf } from '../../../src/protocol/launch.ts';
 import { createKvClient } from '../../real-etcd/kv-client.ts';
 import { startRecoveryTrial } from '../../recovery/trial.ts';
-import { sampleOf } from '../../sample.ts';
 import { clock } from '../../wait.ts';
 import { STEP_MS_MAX } from '../proxy-process.ts';
 
-test.for(sampleOf(['etcd', 'supervisor']))(
+test.for(['etcd', 'supervisor'])(
   'once the leader’s %s is known to be dead, new writes wait and succeed',
   async (target, context) => {
     const trial = await startRecoveryTrial(context);

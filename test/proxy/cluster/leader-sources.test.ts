@@ -5,14 +5,13 @@ import { releaseOf } from '../../operations/releases.ts';
 import { startDnsServer } from '../../production/dns-server.ts';
 import { scenarioEtcd } from '../../real-etcd/binaries.ts';
 import { startRecoveryTrial } from '../../recovery/trial.ts';
-import { sampleOf } from '../../sample.ts';
 import { freePorts } from '../../wait.ts';
 import { startProxy } from '../proxy-process.ts';
 import { DROPPED_WRITE_MS } from './go-clients.ts';
 import { startLoad } from './load.ts';
 import { startMesosNames } from './mesos-names.ts';
 
-test.for(sampleOf(['current', 'released']))(
+test.for(['current', 'released'])(
   'with %s supervisors and no scheduler, every kind of proxy notices a frozen leader',
   async (supervisors, context) => {
     const etcd = `--etcd-binary=${(supervisors === 'current' ? scenarioEtcd() : releaseOf(context, 6)).path}`;

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { sampleOf } from '../../sample.ts';
 import { type CrashPlan, describeCrash } from '../crash-point.ts';
 import { createChance } from '../prng.ts';
 import { runPlainDisaster } from '../recovery/disaster-run.ts';
@@ -150,7 +149,7 @@ describe.each(['disks-lost', 'restore'] as const)('a scheduler crash during the 
   // A restore keeps the running supervisors, so it accepts no offer.
   const kinds = ['save', 'any order', 'any archive', ...(name === 'restore' ? [] : ['call ACCEPT'])];
   const plans = kinds.flatMap((kind) => (['before', 'after'] as const).map((when) => ({ kind, when })));
-  test.for(sampleOf(plans, 2))('does not change the outcome: $when each $kind', async (plan) => {
+  test.for(plans)('does not change the outcome: $when each $kind', async (plan) => {
     let nth = 1;
     while (await crashesAt({ ...plan, nth })) nth += 1;
     expect(nth).toBeGreaterThan(1);

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { sampleOf } from '../../sample.ts';
 import { explain } from '../report.ts';
 import { runSeed } from '../run-seed.ts';
 import { DISASTER_NAMES, type ScenarioName } from '../scenario-names.ts';
@@ -11,12 +10,9 @@ async function hashOfPassingRun(scenario: ScenarioName, seed: number): Promise<s
   return report.hash;
 }
 
-test.for(sampleOf(DISASTER_NAMES, DISASTER_NAMES.length / 2))(
-  'the disaster %s ends as expected',
-  async (name) => {
-    await hashOfPassingRun(name, 1);
-  },
-);
+test.for(DISASTER_NAMES)('the disaster %s ends as expected', async (name) => {
+  await hashOfPassingRun(name, 1);
+});
 
 test('the same seed produces the same disaster', async () => {
   expect(await hashOfPassingRun('disasters', 1)).toBe(await hashOfPassingRun('disasters', 1));

@@ -100,6 +100,7 @@ function copyOf(store: MemoryArchiveStore): MemoryArchiveStore {
 
 fuzzTest(
   'retained data in a random archive remains restorable after every deletion',
+  6,
   { 'full backups are removed': 0.1, 'epochs are removed': 0 },
   () => async (random, reach) => {
     const { store, archive, nowMs } = await randomArchive(random);

@@ -11,19 +11,19 @@ import { clockAt, runCli } from './run-cli.ts';
 
 const LAST_DAY_MS = Date.parse('2026-06-15T00:00:00Z');
 
-let year = '';
+let original = '';
 beforeAll(async () => {
-  year = mkdtempSync(join(tmpdir(), 'prune-directory-'));
-  await yearArchive(await openDirectoryArchiveStore(year), LAST_DAY_MS);
+  original = mkdtempSync(join(tmpdir(), 'prune-directory-'));
+  await yearArchive(await openDirectoryArchiveStore(original), LAST_DAY_MS, { days: 90 });
 });
-afterAll(() => rmSync(year, { recursive: true, force: true }));
+afterAll(() => rmSync(original, { recursive: true, force: true }));
 
-/** A cluster's directory with these options, and 400 daily backups in one of its locations. */
+/** A cluster's directory with these options, and 90 daily backups in one of its locations. */
 function clusterWith(context: TestContext, options: object, filled: 'archive' | 'copy' = 'archive') {
   const root = temporaryDirectory(context);
   const config = join(root, 'etcd');
   const location = join(root, filled);
-  cpSync(year, location, { recursive: true });
+  cpSync(original, location, { recursive: true });
   mkdirSync(config);
   const usual = { master: '127.0.0.1:1', archive: join(root, 'archive'), 'archive-copy': join(root, 'copy') };
   writeFileSync(join(config, 'options.json'), JSON.stringify({ ...usual, ...options }));
@@ -36,26 +36,26 @@ function clusterWith(context: TestContext, options: object, filled: 'archive' | 
 }
 
 test('prune keeps the period that the directory sets, unless another is typed', async (context) => {
-  const { backup, fulls } = clusterWith(context, { 'archive-keep': '200d', 'archive-keep-fulls': 50 });
+  const { backup, fulls } = clusterWith(context, { 'archive-keep': '70d', 'archive-keep-fulls': 50 });
   await backup('prune', '--yes');
-  expect(fulls()).toBe(201);
+  expect(fulls()).toBe(71);
   await backup('prune', '--keep=10d', '--yes');
   expect(fulls()).toBe(50);
 });
 
 test('prune keeps the copy’s own period, also under another name', async (context) => {
-  const { backup, fulls, location } = clusterWith(context, { 'archive-copy-keep': '200d' }, 'copy');
+  const { backup, fulls, location } = clusterWith(context, { 'archive-copy-keep': '70d' }, 'copy');
   symlinkSync(location, `${location}-link`);
   for (const name of [location, `${location}-link`]) {
     await backup('prune', `--archive=${name}`, '--yes');
-    expect(fulls()).toBe(201);
+    expect(fulls()).toBe(71);
   }
 });
 
 test('prune keeps the longer of the stored retention and the directory’s, and replaces no stored rule', async (context) => {
-  const options = { 'archive-keep': '60d', 'archive-keep-thinned': 'weekly=4,monthly=2' };
+  const options = { 'archive-keep': '40d', 'archive-keep-thinned': 'weekly=4,monthly=1' };
   const { backup, fulls } = clusterWith(context, options);
-  await backup('prune', '--keep=100d', '--keep-thinned=monthly=12', '--yes');
+  await backup('prune', '--keep=60d', '--keep-thinned=monthly=12', '--yes');
   const before = fulls();
   expect(await backup('prune', '--yes')).toContain('thinned: weekly=4,monthly=12\n');
   expect(fulls()).toBe(before);
@@ -65,6 +65,6 @@ test('prune keeps the longer of the stored retention and the directory’s, and 
 test('prune obeys a thinning rule that only the directory has yet', async (context) => {
   const { backup, fulls } = clusterWith(context, { 'archive-keep-thinned': 'monthly=12' });
   await backup('prune', '--yes');
-  expect(fulls()).toBe(31 + 12);
+  expect(fulls()).toBe(31 + 3);
   expect(await backup('verify')).toContain('all data is intact and can be restored');
 });

@@ -12,7 +12,6 @@ import { retain } from '../../../src/backup/upkeep/retention.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
 import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
-import { sampleOf } from '../../sample.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';
 import { failingStore } from '../failing-store.ts';
@@ -51,12 +50,10 @@ async function lived(format: 1 | 2, grows = true) {
   return { store, history, from: history.archive };
 }
 
-describe.for(
-  sampleOf([
-    { format: 1, grows: true },
-    { format: 2, grows: false },
-  ]),
-)('from format $format to a store that grows: $grows', ({ format, grows }) => {
+describe.for([
+  { format: 1, grows: true },
+  { format: 2, grows: false },
+] as const)('from format $format to a store that grows: $grows', ({ format, grows }) => {
   test('one run, a run after each step and a running copier all give the same archive', async () => {
     const history = await SampleHistory.begin(createMemoryArchiveStore({ grows: !grows }), format);
     const from = history.archive;

@@ -141,6 +141,35 @@ describe('Debian’s packages', () => {
   });
 });
 
+describe('the tools of the tests', () => {
+  beforeEach(async () => {
+    await fake('npm', npmInstalling);
+    await symlink('/usr/bin/timeout', path.join(programs, 'timeout'));
+    await cp(path.join(projectRoot, 'docker/etcd'), path.join(folder, 'docker/etcd'), { recursive: true });
+    const steps = ['. scripts/lib/test-tools.sh', 'prepare_without_etcd', 'install_tools etcd prometheus'];
+    const script = ['set -eu', '. "$(dirname "$0")/lib/toolchain.sh"', ...steps, 'echo "$MISSING_TOOLS"'];
+    await writeFile(path.join(folder, 'scripts/prepare'), script.join('\n'));
+  });
+
+  it('are named, and stop nothing, if there is no way to install them', async () => {
+    const stdout: unknown = expect.stringMatching(/^prometheus, etcd 3\.6\.\d+\n$/);
+    expect(await prepare()).toMatchObject({ code: 0, stdout });
+  });
+
+  it.for([
+    { build: 'true', isDebians: false },
+    { build: 'false', isDebians: true },
+  ])('include Debian’s etcd only if the build of ours fails: $isDebians', async ({ build, isDebians }) => {
+    await fake('id', 'echo 0');
+    for (const program of ['apt-get', 'go']) await fake(program, ':');
+    await fake('../scripts/build-etcd', build);
+    const { code, stdout } = await prepare();
+    expect(code).toBe(0);
+    expect(stdout.includes('etcd 3.6')).toBe(isDebians);
+    expect((await calls()).includes('etcd-server')).toBe(isDebians);
+  });
+});
+
 describe('node', () => {
   beforeEach(haveEtcd);
 

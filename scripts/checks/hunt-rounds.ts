@@ -1,0 +1,60 @@
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { createChance } from '../../test/sim/prng.ts';
+import { SCENARIO_NAMES } from '../../test/sim/scenario-names.ts';
+import { filesOf, ownerOf, SUITES, type Suite, USUAL_ETCD } from '../../test/suites.ts';
+import { ROOT } from './run-stage.ts';
+import type { Stage } from './stages.ts';
+
+/** The simulation's scenarios in which the seed decides what fails. */
+const RANDOM_SCENARIOS = ['faults', 'disasters', 'damage', 'move-in', 'tls', 'harm', 'cure', 'second-site'];
+
+export const USUAL_TARGETS: readonly string[] = ['fuzzers', 'overload', ...RANDOM_SCENARIOS];
+export const HUNT_TARGETS: readonly string[] = ['fuzzers', 'overload', ...SCENARIO_NAMES];
+
+const suitesNamed = (...names: readonly string[]): readonly Suite[] =>
+  SUITES.filter(({ name }) => names.includes(name));
+export const OVERLOADED_SUITES = suitesNamed('smoke', 'e2e', 'real-etcd');
+
+/** A round is small, because a hunt never stops one: a test that is killed leaves its servers and files behind. */
+const SEEDS_PER_CORE = 8;
+const FUZZERS_PER_CORE = 4;
+const ROUND_LIMIT_MIN = 30;
+
+export interface Machine {
+  readonly cores: number;
+  /** The installed etcd versions, such as 3.6. */
+  readonly versions: readonly string[];
+}
+
+/** Returns a round of about a minute. Its command and environment are all that is needed to replay it. */
+export function roundOf(target: string, seed: number, { cores, versions }: Machine): Stage {
+  const round = { name: `${target}-${seed}`, limitMin: ROUND_LIMIT_MIN };
+  const random = createChance(seed).stream('hunt');
+  const tests = (files: readonly string[], environment: Readonly<Record<string, string>>): Stage => {
+    const projects = new Set(files.map((file) => `--project=${ownerOf(file)}`));
+    return {
+      ...round,
+      command: ['npx', 'vitest', 'run', '--reporter=default', ...projects, ...files],
+      environment: { SEED: String(seed), ...environment },
+      hasTests: true,
+    };
+  };
+  if (target === 'fuzzers')
+    return tests(random.shuffle(seededFiles()).slice(0, FUZZERS_PER_CORE * cores), {});
+  if (target === 'overload') {
+    const etcd = versions.length > 0 ? random.pick(versions) : USUAL_ETCD;
+    return tests([random.pick(OVERLOADED_SUITES.flatMap(filesOf))], { OVERLOAD: 'true', TEST_ETCD: etcd });
+  }
+  const seeds = [`--from=${seed}`, `--seeds=${SEEDS_PER_CORE * cores}`];
+  return { ...round, command: ['npm', 'run', 'sim', '--', `--scenario=${target}`, ...seeds] };
+}
+
+/** The tests without servers whose input depends on SEED. */
+function seededFiles(): readonly string[] {
+  return suitesNamed('unit', 'slow', 'package', 'replay')
+    .flatMap(filesOf)
+    .filter((file) =>
+      /from '(fast-check|[./]+\/(fuzz|seed)\.ts)'/.test(readFileSync(path.join(ROOT, file), 'utf8')),
+    );
+}

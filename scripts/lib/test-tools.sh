@@ -1,0 +1,116 @@
+# Sourced after toolchain.sh: installs the programs that suites name in test/suites.ts. Nothing here is fatal, because a
+# test skips without its program.
+# shellcheck shell=sh disable=SC2154
+
+# install_tools TOOL...: exports MISSING_TOOLS, which names what could not be installed.
+install_tools() {
+  export MISSING_TOOLS=
+  lacking=
+  for tool in "$@"; do note_packages_of "$tool"; done
+  install_lacking || note_missing "$lacking"
+  for tool in "$@"; do
+    case $tool in
+    etcd) build_etcd || use_any_etcd ;;
+    s3) build_s3_server || note_missing versitygw ;;
+    kubernetes) build_kubernetes || note_missing Kubernetes ;;
+    esac
+  done
+}
+
+note_missing() { MISSING_TOOLS="${MISSING_TOOLS:+$MISSING_TOOLS, }$1"; }
+
+note_packages_of() {
+  case $1 in
+  debootstrap) if docker version >/dev/null 2>&1; then note_lacking debootstrap /usr/sbin/debootstrap; fi ;;
+  etcd) note_lacking util-linux setpriv ;;
+  go) note_lacking golang-go go ;;
+  networking)
+    note_lacking nftables /usr/sbin/nft
+    note_lacking iproute2 ip
+    ;;
+  prometheus) note_lacking prometheus promtool ;;
+  strace) note_lacking strace strace ;;
+  utilities) for program in curl git jq openssl unzip zip zstd; do note_lacking $program $program; done ;;
+  zookeeper) note_lacking zookeeper /usr/share/java/zookeeper.jar ;;
+  esac
+}
+
+# Builds the etcd that the README installs, once, unless it is in PATH.
+etcd_pinned=$(sed -n 's|.*go.etcd.io/etcd/server/v3 v\([^ ]*\).*|\1|p' docker/etcd/go.mod)
+etcd_minutes=15
+
+build_etcd() {
+  folder=.cache/etcd/pinned
+  if has_pinned_etcd "$folder" || has_pinned_etcd "$(dirname "$(command -v etcd)")"; then return 0; fi
+  if ! has go; then
+    say "etcd $etcd_pinned cannot be built, because Go is not installed."
+    return 1
+  fi
+  say "Building etcd $etcd_pinned into $folder, which takes about two minutes"
+  GOGC=400 timeout --foreground "${etcd_minutes}m" scripts/build-etcd "$folder" >.cache/etcd.log 2>&1 9>&- || {
+    tail -n 3 .cache/etcd.log >&2
+    say "The build of etcd failed, see .cache/etcd.log."
+    return 1
+  }
+}
+
+has_pinned_etcd() {
+  [ -x "$1/etcdctl" ] && [ -x "$1/etcdutl" ] && "$1/etcd" --version 2>/dev/null | grep -qxF "etcd Version: $etcd_pinned"
+}
+
+use_any_etcd() {
+  note_missing "etcd $etcd_pinned"
+  lacking=
+  note_lacking etcd-server etcd
+  note_lacking etcd-client etcdctl
+  if install_lacking; then say 'The tests use the nearest version that is installed.'; fi
+}
+
+# Builds a real S3 server for tests, once, if Go is new enough and its modules are available. The build takes
+# two minutes of CPU time. If it fails, only the tests with this server are skipped.
+versitygw_pinned=v1.8.0
+versitygw_minutes=8
+
+build_s3_server() {
+  folder=.cache/versitygw
+  if [ -n "${VERSITYGW:-}" ] || has versitygw; then return 0; fi
+  if ! has go; then
+    if [ -x "$folder/versitygw" ]; then return 0; fi
+    say 'Tests against a real S3 server are skipped here: Go is not installed, so it cannot be built.'
+    return 1
+  fi
+  if go version -m "$folder/versitygw" 2>/dev/null | grep -q "versitygw[[:space:]]$versitygw_pinned"; then return 0; fi
+  say "Building versitygw $versitygw_pinned, an S3 server for tests, into $folder"
+  fresh="$root/$folder.$$"
+  # The build is much faster without inlining and debug information, and with less frequent garbage collection.
+  if GOBIN="$fresh" GOFLAGS=-mod=mod GOTOOLCHAIN=local CGO_ENABLED=0 GOGC=400 timeout "${versitygw_minutes}m" \
+    go install -trimpath -gcflags='all=-l -dwarf=false' -ldflags='-s -w' \
+    "github.com/versity/versitygw/cmd/versitygw@$versitygw_pinned" >.cache/versitygw.log 2>&1; then
+    rm -rf "$folder"
+    mv "$fresh" "$folder"
+  else
+    tail -n 3 .cache/versitygw.log >&2
+    say "Tests against a real S3 server are skipped here: the build failed, see .cache/versitygw.log."
+    rm -rf "$fresh"
+    return 1
+  fi
+}
+
+# Builds the Kubernetes programs for tests, once, unless they are in PATH or KUBERNETES_DIR. The build takes more than
+# ten minutes. If it fails, the tests with Kubernetes are skipped.
+kubernetes_pinned=v1.34.4
+
+build_kubernetes() {
+  [ -z "${KUBERNETES_DIR:-}" ] || return 0
+  if has kube-apiserver; then return 0; fi
+  export KUBERNETES_DIR="$root/.cache/kubernetes-$kubernetes_pinned"
+  say "Looking for Kubernetes $kubernetes_pinned in $KUBERNETES_DIR, and building what is missing"
+  {
+    KUBERNETES_VERSION=$kubernetes_pinned scripts/build-kubernetes "$KUBERNETES_DIR" &&
+      scripts/build-kubernetes "$KUBERNETES_DIR" coredns
+  } >.cache/kubernetes.log 2>&1 || {
+    tail -n 3 .cache/kubernetes.log >&2
+    say 'Tests with Kubernetes are skipped here: the build failed, see .cache/kubernetes.log.'
+    return 1
+  }
+}

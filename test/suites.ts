@@ -1,0 +1,159 @@
+import { globSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import path from 'node:path';
+
+/* Every suite is declared here and nowhere else. vitest.config.ts and scripts/check read this table. */
+
+/** `--all` runs the first three tiers. A suite of the last runs only by name. */
+export type Tier = 'first' | 'integration' | 'long' | 'named';
+
+/** What scripts/lib/test-tools.sh can install. */
+export type Tool =
+  | 'debootstrap'
+  | 'etcd'
+  | 'go'
+  | 'kubernetes'
+  | 'networking'
+  | 'prometheus'
+  | 's3'
+  | 'strace'
+  | 'utilities'
+  | 'zookeeper';
+
+export interface Suite {
+  readonly name: string;
+  readonly tier: Tier;
+  /**
+   * Its folders and files in test/, without `.test.ts`. Default: its name. A file belongs to the suite with the longest
+   * path that leads to it.
+   */
+  readonly paths?: readonly string[];
+  /** In place of `paths`: patterns for files of other suites, which it runs again in other surroundings. */
+  readonly repeats?: { readonly include: readonly string[]; readonly exclude?: readonly string[] };
+  /**
+   * `modules`: files share a process and its imports, which makes small ones twice as fast.
+   * `scenarios`: each file has its own process, and starts servers.
+   */
+  readonly runs: 'modules' | 'scenarios';
+  /** For each test and each hook. It only ends what hangs, so it allows for a busy machine. */
+  readonly timeoutMin: number;
+  /** How many `concurrent` tests of one file run at once. Default: 5. */
+  readonly maxConcurrency?: number;
+  readonly tools?: readonly Tool[];
+  /** Runs on the Apache Mesos in MESOS_DIR, with this isolation. */
+  readonly mesos?: 'posix' | 'linux';
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+type Details = Partial<Omit<Suite, 'name' | 'tier' | 'runs'>>;
+
+function modules(name: string, tier: Tier, details: Details = {}): Suite {
+  return { name, tier, runs: 'modules', timeoutMin: 5, ...details };
+}
+
+function scenarios(name: string, tier: Tier, details: Details = {}): Suite {
+  // Go builds etcd 3.6. The first tier uses it if it is there, and does not install it.
+  const basics: readonly Tool[] = tier === 'first' ? ['etcd'] : ['go', 'etcd', 'utilities'];
+  const tools = [...basics, ...(details.tools ?? [])];
+  return { name, tier, runs: 'scenarios', timeoutMin: tier === 'long' ? 15 : 5, ...details, tools };
+}
+
+function onMesos(name: string, include: readonly string[], details: Details = {}): Suite {
+  // The first kills a scheduler forty times, and the second tests `etcd-mesos local` itself.
+  const exclude = ['e2e/crash', 'e2e/local-up'];
+  return scenarios(name, 'long', { repeats: { include, exclude }, mesos: 'posix', ...details });
+}
+
+/** The cores that tests use. Beyond six, memory and the disk are the limit. */
+export const CORES: number = Math.min(availableParallelism(), 6);
+
+const END_TO_END = ['{e2e,production,operations}/*'];
+
+/** In the order in which they run. */
+export const SUITES: readonly Suite[] = [
+  modules('unit', 'first'),
+  modules('package', 'first'),
+  modules('replay', 'first'),
+  modules('sim/chosen', 'first', { maxConcurrency: CORES }),
+  scenarios('smoke', 'first', {
+    paths: ['e2e/closed-cluster', 'e2e/archive', 'e2e/recovery', 'e2e/proxy', 'compatibility/surface'],
+  }),
+
+  modules('slow', 'integration', { tools: ['go', 'etcd', 'utilities', 'prometheus', 's3'] }),
+  modules('format-1', 'integration', {
+    repeats: { include: ['backup/{log,restore}/*', 'backup/**/{altered,archivers}-*-fuzz*'] },
+    env: { ETCD_MESOS_TEST_ARCHIVE_FORMAT: '1' },
+  }),
+  modules('sim', 'integration', { timeoutMin: 10 }),
+  modules('contract', 'integration', { tools: ['go', 'etcd', 'utilities', 's3', 'zookeeper'] }),
+  scenarios('real-etcd', 'integration'),
+  scenarios('e2e', 'integration', { tools: ['zookeeper'] }),
+  scenarios('compatibility', 'integration', { timeoutMin: 10 }),
+  scenarios('real-mesos', 'integration', { mesos: 'posix' }),
+
+  modules('sim/mutants', 'long', { timeoutMin: 10, maxConcurrency: CORES }),
+  modules('sim/lives', 'long', { timeoutMin: 10 }),
+  modules('fuzz', 'long', { repeats: { include: ['**/*fuzz*'] }, env: { FUZZ_SCALE: '10' }, timeoutMin: 10 }),
+  scenarios('e2e/crash', 'long'),
+  scenarios('archive', 'long', { tools: ['s3', 'zookeeper'] }),
+  // It fills every core itself, so no other file may run beside it.
+  scenarios('archive/busy-host', 'long'),
+  scenarios('recovery', 'long', { tools: ['s3', 'networking'] }),
+  scenarios('production', 'long', { tools: ['zookeeper', 'networking'] }),
+  scenarios('operations', 'long'),
+  scenarios('proxy/cluster', 'long', { tools: ['zookeeper', 'strace'] }),
+  scenarios('tls', 'long', { tools: ['zookeeper', 'kubernetes'] }),
+  scenarios('drills/cluster', 'long'),
+  scenarios('monitoring/cluster', 'long', { tools: ['zookeeper', 'prometheus'] }),
+  scenarios('page', 'long'),
+  scenarios('package/start', 'long', { tools: ['zookeeper', 's3'] }),
+  scenarios('manual', 'long', { timeoutMin: 30 }),
+  scenarios('kubernetes', 'long', { tools: ['kubernetes'] }),
+  // Beside another cluster, the pause of a move outlasts the 10 seconds that Kubernetes gives a leader.
+  scenarios('kubernetes/move-in', 'long', { tools: ['kubernetes'] }),
+  scenarios('docker', 'long', { tools: ['debootstrap'] }),
+  // The local Mesos has no quotas.
+  scenarios('production/quota', 'long', { mesos: 'posix' }),
+  onMesos('real-mesos-posix', END_TO_END, { tools: ['zookeeper'] }),
+  onMesos('real-mesos-linux', END_TO_END, { tools: ['zookeeper'], mesos: 'linux' }),
+  onMesos('recovery-real-mesos', ['recovery/{disasters,old-epoch,policy,restoring,sources}']),
+  onMesos('proxy-real-mesos', ['proxy/cluster/*'], { tools: ['zookeeper', 'strace'] }),
+  onMesos('kubernetes-real-mesos', ['kubernetes/*'], { tools: ['kubernetes'] }),
+
+  scenarios('conformance', 'named', { timeoutMin: 300 }),
+  scenarios('soak', 'named', { paths: ['../bench/soak'], timeoutMin: 60 }),
+];
+
+/** The version that the README installs. Scenarios use it unless TEST_ETCD names another. */
+export const USUAL_ETCD = '3.6';
+
+const ROOT = path.dirname(import.meta.dirname);
+
+function matching(patterns: readonly string[]): readonly string[] {
+  return globSync(
+    patterns.map((pattern) => path.join('test', `${pattern}.test.ts`)),
+    { cwd: ROOT },
+  ).toSorted();
+}
+
+let owned: ReadonlyMap<string, readonly string[]> | undefined;
+
+/** Returns the suite's test files, relative to the project's root. */
+export function filesOf({ name, repeats }: Suite): readonly string[] {
+  if (repeats !== undefined) {
+    const excluded = matching(repeats.exclude ?? []);
+    return matching(repeats.include).filter((file) => !excluded.includes(file));
+  }
+  owned ??= Map.groupBy(matching(['**/*', '../bench/**/*']), ownerOf);
+  return owned.get(name) ?? [];
+}
+
+const CLAIMS = SUITES.filter(({ repeats }) => repeats === undefined)
+  .flatMap(({ name, paths = [name] }) => paths.map((own) => ({ name, prefix: path.join('test', own) })))
+  .toSorted((one, other) => other.prefix.length - one.prefix.length);
+
+/** Returns the name of the one suite that a test file belongs to. */
+export function ownerOf(file: string): string {
+  const claim = CLAIMS.find(({ prefix }) => file === `${prefix}.test.ts` || file.startsWith(`${prefix}/`));
+  return claim?.name ?? (file.endsWith('.slow.test.ts') ? 'slow' : 'unit');
+}
