@@ -38,8 +38,8 @@ export const RELEASES: readonly Release[] = [FIRST, PREVIOUS];
 /** Builds a release and returns its entry script. */
 export async function releasedProgram(context: TestContext, release: Release): Promise<string> {
   const directory = await releasedSources(context, release);
-  // The build script does nothing if its output is up to date.
-  await run(process.execPath, [join(directory, 'scripts/build.ts')]);
+  // The build script does nothing if its output is up to date. Another test file may be building it now.
+  await run('flock', [directory, process.execPath, join(directory, 'scripts/build.ts')]);
   return join(directory, 'dist/etcd-mesos.js');
 }
 
@@ -66,7 +66,8 @@ export async function releasedSources(context: TestContext, { name, commit }: Re
     renameSync(draft, directory);
   } catch (error) {
     rmSync(draft, { recursive: true, force: true });
-    throw error;
+    // Another test file may have been faster.
+    if (!existsSync(directory)) throw error;
   }
   return directory;
 }
