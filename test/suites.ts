@@ -9,6 +9,7 @@ export type Tier = 'first' | 'integration' | 'long' | 'named';
 
 /** What scripts/lib/test-tools.sh can install. */
 export type Tool =
+  | 'debian-etcd'
   | 'debootstrap'
   | 'etcd'
   | 'go'
@@ -45,6 +46,14 @@ export interface Suite {
   readonly env?: Readonly<Record<string, string>>;
 }
 
+/** What every suite with processes gets. Go builds etcd 3.6: the first tier uses it if it is there, and does not install it. */
+const BASIC_TOOLS: Readonly<Record<Tier, readonly Tool[]>> = {
+  first: ['etcd'],
+  integration: ['go', 'etcd', 'utilities'],
+  long: ['go', 'etcd', 'utilities', 'debian-etcd'],
+  named: ['go', 'etcd', 'utilities'],
+};
+
 type Details = Partial<Omit<Suite, 'name' | 'tier' | 'runs'>>;
 
 function modules(name: string, tier: Tier, details: Details = {}): Suite {
@@ -52,9 +61,7 @@ function modules(name: string, tier: Tier, details: Details = {}): Suite {
 }
 
 function scenarios(name: string, tier: Tier, details: Details = {}): Suite {
-  // Go builds etcd 3.6. The first tier uses it if it is there, and does not install it.
-  const basics: readonly Tool[] = tier === 'first' ? ['etcd'] : ['go', 'etcd', 'utilities'];
-  const tools = [...basics, ...(details.tools ?? [])];
+  const tools = [...BASIC_TOOLS[tier], ...(details.tools ?? [])];
   return { name, tier, runs: 'scenarios', timeoutMin: tier === 'long' ? 15 : 5, ...details, tools };
 }
 
@@ -79,16 +86,16 @@ export const SUITES: readonly Suite[] = [
     paths: ['e2e/closed-cluster', 'e2e/archive', 'e2e/recovery', 'e2e/proxy', 'compatibility/surface'],
   }),
 
-  modules('slow', 'integration', { tools: ['go', 'etcd', 'utilities', 'prometheus', 's3'] }),
+  modules('slow', 'integration', { tools: [...BASIC_TOOLS.integration, 'prometheus', 's3'] }),
   modules('format-1', 'integration', {
     repeats: { include: ['backup/{log,restore}/*', 'backup/**/{altered,archivers}-*-fuzz*'] },
     env: { ETCD_MESOS_TEST_ARCHIVE_FORMAT: '1' },
   }),
   modules('sim', 'integration', { timeoutMin: 10 }),
-  modules('contract', 'integration', { tools: ['go', 'etcd', 'utilities', 's3', 'zookeeper'] }),
+  modules('contract', 'integration', { tools: [...BASIC_TOOLS.integration, 's3', 'zookeeper'] }),
   scenarios('real-etcd', 'integration'),
   scenarios('e2e', 'integration', { tools: ['zookeeper'] }),
-  scenarios('compatibility', 'integration', { timeoutMin: 10 }),
+  scenarios('compatibility', 'integration', { timeoutMin: 10, tools: ['s3', 'zookeeper'] }),
   scenarios('real-mesos', 'integration', { mesos: 'posix' }),
 
   modules('sim/mutants', 'long', { timeoutMin: 10, maxConcurrency: CORES }),

@@ -21,6 +21,10 @@ note_missing() { MISSING_TOOLS="${MISSING_TOOLS:+$MISSING_TOOLS, }$1"; }
 
 note_packages_of() {
   case $1 in
+  debian-etcd)
+    note_lacking etcd-server etcd
+    note_lacking etcd-client etcdctl
+    ;;
   debootstrap) if docker version >/dev/null 2>&1; then note_lacking debootstrap /usr/sbin/debootstrap; fi ;;
   etcd) note_lacking util-linux setpriv ;;
   go) note_lacking golang-go go ;;
@@ -61,8 +65,7 @@ has_pinned_etcd() {
 use_any_etcd() {
   note_missing "etcd $etcd_pinned"
   lacking=
-  note_lacking etcd-server etcd
-  note_lacking etcd-client etcdctl
+  note_packages_of debian-etcd
   if install_lacking; then say 'The tests use the nearest version that is installed.'; fi
 }
 

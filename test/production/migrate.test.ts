@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { codeBlocks } from '../cli/install-page.ts';
 import { skipWithout } from '../needs.ts';
-import { type EtcdBinary, etcdBinaries } from '../real-etcd/binaries.ts';
+import { acceptedEtcds, type EtcdBinary } from '../real-etcd/binaries.ts';
 import { freePorts, until } from '../wait.ts';
 import { PHASE_MS_MAX, startTrial, type Trial } from './trial.ts';
 
@@ -75,7 +75,7 @@ async function startOldEtcd({ path }: EtcdBinary): Promise<string> {
 }
 
 // etcd 3.6 no longer has the v2 API.
-test.each(etcdBinaries().filter(({ version }) => version.minor < 6))(
+test.each(acceptedEtcds().filter(({ version }) => version.minor < 6))(
   'the commands of the guide copy every v2 and v3 key that does not expire from etcd $version.text',
   async (binary) => {
     trial.start('--framework-name', 'etcd-new', '--cluster-size', '1');
