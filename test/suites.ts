@@ -46,12 +46,14 @@ export interface Suite {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** What every suite with processes gets. Go builds etcd 3.6: the first tier uses it if it is there, and does not install it. */
+const USUAL_TOOLS: readonly Tool[] = ['go', 'etcd', 'utilities', 's3', 'zookeeper'];
+
+/** What all scenarios of a tier get. Go builds etcd 3.6: the first tier uses Go if it is there, and does not install it. */
 const BASIC_TOOLS: Readonly<Record<Tier, readonly Tool[]>> = {
   first: ['etcd'],
-  integration: ['go', 'etcd', 'utilities'],
-  long: ['go', 'etcd', 'utilities', 'debian-etcd'],
-  named: ['go', 'etcd', 'utilities'],
+  integration: USUAL_TOOLS,
+  long: [...USUAL_TOOLS, 'debian-etcd'],
+  named: USUAL_TOOLS,
 };
 
 type Details = Partial<Omit<Suite, 'name' | 'tier' | 'runs'>>;
@@ -86,45 +88,45 @@ export const SUITES: readonly Suite[] = [
     paths: ['e2e/closed-cluster', 'e2e/archive', 'e2e/recovery', 'e2e/proxy', 'compatibility/surface'],
   }),
 
-  modules('slow', 'integration', { tools: [...BASIC_TOOLS.integration, 'prometheus', 's3'] }),
+  modules('slow', 'integration', { tools: [...USUAL_TOOLS, 'prometheus'] }),
   modules('format-1', 'integration', {
     repeats: { include: ['backup/{log,restore}/*', 'backup/**/{altered,archivers}-*-fuzz*'] },
     env: { ETCD_MESOS_TEST_ARCHIVE_FORMAT: '1' },
   }),
   modules('sim', 'integration', { timeoutMin: 10 }),
-  modules('contract', 'integration', { tools: [...BASIC_TOOLS.integration, 's3', 'zookeeper'] }),
+  modules('contract', 'integration', { tools: USUAL_TOOLS }),
   scenarios('real-etcd', 'integration'),
-  scenarios('e2e', 'integration', { tools: ['zookeeper'] }),
-  scenarios('compatibility', 'integration', { timeoutMin: 10, tools: ['s3', 'zookeeper'] }),
+  scenarios('e2e', 'integration'),
+  scenarios('compatibility', 'integration', { timeoutMin: 10 }),
   scenarios('real-mesos', 'integration', { mesos: 'posix' }),
 
   modules('sim/mutants', 'long', { timeoutMin: 10, maxConcurrency: CORES }),
   modules('sim/lives', 'long', { timeoutMin: 10 }),
   modules('fuzz', 'long', { repeats: { include: ['**/*fuzz*'] }, env: { FUZZ_SCALE: '10' }, timeoutMin: 10 }),
   scenarios('e2e/crash', 'long'),
-  scenarios('archive', 'long', { tools: ['s3', 'zookeeper'] }),
+  scenarios('archive', 'long'),
   // It fills every core itself, so no other file may run beside it.
   scenarios('archive/busy-host', 'long'),
-  scenarios('recovery', 'long', { tools: ['s3', 'networking'] }),
-  scenarios('production', 'long', { tools: ['zookeeper', 'networking'] }),
+  scenarios('recovery', 'long', { tools: ['networking'] }),
+  scenarios('production', 'long', { tools: ['networking'] }),
   scenarios('operations', 'long'),
-  scenarios('proxy/cluster', 'long', { tools: ['zookeeper', 'strace'] }),
-  scenarios('tls', 'long', { tools: ['zookeeper', 'kubernetes'] }),
+  scenarios('proxy/cluster', 'long', { tools: ['strace'] }),
+  scenarios('tls', 'long', { tools: ['kubernetes'] }),
   scenarios('drills/cluster', 'long'),
-  scenarios('monitoring/cluster', 'long', { tools: ['zookeeper', 'prometheus'] }),
+  scenarios('monitoring/cluster', 'long', { tools: ['prometheus', 'strace'] }),
   scenarios('page', 'long'),
-  scenarios('package/start', 'long', { tools: ['zookeeper', 's3'] }),
+  scenarios('package/start', 'long'),
   scenarios('manual', 'long', { timeoutMin: 30 }),
-  scenarios('kubernetes', 'long', { tools: ['kubernetes'] }),
+  scenarios('kubernetes', 'long', { tools: ['kubernetes', 'networking'] }),
   // Beside another cluster, the pause of a move outlasts the 10 seconds that Kubernetes gives a leader.
   scenarios('kubernetes/move-in', 'long', { tools: ['kubernetes'] }),
   scenarios('docker', 'long', { tools: ['debootstrap'] }),
   // The local Mesos has no quotas.
   scenarios('production/quota', 'long', { mesos: 'posix' }),
-  onMesos('real-mesos-posix', END_TO_END, { tools: ['zookeeper'] }),
-  onMesos('real-mesos-linux', END_TO_END, { tools: ['zookeeper'], mesos: 'linux' }),
+  onMesos('real-mesos-posix', END_TO_END),
+  onMesos('real-mesos-linux', END_TO_END, { mesos: 'linux' }),
   onMesos('recovery-real-mesos', ['recovery/{disasters,old-epoch,policy,restoring,sources}']),
-  onMesos('proxy-real-mesos', ['proxy/cluster/*'], { tools: ['zookeeper', 'strace'] }),
+  onMesos('proxy-real-mesos', ['proxy/cluster/*'], { tools: ['strace'] }),
   onMesos('kubernetes-real-mesos', ['kubernetes/*'], { tools: ['kubernetes'] }),
 
   scenarios('conformance', 'named', { timeoutMin: 300 }),
