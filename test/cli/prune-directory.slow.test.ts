@@ -28,6 +28,7 @@ function clusterWith(context: TestContext, options: object, filled: 'archive' | 
   const usual = { master: '127.0.0.1:1', archive: join(root, 'archive'), 'archive-copy': join(root, 'copy') };
   writeFileSync(join(config, 'options.json'), JSON.stringify({ ...usual, ...options }));
   return {
+    config,
     location,
     backup: async (...args: readonly string[]): Promise<string> =>
       outputOf(await runCli(['backup', ...args, '--config', config], clockAt(LAST_DAY_MS + DAY_MS))),
@@ -67,4 +68,19 @@ test('prune obeys a thinning rule that only the directory has yet', async (conte
   await backup('prune', '--yes');
   expect(fulls()).toBe(31 + 3);
   expect(await backup('verify')).toContain('all data is intact and can be restored');
+});
+
+test('prune obeys a file in ETCD_MESOS_CONFIG, and deletes nothing by default if it cannot be read', async (context) => {
+  const { config, fulls, location } = clusterWith(context, { 'archive-keep': '70d' });
+  const prune = async (name: string, ...args: readonly string[]): Promise<readonly unknown[]> => {
+    const environment = { ...clockAt(LAST_DAY_MS + DAY_MS), ETCD_MESOS_CONFIG: join(config, name) };
+    const { stderr } = await runCli(
+      ['backup', 'prune', `--archive=${location}`, '--yes', ...args],
+      environment,
+    );
+    return [stderr.includes('cannot be read'), fulls()];
+  };
+  expect(await prune('mistyped')).toEqual([true, 90]);
+  expect(await prune('options.json')).toEqual([false, 71]);
+  expect(await prune('mistyped', '--keep=40d')).toEqual([false, 41]);
 });

@@ -76,7 +76,7 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
   const archive = await openArchiveToChange(flags, { readOnly: !yes }, never);
   const [stored, atMs] = [await readRetention(archive, never), createSystemClock().wallMs()];
   const confirmed = (keepThinned && parseThinning(keepThinned)) || undefined;
-  const defaults = await defaultsOf(flags, stored.window);
+  const defaults = await defaultsOf(flags, stored.window, keep !== undefined);
   const window = { keepFulls: keepFulls ?? defaults.keepFulls, keepMs: keep ?? defaults.keepMs };
   const thinning = longerOf(stored.thinning, defaults.thinning ?? NO_THINNING);
   const plan = await planRemovals(archive, { ...window, thinning, confirmed }, atMs, never);
@@ -111,10 +111,13 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
 async function defaultsOf(
   { config, archive }: PruneFlags,
   stored: RetentionPolicy | null,
+  isPeriodTyped: boolean,
 ): Promise<RetentionPolicy> {
-  if (!isDirectory(config)) return stored ?? USUAL;
-  const { retentionDefaults } = await import('../../runtime/setup/command-defaults.ts');
-  return await retentionDefaults(config, archive, stored, USUAL);
+  if (!config) return stored ?? USUAL;
+  const { fileRetention, retentionDefaults } = await import('../../runtime/setup/command-defaults.ts');
+  if (isDirectory(config)) return await retentionDefaults(config, archive, stored, USUAL);
+  // ETCD_MESOS_CONFIG may name a file that only the scheduler's user can read.
+  return isPeriodTyped ? (stored ?? USUAL) : await fileRetention(config, stored ?? USUAL);
 }
 
 function renderRule(

@@ -40,7 +40,13 @@ export function placeOf(
 }
 
 /** What the options say to keep in the archive or in its copy. */
-export function policyOf(options: SchedulerOptions, of: PlacePrefix): Required<RetentionPolicy> {
+export function policyOf(
+  options: Pick<
+    SchedulerOptions,
+    'archiveKeepFulls' | 'archiveKeepMs' | 'archiveCopyKeepMs' | 'archiveKeepThinned'
+  >,
+  of: PlacePrefix,
+): Required<RetentionPolicy> {
   return {
     keepFulls: options.archiveKeepFulls,
     keepMs: (of === 'archiveCopy' ? options.archiveCopyKeepMs : null) ?? options.archiveKeepMs,

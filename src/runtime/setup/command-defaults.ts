@@ -3,11 +3,13 @@ import path from 'node:path';
 import { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
 import { withTls } from '../../base/http-address.ts';
 import { urlOf } from '../../protocol/launch.ts';
+import { givenOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { PlacePrefix } from '../../protocol/stores/place-options.ts';
 import { placeOf, policyOf } from '../archive/scheduler-places.ts';
 import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
+import { readJson } from '../scheduler/config-file.ts';
 import { ADMIN_TOKEN_FILE, PROXY_FILE, PROXY_FOLDER, type Values } from './directory-options.ts';
 import { readSetup, readValues, SetupError } from './setup.ts';
 
@@ -61,6 +63,18 @@ export async function retentionDefaults(
     return longestOf([stored ?? usual, ...OWN_PLACES.map((key) => policyOf(options, key))]);
   const set = policyOf(options, own);
   return stored === null ? set : longestOf([stored, set]);
+}
+
+/** Lengthens a policy by what a scheduler's options file sets. Rejects if the file cannot be read (rule E7). */
+export async function fileRetention(name: string, least: RetentionPolicy): Promise<RetentionPolicy> {
+  const given = givenOptions({ argv: [], environment: {}, file: { name, content: await readJson(name) } });
+  const options = {
+    archiveKeepFulls: given.archiveKeepFulls ?? least.keepFulls,
+    archiveKeepMs: given.archiveKeepMs ?? least.keepMs,
+    archiveCopyKeepMs: given.archiveCopyKeepMs ?? null,
+    archiveKeepThinned: given.archiveKeepThinned ?? null,
+  };
+  return longestOf([least, ...OWN_PLACES.map((key) => policyOf(options, key))]);
 }
 
 export function localUrlOf({ listen, port, tls }: SchedulerOptions): string {
