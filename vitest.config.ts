@@ -8,13 +8,17 @@ process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
 /** Enables the Node.js compile cache, because the tests start etcd-mesos hundreds of times. */
 process.env['NODE_COMPILE_CACHE'] ??= path.join(import.meta.dirname, '.cache/compiled');
 
+/** Unless projects are named, a file runs once, in the suite that it belongs to. */
+const namesProjects = process.argv.some((argument) => argument.startsWith('--project'));
+const suites = SUITES.filter(({ repeats }) => namesProjects || repeats === undefined);
+
 export default defineConfig({
   test: {
     maxWorkers: 2,
     globalSetup: ['test/built-program.ts', 'test/busy-host.ts'],
     // Load modules with Node.js directly, which takes about 25% less time than loading them through Vite.
     experimental: { viteModuleRunner: false, nodeLoader: false },
-    projects: SUITES.map((suite) => ({
+    projects: suites.map((suite) => ({
       test: {
         name: suite.name,
         include: [...filesOf(suite)],

@@ -9,7 +9,8 @@ import type { Stage } from './stages.ts';
 /** The simulation's scenarios in which the seed decides what fails. */
 const RANDOM_SCENARIOS = ['faults', 'disasters', 'damage', 'move-in', 'tls', 'harm', 'cure', 'second-site'];
 
-export const USUAL_TARGETS: readonly string[] = ['fuzzers', 'overload', ...RANDOM_SCENARIOS];
+/** `overload` is last, because one of its rounds can use up a short hunt. */
+export const USUAL_TARGETS: readonly string[] = ['fuzzers', ...RANDOM_SCENARIOS, 'overload'];
 export const HUNT_TARGETS: readonly string[] = ['fuzzers', 'overload', ...SCENARIO_NAMES];
 
 const suitesNamed = (...names: readonly string[]): readonly Suite[] =>
@@ -27,7 +28,7 @@ export interface Machine {
   readonly versions: readonly string[];
 }
 
-/** Returns a round of about a minute. Its command and environment are all that is needed to replay it. */
+/** Returns one round. Its command and environment are all that is needed to replay it. */
 export function roundOf(target: string, seed: number, { cores, versions }: Machine): Stage {
   const round = { name: `${target}-${seed}`, limitMin: ROUND_LIMIT_MIN };
   const random = createChance(seed).stream('hunt');

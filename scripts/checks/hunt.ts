@@ -7,6 +7,8 @@ import type { Stage } from './stages.ts';
 
 /** More would only show the same fault again. */
 const FINDS_MAX = 10;
+/** The simulation names the seed of a round that failed. */
+const ONE_SIMULATION = /npm run sim -- --seed .*/;
 
 /**
  * Runs rounds with fresh seeds until the time is over. This is the only place that draws a seed for a test.
@@ -34,8 +36,10 @@ export async function hunt(
       rmSync(logFile);
       continue;
     }
-    print(readFileSync(logFile, 'utf8'));
-    finds.push(`FOUND: ${failed.join('; ')}\n  log: ${logFile}\n  replay: ${replayOf(round)}\n`);
+    const log = readFileSync(logFile, 'utf8');
+    print(log);
+    const replay = ONE_SIMULATION.exec(log)?.[0] ?? replayOf(round);
+    finds.push(`FOUND: ${failed.join('; ')}\n  log: ${logFile}\n  replay: ${replay}\n`);
   }
   print('\n');
   for (const { target, rounds, seconds } of shares)

@@ -36,7 +36,7 @@ const HUNT_MINUTES_MAX = 24 * 60;
 export const USAGE = `./scripts/check               the first tier
 ./scripts/check integration   the integration tier
 ./scripts/check --all         both, and the long suites
-./scripts/check --changed     lint, types, and the unit tests that uncommitted changes affect
+./scripts/check --changed     lint, types, and the unit tests that import a file with uncommitted changes
 ./scripts/check STAGE...      only these stages
 
   --resume          leave out the suites that passed when this command last ran

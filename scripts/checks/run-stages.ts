@@ -42,9 +42,23 @@ export async function runStages(
   return results;
 }
 
+/** A result does not hold for other values of these. */
+const INPUTS = [
+  'SEED',
+  'FUZZ_SCALE',
+  'TEST_ETCD',
+  'ETCD_BINARIES',
+  'MESOS_DIR',
+  'UNIVERSE_DIR',
+  'MISSING_TOOLS',
+];
+
 /** Each choice of stages has its own file, so that trying the failed stage alone forgets nothing. */
 function progressFileOf(stages: readonly Stage[], directory: string): string {
-  const choice = JSON.stringify(stages.map(({ command, environment }) => [command, environment]));
+  const choice = JSON.stringify([
+    stages.map(({ command, environment }) => [command, environment]),
+    INPUTS.map((name) => process.env[name]),
+  ]);
   return path.join(
     directory,
     `progress-${createHash('sha256').update(choice).digest('hex').slice(0, 12)}.json`,
@@ -56,7 +70,7 @@ function readProgress(file: string, print: Surroundings['print']): Map<string, R
     const results = resultSchema.array().parse(JSON.parse(readFileSync(file, 'utf8')));
     return new Map(results.map((result) => [result.name, result]));
   } catch {
-    print('No earlier run of these stages has left readable results, so all of them run.\n');
+    print('No earlier run with these stages and inputs has left readable results, so all of them run.\n');
     return new Map();
   }
 }

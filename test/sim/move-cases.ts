@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect } from 'vitest';
 import { MOVE_CASES, MOVE_FAULTS } from './move-run.ts';
 import { runScenario } from './scenario.ts';
 
@@ -12,9 +12,7 @@ export const OTHER_CASES: readonly number[] = Array.from({ length: MOVE_CASES },
   (seed) => !BASIC_CASES.includes(seed),
 );
 
-export function testMoves(seeds: readonly number[]): void {
-  test.each(seeds)('a move survives one fault at one step: case %i', async (seed) => {
-    const { failure } = await runScenario({ seed, scenario: 'move-in' });
-    expect(failure, `npm run sim -- --scenario move-in --seed ${seed} --story`).toBeNull();
-  });
+export async function testMove(seed: number): Promise<void> {
+  const { failure } = await runScenario({ seed, scenario: 'move-in' });
+  expect(failure, `npm run sim -- --scenario move-in --seed ${seed} --story`).toBeNull();
 }

@@ -1,3 +1,4 @@
-import { BASIC_CASES, testMoves } from './move-cases.ts';
+import { test } from 'vitest';
+import { BASIC_CASES, testMove } from './move-cases.ts';
 
-testMoves(BASIC_CASES);
+test.each(BASIC_CASES)('a move survives one fault at one step: case %i', testMove);

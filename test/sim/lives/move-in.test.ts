@@ -1,3 +1,4 @@
-import { OTHER_CASES, testMoves } from '../move-cases.ts';
+import { test } from 'vitest';
+import { OTHER_CASES, testMove } from '../move-cases.ts';
 
-testMoves(OTHER_CASES);
+test.each(OTHER_CASES)('a move survives one fault at one step: case %i', testMove);
