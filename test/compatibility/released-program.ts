@@ -33,6 +33,8 @@ export const WITH_TTLS_FIRST: Release = {
   commit: '15a430b9',
   optionTable: PREVIOUS.optionTable,
 };
+/** The first release with `init` and `start`, pins and thinned backups. */
+export const WITH_START: Release = { name: '0.6', commit: 'dd117a49', optionTable: PREVIOUS.optionTable };
 export const RELEASES: readonly Release[] = [FIRST, PREVIOUS];
 
 /** Builds a release and returns its entry script. */
