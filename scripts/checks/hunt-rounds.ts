@@ -7,7 +7,17 @@ import { ROOT } from './run-stage.ts';
 import type { Stage } from './stages.ts';
 
 /** The simulation's scenarios in which the seed decides what fails. */
-const RANDOM_SCENARIOS = ['faults', 'disasters', 'damage', 'move-in', 'tls', 'harm', 'cure', 'second-site'];
+const RANDOM_SCENARIOS = [
+  'faults',
+  'disasters',
+  'damage',
+  'outvoting',
+  'move-in',
+  'tls',
+  'harm',
+  'cure',
+  'second-site',
+];
 
 /** `overload` is last, because one of its rounds can use up a short hunt. */
 export const USUAL_TARGETS: readonly string[] = ['fuzzers', ...RANDOM_SCENARIOS, 'overload'];

@@ -70,6 +70,13 @@ function hashIn(line: string, message: string, prefix: string): LoggedHash | nul
   return { hash, revision: String(revision), compactRevision: String(isCount(previous) ? previous : 0) };
 }
 
+/** Returns the Raft index of the snapshot, if the line reports that the leader's database replaces the member's. */
+export function snapshotIndexIn(line: string): string | null {
+  const fields = line.includes('"msg":"applying snapshot"') ? parseObject(line) : null;
+  const index = fields?.['incoming-leader-snapshot-index'];
+  return isCount(index) ? String(index) : null;
+}
+
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) >= 0;
 
 /** Tracks the log line that best explains why a process exited: the first fatal line, or else the last line. */

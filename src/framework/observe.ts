@@ -10,7 +10,7 @@ import {
   type Stray,
 } from '../reconcile/observation.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
-import { withForgotten, withSeatsFromOffers } from './adoption/seats-found-in-offers.ts';
+import { withForgotten, withSeatsFromOffers, withSeatToRead } from './adoption/seats-found-in-offers.ts';
 import type { Archiving } from './archiving/archiving.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { DrillKeeper } from './drills/drill-keeper.ts';
@@ -94,7 +94,7 @@ export function createObserver(parts: ObserverParts): Observer {
       const offers = agentOffersOf(view.offers.values(), role, config.placement.attributes);
       const jumpMs = wallMs - atMs - clockOffsetMs;
       const current = isClockJump(jumpMs) ? withShiftedClock(before, jumpMs) : before;
-      const { record, state } = recordAsSeen(archiving.claimed(current), {
+      const correction: CorrectionInput = {
         view,
         offers,
         forgotten,
@@ -104,14 +104,16 @@ export function createObserver(parts: ObserverParts): Observer {
         isConfirmed: firstStartCheck.isConfirmed,
         wallMs,
         monotonicMs: runningMs,
-      });
+      };
+      const { record, state } = recordAsSeen(archiving.claimed(current), correction);
+      const offered = { ...correction, record, forgotten: withForgotten(forgotten, before, record) };
       const members = watch.views();
       const strays = straysOf(offers, record);
       const seen = observe({
         record,
         view,
         offers,
-        strays: strays.ours,
+        strays: strays.ours.map((stray) => withSeatToRead(stray, offered)),
         refused: refusedSlots(refusals, view, record, atMs),
         members,
         scanning: parts.scans.scanning,

@@ -1,5 +1,6 @@
 import type { Logger, StateStore } from '../base/ports.ts';
 import { withOptions } from '../reconcile/commands/uninstall-commands.ts';
+import { withArchivedEpoch } from './adoption/archived-epoch.ts';
 import { adoptedInstead, type FirstStart, type FirstStartPorts, firstStart } from './adoption/first-start.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import { refuseFrozen } from './adoption/frozen-options.ts';
@@ -62,14 +63,22 @@ async function startOf(
     const mustRestore = real !== undefined || (config.bootstrap === 'restore' && found.isEmpty === true);
     const first = mustRestore ? await startFromArchive(found.record, input, onStartWait, signal) : found;
     if (first.isEmpty === true) await input.archiving.assertNoArchive(onStartWait, signal);
-    const record = await withInitialSnapshot(first.record, input, signal);
+    const adopting =
+      first.isDown === true
+        ? await withArchivedEpoch(first.record, input, onStartWait, signal)
+        : first.record;
+    const record = await withInitialSnapshot(adopting, input, signal);
     await refuseFrozen(null, { config, store: ports.store, log });
     return { ...first, record, reason: 'no cluster record is stored' };
   }
   await refuseFrozen(stored, { config, store: ports.store, log });
   const instead = await adoptedInstead(input, stored, signal);
   if (instead !== null) return { ...instead, reason: 'the stored cluster record is out of date' };
-  const record = await withInitialSnapshot({ ...stored, generation: stored.generation + 1 }, input, signal);
+  const isGivingUp = stored.epoch.phase === 'adopting' && config.bootstrap === 'restore';
+  const current = isGivingUp
+    ? await withArchivedEpoch(stored, input, input.monitor.onStartWait, signal)
+    : stored;
+  const record = await withInitialSnapshot({ ...current, generation: stored.generation + 1 }, input, signal);
   const text = `this scheduler is taking over as generation ${record.generation}`;
   return { record, text, reason: 'an existing cluster record was found' };
 }

@@ -64,6 +64,7 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
   const directoryOf = (epoch: number) => epochDirectory(root, epoch);
   const dataOf = (epoch: number) => join(directoryOf(epoch), 'data');
   const identityOf = (epoch: number) => join(directoryOf(epoch), 'identity.json');
+  const markOf = (epoch: number): string => join(directoryOf(epoch), 'outvoted');
   const readIdentityOf = async (epoch: number) => await readJson(identityOf(epoch), identitySchema);
   const roots = (): VolumeRoots => ({ data: root, wal: walRoot });
   return {
@@ -108,6 +109,13 @@ export function createFileVolume(path: string, options: FileVolumeOptions = {}):
     readFloor: async (epoch) => await readJson(join(directoryOf(epoch), 'floor.json'), logPosition),
     writeFloor: async (epoch, floor) =>
       await writeJson(directoryOf(epoch), 'floor.json', logPosition.parse(floor)),
+    isOutvoted: async (epoch) => await io(markOf(epoch), async () => await exists(markOf(epoch))),
+    markOutvoted: async (epoch) =>
+      await io(markOf(epoch), async () => {
+        // An empty file needs no block, so it fits on a full disk.
+        await writeSynced(markOf(epoch), 'w', '');
+        await syncDirectory(directoryOf(epoch));
+      }),
     dataState: async (epoch) =>
       await io(dataOf(epoch), async () => {
         if (!(await exists(dataOf(epoch)))) return 'absent';

@@ -24,6 +24,7 @@ export interface MemberView {
   readonly data: DataState;
   /** The highest Raft log position that this member has reported, as stored on the volume. */
   readonly floor: LogPosition | null;
+  readonly isOutvoted: boolean;
   readonly draft: DataDraft | null;
   readonly etcd: 'down' | 'running' | 'backing-off';
   /** An unresolved problem with the member's data, or `null` if none has been detected. */
@@ -57,7 +58,7 @@ export type Work =
     }
   /** Make the draft the member's data, then start etcd. */
   | { readonly kind: 'adopt-draft'; readonly identity: StoredIdentity }
-  | (Order & { readonly kind: 'run-job' | 'discard' | 'tls' | 'password' | 'crash' })
+  | (Order & { readonly kind: 'run-job' | 'discard' | 'tls' | 'password' | 'crash' | 'mark-outvoted' })
   /** A restart is already scheduled, so skip the delay and start etcd now. */
   | { readonly kind: 'retry-now' }
   | { readonly kind: 'stop'; readonly graceMs: number }
@@ -82,6 +83,9 @@ export function workFor(view: MemberView, order: Order): Work {
     case 'password':
     case 'crash':
       return order;
+    case 'mark-outvoted':
+      if (view.identity === null) return refuse('data-missing', 'the volume holds no data');
+      return view.identity.epoch === order.args.epoch ? order : wrongEpoch(view.identity);
     case 'start-draft':
       return startDraft(view, order);
     case 'discard':
@@ -137,6 +141,7 @@ function start(view: MemberView, order: Order & { kind: 'start' }): Work {
   if (order.epoch !== identity.epoch || order.attempt !== identity.attempt) return wrongEpoch(identity);
   if (identity.removed)
     return refuse('removed', 'this member was removed from the cluster, so its data cannot be reused');
+  if (view.isOutvoted) return refuse('removed', 'this member was outvoted, so its data is only kept');
   const foreign = foreignTo(view, identity, args);
   if (foreign !== null) return refuse('data-foreign', foreign, 'data-foreign');
   if (view.etcd === 'running') return { kind: 'nothing', message: 'etcd is already running' };

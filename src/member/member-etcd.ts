@@ -6,6 +6,7 @@ import {
   reportsDiskFull,
   reportsInconsistency,
   reportsLeaderChange,
+  snapshotIndexIn,
 } from '../etcd/log-line.ts';
 import type { EtcdClient } from '../etcd/port.ts';
 import type { EtcdVersion } from '../protocol/etcd-versions.ts';
@@ -66,6 +67,7 @@ export class MemberEtcd {
   #flags: OperatorFlags;
   #compactionHash: StatusDraft['compactionHash'];
   #refusal: StatusDraft['refusal'];
+  #snapshotIndex: StatusDraft['snapshotIndex'];
   #isClosing = false;
   /** What the latest etcd process was started with. */
   #setup: TlsSetup = setupOf(undefined);
@@ -84,6 +86,7 @@ export class MemberEtcd {
         if (reportsLeaderChange(line)) this.#running?.monitor.noteElection();
         this.#compactionHash = compactionHashIn(line) ?? this.#compactionHash;
         this.#refusal = refusedHashIn(line) ?? this.#refusal;
+        this.#noteSnapshot(snapshotIndexIn(line));
         options.etcdLog(line);
       },
       onStarted: (pid, ended) => {
@@ -125,6 +128,7 @@ export class MemberEtcd {
     | 'login'
     | 'flagProblem'
     | 'compactionHash'
+    | 'snapshotIndex'
   > {
     const { state, pid, restarts, lastExit, servesPeers } = this.process;
     const version = this.#options.etcdVersion.text;
@@ -138,6 +142,7 @@ export class MemberEtcd {
       program: version,
       flagProblem: this.#flags.problem,
       compactionHash: this.#compactionHash,
+      snapshotIndex: this.#snapshotIndex,
       openFilesMax: this.#options.openFilesMax,
       portsTaken: this.#portHolders.map(({ port }) => port),
       differs: state === 'backing-off' && reportsInconsistency(lastExit?.line ?? ''),
@@ -203,6 +208,7 @@ export class MemberEtcd {
   async replaceData(identity: StoredIdentity): Promise<void> {
     await this.process.stop(STOP_GRACE_MS);
     this.#quorumAtMs = null;
+    this.#snapshotIndex = undefined;
     await this.#volume.createData(identity);
     this.#exitTrouble = null;
   }
@@ -211,6 +217,7 @@ export class MemberEtcd {
   async adoptDraft(identity: StoredIdentity): Promise<void> {
     await this.kill();
     this.#quorumAtMs = null;
+    this.#snapshotIndex = undefined;
     await this.#volume.adoptDraft(identity);
     this.#exitTrouble = null;
   }
@@ -279,6 +286,13 @@ export class MemberEtcd {
       if (logSeen && trouble === null) return;
       await this.#options.clock.sleep(trouble === null ? UNSETTLED_MS : VOLUME_RETRY_MS, ended);
     }
+  }
+
+  #noteSnapshot(index: string | null): void {
+    if (index === null) return;
+    this.#snapshotIndex = index;
+    // That hash describes the database that has just been replaced.
+    this.#compactionHash = undefined;
   }
 
   #noteServing(): void {

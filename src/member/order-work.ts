@@ -124,6 +124,9 @@ export class OrderWork {
         await jobs.forget();
         await volume.removeWorkFiles();
         return done('deleted the work files');
+      case 'mark-outvoted':
+        await volume.markOutvoted(work.args.epoch);
+        return done('marked the data as outvoted');
       case 'tls':
         await volume.storeCredentials(work.args);
         return done('stored the TLS state');

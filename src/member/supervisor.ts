@@ -162,7 +162,7 @@ function draftOf(
   { launch, build, warnings, killSelf, freeBytes }: SupervisorOptions,
   { volume, etcd, work, jobs }: Parts,
 ): StatusDraft {
-  const { fence, identity, floor, trouble, dataTrouble, writeTrouble } = volume.known;
+  const { fence, identity, floor, isOutvoted, trouble, dataTrouble, writeTrouble } = volume.known;
   const worst = trouble ?? dataTrouble;
   return {
     protocol: PROTOCOL_VERSION,
@@ -177,6 +177,7 @@ function draftOf(
     fence: fence ?? { epoch: 0, generation: 0 },
     identity: identity === null ? null : publicIdentity(identity),
     floor,
+    isOutvoted,
     warnings: [...warnings],
     freeBytes: freeBytes(),
     ...etcd.status(),

@@ -33,6 +33,8 @@ export interface KnownVolume {
   readonly logSeen: boolean;
   /** The highest Raft log position saved in floor.json. Positions are saved before they are reported (invariant S4). */
   readonly floor: LogPosition | null;
+  /** Whether a majority of the voters had other data (rule E9). */
+  readonly isOutvoted: boolean;
   /** Why the volume cannot be used at all. */
   readonly trouble: Trouble | null;
   /** A problem with the data on an otherwise usable volume. Cleared only when the data is replaced. */
@@ -48,6 +50,7 @@ const NOTHING_KNOWN: KnownVolume = {
   data: 'absent',
   logSeen: false,
   floor: null,
+  isOutvoted: false,
   trouble: null,
   dataTrouble: null,
   writeTrouble: null,
@@ -95,7 +98,7 @@ export class VolumeState {
       if (identity !== null && identity.epoch > (this.#known.identity?.epoch ?? 0)) {
         this.#note({ floor: null, logSeen: false, dataTrouble: null });
       }
-      this.#note({ identity });
+      this.#note({ identity, isOutvoted: identity !== null && (await volume.isOutvoted(identity.epoch)) });
       this.#note({ floor: identity === null ? null : await volume.readFloor(identity.epoch) });
       await this.#readDataState();
     });
@@ -135,6 +138,13 @@ export class VolumeState {
     });
   }
 
+  async markOutvoted(epoch: number): Promise<void> {
+    await this.#inTurn(async () => {
+      await this.#options.volume.markOutvoted(epoch);
+      this.#note({ isOutvoted: true });
+    });
+  }
+
   /** Rejects with a `DeliveryError` or a `VolumeError`. */
   async storeCredentials(delivery: TlsDelivery): Promise<void> {
     const { credentials } = this.#options;
@@ -145,7 +155,7 @@ export class VolumeState {
   async createData(identity: StoredIdentity): Promise<void> {
     await this.#inTurn(async () => {
       await this.#options.volume.createData(identity);
-      this.#note({ identity, floor: null, logSeen: false });
+      this.#note({ identity, floor: null, logSeen: false, isOutvoted: false });
       this.#floorStoredAtMs = Number.NEGATIVE_INFINITY;
       await this.#readDataState();
     });

@@ -12,6 +12,7 @@ import type { DataDraft, RecoveryStatus } from '../protocol/recovery/jobs.ts';
  *     tls/                    the member's key and certificates, once it has been given some.
  *     epoch-<n>/identity.json identifies the data; written atomically after the data directory is created.
  *     epoch-<n>/floor.json    the highest Raft log position that the member has reported.
+ *     epoch-<n>/outvoted      an empty file, present if a majority of the voters had other data.
  *     epoch-<n>/data/         etcd's data directory.
  *     recovery/               the work files of recovery jobs; see {@link RECOVERY_LAYOUT}.
  *
@@ -45,6 +46,8 @@ export interface MemberVolume {
   writeIdentity(identity: StoredIdentity): Promise<void>;
   readFloor(epoch: number): Promise<LogPosition | null>;
   writeFloor(epoch: number, floor: LogPosition): Promise<void>;
+  isOutvoted(epoch: number): Promise<boolean>;
+  markOutvoted(epoch: number): Promise<void>;
   /**
    * Returns `present` if a WAL exists, and `absent` if the data or WAL directory is missing. Returns `empty` if the
    * directories exist but contain no WAL. In that case, etcd cannot have acknowledged any writes. Files other than the

@@ -179,6 +179,10 @@ export const memberStatusSchema = z.object({
   space: spaceSchema.default(NO_MAINTENANCE_RESULTS),
   /** The hash that the running etcd has logged for its last compaction, if any. etcd 3.4 logs none. */
   compactionHash: kvHashSchema.optional(),
+  /** The Raft index of the last snapshot that this supervisor has seen etcd receive from a leader, if any. */
+  snapshotIndex: uint64Text.optional(),
+  /** Whether the data of `identity` is marked as outvoted. Absent if the supervisor is too old for that mark. */
+  isOutvoted: z.boolean().optional(),
   /**
    * The number of the transfer of the leadership that is about to happen or is in progress, or else `null`. Absent if
    * the supervisor is too old to let proxies long-poll.

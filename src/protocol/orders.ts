@@ -76,6 +76,14 @@ const kinds = [
     kind: z.literal('crash'),
     args: z.strictObject({ target: z.enum(['etcd', 'supervisor']), pid: z.number().int() }),
   }),
+  /**
+   * Note on the volume that a majority had other data than this epoch's, on which etcd then never starts again (rule E9).
+   * A supervisor supports this order only if its status includes the `isOutvoted` field.
+   */
+  z.strictObject({
+    kind: z.literal('mark-outvoted'),
+    args: z.strictObject({ epoch: z.number().int().min(1) }),
+  }),
   /** Add a learner with this peer URL. If such a member already exists, return its ID (invariant S2). */
   z.strictObject({ kind: z.literal('member-add'), args: z.strictObject({ peerUrl: url, voters }) }),
   /** Remove a member. Succeeds if the member has already been removed. */

@@ -24,6 +24,7 @@ import { askOld, awaitCutOver, tendMove } from './recovery/move-in.ts';
 import { listKeptData, noteOldData } from './recovery/old-data-proofs.ts';
 import { tendOldDisks } from './recovery/old-disks.ts';
 import { excuseExpired } from './recovery/outage.ts';
+import { markOutvotedMembers } from './recovery/outvoted-volumes.ts';
 import { recover } from './recovery/recover.ts';
 import { rulesOf } from './recovery-kinds.ts';
 import { recordEvidence } from './seats/evidence.ts';
@@ -100,7 +101,8 @@ function settleEpoch(pass: Pass): Stage {
     if (pass.record.epoch.phase !== 'adopting') noteOldData(pass, membershipOf(pass));
     return isInDoubt ? 'in-doubt' : 'forming';
   }
-  // A recovery chooses among all disks, so it needs to know of old data, and of a disk that has just returned.
+  // A recovery chooses among all disks, so it needs to know of old or outvoted data, and of a disk that has just returned.
+  markOutvotedMembers(pass);
   noteOldData(pass, membershipOf(pass));
   tendOldDisks(pass, membershipOf(pass));
   recover(pass, membershipOf(pass));

@@ -181,9 +181,7 @@ const forgottenStart: Check = ({ before, after }) => {
 };
 
 const forgottenCluster: Check = ({ before: { epoch: old }, after: { epoch } }) => {
-  // An adoption begins with a guess.
-  if (epoch.number < old.number && old.phase !== 'adopting')
-    return `the epoch would decrease from ${old.number} to ${epoch.number}`;
+  if (epoch.number < old.number) return `the epoch would decrease from ${old.number} to ${epoch.number}`;
   if (old.phase !== 'formed' || epoch.number > old.number) return null;
   const isSame = epoch.phase === 'formed' && epoch.clusterId === old.clusterId;
   return isSame ? null : `cluster ${old.clusterId} would no longer be marked as formed in the cluster record`;

@@ -2,9 +2,9 @@ import type { ProblemCode } from '../assessment/problems.ts';
 import { compareUint64 } from '../protocol/identifiers.ts';
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
 import type { RecoveryReport } from '../protocol/record/recovery.ts';
-import type { OldData, Seat } from '../protocol/record/seat.ts';
+import { type OldData, outvotedDataOf, type Seat } from '../protocol/record/seat.ts';
 import type { MemberList } from './decision.ts';
-import { consequencesOf } from './losses.ts';
+import { consequencesOf, isCorrupt } from './losses.ts';
 import { isServing, memberOf } from './members/membership.ts';
 import type { Stray } from './observation.ts';
 import { type Facts, freshStatus, slotIndexOf } from './pass.ts';
@@ -41,12 +41,19 @@ export function objectionToDestroying(
   const { seat } = target;
   if (target.kind === 'old-data') return objectionToOldData(facts, listed, seat);
   if (isVolumeGone(seat)) return null;
+  if (holdsEvidence(seat) || outvotedDataOf(seat)?.discardedBy === null)
+    return { code: 'old-disk-kept', why: 'because the majority that has outvoted its member may be wrong' };
   return objectionToOldData(facts, listed, seat) ?? objectionToCurrentData(facts, listed, seat);
 }
 
 /** Mesos gives no access to a sandbox whose task is over. */
 export function isVolumeGone({ lost, storage, taskEnd }: Seat): boolean {
   return lost?.cause === 'volume-gone' || (storage === 'sandbox' && taskEnd !== null);
+}
+
+/** Whether the seat's member was outvoted, and its data can be kept (rule E9). A sandbox ends with its task. */
+export function holdsEvidence(seat: Seat): boolean {
+  return isCorrupt(seat) && seat.data?.started === true && seat.storage === 'persistent';
 }
 
 function isDiscarded({ oldData }: Seat): boolean {
@@ -86,6 +93,7 @@ function objectionToCurrentData(facts: Facts, listed: MemberList | null, seat: S
 function objectionToStray({ record }: Facts, listed: MemberList | null, stray: Stray): Refusal | null {
   const refusal = (why: string): Refusal => ({ code: 'volume-may-be-needed', why });
   if (stray.isOfOtherEpoch === true) return refusal('because it may hold data of another epoch');
+  if (stray.unread !== undefined) return refusal('until it has been read');
   const isReplaced =
     listed !== null &&
     (slotIndexOf(stray.slot) >= record.size

@@ -108,6 +108,8 @@ export interface Stray {
   readonly slot: string;
   /** Set if the reservation has a volume and was made in another epoch, so that it may hold that epoch's data. */
   readonly isOfOtherEpoch?: boolean;
+  /** Set if nothing is known of the volume, which may be marked as outvoted. A supervisor on this seat can read it. */
+  readonly unread?: Seat;
 }
 
 /** A known seat whose reservation is currently being offered. */

@@ -1,6 +1,6 @@
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { OLD_DISKS_MAX } from '../protocol/record/recovery.ts';
-import type { Seat } from '../protocol/record/seat.ts';
+import { outvotedDataOf, type Seat } from '../protocol/record/seat.ts';
 import { BUSY_WAKE_MS, type DraftSeat, type Pass, wakeWithin } from './pass.ts';
 
 /*
@@ -133,7 +133,8 @@ export function setAside(pass: Pass, seat: DraftSeat, recovery: string | null): 
   );
   if (record.oldDisks.length >= OLD_DISKS_MAX) record.oldDisks.splice(dropped, 1);
   // An examination reads only the newest data on a volume.
-  const isUnread = seat.data === null && seat.oldData?.at(-1)?.containedIn === null;
+  const isUnread =
+    seat.data === null && seat.oldData?.at(-1)?.containedIn === null && outvotedDataOf(seat) === undefined;
   record.oldDisks.push({ seat, recovery, sinceMs: seen.wallMs, state: isUnread ? 'unread' : 'kept' });
 }
 

@@ -34,6 +34,7 @@ const view = (changes: Partial<MemberView> = {}): MemberView => ({
   cluster: 'cluster-1',
   peerUrl,
   identity: null,
+  isOutvoted: false,
   data: 'absent',
   floor: null,
   draft: null,

@@ -108,7 +108,7 @@ describe('seats whose record was lost', () => {
     expect([...did(world, 'start'), ...did(world, 'prepare'), ...did(world, 'place')]).toEqual([]);
   });
 
-  it('members of an earlier epoch than a reservation’s are adopted only on an operator’s word', () => {
+  it('members of an earlier epoch than a reservation’s never start, and become old disks on an operator’s word', () => {
     const world = wholeWorld();
     forget(world);
     world.record = { ...world.record, epoch: { ...world.record.epoch, number: 2 } };
@@ -118,8 +118,10 @@ describe('seats whose record was lost', () => {
     );
     expect(did(world, 'start')).toEqual([]);
     world.spec = { ...world.spec, adoptsMinority: true };
-    world.until(() => world.isWhole());
-    expect(world.record.epoch.number).toBe(1);
+    world.until(() => world.record.outage !== null);
+    expect(world.record).toMatchObject({ epoch: { number: 2, phase: 'formed' }, recovery: null });
+    expect(world.record.oldDisks).toHaveLength(3);
+    expect(did(world, 'start')).toEqual([]);
   });
 
   it('adoption waits until a quorum of the members is found', () => {

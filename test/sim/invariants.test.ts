@@ -31,6 +31,8 @@ beforeEach(() => {
     acknowledged: () => acknowledged,
     names: () => [],
     supervised: () => false,
+    wasEndReported: (task) => task === 'ended',
+    wasDiscarded: () => false,
     watched: () => true,
     reachableSeats: () => reachableSeats,
     isVouchedFor: (host) => host === 'off',
@@ -335,6 +337,18 @@ describe('the invariant checkers', () => {
     invariants.recordStored({ ...record, seats, recovery: given.recovery } as unknown as ClusterRecord);
     expect(violated()).toEqual(given.expected);
   });
+
+  test.for([
+    { task: 'ended', expected: [] },
+    { task: 'silent', expected: ['timeout'] },
+  ])(
+    'timeout: an operator’s recovery skips it only if Mesos has reported the end ($task)',
+    ({ task, expected }) => {
+      const seats = [{ id: 'seat-1', host: 'on', task, lost: { cause: 'unreachable' } }];
+      invariants.recordStored({ ...record, seats, recovery: { by: 'operator' } } as unknown as ClusterRecord);
+      expect(violated()).toEqual(expected);
+    },
+  );
 
   test('timeout: a restored record may contain seats that were abandoned earlier', async () => {
     const lost = { id: 'seat-1', lost: { cause: 'unreachable' } };

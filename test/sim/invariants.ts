@@ -70,6 +70,9 @@ export interface InvariantsOptions {
   readonly acknowledged: () => ReadonlyMap<string, Acknowledgement>;
   /** Every running name task, with the client port that it watches. */
   readonly names: () => Iterable<{ readonly task: string; readonly host: string; readonly port: number }>;
+  readonly wasEndReported: (task: string) => boolean;
+  /** Whether an operator has sent the command to discard this seat's volume. */
+  readonly wasDiscarded: (seatId: string) => boolean;
   /** Whether a supervisor runs for this seat. */
   readonly supervised: (seatId: string) => boolean;
   /** Whether the host's supervisor has been reachable long enough that the scheduler must know its etcd's state. */
@@ -201,16 +204,17 @@ export function createInvariants(options: InvariantsOptions): Invariants {
 
   /**
    * Checks that no seat is abandoned before the full timeout has elapsed, even if the wall clocks jump. A recovery need
-   * not wait for a host that somebody has declared to be switched off, nor, on an operator's word, for a task that has ended.
+   * not wait for a host that somebody has declared to be switched off, nor, on an operator's word, for a task whose end
+   * Mesos has reported.
    */
   const recordStored = (record: ClusterRecord) => {
     const nowMs = clock.monotonicMs();
     for (const { id } of record.seats) recordedSince.set(id, recordedSince.get(id) ?? nowMs);
     const absent = absentIn(record);
-    for (const { id: seat, host } of record.seats) {
+    for (const { id: seat, host, task } of record.seats) {
       if (!absent.includes(seat) || abandoned.has(seat)) continue;
       if (record.recovery !== null && options.isVouchedFor(host)) continue;
-      if (record.recovery?.by != null && !options.supervised(seat)) continue;
+      if (record.recovery?.by != null && options.wasEndReported(task)) continue;
       const unreachableMs = nowMs - Math.max(lastReachable.get(seat) ?? 0, recordedSince.get(seat) ?? 0);
       require(unreachableMs >= options.unreachableTimeoutMs - SAMPLE_MS, 'timeout', () =>
         `seat ${seat} is abandoned only ${Math.round(unreachableMs)} ms after it was last reachable`);
@@ -518,6 +522,7 @@ export function createInvariants(options: InvariantsOptions): Invariants {
     const slot = slots.get(`${data.clusterId}/${data.memberId}`);
     // A surplus member needs no replacement. If its slot is needed again, a new member is created on another seat.
     if (isSurplus || slot === undefined || Number(slot.split('-').at(-1)) >= size) return;
+    if (leaving.some(({ seat }) => seat.host === host && options.wasDiscarded(seat.id))) return;
     // The replacement need not be healthy now, because invariant S3 already checked that it had caught up.
     const replaced = voters.some((id) => slots.get(`${data.clusterId}/${id}`) === slot);
     require(replaced, 'S8', () =>

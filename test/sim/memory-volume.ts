@@ -44,6 +44,7 @@ interface Contents {
   fence: Fence | null;
   readonly identities: Map<number, StoredIdentity>;
   readonly floors: Map<number, LogPosition>;
+  readonly outvoted: Set<number>;
   readonly data: Map<number, 'empty' | 'present'>;
 }
 
@@ -92,6 +93,8 @@ export function createMemoryDisk(
     writeIdentity: async (identity) => void write().identities.set(identity.epoch, identity),
     readFloor: async (epoch) => read().floors.get(epoch) ?? null,
     writeFloor: async (epoch, floor) => void write().floors.set(epoch, floor),
+    isOutvoted: async (epoch) => read().outvoted.has(epoch),
+    markOutvoted: async (epoch) => void read().outvoted.add(epoch),
     dataState: async (epoch) => {
       if (suspect) throw new VolumeError('corrupt', `${dataDirectory(epoch)} holds .touch`);
       const state = read().data.get(epoch) ?? 'absent';
@@ -195,6 +198,7 @@ function emptyContents(): Contents {
     fence: null,
     identities: new Map(),
     floors: new Map(),
+    outvoted: new Set(),
     data: new Map(),
   };
 }

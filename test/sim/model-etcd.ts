@@ -134,6 +134,8 @@ export interface ModelEtcdOptions {
   readonly diskMs?: (host: string) => number;
   /** `false` stands for a supervisor of an earlier release, which does not read that line. Default: `true`. */
   readonly logsRefusedHash?: boolean | undefined;
+  /** Likewise for the line about a received snapshot. */
+  readonly logsSnapshots?: boolean | undefined;
 }
 
 export interface EtcdObserver {
@@ -431,6 +433,10 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
       firstApplyMs: joining ? random.between(20, 3_000) : random.between(1, 100),
       onApplied: () => {
         for (const listener of [...process.onApplied]) listener();
+      },
+      onSnapshot: (index) => {
+        const line = { level: 'info', msg: 'applying snapshot', 'incoming-leader-snapshot-index': index };
+        if (options.logsSnapshots !== false) spec.onLine?.(JSON.stringify(line), 'stderr');
       },
       onRemoved: () => {
         observer.removed(process);

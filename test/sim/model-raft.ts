@@ -53,6 +53,8 @@ export interface DataDirectory {
   term: number;
   commit: number;
   applied: number;
+  /** How many entries etcd has dropped from the start of the log. A follower that lacks one gets a snapshot. */
+  droppedEntries?: number;
   readonly store: KeyStore;
   readonly members: Map<string, MemberState>;
   readonly removed: Set<string>;
@@ -89,6 +91,7 @@ export interface RaftNode {
   readonly proposals: Map<Payload, Proposal>;
   /** Called when the member has been removed from the cluster. Terminates the member's process. */
   readonly onRemoved: () => void;
+  readonly onSnapshot: (index: number) => void;
   readonly onApplied: (entry: Entry) => void;
 }
 interface Progress {
@@ -142,7 +145,15 @@ export interface RaftGroup {
 }
 export type StartedNode = Pick<
   RaftNode,
-  'data' | 'host' | 'peerUrl' | 'admits' | 'startedAtMs' | 'firstApplyMs' | 'onRemoved' | 'onApplied'
+  | 'data'
+  | 'host'
+  | 'peerUrl'
+  | 'admits'
+  | 'startedAtMs'
+  | 'firstApplyMs'
+  | 'onRemoved'
+  | 'onSnapshot'
+  | 'onApplied'
 >;
 
 const BATCH_ENTRIES = 256;
@@ -448,6 +459,11 @@ export function createRaftGroup(options: RaftOptions): RaftGroup {
     // A new member gets the leader's database, including any damage in it.
     const { damage, lostKey } = leader.data.store;
     if (data.log.length === 0) Object.assign(data.store, { damage, lostKey });
+    else if (data.log.length < (leader.data.droppedEntries ?? 0)) {
+      // The model replays the entries in place of the snapshot, which differs from them only by its damage.
+      data.store.damage = damage;
+      follower.onSnapshot(leader.data.applied);
+    }
     data.term = leader.data.term;
     if (follower.leader !== leader) {
       follower.leader = leader;

@@ -1,3 +1,4 @@
+import type { MesosView } from '../../src/framework/mesos/mesos-view.ts';
 import type { SchedulerSnapshot } from '../../src/framework/view/snapshot.ts';
 import type { Move } from '../../src/protocol/record/move.ts';
 import type { Intent } from '../../src/protocol/record/open-changes.ts';
@@ -39,9 +40,13 @@ export interface Modules {
     withLog(extent: unknown, history: object, ports: unknown): Promise<unknown>;
   };
   'src/backup/recovery/overlap.ts': { shareOf(): Promise<string> };
+  'src/etcd/log-line.ts': typeof import('../../src/etcd/log-line.ts');
+  'src/framework/adoption/archived-epoch.ts': typeof import('../../src/framework/adoption/archived-epoch.ts');
   'src/framework/adoption/first-start.ts': typeof import('../../src/framework/adoption/first-start.ts');
+  'src/framework/adoption/seats-found-in-offers.ts': typeof import('../../src/framework/adoption/seats-found-in-offers.ts');
   'src/framework/api/api-trust.ts': typeof import('../../src/framework/api/api-trust.ts');
   'src/framework/archiving/archive-opening.ts': typeof import('../../src/framework/archiving/archive-opening.ts');
+  'src/framework/mesos/mesos-view.ts': { withoutReturned(view: MesosView): MesosView['answered'] };
   'src/framework/mesos/offer-interest.ts': typeof import('../../src/framework/mesos/offer-interest.ts');
   'src/framework/mesos/task-states.ts': typeof import('../../src/framework/mesos/task-states.ts');
   'src/framework/observe.ts': typeof import('../../src/framework/observe.ts');
@@ -70,6 +75,7 @@ export interface Modules {
   'src/reconcile/cluster/current-intent.ts': typeof import('../../src/reconcile/cluster/current-intent.ts') & {
     isDone(pass: Pass, membership: Membership, intent: Draft<Intent>): boolean;
   };
+  'src/reconcile/recovery/outvoted-volumes.ts': typeof import('../../src/reconcile/recovery/outvoted-volumes.ts');
   'src/reconcile/seats/release.ts': typeof import('../../src/reconcile/seats/release.ts');
   'src/reconcile/cluster/repair.ts': typeof import('../../src/reconcile/cluster/repair.ts') & {
     retireReplaced(pass: Pass, membership: Membership): void;
@@ -79,6 +85,7 @@ export interface Modules {
   'src/reconcile/commands/tls-commands.ts': typeof import('../../src/reconcile/commands/tls-commands.ts');
   'src/reconcile/decision-checks.ts': typeof import('../../src/reconcile/decision-checks.ts');
   'src/reconcile/destruction.ts': {
+    holdsEvidence(seat: DraftSeat): boolean;
     objectionToOldData(facts: Pass, listed: unknown, seat: DraftSeat): unknown;
   };
   'src/reconcile/losses.ts': typeof import('../../src/reconcile/losses.ts');

@@ -62,8 +62,8 @@ export type DisasterName = (typeof DISASTER_NAMES)[number];
  * `faults` injects random faults, and `disasters` a random disaster with random complications. `tls` switches, renews and
  * replaces certificates under random faults. `harm` makes the scheduler's host sick while clients are watched.
  * `cure` has members that crash until an option changes, and hosts with new addresses. `damage` has members that run with
- * wrong data. In `second-site`, a restore elsewhere takes the places of a cluster that is only cut off. `move-in`
- * disturbs a cut-over from a running etcd.
+ * wrong data, and `outvoting` follows the volume of a member that differs from the majority. In `second-site`, a restore
+ * elsewhere takes the places of a cluster that is only cut off. `move-in` disturbs a cut-over from a running etcd.
  * Every other name stands for one fixed course of events, in which the seed only varies the cluster and the timing.
  */
 export const SCENARIO_NAMES = [
@@ -73,10 +73,13 @@ export const SCENARIO_NAMES = [
   'harm',
   'cure',
   'damage',
+  'outvoting',
   'second-site',
   'move-in',
   'stray-reservation',
   'recovery-forgotten',
+  'launches-lost',
+  'old-majority-returns',
   'store-fails',
   ...DISASTER_NAMES,
 ] as const;

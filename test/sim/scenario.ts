@@ -7,6 +7,7 @@ import { ARCHIVE_THEME, startWithUnusableArchive } from './faults-of-archives.ts
 import { startMessageFaults } from './faults-of-network.ts';
 import { harmScriptOf } from './harm-run.ts';
 import { moveScriptOf } from './move-run.ts';
+import { outvotingScriptOf } from './outvoting-run.ts';
 import { type Chance, createChance, type RandomStream } from './prng.ts';
 import {
   endWithDisaster,
@@ -17,6 +18,7 @@ import {
   worldFor,
 } from './recovery/disaster-run.ts';
 import { MEMBER_SIZES, OLD_DATA_DISASTERS } from './recovery/old-data-disasters.ts';
+import { loseLaunches, returnAfterLostEpoch } from './recovery/returning-disks.ts';
 import { secondSiteScriptOf } from './recovery/second-site.ts';
 import { DISASTER_NAMES, type DisasterName, type ScenarioName } from './scenario-names.ts';
 import { formCluster, isHealthy, settle } from './settling.ts';
@@ -183,6 +185,10 @@ function scriptOf(
   }
   if (scenario === 'cure') return cureScriptOf(seed, chance);
   if (scenario === 'damage') return damageScriptOf(seed, chance);
+  if (scenario === 'outvoting') return outvotingScriptOf(seed, chance);
+  if (scenario === 'launches-lost') return { world: { size: 3, hosts: 3, latencyMs: 1 }, play: loseLaunches };
+  if (scenario === 'old-majority-returns')
+    return { world: { size: 3, hosts: 5, latencyMs: 1, isArchived: true }, play: returnAfterLostEpoch };
   if (scenario === 'second-site') return secondSiteScriptOf(seed, chance);
   if (scenario === 'move-in') return moveScriptOf(seed, chance);
   if (scenario === 'harm') return harmScriptOf(seed, chance);

@@ -29,7 +29,6 @@ export async function settle(
 ): Promise<void> {
   const { world } = run;
   const operator = createOperator(run);
-  const giveUpLaterEpoch = createGivingUp(run);
   await heal(world);
   let resumedAtMs = world.clock.monotonicMs();
   const isHealthyAgain = () => {
@@ -40,7 +39,7 @@ export async function settle(
     }
     if (approves) {
       operator.attend();
-      giveUpLaterEpoch();
+      giveUpLaterEpoch(run);
     }
     // The operator may have switched hosts off for a recovery, which is over or was refused.
     if ((world.record()?.outage ?? null) === null) startAgents(world);
@@ -92,27 +91,13 @@ async function deleteRecord(
   await world.wipeRecord();
 }
 
-/**
- * Every agent that will return has, so the operator does what `status` advises for the members of a later epoch that
- * are lost, and then for what they left in the archive.
- */
-function createGivingUp({ world, say }: Stage): () => void {
-  let step: 'members' | 'archive' | 'done' = 'members';
-  const isAdvised = (advice: RegExp): boolean => world.problems().some((text) => advice.test(text));
-  return () => {
-    if (step === 'members' && world.blocked().some(({ message }) => /has reached epoch/.test(message))) {
-      say('the schedulers restart with --bootstrap=restore');
-      world.site.bootstrap = 'restore';
-      world.killScheduler('to change an option', 1_000, 'all');
-      step = 'archive';
-    } else if (step === 'archive' && isAdvised(/another cluster has started.*--archive-given-up/)) {
-      say('the schedulers restart with empty places');
-      world.site.bootstrap = 'auto';
-      world.giveUpArchive();
-      for (const place of [world.archive, world.archive?.copy]) place?.remember(new Map())();
-      step = 'done';
-    }
-  };
+/** Every agent that will return has, so the operator does what `status` advises for the lost members of a later epoch. */
+function giveUpLaterEpoch({ world, say }: Stage): void {
+  const isAdvised = world.blocked().some(({ message }) => /has reached epoch/.test(message));
+  if (!isAdvised || world.site.bootstrap === 'restore') return;
+  say('the schedulers restart with --bootstrap=restore');
+  world.site.bootstrap = 'restore';
+  world.killScheduler('to change an option', 1_000, 'all');
 }
 
 const RESUME_AGAIN_MS = 20_000;

@@ -33,6 +33,8 @@ export interface SimMesos {
   requests(): number;
   /** Whether a scheduler has asked for this task to be killed. A drain or a teardown kills tasks too. */
   wasKillSent(task: string): boolean;
+  /** Whether the master has sent a scheduler a terminal state of this task. */
+  wasEndReported(task: string): boolean;
   readonly agents: readonly SimAgent[];
   agentAt(host: string): SimAgent;
   /** Whether the agent is running and has two-way connectivity with a leading master. */
@@ -95,6 +97,8 @@ const AGENT_REREGISTER_TIMEOUT_MS = 30_000;
 /** An agent that has lost its connection reconnects after this time. */
 const RECONNECT_DELAY_MS = 200;
 
+const TERMINAL_STATE = /"state":"TASK_(FINISHED|FAILED|KILLED|ERROR|DROPPED|LOST|GONE)/;
+
 export function createSimMesos(options: SimMesosOptions): SimMesos {
   const { clock, network } = options;
   const now = (): Instant => ({ monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() });
@@ -120,6 +124,7 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
   let exchangeCount = 0;
   let requests = 0;
   const kills = new Set<string>();
+  const reportedEnds = new Set<string>();
 
   const passToMaster = (input: MasterInput) => {
     for (const output of master?.handle(input, now()) ?? []) carryOut(output);
@@ -165,6 +170,8 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
         return;
       }
       case 'record': {
+        if (TERMINAL_STATE.test(output.json))
+          reportedEnds.add(JSON.parse(output.json).update.status.task_id.value);
         const bytes = new TextEncoder().encode(output.json);
         exchange.channel.send(() => {
           exchange.stream.push(`${bytes.byteLength}\n`);
@@ -457,6 +464,7 @@ export function createSimMesos(options: SimMesosOptions): SimMesos {
   return {
     transport,
     requests: () => requests,
+    wasEndReported: (task) => reportedEnds.has(task),
     wasKillSent: (task) => kills.has(task),
     agents,
     canReach: (host) =>

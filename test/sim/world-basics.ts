@@ -31,6 +31,7 @@ export interface WorldOptions {
   readonly hasTls?: boolean;
   /** See `ModelEtcdOptions`. */
   readonly logsRefusedHash?: boolean;
+  readonly logsSnapshots?: boolean;
   /** The scheduler options that differ from the simulation's defaults. */
   readonly spec?: SimOptions;
   /** The content of the file that `--initial-snapshot` names. */

@@ -101,6 +101,8 @@ export function createWorldChecks(
       }
     },
     isVouchedFor: (host): boolean => epochs.vouchedHosts.has(host),
+    wasEndReported: (task) => mesos().wasEndReported(task),
+    wasDiscarded: (seatId): boolean => epochs.discardedSeats.has(seatId),
     unreachableTimeoutMs: UNREACHABLE_TIMEOUT_MS,
     supervised: (seatId) =>
       [...tasks().members].some((member) => member.alive && member.launch.seat === seatId),

@@ -56,6 +56,7 @@ export function createWorldEtcd(
     latencyMs: network.latencyMs,
     tls,
     logsRefusedHash: options.logsRefusedHash,
+    logsSnapshots: options.logsSnapshots,
     diskMs: (host) => slowDisks.get(host) ?? 0,
     onAcknowledged: (node, key) => epochs.acknowledged(node, key),
     observer: withStory(etcdObserver, story),

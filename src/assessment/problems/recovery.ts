@@ -29,7 +29,8 @@ export const RECOVERY_PROBLEMS = {
     next: OLD_DISKS,
   }),
   'old-disk-kept': row('warning', 'data', 'Warning', {
-    meaning: 'An [old disk](recovery.md#old-disks) may hold writes that were not recovered.',
+    meaning:
+      'An [old disk](recovery.md#old-disks) may hold writes that were not recovered, or [was outvoted](space.md#an-outvoted-volume).',
     remedy: 'Copy what you need, then discard it.',
     next: OLD_DISKS,
   }),

@@ -37,7 +37,7 @@ export function register(command: Command): void {
       ARCHIVE_HELP,
     );
   reader('list')
-    .description('List the recoveries, and the volumes that they have left behind')
+    .description('List the recoveries, and the volumes that are kept without a member')
     .action(async (flags: ReadFlags, list: Command) => {
       const found = await readRecoveries(flags, list);
       printResult(flags, found, (paint) => renderRecoveries(found, paint));
@@ -54,7 +54,7 @@ export function register(command: Command): void {
       printResult(flags, shown, (paint) => renderReport(shown, paint));
     });
   addQueryOptions(command.command('discard'))
-    .description('Delete old data that a recovery has left behind')
+    .description('Delete old data that a recovery has left behind, or the volume of an outvoted member')
     .argument('<seat>', 'The seat from `recovery list`', parseNonEmpty)
     .option('--yes', 'Do not ask for confirmation')
     .action(discard);

@@ -37,6 +37,8 @@ const DISK_STATES: Readonly<Record<OldDisk['state'], string>> = {
   kept: 'kept, because it may hold writes that were not recovered',
 };
 
+const OUTVOTED = 'kept, because the majority that has outvoted it may be wrong';
+
 const HOW_TO_READ =
   'A volume is in volumes/roles/ROLE/ of its agent’s work directory. To read the old keys, run this in it: ' +
   'etcd-mesos recovery get DIRECTORY --values';
@@ -56,7 +58,7 @@ export function renderRecoveries(
   const now =
     running == null ? outlook?.message : `${describeKind(running.kind)}: ${describeStep(running.step)}`;
   const disks = [
-    ...oldDisks.flatMap((disk) => diskLines(disk, DISK_STATES[disk.state])),
+    ...oldDisks.flatMap((disk) => diskLines(disk, disk.isOutvoted ? OUTVOTED : DISK_STATES[disk.state])),
     ...keptOldData.flatMap((disk) =>
       diskLines(disk, `in use by ${disk.slot}; its old data is kept, because the recovery did not use it`),
     ),

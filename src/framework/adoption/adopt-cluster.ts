@@ -38,7 +38,7 @@ const SUPERVISOR_RETRY_MS = 500;
 export async function beginAdoption(
   input: { readonly config: SchedulerConfig; readonly ports: AdoptionPorts; readonly findings: Findings },
   signal: AbortSignal,
-): Promise<{ readonly record: ClusterRecord; readonly isEmpty: boolean }> {
+): Promise<{ readonly record: ClusterRecord; readonly isEmpty: boolean; readonly isDown: boolean }> {
   const { config, ports, findings } = input;
   const record = adoptingRecord(config, findings, ports.clock.wallMs());
   const running = findings.seats.filter((found) => found.live !== null).map((found) => found.owner.seat);
@@ -77,7 +77,8 @@ export async function beginAdoption(
         `the framework with ${await teardownOf(ports, record, signal)}. That stops the members and ${data}.`,
     );
   }
-  return { record, isEmpty };
+  const isRejected = [...statuses.values()].some((status) => status.needsUser?.quorum === true);
+  return { record, isEmpty, isDown: !isEmpty && !hasQuorum && !isRejected };
 }
 
 async function teardownOf(

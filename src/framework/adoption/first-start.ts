@@ -27,6 +27,8 @@ export interface FirstStart {
   readonly text: string;
   /** Whether Mesos is known to hold no data of the cluster, so that the record would lead to an empty cluster. */
   readonly isEmpty?: boolean;
+  /** Whether Mesos may hold members, of which none has shown a quorum. */
+  readonly isDown?: boolean;
 }
 
 export type OnWait = Monitor['onStartWait'];

@@ -91,7 +91,9 @@ export async function startFromArchive(
   const { number, clusterId } = looks
     .flatMap(({ seen }) => (seen.kind === 'holds' ? seen.epochs : []))
     .reduce((one, other) => (other.number > one.number ? other : one));
-  const { owner: cluster, archiveId: id } = source;
+  const { owner, archiveId: id } = source;
+  // Proxies of every release follow the highest epoch of their cluster, so a rehearsal must be another one (rule H8).
+  const cluster = rehearsed ? fresh.cluster : owner;
   const found = new Map<string, SeenKeys>();
   for (const { seen, archive } of looks)
     if (archive !== null)
@@ -134,7 +136,7 @@ export async function startFromArchive(
   };
   return {
     record,
-    text: `${rehearsed ? 'rehearsing the restore of' : 'restoring'} cluster ${cluster} from epoch ${source.end.newestEpoch} in ${source.place}`,
+    text: `${rehearsed ? 'rehearsing the restore of' : 'restoring'} cluster ${owner} from epoch ${source.end.newestEpoch} in ${source.place}`,
   };
 }
 
@@ -146,7 +148,11 @@ function cannotRestore({ message, hint }: Required<Obstacle>): SchedulerError {
   return new SchedulerError('nothing-to-adopt', `--bootstrap=restore is set, but ${message}`, { hint });
 }
 
-async function lookAtAll(access: ArchiveAccess, clock: Clock, signal: AbortSignal): Promise<readonly Look[]> {
+export async function lookAtAll(
+  access: ArchiveAccess,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<readonly Look[]> {
   const looks = await Promise.all(
     placesIn(access, clock, null, ONLY_READS).map((place) => lookAt(place, { clock }, signal)),
   );

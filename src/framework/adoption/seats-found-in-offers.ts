@@ -2,6 +2,7 @@ import { type ClusterRecord, isUninstalling, seatsOf } from '../../protocol/reco
 import { OLD_DISKS_MAX } from '../../protocol/record/recovery.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { adoptingEpoch } from '../../reconcile/cluster/adopting.ts';
+import type { Stray } from '../../reconcile/observation.ts';
 import { BY_BOOTSTRAP_RESTORE } from '../../reconcile/recovery/new-recovery.ts';
 import { isDestroying } from '../../reconcile/seats/uninstall.ts';
 import type { AgentOffer } from '../placement/agent-offers.ts';
@@ -58,7 +59,8 @@ export function withForgotten(
   after: ClusterRecord,
 ): readonly string[] {
   const known = new Set(seatsOf(after).map(({ id }) => id));
-  const gone = seatsOf(before).flatMap(({ id }) => (known.has(id) ? [] : [id]));
+  // An old disk that has dropped out of a full list was never released.
+  const gone = seatsOf({ ...before, oldDisks: [] }).flatMap(({ id }) => (known.has(id) ? [] : [id]));
   return gone.length === 0 ? forgotten : [...forgotten, ...gone].slice(-FORGOTTEN_MAX);
 }
 const FORGOTTEN_MAX = 1_000;
@@ -95,19 +97,31 @@ function withFoundSeats(record: ClusterRecord, input: OfferedSeatsInput): Cluste
 function withOldDisks(record: ClusterRecord, input: OfferedSeatsInput): ClusterRecord {
   if (record.epoch.number === 1) return record;
   const known = new Set(seatsOf(record).map(({ id }) => id));
-  const { cpus, memMb } = input.resources;
   const found = seatsIn(input.offers, record)
     .filter(({ owner }) => owner.cluster === record.cluster && !known.has(owner.seat))
     .filter(({ owner }) => owner.epoch < record.epoch.number)
-    .flatMap((one) => {
-      const seat = recordedSeat(one, input);
-      return seat !== null && isVacated(one)
-        ? { ...seat, resources: { ...seat.resources, cpus, memMb } }
-        : (seat ?? []);
-    })
+    .flatMap((one) => seatToRead(one, input) ?? [])
     .slice(0, OLD_DISKS_MAX - record.oldDisks.length)
     .map((seat) => ({ seat, recovery: null, sinceMs: input.wallMs, state: 'unread' as const }));
   return found.length === 0 ? record : { ...record, oldDisks: [...record.oldDisks, ...found] };
+}
+
+/** Gives the stray a seat from which it can be read, unless it has no volume, or this scheduler has released it. */
+export function withSeatToRead(stray: Stray, input: OfferedSeatsInput): Stray {
+  if (input.forgotten.includes(stray.seat)) return stray;
+  const found = seatsIn(input.offers, input.record).find(({ owner }) => owner.seat === stray.seat);
+  const unread = found === undefined ? null : seatToRead(found, input);
+  return unread === null ? stray : { ...stray, unread };
+}
+
+/** A reservation that has too little for a supervisor takes the rest when it is read. */
+function seatToRead(found: FoundSeat, input: OfferedSeatsInput): Seat | null {
+  const whole = isVacated(found) ? null : recordedSeat(found, input);
+  if (whole !== null) return whole;
+  const disks = found.resources.filter(({ name }) => name === 'disk');
+  const seat = recordedSeat({ ...found, resources: disks }, input);
+  const { cpus, memMb } = input.resources;
+  return seat && { ...seat, resources: { ...seat.resources, cpus, memMb } };
 }
 
 /** Returns our framework's offered seats. Seats without a volume are skipped because they hold no data. */

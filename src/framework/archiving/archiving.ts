@@ -179,7 +179,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     const spool = await lookAtSpool(access, clock, signal);
     const places =
       access.rehearsed && isBorrowed(access, record)
-        ? placesIn(access.rehearsed, clock, () => Promise.resolve({ ...record, archive: null }), ONLY_READS)
+        ? placesIn(access.rehearsed, clock, () => Promise.resolve(record), ONLY_READS)
         : this.places;
     const limitMs = isHurried && places.length > 1 ? HURRIED_MS : undefined;
     const options = { clock, record, waiting: [...spool.stretches, ...inMemory], limitMs };

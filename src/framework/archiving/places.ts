@@ -34,7 +34,7 @@ interface OpenPlace extends OwnEpochs {
 }
 
 const READ_MS = 30_000;
-/** For places that may be a living cluster's. */
+/** For places that may be a living cluster's. They need not belong to the record's cluster. */
 export const ONLY_READS = { onlyReads: true };
 
 /** @param recordOf gives the record that the places must match. `null` accepts the archive of any cluster. */
@@ -59,7 +59,7 @@ export function placesIn(
           if (plain === null) return null;
           const bounded = boundedStore(plain, clock, READ_MS);
           const store = passingOver(bounded);
-          const archive = await (record
+          const archive = await (record && !onlyReads
             ? ownArchiveIn(store, record, { name, access }, within)
             : archiveIn(store, within));
           const last = record?.epoch.number ?? Number.POSITIVE_INFINITY;

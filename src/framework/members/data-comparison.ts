@@ -12,7 +12,7 @@ import {
   questionOf,
   type SeenData,
 } from '../../reconcile/members/comparison.ts';
-import type { Facts } from '../../reconcile/pass.ts';
+import { type Facts, freshStatus } from '../../reconcile/pass.ts';
 import { TRIES_MAX } from '../../reconcile/space/refused-members.ts';
 import { askMembers } from './comparison-round.ts';
 import type { MemberScans } from './member-scans.ts';
@@ -46,7 +46,7 @@ const COMPACTION_MS_MAX = 3 * INTERVAL_MS;
 
 /**
  * Compares the members' data at once if the record has a doubt. Members can also diverge unnoticed in nearly every etcd
- * version (etcd-io/etcd#18667), so they are compared every hour and after one has joined, while all are at rest.
+ * version (etcd-io/etcd#18667), so they are compared every hour and after one has become a copy, while all are at rest.
  *
  * Such a routine check does not scan large databases as long as the hashes of their compactions agree (rule H6). Only a
  * scan can report a difference, because some etcd versions log a wrong hash for an interrupted compaction.
@@ -57,6 +57,7 @@ export class DataComparison {
   readonly #stopped = new AbortController();
   #pass: ComparisonPass | null = null;
   #isAsking = false;
+  #areCopiesKnown = false;
   #dueAtMs: number;
   #forDoubt: Comparison | null = null;
   #compacted: { readonly revision: string; readonly sinceMs: number } | null = null;
@@ -74,7 +75,7 @@ export class DataComparison {
 
   observe(): SeenData {
     const { suspects, copies } = this.#memory.known;
-    return { comparison: this.#memory.isRead ? this.#forDoubt : null, suspects, copies };
+    return { comparison: this.#areCopiesKnown ? this.#forDoubt : null, suspects, copies };
   }
 
   /** Returns the time since etcd last compacted its history. Compactions are detected only during comparisons. */
@@ -98,13 +99,9 @@ export class DataComparison {
     }
     this.#pass = pass;
     this.#memory.keepUpWith(record);
-    const { copies, suspects } = this.#memory.known;
     const joining = record.intent?.add?.seat;
-    if (joining !== undefined && !copies.includes(joining)) {
-      const kept = copies.filter((id) => record.seats.some((seat) => seat.id === id));
-      this.#memory.note({ copies: [...kept, joining] });
-    }
-    if (joining !== undefined && record.space?.doubt === undefined) this.#rest(0);
+    if (joining !== undefined) this.#noteCopy(pass, joining);
+    if (this.#memory.isRead) this.#noteSnapshots(pass);
     if (this.#isAsking) return;
     const overdueMs = this.#options.clock.monotonicMs() - this.#dueAtMs;
     if (record.space?.doubt !== undefined) {
@@ -112,7 +109,29 @@ export class DataComparison {
       const isKnown = this.#forDoubt !== null && isAnswered(question, this.#forDoubt);
       if (decision.listed !== null && (!isKnown || overdueMs >= 0))
         void this.#compare(pass, question, isKnown);
-    } else if (overdueMs >= 0) this.#check(pass, overdueMs, suspects.length > 0);
+    } else if (overdueMs >= 0) this.#check(pass, overdueMs, this.#memory.known.suspects.length > 0);
+  }
+
+  #noteSnapshots(pass: ComparisonPass): void {
+    const known = this.#memory.known.snapshots;
+    const snapshots: Record<string, string> = {};
+    for (const seat of pass.record.seats) {
+      const status = freshStatus(pass, seat);
+      // Until a founder starts, its supervisor still describes the epoch before.
+      const isCurrent = status?.identity?.epoch === pass.record.epoch.number;
+      const index = (isCurrent ? status.snapshotIndex : undefined) ?? known[seat.id];
+      if (index !== known[seat.id]) this.#noteCopy(pass, seat.id);
+      if (index !== undefined) snapshots[seat.id] = index;
+    }
+    this.#memory.note({ snapshots });
+    this.#areCopiesKnown = true;
+  }
+
+  #noteCopy({ record }: ComparisonPass, copy: string): void {
+    const kept = this.#memory.known.copies.filter((id) => record.seats.some((seat) => seat.id === id));
+    if (!kept.includes(copy)) this.#memory.note({ copies: [...kept, copy] });
+    if (record.space?.doubt === undefined)
+      this.#dueAtMs = Math.min(this.#dueAtMs, this.#options.clock.monotonicMs());
   }
 
   /** @param mustScan a known difference may be newer than the last compaction */

@@ -279,6 +279,8 @@ export function describeOrder(body: OrderBody): string {
       return 'measure space usage by key prefix';
     case 'run-job':
       return `start the recovery job ${body.args.job.kind}`;
+    case 'mark-outvoted':
+      return 'mark its volume as outvoted';
     case 'start-draft':
       return 'start etcd with the recovered data';
     case 'discard':

@@ -11,17 +11,20 @@ const entrySchema = z.object({
   compared: comparedDataSchema.nullable(),
   suspects: z.array(z.string()).optional(),
   copies: z.array(z.string()).default([]),
+  snapshots: z.record(z.string(), z.string()).default({}),
 });
 
 interface Known extends Pick<SeenData, 'suspects' | 'copies'> {
   readonly compared: ComparedData | null;
+  /** The index of the last snapshot that has made a member a copy, by seat ID. */
+  readonly snapshots: Readonly<Record<string, string>>;
 }
 
-const NOTHING: Known = { compared: null, suspects: [], copies: [] };
+const NOTHING: Known = { compared: null, suspects: [], copies: [], snapshots: {} };
 const RETRY_MS = 10_000;
 
-const keyOf = ({ compared, suspects, copies }: Known): string =>
-  JSON.stringify([compared?.differing ?? [], suspects, copies]);
+const keyOf = ({ compared, suspects, copies, snapshots }: Known): string =>
+  JSON.stringify([compared?.differing ?? [], suspects, copies, snapshots]);
 
 /** Stores what is known against the members' data, so that the next scheduler knows it before it has compared them. */
 export class RememberedDifferences {
@@ -63,10 +66,15 @@ export class RememberedDifferences {
       this.isRead = true;
       if (last?.cluster === cluster && last.epoch === this.#epoch) {
         const differing = last.compared?.differing ?? [];
-        const { suspects = differing, copies } = last;
+        const { suspects = differing, copies, snapshots } = last;
         const compared = differing.length > 0 ? last.compared : null;
-        this.#stored = keyOf({ compared, suspects, copies });
-        this.known = { compared, suspects, copies: [...new Set([...copies, ...this.known.copies])] };
+        this.#stored = keyOf({ compared, suspects, copies, snapshots });
+        this.known = {
+          compared,
+          suspects,
+          snapshots,
+          copies: [...new Set([...copies, ...this.known.copies])],
+        };
       }
     }
     const { known } = this;

@@ -37,7 +37,7 @@ export interface MesosView {
   /** The outstanding offers, keyed by offer ID. */
   readonly offers: ReadonlyMap<string, Offer>;
   readonly tasks: ReadonlyMap<string, TaskEvidence>;
-  /** The IDs of the tasks that were launched or received a status update during the current subscription. */
+  /** The tasks that were launched or reported during the current subscription, unless an offer has outdated the report. */
   readonly answered: ReadonlySet<string>;
   /** Every agent that has made an offer. The agent with the most recent offer is last. */
   readonly agents: ReadonlyMap<string, KnownAgent>;
@@ -199,7 +199,17 @@ function withOffers(view: MesosView, arrived: readonly Offer[]): MesosView {
   }
   keepNewest(agents, AGENTS_MAX);
   const offersReceived = view.counts.offersReceived + arrived.length;
-  return { ...view, agents, offers, counts: { ...view.counts, offersReceived } };
+  const answered = withoutReturned(view, new Set(arrived.map((offer) => offer.agent_id.value)));
+  return { ...view, agents, offers, answered, counts: { ...view.counts, offersReceived } };
+}
+
+/** An agent that makes an offer is reachable. Mesos says nothing more of a task that the agent never got, unless asked. */
+function withoutReturned({ answered, tasks }: MesosView, agentIds: ReadonlySet<string>): ReadonlySet<string> {
+  const isOutdated = (task: string): boolean => {
+    const evidence = tasks.get(task);
+    return evidence?.kind === 'unreachable' && agentIds.has(evidence.agentId ?? '');
+  };
+  return new Set([...answered].filter((task) => !isOutdated(task)));
 }
 
 export function agentOf(offer: Offer): KnownAgent {

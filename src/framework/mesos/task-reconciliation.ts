@@ -57,8 +57,10 @@ export function nextReconciliation(
     const explicit = known.length === 0 ? [] : [reconcileCall(known)];
     return { state, calls: [reconcileCall([]), ...explicit], wakeMs: ASK_OPEN_FIRST_MS };
   }
-  // Ask about an old disk only until the master has answered once, because its agent may never return.
-  const oldDisks = record.oldDisks.filter(({ seat }) => !view.answered.has(seat.task));
+  // Ask about an old disk only while the master's answer is missing, because its agent may never return.
+  const oldDisks = record.oldDisks.filter(
+    ({ seat }) => !view.answered.has(seat.task) || !view.tasks.has(seat.task),
+  );
   const awaited = tasksOf({ ...record, oldDisks });
   const open = awaited.filter((one) => isOpen(one, input) || isAwaitedInOutage(one, record));
   if (open.length === 0) {

@@ -1,5 +1,5 @@
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
-import type { Leaving } from '../../protocol/record/seat.ts';
+import { type Leaving, outvotedDataOf } from '../../protocol/record/seat.ts';
 import { consequencesOf } from '../../reconcile/losses.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 import { ownerOf } from '../mesos/labels.ts';
@@ -27,8 +27,10 @@ export function wantedKeys(
   const wants = match.unmatched.map((want) =>
     want.kind === 'seat' ? `seat:${want.slot}` : `${want.kind}:${want.seat}`,
   );
-  const unread = match.record.oldDisks.filter(({ state }) => state === 'unread');
-  const leaving = [...match.record.leaving, ...unread]
+  const awaited = match.record.oldDisks.filter(
+    ({ state, seat }) => state === 'unread' || outvotedDataOf(seat)?.outvoted === 'in-record',
+  );
+  const leaving = [...match.record.leaving, ...awaited]
     .filter((entry) => isUninstalling(match.record) || needsOffers(entry, seen))
     .map(({ seat }) => `leaving:${seat.id}:${seen.mesos.tasks.get(seat.task)?.kind === 'over'}`);
   // During an uninstall, each seat needs a fresh offer after the seat's task has terminated. The key includes the

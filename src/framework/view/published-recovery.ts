@@ -52,7 +52,8 @@ function volumeOf(
     .flatMap(({ members }) => members)
     .findLast(({ seat }) => seat === id);
   const former = writer === undefined || writer.slot === slot ? {} : { formerSlot: writer.slot };
-  return { seat: id, slot, hostname, ...former, volumeId, epochs };
+  const isOutvoted = oldData.some(({ outvoted }) => outvoted !== undefined);
+  return { seat: id, slot, hostname, ...former, volumeId, epochs, ...(isOutvoted && { isOutvoted }) };
 }
 
 export function runningRecoveryOf(record: ClusterRecord, seen: Observation | null): RunningRecovery | null {
@@ -95,10 +96,19 @@ export function recoveryWarningsOf(record: ClusterRecord, atMs: number): readonl
     .filter(({ state }) => state === 'kept')
     .map(({ seat }) => volumeOf(record, seat));
   const kept = [...disks, ...keptOldDataOf(record)].map(
-    ({ seat, slot, formerSlot = slot, hostname }): Finding => ({
+    (volume): Finding => ({
       code: 'old-disk-kept',
-      message: `the old data of ${formerSlot} on ${hostname} may hold writes that were not recovered. Copy what you need, then run etcd-mesos recovery discard ${seat}`,
+      message: `${describeKept(record, volume)}. Copy what you need, then run etcd-mesos recovery discard ${volume.seat}`,
     }),
   );
   return [...losses, ...kept];
+}
+
+function describeKept({ seats, size }: ClusterRecord, volume: OldVolume): string {
+  const { slot, formerSlot = slot, hostname, isOutvoted } = volume;
+  if (isOutvoted === undefined)
+    return `the old data of ${formerSlot} on ${hostname} may hold writes that were not recovered`;
+  const kept = `${formerSlot} on ${hostname} was outvoted, and its volume is kept in case the majority was wrong`;
+  const isWaiting = seats.filter(({ lost }) => lost === null).length < size;
+  return isWaiting ? `${kept}. A new member is waiting, and may need that disk space` : kept;
 }

@@ -44,6 +44,8 @@ const volumeSchema = z.object({
   volumeId: z.string().optional(),
   /** The epochs whose data is known to be on the volume. Absent up to release 0.3. */
   epochs: z.array(z.number().int()).optional(),
+  /** Set if the data is kept because a majority of the voters had other data. */
+  isOutvoted: z.literal(true).optional(),
 });
 export type OldVolume = z.infer<typeof volumeSchema>;
 

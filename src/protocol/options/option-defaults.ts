@@ -10,9 +10,7 @@ export function withDefaults(given: GivenOptions): SchedulerOptions {
   return {
     ...(given as SchedulerOptions),
     masterUrls: given.masterUrls ?? [],
-    role: roleOf(given, folded),
-    // A service account needs no default principal, because its credentials specify the principal.
-    principal: given.principal ?? (given.serviceAccount === null ? `${folded}-principal` : null),
+    ...roleAndPrincipalOf(given),
     stateDir,
     orderKeyFile: given.orderKeyFile ?? (given.zkState === null ? orderKeyFileIn(stateDir) : null),
     archiveSegmentIntervalMs:
@@ -35,9 +33,18 @@ export function orderKeyFileIn(stateDir: string): string {
   return `${stateDir.replace(/\/+$/, '')}/order-key.pem`;
 }
 
-function roleOf(given: GivenOptions, folded: string): string {
+export function roleAndPrincipalOf(
+  given: Partial<GivenOptions>,
+): Pick<SchedulerOptions, 'role' | 'principal'> {
+  const folded = flattenFrameworkName(given.frameworkName ?? 'etcd');
+  // A service account needs no default principal, because its credentials specify the principal.
+  const principal = given.principal ?? (given.serviceAccount == null ? `${folded}-principal` : null);
+  return { role: roleOf(given, folded), principal };
+}
+
+function roleOf(given: Partial<GivenOptions>, folded: string): string {
   const role = given.role ?? groupRoleOf(given) ?? `${folded}-role`;
-  const parent = given.preReservedRole;
+  const parent = given.preReservedRole ?? null;
   return parent === null || role.startsWith(`${parent}/`) ? role : `${parent}/${role}`;
 }
 
@@ -46,9 +53,9 @@ const NO_GROUP: ReadonlySet<string> = new Set(['*', 'slave_public']);
 
 /** Returns the role of the scheduler's Marathon group on DC/OS, or `null` if reservations should not use that role. */
 export function groupRoleOf({
-  groupRole,
+  groupRole = null,
   enforceGroupRole,
-}: Pick<GivenOptions, 'groupRole' | 'enforceGroupRole'>): string | null {
+}: Partial<Pick<GivenOptions, 'groupRole' | 'enforceGroupRole'>>): string | null {
   if (groupRole === null || groupRole === '*') return null;
   return enforceGroupRole === 'true' || !NO_GROUP.has(groupRole) ? groupRole : null;
 }

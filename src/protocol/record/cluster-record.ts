@@ -17,7 +17,7 @@ import {
 import { leavingSchema, type Seat, seatSchema } from './seat.ts';
 import { tlsRecordSchema } from './tls-record.ts';
 
-export const RECORD_SCHEMA_VERSION = 9 as const;
+export const RECORD_SCHEMA_VERSION = 10 as const;
 
 /** Identifies the cluster's archive. This entry is kept even if `--archive` is later removed. */
 const archiveRecordSchema = z.strictObject({
@@ -208,7 +208,7 @@ export const recordSchema = z.strictObject({
    * The reports of the most recent recoveries, oldest first. They are the proofs that let old data go. Owner: recovery/
    */
   recoveries: z.array(reportSchema).max(REPORTS_MAX),
-  /** Seats with data of an earlier epoch and no member. etcd never starts on that data (S8). Owner: seats.ts */
+  /** Seats without a member, with data that is old or was outvoted. etcd never starts on that data (S8). Owner: seats.ts */
   oldDisks: z.array(oldDiskSchema).max(OLD_DISKS_MAX),
   /** Seats whose old data waits for an operator. It is derived, and permits nothing. Owner: recovery/ */
   keptOldData: z.array(z.string().min(1)).max(32),

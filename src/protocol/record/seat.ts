@@ -31,6 +31,11 @@ const oldDataSchema = z.strictObject({
   /** The epoch that is proven to have begun with all of this data, or `null` if there is no such proof. */
   containedIn: z.number().int().min(1).nullable(),
   discardedBy: operatorName.nullable(),
+  /**
+   * Set if a majority had other data. It may then be of the current epoch (rule E9). `on-volume` means that the volume is
+   * known to carry that mark too.
+   */
+  outvoted: z.enum(['in-record', 'on-volume']).optional(),
 });
 export type OldData = z.infer<typeof oldDataSchema>;
 
@@ -161,6 +166,12 @@ export const seatSchema = z.strictObject({
   paused: z.strictObject({ by: operatorName, atMs: wallMs }).nullable(),
 });
 export type Seat = z.infer<typeof seatSchema>;
+
+/** Returns the newest old data on the seat's volume, if it was outvoted. */
+export function outvotedDataOf({ oldData }: Pick<Seat, 'oldData'>): OldData | undefined {
+  const newest = oldData?.at(-1);
+  return newest?.outvoted === undefined ? undefined : newest;
+}
 
 /**
  * An abandoned seat. The scheduler kills the seat's task, then releases the volume and the reservation once Mesos

@@ -55,7 +55,7 @@ export function parseRecord(bytes: Uint8Array): ClusterRecord {
  */
 export function serializeRecord(record: ClusterRecord): Uint8Array {
   const checked = recordSchema.parse(record);
-  const stored = needsSchema9(checked) ? checked : inSchema8OrOlder(checked);
+  const stored = needsSchema10(checked) ? checked : inSchema9OrOlder(checked);
   const bytes = new TextEncoder().encode(`${JSON.stringify(stored)}\n`);
   if (bytes.byteLength > RECORD_BYTES_MAX) {
     throw new RecordError(
@@ -68,7 +68,7 @@ export function serializeRecord(record: ClusterRecord): Uint8Array {
 
 /** Upgrades a record from an older schema to the current schema. Any other input is returned unchanged. */
 function migrated(json: unknown, version: unknown): unknown {
-  const upgrades = [from1, from2, from3, from4, from5, from6, from7, from8];
+  const upgrades = [from1, from2, from3, from4, from5, from6, from7, from8, from9];
   if (!isObject(json) || typeof version !== 'number' || upgrades[version - 1] === undefined) return json;
   return upgrades.slice(version - 1).reduce((record, upgrade) => upgrade(record), json);
 }
@@ -144,6 +144,20 @@ function from7(old: Fields): Fields {
 /** Upgrades a record from schema 8 to schema 9, which adds optional fields. */
 function from8(old: Fields): Fields {
   return { ...old, schemaVersion: 9 };
+}
+
+/** Upgrades a record from schema 9 to schema 10, which adds optional fields. */
+function from9(old: Fields): Fields {
+  return { ...old, schemaVersion: 10 };
+}
+
+function needsSchema10(record: ClusterRecord): boolean {
+  // Earlier releases would destroy an outvoted volume.
+  return seatsOf(record).some(({ oldData = [] }) => oldData.some(({ outvoted }) => outvoted !== undefined));
+}
+
+function inSchema9OrOlder(record: ClusterRecord): Fields {
+  return needsSchema9(record) ? { ...record, schemaVersion: 9 } : inSchema8OrOlder(record);
 }
 
 function needsSchema9(record: ClusterRecord): boolean {

@@ -14,7 +14,7 @@ import {
   wakeWithin,
 } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
-import { retire } from '../seats.ts';
+import { retire, setAside } from '../seats.ts';
 import { tokenOf } from './formation.ts';
 
 /** Returns a placeholder to use until the supervisors have read the real epoch. @param numbers the epochs seen so far */
@@ -54,7 +54,11 @@ export function adopt(pass: Pass): void {
   const { epoch: number, attempt, token } = first.identity;
   const clusterId = held.map(({ identity }) => identity.clusterId).find((id) => id !== null) ?? null;
   const origin = { number, attempt, token, clusterId };
-  if (awaitsLaterEpoch(pass, readings, number) || !isEnough(pass, readings, origin)) return;
+  if (number < pass.record.epoch.number) {
+    awaitLaterEpoch(pass, readings, number);
+    return;
+  }
+  if (!isEnough(pass, readings, origin)) return;
   if (clusterId === null) learnClusterId(pass, held, origin);
   else finishAdoption(pass, readings, { ...origin, clusterId });
 }
@@ -64,14 +68,30 @@ const IF_LOST =
 /** Only an operator knows this. A disk from before a scale-up looks the same, and would serve as a second cluster. */
 const IF_NEVER_ADDED = 'If they were never added, restart it with the --cluster-size that the cluster had';
 
-/** A reservation of a later epoch shows that a recovery has replaced the data that was found (invariant S5). */
-function awaitsLaterEpoch(pass: Pass, readings: readonly Reading[], found: number): boolean {
-  const { number } = pass.record.epoch;
-  const isGivenUp = pass.spec.adoptsMinority === true && readings.every(({ kind }) => kind !== 'unread');
-  if (found >= number || isGivenUp) return false;
-  const message = `found only members of epoch ${found}, but the cluster has reached epoch ${number}`;
+/** A reservation or a backup of a later epoch shows that a recovery has replaced the data that was found (invariant S5). */
+function awaitLaterEpoch(pass: Pass, readings: readonly Reading[], found: number): void {
+  if (pass.spec.adoptsMinority === true && readings.every(({ kind }) => kind !== 'unread')) {
+    adoptLostEpoch(pass);
+    return;
+  }
+  const message = `found only members of epoch ${found}, but the cluster has reached epoch ${pass.record.epoch.number}`;
   block(pass, 'adoption-incomplete', null, `${message}; waiting for the agents of its members. ${IF_LOST}`);
-  return true;
+}
+
+/**
+ * Records the later epoch as one that has lost all its members, and what was found as old disks. Only a recovery, which
+ * asks first and raises the revision, can serve that data again (invariants S7 and S8).
+ */
+function adoptLostEpoch(pass: Pass): void {
+  const { epoch, seats } = pass.record;
+  epoch.phase = 'formed';
+  epoch.waitedMs = 0;
+  raiseGeneration(pass);
+  for (const seat of seats) {
+    forgetData(seat);
+    seat.oldData = unknownOldData();
+    setAside(pass, seat, null);
+  }
 }
 
 /** The result of reading a seat's volume. */
@@ -99,6 +119,7 @@ function readSeat(pass: Pass, seat: DraftSeat): Reading {
   const { identity, dataProblem, phase, problem } = status;
   if (phase === 'removed')
     return { kind: 'removed', seat, problem: 'the member was removed from the cluster' };
+  if (status.isOutvoted === true) return { kind: 'removed', seat, problem: 'the member was outvoted' };
   if (dataProblem !== null) return { kind: 'broken', seat, problem: problem ?? dataProblem };
   if (phase === 'failed') return { kind: 'unread', seat, problem: problem ?? 'the supervisor has failed' };
   const isSuperseded = pass.record.seats.some((other) => {

@@ -1,6 +1,7 @@
 import { peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember } from '../../protocol/member-status.ts';
 import type { Intent } from '../../protocol/record/open-changes.ts';
+import { holdsEvidence } from '../destruction.ts';
 import { isServing, type Membership, memberOf, seatOfMember } from '../members/membership.ts';
 import { block, type Draft, type DraftSeat, isSurplus, type Pass, seatsOf, slotsOf } from '../pass.ts';
 import { isReplacementPaused } from '../paused-plans.ts';
@@ -100,7 +101,9 @@ function replacementOfLostVoter(pass: Pass, membership: Membership): Change | un
       return { slot, reason, remove, add: null };
     }
     const successor = successorOf(pass, membership, slot);
-    if (successor === undefined) {
+    // An outvoted member never returns, and its successor may only find room once it has left (rule E9).
+    const isInTheWay = holdsEvidence(seat) && dead.length > 0 && pass.seen.mesos.refused?.has(slot) === true;
+    if (successor === undefined && !isInTheWay) {
       block(pass, 'waits-for-successor', slot, `${reason}; waiting for a replacement to be prepared`);
       continue;
     }
@@ -113,7 +116,12 @@ function replacementOfLostVoter(pass: Pass, membership: Membership): Change | un
       );
       continue;
     }
-    return { slot, reason, remove, add: dead.length > 1 ? null : additionOf(successor) };
+    return {
+      slot,
+      reason,
+      remove,
+      add: successor === undefined || dead.length > 1 ? null : additionOf(successor),
+    };
   }
   return undefined;
 }

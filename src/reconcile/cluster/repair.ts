@@ -1,8 +1,11 @@
+import { holdsEvidence } from '../destruction.ts';
 import { abandonSeat, NOT_LISTED } from '../losses.ts';
 import { isRolledBackToEmpty } from '../members/find-loss.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
 import { noteData } from '../members/seat-data.ts';
 import { type DraftSeat, freshStatus, order, type Pass, seatsOf } from '../pass.ts';
+import { isAdoptedUnread } from '../recovery/old-disks.ts';
+import { keepOutvoted } from '../recovery/outvoted-volumes.ts';
 import { retire } from '../seats.ts';
 import { closeIntent, continueIntent } from './current-intent.ts';
 import { isPrepared, orderPrepare } from './formation.ts';
@@ -122,7 +125,9 @@ function retireReplaced(pass: Pass, membership: Membership): void {
     if (seat.lost === null || seat.data?.started !== true) continue;
     if (isPartOfIntent(pass, seat) || memberOf(membership, seat) !== undefined) continue;
     const isReplaced = seatsOf(pass, seat.slot).some((one) => isServing(membership, one));
-    if (isReplaced) retire(pass, seat, `replaced: ${seat.lost.message}`);
+    // A volume that is kept need not wait for the successor, which may need the rest of its reservation.
+    if (holdsEvidence(seat)) keepOutvoted(pass, seat);
+    else if (isReplaced && !isAdoptedUnread(pass, seat)) retire(pass, seat, `replaced: ${seat.lost.message}`);
   }
 }
 

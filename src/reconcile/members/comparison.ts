@@ -30,7 +30,10 @@ export interface SeenData {
   readonly comparison: Comparison | null;
   /** The slots that have not been shown to be right since a comparison last found a difference. */
   readonly suspects: readonly string[];
-  /** The members that have joined since all were last found equal. They may only repeat their source's damage. */
+  /**
+   * The members that have joined, or received a snapshot, since all were last found equal. They may only repeat their
+   * source's damage (rule E9).
+   */
   readonly copies: readonly string[];
 }
 
@@ -59,7 +62,8 @@ export function judge(
   let objection: string | null = null;
   if (majority.length > 0 && differing.length > 0) {
     if (majority.filter(([id]) => !copies.includes(id)).length < quorumOf(voters))
-      objection = 'the majority includes a new member, which may have copied the damage';
+      objection =
+        'the majority includes a member that got its data from another, and may have copied the damage';
     if (differing.some(([, one]) => majority.some(([, other]) => lacksWritesOf(other, one))))
       objection = 'the majority lacks writes that another member has';
   }

@@ -1,8 +1,11 @@
 import { isNameTaskId } from '../../protocol/identifiers.ts';
 import { seatsOf as allSeatsOf } from '../../protocol/record/cluster-record.ts';
+import { OLD_DISKS_MAX } from '../../protocol/record/recovery.ts';
+import { unknownOldData } from '../../protocol/record/seat.ts';
 import { objectionToDestroying } from '../destruction.ts';
 import { block, evidenceOf, kill, type Pass, wakeWithin } from '../pass.ts';
 import { isEveryVoterHealthy } from '../quorum.ts';
+import { setAside } from '../seats.ts';
 import type { Membership } from './membership.ts';
 import { seatOfMember } from './membership.ts';
 
@@ -14,7 +17,11 @@ export function removeUnknown(pass: Pass, membership: Membership | null): void {
   const current = isRecordCurrent(pass, membership);
   const { strays } = pass.seen.mesos;
   for (const stray of current ? strays : []) {
-    const { seat, slot } = stray;
+    const { seat, slot, unread } = stray;
+    if (unread !== undefined && pass.record.oldDisks.length < OLD_DISKS_MAX) {
+      setAside(pass, { ...unread, oldData: unknownOldData() }, null);
+      continue;
+    }
     const refusal = objectionToDestroying(pass, membership, { kind: 'stray', stray });
     const reason = 'the reservation is not in the cluster record';
     if (refusal === null) pass.wants.push({ kind: 'release', seat, reason });

@@ -1,13 +1,20 @@
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import { type OldData, unknownOldData } from '../../protocol/record/seat.ts';
-import { hasArchivedDisks, isVolumeGone, needsOperator, objectionToDestroying } from '../destruction.ts';
+import {
+  hasArchivedDisks,
+  holdsEvidence,
+  isVolumeGone,
+  needsOperator,
+  objectionToDestroying,
+} from '../destruction.ts';
 import { isCorrupt } from '../losses.ts';
 import type { Membership } from '../members/membership.ts';
 import { compareLogs, forgetData } from '../members/seat-data.ts';
 import { type DraftSeat, everySeatOf, type Pass } from '../pass.ts';
 import { liveStatus } from './fates.ts';
 import { earlierDiskOf } from './old-sources.ts';
+import { outvotedData } from './outvoted-volumes.ts';
 import { disksCoveredBy, isSourceCorrupt, rankedDisks, sourceSeatOf, withoutCorrupt } from './sources.ts';
 
 /* Keeps `seat.oldData` up to date: what each volume holds from earlier epochs, and which epoch contains that data. */
@@ -39,7 +46,7 @@ export function closeData(pass: Pass, recovery: Recovery, next: number): void {
       containedIn: isEmpty || covered.includes(seat.id) ? next : null,
       discardedBy: null,
     };
-    seat.oldData = [...(seat.oldData ?? []), data];
+    seat.oldData = [...(seat.oldData ?? []), holdsEvidence(seat) ? outvotedData(data.origin) : data];
     forgetData(seat);
   }
 }

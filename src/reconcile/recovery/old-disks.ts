@@ -1,7 +1,7 @@
 import { taskIdOf } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { OldDisk } from '../../protocol/record/recovery.ts';
-import { unknownOldData } from '../../protocol/record/seat.ts';
+import { type OldData, outvotedDataOf, unknownOldData } from '../../protocol/record/seat.ts';
 import { needsOperator, objectionToDestroying } from '../destruction.ts';
 import { abandonSeat, reinstateSeat } from '../losses.ts';
 import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
@@ -21,21 +21,22 @@ import {
 } from '../pass.ts';
 import { putInService, retire, setAside } from '../seats.ts';
 import { relaunchOf } from '../versions/image-fallback.ts';
+import { withCurrentSupervisor } from '../versions/older-supervisors.ts';
 import { hasCurrentData, keepsFailing, liveStatus } from './fates.ts';
 import { killIfSilent, killTask } from './fencing.ts';
 import { cancelRecovery } from './lifecycle.ts';
 import { canHoldMember, isTooOldToJoin } from './new-seats.ts';
 import { examine } from './old-disk-examination.ts';
 import { hasLeftThisEpoch, isUnidentified, possibleSourcesOf } from './old-sources.ts';
+import { orderMark, readMark } from './outvoted-volumes.ts';
 
 /*
- * Manages the old disks, which are the seats that have data of an earlier epoch and no member. If such a disk returns,
- * it is read, but etcd is never started on its old data (invariant S8).
+ * Manages the old disks, which are the seats that have no member, and data that is of an earlier epoch, unknown or
+ * outvoted. If such a disk returns, it is read, but etcd is never started on its old data (invariant S8).
  */
 
 export function tendOldDisks(pass: Pass, membership: Membership | null): void {
-  const { source, number } = pass.record.epoch;
-  if (source.kind === 'adopted' && number > 1) setAsideEarlierEpochs(pass, membership);
+  if (pass.record.epoch.source.kind === 'adopted') setAsideUnknown(pass, membership);
   const sources = possibleSourcesOf(pass);
   for (const disk of pass.record.oldDisks) tend(pass, membership, disk, sources.includes(disk.seat.id));
 }
@@ -48,6 +49,13 @@ function tend(pass: Pass, membership: Membership | null, disk: Draft<OldDisk>, i
   if (pass.seen.mesos.offered.get(seat.id)?.volume === false)
     abandonSeat(seat, { cause: 'volume-gone', message: 'the volume is gone' });
   const status = liveStatus(pass, seat);
+  if (status !== null) readMark(seat, status);
+  const outvoted = outvotedDataOf(seat);
+  if (outvoted !== undefined && objectionToDestroying(pass, membership, { kind: 'volume', seat }) !== null) {
+    disk.state = 'kept';
+    markVolume(pass, membership, seat, outvoted);
+    return;
+  }
   if (status !== null && isUnidentified(pass, seat)) disk.state = 'unread';
   if (disk.state === 'unread' && isUnreadable(pass, seat, status)) {
     // Try once more, but tell the operator and give up the room if a member needs it.
@@ -73,6 +81,23 @@ function tend(pass: Pass, membership: Membership | null, disk: Draft<OldDisk>, i
   }
 }
 
+/** An outvoted volume needs a supervisor only until it carries the mark. A member that waits for room goes first. */
+function markVolume(pass: Pass, membership: Membership | null, seat: DraftSeat, data: OldData): void {
+  const status = liveStatus(pass, seat);
+  const isDue = data.outvoted === 'in-record';
+  if (status === null) {
+    const current = withCurrentSupervisor(pass, seat);
+    if (isDue && !keepsFailing(seat) && !isSlotWaiting(pass) && 'artifact' in current)
+      runSupervisor(pass, membership, seat, { ...seat.pinned, artifact: current.artifact });
+  } else if (isDue && status.isOutvoted === false && status.identity !== null) {
+    orderMark(pass, seat, status.identity.epoch);
+  } else killTask(pass, seat, 'the member was outvoted; its volume is kept');
+}
+
+function isSlotWaiting(pass: Pass): boolean {
+  return slotsOf(pass.record.size).some((slot) => seatsOf(pass, slot).every(({ lost }) => lost !== null));
+}
+
 /** If a recovery has no other source, turns the data of a removed member into old data, which can be a source. */
 export function closeAsLastCopy({ outlook, record, seen }: Pass, seat: DraftSeat): boolean {
   const { number: epoch, clusterId } = record.epoch;
@@ -93,6 +118,7 @@ function reopenLastCopy(pass: Pass, { clusterId }: Membership, seat: DraftSeat):
   const { outage, recovery } = pass.record;
   const { oldData = [] } = seat;
   if (outage !== null || recovery !== null || oldData.at(-1)?.origin?.clusterId !== clusterId) return false;
+  if (outvotedDataOf(seat) !== undefined) return false;
   if (oldData.length === 1) delete seat.oldData;
   else oldData.pop();
   noteData(pass, seat);
@@ -107,16 +133,20 @@ function isUnreadable(pass: Pass, seat: DraftSeat, status: MemberStatus | null):
     status === null
       ? keepsFailing(seat) || 'objection' in relaunchOf(pass, seat, seat.pinned)
       : status.recovery?.job?.state === 'failed';
-  return (
-    isFailing &&
-    slotsOf(pass.record.size).some((slot) => seatsOf(pass, slot).every(({ lost }) => lost !== null))
-  );
+  return isFailing && isSlotWaiting(pass);
+}
+
+/** Whether an adoption has taken the seat's data on trust, and no supervisor has described it since. */
+export function isAdoptedUnread(pass: Pass, seat: DraftSeat): boolean {
+  const isAssumed = pass.record.epoch.source.kind === 'adopted' && seat.data?.memberId === null;
+  return isAssumed && liveStatus(pass, seat) === null;
 }
 
 /**
- * Treats seats of earlier epochs as unread old disks. After adoption, no report says whether their data was recovered.
+ * Treats the adopted seats without a member as unread old disks, unless they are known to be of this epoch. No report says
+ * whether their data was recovered, and only the volume says whether it was outvoted.
  */
-function setAsideEarlierEpochs(pass: Pass, membership: Membership | null): void {
+function setAsideUnknown(pass: Pass, membership: Membership | null): void {
   for (const seat of pass.record.seats.filter(
     ({ data }) => data?.started === true && data.memberId === null,
   )) {
@@ -163,18 +193,23 @@ function takeBack(pass: Pass, seat: DraftSeat, status: MemberStatus): void {
     cancelRecovery(pass, record.recovery, `${nameOf(seat)} has returned with its data`);
 }
 
-function runSupervisor(pass: Pass, membership: Membership | null, seat: DraftSeat): void {
+function runSupervisor(
+  pass: Pass,
+  membership: Membership | null,
+  seat: DraftSeat,
+  run: DraftSeat['pinned'] = seat.pinned,
+): void {
   if (seat.storage === 'sandbox') return;
   // While etcd lists a member that has no seat, the silent task may be that member's.
   if (membership === null || isRecordCurrent(pass, membership)) killIfSilent(pass, seat);
   const isOffered = pass.seen.mesos.offered.get(seat.id)?.volume === true;
   if (!isOffered || seat.taskEnd === null || relaunchWaitMs(pass, seat, true) > 0) return;
-  const next = relaunchOf(pass, seat, seat.pinned);
+  const next = relaunchOf(pass, seat, run);
   if ('objection' in next) block(pass, 'artifact-missing', seat.slot, next.objection);
   else {
     const at = pass.record.oldDisks.findIndex((disk) => disk.seat === seat);
     const task = taskIdOf(seat.slot, `${pass.seen.freshId}-old-${at}`);
-    const reason = 'a volume from before a recovery must be read';
+    const reason = 'an old volume must be read';
     pass.wants.push({ kind: 'relaunch', seat: seat.id, task, run: next.run, reason });
   }
 }

@@ -97,6 +97,7 @@ function unarchivedDataOf(pass: Pass): readonly { readonly seat: Seat; readonly 
   return seatsOf(pass.record)
     .filter(({ agentId }) => !pass.seen.mesos.agentsGone.has(agentId))
     .flatMap((seat) => (seat.oldData ?? []).map((data) => ({ seat, data })))
+    .filter(({ data }) => data.outvoted === undefined)
     .filter(({ seat, data }) => data.discardedBy === null && !isSuperseded(pass, seat, data));
 }
 

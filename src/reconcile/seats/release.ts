@@ -1,6 +1,6 @@
 import type { Leaving } from '../../protocol/record/seat.ts';
 import type { Want } from '../decision.ts';
-import { objectionToDestroying } from '../destruction.ts';
+import { holdsEvidence, objectionToDestroying } from '../destruction.ts';
 import { consequencesOf } from '../losses.ts';
 import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
@@ -8,6 +8,7 @@ import { relaunchWaitMs } from '../members/timeouts.ts';
 import { block, type Draft, type DraftSeat, evidenceOf, kill, type Pass, wakeWithin } from '../pass.ts';
 import { closeAsLastCopy } from '../recovery/old-disks.ts';
 import { hasLeftThisEpoch, possibleSourcesOf } from '../recovery/old-sources.ts';
+import { keepOutvoted } from '../recovery/outvoted-volumes.ts';
 import { removeSeat, setAside } from '../seats.ts';
 import { withCurrentSupervisor } from '../versions/older-supervisors.ts';
 
@@ -30,7 +31,12 @@ export function releaseLeavingSeats(pass: Pass, membership: Membership | null): 
 function release(pass: Pass, membership: Membership | null, { seat, reason }: Draft<Leaving>): void {
   const refusal = objectionToDestroying(pass, membership, { kind: 'volume', seat });
   const mayBeNeeded = refusal?.code === 'volume-may-be-needed' || refusal?.code === 'surplus-kept';
-  if (refusal?.code === 'old-data-kept' || (mayBeNeeded && closeAsLastCopy(pass, seat))) {
+  if (refusal !== null && holdsEvidence(seat)) {
+    keepOutvoted(pass, seat);
+    return;
+  }
+  const isOld = refusal?.code === 'old-data-kept' || refusal?.code === 'old-disk-kept';
+  if (isOld || (mayBeNeeded && closeAsLastCopy(pass, seat))) {
     setAside(pass, seat, null);
     return;
   }

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
+import { roleAndPrincipalOf } from '../../protocol/options/option-defaults.ts';
 import { findOption } from '../../protocol/options/option-names.ts';
 import { givenOptions, type OptionInputs, OptionsError } from '../../protocol/options/option-sources.ts';
 import {
@@ -72,7 +73,7 @@ const ONLY_FOR_REAL: readonly string[] = [
 ] satisfies OptionKey[];
 
 /**
- * With `--rehearse-into`, returns the options of a second cluster that shares nothing with the real one (rule H8). Its
+ * With `--rehearse-into`, returns the options of a second cluster that shares no data with the real one (rule H8). Its
  * own name keeps it from adopting the real members, and real proxies from following it, even on the same Mesos.
  */
 export function unlessRehearsed(values: Values, inputs: Omit<OptionInputs, 'file'>): Values {
@@ -88,6 +89,8 @@ export function unlessRehearsed(values: Values, inputs: Omit<OptionInputs, 'file
   const leftOut = [...ONLY_FOR_REAL, ...(masterUrls.some(isZooKeeperUrl) ? [] : ['zkAuthFile'])];
   return {
     ...valuesOf(Object.fromEntries(Object.entries(real).filter(([key]) => !leftOut.includes(key)))),
+    // Their defaults follow the name, but the master's ACLs and credentials know only those of the real cluster.
+    ...valuesOf(roleAndPrincipalOf(real)),
     'framework-name': `${real.frameworkName ?? OPTIONS.frameworkName.initial}-rehearsal`,
     'state-dir': `${path.resolve(rehearseInto)}-state`,
     port: (real.port ?? OPTIONS.port.initial ?? 0) + 1,

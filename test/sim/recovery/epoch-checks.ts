@@ -56,6 +56,7 @@ export class EpochChecks {
   readonly #withdrawals: WithdrawalCheck;
   /** The hosts that somebody has declared to be off, rightly or wrongly. */
   readonly vouchedHosts = new Set<string>();
+  readonly discardedSeats = new Set<string>();
   /** The old members whose etcd the scenario itself starts again. */
   readonly revived = new Set<string>();
   /** Whether etcd authentication is enabled in the current cluster. */
@@ -148,6 +149,7 @@ export class EpochChecks {
 
   commandSent(command: OperatorCommand): void {
     if (command.kind === 'discard-disk') {
+      this.discardedSeats.add(command.seat);
       const seats = this.#record === null ? [] : seatsOf(this.#record);
       for (const { id, host } of seats)
         if (id === command.seat) this.#lastCopies.discard(host, this.clusterId);

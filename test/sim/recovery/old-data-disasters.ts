@@ -20,7 +20,7 @@ export const MEMBER_SIZES = [
   { cpus: 1, memMb: 512, diskMb: 2048 },
   { cpus: 3, memMb: 512, diskMb: 2048 },
   { cpus: 3, memMb: 512, diskMb: 15_000 },
-];
+] as const;
 
 export const OLD_DATA_DISASTERS = {
   'unused-data-adopted': {

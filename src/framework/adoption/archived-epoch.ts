@@ -1,0 +1,34 @@
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { describeUnreadable } from '../../reconcile/places/sight.ts';
+import type { SchedulerConfig } from '../config.ts';
+import type { OnWait } from './first-start.ts';
+import { type InitialDataPorts, lookAtAll } from './initial-data.ts';
+import { awaitNoWriter } from './living-writer.ts';
+
+/**
+ * Raises the epoch with which an adoption begins to the newest one in the cluster's backups. Mesos may show only disks
+ * that a recovery has left behind, and their members would serve old revisions (invariant S7).
+ */
+export async function withArchivedEpoch(
+  record: ClusterRecord,
+  { config, ports }: { readonly config: SchedulerConfig; readonly ports: InitialDataPorts },
+  onWait: OnWait,
+  signal: AbortSignal,
+): Promise<ClusterRecord> {
+  const { archive: access, clock, log } = ports;
+  if (access === null) return record;
+  const looks = await lookAtAll(access, clock, signal);
+  const problem = describeUnreadable(looks.map(({ seen }) => seen));
+  if (problem !== null)
+    log.warn('adopting without knowing whether the backups have a later epoch', { problem });
+  const own = looks.filter(({ archive }) => archive?.owner === record.cluster);
+  const numbers = own.map(({ seen }) => (seen.kind === 'holds' ? seen.end.newestEpoch : 0));
+  const number = Math.max(0, ...numbers);
+  if (number === 1 || number < record.epoch.number) return record;
+  // That epoch may be running at another site, and a recovery here would end its backups (rule H8).
+  if (config.bootstrap === 'restore' && access.takesOverEpoch !== number) {
+    const archives = own.flatMap(({ archive }) => archive ?? []);
+    await awaitNoWriter({ archives, epoch: number, onWait, clock, log }, signal);
+  }
+  return { ...record, epoch: { ...record.epoch, number } };
+}
