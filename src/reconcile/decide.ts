@@ -24,7 +24,7 @@ import { askOld, awaitCutOver, tendMove } from './recovery/move-in.ts';
 import { listKeptData, noteOldData } from './recovery/old-data-proofs.ts';
 import { tendOldDisks } from './recovery/old-disks.ts';
 import { excuseExpired } from './recovery/outage.ts';
-import { markOutvotedMembers } from './recovery/outvoted-volumes.ts';
+import { tendOutvotedMembers } from './recovery/outvoted-volumes.ts';
 import { recover } from './recovery/recover.ts';
 import { rulesOf } from './recovery-kinds.ts';
 import { recordEvidence } from './seats/evidence.ts';
@@ -102,7 +102,7 @@ function settleEpoch(pass: Pass): Stage {
     return isInDoubt ? 'in-doubt' : 'forming';
   }
   // A recovery chooses among all disks, so it needs to know of old or outvoted data, and of a disk that has just returned.
-  markOutvotedMembers(pass);
+  tendOutvotedMembers(pass, membershipOf(pass));
   noteOldData(pass, membershipOf(pass));
   tendOldDisks(pass, membershipOf(pass));
   recover(pass, membershipOf(pass));

@@ -126,6 +126,20 @@ export function memberVolumeContract(create: () => Promise<VolumeFixture>): void
     expect(await volume.dataState(1)).toBe('empty');
   });
 
+  test('keeps the mark of outvoted data, which belongs to one epoch', async () => {
+    const fixture = await create();
+    const first = fixture.connect();
+    await first.open(fixture.owner ?? owner);
+    await first.createData(identity);
+    expect(await first.isOutvoted(1)).toBe(false);
+    await first.markOutvoted(1);
+    await first.markOutvoted(1);
+    await first.createData({ ...identity, epoch: 2 });
+    const next = fixture.connect();
+    await next.open(fixture.owner ?? owner);
+    expect([await next.isOutvoted(1), await next.isOutvoted(2)]).toEqual([true, false]);
+  });
+
   test('reports a missing volume when it is opened, and during use', async () => {
     const fixture = await create();
     const volume = fixture.connect();

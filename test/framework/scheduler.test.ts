@@ -969,7 +969,9 @@ describe('starting with existing data', () => {
       hint: expect.stringContaining('empty') as string,
     });
     expect(await startOnce(made, {}, into(own))).toBeNull();
-    expect(stored(made.store)).toMatchObject({ cluster: 'etcd', archive: { made: false } });
+    expect(stored(made.store)).toMatchObject({ archive: { made: false } });
+    // A proxy of any release would follow a later epoch of the same cluster.
+    expect(stored(made.store)).not.toMatchObject({ cluster: 'etcd' });
     const { scheduler } = made.start({ bootstrap: 'restore' }, archiveOn(real));
     await made.clock.runUntil(() => scheduler.snapshot().archive?.state === 'refused', 5_000);
     await made.clock.advance(30_000);

@@ -1,14 +1,9 @@
-import { globSync, readFileSync } from 'node:fs';
-import { open } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, type TestContext, test } from 'vitest';
-import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { Seat } from '../../src/protocol/record/seat.ts';
-import { etcdProcesses } from '../e2e/etcd-on-mesos.ts';
-import { endpointAt } from '../member-access.ts';
 import { skipWithout } from '../needs.ts';
 import { awaitStatus, followStatus } from '../production/advice.ts';
-import { ask } from '../tls/requests.ts';
 import { until } from '../wait.ts';
+import { base64, call, rot, signalEtcd, storeValue } from './damage.ts';
 import { releaseFrom, releaseOf } from './releases.ts';
 import { type OperationsTrial, PHASE_MS_MAX, seatOf, startTrial } from './trial.ts';
 
@@ -24,14 +19,6 @@ afterEach(async ({ task }) => {
   await openTrial?.end(task.result?.state === 'fail');
   openTrial = undefined;
 });
-
-const base64 = (text: string): string => Buffer.from(text).toString('base64');
-
-/** Calls etcd's JSON gateway at one member. */
-async function call(seat: Seat, path: string, body: unknown): Promise<string> {
-  const identity = endpointAt(clientUrlOf(seat)).identity?.() ?? {};
-  return (await ask(seat.ports.client, identity, `/v3/${path}`, body)).text;
-}
 
 /** Writes a key on every member but this one. */
 async function diverge(member: Seat, key: string): Promise<void> {
@@ -120,16 +107,6 @@ test('the alarm CORRUPT ends as status advises, whether no member differs, one, 
   await trial.expectNoLostWrites();
 });
 
-const databaseIn = (volume: string): string => globSync(`${volume}/**/member/snap/db`)[0] ?? '';
-
-/** Changes a value in the member's file, as a failing disk would. */
-async function rot(volume: string, right: string, wrong: string): Promise<boolean> {
-  await using file = await open(databaseIn(volume), 'r+');
-  const bytes = await file.readFile();
-  for (let at = bytes.indexOf(right); at >= 0; at = bytes.indexOf(right, at + 1)) await file.write(wrong, at);
-  return bytes.includes(right);
-}
-
 test('a refused start costs only the damaged member, whether that leads or is the refused one', async (context) => {
   // In so young a cluster, the check of etcd 3.4 passes at once, and refuses nobody.
   const schedulerArgs = ['--etcd-binary', releaseFrom(context, 6).path];
@@ -151,21 +128,9 @@ test('a refused start costs only the damaged member, whether that leads or is th
     );
     if (leader === undefined || follower === undefined) return expect.unreachable();
     const damaged = isLeaderDamaged ? leader : follower;
-    const [key, right, wrong] = [base64(damaged.id), `right-${damaged.id}`, `wrong-${damaged.id}`];
-    await call(leader, 'kv/put', { key, value: base64(right) });
-    // Later writes fill the page, so that etcd no longer moves the value.
-    for (let count = 0; count < 4; count += 1)
-      await call(leader, 'kv/put', { key: base64('filler'), value: base64('x'.repeat(8_192)) });
-    // etcd's check at the start covers only what the follower's file has.
-    await until('the follower to store the value', PHASE_MS_MAX, () =>
-      readFileSync(databaseIn(trial.volumeOf(follower))).includes(right),
-    );
-    await until('the value to be in the file', PHASE_MS_MAX, () =>
-      rot(trial.volumeOf(damaged), right, wrong),
-    );
-    const { pid } =
-      etcdProcesses(record.cluster).find(({ seat }) => seat === follower.id) ?? expect.unreachable();
-    process.kill(pid, 'SIGKILL');
+    const { key, right } = await storeValue(trial, leader, follower, damaged.id);
+    await rot(trial, damaged, right);
+    signalEtcd(trial, follower, 'SIGKILL');
 
     const after = await trial.settled(
       'the damaged member to be replaced',

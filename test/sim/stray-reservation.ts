@@ -1,3 +1,4 @@
+import { assert } from '../../src/base/assert.ts';
 import { type Stage, waitFor } from './recovery/disaster.ts';
 import { formCluster, settle } from './settling.ts';
 
@@ -18,4 +19,5 @@ export async function leaveStrayReservation(stage: Stage): Promise<void> {
   await world.wipeRecord();
   await waitFor(world, () => world.record()?.epoch.phase === 'formed', 300_000);
   await settle(stage);
+  assert(world.epochs.discardedSeats.size === 0, 'the volume of a replaced member is released unasked');
 }

@@ -1,11 +1,8 @@
-import { holdsEvidence } from '../destruction.ts';
 import { abandonSeat, NOT_LISTED } from '../losses.ts';
 import { isRolledBackToEmpty } from '../members/find-loss.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
 import { noteData } from '../members/seat-data.ts';
 import { type DraftSeat, freshStatus, order, type Pass, seatsOf } from '../pass.ts';
-import { isAdoptedUnread } from '../recovery/old-disks.ts';
-import { keepOutvoted } from '../recovery/outvoted-volumes.ts';
 import { retire } from '../seats.ts';
 import { closeIntent, continueIntent } from './current-intent.ts';
 import { isPrepared, orderPrepare } from './formation.ts';
@@ -125,10 +122,14 @@ function retireReplaced(pass: Pass, membership: Membership): void {
     if (seat.lost === null || seat.data?.started !== true) continue;
     if (isPartOfIntent(pass, seat) || memberOf(membership, seat) !== undefined) continue;
     const isReplaced = seatsOf(pass, seat.slot).some((one) => isServing(membership, one));
-    // A volume that is kept need not wait for the successor, which may need the rest of its reservation.
-    if (holdsEvidence(seat)) keepOutvoted(pass, seat);
-    else if (isReplaced && !isAdoptedUnread(pass, seat)) retire(pass, seat, `replaced: ${seat.lost.message}`);
+    if (isReplaced && !isAdoptedUnread(pass, seat)) retire(pass, seat, `replaced: ${seat.lost.message}`);
   }
+}
+
+/** An adoption takes a seat's data on trust. Unless a supervisor describes it, the seat becomes an unread old disk. */
+function isAdoptedUnread(pass: Pass, seat: DraftSeat): boolean {
+  const isAssumed = pass.record.epoch.source.kind === 'adopted' && seat.data?.memberId === null;
+  return isAssumed && freshStatus(pass, seat) === null;
 }
 
 /**

@@ -63,7 +63,7 @@ export function judge(
   if (majority.length > 0 && differing.length > 0) {
     if (majority.filter(([id]) => !copies.includes(id)).length < quorumOf(voters))
       objection =
-        'the majority includes a member that got its data from another, and may have copied the damage';
+        'the majority includes a new member or one that received a snapshot, which may have copied the damage';
     if (differing.some(([, one]) => majority.some(([, other]) => lacksWritesOf(other, one))))
       objection = 'the majority lacks writes that another member has';
   }

@@ -136,12 +136,6 @@ function isUnreadable(pass: Pass, seat: DraftSeat, status: MemberStatus | null):
   return isFailing && isSlotWaiting(pass);
 }
 
-/** Whether an adoption has taken the seat's data on trust, and no supervisor has described it since. */
-export function isAdoptedUnread(pass: Pass, seat: DraftSeat): boolean {
-  const isAssumed = pass.record.epoch.source.kind === 'adopted' && seat.data?.memberId === null;
-  return isAssumed && liveStatus(pass, seat) === null;
-}
-
 /**
  * Treats the adopted seats without a member as unread old disks, unless they are known to be of this epoch. No report says
  * whether their data was recovered, and only the volume says whether it was outvoted.
@@ -188,6 +182,7 @@ function mayReuse(pass: Pass, { seat, recovery }: Draft<OldDisk>, status: Member
 function takeBack(pass: Pass, seat: DraftSeat, status: MemberStatus): void {
   const { record } = pass;
   putInService(pass, seat);
+  if (status.recovery?.hasOldEpochs === false) delete seat.oldData;
   noteData(pass, seat, { memberId: status.identity?.memberId ?? null, floor: status.floor });
   if (record.recovery !== null)
     cancelRecovery(pass, record.recovery, `${nameOf(seat)} has returned with its data`);

@@ -2,6 +2,7 @@ import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type OldData, outvotedDataOf, unknownOldData } from '../../protocol/record/seat.ts';
 import { holdsEvidence } from '../destruction.ts';
 import { abandonSeat, isCorrupt } from '../losses.ts';
+import { type Membership, memberOf } from '../members/membership.ts';
 import { forgetData } from '../members/seat-data.ts';
 import { type DraftSeat, order, type Pass } from '../pass.ts';
 import { setAside } from '../seats.ts';
@@ -12,19 +13,25 @@ import { hasCurrentData, liveStatus } from './fates.ts';
  * (rule E9). The record and the volume each carry a mark, and either restores the other.
  */
 
-/** Brings the marks of the seats that are still in the cluster up to date. */
-export function markOutvotedMembers(pass: Pass): void {
+export function tendOutvotedMembers(pass: Pass, membership: Membership | null): void {
   for (const seat of pass.record.seats) {
-    const status = liveStatus(pass, seat);
-    if (status === null || seat.data?.started !== true || !hasCurrentData(pass, status)) continue;
-    if (status.isOutvoted === true && !isCorrupt(seat)) {
-      const message = 'its data differs from that of a majority, according to the mark on its volume';
-      abandonSeat(seat, { cause: 'data', message, proof: 'differs' });
-    }
-    // A supervisor takes one order at a time, and a mark that cannot be written must not keep etcd from being stopped.
-    if (status.isOutvoted === false && holdsEvidence(seat) && pass.record.outage === null && isDown(status))
-      orderMark(pass, seat, seat.data.epoch);
+    matchMarks(pass, seat);
+    // A volume that is kept need not wait for the successor, which may need the rest of its reservation.
+    const hasLeft = membership !== null && memberOf(membership, seat) === undefined;
+    if (holdsEvidence(seat) && hasLeft && pass.record.intent === null) keepOutvoted(pass, seat);
   }
+}
+
+function matchMarks(pass: Pass, seat: DraftSeat): void {
+  const status = liveStatus(pass, seat);
+  if (status === null || seat.data?.started !== true || !hasCurrentData(pass, status)) return;
+  if (status.isOutvoted === true && !isCorrupt(seat)) {
+    const message = 'its data differs from that of a majority, according to the mark on its volume';
+    abandonSeat(seat, { cause: 'data', message, proof: 'differs' });
+  }
+  // A supervisor takes one order at a time, and a mark that cannot be written must hold up no stop and no recovery.
+  if (status.isOutvoted === false && holdsEvidence(seat) && pass.record.outage === null && isDown(status))
+    orderMark(pass, seat, seat.data.epoch);
 }
 
 const isDown = ({ phase }: MemberStatus): boolean => phase !== 'running' && phase !== 'backing-off';

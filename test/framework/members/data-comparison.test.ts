@@ -274,6 +274,24 @@ it('a new member counts as a copy, also for the next scheduler, until all are fo
   expect([first.asked.length, first.comparison.observe().copies]).toEqual([3, []]);
 });
 
+it('a snapshot makes a member a copy once, until all are found equal', async () => {
+  const store = createMemoryStore();
+  const identity = { epoch: 1, attempt: 1, token: 't', started: true, clusterId: 'c1', memberId: 'm1' };
+  const copiesAfter = async (received: Partial<MemberStatus>, isComparable: boolean) => {
+    const { statuses, live, comparison } = world(store);
+    statuses[1] = { identity, ...received };
+    if (!isComparable) statuses[2] = { probe: null };
+    await live(2);
+    return comparison.observe().copies;
+  };
+  expect(await copiesAfter({ snapshotIndex: '15' }, false)).toEqual(['etcd-1']);
+  // The supervisor has restarted too, and no longer knows of the snapshot.
+  expect(await copiesAfter({}, false)).toEqual(['etcd-1']);
+  expect(await copiesAfter({ snapshotIndex: '15' }, true)).toEqual([]);
+  expect(await copiesAfter({ snapshotIndex: '15' }, false)).toEqual([]);
+  expect(await copiesAfter({ snapshotIndex: '19' }, false)).toEqual(['etcd-1']);
+});
+
 describe('members are not compared', () => {
   it.each([
     ['while one is busy', { busy: 'defragmenting' }],

@@ -195,6 +195,9 @@ describe('a directory', () => {
       fenceCommand: null,
       hostname: null,
       frameworkName: 'etcd-rehearsal',
+      // The ACLs of `permissions` allow only these.
+      role: 'etcd-role',
+      principal: 'etcd-principal',
       stateDir: '/tmp/try-state',
       port: 23_401,
       bootstrap: 'restore',
