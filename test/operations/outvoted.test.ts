@@ -65,8 +65,8 @@ test('the outvoted volume of a member of 0.6 is marked, outlives the record, and
   await trial.scheduler().stop();
   rmSync(join(trial.directory, 'state/record'));
   trial.start(`--etcd-binary=${etcd}`, '--bootstrap=adopt');
-  await awaitStatus(trial, 'was outvoted');
-  expect(outputOf(await trial.cli('recovery', 'list'))).toContain(damaged.volumeId);
+  await awaitStatus(trial, 'old-disk-kept');
+  expect(outputOf(await trial.cli('recovery', 'list'))).toContain('has outvoted it');
   const get = ['recovery', 'get', directory, '--prefix=account', '--values', `--etcd=${etcd}`];
   expect(outputOf(await runCli(get, {}, null, PHASE_MS_MAX))).toContain('wrong-account');
   outputOf(await trial.cli('recovery', 'discard', damaged.id, '--yes'));

@@ -71,7 +71,9 @@ async function keptThrough(stage: Stage, event: (scene: Scene) => Promise<void>)
 
 async function discardMakesRoom(stage: Stage): Promise<void> {
   await expectKept(await damageFollower(stage));
-  assert(statusOf(stage.world).includes('may need that disk space'), 'status does not say what makes room');
+  // The short form of `status` shows only the code of a warning, but all that blocks.
+  const isAdvised = stage.world.blocked().some(({ message }) => message.includes('recovery discard'));
+  assert(isAdvised, 'status does not say what makes room');
   await settle(stage, { idleMs: 3_000 });
 }
 

@@ -98,17 +98,14 @@ export function recoveryWarningsOf(record: ClusterRecord, atMs: number): readonl
   const kept = [...disks, ...keptOldDataOf(record)].map(
     (volume): Finding => ({
       code: 'old-disk-kept',
-      message: `${describeKept(record, volume)}. Copy what you need, then run etcd-mesos recovery discard ${volume.seat}`,
+      message: `${describeKept(volume)}. Copy what you need, then run etcd-mesos recovery discard ${volume.seat}`,
     }),
   );
   return [...losses, ...kept];
 }
 
-function describeKept({ seats, size }: ClusterRecord, volume: OldVolume): string {
-  const { slot, formerSlot = slot, hostname, isOutvoted } = volume;
-  if (isOutvoted === undefined)
-    return `the old data of ${formerSlot} on ${hostname} may hold writes that were not recovered`;
-  const kept = `${formerSlot} on ${hostname} was outvoted, and its volume is kept in case the majority was wrong`;
-  const isWaiting = seats.filter(({ lost }) => lost === null).length < size;
-  return isWaiting ? `${kept}. A new member is waiting, and may need that disk space` : kept;
+function describeKept({ slot, formerSlot = slot, hostname, isOutvoted }: OldVolume): string {
+  return isOutvoted
+    ? `${formerSlot} on ${hostname} was outvoted, and its volume is kept in case the majority was wrong`
+    : `the old data of ${formerSlot} on ${hostname} may hold writes that were not recovered`;
 }

@@ -28,7 +28,7 @@ import { cancelRecovery } from './lifecycle.ts';
 import { canHoldMember, isTooOldToJoin } from './new-seats.ts';
 import { examine } from './old-disk-examination.ts';
 import { hasLeftThisEpoch, isUnidentified, possibleSourcesOf } from './old-sources.ts';
-import { orderMark, readMark } from './outvoted-volumes.ts';
+import { explainLackOfRoom, orderMark, readMark } from './outvoted-volumes.ts';
 
 /*
  * Manages the old disks, which are the seats that have no member, and data that is of an earlier epoch, unknown or
@@ -54,6 +54,7 @@ function tend(pass: Pass, membership: Membership | null, disk: Draft<OldDisk>, i
   if (outvoted !== undefined && objectionToDestroying(pass, membership, { kind: 'volume', seat }) !== null) {
     disk.state = 'kept';
     markVolume(pass, membership, seat, outvoted);
+    explainLackOfRoom(pass, seat);
     return;
   }
   if (status !== null && isUnidentified(pass, seat)) disk.state = 'unread';

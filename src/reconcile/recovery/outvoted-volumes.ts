@@ -4,7 +4,7 @@ import { holdsEvidence } from '../destruction.ts';
 import { abandonSeat, isCorrupt } from '../losses.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { forgetData } from '../members/seat-data.ts';
-import { type DraftSeat, order, type Pass } from '../pass.ts';
+import { block, type DraftSeat, order, type Pass } from '../pass.ts';
 import { setAside } from '../seats.ts';
 import { hasCurrentData, liveStatus } from './fates.ts';
 
@@ -66,4 +66,13 @@ export function readMark(seat: DraftSeat, { isOutvoted, identity, recovery }: Me
 
 export function orderMark(pass: Pass, seat: DraftSeat, epoch: number): void {
   order(pass, seat, { kind: 'mark-outvoted', args: { epoch } }, 'its data differs from that of a majority');
+}
+
+/** No member joins on an outvoted volume, so only an operator can free its disk space. */
+export function explainLackOfRoom(pass: Pass, { id, hostname }: DraftSeat): void {
+  const [slot] = pass.seen.mesos.refused ?? [];
+  if (slot === undefined) return;
+  const remedy = `To free that disk space, copy what you need, and run \`etcd-mesos recovery discard ${id}\``;
+  const cause = `no agent has room, and an outvoted volume is kept on ${hostname}`;
+  block(pass, 'old-disk-kept', slot, `${cause}. ${remedy}`);
 }
