@@ -5,6 +5,7 @@ import { ArchiveError } from '../../backup/errors.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import type { Full } from '../../backup/log/full.ts';
 import { withNewestFullOf } from '../../backup/recovery/lent-full.ts';
+import { targetOf } from '../../backup/restore/restore-target.ts';
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { Pace } from '../../backup/upkeep/pace.ts';
 import { runningClock } from '../../base/running-clock.ts';
@@ -21,16 +22,8 @@ import type { PlaceWatch } from './archive-window.ts';
 import { CopyRole } from './copy-role.ts';
 import { type ArchivePass, Passes, sourcesOf } from './passes.ts';
 import { PlaceKeeper } from './place-keeper.ts';
-import {
-  isBorrowed,
-  type Look,
-  lookAt,
-  lookAtSpool,
-  ONLY_READS,
-  type Place,
-  placesIn,
-  requireArchive,
-} from './places.ts';
+import { isBorrowed, type Look, lookAt, lookAtSpool, ONLY_READS, type Place, placesIn } from './places.ts';
+import { placeWith } from './restore-place.ts';
 import type { ArchivingOptions, Shared } from './shared.ts';
 import { VerifiedFulls } from './verified-fulls.ts';
 
@@ -171,7 +164,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
   async survey(signal: AbortSignal, isHurried = false): Promise<readonly SeenPlace[]> {
     const { access, passes, clock, report } = this.#shared;
     const record = await passes.record(signal);
-    // A restore first stores everything in the archive, and reads nothing else.
+    // A restore first stores everything in the archive, so the copy cannot stand in for it.
     if (record.recovery?.kind === 'restore')
       return [(await lookAt(this.#archive.place, { clock, record }, signal)).seen];
     // Look in the order in which revisions move, so that none is missed on its way.
@@ -195,7 +188,11 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
 
   /** Opens the place that the record's recovery reads, as the last survey has found it. */
   async openSource({ recovery }: ClusterRecord, signal: AbortSignal): Promise<Archive> {
-    if (recovery?.kind === 'restore') return await requireArchive(this, signal);
+    const point = recovery?.point;
+    if (point != null) {
+      const nowMs = this.#shared.clock.wallMs();
+      return await placeWith(this, targetOf(point), { epoch: point.epoch, nowMs, signal });
+    }
     if (this.#looks.length === 0) await this.survey(signal, true);
     const name = recovery?.read?.place ?? 'archive';
     const archive = this.#looks.find(({ seen }) => seen.name === name)?.archive;

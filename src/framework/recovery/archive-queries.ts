@@ -1,6 +1,6 @@
 import { whyUnreadable } from '../../backup/recovery/readable-point.ts';
 import { planRestore } from '../../backup/restore/restore-plan.ts';
-import { parseTarget, withAbsoluteTime } from '../../backup/restore/restore-target.ts';
+import { parseTarget, targetOf, withAbsoluteTime } from '../../backup/restore/restore-target.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -10,7 +10,7 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 import type { Survey } from '../../reconcile/places/sight.ts';
 import type { Archiving } from '../archiving/archiving.ts';
-import { requireArchive } from '../archiving/places.ts';
+import { placeWith, type RestorePlaces } from '../archiving/restore-place.ts';
 
 const RESOLVE_MS = 25_000;
 
@@ -26,7 +26,10 @@ export function surveyFor(
   {
     archiving,
     clock,
-  }: { readonly archiving: Pick<Archiving, 'open' | 'flush' | 'survey' | 'view'>; readonly clock: Clock },
+  }: {
+    readonly archiving: RestorePlaces & Pick<Archiving, 'flush' | 'survey' | 'view'>;
+    readonly clock: Clock;
+  },
 ): (signal: AbortSignal) => Promise<Survey> {
   const isRestore = recovery?.kind === 'restore';
   let rounds = 0;
@@ -42,15 +45,11 @@ export function surveyFor(
     const flushed =
       isRestore || archiving.view()?.state !== 'away' ? archiving.flush(signal) : Promise.resolve();
     const writeProblem = await flushed.then(() => null, describeError);
-    const archive = point && (await archiving.open(signal));
-    if (archive !== null && point !== null) {
+    if (point !== null) {
+      const nowMs = clock.wallMs();
+      const archive = await placeWith(archiving, targetOf(point), { epoch: point.epoch, nowMs, signal });
       const knownRevision = BigInt(point.epoch === epoch.number ? (outage?.knownRevision ?? 0) : 0);
-      pointProblem ??= await whyUnreadable(archive, point, {
-        etcdVersions,
-        knownRevision,
-        nowMs: clock.wallMs(),
-        signal,
-      });
+      pointProblem ??= await whyUnreadable(archive, point, { etcdVersions, knownRevision, nowMs, signal });
       point = null;
     }
     rounds += 1;
@@ -63,14 +62,14 @@ export function surveyFor(
 }
 
 export async function resolveRestore(
-  { archiving, clock }: { readonly archiving: Pick<Archiving, 'open'>; readonly clock: Clock },
+  { archiving, clock }: { readonly archiving: RestorePlaces; readonly clock: Clock },
   { to: given, epoch }: RestoreQuery,
 ): Promise<RestorePreview> {
   const to = withAbsoluteTime(given, clock.wallMs());
   const target = parseTarget(to);
   return await withDeadline(clock, RESOLVE_MS, new AbortController().signal, async (signal) => {
-    const archive = await requireArchive(archiving, signal);
-    const plan = await planRestore(archive, target, { epoch, nowMs: clock.wallMs(), signal });
+    const options = { epoch, nowMs: clock.wallMs(), signal };
+    const plan = await planRestore(await placeWith(archiving, target, options), target, options);
     // Do not replace a target time with a revision, because the time also decides which users and roles are restored.
     const chosen = plan.only ? { target: String(plan.revision), full: plan.only.name } : { target: to };
     const point = { epoch: plan.ancestry.epoch.document.epoch, ...chosen };
