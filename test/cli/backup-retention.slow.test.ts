@@ -23,8 +23,10 @@ test('a year is thinned and pinned by commands, and no pruning without a confirm
       .sort();
   const pinned = backups.slice(100).find(({ date }) => date.endsWith('-15')) ?? expect.fail('no backup');
 
-  expect(await command(`backup pin audit ${pinned.name}`)).toContain(
-    `revision ${pinned.revision} of ${pinned.date}`,
+  expect(await command(`backup pin audit ${pinned.name}`)).toMatch(
+    new RegExp(
+      `revision ${pinned.revision} of ${pinned.date}.*\nit lacks \\d+ archived writes .* 2 later epochs`,
+    ),
   );
   const thin = 'backup prune --keep 60d --keep-thinned monthly=12';
   expect(await command(thin)).toContain('the rule would change');

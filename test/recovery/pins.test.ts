@@ -1,4 +1,4 @@
-import { globSync } from 'node:fs';
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { runCli } from '../cli/run-cli.ts';
@@ -55,4 +55,45 @@ test('a backup that was pinned before a restore is restored after its epoch has 
     return isSurveyed && warnings.every(({ code }) => !code.startsWith('archive'));
   });
   expect(trial.story().join('\n')).toContain('keeps its own rule monthly=12');
+});
+
+test('a pin that only the copy has is restored, and a scheduled test finds its later damage', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  const copy = join(trial.directory, 'copy');
+  const args = [`--archive=${trial.archive}`, `--archive-copy=${copy}`];
+  trial.start(...args);
+  const clients = await trial.startClients();
+  await clients.awaitWrites(20);
+  await clients.stop();
+  const pinned = await keysOf((await trial.members())[0]);
+  const { name } = JSON.parse(await trial.command('backup', 'now', '--json'));
+  await until(
+    'the backup to be pinned in the copy',
+    PHASE_MS_MAX,
+    async () => (await runCli(['backup', 'pin', 'before', name, `--archive=${copy}`])).code === 0,
+  );
+  await trial.command('restore', '--into-cluster', '--to=head', '--yes');
+  await trial.recovered(2);
+  await trial.command('backup', 'now');
+  outputOf(
+    await runCli(['backup', 'prune', '--keep=0', '--keep-fulls=1', '--yes', `--archive=${trial.archive}`]),
+  );
+  expect(globSync('epochs/00000001/fulls/*/data', { cwd: trial.archive })).toEqual([]);
+
+  await trial.command('restore', '--into-cluster', '--to=pin:before', '--yes');
+  expect((await trial.recovered(3)).reason).toContain(name);
+  expect(await keysOf((await trial.members())[0])).toEqual(pinned);
+  await trial.command('backup', 'now');
+  for (const place of [trial.archive, copy])
+    outputOf(await runCli(['backup', 'verify', `--archive=${place}`]));
+
+  await trial.scheduler().stop();
+  const data = join(copy, `epochs/00000001/fulls/${name}/data`);
+  writeFileSync(data, readFileSync(data).reverse());
+  trial.start(...args, '--archive-verify-schedule=* * * * *');
+  await trial.members();
+  await until('a warning about the pinned backup', 3 * PHASE_MS_MAX, async () => {
+    const { warnings } = await trial.scheduler().view();
+    return warnings.some(({ message }) => message.includes(`${name} has failed its last scheduled test`));
+  });
 });

@@ -12,6 +12,8 @@ export interface VerificationOptions {
   /** `null` disables scheduled verification. */
   readonly schedule: Schedule | null;
   readonly run: (signal: AbortSignal) => Promise<ArchiveVerification>;
+  /** Tests some thinned and pinned backups, and stores the results itself. */
+  readonly runOld?: (signal: AbortSignal) => Promise<void>;
 }
 
 export interface RestoreTesterOptions {
@@ -132,7 +134,7 @@ export class RestoreTester {
     }
   }
 
-  async #test({ schedule, run }: VerificationOptions, signal: AbortSignal): Promise<void> {
+  async #test({ schedule, run, runOld }: VerificationOptions, signal: AbortSignal): Promise<void> {
     const { clock, logger, onFailure } = this.#options;
     try {
       const { lost, ...result } = await run(signal);
@@ -142,6 +144,11 @@ export class RestoreTester {
       const tests = withTest(this.#record.tests, { atMs, full: null, ...result });
       this.#record = { ...this.#record, tests, countedFromMs: schedule && atMs, obstacle: null };
       if (problem !== undefined) onFailure(problem, lost && { reason: 'lost', ...lost });
+      else if (runOld !== undefined) {
+        // That can take hours, and a restart meanwhile must not lose this result.
+        await this.sync();
+        await runOld(signal);
+      }
     } catch (error) {
       if (signal.aborted) return;
       this.#record = { ...this.#record, obstacle: describeError(error) };

@@ -16,13 +16,13 @@ import { beginCopiedEpoch, type CopierOptions } from './epoch-copier.ts';
 
 /** Makes the copy keep at least what the original keeps, and returns the pins that came from there. */
 export async function copyRetention(
-  { from, to, onDamage }: CopierOptions,
+  { from, to, onDamage, policy }: CopierOptions,
   signal: AbortSignal,
 ): Promise<readonly Pin[]> {
   try {
     const theirs = await readRetention(from, signal);
     if (theirs.version === 0) return [];
-    const { pins } = await changeRetention(to, (ours) => merged(ours, theirs), signal);
+    const { pins } = await changeRetention(to, (ours) => merged(ours, theirs, policy), signal);
     return pins.filter((pin) => hasPin(theirs.pins, pin));
   } catch (error) {
     // The backups must be copied all the same.
@@ -32,14 +32,14 @@ export async function copyRetention(
   }
 }
 
-/** The copy gives up only what an operator has given up. */
-function merged(ours: Retention, theirs: Retention): Retention {
+/** Whoever shortens the original's rule has not seen what that would delete in the copy (rule H3). */
+function merged(ours: Retention, theirs: Retention, policy: CopierOptions['policy']): Retention {
   const { pins, unpinned } = withoutPins(ours, (pin) => hasPin(theirs.unpinned, pin));
-  const isConfirmed = theirs.confirmedAtMs > ours.confirmedAtMs;
+  const configured = policy && { keepFulls: policy.keepFulls, keepMs: policy.keepMs };
   return {
-    thinning: isConfirmed ? theirs.thinning : longerOf(ours.thinning, theirs.thinning),
+    thinning: longerOf(ours.thinning, theirs.thinning),
     confirmedAtMs: Math.max(ours.confirmedAtMs, theirs.confirmedAtMs),
-    window: ours.window ?? theirs.window,
+    window: ours.window ?? configured ?? theirs.window,
     pins: [...pins, ...theirs.pins.filter((pin) => !hasPin([...pins, ...unpinned], pin))],
     unpinned,
   };

@@ -8,6 +8,7 @@ import { byRevision, FINAL_FULL_REASON, type Full, lossOfData, revisionOf, scanF
 import { findLogEnd } from '../log/log-end.ts';
 import { isUnread } from '../store/unreadable-parts.ts';
 import { paced, type Rest } from '../upkeep/pace.ts';
+import type { RetentionPolicy } from '../upkeep/retention-policy.ts';
 import type { VerifyProgress } from '../upkeep/verify.ts';
 import { CopiedLog } from './copied-log.ts';
 import { copyFull } from './copy-full.ts';
@@ -25,6 +26,8 @@ export interface CopierOptions {
   readonly onFull?: (full: Full) => void;
   /** Paces the full backups of an epoch, except while the log waits for them. */
   readonly rest?: ((epoch: number) => Promise<void>) | undefined;
+  /** What a scheduler keeps in the copy. Without it, a new copy gets the original's period. */
+  readonly policy?: RetentionPolicy | undefined;
   /** A scheduler writes the CAs' keys to each place itself. */
   readonly skipsKeys?: true;
 }

@@ -11,9 +11,11 @@ import { createHash } from 'node:crypto';
  *     epochs/<epoch>/fulls/<full>/full.json       the backup's metadata, which marks the backup as complete
  *     epochs/<epoch>/fulls/<full>/thinned         empty; marks a backup that is kept without the log after it
  *     life.json                                   the scheduler's latest sign of life
+ *     old-tests.json                              the order and the results of the tests of thinned and pinned backups
  *     recoveries/<hash of the ID>.json            the report of a recovery
- *     retention/<version>.json                    the rule for thinning and the pins
+ *     retention/<version>.json                    the retention period, the rule for thinning and the pins
  *     tests.json                                  the results of the last test restores
+ *     thinned.json                                the backups that the rule for thinning keeps
  *     tls/keys                                    the CAs' keys and the list of certificates, encrypted
  *     tls/keys-<hash>                             an earlier version that may be the last copy of a CA
  *
@@ -22,6 +24,8 @@ import { createHash } from 'node:crypto';
 export const ARCHIVE_KEY = 'archive.json';
 export const LIFE_KEY = 'life.json';
 export const TESTS_KEY = 'tests.json';
+export const OLD_TESTS_KEY = 'old-tests.json';
+export const THINNED_LIST_KEY = 'thinned.json';
 export const TLS_KEY = 'tls/keys';
 export const EPOCHS_PREFIX = 'epochs/';
 export const REPORTS_PREFIX = 'recoveries/';

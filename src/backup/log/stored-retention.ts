@@ -24,11 +24,14 @@ const count = z.number().int().min(0);
 const pinSchema = z.strictObject({ name: z.string(), epoch: count, full: z.string(), atMs: z.number() });
 export type Pin = z.infer<typeof pinSchema>;
 
+export const thinningSchema = z.strictObject({ daily: count, weekly: count, monthly: count });
+
+/** Release 0.6 stops pruning at a field that it does not know, so anything new belongs in another document. */
 const retentionSchema = z.strictObject({
-  thinning: z.strictObject({ daily: count, weekly: count, monthly: count }),
-  /** When an operator last confirmed the rule, or 0. Only a later confirmation shortens the rule of a copy. */
+  thinning: thinningSchema,
+  /** Only release 0.6 raises it. Its copier shortens the rule of a copy whose value is lower than the original's. */
   confirmedAtMs: z.number(),
-  /** What is kept with its log. It is the default of `backup prune`, and is stored only with a rule. */
+  /** What is kept with its log. It is the default of `backup prune`. */
   window: z.strictObject({ keepFulls: count.min(1), keepMs: count }).nullable(),
   pins: z.array(pinSchema).readonly(),
   /** The last pins that an operator has removed. A copy gives up no pin that is merely absent. */
@@ -72,7 +75,7 @@ export async function readRetention({ store }: Archive, signal: AbortSignal): Pr
   }
 }
 
-/** A backup is thinned only where a rule or a pin is stored, so it shows that their absence is a loss (rule E7). */
+/** A backup is thinned only where this document is stored, so it shows that its absence is a loss (rule E7). */
 export function assertNotLost(
   { store }: Archive,
   { version }: StoredRetention,

@@ -1,7 +1,7 @@
 import { ArchiveError, isDamage } from '../errors.ts';
 import { fullKey, RETENTION_PREFIX } from '../format/object-keys.ts';
 import { type Archive, scanEpochs } from '../log/archive.ts';
-import { FINAL_FULL_REASON, type Full, lossOfData } from '../log/full.ts';
+import { FINAL_FULL_REASON, type Full, lossOfData, revisionOf } from '../log/full.ts';
 import {
   assertNotLost,
   changeRetention,
@@ -12,8 +12,11 @@ import {
   type StoredRetention,
   withoutPins,
 } from '../log/stored-retention.ts';
+import { findAncestry } from '../restore/ancestry.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import { allFulls, findFull } from '../restore/single-backup.ts';
+import { forReading } from '../store/unreadable-parts.ts';
+import { missingThinned } from './thinned-list.ts';
 
 const PINS_MAX = 100;
 
@@ -58,6 +61,36 @@ export async function pinBackup(
   throw new ArchiveError('missing', `full backup ${full.name} was pruned just now`);
 }
 
+/** What was archived after a full backup. A pin keeps no log, so its restore discards this. */
+export interface LaterWrites {
+  /** The number of revisions in the backup's own epoch. */
+  readonly writes: number;
+  readonly epochs: number;
+}
+
+/** Returns `null` if damage hides the end of the backup's epoch. */
+export async function writesAfter(
+  stored: Archive,
+  full: Full,
+  signal: AbortSignal,
+): Promise<LaterWrites | null> {
+  const archive = forReading(stored);
+  const { epoch } = full.document;
+  try {
+    const { head } = await findAncestry(archive, epoch, signal);
+    const { sound, damaged } = await scanEpochs(archive, signal);
+    if (archive.store.unread?.size) return null;
+    const numbers = [...sound.map(({ document }) => document.epoch), ...damaged.map(({ number }) => number)];
+    return {
+      writes: Math.max(0, Number(head - revisionOf(full))),
+      epochs: numbers.filter((number) => number > epoch).length,
+    };
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    return null;
+  }
+}
+
 const refusal = (message: string, hint: string): RestoreError =>
   new RestoreError('bad-target', message, { hint });
 
@@ -88,6 +121,7 @@ export async function checkRetention(
       object: `pin:${name}`,
       problem: `full backup ${full} of pin ${name} is missing`,
     }));
+    problems.push(...(await missingThinned(archive, stored, fulls, signal)));
     return { ...(version > 0 && { retention: { thinning, pins } }), problems };
   } catch (error) {
     if (!isDamage(error)) throw error;

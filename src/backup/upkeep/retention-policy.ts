@@ -109,7 +109,7 @@ export function whatToKeep(
   const stored = held.flatMap(({ full, isStored }) => (isStored ? [full] : []));
   const wayBack = findRollbackBackup(history);
   const named = new Set([
-    ...PERIODS.flatMap((period) => firstsOf(period, stored, policy.thinning ?? NO_THINNING, nowMs)),
+    ...keptByThinning(stored, takenMs, policy.thinning ?? NO_THINNING, nowMs),
     ...held.flatMap(({ full }) => (policy.pins?.some((pin) => isPinOf(pin, full)) ? [full] : [])),
   ]);
   const isOnlyWayBack = wayBack !== null && !kept.has(wayBack) && !named.has(wayBack);
@@ -134,21 +134,23 @@ const NUMBER_OF: Readonly<Record<Period, (ms: number) => number>> = {
 };
 
 /**
- * Returns the first backup of the latest period, and of those before it. Only periods with a backup count, so neither a
- * clock that is ahead nor a pause in the backups uses any up (rule H2).
+ * Returns the first backup of the latest day, week and month, and of those before it. Only periods with a backup count,
+ * so neither a clock that is ahead nor a pause in the backups uses any up (rule H2).
  * @param fulls in the order in which they were taken, so that one with a wrong date displaces none
  */
-function firstsOf(
-  period: Period,
-  fulls: readonly Full[],
+export function keptByThinning<T>(
+  fulls: readonly T[],
+  timeOf: (full: T) => number,
   thinning: Thinning,
   nowMs: number,
-): readonly Full[] {
-  if (thinning[period] === 0) return [];
-  const numbers = fulls.map((full) => NUMBER_OF[period](takenMs(full)));
-  const past = [...new Set(numbers)].filter((number) => number <= NUMBER_OF[period](nowMs));
-  const oldest = past.sort((one, other) => other - one)[thinning[period]] ?? Number.NEGATIVE_INFINITY;
-  return fulls.filter((_, at) => numbers[at] !== numbers[at - 1] && (numbers[at] ?? oldest) >= oldest);
+): readonly T[] {
+  const firsts = PERIODS.filter((period) => thinning[period] > 0).flatMap((period) => {
+    const numbers = fulls.map((full) => NUMBER_OF[period](timeOf(full)));
+    const past = [...new Set(numbers)].filter((number) => number <= NUMBER_OF[period](nowMs));
+    const oldest = past.sort((one, other) => other - one)[thinning[period]] ?? Number.NEGATIVE_INFINITY;
+    return fulls.filter((_, at) => numbers[at] !== numbers[at - 1] && (numbers[at] ?? oldest) >= oldest);
+  });
+  return [...new Set(firsts)];
 }
 
 /**

@@ -34,6 +34,7 @@ import {
   takenMs,
   whatToKeep,
 } from './retention-policy.ts';
+import { listThinned } from './thinned-list.ts';
 
 /** The objects to delete. The plan is shown to the operator as text or JSON. */
 export interface RemovalPlan {
@@ -46,6 +47,8 @@ export interface RemovalPlan {
   /** The snapshot files left behind by full backups that were never completed. */
   readonly leftovers: readonly string[];
   readonly fullsKept: number;
+  /** When the oldest backup was taken that is kept with its log. */
+  readonly logSinceMs?: number;
   /** The backups that lose the log after them now. */
   readonly thinned: readonly RemovedFull[];
   /** The full backup that is kept only to allow rolling back an etcd upgrade, or `null` if none is needed. */
@@ -85,10 +88,11 @@ const NEWEST_SEGMENTS_KEPT = SEGMENTS_LOOKED_BACK + 1;
  * Determines which objects the retention policy would delete, and obeys the place's own rule and pins too. Deletes
  * nothing, and reads only part of the log.
  * @param policy.confirmed the rule with which an operator replaces the stored one
+ * @param policy.storesRule whether the caller stores the rule. Without a stored rule, no backup may be marked as thinned.
  */
 export async function planRemovals(
   archive: Archive,
-  policy: RetentionPolicy & { readonly confirmed?: Thinning | undefined },
+  policy: RetentionPolicy & { readonly confirmed?: Thinning | undefined; readonly storesRule?: boolean },
   nowMs: number,
   signal: AbortSignal,
 ): Promise<RemovalPlan> {
@@ -128,7 +132,8 @@ export async function planRemovals(
     damagedEpochs.every(({ epoch }) => epoch !== document.epoch);
   const sound = epochs.filter(isSound);
   const removed = all.filter((full) => isSound(full) && !keeping.fulls.has(full));
-  const marks = stored.version > 0 || isThinning(policy.confirmed ?? NO_THINNING);
+  const marks = stored.version > 0 || policy.storesRule === true;
+  const withLog = [...keeping.fulls].filter((full) => !full.isThinned && !keeping.alone.includes(full));
   const logs: RemovedSegments[] = [];
   for (const epoch of sound) {
     const segments = await segmentsToRemove(archive, remembering(epoch), epochs, keeping, signal);
@@ -140,6 +145,7 @@ export async function planRemovals(
     epochs: sound.map(({ document }) => document.epoch).filter((epoch) => !keeping.epochs.has(epoch)),
     leftovers,
     fullsKept: all.length - removed.length,
+    ...(withLog.length > 0 && { logSinceMs: Math.min(...withLog.map(takenMs)) }),
     thinned: marks ? keeping.alone.filter((full) => isSound(full) && !full.isThinned).map(toRemovedFull) : [],
     wayBack: keeping.wayBack?.name ?? null,
     held: null,
@@ -286,6 +292,11 @@ export async function removePlanned(
   plan: RemovalPlan,
   { onProgress, signal }: { readonly onProgress?: (removed: number) => void; readonly signal: AbortSignal },
 ): Promise<number> {
+  // First, because the rest of a backup that has lost its data is deleted. But a full disk must not stop the pruning.
+  const isListed = await listThinned(archive, { signal }).then(
+    () => true,
+    () => false,
+  );
   let removed = 0;
   for await (const keys of removalsOf(archive, plan, signal)) {
     for await (const count of removeObjects(archive.store, keys, signal)) {
@@ -295,6 +306,7 @@ export async function removePlanned(
   }
   // Last, because a full disk takes no mark.
   for (const { epoch, name } of plan.thinned) await markThinned(archive, epoch, name, signal);
+  if (!isListed) await listThinned(archive, { signal });
   return removed;
 }
 

@@ -1,10 +1,10 @@
-import { isThinning, longerOf, NO_THINNING, type Thinning } from '../../protocol/options/thinning.ts';
+import { longerOf, NO_THINNING, type Thinning } from '../../protocol/options/thinning.ts';
 import type { Archive } from '../log/archive.ts';
 import { assertNotLost, changeRetention, readRetention, renewRetention } from '../log/stored-retention.ts';
 import { allFulls } from '../restore/single-backup.ts';
 import type { RetentionPolicy } from './retention-policy.ts';
 
-/** Stores a scheduler's rule, which can only lengthen the place's. Returns the rule that then holds. */
+/** Stores a scheduler's period, and its rule, which can only lengthen the place's. Returns the rule that then holds. */
 export async function lengthenRule(
   archive: Archive,
   { thinning: asked = NO_THINNING, keepFulls, keepMs }: RetentionPolicy,
@@ -12,7 +12,6 @@ export async function lengthenRule(
 ): Promise<Thinning> {
   const before = await readRetention(archive, signal);
   await renewRetention(archive, before, signal);
-  if (!isThinning(longerOf(before.thinning, asked))) return NO_THINNING;
   if (before.version === 0) assertNotLost(archive, before, await allFulls(archive, signal));
   const { thinning } = await changeRetention(
     archive,
@@ -25,13 +24,8 @@ export async function lengthenRule(
 /** Stores the rule that an operator has confirmed, whether it is longer or shorter. */
 export async function replaceRule(
   archive: Archive,
-  { thinning, keepFulls, keepMs, atMs }: Required<RetentionPolicy> & { readonly atMs: number },
+  { thinning, keepFulls, keepMs }: Required<RetentionPolicy>,
   signal: AbortSignal,
 ): Promise<void> {
-  const window = isThinning(thinning) ? { keepFulls, keepMs } : null;
-  await changeRetention(
-    archive,
-    (stored) => ({ thinning, window, confirmedAtMs: Math.max(atMs, stored.confirmedAtMs + 1) }),
-    signal,
-  );
+  await changeRetention(archive, () => ({ thinning, window: { keepFulls, keepMs } }), signal);
 }

@@ -9,6 +9,7 @@ import { findAncestry, withAllFulls } from '../restore/ancestry.ts';
 import { type OlderLog, withoutLosses } from '../restore/losses.ts';
 import { rangesIn } from '../restore/restore-plan.ts';
 import { otherUnread } from '../store/unreadable-parts.ts';
+import { failedOldTests } from './old-tests.ts';
 import { type CheckedRetention, checkRetention } from './pins.ts';
 
 /** An overview of an archive for text or JSON output. Building the overview does not read entire logs. */
@@ -95,6 +96,7 @@ export async function surveyArchive(
   }
   const fulls = epochs.flatMap((epoch) => epoch.fulls);
   const { problems: ofRetention, ...retention } = await checkRetention(archive, fulls, signal);
+  const failed = await failedOldTests(archive, fulls, retention.retention?.pins ?? [], signal);
   const { store, id: archiveId, owner } = archive;
   const named = [...problems, ...epochs.flatMap(({ damaged, holes }) => [...damaged, ...holes])];
   return {
@@ -102,7 +104,7 @@ export async function surveyArchive(
     archiveId,
     owner,
     epochs,
-    damaged: [...problems, ...otherUnread(store, named), ...ofRetention],
+    damaged: [...problems, ...otherUnread(store, named), ...ofRetention, ...failed],
     ...retention,
   };
 }

@@ -24,12 +24,17 @@ export function registerCopy(command: Command): void {
     .action(copy);
 }
 
-async function copy(from: string, to: string, flags: CopyFlags): Promise<void> {
+async function copy(from: string, to: string, flags: CopyFlags, command: Command): Promise<void> {
   const [{ copyArchive }, { interruptible }] = await Promise.all([
     import('../../runtime/archive/copy-archive.ts'),
     import('../../runtime/restore/interruptible.ts'),
   ]);
-  const inherited = flags.decrypt === true ? { ...flags, keyFile: undefined } : flags;
+  // A directory's credentials are for its own locations. Its key is never sent, and keeps the copy from being plain.
+  const typed = Object.entries(flags).filter(([name]) => command.getOptionValueSource(name) !== 'config');
+  const inherited = {
+    ...Object.fromEntries(typed),
+    keyFile: flags.decrypt === true ? undefined : flags.keyFile,
+  };
   const target = { ...placeValuesOf(flags, 'to', inherited), archive: to, optionPrefix: '--to-' };
   const progress = progressOn(process.stderr, { isWanted: flags.json !== true });
   const places = { from: { ...flags, archive: from }, to: target };

@@ -1,4 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
+import { countOf } from '../../base/quantities.ts';
+import type { LaterWrites } from '../../runtime/archive/archive-place.ts';
 import { isPinName, timeText } from '../../runtime/history/moments.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { confirm } from '../common/confirm.ts';
@@ -22,13 +24,29 @@ export function registerPins(command: Command): void {
 }
 
 async function pin(name: string, wanted: string, flags: ArchiveFlags): Promise<void> {
-  const { openArchiveToChange, pinBackup } = await import('../../runtime/archive/archive-place.ts');
+  const { openArchiveToChange, pinBackup, writesAfter } = await import(
+    '../../runtime/archive/archive-place.ts'
+  );
   const archive = await openArchiveToChange(flags, { readOnly: false }, never);
   const request = { name, full: wanted === 'latest' ? null : wanted, atMs: createSystemClock().wallMs() };
-  const { name: full, document } = await pinBackup(archive, request, never);
+  const pinned = await pinBackup(archive, request, never);
+  const lacks = await writesAfter(archive, pinned, never);
+  const { name: full, document } = pinned;
   const { epoch, revision, startedAtMs } = document;
   const text = `pin ${name} keeps full backup ${full}: revision ${revision ?? 'unknown'} of ${timeText(startedAtMs)}\n`;
-  printResult(flags, { name, full, epoch, revision, startedAtMs }, () => text);
+  printResult(
+    flags,
+    { name, full, epoch, revision, startedAtMs, lacks },
+    () => `${text}${describeLack(lacks)}\n`,
+  );
+}
+
+function describeLack(lacks: LaterWrites | null): string {
+  if (lacks === null) return 'the archive is damaged, so it is not known how many writes the pin lacks';
+  const { writes, epochs } = lacks;
+  if (writes === 0 && epochs === 0) return 'it has every write that is archived';
+  const others = epochs === 0 ? '' : ` of its epoch, and all writes of ${countOf(epochs, 'later epoch')}`;
+  return `it lacks ${countOf(writes, 'archived write')}${others}; to pin the present state, run \`backup now\` and pin that backup`;
 }
 
 async function unpin(name: string, flags: ArchiveFlags & { readonly yes?: true }): Promise<void> {

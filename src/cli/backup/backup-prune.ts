@@ -4,17 +4,19 @@ import { hasCode } from '../../base/errors.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import {
   formatThinning,
+  isLonger,
   isThinning,
   longerOf,
-  NO_THINNING,
   parseThinning,
   type Thinning,
   thinningKind,
 } from '../../protocol/options/thinning.ts';
 import type { RemovalPlan, RetentionPolicy } from '../../runtime/archive/archive-place.ts';
-import { isDirectory } from '../common/directory-defaults.ts';
+import { timeText } from '../../runtime/history/moments.ts';
+import type { ConfiguredRetention } from '../../runtime/setup/command-defaults.ts';
 import { integerParser, parserOf } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
+import { textOf } from '../common/text-layout.ts';
 import { type ArchiveFlags, addArchiveOptions } from './archive-flags.ts';
 import { progressOn } from './progress.ts';
 
@@ -24,6 +26,7 @@ interface PruneFlags extends ArchiveFlags {
   readonly keepThinned?: string;
   /** How long revisions stay restorable, in milliseconds. */
   readonly keep?: number;
+  readonly forgetMissing?: true;
   readonly yes?: boolean;
 }
 
@@ -52,13 +55,14 @@ export function registerPrune(command: Command): void {
       'Replace the archive’s rule for older backups, such as daily=60,weekly=26,monthly=12, or none',
       parserOf(thinningKind),
     )
+    .option('--forget-missing', 'With --yes: stop reporting the thinned backups that are missing now')
     .option('--yes', 'Delete the backups; this cannot be undone')
     .addHelpText(
       'after',
       `
 The newest revision always stays restorable, and the archive's rule and pins
-hold. With a rule, the scheduler's retention is the default. With --config,
-the default is the longer of that and the directory's retention.`,
+hold. By default, all that the scheduler is set to keep is kept too, whether the
+archive, --config or the environment says so.`,
     )
     .action(prune);
 }
@@ -66,6 +70,8 @@ the default is the longer of that and the directory's retention.`,
 async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: PruneFlags): Promise<void> {
   const {
     describeDamagedEpoch,
+    listThinned,
+    longestOf,
     openArchiveToChange,
     planRemovals,
     readRetention,
@@ -74,17 +80,29 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
   } = await import('../../runtime/archive/archive-place.ts');
   const { createSystemClock } = await import('../../runtime/machine/clock.ts');
   const archive = await openArchiveToChange(flags, { readOnly: !yes }, never);
-  const [stored, atMs] = [await readRetention(archive, never), createSystemClock().wallMs()];
+  const stored = await readRetention(archive, never);
+  const atMs = createSystemClock().wallMs();
   const confirmed = (keepThinned && parseThinning(keepThinned)) || undefined;
-  const defaults = await defaultsOf(flags, stored.window, keep !== undefined);
+  const configured = await configuredFor(flags, keep !== undefined);
+  // Earlier releases kept the usual period wherever no rule was stored, and their users may rely on that.
+  const replacesUsual = configured.isComplete || (stored.window !== null && isThinning(stored.thinning));
+  const defaults = longestOf([configured, stored.window ?? configured, ...(replacesUsual ? [] : [USUAL])]);
   const window = { keepFulls: keepFulls ?? defaults.keepFulls, keepMs: keep ?? defaults.keepMs };
-  const thinning = longerOf(stored.thinning, defaults.thinning ?? NO_THINNING);
-  const plan = await planRemovals(archive, { ...window, thinning, confirmed }, atMs, never);
+  const thinning = longerOf(stored.thinning, configured.thinning);
+  const storesRule = confirmed !== undefined || isLonger(thinning, stored.thinning);
+  const plan = await planRemovals(archive, { ...window, thinning, confirmed, storesRule }, atMs, never);
   const isJson = flags.json === true;
   if (!isJson) {
     for (const damaged of plan.damagedEpochs) process.stdout.write(`${describeDamagedEpoch(damaged)}\n`);
-    const rule = confirmed === undefined ? { ...stored, thinning } : stored;
-    process.stdout.write(renderRule(rule, confirmed, yes) + renderPlan(plan, window.keepMs, yes));
+    if (confirmed !== undefined)
+      process.stdout.write(renderChange(stored.thinning, confirmed, configured.thinning, yes));
+    else if (isThinning(thinning))
+      process.stdout.write(`older backups are thinned: ${formatThinning(thinning)}\n`);
+    if (stored.pins.length > 0)
+      process.stdout.write(`${countOf(stored.pins.length, 'pin')} will be obeyed\n`);
+    if (flags.forgetMissing)
+      process.stdout.write(`missing thinned backups ${yes ? 'are' : 'would be, with --yes,'} forgotten\n`);
+    process.stdout.write(renderPlan(plan, periodOf(plan, window.keepMs, atMs), yes));
   }
   const progress = progressOn(process.stderr, { isWanted: !isJson });
   const onProgress = (done: number): void => {
@@ -92,8 +110,10 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
   };
   let removedObjects = 0;
   if (yes) {
-    const store = async (): Promise<void> =>
-      confirmed && (await replaceRule(archive, { ...window, thinning: confirmed, atMs }, never));
+    const rule = confirmed === undefined ? { ...defaults, thinning } : { ...window, thinning: confirmed };
+    const store = async (): Promise<void> => {
+      if (storesRule) await replaceRule(archive, rule, never);
+    };
     // A full disk takes the rule only once there is room.
     const isStored = await store().then(
       () => true,
@@ -103,40 +123,51 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
       progress.end(),
     );
     if (!isStored) await store();
+    if (flags.forgetMissing) await listThinned(archive, { forgetsMissing: true, signal: never });
   }
   if (isJson) process.stdout.write(`${prettyJson({ ...plan, removedObjects })}\n`);
   else if (yes) process.stdout.write(`${countOf(removedObjects, 'object')} deleted\n`);
 }
 
-async function defaultsOf(
-  { config, archive }: PruneFlags,
-  stored: RetentionPolicy | null,
-  isPeriodTyped: boolean,
-): Promise<RetentionPolicy> {
-  if (!config) return stored ?? USUAL;
-  const { fileRetention, retentionDefaults } = await import('../../runtime/setup/command-defaults.ts');
-  if (isDirectory(config)) return await retentionDefaults(config, archive, stored, USUAL);
-  // ETCD_MESOS_CONFIG may name a file that only the scheduler's user can read.
-  return isPeriodTyped ? (stored ?? USUAL) : await fileRetention(config, stored ?? USUAL);
+async function configuredFor(flags: PruneFlags, isPeriodTyped: boolean): Promise<ConfiguredRetention> {
+  const { configuredRetention } = await import('../../runtime/setup/command-defaults.ts');
+  try {
+    return await configuredRetention(flags.config, flags);
+  } catch (error) {
+    // ETCD_MESOS_CONFIG may name a file that only the scheduler's user can read.
+    if (!isPeriodTyped) throw error;
+    return await configuredRetention(undefined, flags);
+  }
 }
 
-function renderRule(
-  { thinning, pins }: { readonly thinning: Thinning; readonly pins: readonly unknown[] },
-  confirmed: Thinning | undefined,
+function renderChange(
+  stored: Thinning,
+  confirmed: Thinning,
+  configured: Thinning,
   isConfirmed: boolean,
 ): string {
-  const pinned = pins.length > 0 ? `${countOf(pins.length, 'pin')} will be obeyed\n` : '';
-  if (confirmed === undefined)
-    return `${isThinning(thinning) ? `older backups are thinned: ${formatThinning(thinning)}\n` : ''}${pinned}`;
-  return (
-    `the rule ${isConfirmed ? 'changes' : 'would change, with --yes,'} from ${formatThinning(thinning)} to ${formatThinning(confirmed)}; ` +
-    `a scheduler with a longer --archive-keep-thinned lengthens it again\n${pinned}`
-  );
+  const lines = [
+    `the rule ${isConfirmed ? 'changes' : 'would change, with --yes,'} from ${formatThinning(stored)} to ${formatThinning(confirmed)}; ` +
+      'a scheduler with a longer --archive-keep-thinned lengthens it again',
+  ];
+  if (isLonger(configured, confirmed))
+    lines.push(
+      `the scheduler’s options still set archive-keep-thinned to ${formatThinning(configured)}, but the typed rule decides what is deleted now`,
+    );
+  if (isLonger(stored, confirmed))
+    lines.push('a copy keeps its longer rule until you prune it in the same way');
+  return textOf(lines);
+}
+
+/** An earlier pruning may have kept less than this one would. */
+function periodOf({ logSinceMs }: RemovalPlan, keepMs: number, nowMs: number): string {
+  const isShorter = logSinceMs !== undefined && logSinceMs > nowMs - keepMs;
+  return isShorter ? `since ${timeText(logSinceMs)}` : `from the last ${formatDuration(keepMs)}`;
 }
 
 function renderPlan(
   { fulls, logs, epochs, leftovers, fullsKept, wayBack, held }: RemovalPlan,
-  keepMs: number,
+  period: string,
   isConfirmed: boolean,
 ): string {
   const sizeBytes = fulls.reduce((sum, full) => sum + full.sizeBytes, 0);
@@ -149,7 +180,7 @@ function renderPlan(
     ...epochs.map((epoch) => `epoch ${epoch}, which will have no backups left`),
     ...leftovers.map((key) => `${key}, left over from an incomplete full backup`),
   ];
-  const kept = `${countOf(fullsKept, 'full backup')} and all revisions from the last ${formatDuration(keepMs)}`;
+  const kept = `${countOf(fullsKept, 'full backup')} and all revisions ${period}`;
   const lines = [
     ...(held === null ? [] : [`keeping all completed backups: ${held}`]),
     ...(wayBack === null
@@ -164,7 +195,7 @@ function renderPlan(
           ...(isConfirmed ? [] : ['nothing was deleted; use --yes to delete']),
         ]),
   ];
-  return lines.map((line) => `${line}\n`).join('');
+  return textOf(lines);
 }
 
 function parseKeep(text: string): number {

@@ -36,7 +36,7 @@ interface Flags extends ArchiveFlags, ApprovalFlags {
 const HASHES_MAX = 16;
 
 const CLUSTER_OPTIONS = 'Restoring the running cluster:';
-const SHARED_OPTIONS = ['to', 'epoch', 'json'];
+const SHARED_OPTIONS = ['to', 'epoch', 'json', 'config'];
 
 /** Registers `etcd-mesos restore`. Only `--into-cluster` needs a scheduler. */
 export function register(command: Command): void {

@@ -1,7 +1,10 @@
 import { statSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { describeError } from '../../base/errors.ts';
+import { hideCredentials } from '../../base/hide-credentials.ts';
+import { printable } from '../../base/printable-text.ts';
 import { dcosMode } from './dcos-mode.ts';
+import { type DirectoryPart, pathOf, useOf } from './directory-uses.ts';
 
 /* With a cluster's directory, a command takes from there what neither a flag nor a variable has set. */
 
@@ -9,7 +12,7 @@ export const configOption = (description: string): Option =>
   new Option('--config <directory>', description).env('ETCD_MESOS_CONFIG');
 
 /** The variable may also name a file that only the scheduler's user can reach, which never concerned other commands. */
-export function isDirectory(name: unknown): name is string {
+function isDirectory(name: unknown): name is string {
   try {
     return typeof name === 'string' && statSync(name).isDirectory();
   } catch {
@@ -20,51 +23,162 @@ export function isDirectory(name: unknown): name is string {
 const optionOf = (command: Command, name: string): Option | undefined =>
   command.options.find((option) => option.attributeName() === name);
 
-const canUseDirectory = (command: Command): boolean =>
-  ['archive', 'tokenFile', 'proxyTokenFile'].some((name) => optionOf(command, name));
+const loadDefaults = () => import('../../runtime/setup/command-defaults.ts');
 
 /** Adds `--config` to the command and its subcommands. */
 export function acceptDirectory(command: Command): void {
   for (const inner of command.commands) acceptDirectory(inner);
-  if (!canUseDirectory(command)) return;
-  command.addOption(configOption('A directory from init, for the options that are not given'));
+  const isGroup = command.commands.length > 0 && command.options.length === 0;
+  if (isGroup || typeof useOf(command) === 'string') return;
+  const option = configOption('A directory from init, for the options that are not given');
+  command.addOption(option.helpGroup('Options:'));
   // Commander asks for mandatory options before any hook runs.
-  for (const event of ['option:config', 'optionEnv:config'])
-    command.on(
-      event,
-      (name: unknown) => isDirectory(name) && optionOf(command, 'archive')?.makeOptionMandatory(false),
-    );
+  const waiveArchive = (): void => void optionOf(command, 'archive')?.makeOptionMandatory(false);
+  command.on('option:config', waiveArchive);
+  command.on('optionEnv:config', (name: unknown) => isDirectory(name) && waiveArchive());
 }
 
-export async function applyDirectory(command: Command): Promise<void> {
-  if (!canUseDirectory(command)) return;
-  const { config, direct, archive } = command.opts<{ config?: string; direct?: true; archive?: string }>();
-  const isTyped = command.getOptionValueSource('config') === 'cli';
-  // These read all options of the scheduler, also from a file.
-  if (direct) return void (isTyped && command.args.push(`--config=${config}`));
-  if (!isDirectory(config))
-    return isTyped ? command.error(`error: --config ${config} is not a directory`) : undefined;
-  const isOpen = (name: string): boolean =>
-    optionOf(command, name) !== undefined && (command.getOptionValueSource(name) ?? 'default') === 'default';
-  const { commandDefaults, proxyDefaults } = await import('../../runtime/setup/command-defaults.ts');
-  if (optionOf(command, 'proxyTokenFile') !== undefined) {
-    for (const [name, text] of Object.entries(await proxyDefaults(config))) {
-      const option = command.options.find(({ long }) => long === `--${name}`);
-      if (option === undefined) command.error(`error: the proxy has no option ${name}, which ${config} sets`);
-      if (!isOpen(option.attributeName())) continue;
-      try {
-        command.setOptionValueWithSource(
-          option.attributeName(),
-          option.parseArg?.(text, undefined),
-          'config',
-        );
-      } catch (error) {
-        command.error(`error: ${name} in ${config} is invalid. ${describeError(error)}`);
-      }
-    }
-    return;
+/** Release 0.6 ran these without a look at ETCD_MESOS_CONFIG, so a directory that cannot be read does not stop them. */
+const RUN_WITHOUT_DIRECTORY = ['backup copy', 'proxy status'];
+
+export async function applyDirectory(running: Command): Promise<void> {
+  const use = useOf(running);
+  if (use === 'as-scheduler') return await noteOverriddenOptions(running);
+  if (typeof use === 'string') return;
+  // Commander gives an option to the outermost command that has it.
+  const command = running.parent !== null && optionOf(running.parent, 'config') ? running.parent : running;
+  const parts = typeof use === 'function' ? use(command) : use;
+  const { config } = command.opts<{ config?: string }>();
+  if (config === undefined) return;
+  if (!isDirectory(config) && !parts.includes('options'))
+    return isTyped(command) ? command.error(`error: --config ${config} is not a directory`) : undefined;
+  try {
+    for (const part of parts) await TAKERS[part](command, config);
+  } catch (error) {
+    if (isTyped(command) || !RUN_WITHOUT_DIRECTORY.includes(pathOf(running))) throw error;
+    note(`ETCD_MESOS_CONFIG is ignored: ${describeError(error)}`);
   }
-  const defaults = await commandDefaults(config, archive, isOpen('scheduler') && dcosMode() === null);
-  for (const [name, value] of Object.entries(defaults))
-    if (value !== undefined && isOpen(name)) command.setOptionValueWithSource(name, value, 'config');
+}
+
+const TAKERS: Readonly<Record<DirectoryPart, (command: Command, directory: string) => Promise<void>>> = {
+  connection: takeConnection,
+  archive: takeArchive,
+  'drill-archive': takeDrillArchive,
+  'two-locations': takeTwoLocations,
+  proxy: takeProxy,
+  options: takeOptions,
+};
+
+async function takeConnection(command: Command, directory: string): Promise<void> {
+  const { connectionDefaults } = await loadDefaults();
+  const service = await dcosMode()?.service();
+  const isFoundHere = service === undefined && isOpen(command, 'scheduler');
+  const { scheduler, tokenFile, frameworkName, etcdPasswordFile } = await connectionDefaults(
+    directory,
+    isFoundHere,
+  );
+  if (service === undefined) offer(command, { scheduler });
+  const isOwn =
+    service === undefined
+      ? command.getOptionValue('scheduler') === scheduler
+      : unrooted(service.name) === unrooted(frameworkName);
+  if (isOwn) offer(command, { etcdPasswordFile });
+  else if (service !== undefined && isTyped(command)) noteOverride(`the service ${service.name}`, directory);
+  if (!process.env['ETCD_MESOS_API_TOKEN'] || !isOpen(command, 'tokenFile')) offer(command, { tokenFile });
+  else if (isTyped(command)) noteOverride('the token in ETCD_MESOS_API_TOKEN', directory);
+}
+
+const unrooted = (service: string): string => service.replace(/^\//, '');
+
+async function takeArchive(command: Command, directory: string): Promise<void> {
+  offer(command, await (await loadDefaults()).archiveDefaults(directory, command.opts()));
+  if (command.getOptionValue('archive') !== undefined) return;
+  const { SetupError } = await import('../../runtime/setup/setup.ts');
+  throw new SetupError('directory-incomplete', `the options in ${directory} name no archive`);
+}
+
+async function takeDrillArchive(command: Command, directory: string): Promise<void> {
+  if (command.getOptionValueSource('archive') === 'env' && command.getOptionValue('scheduler') !== false)
+    command.setOptionValueWithSource('archive', undefined, 'default');
+  offer(command, await (await loadDefaults()).archiveDefaults(directory, command.opts()));
+}
+
+async function takeTwoLocations(command: Command, directory: string): Promise<void> {
+  const [from = '', to = '']: readonly string[] = command.processedArgs;
+  offer(command, await (await loadDefaults()).copyDefaults(directory, { from, to }, command.opts()));
+}
+
+async function takeProxy(command: Command, directory: string): Promise<void> {
+  const values = await (await loadDefaults()).proxyDefaults(directory);
+  // These lead to a cluster also if the file does not have them.
+  const parsed: Record<string, unknown> = {
+    frameworkName: null,
+    master: null,
+    scheduler: null,
+    discoverySrv: null,
+  };
+  for (const [name, text] of Object.entries(values)) {
+    const option = command.options.find(({ long }) => long === `--${name}`);
+    if (option === undefined)
+      command.error(`error: the proxy has no option ${name}, which ${directory} sets`);
+    try {
+      parsed[option.attributeName()] = option.parseArg?.(text, undefined);
+    } catch (error) {
+      if (isOpen(command, option.attributeName()))
+        command.error(`error: ${name} in ${directory} is invalid. ${describeError(error)}`);
+    }
+  }
+  offer(command, parsed);
+}
+
+async function takeOptions(command: Command, config: string): Promise<void> {
+  if (isTyped(command)) command.args.push(`--config=${config}`);
+  await noteOverriddenOptions(command);
+}
+
+async function noteOverriddenOptions({ args: argv }: Command): Promise<void> {
+  const { configFileOf } = await import('../../protocol/options/option-sources.ts');
+  const directory = configFileOf({ argv, environment: {} });
+  if (!isDirectory(directory)) return;
+  const { overriddenOptions } = await loadDefaults();
+  // The command reads the same options next, and reports what is wrong with them.
+  const flags = await overriddenOptions({ argv, environment: process.env }).catch(() => []);
+  for (const flag of flags) noteOverride(`${flag} from the environment`, directory);
+}
+
+const isTyped = (command: Command): boolean => command.getOptionValueSource('config') === 'cli';
+
+const isOpen = (command: Command, name: string): boolean =>
+  (command.getOptionValueSource(name) ?? 'default') === 'default';
+
+/** The options that say which cluster a command acts on. None has a secret as its value. */
+const NAMING = [
+  'scheduler',
+  'tokenFile',
+  'archive',
+  'frameworkName',
+  'master',
+  'discoverySrv',
+  'proxyTokenFile',
+];
+
+/** Sets the options that are open. Says so if the environment keeps a typed `--config` from naming the cluster. */
+function offer(command: Command, values: object): void {
+  for (const [name, value] of Object.entries(values)) {
+    const option = optionOf(command, name);
+    if (option === undefined) continue;
+    if (value != null && isOpen(command, name)) command.setOptionValueWithSource(name, value, 'config');
+    const used = String(command.getOptionValue(name));
+    const isOverridden = command.getOptionValueSource(name) === 'env' && used !== String(value);
+    if (isOverridden && isTyped(command) && NAMING.includes(name))
+      noteOverride(`${option.long} ${used} from ${option.envVar}`, command.getOptionValue('config'));
+  }
+}
+
+function noteOverride(used: string, directory: string): void {
+  note(`using ${hideCredentials(used)}, which overrides --config ${directory}`);
+}
+
+function note(text: string): void {
+  process.stderr.write(`Note: ${printable(text)}\n`);
 }

@@ -29,7 +29,7 @@ export interface PlaceAccess {
   readonly limits: Partial<ArchiverLimits>;
   /** Removes the backups that are old at `confirmedMs`. If `null`, all backups are kept. */
   readonly retain: ((archive: Archive, confirmedMs: number, signal: AbortSignal) => Promise<void>) | null;
-  /** What `retain` keeps. Its rule for thinning is stored in the place. */
+  /** What `retain` keeps. It is stored in the place, for whoever else prunes it. */
   readonly policy?: RetentionPolicy;
   /** Verifies a new full backup. */
   readonly testRestore: ArchiverOptions['testRestore'];
@@ -38,6 +38,8 @@ export interface PlaceAccess {
     /** If `null`, verification runs only on request. */
     readonly schedule: Schedule | null;
     readonly run: (archive: Archive, signal: AbortSignal, rest?: Rest) => Promise<ArchiveVerification>;
+    /** Tests the thinned and pinned backups whose turn it is. */
+    readonly runOld?: (archive: Archive, signal: AbortSignal, rest?: Rest) => Promise<void>;
   } | null;
 }
 

@@ -73,8 +73,9 @@ export class CopyFollower {
     const rest = async (epoch: number): Promise<void> => {
       if (epoch === passes.newest?.record.epoch.number) await pace?.rest();
     };
+    const { policy } = this.#keeper.place.access;
     const copier = new Copier(
-      { from, to, clock, ids, onFull, rest: pace && rest, onDamage: this.#onDamage, skipsKeys: true },
+      { from, to, clock, ids, policy, onFull, rest: pace && rest, onDamage: this.#onDamage, skipsKeys: true },
       signal,
     );
     this.#copier = copier;

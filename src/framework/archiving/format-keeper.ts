@@ -12,6 +12,7 @@ import { findBounds } from '../../backup/log/log-search.ts';
 import { paced } from '../../backup/upkeep/pace.ts';
 import { Packer } from '../../backup/upkeep/packer.ts';
 import { lengthenRule } from '../../backup/upkeep/stored-rule.ts';
+import { listThinned } from '../../backup/upkeep/thinned-list.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { HOUR_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
@@ -126,6 +127,7 @@ export class FormatKeeper {
           'only `etcd-mesos backup prune --keep-thinned` shortens it',
         );
       this.#reportedRule = rule;
+      await listThinned(archive, { signal });
     } catch (error) {
       // The survey reports it, and packing must go on.
       if (!isDamage(error)) throw error;

@@ -170,6 +170,11 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
           passes.whileCalm(signal, (within) =>
             verification.run(paced(archive, pace?.rest), within, pace?.rest),
           ),
+        runOld: (signal) =>
+          passes.whileCalm(
+            signal,
+            async (within) => await verification.runOld?.(paced(archive, pace?.rest), within, pace?.rest),
+          ),
       },
     };
   }

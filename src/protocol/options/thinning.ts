@@ -18,6 +18,17 @@ export const longerOf = (one: Thinning, other: Thinning): Thinning => ({
   monthly: Math.max(one.monthly, other.monthly),
 });
 
+/** The longest rule that keeps only what both keep. */
+export const shorterOf = (one: Thinning, other: Thinning): Thinning => ({
+  daily: Math.min(one.daily, other.daily),
+  weekly: Math.min(one.weekly, other.weekly),
+  monthly: Math.min(one.monthly, other.monthly),
+});
+
+/** Whether `one` is longer for any period. */
+export const isLonger = (one: Thinning, other: Thinning): boolean =>
+  PERIODS.some((period) => one[period] > other[period]);
+
 export function formatThinning(rule: Thinning): string {
   return PERIODS.flatMap((period) => (rule[period] > 0 ? `${period}=${rule[period]}` : [])).join() || 'none';
 }

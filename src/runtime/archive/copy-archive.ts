@@ -2,12 +2,13 @@ import path from 'node:path';
 import { Copier } from '../../backup/copy/copier.ts';
 import type { CopierOptions } from '../../backup/copy/epoch-copier.ts';
 import { openCopy } from '../../backup/copy/open-copy.ts';
-import { ArchiveError } from '../../backup/errors.ts';
+import { ArchiveError, isDamage } from '../../backup/errors.ts';
 import type { ArchiveFormat } from '../../backup/format/documents.ts';
 import { ARCHIVE_KEY } from '../../backup/format/object-keys.ts';
 import { findAncestry } from '../../backup/restore/ancestry.ts';
 import { lastRestorable } from '../../backup/restore/restore-plan.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
+import { listThinned } from '../../backup/upkeep/thinned-list.ts';
 import { PLACE_OPTIONS } from '../../protocol/stores/place-options.ts';
 import { schemeOf } from '../../protocol/stores/store-kinds.ts';
 import { createSystemClock } from '../machine/clock.ts';
@@ -86,6 +87,9 @@ export async function copyArchive(
   } finally {
     await copier.close();
   }
+  await listThinned(to, { signal }).catch((error: unknown) =>
+    isDamage(error) ? problems.add(error.message) : Promise.reject(error),
+  );
   const last = copier.current && (await lastRestorable(to, await findAncestry(to, null, signal), signal));
   return {
     from: from.store.place,

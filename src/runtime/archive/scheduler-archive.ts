@@ -1,13 +1,14 @@
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import type { Archive } from '../../backup/log/archive.ts';
-import type { Full } from '../../backup/log/full.ts';
+import { type Full, verifyFull } from '../../backup/log/full.ts';
 import { testRestore } from '../../backup/restore/recovery-restore.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import type { RestoreOptions } from '../../backup/restore/restore-options.ts';
 import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
 import type { ArchiveKey } from '../../backup/store/sealing.ts';
+import { type TestOfFull, testOldBackups } from '../../backup/upkeep/old-tests.ts';
 import type { Rest } from '../../backup/upkeep/pace.ts';
 import { cautiousClock, retain } from '../../backup/upkeep/retention.ts';
 import { verifyNewest } from '../../backup/upkeep/scheduled-verification.ts';
@@ -129,6 +130,8 @@ function upkeepOf(
           async (work) => await verifyNewest(archive, { work, nowMs: clock.wallMs(), signal }),
           rest,
         ),
+      runOld: async (archive, signal, rest) =>
+        await testOldBackups(archive, oldTestIn(path.join(stateDir, newest), signal, rest), signal),
     },
     testRestore: async (archive, full, signal, onProgress) =>
       await testRestoreIn(path.join(stateDir, fulls), archive, full, { signal, onProgress }),
@@ -189,6 +192,19 @@ async function testRestoreIn(
     if (!(error instanceof RestoreError)) throw error;
     return describeError(error);
   }
+}
+
+/** An old backup may be larger than the disk, which is sized for today's data. Then only its checksums are compared. */
+function oldTestIn(directory: string, signal: AbortSignal, rest: Rest | undefined): TestOfFull {
+  return async (archive, full) => {
+    const test = async (work: WorkDirectory): Promise<string | null> => {
+      const hasRoom = (await freeBytesAt(directory)) >= full.document.sizeBytes + SPARE_BYTES;
+      if (hasRoom) return await testRestore(archive, full, { work, signal });
+      await verifyFull(archive, full, signal);
+      return null;
+    };
+    return await workIn(directory, test, rest);
+  };
 }
 
 /**

@@ -1,80 +1,173 @@
 import { existsSync } from 'node:fs';
+import { realpath } from 'node:fs/promises';
 import path from 'node:path';
 import { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
 import { withTls } from '../../base/http-address.ts';
 import { urlOf } from '../../protocol/launch.ts';
-import { givenOptions } from '../../protocol/options/option-sources.ts';
-import type { SchedulerOptions } from '../../protocol/options/options.ts';
-import type { PlacePrefix } from '../../protocol/stores/place-options.ts';
+import { givenOptions, type OptionInputs } from '../../protocol/options/option-sources.ts';
+import {
+  type GivenOptions,
+  type OptionKey,
+  optionSpec,
+  type SchedulerOptions,
+} from '../../protocol/options/options.ts';
+import {
+  PLACE_OPTIONS,
+  type PlacePrefix,
+  type PlaceValues,
+  placeValuesOf,
+  prefixed,
+} from '../../protocol/stores/place-options.ts';
+import { isPath, schemeOf } from '../../protocol/stores/store-kinds.ts';
+import type { ArchiveLocation } from '../archive/archive-place.ts';
 import { placeOf, policyOf } from '../archive/scheduler-places.ts';
 import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
-import { readJson } from '../scheduler/config-file.ts';
-import { ADMIN_TOKEN_FILE, PROXY_FILE, PROXY_FOLDER, type Values } from './directory-options.ts';
+import { isDirectory, readConfigFile, readJson } from '../scheduler/config-file.ts';
+import {
+  ADMIN_TOKEN_FILE,
+  isValues,
+  PROXY_FILE,
+  PROXY_FOLDER,
+  type Values,
+  valuesOf,
+} from './directory-options.ts';
 import { readSetup, readValues, SetupError } from './setup.ts';
 
 const MASTER_TIMEOUT_MS = 5_000;
 
-/**
- * Returns the flags of an operator's command, by their names in code.
- * @param archive the place that the user has named. Only the cluster's own places get its keys and credentials.
- */
-export async function commandDefaults(
+interface ConnectionDefaults extends Pick<SchedulerOptions, 'frameworkName' | 'etcdPasswordFile'> {
+  readonly scheduler: string;
+  readonly tokenFile: string;
+}
+
+/** @param mayAskMaster whether to look for a scheduler that runs on another host */
+export async function connectionDefaults(
   directory: string,
-  archive: string | undefined,
-  needsScheduler: boolean,
-): Promise<Values> {
+  mayAskMaster: boolean,
+): Promise<ConnectionDefaults> {
   const { options } = await readSetup(directory);
-  if (options.archive === null)
-    throw new SetupError('directory-incomplete', `the options in ${directory} name no archive`);
-  const named = archive ?? options.archive;
-  const own = ownPlaceAt(named, options);
   return {
-    ...(own && placeOf(named, options, own)),
-    tokenFile: process.env['ETCD_MESOS_API_TOKEN'] ? undefined : path.resolve(directory, ADMIN_TOKEN_FILE),
-    scheduler: needsScheduler ? await schedulerUrlOf(options) : undefined,
+    frameworkName: options.frameworkName,
+    etcdPasswordFile: options.etcdPasswordFile,
+    scheduler: mayAskMaster ? await schedulerUrlOf(options) : localUrlOf(options),
+    tokenFile: path.resolve(directory, ADMIN_TOKEN_FILE),
   };
 }
 
-const OWN_PLACES = ['archive', 'archiveCopy'] as const;
-
-function ownPlaceAt(location: string, options: SchedulerOptions): PlacePrefix | undefined {
-  const { archive } = placeOf(location, options);
-  return OWN_PLACES.find(
-    (key) => options[key] !== null && placeOf(options[key], options).archive === archive,
-  );
-}
-
-/**
- * Returns what a command keeps at a location unless a value is typed.
- * @param stored what the location itself stores, if anything
- * @param usual what holds where neither the location nor the directory says anything
- */
-export async function retentionDefaults(
-  directory: string,
-  location: string,
-  stored: RetentionPolicy | null,
-  usual: RetentionPolicy,
-): Promise<RetentionPolicy> {
+/** Returns the directory's archive, and the key and credentials for the location that the command will open. */
+export async function archiveDefaults(directory: string, given: Partial<ArchiveLocation>): Promise<Values> {
   const { options } = await readSetup(directory);
-  const own = ownPlaceAt(location, options);
-  // Another name may lead to either of the cluster's own locations, through a link or a second mount.
-  if (own === undefined)
-    return longestOf([stored ?? usual, ...OWN_PLACES.map((key) => policyOf(options, key))]);
-  const set = policyOf(options, own);
-  return stored === null ? set : longestOf([stored, set]);
+  const archive = given.archive ?? options.archive;
+  if (archive === null) return {};
+  return { ...(await accessTo({ ...given, archive }, options)), archive: options.archive };
 }
 
-/** Lengthens a policy by what a scheduler's options file sets. Rejects if the file cannot be read (rule E7). */
-export async function fileRetention(name: string, least: RetentionPolicy): Promise<RetentionPolicy> {
-  const given = givenOptions({ argv: [], environment: {}, file: { name, content: await readJson(name) } });
+/** Returns the flags of `backup copy`, by their names in code. */
+export async function copyDefaults(
+  directory: string,
+  { from, to }: { readonly from: string; readonly to: string },
+  given: PlaceValues & { readonly decrypt?: true },
+): Promise<Values> {
+  const { options } = await readSetup(directory);
+  const target = await accessTo({ ...placeValuesOf(given, 'to'), archive: to }, options);
+  return {
+    ...(await accessTo({ ...given, archive: from }, options)),
+    ...Object.fromEntries(PLACE_OPTIONS.map(({ key }) => [prefixed('to', key), target[key]])),
+    ...(given.decrypt && { toKeyFile: undefined }),
+  };
+}
+
+/** Only the cluster's own locations get its keys and credentials. */
+async function accessTo(location: ArchiveLocation, options: SchedulerOptions): Promise<PlaceValues> {
+  const [own] = await ownPlacesAt(location, options);
+  return own === undefined ? {} : placeOf(location.archive, options, own);
+}
+
+const OWN_PLACES: readonly PlacePrefix[] = ['archive', 'archiveCopy'];
+
+/** Returns both if their buckets have one name, and the location names no server. */
+async function ownPlacesAt(
+  location: ArchiveLocation,
+  options: SchedulerOptions,
+): Promise<readonly PlacePrefix[]> {
+  const { archive } = placeOf(location.archive, options);
+  // The links of the cluster's own paths are not followed, because one of those mounts may hang.
+  const names = isPath(archive) ? [archive, await realpath(archive).catch(() => archive)] : [archive];
+  const servers = PLACE_OPTIONS.filter(
+    ({ key, scheme, namesServer }) =>
+      namesServer && scheme === schemeOf(archive) && location[key] !== undefined,
+  );
+  return OWN_PLACES.filter((place) => {
+    if (options[place] === null) return false;
+    const own = placeOf(options[place], options, place);
+    return (
+      names.some((name) => isSame(name, own.archive)) &&
+      servers.every(({ key }) => isSame(location[key], own[key]))
+    );
+  });
+}
+
+const isSame = (one: unknown, other: unknown): boolean =>
+  String(one).replace(/\/+$/, '') === String(other).replace(/\/+$/, '');
+
+/** An option that is not set here may be set elsewhere, so its default does not count. */
+function policyIn(given: Partial<GivenOptions>, place: PlacePrefix): RetentionPolicy {
   const options = {
-    archiveKeepFulls: given.archiveKeepFulls ?? least.keepFulls,
-    archiveKeepMs: given.archiveKeepMs ?? least.keepMs,
+    archiveKeepFulls: given.archiveKeepFulls ?? 1,
+    archiveKeepMs: given.archiveKeepMs ?? 0,
     archiveCopyKeepMs: given.archiveCopyKeepMs ?? null,
     archiveKeepThinned: given.archiveKeepThinned ?? null,
   };
-  return longestOf([least, ...OWN_PLACES.map((key) => policyOf(options, key))]);
+  return policyOf(options, place);
+}
+
+/** What a scheduler's options say to keep at a location. */
+export interface ConfiguredRetention extends Required<RetentionPolicy> {
+  /** Whether a directory names the location, so that no option of its scheduler is unknown. */
+  readonly isComplete: boolean;
+}
+
+/**
+ * Returns the longest retention that `config` or the environment sets. Rejects if `config` cannot be read (rule E7).
+ * @param config a cluster's directory, or a scheduler's options file
+ */
+export async function configuredRetention(
+  config: string | undefined,
+  location: ArchiveLocation,
+): Promise<ConfiguredRetention> {
+  const variables = Object.entries(process.env).filter(([name]) =>
+    /^ETCD_MESOS_ARCHIVE_(COPY_KEEP|KEEP(_FULLS|_THINNED)?)$/.test(name),
+  );
+  const sources: Partial<GivenOptions>[] = [
+    givenOptions({ argv: [], environment: Object.fromEntries(variables), file: null }),
+  ];
+  let own: readonly PlacePrefix[] = [];
+  if (config && (await isDirectory(config))) {
+    const { options } = await readSetup(config);
+    sources.push(options);
+    own = await ownPlacesAt(location, options);
+  } else if (config) {
+    sources.push(
+      givenOptions({ argv: [], environment: {}, file: { name: config, content: await readJson(config) } }),
+    );
+  }
+  // Another name may lead to either of the cluster's own locations, through a second mount.
+  const places = own.length > 0 ? own : OWN_PLACES;
+  const policies = sources.flatMap((given) => places.map((place) => policyIn(given, place)));
+  return { ...longestOf(policies), isComplete: own.length > 0 };
+}
+
+const NAMING: readonly OptionKey[] = ['frameworkName', 'masterUrls', 'zkState', 'stateDir', ...OWN_PLACES];
+
+/** Returns the scheduler's flags, with their values, by which the environment names another cluster than `--config`. */
+export async function overriddenOptions(inputs: Omit<OptionInputs, 'file'>): Promise<readonly string[]> {
+  const file = await readConfigFile(inputs);
+  const used = valuesOf(givenOptions({ ...inputs, file }));
+  const configured = valuesOf(givenOptions({ ...inputs, environment: {}, file }));
+  return NAMING.map((key) => optionSpec(key).name)
+    .filter((name) => used[name] !== configured[name])
+    .map((name) => `--${name} ${used[name]}`);
 }
 
 export function localUrlOf({ listen, port, tls }: SchedulerOptions): string {
@@ -103,10 +196,17 @@ async function schedulerUrlOf(options: SchedulerOptions): Promise<string> {
 export const proxyFolderOf = (directory: string): string =>
   path.resolve(directory, existsSync(path.join(directory, PROXY_FILE)) ? '' : PROXY_FOLDER);
 
-/** Returns the flags of the proxy, as they are typed. */
+/** Returns the flags of the proxy, as they are typed. A value that is `null` or empty is not set. */
 export async function proxyDefaults(directory: string): Promise<Readonly<Record<string, string>>> {
   const folder = proxyFolderOf(directory);
-  const values = Object.entries(await readValues(path.join(folder, PROXY_FILE)));
+  const file = path.join(folder, PROXY_FILE);
+  const values = Object.entries(await readValues(file)).filter(([, value]) => String(value ?? '') !== '');
+  const [nested] = values.find(([, value]) => [value].flat().some(isValues)) ?? [];
+  if (nested !== undefined)
+    throw new SetupError(
+      'directory-incomplete',
+      `${nested} in ${file} must be text, a number or a list of these`,
+    );
   return Object.fromEntries(
     values.map(([name, value]) => [
       name,

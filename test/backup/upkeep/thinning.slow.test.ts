@@ -3,21 +3,31 @@ import { openBackend } from '../../../src/backup/backend/backend.ts';
 import { databaseIn } from '../../../src/backup/backend/snapshot-file.ts';
 import { Copier } from '../../../src/backup/copy/copier.ts';
 import { openCopy } from '../../../src/backup/copy/open-copy.ts';
-import { fullKey, retentionKey } from '../../../src/backup/format/object-keys.ts';
+import { encodeDocument } from '../../../src/backup/format/documents.ts';
+import {
+  fullDataKey,
+  fullKey,
+  retentionKey,
+  THINNED_LIST_KEY,
+} from '../../../src/backup/format/object-keys.ts';
 import { type Archive, listEpochs } from '../../../src/backup/log/archive.ts';
 import { changeRetention, readRetention } from '../../../src/backup/log/stored-retention.ts';
-import { restoreAsRecovery } from '../../../src/backup/restore/recovery-restore.ts';
+import { restoreAsRecovery, testRestore } from '../../../src/backup/restore/recovery-restore.ts';
 import { planRestore } from '../../../src/backup/restore/restore-plan.ts';
 import { parseTarget } from '../../../src/backup/restore/restore-target.ts';
 import { allFulls } from '../../../src/backup/restore/single-backup.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
-import { pinBackup, unpinBackup } from '../../../src/backup/upkeep/pins.ts';
+import { testOldBackups } from '../../../src/backup/upkeep/old-tests.ts';
+import { pinBackup, unpinBackup, writesAfter } from '../../../src/backup/upkeep/pins.ts';
 import { planRemovals, removePlanned } from '../../../src/backup/upkeep/retention.ts';
 import type { RetentionPolicy } from '../../../src/backup/upkeep/retention-policy.ts';
 import { lengthenRule, replaceRule } from '../../../src/backup/upkeep/stored-rule.ts';
 import { surveyArchive } from '../../../src/backup/upkeep/survey.ts';
+import { listThinned } from '../../../src/backup/upkeep/thinned-list.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
 import { DAY_MS, YEAR_MS } from '../../../src/base/duration.ts';
+import type { Place } from '../../../src/framework/archiving/places.ts';
+import { placeWith } from '../../../src/framework/archiving/restore-place.ts';
 import { windowPanel } from '../../../src/framework/page/window-picture.ts';
 import { NO_THINNING } from '../../../src/protocol/options/thinning.ts';
 import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
@@ -150,7 +160,7 @@ describe('a year with three epochs', () => {
         await prune(growing, WINDOW, nowMs);
       },
     });
-    expect(await datesIn(archive)).toEqual(KEPT);
+    expect([await datesIn(archive), await problemsIn(archive)]).toEqual([KEPT, []]);
   });
 
   test('is the same if the pruning fails again and again', async () => {
@@ -206,14 +216,18 @@ describe('a year with three epochs', () => {
 describe('the stored rule', () => {
   const SHORT = { ...WINDOW, thinning: { ...NO_THINNING, monthly: 1 } };
 
-  test('is shortened only by an operator, and then in the copy too', async () => {
+  test('is shortened only by an operator, and only in the place that the operator prunes', async () => {
     const { archive } = await thinned();
     const second = await copy(archive);
     for (const policy of [WINDOW, SHORT]) {
       expect(await lengthenRule(archive, policy, never)).toEqual(RULE.thinning);
       expect(await prune(archive, policy)).toBe(0);
     }
-    await replaceRule(archive, { ...SHORT, atMs: NOW_MS }, never);
+    await replaceRule(archive, SHORT, never);
+    await copy(archive, second.store);
+    await prune(second);
+    expect(await datesIn(second)).toEqual(KEPT);
+    await replaceRule(second, SHORT, never);
     await copy(archive, second.store);
     for (const place of [archive, second]) {
       await prune(place);
@@ -282,6 +296,15 @@ describe('a pin', () => {
     }
   });
 
+  test.for([
+    ['2027-01-15', { writes: 0, epochs: 0 }],
+    ['2027-01-06', { writes: 9, epochs: 0 }],
+    [date, { writes: 11, epochs: 2 }],
+  ] as const)('of %s knows what it lacks', async ([day, lacks]) => {
+    const { archive } = await year();
+    expect(await writesAfter(archive, await pin(archive, 'audit', day), never)).toEqual(lacks);
+  });
+
   test('stays in the copy if the archive loses it', async () => {
     const { archive, objects } = await year();
     await pin(archive, 'audit', date);
@@ -335,4 +358,118 @@ test('without a rule, a clock that is far behind prunes nothing', async () => {
   const { archive } = await year();
   await prune(archive, { keepFulls: 1, keepMs: 30 * DAY_MS });
   expect(await prune(archive, { keepFulls: 1, keepMs: 30 * DAY_MS }, NOW_MS - YEAR_MS)).toBe(0);
+});
+
+describe('a backup that the rule keeps', () => {
+  const missing = (date: string): unknown =>
+    expect.stringMatching(`${on(date).name} of ${date}.* is missing`);
+  function lose(objects: Map<string, unknown>, part: string): void {
+    for (const key of objects.keys()) if (key.includes(part)) objects.delete(key);
+  }
+
+  test.for([
+    ['its folder', on('2026-06-01').name, ['2026-06-01']],
+    ['its data', `${on('2026-06-01').name}/data`, ['2026-06-01']],
+    ['its epoch', 'epochs/00000001/', THINNED.slice(0, 4)],
+    ['its folder, before it is thinned,', on('2027-01-13').name, ['2027-01-13']],
+  ] as const)('is missed when %s is deleted, until it is forgotten', async ([, part, dates]) => {
+    const { archive, objects } = await thinned();
+    lose(objects, part);
+    await prune(archive);
+    await prune(archive);
+    expect(await problemsIn(archive)).toEqual(dates.map(missing));
+    const { problems } = await verifyArchive(archive, { signal: never });
+    expect(problems.map(({ problem }) => problem)).toEqual(dates.map(missing));
+    await listThinned(archive, { forgetsMissing: true, signal: never });
+    expect(await problemsIn(archive)).toEqual([]);
+  });
+
+  test('is missed no longer than the rule would have kept it, even if the rule then grows', async () => {
+    const { archive, objects } = await thinned();
+    lose(objects, on('2027-01-09').name);
+    expect(await problemsIn(archive)).toEqual([missing('2027-01-09')]);
+    const epoch = (await listEpochs(archive, never)).at(-1) ?? expect.fail('no epoch');
+    await fullAt({ archive, epoch }, Number(on('2027-01-15').revision), NOW_MS + DAY_MS);
+    await lengthenRule(archive, { ...WINDOW, thinning: { ...NO_THINNING, daily: 60 } }, never);
+    expect(await problemsIn(archive)).toEqual([]);
+  });
+
+  test('is in a list whose damage is reported, and mended by the next pruning', async () => {
+    const { archive, objects } = await thinned();
+    objects.set(THINNED_LIST_KEY, Buffer.from('{}'));
+    expect(await problemsIn(archive)).toEqual([expect.stringContaining(THINNED_LIST_KEY)]);
+    await prune(archive);
+    expect(await problemsIn(archive)).toEqual([]);
+  });
+});
+
+describe('the scheduled tests', () => {
+  test('get round to every large thinned or pinned backup, a few at a time', async () => {
+    const { archive, objects } = await thinned();
+    await pin(archive, 'audit', '2027-01-14');
+    for (const { name, document } of await allFulls(archive, never))
+      objects.set(fullKey(document.epoch, name), encodeDocument({ ...document, sizeBytes: 8 * 1024 ** 3 }));
+    const tested: string[] = [];
+    const note = (_: Archive, { name }: { readonly name: string }): Promise<null> => {
+      tested.push(name);
+      return Promise.resolve(null);
+    };
+    for (let run = 0; run < 11; run += 1) await testOldBackups(archive, note, never);
+    expect(tested).toEqual([...THINNED, '2027-01-14', '2026-01-01'].map((date) => on(date).name));
+  });
+
+  test('report a changed byte until the backup passes again', async () => {
+    const { archive, objects } = await thinned();
+    const work = createMemoryWorkDirectory();
+    const run = () =>
+      testOldBackups(archive, (place, full) => testRestore(place, full, { work, signal: never }), never);
+    const { epoch, name } = on('2026-03-01');
+    const intact = objects.get(fullDataKey(epoch, name)) ?? expect.fail('no data');
+    objects.set(
+      fullDataKey(epoch, name),
+      Buffer.from(intact.map((byte, at) => (at === 40 ? byte ^ 1 : byte))),
+    );
+    await run();
+    expect(await problemsIn(archive)).toEqual([
+      expect.stringContaining(`${name} has failed its last scheduled test`),
+    ]);
+    objects.set(fullDataKey(epoch, name), intact);
+    await run();
+    expect(await problemsIn(archive)).toEqual([]);
+  });
+});
+
+describe('a restore of the cluster', () => {
+  function placeFor(to: string, archive: Archive, open: () => Promise<Archive>): Promise<Archive> {
+    const archiving = {
+      open: () => Promise.resolve(archive),
+      places: [{ name: 'copy', open } as unknown as Place],
+    };
+    return placeWith(archiving, parseTarget(to), { nowMs: NOW_MS, signal: never });
+  }
+
+  test('reads the copy for what only the copy has', async () => {
+    const { archive } = await year();
+    const { archive: second } = await year();
+    await prune(archive);
+    const { name } = await pin(second, 'audit', '2026-04-10');
+    for (const to of ['pin:audit', name, '2026-06-15T00:00:00Z', String(on('2026-10-09').revision)])
+      expect(await placeFor(to, archive, () => Promise.resolve(second))).toBe(second);
+    for (const to of ['head', on('2027-01-14').name, 'pin:unknown'])
+      expect(await placeFor(to, archive, () => Promise.resolve(second))).toBe(archive);
+  });
+
+  test('does not take the end of the copy for the newest revision', async () => {
+    const { archive, objects } = await year();
+    for (const { epoch, name } of built.backups) objects.delete(fullKey(epoch, name));
+    expect(await placeFor('head', archive, () => Promise.resolve(built.archive))).toBe(archive);
+  });
+
+  test('names a copy that it needs and cannot read', async () => {
+    const away = () => Promise.reject(new ArchiveStoreError('unavailable', 'no answer'));
+    expect(await placeFor('head', built.archive, away)).toBe(built.archive);
+    await expect(placeFor('pin:audit', built.archive, away)).rejects.toThrow(
+      /no pin.*copy cannot be read: no answer/,
+    );
+  });
 });

@@ -1,0 +1,81 @@
+import type { Command } from 'commander';
+
+/** What a command takes from a cluster's directory. None of these is a confirmation (rule H3). */
+export type DirectoryPart =
+  /** The scheduler's address, the admin token, and etcd's root password. */
+  | 'connection'
+  /** The archive's location. The key and credentials of the named location, if it is one of the cluster's own. */
+  | 'archive'
+  /** The same, if there is an archive. ETCD_MESOS_ARCHIVE counts only where no scheduler names the archive. */
+  | 'drill-archive'
+  /** The key and credentials of each of the two arguments, if it is one of the cluster's own locations. */
+  | 'two-locations'
+  /** The options in proxy.json. */
+  | 'proxy'
+  /** All options of the scheduler, which may also be in a file. */
+  | 'options';
+
+export type DirectoryUse =
+  | readonly DirectoryPart[]
+  | ((command: Command) => readonly DirectoryPart[])
+  /** The command parses the scheduler's options, and `--config` is one of them. */
+  | 'as-scheduler'
+  /** The command works on the directory itself, and declares `--config`. */
+  | 'whole'
+  /** The command has no `--config`, because no directory describes what it runs. */
+  | 'none';
+
+const unlessDirect: DirectoryUse = (command) => [command.getOptionValue('direct') ? 'options' : 'connection'];
+const unlessArchiveIsTyped: DirectoryUse = (command) => [
+  command.getOptionValueSource('archive') === 'cli' ? 'archive' : 'connection',
+];
+
+/** A row also holds for the subcommands that have none of their own. */
+export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
+  init: 'whole',
+  start: 'whole',
+  check: 'as-scheduler',
+  permissions: 'as-scheduler',
+  scheduler: 'as-scheduler',
+  status: unlessDirect,
+  diagnostics: unlessDirect,
+  alarm: ['connection'],
+  debug: ['connection'],
+  defragment: ['connection'],
+  endpoints: ['connection'],
+  leader: ['connection'],
+  'move-in': ['connection'],
+  plan: ['connection'],
+  pod: ['connection'],
+  recover: ['connection'],
+  scale: ['connection'],
+  space: ['connection'],
+  tls: ['connection'],
+  uninstall: ['connection'],
+  update: ['connection'],
+  backup: ['archive'],
+  'backup now': ['connection'],
+  'backup status': ['connection'],
+  'backup undo': ['connection', 'archive'],
+  'backup copy': ['two-locations'],
+  restore: (command) => [command.getOptionValue('intoCluster') ? 'connection' : 'archive'],
+  recovery: unlessArchiveIsTyped,
+  'recovery get': [],
+  drill: ['connection'],
+  'drill list': [],
+  'drill run': (command) =>
+    command.getOptionValue('scheduler') === false ? ['drill-archive'] : ['connection', 'drill-archive'],
+  proxy: ['proxy'],
+  describe: [],
+  local: 'none',
+  'run-member': 'none',
+};
+
+/** Returns the words after `etcd-mesos`, such as `backup list`. */
+export function pathOf(command: Command): string {
+  return command.parent === null ? '' : `${pathOf(command.parent)} ${command.name()}`.trim();
+}
+
+export function useOf(command: Command): DirectoryUse {
+  return DIRECTORY_USES[pathOf(command)] ?? (command.parent === null ? 'none' : useOf(command.parent));
+}
