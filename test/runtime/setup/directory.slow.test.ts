@@ -17,7 +17,7 @@ import { OFFERED_OPTIONS } from '../../../scripts/package/package-keys.ts';
 import { givenOptions, resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 import { OPTION_KEYS } from '../../../src/protocol/options/options.ts';
 import type { Facts } from '../../../src/runtime/setup/choices.ts';
-import { commandDefaults, proxyDefaults } from '../../../src/runtime/setup/command-defaults.ts';
+import { archiveDefaults, proxyDefaults } from '../../../src/runtime/setup/command-defaults.ts';
 import { packageKeysFor, startInDcos } from '../../../src/runtime/setup/dcos.ts';
 import { marathonAppOf, startInMarathon } from '../../../src/runtime/setup/marathon.ts';
 import { assertUnused, createDirectory } from '../../../src/runtime/setup/new-directory.ts';
@@ -169,17 +169,13 @@ describe('a directory', () => {
       '--archive-copy=s3://bucket/etcd',
       `--archive-copy-s3-credentials-file=${outside('aws', 'text')}`,
     ]);
-    const [tokenFile, keyFile] = [join(directory, 'admin.token'), join(directory, 'archive.key')];
-    expect(await commandDefaults(directory, undefined, false)).toMatchObject({
-      archive: '/mnt/archive',
-      keyFile,
-      tokenFile,
-    });
-    expect(await commandDefaults(directory, 's3://bucket/etcd', false)).toMatchObject({
+    const keyFile = join(directory, 'archive.key');
+    expect(await archiveDefaults(directory, {})).toMatchObject({ archive: '/mnt/archive', keyFile });
+    expect(await archiveDefaults(directory, { archive: 's3://bucket/etcd' })).toMatchObject({
       keyFile,
       s3CredentialsFile: join(directory, 'archive-copy-s3-credentials'),
     });
-    expect(await commandDefaults(directory, 's3://other/etcd', false)).toEqual({ tokenFile });
+    expect(await archiveDefaults(directory, { archive: 's3://other/etcd' })).not.toHaveProperty('keyFile');
   });
 
   test('gives a rehearsal nothing that acts on the real cluster, and no master unasked', async () => {
