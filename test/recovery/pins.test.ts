@@ -60,8 +60,7 @@ test('a backup that was pinned before a restore is restored after its epoch has 
 test('a pin that only the copy has is restored, and a scheduled test finds its later damage', async (context) => {
   const trial = await startRecoveryTrial(context);
   const copy = join(trial.directory, 'copy');
-  const args = [`--archive=${trial.archive}`, `--archive-copy=${copy}`];
-  trial.start(...args);
+  trial.start(`--archive=${trial.archive}`, `--archive-copy=${copy}`, '--archive-verify-schedule=* * * * *');
   const clients = await trial.startClients();
   await clients.awaitWrites(20);
   await clients.stop();
@@ -87,13 +86,10 @@ test('a pin that only the copy has is restored, and a scheduled test finds its l
   for (const place of [trial.archive, copy])
     outputOf(await runCli(['backup', 'verify', `--archive=${place}`]));
 
-  await trial.scheduler().stop();
   const data = join(copy, `epochs/00000001/fulls/${name}/data`);
   writeFileSync(data, readFileSync(data).reverse());
-  trial.start(...args, '--archive-verify-schedule=* * * * *');
-  await trial.members();
-  await until('a warning about the pinned backup', 3 * PHASE_MS_MAX, async () => {
-    const { warnings } = await trial.scheduler().view();
-    return warnings.some(({ message }) => message.includes(`${name} has failed its last scheduled test`));
+  await until('the failed test to be listed', 2 * PHASE_MS_MAX, async () => {
+    const { stdout } = await runCli(['backup', 'list', `--archive=${copy}`]);
+    return stdout.includes(`${name} has failed its last scheduled test`);
   });
 });
