@@ -166,8 +166,10 @@ function storeWithin(store: ArchiveStore, begin: Begin): ArchiveStore {
 }
 
 function authoritiesWithin(authorities: Authorities, begin: Begin): Authorities {
+  const { renew } = authorities;
   return {
     ...authorities,
+    renew: renew && (async () => await begin(notKept, renew)),
     load: async (id) => await begin(notKept, async () => await authorities.load(id)),
     create: async (previous) => await begin(notKept, async () => await authorities.create(previous)),
     keepOnly: async (ids) => await begin(notKept, async () => await authorities.keepOnly(ids)),

@@ -16,7 +16,7 @@ import { createWorkQueue } from '../base/work-queue.ts';
 import type { EtcdTlsFiles } from '../etcd/arguments.ts';
 import type { ClientIdentity } from '../etcd/port.ts';
 import { memberCertificatesSchema } from '../protocol/orders.ts';
-import { certificateProblem } from '../protocol/tls/certificate-check.ts';
+import { certificateProblem, certificatesIn, type EtcdVerdict } from '../protocol/tls/certificate-check.ts';
 import { memberTlsSchema } from '../protocol/tls/member-tls.ts';
 import { keyPem, publicKeyText, selfSignedCertificate } from '../protocol/tls/self-signed.ts';
 import { DeliveryError, type MemberCredentials, type TlsDelivery } from './credentials.ts';
@@ -39,6 +39,9 @@ const heldSchema = z.object({
 type Held = z.infer<typeof heldSchema>;
 const sealedSchema = z.object({ sha256: z.string(), held: z.string() });
 
+/** Shows a server's chain and the CAs to the member's etcd binary. */
+export type EtcdTrial = (server: ClientIdentity) => Promise<EtcdVerdict>;
+
 export interface FileCredentials extends MemberCredentials {
   /** The member's identity as a client. Returns a new object after each delivery. */
   clientIdentity(): ClientIdentity | null;
@@ -57,6 +60,7 @@ export function createFileCredentials(
   log: Logger,
   clock: Pick<Clock, 'wallMs'>,
   endTask: (reason: Error) => void,
+  tryWithEtcd: EtcdTrial,
 ): FileCredentials {
   const inTurn = createWorkQueue();
   const directory = (): string => join(root(), DIRECTORY);
@@ -93,7 +97,7 @@ export function createFileCredentials(
       await inTurn(async () => {
         await load();
         const next = withDelivery(held, delivery, key());
-        if (held !== null && next !== null) assertNoWorse(held, next, clock.wallMs());
+        if (held !== null && next !== null) await assertNoWorse(held, next, clock.wallMs(), tryWithEtcd);
         if (next !== null) await io(directory(), () => writeFiles(directory(), next));
         hold(next);
       }),
@@ -140,14 +144,33 @@ function withDelivery(held: Held | null, delivery: TlsDelivery, key: KeyObject):
 }
 
 /** A member never gives up certificates that work for ones that do not (rule H1). */
-function assertNoWorse(held: Held, next: Held, nowMs: number): void {
+async function assertNoWorse(held: Held, next: Held, nowMs: number, tryWithEtcd: EtcdTrial): Promise<void> {
   const problemOf = ({ key, certificates, ca }: Held): string | undefined =>
     Object.values(certificates).flatMap((cert) => certificateProblem({ key, cert, ca }, nowMs) ?? [])[0];
+  if (problemOf(held) !== undefined) return;
+  const keeping = (why: string): Error =>
+    new DeliveryError(`the member keeps its certificate, because ${why}`);
   const problem = problemOf(next);
-  if (problem !== undefined && problemOf(held) === undefined)
-    throw new DeliveryError(
-      `the member keeps its certificate, because the new one would not work: ${problem}`,
-    );
+  if (problem !== undefined) throw keeping(`the new one would not work: ${problem}`);
+  if (!bringsForeignCertificate(held, next)) return;
+  const verdict = await tryWithEtcd(identityOf(next, 'server'));
+  if (verdict.kind === 'accepted') return;
+  if (verdict.kind === 'unknown') throw keeping(`its etcd could not try the new one: ${verdict.why}`);
+  if ((await tryWithEtcd(identityOf(held, 'server'))).kind === 'refused') return;
+  throw keeping(
+    `its etcd refuses the new one: ${verdict.why}. Correct the CA’s file, or run etcd-mesos tls rotate-ca --abandon`,
+  );
+}
+
+/** Whether etcd would have to read something new from an operator's PKI. The server's chain contains the other chains. */
+function bringsForeignCertificate(held: Held, next: Held): boolean {
+  const issuersOf = ({ certificates, ca }: Held): string[] =>
+    certificatesIn(certificates.server + ca)
+      .slice(1)
+      .map(String);
+  if (!next.state.authorities.some(({ isGiven }) => isGiven)) return false;
+  const known = issuersOf(held);
+  return issuersOf(next).some((issuer) => !known.includes(issuer));
 }
 
 function certifies(chain: string, key: KeyObject): boolean {

@@ -19,8 +19,8 @@ export const PORT_PROTOCOL = { client: 'client', supervisor: 'supervisor' } as c
 /** The virtual IP (VIP) that DC/OS load-balances across the members. Its port is independent of the member ports. */
 const VIP = { name: 'client', port: 2379 } as const;
 /** The default domain of Mesos-DNS. */
-const MESOS_DOMAIN = 'mesos';
-const VIP_DOMAIN = 'l4lb.thisdcos.directory';
+export const MESOS_DOMAIN = 'mesos';
+export const VIP_DOMAIN = 'l4lb.thisdcos.directory';
 /** The maximum length of a DNS label (RFC 1123). */
 const LABEL_LENGTH_MAX = 63;
 

@@ -62,7 +62,10 @@ export interface TlsSpec {
   /** How long a member's certificates are valid (`--tls-lifetime`). */
   readonly lifetimeMs: number;
   /** The CA in `--tls-ca-certificate-file`. It is the next one whenever the record wants an authority. */
-  readonly given?: Pick<TrustedAuthority, 'id' | 'notAfterMs'>;
+  readonly given?: Pick<TrustedAuthority, 'id' | 'notAfterMs' | 'pki'> & {
+    /** Why it has failed its proof. */
+    readonly problem?: string | null;
+  };
 }
 
 export interface RecoverySpec {

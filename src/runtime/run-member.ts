@@ -10,7 +10,7 @@ import { createLogin, type Login } from '../etcd/login.ts';
 import type { EtcdClient } from '../etcd/port.ts';
 import { checkEtcd } from '../member/etcd-check.ts';
 import { etcdEnvironment } from '../member/etcd-command.ts';
-import { createFileCredentials, type FileCredentials } from '../member/file-credentials.ts';
+import { createFileCredentials, type EtcdTrial, type FileCredentials } from '../member/file-credentials.ts';
 import { createFileVolume, type FileVolumeOptions } from '../member/file-volume.ts';
 import {
   CONNECTIONS_MAX,
@@ -45,6 +45,7 @@ import { createMemberReports, createRecentLogs } from './member/member-reports.t
 import { withWorkingSetpriv } from './member/own-setpriv.ts';
 import { createPasswordHolder } from './password/member-password.ts';
 import { StartError } from './start-error.ts';
+import { tryWithEtcd } from './tls/etcd-trial.ts';
 
 /**
  * Runs `etcd-mesos run-member`, a member's supervisor, with the configuration in {@link LAUNCH_VARIABLE}. The
@@ -93,6 +94,7 @@ export async function runMember(options: {
     log,
     clock,
     (reason) => stop.abort(reason),
+    etcdTrialOf(launch, workDirectory, env),
   );
   const password = createPasswordHolder();
   const loadClients = createClientLoader(clock, credentials, createLogin(password.secret, clock));
@@ -145,6 +147,15 @@ export async function runMember(options: {
     stop.abort();
     await running;
   }
+}
+
+function etcdTrialOf(
+  { etcdBinary }: Launch,
+  sandbox: string,
+  env: SupervisorOptions['environment'],
+): EtcdTrial {
+  const program = etcdBinary.includes('/') ? path.resolve(sandbox, etcdBinary) : etcdBinary;
+  return (server) => tryWithEtcd({ program, env, parent: sandbox }, server);
 }
 
 function cacheDatabase(

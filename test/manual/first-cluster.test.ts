@@ -98,15 +98,14 @@ test('one command rehearses that beside the living cluster, which notices nothin
   const [before, { members, epoch }] = [await contents(), await view()];
   const rehearsed = (words: string): string =>
     `etcd-mesos ${words} --config ~/etcd --scheduler https://127.0.0.1:23401`;
-  await run(`echo y >${directory}/answer`);
-  const stop = await start(
-    local(`${rehearse.commands.trimEnd()} <${directory}/answer`),
-    local(rehearsed('status')),
-    user,
-  );
+  const stop = await start(local(rehearse.commands), local(rehearsed('status')), user);
   expect(await run(rehearsed('status'))).toContain(`${name}-rehearsal is healthy`);
   const endpoints = (await run(rehearsed('endpoints etcd-servers'))).trim();
-  const inRehearsal = AS_ALICE.replace(/".*"/, endpoints);
+  await run(rehearsed(`tls issue tester --out ${directory}/tester`));
+  const asTester = `--cert ${directory}/tester/tester.crt --key ${directory}/tester/tester.key`;
+  const inRehearsal = `etcdctl --endpoints ${endpoints} --cacert ${directory}/tester/ca.pem ${asTester}`;
+  expect(await run(`${AS_ALICE} get greeting`)).toContain('hello');
+  expect(await run(`${AS_ALICE} ${asTester} get greeting || echo refused`)).toBe('refused\n');
   expect(await run(`${inRehearsal} get greeting && ${inRehearsal} put greeting rehearsed`)).toContain(
     'hello',
   );

@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { clockWarningsOf } from '../../src/framework/view/host-warnings.ts';
 import { plansOf } from '../../src/framework/view/plans.ts';
+import { tlsViewOf } from '../../src/framework/view/published-tls.ts';
+import { tlsWarningsOf } from '../../src/framework/view/tls-warnings.ts';
 import { parseRecord, serializeRecord } from '../../src/protocol/record/stored-record.ts';
 import type { Issued } from '../../src/protocol/tls/issued.ts';
 import { stageOf } from '../../src/protocol/tls/member-tls.ts';
@@ -16,6 +18,8 @@ function worldThatIs(stage: 'open' | 'closed', size = 3): TlsWorld {
 }
 
 const stops = (world: TlsWorld): string[] => world.story.filter((line) => line.startsWith('stop'));
+const trustedBy = (world: TlsWorld): string[] =>
+  [...world.running.values()].map(({ trusted }) => trusted.join());
 const grantsOf = (world: TlsWorld) => [...world.stored.values()].map(({ grant }) => grant);
 const schemaOf = ({ record }: TlsWorld): unknown =>
   (JSON.parse(Buffer.from(serializeRecord(record)).toString()) as { schemaVersion: unknown }).schemaVersion;
@@ -322,9 +326,6 @@ describe('the switch', () => {
 });
 
 describe('the certificate authority', () => {
-  const trustedBy = (world: TlsWorld): string[] =>
-    [...world.running.values()].map(({ trusted }) => trusted.join());
-
   it('is replaced with both trusted, until no client needs the old one', () => {
     const world = worldThatIs('closed');
     issue(world, {});
@@ -418,5 +419,118 @@ describe('the certificate authority', () => {
     world.step(0.81 * AUTHORITY_LIFETIME_MS);
     world.reach('closed');
     expect(trustedBy(world)).toEqual(Array(3).fill('ca-2'));
+  });
+});
+
+describe('the operator’s authority', () => {
+  const abandon = (world: TlsWorld) =>
+    world.tell({ kind: 'tls', verb: 'rotate-ca', force: false, abandon: true, by: 'alice' });
+  const snapshotOf = (world: TlsWorld) => ({
+    record: world.record,
+    observation: world.observe(0),
+    atMs: world.nowMs,
+  });
+  const give = (world: TlsWorld, id: string, problem: string | null = null): void => {
+    const notAfterMs = world.nowMs + AUTHORITY_LIFETIME_MS;
+    const given = { id, notAfterMs, problem, pki: { edition: 'new', notAfterMs, isIntermediate: true } };
+    world.spec = { ...world.spec, tls: { isRequired: true, lifetimeMs: LIFETIME_MS, given } };
+  };
+  const reissue = (world: TlsWorld, chainMs = AUTHORITY_LIFETIME_MS): void => {
+    const pki = { edition: 'new', notAfterMs: world.nowMs + chainMs, isIntermediate: true };
+    world.held = world.held.map((one) => ({ ...one, isGiven: true, pki }));
+  };
+  /** The certificate in the record ends after this time, and the stored one is its renewal. */
+  const renew = (world: TlsWorld, leftMs: number): void => {
+    Object.assign(world.record.tls?.authorities[0] ?? {}, { notAfterMs: world.nowMs + leftMs });
+    reissue(world);
+  };
+
+  it('is loaded by one round of restarts after a renewal, and the holders of ca.pem are named', () => {
+    const world = worldThatIs('closed');
+    issue(world, {});
+    renew(world, 600_000);
+    world.step();
+    expect(phasesOf(world)[0]).toBe('reload-ca PENDING');
+    world.reach('closed');
+    expect(stops(world)).toHaveLength(3);
+    expect(parseRecord(serializeRecord(world.record))).toEqual(world.record);
+    for (const { authorities } of world.stored.values()) expect(authorities).toMatchObject(world.held);
+    expect(tlsWarningsOf(snapshotOf(world)).at(-1)?.message).toContain('the ca.pem that bob got ends in');
+    expect(tlsViewOf(snapshotOf(world), world.spec).notices).toMatchObject([{ code: 'ca-pem-outdated' }]);
+  });
+
+  it.for(['consent', 'expiry'])('restarts a single member for a renewal only after the %s', (cause) => {
+    const world = worldThatIs('closed', 1);
+    renew(world, cause === 'expiry' ? 60_000 : LIFETIME_MS);
+    world.wait(50);
+    expect(stops(world)).toEqual([]);
+    expect(world.waits()).toContain('tls rotate-ca --interrupt');
+    if (cause === 'consent')
+      world.tell({ kind: 'tls', verb: 'rotate-ca', force: false, interrupt: true, by: 'alice' });
+    world.reach('closed');
+    expect(stops(world)).toHaveLength(1);
+  });
+
+  it('delivers a new chain without a restart, and warns of its end', () => {
+    const world = worldThatIs('closed');
+    reissue(world, LIFETIME_MS);
+    expect(world.step().deliveries).toHaveLength(3);
+    world.wait(20);
+    expect(stops(world)).toEqual([]);
+    expect(tlsWarningsOf(snapshotOf(world))[0]?.message).toContain('the chain of your own CA ends in');
+  });
+
+  it('is not rotated to with a problem, and announces the end of the old ca.pem otherwise', () => {
+    const world = worldThatIs('closed');
+    give(world, 'ca-2', 'etcd refuses it');
+    expect(world.command('rotate-ca', true)).toMatchObject({
+      outcome: 'refused',
+      message: expect.stringContaining('etcd refuses it'),
+    });
+    give(world, 'ca-2');
+    expect(world.command('rotate-ca').message).toContain('the old ca.pem stops working');
+    expect(tlsViewOf(snapshotOf(world), world.spec).notices).toMatchObject([{ code: 'ca-pem-outdated' }]);
+  });
+
+  it('reaches no member if its problem is found after the rotation has begun', () => {
+    const world = worldThatIs('closed');
+    world.command('rotate-ca');
+    world.step();
+    reissue(world);
+    give(world, 'ca-2', 'etcd refuses it');
+    world.wait(60);
+    expect(stops(world)).toEqual([]);
+    expect(world.waits()).toContain('rotate-ca --abandon');
+  });
+
+  it('is abandoned without a restart if the members refuse it', () => {
+    const world = worldThatIs('closed');
+    world.delivers = false;
+    world.command('rotate-ca');
+    world.until(() => world.record.disruption?.begun === true, 60, 1_000);
+    abandon(world);
+    world.delivers = true;
+    world.reach('closed');
+    expect(stops(world)).toEqual([]);
+  });
+
+  it.for([0, 1, 2, 3, 4, 5])('is abandoned after %i restarts, however often that is asked', (count) => {
+    const world = worldThatIs('closed');
+    world.command('rotate-ca');
+    world.until(() => stops(world).length === count, 200, 1_000);
+    expect([abandon(world).outcome, abandon(world).outcome]).toEqual(['done', 'already']);
+    world.reach('closed');
+    expect(trustedBy(world)).toEqual(Array(3).fill('ca-1'));
+    expect(grantsOf(world).map((grant) => grant?.authority)).toEqual(Array(3).fill('ca-1'));
+  });
+
+  it('stays trusted after it was abandoned, until its clients have moved back', () => {
+    const world = worldThatIs('closed');
+    world.command('rotate-ca', true);
+    world.until(() => world.record.tls?.signer?.id === 'ca-2', 100, 1_000);
+    issue(world, { authority: 'ca-2' });
+    abandon(world);
+    world.wait(60);
+    expect(world.waits()).toContain('waiting for bob to get a certificate of the former authority');
   });
 });

@@ -17,7 +17,7 @@ import { readGivenAuthority } from '../../src/runtime/tls/given-authority.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { lacks } from '../needs.ts';
 import { silentLogger } from '../silent-logger.ts';
-import { CA, CLIENT, ecOf, makePki, openssl, type PkiFiles, textOf } from '../tls/company-pki.ts';
+import { CA, CLIENT, ecOf, makePki, openssl, type PkiFiles, textOf, withChain } from '../tls/company-pki.ts';
 import { clock } from '../wait.ts';
 
 describe.skipIf(lacks('openssl'))('the operator’s own CA', () => {
@@ -169,6 +169,64 @@ describe.skipIf(lacks('openssl'))('the operator’s own CA', () => {
     expect(JSON.stringify(order).length).toBeLessThan(ORDER_LENGTH_MAX - 2000);
   });
 
+  describe('when it is renewed', () => {
+    const renewed = () =>
+      pki('renewed', { by: root(), renews: ours(), untilMs: Date.now() + 900 * 86_400_000 });
+    const endOf = ({ certificate }: PkiFiles): number =>
+      new X509Certificate(textOf(certificate)).validToDate.getTime();
+    /** Creates the CA from the first files, and restarts with each of the others. */
+    const restartedWith = async (first: PkiFiles, ...others: readonly (PkiFiles | null)[]) => {
+      const state = join(directory, randomUUID());
+      const standby = await schedulerWith(first, state);
+      const before = await standby.create(null);
+      let active = standby;
+      for (const files of others) {
+        active = await schedulerWith(files, state);
+        await active.load(before.id);
+        await active.renew?.();
+      }
+      return { before, active, standby, after: active.held()[0] ?? expect.fail('no CA') };
+    };
+
+    test('is stored, stays compatible in both directions, and reaches a standby', async () => {
+      const { before, after, active, standby } = await restartedWith(ours(), renewed(), null);
+      expect(after.notAfterMs).toBe(endOf(renewed()));
+      expect(verifies(after.certificate, await sign(standby, before.id))).toBe(true);
+      expect(verifies(before.certificate, await sign(active, before.id))).toBe(true);
+      await standby.load(before.id);
+      expect(standby.held()).toEqual([after]);
+    });
+
+    test('is found behind the old certificate, and is not undone by the old file', async () => {
+      const { after } = await restartedWith(ours(), withChain(ours(), renewed()), withChain(ours(), root()));
+      expect(after.notAfterMs).toBe(endOf(renewed()));
+    });
+
+    test.for([
+      { commonName: 'other' },
+      { keyId: 'other' },
+      { extensions: [...CA, 'extendedKeyUsage=serverAuth'] },
+    ])('is not used with %j', async (change) => {
+      const files = pki(randomUUID(), { by: root(), renews: ours(), untilMs: endOf(renewed()), ...change });
+      const { before, after } = await restartedWith(ours(), files);
+      expect(after).toEqual(before);
+    });
+
+    test('takes a corrected chain for good, and keeps its ca.pem', async () => {
+      const middle = pki('middle', { by: root(), key: P256, extensions: CA });
+      const low = pki('low', { by: middle, key: P256 });
+      const { before, after, active, standby } = await restartedWith(low, withChain(low, middle), low);
+      expect(verifies(textOf(root().certificate), await sign(standby, before.id))).toBe(false);
+      expect(verifies(textOf(root().certificate), await sign(active, before.id))).toBe(true);
+      expect(after.certificate).toBe(before.certificate);
+    });
+  });
+
+  test('is not used by a rehearsal', async () => {
+    const files = { tlsCaCertificateFile: ours().certificate, tlsCaKeyFile: ours().key };
+    expect(await readGivenAuthority({ ...files, rehearseInto: directory })).toBeNull();
+  });
+
   test('is read as people save it', async () => {
     const ec = pki('ec', { by: root(), key: P256 });
     for (const { certificate, key } of [ours(), ec]) {
@@ -186,8 +244,8 @@ describe.skipIf(lacks('openssl'))('the operator’s own CA', () => {
         both.replaceAll('\n', ' \n    '),
         both.replaceAll('\n', ' '),
       ];
-      const { id, lineage } = (await read(certificate, key)) ?? {};
-      for (const form of forms) expect(await read(fileWith(form), null)).toMatchObject({ id, lineage });
+      const { id } = (await read(certificate, key)) ?? {};
+      for (const form of forms) expect(await read(fileWith(form), null)).toMatchObject({ id, problem: null });
     }
   });
 
@@ -197,23 +255,22 @@ describe.skipIf(lacks('openssl'))('the operator’s own CA', () => {
     ...ours(),
     key: fileWith(openssl(directory, `${line} -in ${ours().key}`)),
   });
+  const pkcs7 = (): string => openssl(directory, `crl2pkcs7 -nocrl -certfile ${ours().certificate}`);
   const der = (): Buffer => new X509Certificate(textOf(ours().certificate)).raw;
 
   test.for([
-    [
-      'allow both serverAuth and clientAuth',
-      below('servers', { extensions: [...CA, 'extendedKeyUsage=serverAuth'] }),
-    ],
     ['lacks keyCertSign', below('no-signer', { extensions: [CA[0] ?? '', 'keyUsage=digitalSignature'] })],
-    [
-      'has name constraints',
-      below('narrow', { extensions: [...CA, 'nameConstraints=permitted;DNS:example.com'] }),
-    ],
     ['RSA of 1024 bits', below('short', { key: 'rsa:1024' })],
     ['its key is ed25519', below('edwards', { key: 'ed25519' })],
     ['is encrypted', withKey('rsa -traditional -aes128 -passout pass:secret')],
     ['no complete BEGIN PRIVATE KEY', withKey('pkey -pubout')],
     ['no complete BEGIN CERTIFICATE', () => ({ ...ours(), certificate: ours().key })],
+    ['is a PKCS #7 bundle', () => ({ ...ours(), certificate: fileWith(pkcs7()) })],
+    ['PKCS #7', () => ({ ...ours(), certificate: fileWith(pkcs7().replaceAll(' PKCS7-', ' CERTIFICATE-')) })],
+    [
+      'but in JSON',
+      () => ({ ...ours(), certificate: fileWith(JSON.stringify({ cert: textOf(ours().certificate) })) }),
+    ],
     ['perhaps in DER', () => ({ ...ours(), certificate: fileWith(der()) })],
     ['is damaged', () => ({ ...ours(), key: fileWith(textOf(ours().key).replace(/\n.*\n/, '\n')) })],
   ] as const)('is refused with “%s”', async ([cause, files]) => {

@@ -7,16 +7,12 @@ import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startLoad } from '../proxy/cluster/load.ts';
 import { type RecoveryTrial, startRecoveryTrial } from '../recovery/trial.ts';
 import { until } from '../wait.ts';
+import { awaitStatus } from './await-status.ts';
 import { CLIENT, makePki, openssl, textOf } from './company-pki.ts';
 import { expectAccepted, expectRefused } from './etcdctl.ts';
 import { canWrite } from './requests.ts';
 
 beforeEach((context) => skipWithout(context, 'etcdctl', 'openssl'));
-
-const awaitStatus = (trial: RecoveryTrial, text: string) =>
-  until(text, PHASE_MS_MAX, async () =>
-    (await trial.cli('status', '--warnings')).stdout.replace(/\s+/g, ' ').includes(text),
-  );
 
 const awaitRotation = (trial: RecoveryTrial, before: string | undefined) =>
   trial.settled(

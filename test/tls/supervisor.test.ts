@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { readdir, readFile, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer } from 'node:net';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { createEtcdClient } from '../../src/etcd/client.ts';
 import { createKeyPair } from '../../src/protocol/api/tls.ts';
@@ -11,9 +11,11 @@ import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import type { TlsStage } from '../../src/protocol/tls/member-tls.ts';
 import { createConnector } from '../../src/runtime/http/connector.ts';
 import { probePort } from '../../src/runtime/scheduler/port-probe.ts';
+import { skipWithout } from '../needs.ts';
 import { etcdBinaries, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { createSupervisedMember, resume, type SupervisedMember } from '../real-etcd/supervised-member.ts';
 import { clock, until } from '../wait.ts';
+import { ecOf, makePki, textOf } from './company-pki.ts';
 import { ask, canWrite } from './requests.ts';
 import { createTestAuthority, EXPIRED_MS, type TestAuthority } from './test-authority.ts';
 
@@ -96,6 +98,23 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         publicKey: await publicKey(),
       });
       expect((await member.status()).etcd?.restarts).toBe(0);
+    });
+
+    test('a member keeps its certificates if its etcd cannot read the new chain', async (context) => {
+      skipWithout(context, 'openssl');
+      await deliver('closed');
+      await member.bootstrap();
+      const orderWith = async (curve: string) => {
+        const issuer = makePki(dirname(member.volumePath), curve, { key: ecOf(curve) });
+        const next = await createTestAuthority(textOf(issuer.certificate));
+        return await member.order(await next.order(await publicKey(), 'closed'));
+      };
+      expect(await orderWith('brainpoolP384r1')).toMatchObject({
+        outcome: 'failed',
+        message: expect.stringContaining('unsupported elliptic curve'),
+      });
+      expect(await canWrite(member.launch.ports.client, await authority.client('app'))).toBe(true);
+      expect(await orderWith('secp384r1')).toMatchObject({ outcome: 'done' });
     });
 
     test('a TCP health check passes, and leaves no warning in the log', async () => {

@@ -26,14 +26,14 @@ export interface TestAuthority {
   ): Promise<OrderBody & { readonly kind: 'tls' }>;
 }
 
-/** Creates a CA without a scheduler. */
-export async function createTestAuthority(): Promise<TestAuthority> {
+/** Creates a CA without a scheduler. @param chain follows each certificate, as that of an operator's CA does */
+export async function createTestAuthority(chain = ''): Promise<TestAuthority> {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const signer = {
     privateKey,
     certificate: await signAuthority({ privateKey }, validityOf(Date.now(), DAY_MS), null),
   };
-  const authority = authorityOf(signer.certificate);
+  const authority = { ...authorityOf(signer.certificate), ...(chain !== '' && { isGiven: true as const }) };
   const sign = async (
     use: CertificateRequest['use'],
     commonName: string,
@@ -45,7 +45,7 @@ export async function createTestAuthority(): Promise<TestAuthority> {
     const request = { authority: authority.id, use, commonName, hosts, publicKey, serial };
     return {
       serial,
-      cert: await signCertificate({ ...request, ...validityOf(Date.now(), lifetimeMs) }, signer),
+      cert: (await signCertificate({ ...request, ...validityOf(Date.now(), lifetimeMs) }, signer)) + chain,
     };
   };
   return {

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { problemsAt } from '../../assessment/assess.ts';
 import { isLoopback } from '../../base/http-address.ts';
 import { caAnswerSchema, TLS_PATHS } from '../../protocol/api/tls.ts';
@@ -53,13 +53,17 @@ export function register(command: Command): void {
     if (verb === 'rotate-ca') {
       plan
         .option('--interrupt', `${INTERRUPTS}, but wait for those clients`)
-        .option('--generate', 'Replace your own CA by one that the scheduler makes');
+        .option('--generate', 'Replace your own CA by one that the scheduler makes')
+        .addOption(new Option('--abandon', 'Take back the rotation that is under way').conflicts('generate'));
     }
-    plan.action(async (flags: OperationFlags & Partial<Record<(typeof CONSENTS)[number], true>>) => {
-      const given = CONSENTS.filter((name) => flags[name]).map((name) => `${name}=true`);
-      const query = given.length === 0 ? '' : `?${given.join('&')}`;
-      await send(flags, `${TLS_PATHS.status}/${verb}${query}`, {}, changeIn);
-    });
+    plan.action(
+      async (flags: OperationFlags & Partial<Record<(typeof CONSENTS)[number] | 'abandon', true>>) => {
+        const given = CONSENTS.filter((name) => flags[name]).map((name) => `${name}=true`);
+        const query = given.length === 0 ? '' : `?${given.join('&')}`;
+        const path = flags.abandon ? TLS_PATHS.abandon : `${TLS_PATHS.status}/${verb}`;
+        await send(flags, path + query, {}, changeIn);
+      },
+    );
   }
 }
 

@@ -104,11 +104,11 @@ export async function startFromArchive(
   if (keys.kind === 'unreadable' && access.restoresWithNewCa !== true)
     throw cannotRestore({ message: keys.problem, hint: ORDER_KEY_HINT });
   const archives = looks.flatMap(({ archive }) => archive ?? []);
-  if (rehearsed) {
-    // Any other scheduler takes the CAs' keys from its own places later.
-    const wanted = keys.kind === 'holds' ? keys.tls.authorities.map((one) => one.id) : [];
-    for (const { store } of archives) await lookAtKeys(store, authorities?.packing, wanted, signal);
-  } else if (access.takesOverEpoch !== number)
+  if (rehearsed && keys.kind === 'holds')
+    log.info('the order key opens the archived ca; the rehearsal signs with its own', {
+      archived: keys.tls.signer?.id,
+    });
+  if (!rehearsed && access.takesOverEpoch !== number)
     await awaitNoWriter({ archives, epoch: number, onWait, clock, log }, signal);
   const recovery = newRecovery({
     cluster,
@@ -121,7 +121,8 @@ export async function startFromArchive(
   const record: ClusterRecord = {
     ...fresh,
     ...(keys.kind !== 'absent' && {
-      tls: keys.kind === 'holds' ? tlsFromArchive(keys.tls) : newTlsRecord(false),
+      // The real cluster could neither list nor revoke what a rehearsal signs with its CA (rule H8).
+      tls: keys.kind === 'holds' && !rehearsed ? tlsFromArchive(keys.tls) : newTlsRecord(false),
     }),
     cluster,
     epoch: { ...fresh.epoch, number, source: { kind: 'adopted' }, phase: 'formed', clusterId },

@@ -41,7 +41,10 @@ const issueBody = z.strictObject({
 
 export function tlsRoutes(source: TlsSource): readonly ApiRoute[] {
   const plan =
-    (verb: 'enable' | 'disable' | 'close' | 'rotate-ca'): ApiRoute['handler'] =>
+    (
+      verb: 'enable' | 'disable' | 'close' | 'rotate-ca',
+      more?: { readonly abandon: true },
+    ): ApiRoute['handler'] =>
     async (context) => {
       const force = forceOf(context);
       if (force instanceof Response) return force;
@@ -51,6 +54,7 @@ export function tlsRoutes(source: TlsSource): readonly ApiRoute[] {
         force,
         ...(context.req.query('interrupt') === 'true' && { interrupt: true }),
         ...(context.req.query('generate') === 'true' && { generate: true }),
+        ...more,
         by: operatorOf(context),
       });
     };
@@ -64,6 +68,7 @@ export function tlsRoutes(source: TlsSource): readonly ApiRoute[] {
       return await respond(context, source, (certificates) => certificates.trusted());
     }),
     ...issuingRoutes(source),
+    change(TLS_PATHS.abandon, 'take back the replacement of the CA', plan('rotate-ca', { abandon: true })),
     change(
       TLS_PATHS.revoke,
       'revoke certificates by name or serial number, with a body such as {"name": "alice", "proxies": false}',

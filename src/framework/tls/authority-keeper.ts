@@ -4,6 +4,7 @@ import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluste
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { type Authorities, type Authority, AuthorityError } from '../../protocol/tls/authority.ts';
+import { withoutMarks } from '../../protocol/tls/member-tls.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 import type { AfterPass, StoredPass } from '../after-pass.ts';
 
@@ -56,6 +57,7 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
       });
       lookedFor.add(id);
     }
+    if (keys.renew !== undefined) await keys.renew();
     if (tls?.wantsAuthority === true && created === null) {
       created = (await keys.create(tls.signer?.id ?? null)).id;
       log.info('certificate authority created', { id: created });
@@ -113,7 +115,10 @@ export function namesAll(
   const named = idsOf(tls);
   const isNamed = ({ id }: Seat): boolean => {
     const status = members.get(id)?.status;
-    return status != null && (status.tls?.stored?.setup.trusted ?? []).every((one) => named.includes(one));
+    return (
+      status != null &&
+      withoutMarks(status.tls?.stored?.setup.trusted ?? []).every((one) => named.includes(one))
+    );
   };
   return epoch.phase === 'formed' && seats.every(isNamed);
 }

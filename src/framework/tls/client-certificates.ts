@@ -81,6 +81,7 @@ export function createClientCertificates(options: ClientCertificatesOptions): Cl
       if (serial === undefined) return refused(`the proxies of ${name} were revoked just now`, 'Try again.');
       const request = {
         use: 'client',
+        isInternal: kind === 'proxy',
         authority,
         commonName: name,
         hosts: [],

@@ -3,16 +3,17 @@ import type { TlsView } from '../../protocol/api/tls-view.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { grantValidity, renewalAtMs } from '../../protocol/tls/authority.ts';
 import { revokedSerials } from '../../protocol/tls/issued.ts';
-import { type Grant, type Staged, servesPlain, servesTls } from '../../protocol/tls/member-tls.ts';
+import {
+  authorityEndOf,
+  type Grant,
+  type Staged,
+  servesPlain,
+  servesTls,
+} from '../../protocol/tls/member-tls.ts';
 import type { Spec } from '../../reconcile/observation.ts';
-import { isUnused } from '../../reconcile/tls/authorities.ts';
+import { authorityNoticesOf } from './authority-notices.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 import { exposureWarnings } from './tls-warnings.ts';
-
-const UNUSED: Finding = {
-  code: 'ca-file-unused',
-  message: 'the CA in --tls-ca-certificate-file is not in use; to change to it, run etcd-mesos tls rotate-ca',
-};
 
 export type Closure = 'open' | 'closed' | 'unknown';
 
@@ -39,16 +40,16 @@ export function tlsViewOf({ record, observation, authority }: Source, spec: Pick
     notices: [
       ...(record?.epoch.phase === 'formed' ? openNotices(state) : []),
       ...(tls?.wanted === 'required' && spec.tls?.isRequired === false ? [FORGOTTEN] : []),
-      ...(tls?.signer != null && !tls.wantsAuthority && isUnused(spec, tls) ? [UNUSED] : []),
+      ...(tls?.signer == null ? [] : authorityNoticesOf(spec, tls, observation)),
       ...(tls === undefined ? [] : exposureWarnings(authority)),
       ...(tls?.signer != null && authority?.problem === null ? copyNotices(authority) : []),
     ],
-    authorities: (tls?.authorities ?? []).map(({ id, notAfterMs, isGiven }) => ({
+    authorities: (tls?.authorities ?? []).map(({ id, notAfterMs, isGiven, pki }) => ({
       id,
       ...(isGiven && { isGiven }),
       signs: id === tls?.signer?.id,
       hasKey: observation?.authorities?.some((held) => held.id === id) ?? null,
-      notAfterMs,
+      notAfterMs: authorityEndOf({ notAfterMs, pki }),
     })),
     members: (tls === undefined ? [] : seats).map((seat) => {
       const { stored = null, running = null } = statusOf(seat) ?? {};

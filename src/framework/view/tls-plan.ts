@@ -1,11 +1,11 @@
 import type { PlanStatus, PublishedPlan } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
-import type { TlsSetup, TlsStage } from '../../protocol/tls/member-tls.ts';
+import { type TlsSetup, type TlsStage, withoutMarks } from '../../protocol/tls/member-tls.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 import { slotsOf } from '../../reconcile/pass.ts';
-import { isRotating } from '../../reconcile/tls/authorities.ts';
-import { rankOf, setupOf } from '../../reconcile/tls/setups.ts';
+import { isRotating, lockOutNotice } from '../../reconcile/tls/authorities.ts';
+import { isSameSetup, rankOf, setupAt, setupOf } from '../../reconcile/tls/setups.ts';
 import { stepName } from '../../reconcile/updates/update-target.ts';
 import { type Phase, phaseOf, planOf, type Step, step } from './plan-parts.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
@@ -24,7 +24,10 @@ export function tlsPlan(
         step(stepName(slot), statusOf(record, observation, slot, isDone), what),
       ),
     );
-  const phases = [...(isRotating(tls) ? rotationPhases(tls, round) : []), ...switchPhases(tls, round)];
+  const phases = [
+    ...(isRotating(tls) ? rotationPhases(tls, round) : reloadPhases(tls, round)),
+    ...switchPhases(tls, round),
+  ];
   const current = phases.findIndex(({ status }) => status !== 'COMPLETE');
   const wait = decision?.blocked.find(({ code }) => code === 'tls-waits');
   // Only the current phase can be under way, and it shows what the plan waits for.
@@ -85,7 +88,19 @@ function switchPhases({ wanted, keepsOldScheme }: TlsRecord, round: Round): Phas
   ];
 }
 
-function rotationPhases({ authorities, wantsAuthority, dropsOld }: TlsRecord, round: Round): Phase[] {
+/** The round after a renewal, or after a rotation that was abandoned before it signed. */
+function reloadPhases(tls: TlsRecord, round: Round): Phase[] {
+  if (tls.abandoned === undefined && tls.authorities.every(({ renewed }) => renewed === undefined)) return [];
+  return [
+    round('reload-ca', 'the member has loaded the present ca.pem', (setup) =>
+      isSameSetup(setup, setupAt(tls, setup.stage)),
+    ),
+  ];
+}
+
+function rotationPhases(tls: TlsRecord, round: Round): Phase[] {
+  const { authorities, wantsAuthority, dropsOld } = tls;
+  const lockOut = lockOutNotice({}, tls) === null ? '' : '; afterwards the old ca.pem stops working';
   const id = wantsAuthority ? '' : (authorities.at(-1)?.id ?? '');
   const trusts = (isRight: (trusted: readonly string[]) => boolean) => (setup: TlsSetup) =>
     setup.stage === 'open' || isRight(setup.trusted);
@@ -105,8 +120,8 @@ function rotationPhases({ authorities, wantsAuthority, dropsOld }: TlsRecord, ro
     ]),
     round(
       'drop-old',
-      'the member trusts only the new authority',
-      trusts((trusted) => trusted.join() === id),
+      `the member trusts only the new authority${lockOut}`,
+      trusts((trusted) => withoutMarks(trusted).join() === id),
     ),
   ];
 }

@@ -1,8 +1,14 @@
 import type { Finding } from '../../assessment/problems.ts';
 import { DAY_MS, formatAge } from '../../base/duration.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
-import { AUTHORITY_NOTICE_MS, grantValidity, lifetimeAtMs } from '../../protocol/tls/authority.ts';
+import {
+  AUTHORITY_NOTICE_MS,
+  grantValidity,
+  lifetimeAtMs,
+  validityOf,
+} from '../../protocol/tls/authority.ts';
 import { CLIENTS_MAX, clientCountOf, EXPIRED_KEPT_MS, newestIssued } from '../../protocol/tls/issued.ts';
+import { authorityEndOf } from '../../protocol/tls/member-tls.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
 const CLIENT_NOTICE_MS = 30 * DAY_MS;
@@ -21,6 +27,7 @@ export function tlsWarningsOf(snapshot: Source): readonly Finding[] {
     ...authorityWarnings(record.tls, atMs),
     ...renewalWarnings(snapshot),
     ...clientWarnings(record.tls, atMs),
+    ...bundleWarnings(record.tls, atMs),
   ];
 }
 
@@ -38,14 +45,15 @@ function listWarnings({ issued, signer }: TlsRecord): readonly Finding[] {
 }
 
 function authorityWarnings({ authorities, signer }: TlsRecord, nowMs: number): readonly Finding[] {
-  return authorities
-    .filter(({ id, notAfterMs }) => id === signer?.id && notAfterMs - nowMs < AUTHORITY_NOTICE_MS)
-    .map(({ notAfterMs, isGiven }) => ({
-      code: 'ca-ending',
-      message: isGiven
-        ? `your own CA ${endOf(notAfterMs, nowMs)}; restart the scheduler with a new one in --tls-ca-certificate-file, then run etcd-mesos tls rotate-ca`
-        : `the CA ${endOf(notAfterMs, nowMs)}, and has not been replaced; run etcd-mesos tls rotate-ca`,
-    }));
+  const authority = authorities.find(({ id }) => id === signer?.id);
+  if (authority === undefined) return [];
+  const endMs = authorityEndOf(authority);
+  if (endMs - nowMs >= AUTHORITY_NOTICE_MS) return [];
+  const what = endMs < authority.notAfterMs ? 'the chain of your own CA' : 'your own CA';
+  const message = authority.isGiven
+    ? `${what} ${endOf(endMs, nowMs)}; restart the scheduler with a renewed one in --tls-ca-certificate-file. If that has a new key, then run etcd-mesos tls rotate-ca`
+    : `the CA ${endOf(endMs, nowMs)}, and has not been replaced; run etcd-mesos tls rotate-ca`;
+  return [{ code: 'ca-ending', message }];
 }
 
 function renewalWarnings({ record, observation, atMs }: Source): readonly Finding[] {
@@ -69,6 +77,20 @@ function clientWarnings({ issued }: TlsRecord, nowMs: number): readonly Finding[
       code: 'certificate-ending',
       message: `the certificate of ${name} ${endOf(notAfterMs, nowMs)}; run etcd-mesos tls issue ${name}, or revoke it`,
     }));
+}
+
+/** A certificate outlasts the renewal of its CA, but the ca.pem that was written with it does not. */
+function bundleWarnings({ issued, authorities }: TlsRecord, nowMs: number): readonly Finding[] {
+  return newestIssued(issued).flatMap(({ name, kind, authority, notBeforeMs, notAfterMs }): Finding[] => {
+    const renewed = authorities.find(({ id }) => id === authority)?.renewed;
+    if (kind !== 'client' || renewed === undefined) return [];
+    const { atMs, formerEndMs } = renewed;
+    const isAffected = notBeforeMs < validityOf(atMs, 0).notBeforeMs && notAfterMs > formerEndMs;
+    if (!isAffected || nowMs < formerEndMs - CLIENT_NOTICE_MS || nowMs >= formerEndMs + EXPIRED_KEPT_MS)
+      return [];
+    const message = `the ca.pem that ${name} got ${endOf(formerEndMs, nowMs)}; run etcd-mesos tls issue ${name}, or revoke it`;
+    return [{ code: 'certificate-ending', message }];
+  });
 }
 
 function endOf(notAfterMs: number, nowMs: number): string {

@@ -9,6 +9,8 @@ export const TLS_PATHS = {
   issue: '/v1/tls/issue',
   revoke: '/v1/tls/revoke',
   readmit: '/v1/tls/readmit',
+  /** Not a parameter, which an earlier release would ignore, and begin a rotation. */
+  abandon: '/v1/tls/rotate-ca/abandon',
   proxy: '/v1/tls/proxy',
 } as const;
 

@@ -31,6 +31,8 @@ export const tlsRecordSchema = z.strictObject({
   wantsAuthority: z.boolean(),
   /** Whether the members are to trust only the signer. */
   dropsOld: z.boolean(),
+  /** The authorities whose rotation an operator has taken back. One that has signed is trusted until nobody needs it. */
+  abandoned: z.array(authorityId).max(8).optional(),
   issued: issuedListSchema,
   /** The serial numbers that the members had as revoked when a lost record was rebuilt. */
   inheritedRevocations: z.array(z.string().min(1)).max(1024),

@@ -32,6 +32,8 @@ export interface CertificateRequest {
   readonly hidesName?: boolean | undefined;
   /** Whether clients may still trust only the CA before. */
   readonly isInRotation?: boolean;
+  /** Whether only members will see it. It then lacks the operator's chain, so that no change of that can harm it. */
+  readonly isInternal?: boolean;
   /** DNS names and IP addresses. */
   readonly hosts: readonly string[];
   /** Base64-encoded SPKI DER of a P-256 key. */
@@ -58,6 +60,8 @@ export interface Authorities {
    * Reads a CA's key, and restores any lost copy of it. Rejects with `ca-key-missing` if no intact copy exists.
    */
   load(id: string): Promise<void>;
+  /** Stores the renewed certificate or corrected chain of a held CA, if the operator's files have one. */
+  readonly renew?: (() => Promise<void>) | undefined;
   /**
    * Creates a CA, or takes the operator's, and stores its key durably. If `previous` is held, it signs the new CA too.
    * Clients that trust only `previous` then accept the new CA's servers.

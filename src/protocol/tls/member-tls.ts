@@ -14,6 +14,16 @@ export type TlsStage = (typeof TLS_STAGES)[number];
 
 export const authorityId = z.string().min(1).max(100);
 
+/** What the operator's PKI has issued for a CA: its certificate, and the chain above it. */
+const pkiFactsSchema = z.object({
+  /** Changes with any of those certificates. */
+  edition: z.string().min(1).max(64),
+  /** When the first of them ends. */
+  notAfterMs: wallMs,
+  isIntermediate: z.boolean(),
+});
+export type PkiFacts = z.infer<typeof pkiFactsSchema>;
+
 /** The public part of one of the framework's certificate authorities. */
 export const trustedAuthoritySchema = z.object({
   id: authorityId,
@@ -23,14 +33,35 @@ export const trustedAuthoritySchema = z.object({
   notAfterMs: wallMs,
   /** Whether it is the operator's own. Supervisors up to 0.5 drop this. */
   isGiven: z.literal(true).optional(),
+  /** Releases up to 0.6 drop this, and the next. */
+  pki: pkiFactsSchema.optional(),
+  /** When `certificate` took the place of one with the same key, and when that one ends. */
+  renewed: z.object({ atMs: wallMs, formerEndMs: wallMs }).optional(),
 });
 export type TrustedAuthority = z.infer<typeof trustedAuthoritySchema>;
+
+/** When the first client will refuse what the authority signs. */
+export function authorityEndOf({ notAfterMs, pki }: Pick<TrustedAuthority, 'notAfterMs' | 'pki'>): number {
+  return Math.min(notAfterMs, pki?.notAfterMs ?? notAfterMs);
+}
+
+/** As many as a setup can name. */
+export const TRUSTED_MAX = 8;
+
+/**
+ * Stands for a renewed certificate in a setup. The supervisors of every release report the list that etcd was started
+ * with, so it shows who has yet to load that certificate.
+ */
+export const renewalMarkOf = ({ id, notAfterMs }: TrustedAuthority): string => `${id}@${notAfterMs}`;
+
+export const withoutMarks = (trusted: readonly string[]): string[] =>
+  trusted.filter((entry) => !entry.includes('@'));
 
 /** The settings that etcd reads only when it starts. */
 export const tlsSetupSchema = z.object({
   stage: z.enum(TLS_STAGES),
-  /** The IDs of the trusted authorities, oldest first. Empty in the stage `open`. */
-  trusted: z.array(authorityId).max(8),
+  /** The IDs of the trusted authorities, oldest first, and the marks of their renewals. Empty in the stage `open`. */
+  trusted: z.array(authorityId).max(TRUSTED_MAX),
 });
 export type TlsSetup = z.infer<typeof tlsSetupSchema>;
 

@@ -63,7 +63,11 @@ export function applyCertificateCommand(
   return { answer, record: issued === undefined ? record : { ...record, tls: { ...tls, issued } } };
 }
 
-function issue({ issued, authorities }: TlsRecord, entry: Issued, { confirmedMs }: Times): Outcome {
+function issue(
+  { issued, authorities, abandoned = [] }: TlsRecord,
+  entry: Issued,
+  { confirmedMs }: Times,
+): Outcome {
   const { name } = entry;
   const shared =
     entry.kind === 'proxy' ? issued.find((one) => one.kind === 'proxy' && one.name === name) : undefined;
@@ -71,9 +75,11 @@ function issue({ issued, authorities }: TlsRecord, entry: Issued, { confirmedMs 
     const hint = `Replace their token, and then run etcd-mesos tls readmit ${name}.`;
     return { answer: refused(`the proxies of ${name} were revoked`, hint) };
   }
+  // An abandoned authority may return with a corrected chain, and what it has signed is then valid again.
+  const signers = [...authorities.map(({ id }) => id), ...abandoned];
   const matters = (one: Issued): boolean =>
     one.notAfterMs + (one.kind === 'transient' && one.revokedAtMs === null ? 0 : EXPIRED_KEPT_MS) >
-      (confirmedMs ?? 0) && authorities.some(({ id }) => id === one.authority);
+      (confirmedMs ?? 0) && signers.includes(one.authority);
   const kept = issued.filter((one) => one !== shared && (isBarred(one) || matters(one)));
   const isClient = entry.kind === 'client';
   const isFull = kept.length >= ISSUED_MAX - (isClient ? RESERVED : 0);

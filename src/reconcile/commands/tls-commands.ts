@@ -1,7 +1,7 @@
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
-import { servesPlain, servesTls } from '../../protocol/tls/member-tls.ts';
+import { authorityEndOf, servesPlain, servesTls, TRUSTED_MAX } from '../../protocol/tls/member-tls.ts';
 import { timesOf } from '../clocks.ts';
 import {
   type AppliedCommand,
@@ -14,8 +14,9 @@ import {
 } from '../command-answers.ts';
 import { type Draft, freshStatus, type Pass } from '../pass.ts';
 import { dropArchivedAuthorities } from '../tls/archived-state.ts';
-import { canSign, isRotating, isUnused } from '../tls/authorities.ts';
-import { boundSeats, hasSetup } from '../tls/setups.ts';
+import { canSign, isRotating, isTurningBack, isUnused, lockOutNotice } from '../tls/authorities.ts';
+import { missedRenewalOf } from '../tls/renewal.ts';
+import { boundSeats, hasEnded, hasSetup } from '../tls/setups.ts';
 import { followTlsOption, want } from '../tls/wanted-state.ts';
 import { newChange } from '../updates/tls-rounds.ts';
 
@@ -33,6 +34,8 @@ export interface TlsCommand {
   readonly interrupt?: boolean;
   /** Allows `rotate-ca` to replace the operator's own authority by one that the scheduler makes. */
   readonly generate?: boolean;
+  /** Makes `rotate-ca` take back the rotation that is under way. */
+  readonly abandon?: boolean;
   readonly by: string;
 }
 
@@ -48,7 +51,9 @@ export function applyTlsCommand(
     if (tls === undefined) return answerWithoutTls(pass, command);
     const answer = ANSWERS[verb](pass, tls, command);
     if (answer.outcome === 'refused') return answer;
-    if (answer.outcome === 'done') tls.change = newChange(pass, by);
+    // The consent to a rotation's restarts also covers those that take it back.
+    const forced = command.abandon === true && tls.change?.forced === true;
+    if (answer.outcome === 'done') tls.change = { ...newChange(pass, by), forced };
     // Consent is for the command's own change (rule H3).
     else if (isRotating(tls) && verb !== 'rotate-ca') return answer;
     const allowed = tls.change === null ? [] : allow(tls.change, command);
@@ -93,7 +98,8 @@ const ANSWERS: Readonly<
   },
   disable,
   close,
-  'rotate-ca': rotate,
+  'rotate-ca': (pass, tls, command) =>
+    command.abandon === true ? abandon(pass, tls) : rotate(pass, tls, command),
 };
 
 function disable(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
@@ -129,9 +135,6 @@ function close(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
   return done(`the members stop serving ${old}, one at a time; ${FOLLOW}`);
 }
 
-/** As many as a member's setup can name. */
-const AUTHORITIES_MAX = 8;
-
 function rotate(pass: Pass, tls: Draft<TlsRecord>, command: TlsCommand): CommandAnswer {
   const objection = objectionToNext(pass, tls, command);
   if (tls.archivedAtMs !== undefined) {
@@ -142,13 +145,47 @@ function rotate(pass: Pass, tls: Draft<TlsRecord>, command: TlsCommand): Command
   const canFinish = tls.wantsAuthority || canSign(pass, tls.authorities.at(-1)?.id);
   if (tls.signer === null) return refused('the first certificate authority is still being created');
   if (isRotating(tls) && canFinish) return already('the certificate authority is being replaced');
-  if (objection !== null) return objection;
-  if (tls.authorities.length >= AUTHORITIES_MAX) {
+  if (objection !== null)
+    return isRenewing(pass, tls)
+      ? already('the members restart to load the renewed certificate authority')
+      : objection;
+  if (tls.authorities.length >= TRUSTED_MAX) {
     const hint = 'Check that the scheduler’s state survives a restart, and restore the newest key.';
-    return refused(`the keys of ${AUTHORITIES_MAX} certificate authorities in a row were lost`, hint);
+    return refused(`the keys of ${TRUSTED_MAX} certificate authorities in a row were lost`, hint);
   }
   tls.wantsAuthority = true;
-  return done(`the certificate authority is being replaced; ${FOLLOW}`);
+  const notice = canSign(pass, tls.signer.id)
+    ? lockOutNotice(pass.spec, tls)
+    : 'the old ca.pem stops working, because its key is lost';
+  return done(
+    `the certificate authority is being replaced; ${FOLLOW}${notice === null ? '' : `; ${notice}`}`,
+  );
+}
+
+function isRenewing(pass: Pass, { change }: TlsRecord): boolean {
+  return change !== null && boundSeats(pass).some((seat) => missedRenewalOf(pass, seat) !== undefined);
+}
+
+/** An authority that has not signed is simply dropped. One that has is replaced by its predecessor, by the usual steps. */
+function abandon(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
+  const { authorities, signer, abandoned = [] } = tls;
+  if (!isRotating(tls)) return already('the certificate authority is not being replaced');
+  if (isTurningBack(tls)) return already('the rotation is being taken back');
+  const hasSigned = authorities.at(-1)?.id === signer?.id && !tls.wantsAuthority;
+  const at = authorities.findIndex(({ id }) => id === signer?.id) - (hasSigned ? 1 : 0);
+  const former = authorities[at];
+  if (former === undefined) return refused('the cluster has no former certificate authority');
+  if (hasSigned && (!canSign(pass, former.id) || hasEnded(pass, former.id))) {
+    const hint = 'Correct the file of the new CA, or end the rotation with --force and begin another.';
+    return refused('the former certificate authority has expired, or its key is lost', hint);
+  }
+  const earlier = authorities.slice(0, at);
+  const later = authorities.slice(at + 1);
+  tls.abandoned = [...abandoned, ...later.map(({ id }) => id)].slice(-TRUSTED_MAX);
+  tls.authorities = [...earlier, ...(hasSigned ? later : []), former];
+  tls.wantsAuthority = false;
+  tls.dropsOld = false;
+  return done(`the cluster returns to the certificate authority ${former.id}; ${FOLLOW}`);
 }
 
 const GIVE_ANOTHER = 'Restart the scheduler with a CA that has a new key in --tls-ca-certificate-file.';
@@ -163,8 +200,16 @@ function objectionToNext(pass: Pass, tls: TlsRecord, { generate }: TlsCommand): 
   }
   if (generate === true)
     return refused('the scheduler was given a CA', 'Restart it without --tls-ca-certificate-file first.');
+  if (given.problem != null)
+    return refused(
+      `the CA in --tls-ca-certificate-file cannot be used: ${given.problem}`,
+      'Restart the scheduler with a corrected file.',
+    );
   if (!isUnused(pass.spec, tls))
-    return refused('the CA in --tls-ca-certificate-file has the key of the present one', GIVE_ANOTHER);
-  if (given.notAfterMs > timesOf(pass.seen).commonMs) return null;
+    return refused(
+      'the CA in --tls-ca-certificate-file has the key of the present one',
+      `${GIVE_ANOTHER} A renewed certificate needs no rotation.`,
+    );
+  if (authorityEndOf(given) > timesOf(pass.seen).commonMs) return null;
   return refused('the CA in --tls-ca-certificate-file has expired', GIVE_ANOTHER);
 }

@@ -8,6 +8,7 @@ import type { Membership } from '../members/membership.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import { block, type DraftSeat, freshStatus, type Pass, viewOf, wakeWithin } from '../pass.ts';
 import { canSign } from '../tls/authorities.ts';
+import { trustsEndedCertificate } from '../tls/renewal.ts';
 import { hasEnded, hasExpired } from '../tls/setups.ts';
 import {
   fatesOf,
@@ -211,11 +212,11 @@ function noteContact(pass: Pass, outage: Outage, fates: readonly MemberFate[]): 
 /** An expired certificate cuts a sound member off. That must not count towards a replacement or a failed election. */
 export function excuseExpired(pass: Pass): void {
   const { seats, outage, tls } = pass.record;
-  for (const seat of seats.filter((one) => hasExpired(pass, one))) {
+  for (const seat of seats.filter((one) => hasExpired(pass, one) || trustsEndedCertificate(pass, one))) {
     excuseAbsence(seat);
     if (outage !== null) outage.leaderlessMs = 0;
     const next = hasEnded(pass, tls?.signer?.id)
-      ? 'so has the CA; restart the scheduler with a new --tls-ca-certificate-file, then run etcd-mesos tls rotate-ca --force'
+      ? 'so has the CA; restart the scheduler with a renewed --tls-ca-certificate-file. If that has a new key, then run etcd-mesos tls rotate-ca --force'
       : canSign(pass, tls?.signer?.id)
         ? 'are being renewed'
         : 'cannot be renewed without the key of the certificate authority; run etcd-mesos tls rotate-ca --force';

@@ -2,7 +2,7 @@ import { DAY_MS } from '../../base/duration.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { holdersOf } from '../../protocol/tls/issued.ts';
-import { servesTls, type TrustedAuthority } from '../../protocol/tls/member-tls.ts';
+import { servesTls, type TrustedAuthority, withoutMarks } from '../../protocol/tls/member-tls.ts';
 import { timesOf } from '../clocks.ts';
 import type { Spec } from '../observation.ts';
 import { type Draft, type Facts, freshStatus, type Pass, wakeWithin } from '../pass.ts';
@@ -32,6 +32,22 @@ export function isUnused({ tls }: Pick<Spec, 'tls'>, { authorities }: TlsRecord)
   return tls?.given !== undefined && authorities.every(({ id }) => id !== tls.given?.id);
 }
 
+/** Says when the rotation locks out the clients that keep their ca.pem, or returns `null` if it does not. */
+export function lockOutNotice({ tls: options }: Pick<Spec, 'tls'>, tls: TlsRecord): string | null {
+  const next = tls.wantsAuthority ? options?.given : tls.authorities.at(-1);
+  if (!isRotating(tls) || next?.pki?.isIntermediate !== true || isTurningBack(tls)) return null;
+  return OLD_BUNDLE_ENDS;
+}
+
+export const OLD_BUNDLE_ENDS: string =
+  'the old ca.pem stops working in the rotation’s last step, because the new CA is an intermediate. ' +
+  'Give its holders your root or the output of etcd-mesos tls ca; etcd-mesos plan pause tls gives you time';
+
+/** Whether the rotation leads away from an authority that was abandoned after it had signed. */
+export function isTurningBack({ authorities, abandoned = [] }: TlsRecord): boolean {
+  return authorities.some(({ id }) => abandoned.includes(id));
+}
+
 /** An authority that a scheduler has made is replaced unasked this long before its end, by another such one. */
 const LAST_MS = 730 * DAY_MS;
 
@@ -39,8 +55,9 @@ export function tendAuthorities(pass: Pass, tls: Draft<TlsRecord>): void {
   const { wallMs, authorities: held = [] } = pass.seen;
   const created = tls.wantsAuthority ? unnamedOf(tls, held) : undefined;
   if (created !== undefined) {
-    const { id, certificate, notBeforeMs, notAfterMs } = created;
-    tls.authorities.push({ id, certificate, notBeforeMs, notAfterMs });
+    const { id, certificate, notBeforeMs, notAfterMs, pki } = created;
+    tls.authorities.push({ id, certificate, notBeforeMs, notAfterMs, ...(pki && { pki }) });
+    if (tls.abandoned !== undefined) tls.abandoned = tls.abandoned.filter((one) => one !== id);
     tls.signer ??= { id, sinceMs: wallMs };
     tls.wantsAuthority = false;
     tls.dropsOld = false;
@@ -63,14 +80,26 @@ function continueRotation(pass: Pass, tls: Draft<TlsRecord>, newest: TrustedAuth
   const { id } = newest;
   wakeWithin(pass, 1000);
   if (tls.signer?.id !== id) {
-    if (canSign(pass, id) && doAllTrust(pass, tls, (trusted) => trusted.includes(id)))
+    if (
+      canSign(pass, id) &&
+      faultOf(pass, tls) === null &&
+      doAllTrust(pass, tls, (trusted) => trusted.includes(id))
+    )
       tls.signer = { id, sinceMs: pass.seen.wallMs };
   } else if (!tls.dropsOld) {
     tls.dropsOld = whoNeedsOld(pass, tls) === null;
-  } else if (doAllTrust(pass, tls, (trusted) => trusted.join() === id)) {
+  } else if (doAllTrust(pass, tls, (trusted) => withoutMarks(trusted).join() === id)) {
     tls.authorities = [newest];
     tls.dropsOld = false;
   }
+}
+
+/** The problem of the authority that a rotation leads to. Release 0.6 began one without a proof. */
+export function faultOf({ spec }: Pick<Pass, 'spec'>, tls: TlsRecord): string | null {
+  const given = spec.tls?.given;
+  const isNext =
+    isRotating(tls) && !isTurningBack(tls) && given?.id === tls.authorities.at(-1)?.id && !tls.wantsAuthority;
+  return isNext ? (given?.problem ?? null) : null;
 }
 
 /** A member that is being replaced is not restarted, but the quorum may rest on it as long as it runs. */
@@ -125,7 +154,7 @@ function whoNeedsOld(facts: Facts, tls: TlsRecord): string | null {
   );
   if (holders.length === 0 || change?.locksOut === true) return null;
   return (
-    `waiting for ${holders.join(', ')} to get a certificate of the new authority. For each name, run etcd-mesos tls ` +
+    `waiting for ${holders.join(', ')} to get a certificate of the ${isTurningBack(tls) ? 'former' : 'new'} authority. For each name, run etcd-mesos tls ` +
     'issue or etcd-mesos tls revoke. To lock them all out, run etcd-mesos tls rotate-ca --force'
   );
 }

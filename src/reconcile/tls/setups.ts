@@ -3,10 +3,12 @@ import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import {
   type MemberTls,
+  renewalMarkOf,
   stageOf,
   TLS_STAGES,
   type TlsSetup,
   type TlsStage,
+  TRUSTED_MAX,
 } from '../../protocol/tls/member-tls.ts';
 import { timesOf } from '../clocks.ts';
 import type { MemberList } from '../decision.ts';
@@ -26,7 +28,7 @@ export function setupOf({ tls }: Seat): TlsSetup {
 }
 
 export function isSameSetup(one: TlsSetup, other: TlsSetup): boolean {
-  return one.stage === other.stage && one.trusted.join() === other.trusted.join();
+  return one.stage === other.stage && one.trusted.toSorted().join() === other.trusted.toSorted().join();
 }
 
 /** The stage at which the members stop, until an operator closes the old scheme or for good. */
@@ -37,7 +39,9 @@ export function goalOf({ wanted, keepsOldScheme }: TlsRecord): TlsStage {
 
 /** Completes a stage with the authorities that the members should trust now. */
 export function setupAt({ authorities, signer, dropsOld }: TlsRecord, stage: TlsStage): TlsSetup {
-  const trusted = authorities.map(({ id }) => id).filter((id) => !dropsOld || id === signer?.id);
+  const kept = authorities.filter(({ id }) => !dropsOld || id === signer?.id);
+  const marks = kept.filter(({ renewed }) => renewed !== undefined).map(renewalMarkOf);
+  const trusted = [...kept.map(({ id }) => id), ...marks].slice(0, TRUSTED_MAX);
   return stage === 'open' ? OPEN : { stage, trusted };
 }
 

@@ -1,6 +1,7 @@
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import {
   type MemberTls,
+  renewalMarkOf,
   servesPlain,
   servesTls,
   type TlsSetup,
@@ -9,6 +10,7 @@ import {
 import { type Draft, type DraftSeat, everySeatOf, freshStatus, type Pass } from '../pass.ts';
 import { tendAuthorities } from './authorities.ts';
 import { grantCertificates } from './certificates.ts';
+import { takeRenewals } from './renewal.ts';
 import { awaitsStart, baseStageOf, boundSeats, isBound, rankOf, setupAt, storedOn } from './setups.ts';
 
 /* Decides whether the cluster uses TLS, and gives every seat a setup that needs no restart. */
@@ -37,6 +39,7 @@ export function tendTls(pass: Pass): void {
   // A member that has returned knows better than the archive.
   if (boundSeats(pass).length > 0) delete tls.archivedAtMs;
   tendAuthorities(pass, tls);
+  takeRenewals(pass, tls);
   assignSetups(pass, tls);
   grantCertificates(pass, tls);
 }
@@ -134,7 +137,9 @@ function readSetup(pass: Pass, tls: Draft<TlsRecord>, seat: DraftSeat): void {
   const stored = storedByMember(pass, seat);
   if (stored === null) return;
   const { setup, grant } = stored;
-  const trusted = setup.trusted.filter((id) => tls.authorities.some((one) => one.id === id));
+  const trusted = setup.trusted.filter((entry) =>
+    tls.authorities.some((one) => entry === one.id || entry === renewalMarkOf(one)),
+  );
   seat.tls = { stage: setup.stage, trusted, key: null, grant: structuredClone(grant) };
   if (setup.stage === 'closed' && tls.wanted === 'required') tls.keepsOldScheme = false;
 }

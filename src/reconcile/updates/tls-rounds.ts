@@ -1,15 +1,21 @@
 import type { Disruption } from '../../protocol/record/open-changes.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { peerSchemeOf, stageOf, type TlsSetup } from '../../protocol/tls/member-tls.ts';
-import { conflictingOperation, openDisruption, riskToQuorum } from '../cluster/disruption.ts';
+import {
+  closeDisruption,
+  conflictingOperation,
+  openDisruption,
+  riskToQuorum,
+} from '../cluster/disruption.ts';
 import { whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
 import { block, type Draft, type DraftSeat, freshStatus, type Pass, seatById, wakeWithin } from '../pass.ts';
 import { forgetPlan, isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
-import { canSign, isRotating, whatRotationAwaits } from '../tls/authorities.ts';
+import { canSign, faultOf, isRotating, isTurningBack, whatRotationAwaits } from '../tls/authorities.ts';
 import { isDelivered } from '../tls/certificates.ts';
+import { missedRenewalOf, trustsEndedCertificate } from '../tls/renewal.ts';
 import {
   boundSeats,
   goalOf,
@@ -38,8 +44,11 @@ export function rollTls(pass: Pass, membership: Membership | null): void {
   const { record } = pass;
   const { tls } = record;
   if (tls === undefined) return;
+  offerWayBack(pass, tls);
   if (record.disruption?.kind === 'reconfigure') {
     turnAround(pass, tls, record.disruption);
+    dropAbandoned(pass, tls, record.disruption);
+    hurryIfEnded(pass, record.disruption);
     return;
   }
   const goal = setupAt(tls, goalOf(tls));
@@ -55,13 +64,27 @@ export function rollTls(pass: Pass, membership: Membership | null): void {
   }
   tls.change ??= newChange(pass, 'the scheduler');
   wakeWithin(pass, 500);
-  if (isPaused(record, 'tls')) return;
+  const wouldSpreadFault = faultOf(pass, tls) !== null && tls.signer?.id !== tls.authorities.at(-1)?.id;
+  if (isPaused(record, 'tls') || wouldSpreadFault) return;
   const next = nextRestart(pass, membership, tls, tls.change);
   if (next !== undefined) restart(pass, membership, tls.change, next);
   else {
     const wait = membership === null ? whyMembersUnknown(pass) : whatRotationAwaits(pass, tls);
     if (wait !== null) block(pass, 'tls-waits', null, `the tls plan cannot go on yet: ${wait}`);
   }
+}
+
+function offerWayBack(pass: Pass, tls: TlsRecord): void {
+  if (!isRotating(tls) || isTurningBack(tls) || tls.authorities.at(-1)?.isGiven !== true) return;
+  const down = pass.record.seats.find((seat) => cannotStart(pass, seat));
+  const fault = faultOf(pass, tls) ?? (down && `${down.slot} does not start`);
+  if (fault === undefined) return;
+  block(
+    pass,
+    'tls-waits',
+    null,
+    `the new CA may not work: ${fault}. To return to the former one, run etcd-mesos tls rotate-ca --abandon`,
+  );
 }
 
 /** Gives a member that keeps failing its earlier stage back, if the operator has reversed the switch meanwhile. */
@@ -72,6 +95,20 @@ function turnAround(pass: Pass, tls: TlsRecord, { seat: id, change }: Draft<Disr
   if (distanceOf(change.from) >= distanceOf(change.to)) return;
   [change.from, change.to] = [change.to, setupAt(tls, change.from.stage)];
   changeSetup(seat, change.to);
+}
+
+/** The member may refuse the abandoned authority, or be down because of it, so this restart would never end. */
+function dropAbandoned(pass: Pass, tls: TlsRecord, { seat: id, change, begun }: Draft<Disruption>): void {
+  const seat = seatById(pass, id);
+  if (seat === undefined || !change?.to.trusted.some((one) => tls.abandoned?.includes(one))) return;
+  change.to = setupAt(tls, change.to.stage);
+  if (begun) changeSetup(seat, change.to);
+}
+
+/** Members that trust an expired certificate refuse the restarted one, so the round cannot wait for it to serve. */
+function hurryIfEnded(pass: Pass, { seat: id, forced }: Draft<Disruption>): void {
+  const ended = boundSeats<DraftSeat>(pass).filter((seat) => trustsEndedCertificate(pass, seat));
+  if (ended.length > 0 && (!forced || ended.every((seat) => seat.id !== id))) closeDisruption(pass);
 }
 
 function finish(pass: Pass, membership: Membership | null, tls: Draft<TlsRecord>): void {
@@ -105,7 +142,9 @@ function nextRestart(
     return memberOf(membership, seat)?.id === membership.leaderId ? 2 : 1;
   };
   const ordered = members.toSorted((one, other) => costOf(one) - costOf(other));
-  const unsettled = ordered.find((seat) => !isSettled(pass, membership, seat));
+  const unsettled =
+    ordered.find((seat) => trustsEndedCertificate(pass, seat)) ??
+    ordered.find((seat) => !isSettled(pass, membership, seat));
   if (unsettled !== undefined) return { seat: unsettled, setup: setupAt(tls, stageOf(unsettled)) };
   // Without a quorum, or without a signer, only the trusted authorities can change.
   const mayAdvance = membership !== null && (canSign(pass, tls.signer?.id) || !isRotating(tls));
@@ -115,7 +154,9 @@ function nextRestart(
 }
 
 function restart(pass: Pass, membership: Membership | null, change: Change, { seat, setup }: Restart): void {
-  const { by, forced } = change;
+  const { by } = change;
+  // A guard protects only what serves (rule H7).
+  const forced = change.forced || trustsEndedCertificate(pass, seat);
   const objection =
     objectionToSetup(pass, seat, setup) ??
     conflictingOperation(pass, seat) ??
@@ -154,6 +195,8 @@ function objectionToRestart(pass: Pass, membership: Membership | null, seat: Dra
   if (risk === null) return null;
   const { tls, size } = pass.record;
   if (tls === undefined || (membership !== null && size > 1 && canSign(pass, tls.signer?.id))) return risk;
+  if (!isRotating(tls) && missedRenewalOf(pass, seat) !== undefined)
+    return `${risk}. To accept an interruption for the renewed CA, run etcd-mesos tls rotate-ca --interrupt`;
   // Without a quorum, a rotation must also leave the missing members behind.
   const option = isRotating(tls) && membership !== null ? '--interrupt' : '--force';
   return `${risk}. To accept an interruption, run etcd-mesos tls ${verbOf(tls)} ${option}`;

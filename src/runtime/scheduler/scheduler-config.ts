@@ -5,10 +5,10 @@ import { placementRulesOf } from '../../framework/placement/placement-rules.ts';
 import { flattenFrameworkName } from '../../protocol/identifiers.ts';
 import { etcdOptionsOf } from '../../protocol/options/etcd-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
-import type { Authority } from '../../protocol/tls/authority.ts';
 import { frameworkNodes } from '../../zookeeper/nodes.ts';
 import type { MemberArtifact } from '../artifact/member-artifact.ts';
 import { drillSettingsOf } from '../drills/drill-settings.ts';
+import type { GivenAuthority } from '../tls/given-authority.ts';
 
 /** Builds the scheduler configuration from the options and the values determined at startup. */
 export function schedulerConfigOf(
@@ -23,7 +23,7 @@ export function schedulerConfigOf(
     readonly host: string;
     readonly apiUrl: string;
     readonly principal: string;
-    readonly givenCa?: Authority | null;
+    readonly givenCa?: GivenAuthority | null;
   },
 ): SchedulerConfig {
   return {
@@ -73,7 +73,14 @@ export function schedulerConfigOf(
       tls: {
         isRequired: options.tls === 'required',
         lifetimeMs: options.tlsLifetimeMs,
-        ...(givenCa && { given: { id: givenCa.id, notAfterMs: givenCa.notAfterMs } }),
+        ...(givenCa && {
+          given: {
+            id: givenCa.id,
+            notAfterMs: givenCa.notAfterMs,
+            pki: givenCa.pki,
+            problem: givenCa.problem,
+          },
+        }),
       },
       recovery: {
         isAutomatic: options.autoReseed !== 'false',

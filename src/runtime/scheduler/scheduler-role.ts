@@ -28,7 +28,7 @@ import { openPasswordFile } from '../password/password-file.ts';
 import { withFormerPath } from '../state/former-path.ts';
 import { isInSandbox, type PlacedOptions, spoolKeyOf } from '../state/sandbox.ts';
 import { openSchedulerState, type SchedulerState } from '../state/scheduler-state.ts';
-import { assertCurrent, type GivenAuthority, readGivenAuthority } from '../tls/given-authority.ts';
+import { type GivenAuthority, readGivenAuthority } from '../tls/given-authority.ts';
 import { type ActiveSchedulerOptions, createActiveScheduler } from './active-scheduler.ts';
 import { serverAddressOf } from './advertised-host.ts';
 import { createApiFront } from './api-front.ts';
@@ -39,6 +39,7 @@ import { fenceCommandOf, powerCheckOf } from './host-commands.ts';
 import { type MasterAccess, openMasterAccess } from './master-access.ts';
 import { probePort } from './port-probe.ts';
 import { createProgramOutputs, type ProgramOutputs } from './program-outputs.ts';
+import { admitAuthority } from './scheduler-authority.ts';
 import { schedulerConfigOf } from './scheduler-config.ts';
 import { createMonitoring } from './scheduler-monitoring.ts';
 import { createSchedulerTls, type SchedulerTls } from './scheduler-tls.ts';
@@ -117,7 +118,9 @@ async function runWith(
   }
   const access = await openMasterAccess(options, sandbox);
   const clock = createSystemClock();
-  const givenCa = await readGivenAuthority(options);
+  const caFiles = await readGivenAuthority(options);
+  if (caFiles === null && options.tlsCaCertificateFile !== null)
+    log.warn('ignoring --tls-ca-certificate-file, because a rehearsal signs with its own ca');
   const password = await openPasswordFile(options.etcdPasswordFile, clock, log);
   const tls = createSchedulerTls(options, clock, log, password?.login);
   const archive = await archiveAccessOf(
@@ -138,7 +141,7 @@ async function runWith(
   if (sandbox !== undefined) void rotateLogs({ directory: sandbox, clock, log }, ended.signal);
   try {
     if (etcd !== null) await assertFitForNewCluster(options, etcd, state);
-    if (givenCa !== null) await assertCurrent(givenCa, clock.wallMs(), () => state.store.load());
+    const givenCa = caFiles && (await admitAuthority(caFiles, options, { store: state.store, clock, log }));
     // Load the key that signs orders now, to detect an invalid key early. With an election, the key is loaded later.
     if (state.election === null) await state.orderKey();
     await serve(

@@ -13,7 +13,8 @@ import { childPath } from '../../zookeeper/nodes.ts';
 import { removeTree } from '../../zookeeper/tree.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { readTextFile } from '../machine/text-file.ts';
-import { type AuthorityKeys, parseAuthorityKey } from '../tls/authorities.ts';
+import type { AuthorityKeys } from '../tls/authorities.ts';
+import { parseAuthorityKey } from '../tls/authority-text.ts';
 import { readSecretNode, type SecretNodes, writeSecretNode } from './secret-node.ts';
 
 /** A directory or a ZooKeeper node that holds one entry for each CA. */
@@ -51,13 +52,15 @@ export function authorityKeysIn(main: KeyPlace, copies: readonly KeyPlace[], log
     hasCopies: copies.some(({ isInSandbox }) => !isInSandbox),
     async read(id, known) {
       const found = await Promise.all(places.map(async (place) => await lookIn(place, id)));
-      const text = known ?? found.find(({ kind }) => kind === 'intact')?.text;
+      const intact = found.find(({ kind }) => kind === 'intact');
+      // Another scheduler may have stored a renewal in `main`.
+      const text = intact?.place === main ? intact.text : (known ?? intact?.text);
       if (text === undefined) {
         const detail = found.map((one) => `${one.place.nameOf(id)} ${one.text}`).join(', and ');
         if (found.every(({ kind }) => kind === 'lost')) throw missingKeyError(id, detail);
         throw unavailable(detail);
       }
-      for (const { place, kind } of found) if (kind === 'lost') await copyTo(place, id, text);
+      for (const one of found) if (lacks(one, text)) await copyTo(one.place, id, text);
       return text;
     },
     async write(id, text) {
@@ -79,6 +82,10 @@ interface Found {
   readonly kind: 'intact' | 'lost' | 'unreadable';
   /** The entry if it is intact, and else what is wrong with it. */
   readonly text: string;
+}
+
+function lacks({ kind, text }: Found, wanted: string): boolean {
+  return kind === 'intact' ? certificatesIn(text).join() !== certificatesIn(wanted).join() : kind === 'lost';
 }
 
 async function lookIn(place: KeyPlace, id: string): Promise<Found> {

@@ -1,50 +1,40 @@
 import { createPrivateKey } from 'node:crypto';
 import { hasCode } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
+import { createWorkQueue } from '../../base/work-queue.ts';
 import { createKeyPair } from '../../protocol/api/tls.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
 import {
   type Authorities,
-  type Authority,
   AuthorityError,
   authorityOf,
   type KeyPacking,
   missingKeyError,
   type Validity,
   validityOf,
-  validityUntil,
 } from '../../protocol/tls/authority.ts';
-import { certificatesIn } from '../../protocol/tls/certificate-check.ts';
-import { keyPem } from '../../protocol/tls/self-signed.ts';
+import {
+  AUTHORITY_LIFETIME_MS,
+  type HeldAuthority,
+  newAuthorityText,
+  parseAuthorityKey,
+  renewedText,
+  signWith,
+} from './authority-text.ts';
 import type { GivenAuthority } from './given-authority.ts';
 import { openPack, sealPack } from './key-pack.ts';
+import { isOutdated, lineageProblem } from './lineage.ts';
 import type { Signer } from './signing.ts';
 
-/**
- * Keeps one text for each CA: its key, its self-signed certificate, and the certificates by which other CAs vouch for it,
- * all in PEM format. A text never changes. Methods reject with an `AuthorityError`.
- */
+/** Keeps one text for each CA. Only a renewal changes it. Methods reject with an `AuthorityError`. */
 export interface AuthorityKeys {
   readonly exposure: () => string | null;
   readonly hasCopies?: boolean;
-  /** Returns an intact text, and writes it to each place that has lost it. `known` is the copy in memory. */
+  /** Returns an intact text, and writes it to each place that lacks it. `known` is the copy in memory. */
   read(id: string, known: string | null): Promise<string>;
   write(id: string, text: string): Promise<void>;
   keepOnly(ids: readonly string[]): Promise<void>;
 }
-
-interface Held extends Signer {
-  readonly authority: Authority;
-  /** From the cluster's earlier CAs. */
-  readonly chain: readonly string[];
-  /** From the operator's PKI. */
-  readonly lineage: readonly string[];
-  readonly text: string;
-}
-
-const AUTHORITY_LIFETIME_MS = 3650 * 86_400_000;
-/** A client that has missed this many replacements of the CA still recognizes the servers. */
-const CHAIN_MAX = 3;
 
 /** The order key, if it is in a file. */
 interface Sealing extends Pick<KeyPacking, 'isKeyApart' | 'keyFile'> {
@@ -57,8 +47,10 @@ export function createAuthorities(
   sealing?: Sealing,
   given: GivenAuthority | null = null,
 ): Authorities {
-  const held = new Map<string, Held>();
-  const signerOf = (id: string): Held => {
+  const held = new Map<string, HeldAuthority>();
+  // A slow read must not bring back the text from before a renewal.
+  const inTurn = createWorkQueue();
+  const signerOf = (id: string): HeldAuthority => {
     const found = held.get(id);
     if (found === undefined) throw missingKeyError(id, 'this scheduler does not have it');
     return found;
@@ -69,14 +61,30 @@ export function createAuthorities(
     packing: sealing && packingOf(held, keys, sealing),
     held: () =>
       [...held.values()].map(({ authority }) => authority).sort((a, b) => a.notAfterMs - b.notAfterMs),
-    async load(id) {
-      const text = await keys.read(id, held.get(id)?.text ?? null).catch(async (error: unknown) => {
-        if (id !== given?.id || !hasCode(error, 'ca-key-missing')) throw error;
-        return await keys.read(id, await textOf(given, undefined, clock.wallMs()));
-      });
-      if (!held.has(id)) held.set(id, parseAuthorityKey(id, text));
-    },
+    load: (id) =>
+      inTurn(async () => {
+        const text = await keys.read(id, held.get(id)?.text ?? null).catch(async (error: unknown) => {
+          if (id !== given?.id || !hasCode(error, 'ca-key-missing')) throw error;
+          return await keys.read(id, await newAuthorityText(given, undefined, clock.wallMs()));
+        });
+        if (text !== held.get(id)?.text) held.set(id, parseAuthorityKey(id, text));
+      }),
+    renew: () =>
+      inTurn(async () => {
+        if (given === null || !held.has(given.id)) return;
+        const text = await renewedText(signerOf(given.id), given);
+        if (text === null) return;
+        await keys.write(given.id, text);
+        held.set(given.id, parseAuthorityKey(given.id, text));
+      }),
     async create(previous) {
+      if (given?.problem != null) {
+        throw new AuthorityError(
+          'ca-key-missing',
+          `a new CA is wanted, but ${given.file} cannot be used: ${given.problem}`,
+          { hint: 'Restart the scheduler with another CA.' },
+        );
+      }
       if (previous !== null && previous === given?.id) {
         throw new AuthorityError(
           'ca-key-missing',
@@ -86,7 +94,7 @@ export function createAuthorities(
           },
         );
       }
-      const text = await textOf(given, held.get(previous ?? ''), clock.wallMs());
+      const text = await newAuthorityText(given, held.get(previous ?? ''), clock.wallMs());
       const { id } = authorityOf(text);
       await keys.write(id, text);
       held.set(id, parseAuthorityKey(id, text));
@@ -96,14 +104,7 @@ export function createAuthorities(
       for (const id of held.keys()) if (!ids.includes(id)) held.delete(id);
       await keys.keepOnly(ids);
     },
-    async sign(request) {
-      const signer = signerOf(request.authority);
-      const { signCertificate } = await import('./signing.ts');
-      // OpenSSL follows only the first of the two ways, and those who trust the operator's root need the second.
-      const chain = signer.lineage.length === 0 || request.isInRotation === true ? signer.chain : [];
-      const lineage = request.use === 'peer' ? [] : signer.lineage;
-      return [await signCertificate(request, signer), ...chain, ...lineage].join('');
-    },
+    sign: async (request) => await signWith(signerOf(request.authority), request),
     async revocationList(id, serials) {
       const { signRevocationList } = await import('./signing.ts');
       const validity = validityOf(clock.wallMs(), AUTHORITY_LIFETIME_MS);
@@ -112,35 +113,8 @@ export function createAuthorities(
   };
 }
 
-/**
- * Makes the text of the operator's CA, or of a new one. Everyone trusts a self-signed certificate of its name and key.
- * Trusting the operator's root would let in the root's other intermediates, and most clients can trust nothing but a root.
- */
-async function textOf(
-  given: GivenAuthority | null,
-  previous: Held | undefined,
-  nowMs: number,
-): Promise<string> {
-  const { limitsDepth, signAuthority } = await import('./signing.ts');
-  const ca = given ?? { privateKey: createPrivateKey(createKeyPair().key) };
-  const validity = {
-    ...validityUntil(nowMs, AUTHORITY_LIFETIME_MS),
-    ...(given && { notAfterMs: given.notAfterMs }),
-  };
-  // A root that allows no CA below it could not vouch for its successor.
-  const isRoot = given?.lineage.length === 0 && !limitsDepth(given.certificate);
-  const own = isRoot ? given.certificate : await signAuthority(ca, validity, null);
-  const chain = previous ? [await signAuthority(ca, validity, previous), ...previous.chain] : [];
-  return [
-    keyPem(ca.privateKey),
-    own,
-    ...chain.slice(0, given ? 1 : CHAIN_MAX),
-    ...(given?.lineage ?? []),
-  ].join('');
-}
-
 function packingOf(
-  held: Map<string, Held>,
+  held: Map<string, HeldAuthority>,
   keys: AuthorityKeys,
   { orderKey, ...facts }: Sealing,
 ): KeyPacking {
@@ -153,8 +127,16 @@ function packingOf(
     async unpack(bytes, ids) {
       const pack = openPack(bytes, orderKey());
       for (const [id, text] of Object.entries(pack?.keys ?? {})) {
-        if (!ids.includes(id) || held.has(id)) continue;
-        held.set(id, parseAuthorityKey(id, text));
+        if (!ids.includes(id)) continue;
+        const packed = parseAuthorityKey(id, text);
+        const present = held.get(id);
+        // A lost key may have come back from a file that is older than the archive's copy.
+        if (
+          present &&
+          (!isOutdated(present.lineage, packed.lineage) || lineageProblem(packed.lineage) !== null)
+        )
+          continue;
+        held.set(id, packed);
         await keys.write(id, text);
       }
       return pack?.note ?? null;
@@ -167,26 +149,4 @@ export async function throwawaySigner(validity: Validity): Promise<Signer> {
   const { signAuthority } = await import('./signing.ts');
   const privateKey = createPrivateKey(createKeyPair().key);
   return { privateKey, certificate: await signAuthority({ privateKey }, validity, null) };
-}
-
-/** Throws unless `text` holds the key and the certificate of the CA `id`. */
-export function parseAuthorityKey(id: string, text: string): Held {
-  const privateKey = createPrivateKey(text);
-  const [own, ...others] = certificatesIn(text);
-  if (own === undefined) throw new Error('it holds no certificate');
-  const authority = authorityOf(own.toString());
-  if (authority.id !== id) throw new Error(`it belongs to the CA ${authority.id}`);
-  if (!own.checkPrivateKey(privateKey)) throw new Error('the key does not match the certificate');
-  if (!own.verify(own.publicKey)) throw new Error('the certificate is damaged');
-  // What a scheduler signs for a CA begins in 1970.
-  const lineage = others.filter(({ validFromDate }) => authority.isGiven && validFromDate.getTime() > 0);
-  const chain = others.filter((one) => !lineage.includes(one)).map(String);
-  return {
-    privateKey,
-    certificate: authority.certificate,
-    authority,
-    chain,
-    lineage: lineage.map(String),
-    text,
-  };
 }

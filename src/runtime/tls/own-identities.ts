@@ -7,6 +7,7 @@ import { createKeyPair } from '../../protocol/api/tls.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import {
   type Authorities,
+  type Authority,
   bundleOf,
   type CertificateRequest,
   MEMBER_NAME,
@@ -71,13 +72,17 @@ export function createOwnIdentities(options: OwnIdentitiesOptions): OwnIdentitie
       return Number.POSITIVE_INFINITY;
     }
     const authority = await usableAuthority(authorities, wanted);
-    const basis = `${authority} ${basisOf(wanted)}`;
+    const basis = `${authority} ${basisOf(wanted)} ${authorities.held().map(editionOf).join()}`;
     const nowMs = clock.wallMs();
     if (signed?.basis !== basis || nowMs >= renewalAtMs(signed) || nowMs < signed.notBeforeMs) {
       signed = { basis, ...(await signBoth(options, wanted, authority, hosts)) };
     }
     const isKeyMissing = wanted?.signer != null && authority !== wanted.signer.id;
-    return Math.min(renewalAtMs(signed) - nowMs, isKeyMissing ? RETRY_MS : Number.POSITIVE_INFINITY);
+    const isBehind = wanted?.authorities.some((one) => one.id === authority && !holds(authorities, one));
+    return Math.min(
+      renewalAtMs(signed) - nowMs,
+      isKeyMissing || isBehind ? RETRY_MS : Number.POSITIVE_INFINITY,
+    );
   };
   const attempt = async (hosts: readonly string[]): Promise<number> =>
     await renew(hosts).catch((error: unknown) => {
@@ -106,17 +111,28 @@ export function createOwnIdentities(options: OwnIdentitiesOptions): OwnIdentitie
   };
 }
 
+const editionOf = ({ id, pki }: Authority): string => `${id} ${pki?.edition}`;
+
+/** Whether the key is held, with the certificates that the record knows. */
+function holds(authorities: Authorities, { id, pki }: Authority): boolean {
+  return authorities
+    .held()
+    .some((held) => held.id === id && (pki === undefined || held.pki?.edition === pki.edition));
+}
+
 function basisOf(tls: TlsRecord | undefined): string {
-  return tls === undefined ? '' : [`signer ${tls.signer?.id}`, ...tls.authorities.map(({ id }) => id)].join();
+  return tls === undefined ? '' : [`signer ${tls.signer?.id}`, ...tls.authorities.map(editionOf)].join();
 }
 
 /** Loads the keys of the trusted CAs. Returns the signer, or its successor if the signer's key is lost. */
 async function usableAuthority(authorities: Authorities, tls: TlsRecord | undefined): Promise<string | null> {
   const isHeld = (id: string): boolean => authorities.held().some((held) => held.id === id);
-  const trusted = tls?.authorities.map(({ id }) => id) ?? [];
+  const trusted = tls?.authorities ?? [];
   // The active scheduler reports a lost key.
-  await Promise.allSettled(trusted.filter((id) => !isHeld(id)).map(async (id) => await authorities.load(id)));
-  const usable = trusted.filter(isHeld);
+  await Promise.allSettled(
+    trusted.filter((one) => !holds(authorities, one)).map(async ({ id }) => await authorities.load(id)),
+  );
+  const usable = trusted.map(({ id }) => id).filter(isHeld);
   return usable.find((id) => id === tls?.signer?.id) ?? usable.at(-1) ?? null;
 }
 
@@ -141,7 +157,7 @@ async function signBoth(
   const client = { ...common, serial: serialOf(randomUUID()), commonName: ROOT_USER, hosts: [] };
   return {
     ...validity,
-    client: { key, cert: await authorities.sign({ ...client, use: 'client' }), ca },
+    client: { key, cert: await authorities.sign({ ...client, use: 'client', isInternal: true }), ca },
     api: {
       key,
       cert: await authorities.sign({ ...server, isInRotation: tls.authorities.length > 1 }),

@@ -25,7 +25,6 @@ const CURVES: Readonly<Record<string, { readonly namedCurve: string; readonly ha
   secp384r1: { namedCurve: 'P-384', hash: 'SHA-384' },
   secp521r1: { namedCurve: 'P-521', hash: 'SHA-512' },
 };
-const NAME_CONSTRAINTS = '2.5.29.30';
 
 /**
  * Returns a CA certificate for the key of `ca`, signed by `issuer`, or by that key itself if `issuer` is `null`. If `ca`
@@ -51,12 +50,15 @@ export async function signAuthority(
   });
 }
 
-export const constrainsNames = (certificate: string): boolean =>
-  new x509.X509Certificate(certificate).getExtension(NAME_CONSTRAINTS) !== null;
-
-export const limitsDepth = (certificate: string): boolean =>
-  new x509.X509Certificate(certificate).getExtension(x509.BasicConstraintsExtension)?.pathLength !==
-  undefined;
+/** Whether what the CA signs also verifies under another certificate of its key. Go compares names byte by byte. */
+export async function isSameIssuer(ca: Signer, certificate: string): Promise<boolean> {
+  const one = await namesOf(ca);
+  const other = await namesOf({ ...ca, certificate });
+  return (
+    one.keyId === other.keyId &&
+    Buffer.from(one.subject.toArrayBuffer()).equals(Buffer.from(other.subject.toArrayBuffer()))
+  );
+}
 
 export async function signCertificate(request: CertificateRequest, signer: Signer): Promise<string> {
   const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;

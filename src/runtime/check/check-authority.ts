@@ -1,0 +1,65 @@
+import { DAY_MS } from '../../base/duration.ts';
+import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { AUTHORITY_NOTICE_MS, type Authority } from '../../protocol/tls/authority.ts';
+import { createSystemClock } from '../machine/clock.ts';
+import { proveAuthority } from '../tls/authority-proof.ts';
+import { type GivenAuthority, readGivenAuthority, unusableError } from '../tls/given-authority.ts';
+import { isRoot } from '../tls/lineage.ts';
+import { type Judged, judged } from './check-line.ts';
+
+/** Rejects if the operator's CA cannot be used. Another line reports a record that cannot be read. */
+export async function checkGivenCa(
+  options: Parameters<typeof readGivenAuthority>[0] & Pick<SchedulerOptions, 'etcdBinary'>,
+  record: Promise<Pick<ClusterRecord, 'tls'> | null>,
+): Promise<readonly Judged[]> {
+  const given = await readGivenAuthority(options);
+  if (given === null) return [];
+  const present = (await record.catch(() => null))?.tls?.authorities.find(({ id }) => id === given.id);
+  const nowMs = createSystemClock().wallMs();
+  const { problem, whyUntried } = await proveAuthority(given, {
+    etcdBinary: options.etcdBinary,
+    nowMs,
+    present,
+  });
+  if (problem !== null) {
+    if (!(await isInUse(given, present)) || given.notAfterMs <= nowMs)
+      throw unusableError(given.file, problem);
+    return [
+      judged(
+        'warning',
+        `your CA ${given.id} stays in use, but ${problem}`,
+        'Correct its chain, or replace it.',
+      ),
+    ];
+  }
+  const lines = [judgeEnd(given, nowMs)];
+  if (whyUntried !== null)
+    lines.push(
+      judged('unknown', `no etcd has tried your CA: ${whyUntried}`, 'Run the check with an etcd in PATH.'),
+    );
+  if (!given.lineage.some(isRoot))
+    lines.push(
+      judged(
+        'warning',
+        'the chain of your CA was not verified, because it reaches no root',
+        `Add every issuer and the root to ${given.file}.`,
+      ),
+    );
+  return lines;
+}
+
+/** Whether the cluster has this very certificate. A renewal that cannot be used must fail the check. */
+async function isInUse(given: GivenAuthority, present: Authority | undefined): Promise<boolean> {
+  const { isSameIssuer } = await import('../tls/signing.ts');
+  return present?.notAfterMs === given.notAfterMs && (await isSameIssuer(given, present.certificate));
+}
+
+function judgeEnd({ id, notAfterMs, pki }: GivenAuthority, nowMs: number): Judged {
+  const leftMs = pki.notAfterMs - nowMs;
+  const ends = pki.notAfterMs < notAfterMs ? 'its chain ends' : 'ends';
+  const observed = `your CA ${id} can sign, and ${ends} in ${Math.floor(leftMs / DAY_MS)} days`;
+  return leftMs > AUTHORITY_NOTICE_MS
+    ? judged('passed', observed)
+    : judged('warning', observed, 'Ask for a CA that lasts for years.');
+}

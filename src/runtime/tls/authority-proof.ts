@@ -1,0 +1,84 @@
+import { randomUUID } from 'node:crypto';
+import { tmpdir } from 'node:os';
+import { describeError } from '../../base/errors.ts';
+import { createKeyPair } from '../../protocol/api/tls.ts';
+import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import {
+  type Authority,
+  LOOPBACK_HOSTS,
+  MEMBER_NAME,
+  serialOf,
+  validityOf,
+} from '../../protocol/tls/authority.ts';
+import type { EtcdVerdict } from '../../protocol/tls/certificate-check.ts';
+import { findExecutable } from '../machine/executables.ts';
+import { newAuthorityText, parseAuthorityKey, signWith } from './authority-text.ts';
+import { tryWithEtcd } from './etcd-trial.ts';
+import type { GivenAuthority } from './given-authority.ts';
+import { nameOf } from './lineage.ts';
+
+export interface ProvenAuthority extends GivenAuthority {
+  /** Why no etcd has judged a CA that has no known problem, or `null`. */
+  readonly whyUntried: string | null;
+}
+
+interface Circumstances extends Pick<SchedulerOptions, 'etcdBinary'> {
+  readonly nowMs: number;
+  /** The cluster's CA that has the same key. */
+  readonly present?: Authority | undefined;
+}
+
+/** Adds the problems that the files alone do not show. */
+export async function proveAuthority(
+  given: GivenAuthority,
+  circumstances: Circumstances,
+): Promise<ProvenAuthority> {
+  const { nowMs, present } = circumstances;
+  const problem = given.problem ?? datesProblem(given, nowMs) ?? (await renewalProblem(given, present));
+  if (problem !== null) return { ...given, problem, whyUntried: null };
+  try {
+    const verdict = await askEtcd(given, circumstances);
+    return {
+      ...given,
+      problem: verdict.kind === 'refused' ? `etcd refuses what it signs: ${verdict.why}` : null,
+      whyUntried: verdict.kind === 'unknown' ? verdict.why : null,
+    };
+  } catch (error) {
+    return { ...given, problem: `it cannot sign: ${describeError(error)}`, whyUntried: null };
+  }
+}
+
+function datesProblem({ lineage }: GivenAuthority, nowMs: number): string | null {
+  const now = new Date(nowMs);
+  const invalid = lineage.find(({ validFromDate, validToDate }) => now < validFromDate || now >= validToDate);
+  if (invalid === undefined) return null;
+  const why =
+    now < invalid.validFromDate
+      ? `is not valid before ${invalid.validFromDate.toISOString()}`
+      : `expired at ${invalid.validToDate.toISOString()}`;
+  return `${nameOf(invalid)} ${why}, and this host’s clock says ${now.toISOString()}`;
+}
+
+async function renewalProblem(given: GivenAuthority, present: Authority | undefined): Promise<string | null> {
+  const { isSameIssuer } = await import('./signing.ts');
+  if (present === undefined || (await isSameIssuer(given, present.certificate))) return null;
+  return 'it has the key of the cluster’s CA, but another subject or key identifier, so it would lock out every client';
+}
+
+/** Members may get their etcd from an image or a tarball. Any etcd on this host is then better than none. */
+async function askEtcd(given: GivenAuthority, { etcdBinary, nowMs }: Circumstances): Promise<EtcdVerdict> {
+  const signer = parseAuthorityKey(given.id, await newAuthorityText(given, undefined, nowMs));
+  const { key, publicKey } = createKeyPair();
+  const cert = await signWith(signer, {
+    authority: given.id,
+    use: 'api',
+    commonName: MEMBER_NAME,
+    hosts: LOOPBACK_HOSTS,
+    publicKey,
+    serial: serialOf(randomUUID()),
+    ...validityOf(nowMs, 600_000),
+  });
+  const program = await findExecutable(etcdBinary ?? 'etcd');
+  if (program === null) return { kind: 'unknown', why: 'this host has no etcd' };
+  return await tryWithEtcd({ program, env: {}, parent: tmpdir() }, { key, cert, ca: signer.certificate });
+}
