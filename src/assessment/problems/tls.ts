@@ -16,7 +16,8 @@ export const TLS_PROBLEMS = {
     next: PLAN,
   }),
   'ca-file-unused': row('notice', 'service', 'Notice', {
-    meaning: 'The cluster does not use [your own CA](security.md#your-own-ca) yet, and waits for you to ask.',
+    meaning:
+      'The cluster does not use the file of [your own CA](security.md#your-own-ca). The message says why.',
     next: CERTIFICATES,
   }),
   'ca-key-exposed': row('warning', 'data', 'Warning', {
@@ -28,8 +29,13 @@ export const TLS_PROBLEMS = {
       'The CA’s key exists only in `--state-dir`, or only in ZooKeeper. [The archive can keep a copy.](security.md#if-the-cas-key-is-lost)',
     next: CERTIFICATES,
   }),
+  'ca-pem-outdated': row('notice', 'service', 'Notice', {
+    meaning:
+      'Clients need a new `ca.pem`, because the CA was [renewed](security.md#renew-your-ca) or is being replaced.',
+    next: CERTIFICATES,
+  }),
   'certificate-ending': row('warning', 'service', 'Warning', {
-    meaning: 'A certificate from `tls issue` ends soon, or has ended.',
+    meaning: 'A certificate or `ca.pem` from `tls issue` ends soon, or has ended.',
     remedy: 'Issue another, or revoke it.',
     next: CERTIFICATES,
   }),

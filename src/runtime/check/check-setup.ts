@@ -1,6 +1,5 @@
 import { access, constants } from 'node:fs/promises';
 import { withDeadline } from '../../base/deadline.ts';
-import { DAY_MS } from '../../base/duration.ts';
 import { reachOld } from '../../framework/recovery/old-etcd.ts';
 import { memorySharesOf } from '../../framework/tasks/member-task.ts';
 import { judgeVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
@@ -9,7 +8,6 @@ import { mistakesOf } from '../../protocol/options/option-mistakes.ts';
 import { warningsOf } from '../../protocol/options/option-warnings.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { alarmsIn } from '../../protocol/record/move.ts';
-import { AUTHORITY_NOTICE_MS } from '../../protocol/tls/authority.ts';
 import { objectionToOld } from '../../reconcile/recovery/old-etcd.ts';
 import { readManifest } from '../artifact/manifest.ts';
 import { findEtcdFor } from '../artifact/member-artifact.ts';
@@ -17,7 +15,7 @@ import { openOldEtcd } from '../http/old-etcd.ts';
 import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { openPasswordFile } from '../password/password-file.ts';
-import { assertCurrent, readGivenAuthority } from '../tls/given-authority.ts';
+import { checkGivenCa } from './check-authority.ts';
 import { type CheckLine, failureOf, type Judged, judged, type SetupCheck } from './check-line.ts';
 import { judgeMaster, judgePermissions, readMesos } from './check-master.ts';
 import { judgeRoom } from './check-room.ts';
@@ -50,7 +48,7 @@ export async function checkSetup(options: SchedulerOptions, signal: AbortSignal)
     about(
       'options',
       '--tls-ca-certificate-file',
-      bounded(() => checkGivenCa(options)),
+      bounded(() => checkGivenCa(options, record)),
     ),
     about('etcd', '--etcd-binary or --artifact-file', etcd),
     about(
@@ -89,19 +87,6 @@ function judgeOptions(options: SchedulerOptions): readonly Judged[] {
         ),
     ...mistakes.map(({ message, hint }) => judged('failed', message, hint)),
     ...warnings.map((text) => judged('warning', text)),
-  ];
-}
-
-async function checkGivenCa(options: SchedulerOptions): Promise<readonly Judged[]> {
-  const [given, nowMs] = [await readGivenAuthority(options), createSystemClock().wallMs()];
-  if (given === null) return [];
-  await assertCurrent(given, nowMs, () => Promise.resolve(null));
-  const observed = `your CA ${given.id} can sign, and ends in ${Math.floor((given.notAfterMs - nowMs) / DAY_MS)} days`;
-  const isLasting = given.notAfterMs - nowMs > AUTHORITY_NOTICE_MS;
-  return [
-    isLasting
-      ? judged('passed', observed)
-      : judged('warning', observed, 'Ask for a CA that lasts for years.'),
   ];
 }
 
