@@ -9,6 +9,7 @@ export type Tier = 'first' | 'integration' | 'long' | 'named';
 
 /** What scripts/lib/test-tools.sh can install. */
 export type Tool =
+  | 'ca-tools'
   | 'debian-etcd'
   | 'debootstrap'
   | 'etcd'
@@ -111,7 +112,7 @@ export const SUITES: readonly Suite[] = [
   scenarios('production', 'long', { tools: ['networking'] }),
   scenarios('operations', 'long'),
   scenarios('proxy/cluster', 'long', { tools: ['strace'] }),
-  scenarios('tls', 'long', { tools: ['kubernetes'] }),
+  scenarios('tls', 'long', { tools: ['kubernetes', 'ca-tools'] }),
   scenarios('drills/cluster', 'long'),
   scenarios('monitoring/cluster', 'long', { tools: ['prometheus', 'strace'] }),
   scenarios('page', 'long'),

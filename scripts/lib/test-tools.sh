@@ -10,6 +10,7 @@ install_tools() {
   install_lacking || note_missing "$lacking"
   for tool in "$@"; do
     case $tool in
+    ca-tools) build_kubeadm || note_missing kubeadm ;;
     etcd) build_etcd || use_any_etcd ;;
     s3) build_s3_server || note_missing versitygw ;;
     kubernetes) build_kubernetes || note_missing Kubernetes ;;
@@ -21,6 +22,7 @@ note_missing() { MISSING_TOOLS="${MISSING_TOOLS:+$MISSING_TOOLS, }$1"; }
 
 note_packages_of() {
   case $1 in
+  ca-tools) note_lacking golang-cfssl cfssl ;;
   debian-etcd)
     note_lacking etcd-server etcd
     note_lacking etcd-client etcdctl
@@ -116,4 +118,15 @@ build_kubernetes() {
     say 'Tests with Kubernetes are skipped here: the build failed, see .cache/kubernetes.log.'
     return 1
   }
+}
+
+build_kubeadm() {
+  if has kubeadm; then return 0; fi
+  folder=$root/.cache/kubeadm-$kubernetes_pinned
+  say "Looking for kubeadm in $folder, and building it if it is missing"
+  KUBERNETES_VERSION=$kubernetes_pinned scripts/build-kubernetes "$folder" kubeadm >.cache/kubeadm.log 2>&1 || {
+    say 'Tests with kubeadm are skipped here: the build failed, see .cache/kubeadm.log.'
+    return 1
+  }
+  export PATH="$PATH:$folder"
 }
