@@ -447,6 +447,8 @@ describe('the operator’s authority', () => {
 
   it('is loaded by one round of restarts after a renewal, and the holders of ca.pem are named', () => {
     const world = worldThatIs('closed');
+    world.step(2 * LIFETIME_MS);
+    world.reach('closed');
     issue(world, {});
     renew(world, 600_000);
     world.step();
