@@ -78,6 +78,7 @@ describe.skipIf(lacks('openssl', 'etcd'))('the proof of the operator’s CA', ()
     ['is no CA', () => chainOf({}, { extensions: CLIENT })],
     ['expired at', () => chainOf({ fromMs: Date.now() - 2 * DAY_MS, untilMs: Date.now() - DAY_MS })],
     ['no certificate in the file has signed', () => withChain(pki({ by: pki() }), pki())],
+    ['a test certificate does not work', () => chainOf({}, { key: 'rsa:512' })],
     ['cut off in the middle', truncated],
   ] as const)('fails with “%s”, even without an etcd', async ([cause, files]) => {
     await expect(check(files(), NO_ETCD)).rejects.toThrow(cause);

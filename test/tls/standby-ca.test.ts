@@ -3,12 +3,14 @@ import { globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
+import { certificatesIn } from '../../src/protocol/tls/certificate-check.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { lacksZooKeeper, skipUnless, skipWithout } from '../needs.ts';
 import type { PausableScheduler } from '../production/pausable-scheduler.ts';
 import { SETTLE_MS, startSeveral } from '../production/several-schedulers.ts';
 import { outputOf } from '../production/trial.ts';
 import { until } from '../wait.ts';
+import { makePki, type PkiFiles, textOf } from './company-pki.ts';
 import { expectAccepted } from './etcdctl.ts';
 
 const keyFilesOf = ({ orderKeyFile }: PausableScheduler): readonly string[] =>
@@ -63,4 +65,31 @@ test('a standby has the CA’s key, serves with it, and gives it back to ZooKeep
     SETTLE_MS,
     async () => (await session.stat(node)) === null && keyFilesOf(standby).length === 0,
   );
+});
+
+test('a standby with the old file gets a renewal, and keeps it when it leads', async (context) => {
+  skipWithout(context, 'etcd', 'openssl', 'setpriv');
+  skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
+  const world = await startSeveral();
+  context.onTestFinished(async ({ task }) => await world.close(task.result?.state === 'fail'));
+  const directory = dirname(world.tokenFile);
+  const old = makePki(directory, 'old', { untilMs: Date.now() + 86_400_000 });
+  const renewed = makePki(directory, 'renewed', { renews: old });
+  const has = (scheduler: PausableScheduler, { certificate }: PkiFiles): boolean =>
+    textOf(...keyFilesOf(scheduler)).includes(certificatesIn(textOf(certificate)).join(''));
+  const startWith = async (name: string, { args }: PkiFiles): Promise<PausableScheduler> => {
+    const scheduler = world.start(name, { args });
+    await until(`${name} to have the key`, SETTLE_MS, () => has(scheduler, old));
+    return scheduler;
+  };
+  const first = await startWith('a', old);
+  const second = await startWith('b', renewed);
+  const stale = await startWith('c', old);
+
+  await first.stop();
+  await until('the renewal to reach the standby', SETTLE_MS, () => has(stale, renewed));
+  await second.stop();
+  await world.awaitLeader([stale]);
+  await world.settled('three members');
+  expect(has(stale, renewed)).toBe(true);
 });

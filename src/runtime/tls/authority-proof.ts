@@ -1,6 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { tmpdir } from 'node:os';
+import { duplexPair } from 'node:stream';
+import { connect, createServer } from 'node:tls';
 import { describeError } from '../../base/errors.ts';
+import type { ClientIdentity } from '../../etcd/port.ts';
 import { createKeyPair } from '../../protocol/api/tls.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import {
@@ -33,18 +36,24 @@ export async function proveAuthority(
   given: GivenAuthority,
   circumstances: Circumstances,
 ): Promise<ProvenAuthority> {
-  const { nowMs, present } = circumstances;
+  const { etcdBinary, nowMs, present } = circumstances;
   const problem = given.problem ?? datesProblem(given, nowMs) ?? (await renewalProblem(given, present));
   if (problem !== null) return { ...given, problem, whyUntried: null };
   try {
-    const verdict = await askEtcd(given, circumstances);
+    const identity = await testIdentityOf(given, nowMs);
+    await shakeHands(identity);
+    const verdict = await askEtcd(identity, etcdBinary);
     return {
       ...given,
       problem: verdict.kind === 'refused' ? `etcd refuses what it signs: ${verdict.why}` : null,
       whyUntried: verdict.kind === 'unknown' ? verdict.why : null,
     };
   } catch (error) {
-    return { ...given, problem: `it cannot sign: ${describeError(error)}`, whyUntried: null };
+    return {
+      ...given,
+      problem: `a test certificate does not work: ${describeError(error)}`,
+      whyUntried: null,
+    };
   }
 }
 
@@ -65,20 +74,45 @@ async function renewalProblem(given: GivenAuthority, present: Authority | undefi
   return 'it has the key of the cluster’s CA, but another subject or key identifier, so it would lock out every client';
 }
 
-/** Members may get their etcd from an image or a tarball. Any etcd on this host is then better than none. */
-async function askEtcd(given: GivenAuthority, { etcdBinary, nowMs }: Circumstances): Promise<EtcdVerdict> {
+/** Its key never leaves this process. */
+async function testIdentityOf(given: GivenAuthority, nowMs: number): Promise<ClientIdentity> {
   const signer = parseAuthorityKey(given.id, await newAuthorityText(given, undefined, nowMs));
   const { key, publicKey } = createKeyPair();
   const cert = await signWith(signer, {
     authority: given.id,
-    use: 'api',
+    use: 'server',
     commonName: MEMBER_NAME,
     hosts: LOOPBACK_HOSTS,
     publicKey,
     serial: serialOf(randomUUID()),
     ...validityOf(nowMs, 600_000),
   });
+  return { key, cert, ca: signer.certificate };
+}
+
+/** Schedulers, supervisors and proxies use OpenSSL, which refuses other things than Go does. */
+async function shakeHands(identity: ClientIdentity): Promise<void> {
+  const [near, far] = duplexPair();
+  const server = createServer({ ...identity, requestCert: true, rejectUnauthorized: false });
+  const client = connect({ ...identity, socket: near, servername: 'localhost' });
+  try {
+    await new Promise((resolve, reject) => {
+      client.on('error', reject);
+      server.on('tlsClientError', reject);
+      server.on('secureConnection', ({ authorized, authorizationError }) =>
+        authorized ? resolve(null) : reject(authorizationError),
+      );
+      server.emit('connection', far);
+    });
+  } finally {
+    client.destroy();
+    far.destroy();
+  }
+}
+
+/** Members may get their etcd from an image or a tarball. Any etcd on this host is then better than none. */
+async function askEtcd(identity: ClientIdentity, etcdBinary: string | null): Promise<EtcdVerdict> {
   const program = await findExecutable(etcdBinary ?? 'etcd');
   if (program === null) return { kind: 'unknown', why: 'this host has no etcd' };
-  return await tryWithEtcd({ program, env: {}, parent: tmpdir() }, { key, cert, ca: signer.certificate });
+  return await tryWithEtcd({ program, env: {}, parent: tmpdir() }, identity);
 }

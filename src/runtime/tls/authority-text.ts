@@ -8,9 +8,8 @@ import {
 } from '../../protocol/tls/authority.ts';
 import { certificatesIn } from '../../protocol/tls/certificate-check.ts';
 import { keyPem } from '../../protocol/tls/self-signed.ts';
-import { fieldsOf } from './certificate-fields.ts';
 import type { GivenAuthority } from './given-authority.ts';
-import { belowRoot, type Lineage, pkiFactsOf, supersedes } from './lineage.ts';
+import { belowRoot, type Lineage, pkiFactsOf, servesAsAnchor, supersedes } from './lineage.ts';
 import type { Signer } from './signing.ts';
 
 /*
@@ -69,10 +68,9 @@ async function textOfGiven(
   selfSigned?: string,
 ): Promise<string> {
   const { signAuthority } = await import('./signing.ts');
-  const { privateKey, certificate, lineage, notAfterMs, pki } = given;
-  // A root that allows no CA below it could not vouch for its successor.
-  const limitsDepth = Number.isFinite(fieldsOf(new X509Certificate(certificate)).pathLength);
-  if (!pki.isIntermediate && !limitsDepth) return [keyPem(privateKey), certificate, ...chain].join('');
+  const { privateKey, certificate, lineage, notAfterMs } = given;
+  if (servesAsAnchor(new X509Certificate(certificate)))
+    return [keyPem(privateKey), certificate, ...chain].join('');
   const own = selfSigned ?? (await signAuthority(given, { notBeforeMs: 0, notAfterMs }, null));
   return [keyPem(privateKey), own, ...chain, ...lineage].join('');
 }

@@ -22,6 +22,20 @@ export const belowRoot = (lineage: Lineage): Lineage => lineage.filter((one) => 
 
 export const nameOf = ({ subject = '' }: X509Certificate): string => `“${subject.replaceAll('\n', ', ')}”`;
 
+/** Node.js calls the extended key usage `keyUsage`. */
+const allowsBothUses = ({ keyUsage }: X509Certificate): boolean =>
+  SERVER_AND_CLIENT.every((use) => keyUsage?.includes(use) !== false);
+
+/**
+ * Whether the certificate itself can be ca.pem. One that limits the path length could not vouch for its successor, and
+ * OpenSSL does not honour `anyExtendedKeyUsage`.
+ */
+export function servesAsAnchor(certificate: X509Certificate): boolean {
+  return (
+    isRoot(certificate) && allowsBothUses(certificate) && !Number.isFinite(fieldsOf(certificate).pathLength)
+  );
+}
+
 /** @param all in the order of preference */
 export function lineageOf(own: X509Certificate, all: readonly X509Certificate[]): Lineage {
   const lineage = [own];
@@ -88,9 +102,7 @@ function issuerProblem(certificate: X509Certificate, below: Lineage): string | n
     return 'has another name or key identifier than the certificate below it expects';
   const depth = below.filter(({ subject, issuer }) => subject !== issuer).length;
   if (depth > pathLength) return `limits the path length to ${pathLength}, but the chain needs ${depth}`;
-  // Node.js calls the extended key usage `keyUsage`.
-  const uses = certificate.keyUsage ?? [ANY_USE];
-  if (!uses.includes(ANY_USE) && !SERVER_AND_CLIENT.every((use) => uses.includes(use)))
+  if (!allowsBothUses(certificate) && !certificate.keyUsage?.includes(ANY_USE))
     return 'has an extended key usage, which must allow both serverAuth and clientAuth';
   if (!nameConstraints.every(isHarmless))
     return 'has name constraints, but members need certificates for localhost and for the names of Mesos';
