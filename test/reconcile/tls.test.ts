@@ -534,5 +534,6 @@ describe('the operator’s authority', () => {
     abandon(world);
     world.wait(60);
     expect(world.waits()).toContain('waiting for bob to get a certificate of the former authority');
+    expect(schemaOf(world)).toBe(10);
   });
 });
