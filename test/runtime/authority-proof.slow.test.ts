@@ -59,6 +59,11 @@ describe.skipIf(lacks('openssl', 'etcd'))('the proof of the operator’s CA', ()
     );
     return files;
   };
+  const withCompressedPoint = (): PkiFiles => {
+    const files = pki();
+    writeFileSync(files.key, openssl(directory, `ec -in ${files.key} -conv_form compressed`));
+    return pki({ renews: files });
+  };
   const truncated = (): PkiFiles => {
     const files = chainOf({});
     writeFileSync(files.certificate, textOf(files.certificate).slice(0, -100));
@@ -68,6 +73,8 @@ describe.skipIf(lacks('openssl', 'etcd'))('the proof of the operator’s CA', ()
   test.for([
     ['explicit curve parameters', () => pki({ key: EXPLICIT_CURVE })],
     ['the curve brainpoolP384r1', () => chainOf({}, { key: ecOf('brainpoolP384r1') })],
+    ['a compressed public key', withCompressedPoint],
+    ['a signature that Go clients refuse', () => chainOf({}, { digest: 'sha1' })],
     ['a negative serial number', withNegativeSerial],
     ['has name constraints', () => chainOf(having('nameConstraints=permitted;DNS:example.com'))],
     ['for the names of Mesos', () => pki(having('nameConstraints=excluded;DNS:.mesos'))],
@@ -90,6 +97,7 @@ describe.skipIf(lacks('openssl', 'etcd'))('the proof of the operator’s CA', ()
       'the exclusion of a foreign domain',
       () => pki(having('nameConstraints=critical,excluded;DNS:example.org')),
     ],
+    ['a root that is signed with SHA-1', () => chainOf({ digest: 'sha1' })],
     ['path lengths that just suffice', () => chainOf(limitedTo(2), limitedTo(1))],
   ] as const)('passes with %s', async ([, files]) => {
     expect(await check(files())).toMatch(/^passed: .*$/);

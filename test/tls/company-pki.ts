@@ -19,6 +19,7 @@ export interface PkiFiles {
 }
 
 interface Wanted {
+  readonly digest?: string;
   /** Default: self-signed. */
   readonly by?: PkiFiles;
   readonly key?: string;
@@ -56,7 +57,7 @@ export function makePki(directory: string, name: string, wanted: Wanted = {}): P
   const keying = wanted.renews ? `-new -key ${key}` : `-newkey ${kind} -nodes -keyout ${key}`;
   const config = [
     '[req]\ndistinguished_name=any\nstring_mask=pkix\n[any]\n[ca]\ndefault_ca=own\n[own]',
-    `database=${name}.index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=sha256\npolicy=names\npreserve=yes`,
+    `database=${name}.index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=${wanted.digest ?? 'sha256'}\npolicy=names\npreserve=yes`,
     `[names]\n${['DC', 'C', 'O', 'CN', 'emailAddress'].map((part) => `${part}=optional`).join('\n')}\n[extensions]`,
     `subjectKeyIdentifier=${Buffer.from(wanted.keyId ?? `id of ${firstName}`).toString('hex')}`,
     ...(by === undefined ? [] : ['authorityKeyIdentifier=keyid']),

@@ -68,7 +68,10 @@ export function tlsRoutes(source: TlsSource): readonly ApiRoute[] {
       return await respond(context, source, (certificates) => certificates.trusted());
     }),
     ...issuingRoutes(source),
-    change(TLS_PATHS.abandon, 'take back the replacement of the CA', plan('rotate-ca', { abandon: true })),
+    change(TLS_PATHS.abandon, 'take back the replacement of the CA', plan('rotate-ca', { abandon: true }), [
+      'force',
+      'interrupt',
+    ]),
     change(
       TLS_PATHS.revoke,
       'revoke certificates by name or serial number, with a body such as {"name": "alice", "proxies": false}',

@@ -6,6 +6,9 @@ export interface CertificateFields {
   readonly hasNegativeSerial: boolean;
   /** Whether an ECDSA key spells out the parameters of its curve, instead of naming it. */
   readonly hasExplicitCurve: boolean;
+  readonly hasCompressedPoint: boolean;
+  /** Whether the issuer has signed with an algorithm that Go verifies. */
+  readonly hasKnownSignature: boolean;
   readonly hasExtensions: boolean;
   readonly hasUnknownCriticalExtension: boolean;
   /** How many CAs may stand below this one. */
@@ -24,6 +27,7 @@ const INTEGER = 0x02;
 const VERSION = 0xa0;
 const EXTENSIONS = 0xa3;
 const EXCLUDED = 0xa1;
+const UNCOMPRESSED = 0x04;
 const NAME_TYPES: ReadonlyMap<number | undefined, NameConstraint['type']> = new Map([
   [0x81, 'email'],
   [0x82, 'dns'],
@@ -44,11 +48,23 @@ const KNOWN = {
   inhibitAnyPolicy: '551d36',
 };
 
+const SIGNATURES = {
+  rsaPss: '2a864886f70d01010a',
+  rsaSha256: '2a864886f70d01010b',
+  rsaSha384: '2a864886f70d01010c',
+  rsaSha512: '2a864886f70d01010d',
+  ecdsaSha256: '2a8648ce3d040302',
+  ecdsaSha384: '2a8648ce3d040303',
+  ecdsaSha512: '2a8648ce3d040304',
+  ed25519: '2b6570',
+};
+
 export function fieldsOf({ raw, publicKey }: X509Certificate): CertificateFields {
   const [body] = unwrapped({ content: raw });
   const fields = partsOf(body).filter(({ tag }) => tag !== VERSION);
-  const [serial, _signature, _issuer, _validity, _subject, key] = fields;
+  const [serial, signature, _issuer, _validity, _subject, key] = fields;
   const [_algorithm, parameters] = unwrapped(key);
+  const [_unusedBits, pointForm] = partsOf(key)[1]?.content ?? [];
   const extensions = unwrapped(fields.find(({ tag }) => tag === EXTENSIONS)).map((extension) => {
     const [id, ...rest] = partsOf(extension);
     const isCritical = rest.length > 1 && rest[0]?.content[0] !== 0;
@@ -59,6 +75,10 @@ export function fieldsOf({ raw, publicKey }: X509Certificate): CertificateFields
   return {
     hasNegativeSerial: (serial?.content[0] ?? 0) >= 0x80,
     hasExplicitCurve: publicKey.asymmetricKeyType === 'ec' && parameters?.tag === SEQUENCE,
+    hasCompressedPoint: publicKey.asymmetricKeyType === 'ec' && pointForm !== UNCOMPRESSED,
+    hasKnownSignature: Object.values(SIGNATURES).includes(
+      partsOf(signature)[0]?.content.toString('hex') ?? '',
+    ),
     hasExtensions: extensions.length > 0,
     hasUnknownCriticalExtension: extensions.some(
       ({ id, isCritical }) => isCritical && !Object.values(KNOWN).includes(id),

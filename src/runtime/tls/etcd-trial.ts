@@ -80,7 +80,9 @@ async function failToJoin({ program, env }: TrialEtcd, cwd: string, port: number
     cwd,
     env,
     onLine: (line) => {
-      complaint ??= /\b(?:x509|asn1|tls): (?:[^"\\]|\\.){1,300}/.exec(line)?.[0].replaceAll('\\"', '"');
+      complaint ??= /\b(?:x509|asn1|tls|ecdsa|rsa|ed25519): (?:[^"\\]|\\.){1,300}/
+        .exec(line)?.[0]
+        .replaceAll('\\"', '"');
     },
   });
   const timer = setTimeout(() => running.signal('SIGKILL'), TRIAL_MS_MAX);

@@ -84,12 +84,18 @@ export function lineageProblem(lineage: Lineage): string | null {
 
 /** The forms that Go is known to refuse. A scheduler may have no etcd to ask, or an older one than its members will get. */
 function formProblem(certificate: X509Certificate): string | null {
-  const { hasExplicitCurve, hasNegativeSerial } = fieldsOf(certificate);
+  const { hasExplicitCurve, hasCompressedPoint, hasKnownSignature, hasNegativeSerial } =
+    fieldsOf(certificate);
   const curve = certificate.publicKey.asymmetricKeyDetails?.namedCurve;
   if (hasExplicitCurve)
     return 'has explicit curve parameters, but etcd reads only named curves (openssl ec -param_enc named_curve)';
   if (curve !== undefined && !CURVES.includes(curve))
     return `has a key on the curve ${curve}, but etcd needs P-256, P-384 or P-521`;
+  if (hasCompressedPoint)
+    return 'has a compressed public key, which etcd cannot read (openssl ec -conv_form uncompressed)';
+  // Nobody verifies the signature of a root.
+  if (!hasKnownSignature && !isRoot(certificate))
+    return 'has a signature that Go clients refuse; have it signed with SHA-256, SHA-384 or SHA-512';
   return hasNegativeSerial ? 'has a negative serial number, which etcd cannot read' : null;
 }
 
