@@ -5,6 +5,7 @@ import { isBlamedBy, isDamaged, loseLastWrite, rot } from './model-corruption.ts
 import type { EtcdProcess } from './model-etcd.ts';
 import type { Chance } from './prng.ts';
 import { destroy, type Stage, switchOff, switchOn } from './recovery/disaster.ts';
+import { createOperator } from './recovery/operator.ts';
 import { formCluster, HEALTHY_WITHIN_MS, isHealthy, settle } from './settling.ts';
 import type { World, WorldOptions } from './world.ts';
 
@@ -62,9 +63,12 @@ export function damageScriptOf(
     if (!isReported(world) && world.record()?.space === null && !isHealthy(world)) await raiseAlarm(scene);
     await scene.wait(UNATTENDED_MS, isHealed);
     const attend = operatorOf(scene);
+    const operator = createOperator(stage);
     const isOver = (): boolean => {
       scene.checks.check();
       attend();
+      // Outvoted volumes stay until they are discarded (rule E9).
+      if (!isReported(world)) operator.tidyUp();
       return isHealed();
     };
     await world.runUntil('every member has the right data', isOver, HEALTHY_WITHIN_MS);

@@ -70,7 +70,10 @@ async function keptThrough(stage: Stage, event: (scene: Scene) => Promise<void>)
 }
 
 async function discardMakesRoom(stage: Stage): Promise<void> {
-  await expectKept(await damageFollower(stage));
+  const scene = await damageFollower(stage);
+  await expectKept(scene);
+  await loseRecord(scene);
+  await expectKept(scene);
   // The short form of `status` shows only the code of a warning, but all that blocks.
   const isAdvised = stage.world.blocked().some(({ message }) => message.includes('recovery discard'));
   assert(isAdvised, 'status does not say what makes room');

@@ -37,6 +37,7 @@ import { explainLackOfRoom, orderMark, readMark } from './outvoted-volumes.ts';
 
 export function tendOldDisks(pass: Pass, membership: Membership | null): void {
   if (pass.record.epoch.source.kind === 'adopted') setAsideUnknown(pass, membership);
+  if (membership !== null) setAsideUsed(pass, membership);
   const sources = possibleSourcesOf(pass);
   for (const disk of pass.record.oldDisks) tend(pass, membership, disk, sources.includes(disk.seat.id));
 }
@@ -153,6 +154,17 @@ function setAsideUnknown(pass: Pass, membership: Membership | null): void {
         : showsEarlierEpoch(seat, status) && !hasUnstartedDraft(pass, status);
     if (!mayBeOld || pass.record.intent?.remove?.seat === seat.id) continue;
     forgetData(seat);
+    seat.oldData = unknownOldData();
+    setAside(pass, seat, null);
+  }
+}
+
+/** A new member may be placed on an old disk before it is read. It cannot join there if the data is of this epoch. */
+function setAsideUsed(pass: Pass, membership: Membership): void {
+  for (const seat of pass.record.seats) {
+    const status = liveStatus(pass, seat);
+    const isNew = seat.data === null && memberOf(membership, seat) === undefined;
+    if (!isNew || status === null || !hasCurrentData(pass, status)) continue;
     seat.oldData = unknownOldData();
     setAside(pass, seat, null);
   }
