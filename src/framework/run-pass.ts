@@ -4,7 +4,7 @@ import { pinOf } from '../protocol/members-port.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { isRoutine } from '../reconcile/commands/certificate-commands.ts';
 import { decide } from '../reconcile/decide.ts';
-import type { Observation } from '../reconcile/observation.ts';
+import type { Observation, Spec } from '../reconcile/observation.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import type { AfterPass, StoredPass } from './after-pass.ts';
 import type { Archiving } from './archiving/archiving.ts';
@@ -59,8 +59,8 @@ const FIRST_OFFERS_MS = 3_000;
  * @returns a function that runs one pass and resolves with the milliseconds until the next pass is due. If the record
  * cannot be stored, the function takes no action and rejects with a `StateStoreError`.
  */
-export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<number> {
-  const { config, clock, commands, mesos, firstStartCheck, monitor } = parts;
+export function createPass(parts: PassParts): (spec: Spec, signal: AbortSignal) => Promise<number> {
+  const { clock, commands, mesos, firstStartCheck, monitor } = parts;
   const observer = createObserver(parts);
   const matcher = new OfferMatcher(parts);
   const guard = createDecisionGuard(parts);
@@ -79,13 +79,13 @@ export function createPass(parts: PassParts): (signal: AbortSignal) => Promise<n
     });
   };
 
-  return async (signal) => {
+  return async (spec, signal) => {
     monitor.onPassStart();
     const observed = observer.observe(matcher.refusals);
     const { seen, view } = observed;
 
-    const taken = commands.take(observed.record, { spec: config.spec, seen });
-    const decision = decide(config.spec, taken.record, seen);
+    const taken = commands.take(observed.record, { spec, seen });
+    const decision = decide(spec, taken.record, seen);
 
     // On its first start, the scheduler launches tasks only after confirming that the cluster name is not in use.
     const checkMs = firstStartCheck.check({ ...observed, record: taken.record, signal });

@@ -23,6 +23,7 @@ import type { Authorities } from '../protocol/tls/authority.ts';
 import { timesOf } from '../reconcile/clocks.ts';
 import type { CommandAnswer } from '../reconcile/command-answers.ts';
 import type { OperatorCommand } from '../reconcile/commands.ts';
+import { tlsOfLostEpoch } from './adoption/archived-epoch.ts';
 import { createFirstStartCheck } from './adoption/first-start-check.ts';
 import type { OldClusterPorts } from './adoption/old-cluster.ts';
 import type { ArchiveAccess } from './archiving/archive-access.ts';
@@ -249,7 +250,8 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
   };
 }
 
-interface RunParts extends PassParts, LoopParts {
+interface RunParts extends PassParts, Omit<LoopParts, 'pass'> {
+  readonly pass: ReturnType<typeof createPass>;
   readonly ports: SchedulerPorts;
 }
 
@@ -259,8 +261,10 @@ async function run(parts: RunParts, signal: AbortSignal): Promise<SchedulerEnd> 
   const inner = AbortSignal.any([signal, ended.signal]);
   const begun = await takeOver(parts, signal);
   if (begun === 'uninstalled') return await removeState(parts, signal);
+  const spec = { ...parts.config.spec, tlsOfLostEpoch: await tlsOfLostEpoch(keeper.current, parts, signal) };
+  const loop: LoopParts = { ...parts, pass: (ending) => parts.pass(spec, ending) };
   monitor.begin(keeper.current);
-  const work = [mesos.run(inner), runPasses(parts, inner).finally(() => ended.abort()), archiving.run(inner)];
+  const work = [mesos.run(inner), runPasses(loop, inner).finally(() => ended.abort()), archiving.run(inner)];
   try {
     await Promise.all(work);
     if (!mesos.isRemoved) return 'stopped';

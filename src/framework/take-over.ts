@@ -58,7 +58,7 @@ async function startOf(
     if (real && found.isEmpty !== true)
       throw notRehearsal(
         `Mesos has the cluster: ${found.text}`,
-        'Use another Mesos, or another --framework-name.',
+        'Use another Mesos, or another --framework-name. If that is an earlier rehearsal, uninstall it first.',
       );
     const mustRestore = real !== undefined || (config.bootstrap === 'restore' && found.isEmpty === true);
     const first = mustRestore ? await startFromArchive(found.record, input, onStartWait, signal) : found;

@@ -2,6 +2,7 @@ import type { EtcdOptions } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import type { DailyWindow } from '../protocol/options/daily-window.ts';
 import type { Seat, TaskEnd } from '../protocol/record/seat.ts';
+import type { TlsRecord } from '../protocol/record/tls-record.ts';
 import type { Serving } from '../protocol/serving.ts';
 import type { TrustedAuthority } from '../protocol/tls/member-tls.ts';
 import type { SeenData } from './members/comparison.ts';
@@ -15,6 +16,8 @@ export interface Spec {
   readonly beginsAnew?: boolean;
   /** Whether to adopt a minority of the members, and recover the cluster from their disks (`--bootstrap=restore`). */
   readonly adoptsMinority?: boolean;
+  /** What the archive knew of TLS when that adoption began, or why it could not be read. */
+  readonly tlsOfLostEpoch?: TlsRecord | { readonly message: string; readonly hint: string } | undefined;
   /** How long bootstrap waits for all members to be ready. After that, a majority is enough. Default 5 s. */
   readonly bootstrapWindowMs: number;
   /** How long to wait before replacing a member whose task is unreachable. Default 20 min. */

@@ -18,7 +18,7 @@ import {
   worldFor,
 } from './recovery/disaster-run.ts';
 import { MEMBER_SIZES, OLD_DATA_DISASTERS } from './recovery/old-data-disasters.ts';
-import { loseLaunches, returnAfterLostEpoch } from './recovery/returning-disks.ts';
+import { loseLaunches, returnAfterLostEpoch, worldOfLostEpoch } from './recovery/returning-disks.ts';
 import { secondSiteScriptOf } from './recovery/second-site.ts';
 import { DISASTER_NAMES, type DisasterName, type ScenarioName } from './scenario-names.ts';
 import { formCluster, isHealthy, settle } from './settling.ts';
@@ -188,7 +188,7 @@ function scriptOf(
   if (scenario === 'outvoting') return outvotingScriptOf(seed, chance);
   if (scenario === 'launches-lost') return { world: { size: 3, hosts: 3, latencyMs: 1 }, play: loseLaunches };
   if (scenario === 'old-majority-returns')
-    return { world: { size: 3, hosts: 5, latencyMs: 1, isArchived: true }, play: returnAfterLostEpoch };
+    return { world: worldOfLostEpoch(seed), play: returnAfterLostEpoch };
   if (scenario === 'second-site') return secondSiteScriptOf(seed, chance);
   if (scenario === 'move-in') return moveScriptOf(seed, chance);
   if (scenario === 'harm') return harmScriptOf(seed, chance);

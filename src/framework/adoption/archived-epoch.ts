@@ -1,8 +1,12 @@
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { Spec } from '../../reconcile/observation.ts';
 import { describeUnreadable } from '../../reconcile/places/sight.ts';
+import { placeToRestore } from '../../reconcile/places/without-record.ts';
+import { tlsFromArchive } from '../../reconcile/tls/archived-state.ts';
+import { newTlsRecord } from '../../reconcile/tls/wanted-state.ts';
 import type { SchedulerConfig } from '../config.ts';
 import type { OnWait } from './first-start.ts';
-import { type InitialDataPorts, lookAtAll } from './initial-data.ts';
+import { archivedKeys, type InitialDataPorts, lookAtAll } from './initial-data.ts';
 import { awaitNoWriter } from './living-writer.ts';
 
 /**
@@ -32,3 +36,27 @@ export async function withArchivedEpoch(
   }
   return { ...record, epoch: { ...record.epoch, number } };
 }
+
+/** Reads the TLS state that applies if the adoption finds no member of the newest epoch. Older disks may lack a revocation. */
+export async function tlsOfLostEpoch(
+  { cluster, epoch }: ClusterRecord,
+  input: { readonly config: SchedulerConfig; readonly ports: InitialDataPorts },
+  signal: AbortSignal,
+): Promise<Spec['tlsOfLostEpoch']> {
+  const { archive: access, clock } = input.ports;
+  const mayBeLost = epoch.phase === 'adopting' && input.config.bootstrap === 'restore';
+  if (access === null || !mayBeLost) return undefined;
+  const looks = await lookAtAll(access, clock, signal);
+  const own = looks.filter(({ archive }) => archive?.owner === cluster);
+  const unread = describeUnreadable(looks.map(({ seen }) => seen));
+  if (own.length === 0 && unread !== null && access.restoresWithNewCa !== true)
+    return { message: unread, hint: UNREAD_HINT };
+  const source = placeToRestore(own.map(({ seen }) => seen));
+  const keys = await archivedKeys(own, 'message' in source ? null : source.name, input, signal);
+  if ('hint' in keys) return keys;
+  if (keys.kind === 'absent') return undefined;
+  return keys.kind === 'holds' ? tlsFromArchive(keys.tls) : newTlsRecord(false);
+}
+
+const UNREAD_HINT =
+  'It may hold the cluster’s CA. Restart the scheduler when it can be read, or with --restore-with-new-ca.';

@@ -72,11 +72,11 @@ export async function withInitialSnapshot(
 /** Applies `--bootstrap=restore`. The returned record describes the archived cluster, with all its members lost. */
 export async function startFromArchive(
   fresh: ClusterRecord,
-  { config: { spec }, ports }: { readonly config: SchedulerConfig; readonly ports: InitialDataPorts },
+  { config, ports }: { readonly config: SchedulerConfig; readonly ports: InitialDataPorts },
   onWait: OnWait,
   signal: AbortSignal,
 ): Promise<FirstStart> {
-  const { archive: access, authorities, clock, ids, log } = ports;
+  const { archive: access, clock, ids, log } = ports;
   if (access === null)
     throw cannotRestore({
       message: '--archive is not set',
@@ -94,15 +94,8 @@ export async function startFromArchive(
   const { owner, archiveId: id } = source;
   // Proxies of every release follow the highest epoch of their cluster, so a rehearsal must be another one (rule H8).
   const cluster = rehearsed ? fresh.cluster : owner;
-  const found = new Map<string, SeenKeys>();
-  for (const { seen, archive } of looks)
-    if (archive !== null)
-      found.set(seen.name, (await lookAtKeys(archive.store, authorities?.packing, [], signal)).seen);
-  // A place that lags may still have the CA of a cluster that has been opened since.
-  const isOpen = spec.tls?.isRequired !== true && found.get(source.name)?.kind === 'absent';
-  const keys = keysToRestore(isOpen ? [] : [...found.values()]);
-  if (keys.kind === 'unreadable' && access.restoresWithNewCa !== true)
-    throw cannotRestore({ message: keys.problem, hint: ORDER_KEY_HINT });
+  const keys = await archivedKeys(looks, source.name, { config, ports }, signal);
+  if ('hint' in keys) throw cannotRestore(keys);
   const archives = looks.flatMap(({ archive }) => archive ?? []);
   if (rehearsed && keys.kind === 'holds')
     log.info('the order key opens the archived ca; the rehearsal signs with its own', {
@@ -131,7 +124,7 @@ export async function startFromArchive(
     archive: {
       id: rehearsed ? ids.uuid() : id,
       place: access.location,
-      made: !rehearsed && found.has('archive'),
+      made: !rehearsed && looks.some(({ seen, archive }) => seen.name === 'archive' && archive !== null),
     },
     recovery: { ...recovery, choice: 'archive' },
   };
@@ -139,6 +132,24 @@ export async function startFromArchive(
     record,
     text: `${rehearsed ? 'rehearsing the restore of' : 'restoring'} cluster ${owner} from epoch ${source.end.newestEpoch} in ${source.place}`,
   };
+}
+
+/** Reads the CA that a restore takes, or says why none may begin. @param source the name of the place that it restores */
+export async function archivedKeys(
+  looks: readonly Look[],
+  source: string | null,
+  { config, ports }: { readonly config: SchedulerConfig; readonly ports: InitialDataPorts },
+  signal: AbortSignal,
+): Promise<SeenKeys | Required<Obstacle>> {
+  const found = new Map<string | null, SeenKeys>();
+  for (const { seen, archive } of looks)
+    if (archive !== null)
+      found.set(seen.name, (await lookAtKeys(archive.store, ports.authorities?.packing, [], signal)).seen);
+  // A place that lags may still have the CA of a cluster that has been opened since.
+  const isOpen = config.spec.tls?.isRequired !== true && found.get(source)?.kind === 'absent';
+  const keys = keysToRestore(isOpen ? [] : [...found.values()]);
+  const isRefused = keys.kind === 'unreadable' && ports.archive?.restoresWithNewCa !== true;
+  return isRefused ? { message: keys.problem, hint: ORDER_KEY_HINT } : keys;
 }
 
 const ORDER_KEY_HINT =

@@ -84,11 +84,18 @@ function awaitLaterEpoch(pass: Pass, readings: readonly Reading[], found: number
  */
 function adoptLostEpoch(pass: Pass): void {
   const { epoch, seats } = pass.record;
+  const tls = pass.spec.tlsOfLostEpoch;
+  if (tls !== undefined && 'hint' in tls) {
+    block(pass, 'adoption-incomplete', null, `${tls.message}. ${tls.hint}`);
+    return;
+  }
+  if (tls !== undefined) pass.record.tls = structuredClone(tls) as Draft<typeof tls>;
   epoch.phase = 'formed';
   epoch.waitedMs = 0;
   raiseGeneration(pass);
   for (const seat of seats) {
     forgetData(seat);
+    delete seat.tls;
     seat.oldData = unknownOldData();
     setAside(pass, seat, null);
   }

@@ -190,7 +190,8 @@ function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): 
     const members = fates.filter(({ seat }) => seat.hostname === host);
     if (members.length === 0) {
       const hosts = [...new Set(fates.map(({ seat }) => seat.hostname)), ...addresses].join(', ');
-      return refused(`no member is on host ${JSON.stringify(host)}`, `The members are on: ${hosts}.`);
+      const hint = hosts === '' ? 'No member is known, so name no host.' : `The members are on: ${hosts}.`;
+      return refused(`no member is on host ${JSON.stringify(host)}`, hint);
     }
     const off = members.filter(
       ({ seat, status, fate }) => status === null && (fate !== 'silent' || !isReportedAlive(pass, seat)),

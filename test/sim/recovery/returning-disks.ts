@@ -1,5 +1,7 @@
 import { assert } from '../../../src/base/assert.ts';
+import { DAY_MS } from '../../../src/base/duration.ts';
 import { formCluster, HEALTHY_WITHIN_MS, settle } from '../settling.ts';
+import type { WorldOptions } from '../world.ts';
 import { destroy, replaceHardware, type Stage, sceneOf, switchOff, switchOn, waitFor } from './disaster.ts';
 import { createOperator, PATIENCE_MS } from './operator.ts';
 
@@ -29,6 +31,7 @@ export async function returnAfterLostEpoch(stage: Stage): Promise<void> {
   const { world, say } = stage;
   const hosts = await recoverWithoutMajority(stage);
   await waitFor(world, () => world.record()?.recoveries.at(-1)?.state === 'finished', PATIENCE_MS);
+  const signer = await giveCaAClient(stage);
   await world.run(5_000);
   say('the record is lost together with the recovered cluster');
   world.killScheduler('together with its record', 60_000, 'all');
@@ -38,6 +41,33 @@ export async function returnAfterLostEpoch(stage: Stage): Promise<void> {
   await world.wipeRecord();
   replaceHardware(stage);
   await settle(stage, { approves: true, idleMs: 3_000 });
+  assert(world.record()?.tls?.signer?.id === signer, 'TLS violated: the archived CA is not used');
+}
+
+/** Even seeds have TLS. */
+export function worldOfLostEpoch(seed: number): Omit<WorldOptions, 'seed' | 'debug'> {
+  const tls = { hasTls: true, hasCopy: true, spec: { tls: { isRequired: true, lifetimeMs: 365 * DAY_MS } } };
+  return { size: 3, hosts: 5, latencyMs: 1, isArchived: true, ...(seed % 2 === 0 && tls) };
+}
+
+/** A restore replaces a CA that no client needs. Returns the CA's ID, if the cluster has one. */
+async function giveCaAClient({ world }: Stage): Promise<string | undefined> {
+  const signer = world.record()?.tls?.signer?.id;
+  if (signer === undefined) return undefined;
+  void world.scheduler()?.certificates.issue({
+    name: 'alice',
+    by: 'operator',
+    kind: 'client',
+    publicKey: 'alice',
+    lifetimeMs: null,
+  });
+  await world.runUntil(
+    'alice has a certificate',
+    () => world.record()?.tls?.issued.length === 1,
+    PATIENCE_MS,
+  );
+  await world.run(15_000);
+  return signer;
 }
 
 async function recoverWithoutMajority(stage: Stage): Promise<readonly string[]> {
