@@ -90,6 +90,7 @@ async function spreadDamage(stage: Stage): Promise<Scene> {
   assert(leader !== undefined && late !== undefined && intact !== undefined, 'three members run');
   for (const { host } of [leader, intact]) world.network.cut(late.host, host);
   await world.run(4_000);
+  await world.runUntil('the follower lags', () => late.data.log.length < leader.data.applied, UNATTENDED_MS);
   say(`the leader on ${leader.host} has a wrong value, and drops the entries that ${late.host} lacks`);
   rot(leader.data.store, leader.host);
   leader.data.droppedEntries = leader.data.applied;
