@@ -69,9 +69,12 @@ export const ARCHIVE_PROBLEMS = {
     next: TEST_NOW,
   }),
   'archive-in-use': row('warning', 'data', 'SchedulerAbsent', {
-    meaning:
-      'A restore watches whether the cluster [still lives](lost-site.md#if-the-cluster-still-lives), or has found that it does.',
+    meaning: 'A restore has found that the cluster [still lives](lost-site.md#if-the-cluster-still-lives).',
     remedy: 'Wait a minute. If the message asks, restart the scheduler with one of its answers.',
+  }),
+  'archive-watched': row('warning', 'data', 'SchedulerAbsent', {
+    meaning: 'A restore watches whether the cluster [still lives](lost-site.md#if-the-cluster-still-lives).',
+    remedy: 'Wait a minute.',
   }),
   'archive-incomplete': row('grave', 'data', 'NoUsableBackup', {
     meaning: 'No full backup and log lead to the newest revision.',

@@ -30,6 +30,19 @@ export const SCHEDULER_PROBLEMS = {
     meaning: 'The [roles file](authentication.md#the-schedulers-api) is unreadable, or has an invalid line.',
     remedy: 'Correct the file. No restart is needed.',
   }),
+  'backup-mount-missing': row('warning', 'data', 'Warning', {
+    meaning: 'A backup directory lies at or below a mount point of `/etc/fstab` that is not mounted.',
+    remedy: 'Mount it. Do not make the bare mount point writable.',
+  }),
+  'backups-on-own-disk': row('warning', 'data', 'DataNotSafe', {
+    meaning:
+      'All backups are on the file system of the scheduler’s state or operating system, and would be lost with its host.',
+    remedy: 'Keep the archive or its copy on a network file system, or in S3.',
+  }),
+  'backups-share-disk': row('warning', 'data', 'DataNotSafe', {
+    meaning: 'The archive and its copy are on one file system, and would be lost together.',
+    remedy: 'Keep the copy somewhere else.',
+  }),
   'clock-differs': row('warning', 'service', 'Warning', {
     meaning: 'Two hosts’ [clocks](security.md#clocks) differ by more than a minute.',
     remedy: 'Correct the clock. Nothing needs a restart.',
@@ -77,6 +90,11 @@ export const SCHEDULER_PROBLEMS = {
     remedy: 'Check the scheduler’s disk and ZooKeeper. If they work, restart the scheduler.',
     next: DIRECT,
     blinds: true,
+  }),
+  'start-option-left': row('warning', 'service', 'Warning', {
+    meaning:
+      'An option for one start, such as `--bootstrap=restore`, is still set. It would apply again if the scheduler lost its state. [`start`](start.md#options-for-one-start) removes it.',
+    remedy: 'Restart the scheduler without it.',
   }),
   'state-not-stored': row('grave', 'data', 'SchedulerStuck', {
     meaning: 'The scheduler cannot store its state, so it changes nothing.',

@@ -39,7 +39,7 @@ export async function awaitNoWriter(options: WatchOptions, signal: AbortSignal):
     : '';
   const watching = `watching ${places} for ${formatAge(WATCH_MS)}, in case the cluster still lives${limit}`;
   log.info('the restore waits', { reason: watching });
-  onWait({ code: 'archive-in-use', message: watching });
+  onWait({ code: 'archive-watched', message: watching });
   // Time counts only from a look that has seen something, up to another (rule E7).
   let [sinceMs, untilMs] = [first.some(isSeen) ? clock.monotonicMs() : Number.POSITIVE_INFINITY, 0];
   while (untilMs - sinceMs < WATCH_MS) {
