@@ -6,3 +6,6 @@ export const VERSION = '0.7.0';
 
 /** A 12-digit hex hash of the source files and the lockfile. In an unbundled checkout, the value is `source`. */
 export const BUILD_ID = typeof __ETCD_MESOS_BUILD__ === 'string' ? __ETCD_MESOS_BUILD__ : 'source';
+
+/** How a running scheduler or proxy names its software. */
+export const BUILD: string = `${VERSION} (${BUILD_ID})`;

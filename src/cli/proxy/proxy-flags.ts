@@ -22,6 +22,7 @@ export interface ProxyFlags extends Partial<MoveOptions> {
   readonly discoverySrv?: string;
   readonly dnsServers?: readonly string[];
   readonly listenClientUrls?: readonly ListenAddress[];
+  readonly socketGroup?: string;
   readonly proxyTokenFile?: string;
   readonly listenMetricsUrls?: Endpoint;
   readonly dataDir?: string;
@@ -87,6 +88,11 @@ export function proxyOptions(environment: Environment): readonly Option[] {
       '--listen-client-urls <urls>',
       'Where etcd clients connect, such as unix:///run/etcd.sock (default: http://127.0.0.1:2379)',
       listOf((text) => (/^unix:/i.test(text) ? parseSocketUrl(text) : parseListenUrl(text))),
+    ),
+    option(
+      '--socket-group <group>',
+      'Group that may use the Unix sockets (default: only the proxy’s user and root may)',
+      parserOf(textKind(/^\w[\w.-]{0,63}$/, 'the name or the number of a group')),
     ),
     option(
       '--proxy-token-file <path>',
@@ -177,6 +183,7 @@ export function roleOptionsOf(flags: ProxyFlags, environment: Environment): Prox
     discoverySrv: flags.discoverySrv ?? null,
     dnsServers: flags.dnsServers ?? [],
     listen: flags.listenClientUrls ?? [DEFAULT_LISTEN],
+    socketGroup: flags.socketGroup,
     tokenFile: flags.proxyTokenFile ?? null,
     statusAddress: flags.listenMetricsUrls ?? null,
     dataDir: flags.dataDir ?? null,

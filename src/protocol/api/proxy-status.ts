@@ -43,6 +43,8 @@ export const proxyStatusSchema = z.object({
   /** Whether at least one member is usable. */
   ready: z.boolean(),
   listen: z.array(z.string()),
+  /** The version of etcd-mesos. Absent up to release 0.6. */
+  build: z.string().optional(),
   /** The cluster that the proxy follows. `cluster` and `epoch` are `null` until the proxy has found a supervisor. */
   following: z
     .object({ cluster: z.string().nullable(), epoch: count.nullable(), clusterId: z.string().nullable() })

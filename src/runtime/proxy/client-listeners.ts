@@ -3,7 +3,7 @@ import type { Logger } from '../../base/ports.ts';
 import { type Endpoint, urlOf } from '../../protocol/launch.ts';
 import { SOCKET_OPTIONS } from '../../proxy/gateway/member-socket.ts';
 import { listen } from '../machine/listen.ts';
-import { listenAtPath } from './unix-socket.ts';
+import { listenAtPath, shareSocket } from './unix-socket.ts';
 
 /** A TCP address, or the path of a Unix socket. */
 export type ListenAddress = Endpoint | { readonly path: string };
@@ -21,6 +21,8 @@ export interface ClientListeners {
 interface ListenOptions {
   /** The option that sets the addresses. */
   readonly flag: string;
+  /** Who else may use the Unix sockets. */
+  readonly socketGroup?: string | undefined;
   readonly log: Logger;
   /** @param lendsCertificate `false` at an `https` address, where clients must bring their own */
   readonly accept: (client: Socket, lendsCertificate: boolean) => void;
@@ -29,7 +31,7 @@ interface ListenOptions {
 /** Listens for etcd clients, and passes each one to `accept` as a paused socket. Rejects with a `StartError`. */
 export async function listenForClients(
   addresses: readonly ListenAddress[],
-  { flag, log, accept }: ListenOptions,
+  { flag, socketGroup, log, accept }: ListenOptions,
 ): Promise<ClientListeners> {
   const servers: Server[] = [];
   const close = (): void => {
@@ -44,6 +46,7 @@ export async function listenForClients(
       );
       servers.push(server);
       if ('path' in address) await listenAtPath(server, address.path, flag);
+      if ('path' in address && socketGroup !== undefined) await shareSocket(address.path, socketGroup);
       const url = listenUrlOf(
         'path' in address
           ? address

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { homedir } from 'node:os';
 import path from 'node:path';
-import { BUILD_ID, VERSION } from '../../base/build.ts';
+import { BUILD, BUILD_ID, VERSION } from '../../base/build.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { defaultStatusPort, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
@@ -24,6 +24,7 @@ import { openSavedFile } from './saved-file.ts';
 
 export interface ProxyRoleOptions extends SourceOptions, MoveOptions {
   readonly listen: readonly ListenAddress[];
+  readonly socketGroup?: string | undefined;
   /** If `null`, the proxy holds no certificate. */
   readonly tokenFile: string | null;
   /** If `null`, the status is served on loopback, at the {@link defaultStatusPort}. */
@@ -77,6 +78,7 @@ export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): 
   );
   const listeners = await listenForClients(options.listen, {
     flag: '--listen-client-urls',
+    socketGroup: options.socketGroup,
     log,
     accept: proxy.accept,
   });
@@ -92,6 +94,7 @@ export async function runProxy(options: ProxyRoleOptions, signal: AbortSignal): 
     return {
       ready: ready && !signal.aborted,
       listen,
+      build: BUILD,
       ...rest,
       warnings: [
         ...warnings,

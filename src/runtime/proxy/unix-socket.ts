@@ -1,6 +1,8 @@
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { lstat, rm } from 'node:fs/promises';
+import { chmod, lstat, rm } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
+import { promisify } from 'node:util';
 import { describeError, hasCode } from '../../base/errors.ts';
 import { StartError } from '../start-error.ts';
 
@@ -27,6 +29,26 @@ export async function listenAtPath(server: Server, path: string, flag: string): 
       cause,
       hint: `Check ${flag}. The directory must exist, and this user must be able to write to it.`,
     });
+  }
+}
+
+const GROUP_LOOKUP_MS_MAX = 30_000;
+
+/** Lets a group use the socket too. Rejects with a {@link StartError}. */
+export async function shareSocket(path: string, group: string): Promise<void> {
+  try {
+    // Node.js cannot look a group up by its name.
+    await promisify(execFile)('chgrp', ['--', group, path], { timeout: GROUP_LOOKUP_MS_MAX });
+    await chmod(path, 0o660);
+  } catch (cause) {
+    throw new StartError(
+      'cannot-listen',
+      `cannot give ${path} to the group ${group}: ${describeError(cause)}`,
+      {
+        cause,
+        hint: 'Check --socket-group. The proxy’s user must be a member of that group.',
+      },
+    );
   }
 }
 
