@@ -232,7 +232,8 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
     certificates: createClientCertificates({
       ...parts,
       authorities,
-      tls: () => keeper.current.tls,
+      // `/v1/trust` must answer while a start waits for its first record.
+      tls: () => (monitor.snapshot().record === null ? undefined : keeper.current.tls),
       times: () => timesOf({ wallMs: ports.clock.wallMs(), members: parts.watch.views() }),
     }),
     snapshot: () => ({

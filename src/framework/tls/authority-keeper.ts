@@ -1,4 +1,4 @@
-import { describeError, hintOf } from '../../base/errors.ts';
+import { describeError, hasCode, hintOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -6,6 +6,7 @@ import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { type Authorities, type Authority, AuthorityError } from '../../protocol/tls/authority.ts';
 import { withoutMarks } from '../../protocol/tls/member-tls.ts';
 import type { Observation } from '../../reconcile/observation.ts';
+import { isUnplacedRestore } from '../adoption/seats-found-in-offers.ts';
 import type { AfterPass, StoredPass } from '../after-pass.ts';
 
 type KeysPass = Pick<StoredPass, 'record' | 'wakeIn'> & { readonly seen: Pick<Observation, 'members'> };
@@ -38,6 +39,8 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
   let created: string | null = null;
   let problem: string | null = null;
   let isBusy = false;
+  /** A restore has yet to take the keys from the archive, and says so itself if it cannot. */
+  let isRestoring = false;
   /** `null` while the cluster has not used TLS in this term. */
   let settledFor: string | null = null;
   let dueMs = Number.POSITIVE_INFINITY;
@@ -68,7 +71,9 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
   const finish = (error: unknown): void => {
     const next =
       error === null ? null : `${describeError(error)}. ${hintOf(error, 'The scheduler keeps trying.')}`;
-    if (next !== null && next !== problem) log.error('cannot sign certificates', { problem: next });
+    const isExpected = isRestoring && hasCode(error, 'ca-key-missing');
+    if (next !== null && next !== problem && !isExpected)
+      log.error('cannot sign certificates', { problem: next });
     problem = next;
     isBusy = false;
     dueMs = clock.monotonicMs() + (next === null ? CHECK_MS : RETRY_MS);
@@ -93,6 +98,7 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
       if (basis === settledFor && clock.monotonicMs() < dueMs) return wakeIn(dueMs - clock.monotonicMs());
       settledFor = basis;
       isBusy = true;
+      isRestoring = isUnplacedRestore(record);
       settle(authorities, record.tls, isComplete).then(() => finish(null), finish);
     },
     problem: () => problem,
