@@ -86,9 +86,10 @@ export function explainUnplaced(unplaced: Unplaced): Blocked {
   }
   const failure = [...capacity]
     .map(([id, agent]) => (free.includes(agent) ? unplaced.failures.get(id) : undefined))
-    .find((one) => one !== undefined && one.pauseMs > 0);
+    .find((one) => one !== undefined && (one.pauseMs > 0 || unplaced.causeOf(one.seat) !== ''));
   if (failure !== undefined) {
-    const retry = `that agent is tried again in ${Math.ceil(failure.pauseMs / 1000)} s`;
+    const when = failure.pauseMs > 0 ? `in ${Math.ceil(failure.pauseMs / 1000)} s` : 'with its next offer';
+    const retry = `that agent is tried again ${when}`;
     return {
       code: 'launches-fail',
       slot,

@@ -6,7 +6,7 @@ import type { Offer } from '../../../src/mesos/wire.ts';
 import { CONFIG, offer, ROLE, record, seat } from '../fixtures.ts';
 
 describe('the reason why a slot has no seat', () => {
-  const why = (list: readonly Offer[], ours = record()) =>
+  const why = (list: readonly Offer[], ours = record(), more = {}) =>
     explainUnplaced({
       slot: 'etcd-0',
       capacity: withCapacity(new Map(), agentOffersOf(list, ROLE)),
@@ -16,7 +16,18 @@ describe('the reason why a slot has no seat', () => {
       record: ours,
       rules: CONFIG.placement,
       summary: null,
+      ...more,
     });
+
+  it('is a failed download also while that agent is tried again', () => {
+    const failures = new Map([['S2', { ports: new Set(), pauseMs: 0, reason: 'Failed to fetch' }]]);
+    expect(
+      why([offer({ agent: 'S2' })], record(), { failures, causeOf: () => '. Check the URL' }),
+    ).toMatchObject({
+      code: 'launches-fail',
+      message: 'Failed to fetch; that agent is tried again with its next offer. Check the URL',
+    });
+  });
 
   it('distinguishes agents that are too small from offers that may still come', () => {
     expect(why([])).toMatchObject({ code: 'waits-for-offers' });
