@@ -176,7 +176,7 @@ export function localUrlOf({ listen, port, tls }: SchedulerOptions): string {
 }
 
 /** A forged answer of the master gains nothing, because over HTTPS the token vouches for the scheduler. */
-async function schedulerUrlOf(options: SchedulerOptions): Promise<string> {
+export async function schedulerUrlOf(options: SchedulerOptions): Promise<string> {
   if (existsSync(options.stateDir) || options.tls !== 'required') return localUrlOf(options);
   const { openSources } = await import('../proxy/proxy-sources.ts');
   const only = { schedulers: [], discoverySrv: null, dnsServers: [], sandbox: undefined };
@@ -196,10 +196,14 @@ async function schedulerUrlOf(options: SchedulerOptions): Promise<string> {
 export const proxyFolderOf = (directory: string): string =>
   path.resolve(directory, existsSync(path.join(directory, PROXY_FILE)) ? '' : PROXY_FOLDER);
 
-/** Returns the flags of the proxy, as they are typed. A value that is `null` or empty is not set. */
+/** Returns the flags of the proxy, as they are typed. */
 export async function proxyDefaults(directory: string): Promise<Readonly<Record<string, string>>> {
   const folder = proxyFolderOf(directory);
-  const file = path.join(folder, PROXY_FILE);
+  return anchoredProxyValues(folder, await readSettings(path.join(folder, PROXY_FILE)));
+}
+
+/** Reads an options file. A value that is `null` or empty is not set. */
+export async function readSettings(file: string): Promise<Readonly<Record<string, string>>> {
   const values = Object.entries(await readValues(file)).filter(([, value]) => String(value ?? '') !== '');
   const [nested] = values.find(([, value]) => [value].flat().some(isValues)) ?? [];
   if (nested !== undefined)
@@ -207,10 +211,17 @@ export async function proxyDefaults(directory: string): Promise<Readonly<Record<
       'directory-incomplete',
       `${nested} in ${file} must be text, a number or a list of these`,
     );
+  return Object.fromEntries(values.map(([name, value]) => [name, String(value)]));
+}
+
+export function anchoredProxyValues(
+  folder: string,
+  values: Readonly<Record<string, string>>,
+): Readonly<Record<string, string>> {
   return Object.fromEntries(
-    values.map(([name, value]) => [
+    Object.entries(values).map(([name, value]) => [
       name,
-      /-(file|dir)$/.test(name) ? path.resolve(folder, String(value)) : String(value),
+      /-(file|dir)$/.test(name) ? path.resolve(folder, value) : value,
     ]),
   );
 }
