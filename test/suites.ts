@@ -19,6 +19,7 @@ export type Tool =
   | 'prometheus'
   | 's3'
   | 'strace'
+  | 'systemd'
   | 'utilities'
   | 'zookeeper';
 
@@ -117,7 +118,8 @@ export const SUITES: readonly Suite[] = [
   scenarios('monitoring/cluster', 'long', { tools: ['prometheus', 'strace'] }),
   scenarios('page', 'long'),
   scenarios('package/start', 'long'),
-  scenarios('manual', 'long', { timeoutMin: 30 }),
+  scenarios('start', 'long', { timeoutMin: 30, tools: ['systemd'] }),
+  scenarios('manual', 'long', { timeoutMin: 30, tools: ['systemd'] }),
   scenarios('kubernetes', 'long', { tools: ['kubernetes', 'networking'] }),
   // Beside another cluster, the pause of a move outlasts the 10 seconds that Kubernetes gives a leader.
   scenarios('kubernetes/move-in', 'long', { tools: ['kubernetes'] }),

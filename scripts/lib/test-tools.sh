@@ -36,6 +36,7 @@ note_packages_of() {
     ;;
   prometheus) note_lacking prometheus promtool ;;
   strace) note_lacking strace strace ;;
+  systemd) note_lacking systemd /lib/systemd/systemd ;;
   utilities) for program in curl git jq openssl unzip zip zstd; do note_lacking $program $program; done ;;
   zookeeper) note_lacking zookeeper /usr/share/java/zookeeper.jar ;;
   esac

@@ -55,6 +55,7 @@ describe('the project', () => {
       'scripts',
       'sim',
       'tidy',
+      'start',
       'tls',
     ];
     for (const folder of foldersOf('test')) expect([...known, ...whole]).toContain(folder);
