@@ -68,6 +68,11 @@ export const APP_PROPERTIES: Properties = {
     description: 'Run the scheduler only on agents whose host name matches this regular expression.',
     type: 'string',
   },
+  'scheduler.order_key_fingerprint': {
+    description: 'Set by `etcd-mesos start`, which recognizes its own service by it.',
+    type: 'string',
+    default: '',
+  },
   'scheduler.secrets_directory': {
     description:
       'Absolute path of a directory on the agents that replaces the secret store, which open source DC/OS ' +

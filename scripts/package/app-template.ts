@@ -58,6 +58,7 @@ ${indent(4, optionalItems(CONSTRAINTS))}
   ],
   "labels": {
     ${unless('scheduler.standby', '"MARATHON_SINGLE_INSTANCE_APP": "true",')}
+    ${when('scheduler.order_key_fingerprint', `"ETCD_MESOS_ORDER_KEY": "${value('scheduler.order_key_fingerprint')}",`)}
     "DCOS_COMMONS_API_VERSION": "v1",
     "DCOS_COMMONS_UNINSTALL": "true",
     "DCOS_PACKAGE_FRAMEWORK_NAME": "${name}",

@@ -4,6 +4,7 @@ import { homedir } from 'node:os';
 import path from 'node:path';
 import { HOUR_MS } from '../../src/base/duration.ts';
 import { quote } from '../../src/base/shell-quote.ts';
+import { agentCopyLines } from '../../src/runtime/setup/agent-copy.ts';
 import type { Addresses } from './addresses.ts';
 import { RUNTIME_PROGRAMS, TUNNEL_PROGRAMS } from './kubernetes-files.ts';
 import { DEFAULT_SECRETS, type KubernetesInputs } from './kubernetes-inputs.ts';
@@ -153,17 +154,22 @@ function installSteps({ etcd, kubernetes }: Built): string {
     !options && 'Open source DC/OS has no secret store. There, first follow "Secrets" in docs/kubernetes.md.',
     lacking && `The nodes' agents need these programs, unless you add them to --kubernetes: ${lacking}.`,
   ];
-  return `${apps.map((app) => copyStepOf(app, secrets)).join('')}${first}
+  return `${copyStepOf(apps, secrets)}${first}
      ${installs.join('\n     ')}
      dcos kubectl get nodes
 
 ${notes.filter(Boolean).join('\n')}\n`;
 }
 
-function copyStepOf({ name, user, folder, onAgents, files }: AppSecrets, secrets: string): string {
-  if (onAgents === null) return '';
-  const names = files.map(({ file }) => file);
-  return `Copy ${names.join(', ')} from ${folder} to each agent that may run ${name}, and run this on it as root:
-     ${['install', '-D', '-o', user, '-m', '400', '-t', onAgents, ...names].map(quote).join(' ')}
-   That is every agent, unless you set hostname-pattern in ${optionsFileOf(secrets, name)}.\n`;
+function copyStepOf(apps: readonly AppSecrets[], secrets: string): string {
+  const sets = apps.flatMap(({ user, folder, onAgents, files }) =>
+    onAgents === null
+      ? []
+      : [{ from: folder, to: onAgents, user, names: files.map(({ file }) => file), identity: 'ca.crt' }],
+  );
+  if (sets.length === 0) return '';
+  const optionFiles = apps.map(({ name }) => optionsFileOf(secrets, name));
+  return `${agentCopyLines('Kubernetes', sets).join('\n')}
+   That is every agent, unless you set hostname-pattern in ${optionFiles.join(' and ')}.
+   Then give each agent only its part of the loop.\n`;
 }

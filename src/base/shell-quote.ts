@@ -2,3 +2,5 @@
 export function quote(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
+
+export const lineOf = (words: readonly string[]): string => words.map(quote).join(' ');

@@ -36,7 +36,9 @@ async function main(args: readonly string[]): Promise<void> {
     .addHelpText('afterAll', whereThePagesAre)
     .exitOverride()
     .hook('preAction', (_, command) => applyDirectory(command))
-    .hook('preAction', (_, command) => noteCircumstances({ location: command.opts() }))
+    .hook('preAction', (_, command) =>
+      noteCircumstances({ location: command.opts(), directory: directoryOf(command) }),
+    )
     // Replace control characters, because error messages echo user input.
     .configureOutput({
       writeErr: (text) => void process.stderr.write(text.split('\n').map(printable).join('\n')),
@@ -66,6 +68,13 @@ async function main(args: readonly string[]): Promise<void> {
     if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;
     else await fail(error);
   }
+}
+
+function directoryOf(command: Command): string | undefined {
+  const isFromThere = ['scheduler', 'tokenFile'].every(
+    (name) => command.getOptionValueSource(name) === 'config',
+  );
+  return isFromThere ? command.opts<{ config?: string }>().config : undefined;
 }
 
 function whereThePagesAre(): string {

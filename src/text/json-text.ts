@@ -1,4 +1,5 @@
 import { type DocumentNode, evaluate, parse, type StringNode, type ValueNode } from '@humanwhocodes/momoa';
+import { assert } from '../base/assert.ts';
 import { CodedError } from '../base/errors.ts';
 import { invisibleIn, printable } from '../base/printable-text.ts';
 
@@ -22,6 +23,18 @@ export function parseLenientJson(text: string): unknown {
   }
   checkValue(document.body, text);
   return evaluate(document);
+}
+
+/** Sets a key of the outermost object, and keeps the comments and the layout. The text must be valid. */
+export function withJsonValue(text: string, key: string, value: string): string {
+  const { body } = parse(text, { mode: 'jsonc', allowTrailingCommas: true });
+  assert(body.type === 'Object', 'the text is an object');
+  const old = body.members.find(({ name }) => name.type === 'String' && name.value === key)?.value.loc;
+  if (old !== undefined)
+    return text.slice(0, old.start.offset) + JSON.stringify(value) + text.slice(old.end.offset);
+  const at = body.loc.start.offset + 1;
+  const member = `${JSON.stringify(key)}: ${JSON.stringify(value)}${body.members.length > 0 ? ',' : ''}`;
+  return `${text.slice(0, at)}\n  ${member}${text.slice(at)}`;
 }
 
 function firstMistake(text: string, error: unknown): string {

@@ -134,6 +134,7 @@ describe('before the first start', () => {
         /^state passed: .* holds no cluster yet/,
         /^archive passed: .* written and read back by the user/,
         /^copy passed: /,
+        /^archive warning: .* on the scheduler’s own disk/,
       ].map((line) => expect.stringMatching(line)),
     );
     expect([code, ok]).toEqual([0, true]);

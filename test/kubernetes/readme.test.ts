@@ -83,10 +83,9 @@ async function followToPod(
   const commands = way.replaceAll('/var/www', 'www').replace('/mnt/archive', join(dcos.directory, 'archive'));
   mkdirSync(join(dcos.directory, 'archive'));
   for (const command of commands.trim().split('\n')) {
-    const copies = (await shell(command)).matchAll(/^Copy .* from (\S+) to each agent.*\n +(install .*)$/gm);
+    const [loop = ''] = /^ *for agent in .*?^ *done$/ms.exec(await shell(command)) ?? [];
     // All agents share this machine's /etc.
-    for (const [, folder = '', install] of copies)
-      await shell(`cd ${folder === 'there' ? 'etcd' : folder} && ${install}`);
+    await shell(`ssh() { sh -c "$2"; }; AGENTS=all\n${loop}`);
   }
   await until('the pod', STEP_MS_MAX, async () =>
     /^nginx +1\/1 +Running/m.test(await shell('dcos kubectl get pods')),

@@ -14,6 +14,10 @@ export interface DcosStandIn {
   readonly store?: string;
   /** Shell code that installs the package `$name` with the options file `$options`, which may be empty. */
   readonly install?: string;
+  /** What `dcos config show` knows. */
+  readonly settings?: Readonly<Record<string, string>>;
+  /** Shell code for `dcos marathon app restart`. */
+  readonly restart?: string;
   /** Shell code for `dcos etcd` and `dcos kubectl`. */
   readonly etcd?: string;
   readonly kubectl?: string;
@@ -21,7 +25,10 @@ export interface DcosStandIn {
 
 /** Writes `dcos` into the folder. It adds each change to the file `changes` there, and fails while `logged-out` exists. */
 export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<void> {
-  const { variant, store = '', install = ':', etcd = ':', kubectl = ':' } = standIn;
+  const { variant, store = '', install = ':', restart = ':', etcd = ':', kubectl = ':' } = standIn;
+  const settings = Object.entries(standIn.settings ?? {}).map(
+    ([key, value]) => `'config show ${key}') exec echo ${quote(value)} ;;`,
+  );
   mkdirSync(folder, { recursive: true });
   await writeScript(
     join(folder, 'dcos'),
@@ -30,7 +37,7 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
     fail() { echo "Error: $*" >&2; exit 1; }
     case $1 in
     --version) printf 'dcoscli.version=1.2.0\\ndcos.variant=${variant}\\n'; exit ;;
-    config | package) true ;;
+    config | marathon | package) true ;;
     security) [ -n "$store" ] ;;
     etcd) grep -q '^package install etcd' "$changes" ;;
     kubectl) grep -Eq '^package install kubernetes( |$)' "$changes" ;;
@@ -46,10 +53,13 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
     'etcd '*) shift; ${etcd}; exit ;;
     'kubectl '*) ${kubectl}; exit ;;
     'config set '*) ;;
+    ${settings.join('\n')}
+    'marathon app restart') [ "$4" = --force ] && ${restart} || fail 'a deployment is unfinished' ;;
     'package repo list') sed -n 's/^package repo add --index=0 \\(.*\\) /\\1: /p' "$changes"; exit ;;
     'package repo add') ! grep -q "^package repo add --index=0 $5 " "$changes" || fail 'the repository exists' ;;
     'security secrets get') exec cat "$store/$4" ;;
     'security secrets create') [ ! -e "$store/$6" ] && install -D "$5" "$store/$6" || fail 'the secret exists' ;;
+    'security secrets update') [ -e "$store/$6" ] && cp "$5" "$store/$6" || fail 'no such secret' ;;
     'package install '*)
       name=$3 options= answer=
       while shift; [ $# -gt 0 ]; do
@@ -57,6 +67,7 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
       done
       [ -n "$answer" ] || fail 'Continue installing? [yes/no] EOF'
       ! grep -Eq "^package install $name( |$)" "$changes" || fail 'Package is already installed'
+      echo 'There are no backups until you set archive.s3_url or archive.directory.' >&2
       ${install} || fail 'Object is not valid' ;;
     *) fail "the stand-in does not know: $line" ;;
     esac

@@ -89,6 +89,7 @@ const COMMON = {
     mem: 2048,
     image: 'registry.example/scheduler:1',
     standby: true,
+    order_key_fingerprint: '0123abcd',
     hostname_pattern: 'agent-\\d+',
   },
 };

@@ -44,6 +44,8 @@ export interface Agents<A, T> {
 export interface MarathonApps<A, T> {
   /** Creates or replaces an app, even during a deployment, and returns at once. */
   put(app: A): void;
+  /** Replaces the tasks. The app gets a new version, which does not count as a change of its configuration. */
+  restart(id: string): void;
   /** Adds instances, and restarts none. */
   scaleUp(id: string, instances: number): void;
   /** Waits until only healthy tasks of the newest version are left. */
@@ -74,6 +76,7 @@ class KeptApp<A extends App, T extends Task> {
   lastTaskFailure: object | undefined;
   failures = 0;
   #version = '';
+  #changedAt = '';
   #launchAtMs = 0;
   readonly #agents: Agents<A, T>;
 
@@ -82,7 +85,15 @@ class KeptApp<A extends App, T extends Task> {
   }
 
   update(app: A): void {
-    [this.app, this.#version, this.failures, this.#launchAtMs] = [app, nextVersion(), 0, 0];
+    this.app = app;
+    this.restart();
+    this.#changedAt = this.#version;
+  }
+
+  restart(): void {
+    this.#version = nextVersion();
+    this.failures = 0;
+    this.#launchAtMs = 0;
   }
 
   isDeployed(): boolean {
@@ -170,7 +181,7 @@ class KeptApp<A extends App, T extends Task> {
         version: one.version,
         healthCheckResults: one.isAlive ? [{ alive: true }] : [],
       }));
-    const versionInfo = { lastConfigChangeAt: this.#version };
+    const versionInfo = { lastConfigChangeAt: this.#changedAt };
     return { ...this.app, version: this.#version, versionInfo, tasks, lastTaskFailure: this.lastTaskFailure };
   }
 }
@@ -223,6 +234,7 @@ export function keepApps<A extends App, T extends Task>(
       apps.set(absolute(app.id), kept);
       kept.update(app);
     },
+    restart: (id) => apps.get(absolute(id))?.restart(),
     scaleUp: (id, instances) => {
       const kept = apps.get(absolute(id));
       if (kept) kept.app = { ...kept.app, instances };

@@ -55,7 +55,10 @@ test('the archive gives the CA and its revocations back, and asks if no member c
   trial.start(...args);
   await until('the list of certificates', PHASE_MS_MAX, async () => {
     const { tls, warnings } = await trial.scheduler().view();
-    return tls?.issued.some(({ name }) => name === 'carol') && warnings.length === 0;
+    return (
+      tls?.issued.some(({ name }) => name === 'carol') &&
+      warnings.every(({ code }) => code === 'backups-on-own-disk')
+    );
   });
   expect(await canWrite(proxy.port, {})).toBe(true);
   await expectAccepted(await trial.issue('dave'), trial.record().seats);

@@ -14,6 +14,8 @@ export interface Circumstances {
   /** Absent if a command finds the scheduler without an option. */
   readonly scheduler?: string | undefined;
   readonly tokenFile?: string | undefined;
+  /** The cluster's directory, if both the scheduler and the token come from there. */
+  readonly directory?: string | undefined;
   /** The role that the scheduler grants this user. Absent if no scheduler has said it. */
   readonly role?: string;
   readonly view?: Pick<PublishedView, 'framework' | 'archive' | 'tls'>;
@@ -43,10 +45,13 @@ export function missingOptions(command: string, circumstances: Circumstances | n
 }
 
 function optionsFor(command: string, circumstances: Circumstances): Options {
-  const { scheduler, tokenFile, role, view } = circumstances;
+  const { scheduler, tokenFile, directory, role, view } = circumstances;
   const need = needOf(command);
   if (need === null) return {};
+  if (/ --config[ =]/.test(command)) return {};
   if (need === 'archive') return archiveOptions(circumstances);
+  if (directory !== undefined && tokenPlaceholder(command, role ?? 'destroy') === null)
+    return { config: directory };
   if (need === 'members') {
     const name = view?.framework.name;
     // On the scheduler's host, the state directory leads to the key.
@@ -62,7 +67,8 @@ function optionsFor(command: string, circumstances: Circumstances): Options {
   return { scheduler, 'token-file': placeholder ?? (isPipe || role === 'none' ? undefined : tokenFile) };
 }
 
-function archiveOptions({ location = {}, view }: Circumstances): Options {
+function archiveOptions({ location = {}, directory, view }: Circumstances): Options {
+  if (directory !== undefined && location.archive === undefined) return { config: directory };
   return { archive: location.archive ?? view?.archive?.place ?? 'ARCHIVE', ...placeFlagsOf(location) };
 }
 

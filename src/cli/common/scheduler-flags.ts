@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { baseOf, parseHttpAddress } from '../../base/http-address.ts';
 import type { SchedulerClient, SchedulerClientOptions } from '../../runtime/http/scheduler-client.ts';
-import { noteCircumstances } from './advised-options.ts';
+import { knownCircumstances, noteCircumstances } from './advised-options.ts';
 import { dcosMode } from './dcos-mode.ts';
 import { parsePath } from './option-values.ts';
 
@@ -90,7 +90,15 @@ export async function connect({ scheduler, tokenFile }: ConnectionFlags): Promis
   noteCircumstances({ scheduler: unlessFoundAnyway(scheduler), tokenFile: tokenFile || undefined });
   const token = await tokenOf(tokenFile);
   const target = (await dcosMode()?.route()) ?? scheduler;
-  return createSchedulerClient(target, { retryDuringRestart: true, onLearned: noteCircumstances, ...token });
+  const directory = knownCircumstances()?.directory;
+  const absenceAdvice =
+    directory && (await (await import('../../runtime/setup/platform-name.ts')).absenceAdviceOf(directory));
+  return createSchedulerClient(target, {
+    retryDuringRestart: true,
+    absenceAdvice,
+    onLearned: noteCircumstances,
+    ...token,
+  });
 }
 
 /** Prints the answer to a GET request: unchanged with `--json`, and otherwise as lines. */

@@ -17,7 +17,8 @@ const POLL_MS = 500;
 
 const HELP = `
 Stop the scheduler after this command finishes. With no state left, a restarted
-scheduler would create a new cluster.`;
+scheduler would create a new cluster. As root on the scheduler's host, the
+command itself stops and disables the services that start has installed.`;
 
 const DCOS_HELP = `
 To remove the whole service and its data, run dcos package uninstall etcd
@@ -60,9 +61,8 @@ async function uninstall(flags: Flags): Promise<void> {
     if (view.uninstall?.done === true) {
       for (const line of archiveEndsOf(view.archive)) printLine(line);
       for (const line of view.uninstall.skipped) printLine(`not released: ${line}`);
-      printLine(
-        `the cluster is uninstalled; ${dcosMode() === null ? 'stop the scheduler now' : howToRemoveService(view.framework.name)}`,
-      );
+      const [next, ...remains] = await afterUninstall(view.framework.name);
+      for (const line of [`the cluster is uninstalled; ${next}`, ...remains]) printLine(line);
       return;
     }
     if (view.uninstall === null) {
@@ -72,6 +72,12 @@ async function uninstall(flags: Flags): Promise<void> {
     }
     await clock.sleep(POLL_MS);
   }
+}
+
+async function afterUninstall(frameworkName: string): Promise<readonly string[]> {
+  if (dcosMode() !== null) return [howToRemoveService(frameworkName)];
+  const { retireServices } = await import('../../runtime/start/retire.ts');
+  return (await retireServices(frameworkName)) ?? ['stop the scheduler now'];
 }
 
 function openStepsOf(plan: PublishedPlan): readonly string[] {

@@ -3,6 +3,7 @@ import path from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { type Command, Option } from 'commander';
 import { describeError } from '../../base/errors.ts';
+import { lineOf } from '../../base/shell-quote.ts';
 import { givenOptions } from '../../protocol/options/option-sources.ts';
 import { type GivenOptions, OPTIONS, type OptionKey, optionSpec } from '../../protocol/options/options.ts';
 import type { CheckLine } from '../../runtime/check/check-line.ts';
@@ -10,10 +11,9 @@ import { checkSetup } from '../../runtime/check/check-setup.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { CLIENTS, DCOS_MASTER, type Facts, PLATFORMS } from '../../runtime/setup/choices.ts';
 import { directoriesIn, isBucket } from '../../runtime/setup/directory-options.ts';
-import { agentFolderOf } from '../../runtime/setup/marathon.ts';
+import { copyLinesOf } from '../../runtime/setup/marathon.ts';
 import { assertUnused, createDirectory } from '../../runtime/setup/new-directory.ts';
-import { gapsOf, type Setup, SetupError } from '../../runtime/setup/setup.ts';
-import { lineOf } from '../../runtime/setup/steps.ts';
+import { gapsOf, ownFileKeysOf, type Setup, SetupError } from '../../runtime/setup/setup.ts';
 import { renderSetupCheck } from '../check.ts';
 import { paintFor } from '../common/colours.ts';
 import { configOption } from '../common/directory-defaults.ts';
@@ -122,8 +122,10 @@ async function askForRest(command: Command, typed: Partial<GivenOptions>): Promi
   return given;
 }
 
-async function check({ options }: Setup, { runWith }: Facts): Promise<void> {
-  const found = await checkSetup(options, new AbortController().signal);
+async function check(setup: Setup, { runWith }: Facts): Promise<void> {
+  const { options } = setup;
+  const fileKeys = runWith === 'systemd' ? undefined : ownFileKeysOf(setup);
+  const found = await checkSetup(options, new AbortController().signal, fileKeys);
   const isDcos = runWith.startsWith('dcos');
   // A scheduler that runs as a task sees other names, mounts and programs than this machine.
   const isInside = options.masterUrls.includes(DCOS_MASTER);
@@ -135,7 +137,9 @@ async function check({ options }: Setup, { runWith }: Facts): Promise<void> {
     (topic === 'copy' && isElsewhere(options.archiveCopy)) ||
     (['master', 'state'].includes(topic) && isInside && result === 'failed');
   const unseen = { result: 'unknown', observed: 'not visible from this machine', advice: null } as const;
-  const lines = found.lines.map((line) => (isUnseen(line) ? { ...line, ...unseen } : line));
+  const lines = found.lines
+    .filter((line) => !isUnseen(line) || line === found.lines.find(({ topic }) => topic === line.topic))
+    .map((line) => (isUnseen(line) ? { ...line, ...unseen } : line));
   const ok = lines.every(({ result }) => result !== 'failed');
   process.stdout.write(renderSetupCheck({ ok, lines }, paintFor(process.stdout, process.env)));
   if (ok) return;
@@ -145,23 +149,26 @@ async function check({ options }: Setup, { runWith }: Facts): Promise<void> {
 }
 
 function nextSteps(setup: Setup, { runWith }: Facts): readonly string[] {
-  const { directory, files, options } = setup;
-  const own = Object.values(files);
-  const forAgents = [
-    `Copy ${own.join(', ')} from there to each agent that may run the scheduler, and run this on it as root:`,
-    `  ${lineOf(['install', '-D', '-o', options.user ?? '', '-m', '400', '-t', agentFolderOf(setup), ...own])}`,
-  ];
+  const { directory, options } = setup;
   const sudo = runWith === 'systemd' && process.getuid?.() !== 0 ? ['sudo'] : [];
   const marathon = runWith === 'marathon' ? ['--marathon', 'http://MARATHON:8080'] : [];
   return [
     '',
     `Wrote ${directory}. Keep a copy outside this site: without it, the backups cannot be read.`,
     ...gapsOf(setup),
-    ...(runWith === 'marathon' || runWith === 'dcos' ? forAgents : []),
+    ...(runWith === 'marathon' || runWith === 'dcos' ? copyLinesOf(setup) : []),
     ...directoriesIn(runWith === 'systemd' ? {} : options).map(
-      (place) => `On the scheduler’s agents, ${options.user} must be able to write to ${place}.`,
+      (place) => `On the scheduler’s agents, the user ${options.user} must be able to write to ${place}.`,
     ),
+    ...((options.secretFile ?? options.serviceAccount) === null ? [] : [proxyLoginNote(runWith)]),
     'Next:',
     `  ${lineOf([...sudo, 'etcd-mesos', 'start', '--config', directory, ...marathon])}`,
   ];
+}
+
+/** The scheduler's login may destroy volumes, so no proxy gets it. */
+function proxyLoginNote(runWith: Facts['runWith']): string {
+  return runWith === 'systemd'
+    ? 'The proxies get no Mesos login. Copy their folder only after start, which adds the scheduler’s address if they need it.'
+    : 'The proxies get no Mesos login. If the master asks them for one, add one that can only view to proxy/proxy.json. See docs/start.md.';
 }

@@ -1,17 +1,34 @@
+import path from 'node:path';
 import { type Command, Option } from 'commander';
+import { describeError } from '../../base/errors.ts';
+import { ONE_START_KEYS } from '../../protocol/options/option-groups.ts';
 import { urlKind } from '../../protocol/options/option-kinds.ts';
 import { OPTIONS, optionSpec } from '../../protocol/options/options.ts';
-import type { StartRequest } from '../../runtime/setup/start-cluster.ts';
+import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
+import { anchoredProxyValues } from '../../runtime/setup/command-defaults.ts';
+import { PROXY_FILE } from '../../runtime/setup/directory-options.ts';
+import type { Settings } from '../../runtime/start/platform.ts';
+import type { StartRequest } from '../../runtime/start/start-cluster.ts';
+import { confirm } from '../common/confirm.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { parserOf } from '../common/option-values.ts';
+import { conflictIn, type ProxyFlags, proxyOptions, roleOptionsOf } from '../proxy/proxy-flags.ts';
 
-const FOR_THIS_START = ['bootstrap', 'takeOverEpoch', 'restoreWithNewCa', 'rehearseInto'] as const;
+interface Flags {
+  readonly config: string;
+  readonly master?: readonly string[];
+  readonly marathon?: string;
+  readonly dryRun?: true;
+  readonly replaceService?: true;
+  readonly yes?: true;
+  readonly rehearseInto?: string;
+}
 
 const HELP = `
-Installs and starts the scheduler as the directory says, waits until the cluster
-serves, and takes its first backup. Under systemd it needs root, and also starts
-a proxy. Given only the folder proxy, it starts only that. Run it again after
-you change the directory. Details: docs/install.md
+Compares the directory with what is installed, and restarts only what differs.
+Then it waits until the cluster serves, and takes its first backup. Under systemd
+it needs root, and also starts a proxy. Given only the folder proxy, it starts
+only that. Run it again after you change the directory. Details: docs/start.md
 
 After a lost site (docs/lost-site.md):
   etcd-mesos start --config ~/etcd --master 10.1.0.1:5050 --bootstrap=restore`;
@@ -19,24 +36,67 @@ After a lost site (docs/lost-site.md):
 export function register(command: Command): void {
   command
     .addOption(configOption('A directory from init').makeOptionMandatory())
+    .addOption(new Option('--dry-run', 'Print the plan, and change nothing').conflicts('rehearseInto'))
     .option('--master <urls>', 'The Mesos masters of a new site', parserOf(OPTIONS.masterUrls.kind))
     .option(
       '--marathon <url>',
       'Marathon’s address, if it runs the scheduler',
       parserOf(urlKind(['http', 'https'])),
-    );
-  const passedOn = FOR_THIS_START.map(optionSpec).map(
-    ({ name, kind, about }) => new Option(`--${name}${kind.whenAlone ? '' : ` <${kind.name}>`}`, about),
-  );
+    )
+    .option('--replace-service', 'Replace a service of this name that seems to be another cluster’s')
+    .option('--yes', 'With --bootstrap=restore or --rehearse-into: recover without asking');
+  const passedOn = [...ONE_START_KEYS, 'rehearseInto' as const]
+    .map(optionSpec)
+    .map(({ name, kind, about }) => new Option(`--${name}${kind.whenAlone ? '' : ` <${kind.name}>`}`, about));
   for (const option of passedOn) command.addOption(option);
-  command
-    .addHelpText('after', HELP)
-    .action(async (given: Omit<StartRequest, 'flags'> & { rehearseInto?: string }) => {
-      const flags = passedOn.flatMap((option) => {
+  command.addHelpText('after', HELP).action(async (given: Flags) => {
+    const request: StartRequest = {
+      config: given.config,
+      master: given.master,
+      marathon: given.marathon,
+      flags: passedOn.flatMap((option) => {
         const value: unknown = command.getOptionValue(option.attributeName());
         return value === undefined ? [] : [`${option.long}=${String(value)}`];
-      });
-      const { rehearse, startCluster } = await import('../../runtime/setup/start-cluster.ts');
-      await (given.rehearseInto === undefined ? startCluster : rehearse)({ ...given, flags });
-    });
+      }),
+      isDryRun: given.dryRun === true,
+      isConfirmed: given.yes === true,
+      movesSite: given.master !== undefined,
+      replacesOther: given.replaceService === true,
+      // A script cannot answer, and its start may be what repairs the archive.
+      mayGoOn: async (question) => !process.stdin.isTTY || (await confirm(question, {})),
+      parseProxy: (folder, values) => parseProxy(command, folder, values),
+    };
+    // Otherwise a routine start could approve the loss of writes in an outage that nobody has looked at (rule H3).
+    if (
+      request.isConfirmed &&
+      !request.flags.includes('--bootstrap=restore') &&
+      given.rehearseInto === undefined
+    )
+      command.error(
+        'error: --yes needs --bootstrap=restore or --rehearse-into. In an outage, use etcd-mesos recover.',
+      );
+    if (given.rehearseInto === undefined)
+      await (await import('../../runtime/start/start-cluster.ts')).start(request);
+    else await (await import('../../runtime/start/rehearse.ts')).rehearse(request);
+  });
+}
+
+function parseProxy(command: Command, folder: string, values: Settings): ProxyRoleOptions {
+  const file = path.join(folder, PROXY_FILE);
+  const options = proxyOptions({});
+  const proxy = command.createCommand();
+  for (const option of options) proxy.addOption(option);
+  for (const [name, text] of Object.entries(anchoredProxyValues(folder, values))) {
+    const option = options.find(({ long }) => long === `--${name}`);
+    if (option === undefined) command.error(`error: the proxy has no option ${name}, which ${file} sets`);
+    try {
+      proxy.setOptionValue(option.attributeName(), option.parseArg?.(text, undefined));
+    } catch (error) {
+      command.error(`error: ${name} in ${file} is invalid. ${describeError(error)}`);
+    }
+  }
+  const flags = proxy.opts<ProxyFlags>();
+  const conflict = conflictIn(flags);
+  if (conflict !== null) command.error(`error: the proxy would refuse ${file}: ${conflict}`);
+  return roleOptionsOf(flags, {});
 }

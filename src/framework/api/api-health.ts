@@ -1,5 +1,6 @@
 import { assess, problemsAt } from '../../assessment/assess.ts';
 import { unreachable } from '../../base/assert.ts';
+import type { NamedFiles } from '../../protocol/api/named-files.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { type ApiRoute, json, status, withMembers } from './api-routes.ts';
 
@@ -117,6 +118,8 @@ export interface Liveness {
   readonly leader: string | null;
   /** The number of times this process has become the active scheduler. */
   readonly terms: number;
+  /** A standby has its own, which `/v1/view` does not show. */
+  readonly files?: NamedFiles | undefined;
 }
 
 /**

@@ -5,6 +5,7 @@ import { archiveViewSchema } from './archive-view.ts';
 import { drillsViewSchema } from './drill-routes.ts';
 import { endpointViewSchema } from './endpoint-view.ts';
 import { moveViewSchema } from './move.ts';
+import { namedFilesSchema } from './named-files.ts';
 import { NO_RECOVERY, recoveryViewSchema } from './recoveries.ts';
 import type { TimelineEvent } from './timeline.ts';
 import { tlsViewSchema } from './tls-view.ts';
@@ -204,6 +205,8 @@ export const publishedViewSchema = z.object({
     terms: count,
     /** Present if the scheduler runs from the DC/OS package. Up to release 0.5, it does not say so. */
     packaged: z.boolean().optional(),
+    /** Present since release 0.7, if `--order-key-file` is set. */
+    files: namedFilesSchema.optional(),
   }),
   framework: z.object({
     name: z.string(),

@@ -17,6 +17,7 @@ import { describeError, hasCode } from '../../base/errors.ts';
 import { syncDirectory } from '../../member/durable-file.ts';
 import { DIRECTORY_CAPABILITIES } from '../../protocol/stores/capabilities.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
+import { unlessAbsent } from '../machine/unless-absent.ts';
 import type { FileOwner } from '../restore/output-place.ts';
 import { giveTo, ownerOfArchive } from './archive-owner.ts';
 import { GrowingFile, readFileParts, writeNewFile } from './object-file.ts';
@@ -268,16 +269,6 @@ async function tryReading(file: string): Promise<void> {
 
 const entriesOf = async (directory: string): Promise<readonly Dirent[]> =>
   (await unlessAbsent(readdir(directory, { withFileTypes: true }))) ?? [];
-
-/** Returns the result of `work`, or `null` if it fails because a path does not exist. */
-async function unlessAbsent<T>(work: Promise<T>): Promise<T | null> {
-  try {
-    return await work;
-  } catch (error) {
-    if (hasCode(error, 'ENOENT', 'ENOTDIR')) return null;
-    throw error;
-  }
-}
 
 async function assertReadable(root: string): Promise<void> {
   try {

@@ -59,11 +59,7 @@ export async function archiveAccessOf(
   if (options.archive === null) return null;
   const place = placeOf(options.archive, options);
   const second = options.archiveCopy === null ? null : placeOf(options.archiveCopy, options, 'archiveCopy');
-  if (second !== null && overlap(second, place)) {
-    throw new StartError('archive-unusable', `--archive-copy ${second.archive} is not apart from --archive`, {
-      hint: 'Choose a place that neither is the archive, nor contains it, nor lies within it.',
-    });
-  }
+  assertApart(options);
   const own = options.rehearseInto === null ? null : placeOf(options.rehearseInto, options);
   if (own !== null && [place, second].some((real) => real !== null && overlap(own, real))) {
     throw new StartError('archive-unusable', `--rehearse-into ${own.archive} is not apart from the backups`, {
@@ -99,6 +95,16 @@ export async function archiveAccessOf(
   };
   if (own === null) return access;
   return { ...access, ...(await openerOf(own, 'archive', clock)), copy: undefined, rehearsed: access };
+}
+
+/** Throws a {@link StartError} if the archive and its copy overlap. */
+export function assertApart(options: SchedulerOptions): void {
+  if (options.archive === null || options.archiveCopy === null) return;
+  const second = placeOf(options.archiveCopy, options, 'archiveCopy');
+  if (!overlap(second, placeOf(options.archive, options))) return;
+  throw new StartError('archive-unusable', `--archive-copy ${second.archive} is not apart from --archive`, {
+    hint: 'Choose a place that neither is the archive, nor contains it, nor lies within it.',
+  });
 }
 
 function upkeepOf(

@@ -3,12 +3,14 @@ import { withDeadline } from '../../base/deadline.ts';
 import { reachOld } from '../../framework/recovery/old-etcd.ts';
 import { memorySharesOf } from '../../framework/tasks/member-task.ts';
 import { judgeVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
+import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
 import { formatSize } from '../../protocol/options/option-kinds.ts';
 import { mistakesOf } from '../../protocol/options/option-mistakes.ts';
 import { warningsOf } from '../../protocol/options/option-warnings.ts';
-import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import type { OptionKey, SchedulerOptions } from '../../protocol/options/options.ts';
 import { alarmsIn } from '../../protocol/record/move.ts';
 import { objectionToOld } from '../../reconcile/recovery/old-etcd.ts';
+import { diskWarningsOf, observeBackupDisks } from '../archive/backup-disks.ts';
 import { readManifest } from '../artifact/manifest.ts';
 import { findEtcdFor } from '../artifact/member-artifact.ts';
 import { openOldEtcd } from '../http/old-etcd.ts';
@@ -16,6 +18,7 @@ import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { openPasswordFile } from '../password/password-file.ts';
 import { checkGivenCa } from './check-authority.ts';
+import { checkFiles } from './check-files.ts';
 import { type CheckLine, failureOf, type Judged, judged, type SetupCheck } from './check-line.ts';
 import { judgeMaster, judgePermissions, readMesos } from './check-master.ts';
 import { judgeRoom } from './check-room.ts';
@@ -28,9 +31,14 @@ const STATE_MS_MAX = 20_000;
 
 /**
  * Observes whether a scheduler with these options could run a cluster. It ends within a bounded time, changes nothing on
- * Mesos, and leaves nothing behind. The files that the options name must exist. A problem is a line, not a rejection.
+ * Mesos, and leaves nothing behind. A problem is a line, not a rejection.
+ * @param fileKeys the options whose files the scheduler sees as this machine does
  */
-export async function checkSetup(options: SchedulerOptions, signal: AbortSignal): Promise<SetupCheck> {
+export async function checkSetup(
+  options: SchedulerOptions,
+  signal: AbortSignal,
+  fileKeys: readonly OptionKey[] = FILE_KEYS,
+): Promise<SetupCheck> {
   const bounded = <T>(work: (signal: AbortSignal) => Promise<T>, limitMs = TOPIC_MS_MAX): Promise<T> =>
     withDeadline(createSystemClock(), limitMs, signal, work);
   const about = async (topic: CheckLine['topic'], option: string, found: Promise<readonly Judged[]>) =>
@@ -62,10 +70,32 @@ export async function checkSetup(options: SchedulerOptions, signal: AbortSignal)
     about('state', stateOptions, state),
     about('archive', '--archive', place('archive')),
     about('copy', '--archive-copy', place('copy')),
+    // A location that cannot be read has its own line.
+    about(
+      'archive',
+      '--archive',
+      bounded(() => checkDisks(options)).catch(() => []),
+    ),
+    about(
+      'options',
+      'the files',
+      bounded(() => checkFiles(options, fileKeys.filter(hasNoTopic))),
+    ),
   ]);
   signal.throwIfAborted();
   const lines = topics.flat();
   return { ok: lines.every(({ result }) => result !== 'failed'), lines };
+}
+
+/** The other files are opened for their topics, and a pipe can be read only once. */
+const hasNoTopic = (key: OptionKey): boolean =>
+  /^(api|orderKey|etcdPassword|etcdctl|initialSnapshot)|Command$/.test(key);
+
+async function checkDisks(options: SchedulerOptions): Promise<readonly Judged[]> {
+  const advice = 'Check the paths and the mounts. Until then, status does not call the data safe.';
+  return diskWarningsOf(await observeBackupDisks(options)).map(({ message }) =>
+    judged('warning', message, advice),
+  );
 }
 
 /** Sizes with which etcd cannot run are refused when the options are read. */

@@ -81,8 +81,7 @@ export async function awaitOldSchedulers({ cluster, name }: DcosService, clock: 
   const untilMs = clock.monotonicMs() + WAIT_MS_MAX;
   for (;;) {
     const app = await appOf(cluster, name).catch(() => null);
-    const changedAt = app?.versionInfo?.lastConfigChangeAt ?? '';
-    const old = app?.tasks.filter((task) => isRunning(task) && (task.version ?? changedAt) < changedAt) ?? [];
+    const old = app === null ? [] : outdatedTasksOf(app);
     if (old.length === 0) return;
     if (clock.monotonicMs() >= untilMs) {
       const message = `a scheduler of ${name} from before the app’s last update is still running`;
@@ -90,6 +89,12 @@ export async function awaitOldSchedulers({ cluster, name }: DcosService, clock: 
     }
     await clock.sleep(RETRY_MS);
   }
+}
+
+/** The running tasks from before the app's last change. Scaling is no such change. */
+export function outdatedTasksOf({ tasks, versionInfo, version = '' }: MarathonApp): readonly MarathonTask[] {
+  const changedAt = versionInfo?.lastConfigChangeAt ?? version;
+  return tasks.filter((task) => isRunning(task) && (task.version ?? changedAt) < changedAt);
 }
 
 function settledTasksOf({ tasks }: MarathonApp, clock: Clock): readonly MarathonTask[] {
@@ -106,7 +111,7 @@ interface Failure {
 }
 
 /** Marathon keeps the last failure after an update has mended it. */
-function failureOf(app: MarathonApp, clock: Clock): Failure | null {
+export function failureOf(app: MarathonApp, clock: Clock): Failure | null {
   const { lastTaskFailure, version: current } = app;
   if (lastTaskFailure == null || settledTasksOf(app, clock).length > 0) return null;
   const { taskId, state = 'TASK_FAILED', message, version = current } = lastTaskFailure;

@@ -1,5 +1,8 @@
+import * as z from 'zod';
+import { jsonOf } from '../../base/body.ts';
 import { findOption } from '../../protocol/options/option-names.ts';
 import { OptionsError, type ResolvedOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
+import { type JsonObject, renderTemplate } from './package-template.ts';
 
 /** Reads the variables of the package's app as the scheduler would. The messages name the package's keys. */
 export function readAppOptions(
@@ -14,6 +17,17 @@ export function readAppOptions(
     if (!(error instanceof OptionsError)) throw error;
     return { problems: reword(`${error.message}\n${error.hint}`) };
   }
+}
+
+const appSchema = z.object({ env: z.record(z.string(), z.string()) });
+
+/** Returns `null` if the values, which include the package's defaults, do not render an app. */
+export function readPackageValues(
+  values: JsonObject,
+  template: string,
+): ReturnType<typeof readAppOptions> | null {
+  const { data: app } = appSchema.safeParse(jsonOf(renderTemplate(template, values)));
+  return app === undefined ? null : readAppOptions(app.env, template);
 }
 
 const NAME = /--([a-z][a-z0-9-]*)|\b[A-Z]+(?:_[A-Z0-9]+)+\b/g;

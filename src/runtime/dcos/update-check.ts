@@ -1,9 +1,6 @@
-import * as z from 'zod';
-import { jsonOf } from '../../base/body.ts';
 import { CodedError } from '../../base/errors.ts';
-import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import { optionSpec, type SchedulerOptions } from '../../protocol/options/options.ts';
+import { forbiddenChanges } from '../../protocol/options/option-groups.ts';
 import { adminRouterRoute } from '../http/admin-router.ts';
 import {
   type DcosService,
@@ -14,8 +11,8 @@ import {
 import { createSchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { keepsFailing } from './absent-scheduler.ts';
-import { readAppOptions, withPackageKeys } from './app-options.ts';
-import { defaultsOf, type JsonObject, merge, renderTemplate } from './package-template.ts';
+import { readPackageValues, withPackageKeys } from './app-options.ts';
+import { defaultsOf, type JsonObject, merge } from './package-template.ts';
 
 /* Cosmos checks only the schema of an update. Marathon then ends every old scheduler first, and rolls nothing back. */
 
@@ -29,7 +26,6 @@ export interface UpdateRisks {
 }
 
 const [ATTEMPTS, RETRY_MS] = [3, 1_000];
-const appSchema = z.object({ env: z.record(z.string(), z.string()) });
 
 /** Rejects if the scheduler could not start after the update. It need not be running now. */
 export async function checkUpdate(service: DcosService, update: ServiceUpdate): Promise<UpdateRisks> {
@@ -61,11 +57,8 @@ function checkOptions(
   running: Running,
 ): readonly string[] {
   const template = Buffer.from(marathon?.v2AppMustacheTemplate ?? '', 'base64').toString();
-  const read = (given: JsonObject): ReturnType<typeof readAppOptions> | null => {
-    const values = { ...merge(defaultsOf(config ?? {}), given), resource };
-    const { data: app } = appSchema.safeParse(jsonOf(renderTemplate(template, values)));
-    return app === undefined ? null : readAppOptions(app.env, template);
-  };
+  const read = (given: JsonObject): ReturnType<typeof readPackageValues> =>
+    readPackageValues({ ...merge(defaultsOf(config ?? {}), given), resource }, template);
   const after = read(replace ? options : merge(resolvedOptions ?? {}, options));
   if (after === null) return ['the options were not checked, because they do not render the package’s app'];
   if ('problems' in after) throw wouldNotStart(after.problems);
@@ -83,25 +76,6 @@ function checkOptions(
   return after.warnings;
 }
 
-function forbiddenChanges(before: SchedulerOptions, after: SchedulerOptions): readonly string[] {
-  const fixed = (options: SchedulerOptions): SchedulerOptions => ({
-    ...options,
-    // ZooKeeper's servers may change.
-    zkState: parseZooKeeperUrl(options.zkState ?? '')?.path ?? null,
-  });
-  const [old, wanted] = [fixed(before), fixed(after)];
-  const changed = (['storage', 'role', 'user', 'zkState'] as const).filter((key) => old[key] !== wanted[key]);
-  const removed = (['orderKeyFile', 'zkAuthFile'] as const).filter(
-    (key) => old[key] !== null && wanted[key] === null,
-  );
-  return [
-    ...changed.map((key) => `--${optionSpec(key).name} cannot be changed from ${old[key]} to ${wanted[key]}`),
-    ...removed.map(
-      (key) => `--${optionSpec(key).name} cannot be removed, because the cluster’s state needs it`,
-    ),
-  ];
-}
-
 function wouldNotStart(problems: string): UpdateCheckError {
   return new UpdateCheckError(
     'would-not-start',
@@ -112,8 +86,8 @@ function wouldNotStart(problems: string): UpdateCheckError {
   );
 }
 
-/** The package's scheduler always has its spool in the sandbox. */
-function lossOf(view: PublishedView): string | null {
+/** What the restart of a scheduler loses whose spool is in its sandbox, as the package's always is. */
+export function lossOf(view: PublishedView): string | null {
   if (view.archive === null) return null;
   const { state, spooledBytes, archivedRevision, seenRevision } = view.archive;
   const first = BigInt(archivedRevision) + 1n;

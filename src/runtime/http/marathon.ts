@@ -35,14 +35,16 @@ export const tasksSchema = z.object({
 });
 export type MarathonTask = z.infer<typeof tasksSchema>['tasks'][number];
 
-const appSchema = z.object({
+export const appSchema = z.object({
   app: tasksSchema.extend({
+    env: z.record(z.string(), z.unknown()).optional(),
     instances: z.int().default(1),
     version: z.string().optional(),
     versionInfo: z.object({ lastConfigChangeAt: z.string().optional() }).nullish(),
     lastTaskFailure: z
       .object({
         taskId: z.string(),
+        host: z.string().optional(),
         state: z.string().optional(),
         message: z.string().default(''),
         version: z.string().optional(),

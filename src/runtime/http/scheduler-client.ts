@@ -78,12 +78,13 @@ export interface SchedulerRoute {
   readonly onAbsence?: (error: SchedulerClientError, mayRepeat: boolean) => Promise<void>;
 }
 
-function directRoute(url: string): SchedulerRoute {
+function directRoute(url: string, absenceAdvice: string | undefined): SchedulerRoute {
   return {
     base: url.replace(/\/+$/, ''),
     headers: (token) => (token === null ? {} : { authorization: `Bearer ${token}` }),
     hints: {
       unreachable:
+        (absenceAdvice === undefined ? '' : `${absenceAdvice}\n`) +
         'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.\n' +
         'If no scheduler is running, ask the members from its host: etcd-mesos status --direct\n' +
         'From another host, or with another --framework-name or --state-dir, add the scheduler’s options.',
@@ -97,6 +98,8 @@ function directRoute(url: string): SchedulerRoute {
 export interface SchedulerClientOptions {
   /** Whether to retry refused connections for two seconds, because the scheduler may be restarting. Default: false. */
   readonly retryDuringRestart?: boolean;
+  /** Comes before the usual advice if the scheduler cannot be reached. */
+  readonly absenceAdvice?: string | undefined;
   /** The API token. Default: the token that a closed scheduler on this machine has generated, if there is one. */
   readonly token?: string | null;
   /** Where `token` comes from, for messages. */
@@ -112,7 +115,7 @@ export function createSchedulerClient(
   target: string | SchedulerRoute,
   options: SchedulerClientOptions = {},
 ): SchedulerClient {
-  const route = typeof target === 'string' ? directRoute(target) : target;
+  const route = typeof target === 'string' ? directRoute(target, options.absenceAdvice) : target;
   const { base } = route;
   const retries = options.retryDuringRestart === true ? RESTART_RETRIES : 0;
   const { token = null, tokenError, onLearned } = options;

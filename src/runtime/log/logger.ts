@@ -1,3 +1,4 @@
+import { fstatSync } from 'node:fs';
 import { type DestinationStream, type Logger as PinoLogger, pino } from 'pino';
 import { describeError } from '../../base/errors.ts';
 import type { LogFields, Logger } from '../../base/ports.ts';
@@ -39,11 +40,26 @@ export function createLogger(options: {
     redact: { paths: SECRET_KEYS.flatMap((key) => [key, `*.${key}`]), censor: '[redacted]' },
   };
   const stream = options.stream ?? createLogOutput(1, lostLinesNotice);
+  const hasPriorities = options.stream === undefined && isJournal();
   const write = (line: string): void => {
     options.onLine?.(line);
-    stream.write(line);
+    stream.write(hasPriorities ? withPriority(line) : line);
   };
   return wrap(pino(settings, { write }));
+}
+
+/** A child process inherits the variable, so it counts only if it names this output. See systemd.exec(5). */
+function isJournal(): boolean {
+  const { dev, ino } = fstatSync(1, { bigint: true });
+  return process.env['JOURNAL_STREAM'] === `${dev}:${ino}`;
+}
+
+const SYSLOG_PRIORITIES: Readonly<Record<string, number>> = { error: 3, warn: 4, info: 6, debug: 7 };
+
+/** The journal removes the prefix, so the line stays JSON. */
+function withPriority(line: string): string {
+  const [, level = 'info'] = /^\{"level":"(\w+)"/.exec(line) ?? [];
+  return `<${SYSLOG_PRIORITIES[level]}>${line}`;
 }
 
 function lostLinesNotice({ count, problem }: LostLines): string {

@@ -62,7 +62,7 @@ export interface ApiFrontOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly security: ApiSecurity;
-  readonly monitoring: Pick<Monitoring, 'warnings' | 'diagnostics' | 'noteProxy'>;
+  readonly monitoring: Pick<Monitoring, 'warnings' | 'files' | 'diagnostics' | 'noteProxy'>;
   readonly store: Pick<StateStore, 'load' | 'append' | 'read'>;
   readonly build: string;
 }
@@ -85,14 +85,25 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
     role: isActive() ? 'leader' : 'standby',
     leader: isActive() ? baseUrl : (leadership?.leaderUrl() ?? null),
     terms,
+    files: options.monitoring.files(),
   });
   const view = (): PublishedView | null => {
     const scheduler = source?.scheduler();
     if (source === null || scheduler == null) return null;
-    return publishedViewOf(scheduler.snapshot(), source.config, {
+    const snapshot = scheduler.snapshot();
+    return publishedViewOf(snapshot, source.config, {
       build: options.build,
-      scheduler: { url: baseUrl ?? '', elected: isElected, terms, ...(isPackaged && { packaged: true }) },
-      findings: [...options.monitoring.warnings(), ...security.warnings()],
+      scheduler: {
+        url: baseUrl ?? '',
+        elected: isElected,
+        terms,
+        files: options.monitoring.files(),
+        ...(isPackaged && { packaged: true }),
+      },
+      findings: [
+        ...options.monitoring.warnings(snapshot.decision?.health.leader != null),
+        ...security.warnings(),
+      ],
       drills: scheduler.drills.view(),
     });
   };

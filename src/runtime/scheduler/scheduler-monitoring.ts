@@ -1,19 +1,26 @@
+import type { Finding } from '../../assessment/problems.ts';
 import type { Clock } from '../../base/ports.ts';
 import { fetchMetrics } from '../../etcd/metrics.ts';
 import { createHeapWatch } from '../../framework/view/memory-warnings.ts';
 import { createProxyReports, type ProxyReports } from '../../framework/view/proxy-reports.ts';
-import { createDiskWatch, type DiskWatch } from '../../framework/view/slow-disks.ts';
+import { createDiskWatch } from '../../framework/view/slow-disks.ts';
 import type { Diagnostics } from '../../protocol/api/diagnostics.ts';
+import type { NamedFiles } from '../../protocol/api/named-files.ts';
 import { securestClientUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
 import { pinOf } from '../../protocol/members-port.ts';
+import { oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { diskWarningsOf, observeBackupDisks } from '../archive/backup-disks.ts';
 import { collectDiagnostics } from '../diagnostics/own-diagnostics.ts';
 import type { Connector } from '../http/connector.ts';
 import type { RecentLines } from '../log/recent-lines.ts';
+import type { FileWatch } from './named-files.ts';
 
 /** What the scheduler's process finds out only for operators. No decision depends on it. */
-export interface Monitoring extends Pick<DiskWatch, 'warnings'> {
+export interface Monitoring {
+  warnings(hasLeader: boolean): readonly Finding[];
+  files(): NamedFiles | undefined;
   readonly noteProxy: ProxyReports['note'];
   readonly diagnostics: () => Promise<Diagnostics>;
   /** @param seats returns none while this process is a standby */
@@ -21,13 +28,16 @@ export interface Monitoring extends Pick<DiskWatch, 'warnings'> {
   stop(): void;
 }
 
+const BACKUP_DISKS_MS = 10_000;
+
 export function createMonitoring(parts: {
   readonly options: SchedulerOptions;
   readonly recentLog: RecentLines;
   readonly connector: Connector;
+  readonly fileWatch: FileWatch | null;
   readonly clock: Clock;
 }): Monitoring {
-  const { options, recentLog, connector, clock } = parts;
+  const { options, recentLog, connector, fileWatch, clock } = parts;
   const stop = new AbortController();
   let seats = (): readonly Seat[] => [];
   const heaps = createHeapWatch(() => seats());
@@ -41,8 +51,23 @@ export function createMonitoring(parts: {
     },
   });
   const proxies = createProxyReports(clock);
+  let ofBackupDisks: readonly Finding[] = [];
+  const watchBackupDisks = async (): Promise<void> => {
+    while (!stop.signal.aborted) {
+      // The archiver reports a location that cannot be read.
+      ofBackupDisks = await observeBackupDisks(options).then(diskWarningsOf, () => ofBackupDisks);
+      await clock.sleep(BACKUP_DISKS_MS, stop.signal);
+    }
+  };
   return {
-    warnings: () => [...disks.warnings(), ...heaps.warnings(), ...proxies.warnings()],
+    warnings: (hasLeader) => [
+      ...disks.warnings(),
+      ...heaps.warnings(),
+      ...proxies.warnings(),
+      ...ofBackupDisks,
+      ...(hasLeader ? leftOverIn(options) : []),
+    ],
+    files: () => fileWatch?.files(),
     noteProxy: proxies.note,
     diagnostics: async () => {
       const members = seats().map((seat) => ({
@@ -56,7 +81,15 @@ export function createMonitoring(parts: {
     follow(current) {
       seats = current;
       void disks.run(stop.signal);
+      void fileWatch?.run(stop.signal);
+      void watchBackupDisks();
     },
     stop: () => stop.abort(),
   };
+}
+
+function leftOverIn(options: SchedulerOptions): readonly Finding[] {
+  const flags = options.rehearseInto === null ? oneStartFlagsOf(options) : [];
+  const message = `the cluster serves, and the scheduler still has ${flags.join(' ')}`;
+  return flags.length === 0 ? [] : [{ code: 'start-option-left', message }];
 }

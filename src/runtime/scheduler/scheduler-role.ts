@@ -1,4 +1,4 @@
-import { BUILD_ID, VERSION } from '../../base/build.ts';
+import { BUILD, BUILD_ID, VERSION } from '../../base/build.ts';
 import { type Clock, type HttpTransport, type Logger, StateStoreError } from '../../base/ports.ts';
 import type { ArchiveAccess } from '../../framework/archiving/archive-access.ts';
 import type { RecoveryPorts } from '../../framework/recovery/recovery-ports.ts';
@@ -37,6 +37,7 @@ import { API_CONNECTIONS_MAX, type ApiServer, startApiServer } from './api-serve
 import { readConfigFile } from './config-file.ts';
 import { fenceCommandOf, powerCheckOf } from './host-commands.ts';
 import { type MasterAccess, openMasterAccess } from './master-access.ts';
+import { type FileWatch, watchNamedFiles } from './named-files.ts';
 import { probePort } from './port-probe.ts';
 import { createProgramOutputs, type ProgramOutputs } from './program-outputs.ts';
 import { admitAuthority } from './scheduler-authority.ts';
@@ -110,6 +111,8 @@ async function runWith(
 ): Promise<void> {
   const { log } = given;
   const connectionsMax = fitConnections(API_CONNECTIONS_MAX, readOpenFilesLimit(), log);
+  const clock = createSystemClock();
+  const fileWatch = await watchNamedFiles(options, clock);
   const etcd = await findEtcdFor(options);
   if (etcd !== null) {
     const { path, version, warnings } = etcd;
@@ -117,7 +120,6 @@ async function runWith(
     else log.warn('this etcd version has known defects or is untested', { path, version, defects: warnings });
   }
   const access = await openMasterAccess(options, sandbox);
-  const clock = createSystemClock();
   const caFiles = await readGivenAuthority(options);
   if (caFiles === null && options.tlsCaCertificateFile !== null)
     log.warn('ignoring --tls-ca-certificate-file, because a rehearsal signs with its own ca');
@@ -155,6 +157,7 @@ async function runWith(
         hostCommands,
         old,
         outputs,
+        fileWatch,
         connectionsMax,
         state,
         tls,
@@ -196,6 +199,7 @@ interface Parts {
   readonly hostCommands: Pick<RecoveryPorts, 'fence' | 'checkPower'>;
   readonly old: OldEtcd;
   readonly outputs: ProgramOutputs;
+  readonly fileWatch: FileWatch | null;
   readonly connectionsMax: number;
   readonly state: SchedulerState;
   readonly tls: SchedulerTls;
@@ -224,7 +228,7 @@ async function serve(
     monitoring,
     store: state.store,
     programOutputs: parts.outputs.list,
-    build: `${VERSION} (${BUILD_ID})`,
+    build: BUILD,
   });
   const { listen, host } = await serverAddressOf(options);
   const authorities = await tls.start(state.authorityKeys, host, parts.givenCa);

@@ -1,9 +1,8 @@
-import path from 'node:path';
-import { responseExcerpt } from '../../base/printable-text.ts';
-import { ENVIRONMENT_PREFIX, variableOf } from '../../protocol/options/options.ts';
+import { isProgramOption } from '../../protocol/options/option-groups.ts';
+import { ENVIRONMENT_PREFIX, optionSpec, variableOf } from '../../protocol/options/options.ts';
+import { agentCopyLines } from './agent-copy.ts';
 import { directoriesIn, isValues, type Values, valuesOf } from './directory-options.ts';
-import { movedTo, readValues, type Setup, SetupError, storeValues } from './setup.ts';
-import { lineOf, outputOf, say } from './steps.ts';
+import { movedTo, ownFileKeysOf, type Setup } from './setup.ts';
 import { serviceOf } from './systemd.ts';
 
 export const MARATHON_FILE = 'marathon.json';
@@ -12,19 +11,29 @@ export const MARATHON_FILE = 'marathon.json';
 export const agentFolderOf = ({ options }: Setup): string =>
   `/etc/${serviceOf('scheduler', options.frameworkName)}`;
 
+export function copyLinesOf(setup: Setup, to: string = agentFolderOf(setup)): readonly string[] {
+  const { directory: from, files, options } = setup;
+  const programs = ownFileKeysOf(setup)
+    .filter((key) => isProgramOption(optionSpec(key).name))
+    .flatMap((key) => files[key] ?? []);
+  const names = [...new Set(Object.values(files))];
+  return agentCopyLines('the scheduler', [
+    { from, to, user: options.user ?? 'root', names, programs, identity: files['orderKeyFile'] },
+  ]);
+}
+
+/** Returns the object below a key, or an empty one. */
+export function partOf(values: Values, key: string): Values {
+  const part = values[key];
+  return isValues(part) ? part : {};
+}
+
 /** @param stored the app so far. Its fields are kept, except for the scheduler's options. */
 export function marathonAppOf(setup: Setup, stored: Values = {}): Values {
-  const { frameworkName, artifactImage, user } = setup.options;
+  const { frameworkName, user } = setup.options;
   const folder = agentFolderOf(setup);
-  const volume = (hostPath: string, mode: string): Values => ({ hostPath, containerPath: hostPath, mode });
-  const places = directoriesIn(setup.options);
-  const variables = Object.entries(isValues(stored['env']) ? stored['env'] : {});
+  const variables = Object.entries(partOf(stored, 'env'));
   const options = Object.entries(valuesOf({ stateDir: 'state', ...movedTo(folder, setup) }));
-  const volumes = [volume(folder, 'RO'), ...places.map((place) => volume(place, 'RW'))];
-  const launch = {
-    container: { type: 'MESOS', docker: { image: artifactImage }, volumes },
-    args: ['scheduler'],
-  };
   return {
     id: `/${serviceOf('scheduler', frameworkName).toLowerCase().replaceAll('_', '-')}`,
     user,
@@ -36,7 +45,7 @@ export function marathonAppOf(setup: Setup, stored: Values = {}): Values {
     portDefinitions: [{ port: 0, name: 'api' }],
     healthChecks: [{ protocol: 'MESOS_HTTP', path: '/v1/liveness', portIndex: 0, gracePeriodSeconds: 900 }],
     ...stored,
-    ...('cmd' in stored ? {} : launch),
+    ...('cmd' in stored ? {} : { container: containerOf(setup, stored), args: ['scheduler'] }),
     env: Object.fromEntries([
       ...variables.filter(([name]) => !name.startsWith(ENVIRONMENT_PREFIX)),
       ...options.map(([name, text]) => [variableOf(name), text]),
@@ -44,19 +53,21 @@ export function marathonAppOf(setup: Setup, stored: Values = {}): Values {
   };
 }
 
-export async function startInMarathon(setup: Setup, url: string): Promise<void> {
-  const file = path.join(setup.directory, MARATHON_FILE);
-  const app = marathonAppOf(setup, await readValues(file));
-  await storeValues(file, app);
-  const target = `${url}/v2/apps${String(app['id'])}?force=true&partialUpdate=false`;
-  const request = ['-X', 'PUT', '-H', 'Content-Type: application/json', '--data-binary', `@${file}`];
-  // Older curls cannot both fail on a refusal and show its reason, so the status follows the answer.
-  const words = ['curl', '-sS', '--stderr', '-', '--netrc-optional', '--max-time', '60', ...request, target];
-  say(`+ ${lineOf(words)}`);
-  const [, answer = 'curl cannot be run', status = ''] =
-    /^(.*)(\d{3})$/s.exec(outputOf(...words, '-w', '%{http_code}')) ?? [];
-  if (status.startsWith('2')) return;
-  throw new SetupError('step-failed', `Marathon has not accepted ${file}: ${responseExcerpt(answer)}`, {
-    hint: 'Check --marathon, the app, and your login in ~/.netrc. Then repeat your command.',
-  });
+/** Keeps what the user has added, but not the volume of a former backup location. */
+function containerOf(setup: Setup, stored: Values): Values {
+  const container = partOf(stored, 'container');
+  const folder = agentFolderOf(setup);
+  const places = directoriesIn(setup.options);
+  const former = ['archive', 'archive-copy'].map((name) => partOf(stored, 'env')[variableOf(name)]);
+  const added = [container['volumes']]
+    .flat()
+    .filter(isValues)
+    .filter(({ containerPath }) => ![folder, ...places, ...former].includes(containerPath));
+  const volume = (hostPath: string, mode: string): Values => ({ hostPath, containerPath: hostPath, mode });
+  return {
+    type: 'MESOS',
+    ...container,
+    docker: { ...partOf(container, 'docker'), image: setup.options.artifactImage },
+    volumes: [volume(folder, 'RO'), ...places.map((place) => volume(place, 'RW')), ...added],
+  };
 }

@@ -25,8 +25,8 @@ import {
   valuesOf,
 } from './directory-options.ts';
 import { agentFolderOf, MARATHON_FILE, marathonAppOf } from './marathon.ts';
-import { jsonText, readSetup, type Setup, SetupError } from './setup.ts';
-import { serviceOf, unitOf } from './systemd.ts';
+import { assertHoldsNoData, jsonText, readSetup, type Setup, SetupError } from './setup.ts';
+import { proxyUnitOf, schedulerUnitOf, serviceOf, unitOf } from './systemd.ts';
 
 type Files = Readonly<Record<string, string>>;
 
@@ -64,6 +64,7 @@ export async function createDirectory(
 ): Promise<Setup> {
   const chosen = withChoices(request.given, request);
   assertSuitable(chosen, request);
+  assertHoldsNoData(directory, chosen);
   const [parent, prefix] = [path.dirname(directory), `.${path.basename(directory)}.unfinished-`];
   await makeDirectory(parent);
   const draft = await mkdtemp(path.join(parent, prefix));
@@ -140,7 +141,7 @@ async function secretsAndOptions(chosen: Partial<GivenOptions>, { client }: Fact
 
 async function schedulerFiles(setup: Setup, { runWith }: Facts): Promise<Files> {
   const service = serviceOf('scheduler', setup.options.frameworkName);
-  if (runWith === 'systemd') return { [`${service}.service`]: await unitOf('scheduler', service) };
+  if (runWith === 'systemd') return { [`${service}.service`]: unitOf(await schedulerUnitOf(setup.options)) };
   if (runWith === 'marathon') return { [MARATHON_FILE]: jsonText(marathonAppOf(setup)) };
   const scheduler = { standby: true, ...(runWith === 'dcos' && { secrets_directory: agentFolderOf(setup) }) };
   return { [DCOS_FILE]: jsonText(await packageOptionsOf(setup, { scheduler })) };
@@ -173,7 +174,7 @@ async function proxyFiles({ options, files }: Setup): Promise<Files> {
   };
   return {
     [`${PROXY_FOLDER}/${PROXY_FILE}`]: jsonText(values),
-    [`${PROXY_FOLDER}/${service}.service`]: await unitOf('proxy', service),
+    [`${PROXY_FOLDER}/${service}.service`]: unitOf(proxyUnitOf(frameworkName)),
     ...copies,
   };
 }

@@ -1,14 +1,9 @@
-import { existsSync } from 'node:fs';
-import { readdir, readFile, realpath, stat } from 'node:fs/promises';
+import { createHash } from 'node:crypto';
 import path from 'node:path';
-import { replaceFile } from '../../member/durable-file.ts';
 import { flattenFrameworkName } from '../../protocol/identifiers.ts';
+import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { findExecutable } from '../machine/executables.ts';
 import { programWords } from '../machine/installation.ts';
-import { makeDirectory } from '../machine/make-directory.ts';
-import { directoriesIn, OPTIONS_FILE, PROXY_FILE, valuesOf } from './directory-options.ts';
-import { jsonText, movedTo, readValues, type Setup, SetupError } from './setup.ts';
-import { outputOf, say, step } from './steps.ts';
 
 /*
  * A service reads a copy of its files in /etc/NAME, and runs as a user of its own. So the directory can lie anywhere and
@@ -17,143 +12,107 @@ import { outputOf, say, step } from './steps.ts';
 
 type Role = 'scheduler' | 'proxy';
 
+export interface Unit {
+  readonly role: Role;
+  readonly service: string;
+  readonly searchPath: string;
+  /** Further lines of the section [Service]. */
+  readonly settings: readonly string[];
+}
+
 export const serviceOf = (role: Role, frameworkName: string): string =>
   `${role === 'proxy' ? 'etcd-proxy' : 'etcd-mesos'}-${flattenFrameworkName(frameworkName)}`;
 
-const userOf = (service: string): string => service.toLowerCase().replaceAll('.', '-').slice(0, 31);
+export const homeOf = (service: string): string => `/etc/${service}`;
+export const unitFileOf = (service: string): string => `/etc/systemd/system/${service}.service`;
+/** Holds the options for one start. A reboot empties /run. */
+export const oneStartFileOf = (service: string): string => `/run/${service}.env`;
+
+const USER_CHARACTERS_MAX = 31;
+
+/** A name that has to be altered gets a hash, so that no two services share a user. */
+export function userOf(service: string): string {
+  const name = service.toLowerCase().replaceAll('.', '-');
+  if (name === service && name.length <= USER_CHARACTERS_MAX) return name;
+  const suffix = `-${createHash('sha256').update(service).digest('hex').slice(0, 6)}`;
+  return name.slice(0, USER_CHARACTERS_MAX - suffix.length) + suffix;
+}
 
 /** systemd expands `%` and `$` even within quotes. */
 export function unitWord(word: string): string {
   return /^[\w@+=:,./-]+$/.test(word) ? word : JSON.stringify(word).replaceAll(/[%$]/g, '$&$&');
 }
 
-export async function unitOf(role: Role, service: string, flags: readonly string[] = []): Promise<string> {
-  const etcd = role === 'scheduler' ? await findExecutable('etcd') : null;
-  const folders = new Set([
-    ...(etcd === null ? [] : [path.dirname(etcd)]),
-    '/usr/local/bin',
-    '/usr/bin',
-    '/bin',
-  ]);
+const SYSTEM_FOLDERS = ['/usr/local/bin', '/usr/bin', '/bin'];
+/** Each of these would also keep sudo from working. */
+const FEWER_PRIVILEGES = [
+  'NoNewPrivileges=yes',
+  'CapabilityBoundingSet=CAP_NET_BIND_SERVICE',
+  'LockPersonality=yes',
+  'RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK',
+  'RestrictNamespaces=yes',
+  'RestrictRealtime=yes',
+  'RestrictSUIDSGID=yes',
+  'SystemCallArchitectures=native',
+  'SystemCallFilter=~@clock @cpu-emulation @debug @module @mount @obsolete @raw-io @reboot @swap',
+  'SystemCallErrorNumber=EPERM',
+];
+/** Not for the scheduler, whose backups may lie anywhere and be mounted at any time. */
+const FEWER_PATHS = [
+  'ProtectSystem=full',
+  'ProtectControlGroups=yes',
+  'ProtectKernelModules=yes',
+  'ProtectKernelTunables=yes',
+];
+
+export async function schedulerUnitOf(options: SchedulerOptions): Promise<Unit> {
+  const service = serviceOf('scheduler', options.frameworkName);
+  const etcd = await findExecutable('etcd');
+  const folders = new Set([...(etcd === null ? [] : [path.dirname(etcd)]), ...SYSTEM_FOLDERS]);
+  const runsCommands = options.powerCheckCommand !== null || options.fenceCommand !== null;
+  return {
+    role: 'scheduler',
+    service,
+    searchPath: [...folders].join(':'),
+    settings: [`EnvironmentFile=-${oneStartFileOf(service)}`, ...(runsCommands ? [] : FEWER_PRIVILEGES)],
+  };
+}
+
+export function proxyUnitOf(frameworkName: string, socketGroup?: string): Unit {
+  const groups = socketGroup === undefined ? [] : [`SupplementaryGroups=${socketGroup}`];
+  return {
+    role: 'proxy',
+    service: serviceOf('proxy', frameworkName),
+    searchPath: SYSTEM_FOLDERS.join(':'),
+    settings: [...groups, ...FEWER_PRIVILEGES, ...FEWER_PATHS],
+  };
+}
+
+export function unitOf(
+  { role, service, searchPath, settings }: Unit,
+  user: string = userOf(service),
+): string {
   // The first word of ExecStart cannot be quoted like the others.
-  const start = ['/usr/bin/env', `PATH=${[...folders].join(':')}`, ...programWords()];
-  return `# etcd-mesos start writes this unit and /etc/${service} anew. For changes of your own, use systemctl edit.
+  const start = ['/usr/bin/env', `PATH=${searchPath}`, ...programWords(), role, '--config', homeOf(service)];
+  return `# etcd-mesos start writes this unit and ${homeOf(service)} anew. For changes of your own, use systemctl edit.
 [Unit]
 Description=etcd-mesos ${role}
 Wants=network-online.target
 After=network-online.target remote-fs.target
 
 [Service]
-User=${userOf(service)}
-ExecStart=${[...start, role, '--config', `/etc/${service}`, ...flags].map(unitWord).join(' ')}
+User=${user}
+ExecStart=${start.map(unitWord).join(' ')}
+SyslogIdentifier=${service}
 # The page cache counts too, so a test restore cannot push out that of other programs.
 MemoryHigh=2G
 Restart=always
 RestartSec=5
 # Errors that a restart does not fix: bad options, a framework that Mesos rejects, missing state.
 RestartPreventExitStatus=2 6 8 10
+${settings.join('\n')}
 
 [Install]
 WantedBy=multi-user.target
 `;
-}
-
-/** @param flags options for this start only */
-export async function startScheduler(setup: Setup, flags: readonly string[]): Promise<void> {
-  const { frameworkName, stateDir } = setup.options;
-  const service = serviceOf('scheduler', frameworkName);
-  const files = await contentsOf(setup.directory, Object.values(setup.files));
-  const key = setup.files['orderKeyFile'] ?? '';
-  const installedKey = await readFile(`/etc/${service}/${key}`).catch(() => null);
-  if (installedKey !== null && files.get(key)?.equals(installedKey) === false) {
-    throw new SetupError(
-      'other-cluster',
-      `/etc/${service} has the keys of another cluster named ${frameworkName}`,
-      {
-        hint: `Use that cluster’s directory. If it is gone for good, delete /etc/${service} and ${stateDir}.`,
-      },
-    );
-  }
-  files.set(OPTIONS_FILE, Buffer.from(jsonText(valuesOf(movedTo('.', setup)))));
-  const places = directoriesIn(setup.options);
-  const owners = await Promise.all(
-    places.map(async (place) => (await stat(place).catch(() => null))?.uid ?? 0),
-  );
-  await install('scheduler', service, { source: setup.directory, files, flags, uid: owners.find(Boolean) });
-  for (const folder of [stateDir, ...places]) await handOver(folder, service, flags.length > 0);
-  step('systemctl', 'restart', service);
-}
-
-/** A proxy whose files are unchanged keeps its clients (rule H1). Returns where they connect. */
-export async function startProxy(directory: string): Promise<string> {
-  const values = await readValues(path.join(directory, PROXY_FILE));
-  const service = serviceOf('proxy', String(values['framework-name']));
-  const named = Object.keys(values).filter((name) => name.endsWith('-file'));
-  const own = named.map((name) => String(values[name])).filter((file) => !path.isAbsolute(file));
-  const files = await contentsOf(directory, [PROXY_FILE, ...own]);
-  const hasChanged = await install('proxy', service, { source: directory, files, flags: [] });
-  await handOver(`/var/lib/${service}`, service, false);
-  step('systemctl', hasChanged ? 'restart' : 'start', service);
-  return String(values['listen-client-urls']);
-}
-
-async function contentsOf(directory: string, names: readonly string[]): Promise<Map<string, Buffer>> {
-  const read = names.map(async (name) => [name, await readFile(path.join(directory, name))] as const);
-  return new Map(await Promise.all(read));
-}
-
-interface Installation {
-  readonly source: string;
-  readonly files: ReadonlyMap<string, Buffer>;
-  readonly flags: readonly string[];
-  /** Who owns the backups. With the same ID, a new user takes nothing from a scheduler that still writes them. */
-  readonly uid?: number | undefined;
-}
-
-/** Returns whether a file has changed. */
-async function install(
-  role: Role,
-  service: string,
-  { source, files, flags, uid }: Installation,
-): Promise<boolean> {
-  if (process.getuid?.() !== 0)
-    throw new SetupError('step-failed', `only root can install ${service}`, {
-      hint: 'Repeat this with sudo.',
-    });
-  const [user, home] = [userOf(service), `/etc/${service}`];
-  if (outputOf('getent', 'passwd', user) === '') {
-    const id = uid !== undefined && outputOf('getent', 'passwd', `${uid}`) === '' ? [`--uid=${uid}`] : [];
-    step('useradd', '--system', '--no-create-home', '--shell=/usr/sbin/nologin', ...id, user);
-  }
-  const copies = (await realpath(source)) === home ? [] : [...files];
-  const unit = Buffer.from(await unitOf(role, service, flags));
-  let hasChanged = false;
-  for (const [name, content] of [...copies, [`/etc/systemd/system/${service}.service`, unit] as const]) {
-    const file = path.resolve(home, name);
-    if (existsSync(file) && content.equals(await readFile(file))) continue;
-    say(`+ write ${file}`);
-    await makeDirectory(path.dirname(file), { mode: 0o711 });
-    await replaceFile(file, content);
-    hasChanged = true;
-  }
-  // The folder stays root's, so that the service cannot plant a link where root writes.
-  step('chmod', '711', home);
-  step('chown', `${user}:`, ...[...files.keys()].map((name) => path.join(home, name)));
-  step('chmod', '644', `/etc/systemd/system/${service}.service`);
-  step('systemctl', 'daemon-reload');
-  step('systemctl', 'enable', service);
-  return hasChanged;
-}
-
-/**
- * Gives a folder to the service's user. One that holds another user's files may be in use or be mistyped, so it is taken
- * only from a lost scheduler.
- */
-async function handOver(folder: string, service: string, mayTake: boolean): Promise<void> {
-  const user = userOf(service);
-  if (!existsSync(folder)) return step('install', '-d', '-m', '700', '-o', user, folder);
-  if (`${(await stat(folder)).uid}` === outputOf('id', '-u', user).trim()) return;
-  const names = (await readdir(folder)).filter((name) => name !== 'lost+found');
-  if (names.length === 0 || (mayTake && names.includes('archive.json'))) step('chown', '-RH', user, folder);
-  else say(`${folder} is not empty, and stays another user’s. ${user} must be able to write there.`);
 }

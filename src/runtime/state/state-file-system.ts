@@ -20,6 +20,10 @@ export async function checkFileSystem(directory: string): Promise<string | null>
   return fileSystemWarning(type >>> 0, directory);
 }
 
+export async function isOnNetwork(directory: string): Promise<boolean> {
+  return NETWORK_FILE_SYSTEMS.has((await statfs(directory)).type >>> 0);
+}
+
 export function fileSystemWarning(type: number, directory: string): string | null {
   if (type === OVERLAY) {
     return (

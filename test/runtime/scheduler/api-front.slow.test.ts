@@ -38,6 +38,7 @@ async function start(): Promise<Process> {
     monitoring: {
       noteProxy: () => undefined,
       warnings: () => [],
+      files: () => undefined,
       diagnostics: () =>
         Promise.resolve({ versions: { url }, options: {}, log: [], members: [], missing: [] }),
     },

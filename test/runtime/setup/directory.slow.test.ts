@@ -1,5 +1,4 @@
-import { execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFileSync } from 'node:child_process';
 import {
   cpSync,
   mkdirSync,
@@ -18,15 +17,13 @@ import { givenOptions, resolveOptions } from '../../../src/protocol/options/opti
 import { OPTION_KEYS } from '../../../src/protocol/options/options.ts';
 import type { Facts } from '../../../src/runtime/setup/choices.ts';
 import { archiveDefaults, proxyDefaults } from '../../../src/runtime/setup/command-defaults.ts';
-import { packageKeysFor, startInDcos } from '../../../src/runtime/setup/dcos.ts';
-import { marathonAppOf, startInMarathon } from '../../../src/runtime/setup/marathon.ts';
+import { packageKeysFor } from '../../../src/runtime/setup/dcos.ts';
+import { marathonAppOf } from '../../../src/runtime/setup/marathon.ts';
 import { assertUnused, createDirectory } from '../../../src/runtime/setup/new-directory.ts';
 import { assertComplete, gapsOf, readSetup, type Setup } from '../../../src/runtime/setup/setup.ts';
-import { startCluster } from '../../../src/runtime/setup/start-cluster.ts';
-import { unitWord } from '../../../src/runtime/setup/systemd.ts';
+import { unitWord, userOf } from '../../../src/runtime/setup/systemd.ts';
 import { skipWithout } from '../../needs.ts';
 import { renderApp, schedulerOptions } from '../../package/cosmos.ts';
-import { writeScript } from '../artifact/fake-parts.ts';
 
 const ODD = `it's 100% "$HOME" \\`;
 const NEEDED = ['--master=zk://127.0.0.1:1/mesos', '--archive=/mnt/archive'];
@@ -40,7 +37,6 @@ beforeEach(() => {
 });
 afterEach(() => {
   vi.restoreAllMocks();
-  vi.unstubAllEnvs();
   rmSync(parent, { recursive: true, force: true });
 });
 
@@ -202,19 +198,19 @@ describe('a directory', () => {
     await expect(readSetup(directory, ['--rehearse-into=/tmp/try'])).rejects.toThrow('needs --master');
   });
 
-  test('takes a new site’s master, for the proxy and the state too', async () => {
-    await init([...NEEDED, '--artifact-image=image'], { runWith: 'marathon' });
-    const master = 'zk://127.0.0.2:1/mesos';
-    await expect(
-      startCluster({ config: directory, master: [master], flags: ['--bootstrap=restore'] }),
-    ).rejects.toThrow('--marathon');
-    expect((await readSetup(directory)).options).toMatchObject({
-      masterUrls: [master],
-      zkState: 'zk://127.0.0.2:1/etcd-mesos',
-      bootstrap: 'auto',
-    });
-    expect(await proxyDefaults(directory)).toMatchObject({ master });
+  test('holds no backups', async () => {
+    await expect(init([...NEEDED, `--archive-copy=${directory}/backups`])).rejects.toThrow(
+      'lies in the cluster’s directory',
+    );
   });
+});
+
+test('no two services share a user', () => {
+  const users = ['etcd', 'Etcd', 'a.b', 'a-b', 'kubernetes-production-eu', 'kubernetes-production-us'].map(
+    (name) => userOf(`etcd-mesos-${name}`),
+  );
+  expect(users[0]).toBe('etcd-mesos-etcd');
+  expect([...new Set(users)].filter((user) => /^[a-z\d-]{1,31}$/.test(user))).toEqual(users);
 });
 
 test('a word of a unit stays text for systemd', (context) => {
@@ -230,12 +226,21 @@ test('the Marathon app has the directory’s options, no secret, and keeps the u
   const setup = await init([...NEEDED, '--artifact-image=image'], { runWith: 'marathon' });
   const app = marathonAppOf(setup, {
     mem: 2048,
-    env: { HTTPS_PROXY: 'proxy', ETCD_MESOS_BOOTSTRAP: 'restore' },
+    env: { HTTPS_PROXY: 'proxy', ETCD_MESOS_BOOTSTRAP: 'restore', ETCD_MESOS_ARCHIVE: '/mnt/former' },
+    container: {
+      volumes: [{ containerPath: '/mnt/former' }, { hostPath: '/opt/mine', containerPath: 'mine' }],
+    },
   });
   expect(app).toMatchObject({
     mem: 2048,
     env: { HTTPS_PROXY: 'proxy' },
-    container: { volumes: [{ hostPath: '/etc/etcd-mesos-etcd' }, { hostPath: '/mnt/archive' }] },
+    container: {
+      volumes: [
+        { hostPath: '/etc/etcd-mesos-etcd' },
+        { hostPath: '/mnt/archive' },
+        { hostPath: '/opt/mine' },
+      ],
+    },
   });
   const { options } = resolveOptions({
     argv: [],
@@ -245,26 +250,6 @@ test('the Marathon app has the directory’s options, no secret, and keeps the u
   const onAgent = Object.entries(setup.files).map(([key, file]) => [key, `/etc/etcd-mesos-etcd/${file}`]);
   expect(options).toEqual({ ...setup.options, ...Object.fromEntries(onAgent), stateDir: 'state' });
   expect(textOf('marathon.json')).not.toMatch(/[\da-f]{64}/);
-});
-
-/** Takes the whole app of the default name, as Cosmos sends it, and refuses anything else with a reason. */
-const MARATHON = `require('http').createServer(async (request, response) => {
-  const { id } = await require('stream/consumers').json(request);
-  const isRight = request.method + request.url === 'PUT/v2/apps/etcd-mesos-etcd?force=true&partialUpdate=false';
-  response.writeHead(isRight && id === '/etcd-mesos-etcd' ? 201 : 422).end('{"message":"Object is not valid"}');
-}).listen(0, '127.0.0.1', function () { console.log(this.address().port + ''); })`;
-
-test('start sends that app, and shows why Marathon refuses it or cannot be reached', async (context) => {
-  skipWithout(context, 'curl');
-  const setup = await init([...NEEDED, '--artifact-image=image'], { runWith: 'marathon' });
-  const server = spawn(process.execPath, ['-e', MARATHON]);
-  context.onTestFinished(() => void server.kill());
-  const url = `http://127.0.0.1:${Number((await once(server.stdout, 'data')).join())}`;
-  await expect(startInMarathon(setup, url)).resolves.toBeUndefined();
-  await expect(startInMarathon(setup, `${url}/other`)).rejects.toThrow('Object is not valid');
-  server.kill();
-  await once(server, 'exit');
-  await expect(startInMarathon(setup, url)).rejects.toThrow('curl: (7)');
 });
 
 describe('on DC/OS', () => {
@@ -294,20 +279,5 @@ describe('on DC/OS', () => {
     const keys = await packageKeysFor({ archive: 's3://bucket/etcd', archiveCopy: 's3://bucket/copy' });
     for (const { option, key } of OFFERED_OPTIONS) expect(keys[OPTION_KEYS.indexOf(option)]).toBe(key);
     await expect(init([...NEEDED, '--port=1'], { runWith: 'dcos' })).rejects.toThrow('package has no --port');
-  });
-
-  test('a service of that name that was installed otherwise is left alone', async () => {
-    const setup = await init(['--archive=/mnt/archive'], { runWith: 'dcos' });
-    await writeScript(join(parent, 'dcos'), `[ "$3" = describe ] && echo '{"scheduler": {}}'`);
-    vi.stubEnv('PATH', `${parent}:/usr/bin:/bin`);
-    await expect(startInDcos(setup)).rejects.toThrow('has another order key');
-  });
-
-  test('a dcos that lacks a command and exits with 0 does not count as a secret store', async () => {
-    const setup = await init(['--archive=/mnt/archive'], { runWith: 'dcos-secret-store' });
-    await writeScript(join(parent, 'dcos'), `echo "$*" >>${parent}/asked`);
-    vi.stubEnv('PATH', `${parent}:/usr/bin:/bin`);
-    await expect(startInDcos(setup)).rejects.toThrow('the secret store does not return etcd/');
-    expect(readFileSync(join(parent, 'asked'), 'utf8')).not.toContain('package install');
   });
 });

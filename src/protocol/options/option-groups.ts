@@ -1,0 +1,44 @@
+import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
+import { OPTION_KEYS, type OptionKey, optionSpec, type SchedulerOptions } from './options.ts';
+
+/* The options that need care when one scheduler replaces another. */
+
+export const isProgramOption = (name: string): boolean => /-(command|binary)$/.test(name);
+export const isFileOption = (name: string): boolean => name.endsWith('-file') || isProgramOption(name);
+export const FILE_KEYS: readonly OptionKey[] = OPTION_KEYS.filter((key) =>
+  isFileOption(optionSpec(key).name),
+);
+
+/** Whether the file may hold an order, archive or CA key, whose last copy it could be. */
+export const isKeyOption = (name: string): boolean =>
+  /^((order|archive|archive-copy|initial-snapshot|tls-ca)-key|tls-ca-certificate)-file$/.test(name);
+
+/** With one of these, a scheduler that loses its state later would act without being asked to. */
+export const ONE_START_KEYS = ['bootstrap', 'takeOverEpoch', 'restoreWithNewCa'] as const;
+
+export function oneStartFlagsOf(options: SchedulerOptions): readonly string[] {
+  return ONE_START_KEYS.filter((key) => options[key] !== optionSpec(key).initial).map(
+    (key) => `--${optionSpec(key).name}=${options[key]}`,
+  );
+}
+
+/** Names the changes with which the scheduler of a cluster that has members does not start. */
+export function forbiddenChanges(before: SchedulerOptions, after: SchedulerOptions): readonly string[] {
+  const fixed = (options: SchedulerOptions): SchedulerOptions => ({
+    ...options,
+    // ZooKeeper's servers may change.
+    zkState: parseZooKeeperUrl(options.zkState ?? '')?.path ?? null,
+  });
+  const old = fixed(before);
+  const wanted = fixed(after);
+  const changed = (['storage', 'role', 'user', 'zkState'] as const).filter((key) => old[key] !== wanted[key]);
+  const removed = (['orderKeyFile', 'zkAuthFile'] as const).filter(
+    (key) => old[key] !== null && wanted[key] === null,
+  );
+  return [
+    ...changed.map((key) => `--${optionSpec(key).name} cannot be changed from ${old[key]} to ${wanted[key]}`),
+    ...removed.map(
+      (key) => `--${optionSpec(key).name} cannot be removed, because the cluster’s state needs it`,
+    ),
+  ];
+}

@@ -1,0 +1,131 @@
+import * as z from 'zod';
+import { describeError } from '../../base/errors.ts';
+import { responseExcerpt } from '../../base/printable-text.ts';
+import { type NamedFiles, namedFilesSchema } from '../../protocol/api/named-files.ts';
+import { urlOf } from '../../protocol/launch.ts';
+import { failureOf, outdatedTasksOf } from '../dcos/absent-scheduler.ts';
+import { isRunning, type MarathonApp, type MarathonTask } from '../http/marathon.ts';
+import { createSchedulerClient } from '../http/scheduler-client.ts';
+import { createSystemClock } from '../machine/clock.ts';
+import type { Answer, Platform, Sighting, Step } from './platform.ts';
+import { when } from './steps.ts';
+
+/*
+ * Follows the schedulers of a Marathon app, also on DC/OS. Neither a finished deployment nor a health check counts,
+ * because a scheduler that keeps exiting passes both.
+ */
+
+export interface AppAccess {
+  /** Resolves with `null` if there is no such app. */
+  read(): Promise<MarathonApp | null>;
+  ask(running: readonly MarathonTask[]): Promise<Sighting>;
+  /** Tells how to read a task's `stderr`. */
+  logAdvice(taskId: string): string;
+  /** Tells how to see why Marathon starts no task. */
+  readonly queueAdvice: string;
+}
+
+export interface AppWatch extends Pick<Platform, 'look'> {
+  /** Marks a step that restarts an unchanged app, whose old tasks cannot be told by their version. */
+  restarting(step: Step): Step;
+}
+
+/** Marathon may find a better agent for the next task. */
+const FAILURES_MAX = 3;
+
+export const taskUrlOf = ({ host, ports: [port = 0] }: MarathonTask): string => urlOf({ host, port });
+
+export function watchApp(access: AppAccess): AppWatch {
+  const failedTasks = new Map<string, string | undefined>();
+  const unreachable = new Map<string, string>();
+  let known: readonly string[] = [];
+  let doomed: readonly string[] = [];
+
+  const lookAt = async (app: MarathonApp): Promise<Sighting> => {
+    known = app.tasks.map(({ id }) => id);
+    const running = app.tasks.filter(isRunning);
+    const [old] = [
+      ...outdatedTasksOf(app),
+      ...running.filter(({ id }) => doomed.includes(id)),
+      ...app.tasks.filter(({ state }) => state === 'TASK_KILLING'),
+    ];
+    if (old !== undefined) return { state: 'silent', why: `Marathon has not ended the task on ${old.host}` };
+    const sighting: Sighting =
+      running.length > 0
+        ? await access.ask(running)
+        : { state: 'silent', why: `Marathon runs no task. ${access.queueAdvice}` };
+    const failure = failureOf(app, createSystemClock()) === null ? null : app.lastTaskFailure;
+    if (failure != null) failedTasks.set(failure.taskId, app.version);
+    // A scheduler answers for a moment before it exits over its state.
+    const isAtWork =
+      sighting.state === 'answers' && (sighting.view.counters.passes > 0 || sighting.view.blocked.length > 0);
+    if (failure == null || isAtWork)
+      return sighting.state === 'answers' ? await withTasks(sighting, app, unreachable) : sighting;
+    const [, code] = /exited with status (\d+)$/.exec(failure.message) ?? [];
+    const report = `Marathon says of the task on ${failure.host}: ${responseExcerpt(failure.message)}\n${access.logAdvice(failure.taskId)}`;
+    return {
+      state: 'failed',
+      exit: {
+        code: failure.message.startsWith('Failed to launch') || code === undefined ? null : Number(code),
+        report,
+      },
+      isFinal: [...failedTasks.values()].filter((version) => version === app.version).length >= FAILURES_MAX,
+    };
+  };
+  return {
+    look: () =>
+      access.read().then(
+        (app): Promise<Sighting> | Sighting =>
+          app === null || app.instances === 0 ? { state: 'stopped' } : lookAt(app),
+        (error: unknown) => ({ state: 'silent', why: describeError(error) }),
+      ),
+    restarting: (step) => ({
+      text: step.text,
+      run: async () => {
+        doomed = known;
+        await step.run();
+      },
+    }),
+  };
+}
+
+const livenessSchema = z.object({ files: namedFilesSchema.optional() });
+
+/** @param unreachable the hosts that have timed out, with the cause. From outside the cluster's network, all do. */
+async function withTasks(
+  answer: Answer,
+  app: MarathonApp,
+  unreachable: Map<string, string>,
+): Promise<Answer> {
+  const running = app.tasks.filter(isRunning);
+  // The active scheduler may call its host by another name than Marathon does.
+  const atActivePort = running.filter(
+    ({ ports }) => `${ports[0]}` === URL.parse(answer.view.scheduler.url)?.port,
+  );
+  const standbys = running.filter((task) => atActivePort.length > 1 || task !== atActivePort[0]);
+  const tasks = new Map<string, NamedFiles>();
+  const notes = [
+    ...when(
+      running.length < app.instances,
+      `Marathon runs ${running.length} of ${app.instances} schedulers.`,
+    ),
+  ];
+  for (const task of standbys) {
+    let cause = unreachable.get(task.host);
+    try {
+      if (cause === undefined) {
+        const { files = {} } = await createSchedulerClient(taskUrlOf(task)).read(
+          '/v1/liveness',
+          livenessSchema,
+        );
+        tasks.set(task.host, files);
+      }
+    } catch (error) {
+      cause = describeError(error);
+      if (!cause.includes('ECONNREFUSED')) unreachable.set(task.host, cause);
+    }
+    if (cause !== undefined)
+      notes.push(`The files of the standby on ${task.host} were not compared: ${cause}`);
+  }
+  return { ...answer, tasks, notes };
+}

@@ -1,0 +1,41 @@
+import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
+import type { OptionKey } from '../../protocol/options/options.ts';
+import { assertApart } from '../archive/scheduler-archive.ts';
+import { checkGivenCa } from '../check/check-authority.ts';
+import { checkFiles } from '../check/check-files.ts';
+import type { PlatformName } from '../setup/platform-name.ts';
+import { assertComplete, assertHoldsNoData, gapsOf, ownFileKeysOf, type Setup } from '../setup/setup.ts';
+import { wouldNotWork } from './plan.ts';
+import { say } from './programs.ts';
+
+/** Rejects if no scheduler could start with the directory, whatever is installed. */
+export async function checkDirectory(setup: Setup, name: PlatformName): Promise<void> {
+  assertHoldsNoData(setup.directory, setup.given);
+  assertComplete(setup);
+  assertApart(setup.options);
+  for (const gap of gapsOf(setup)) say(gap);
+  const lines = await checkFiles(setup.options, visibleKeysOf(setup, name));
+  const { failed = [], warning = [] } = Object.groupBy(lines, ({ result }) => result);
+  for (const { observed } of warning) say(`warning: ${observed}`);
+  const refusal = wouldNotWork(
+    'the scheduler',
+    failed.map(({ observed, advice }) => `${observed}. ${advice}`),
+  );
+  if (refusal !== null) throw refusal;
+}
+
+/** Rejects if etcd could not use the operator's CA. */
+export async function checkNewCa(setup: Setup, name: PlatformName): Promise<void> {
+  if (!visibleKeysOf(setup, name).includes('tlsCaCertificateFile')) return;
+  const lines = await checkGivenCa(setup.options, Promise.resolve(null));
+  for (const { result, observed } of lines) if (result !== 'passed') say(`warning: ${observed}`);
+}
+
+/** A task has other files outside the directory than this machine. A certificate is opened together with its key. */
+function visibleKeysOf(setup: Setup, name: PlatformName): readonly OptionKey[] {
+  if (name === 'systemd') return FILE_KEYS;
+  const isOutside = (key: OptionKey): boolean => setup.options[key] !== null && !(key in setup.files);
+  return ownFileKeysOf(setup)
+    .filter((key) => key !== 'tlsCaCertificateFile' || !isOutside('tlsCaKeyFile'))
+    .filter((key) => key !== 'apiCertificateFile' || !isOutside('apiKeyFile'));
+}

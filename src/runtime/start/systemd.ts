@@ -1,0 +1,110 @@
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import { BUILD } from '../../base/build.ts';
+import { hasCode } from '../../base/errors.ts';
+import { lineOf } from '../../base/shell-quote.ts';
+import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { findEtcdFor } from '../artifact/member-artifact.ts';
+import { localUrlOf } from '../setup/command-defaults.ts';
+import { anchoredAt, directoriesIn, OPTIONS_FILE, valuesOf } from '../setup/directory-options.ts';
+import { fingerprintOf, movedTo, type Setup } from '../setup/setup.ts';
+import { homeOf, schedulerUnitOf, type Unit } from '../setup/systemd.ts';
+import { openOrderKey } from '../state/order-key-file.ts';
+import { directScheduler } from './direct-scheduler.ts';
+import { installedOptionsOf } from './installed-options.ts';
+import { observeFolder, planFolder } from './locations.ts';
+import type { Platform, SchedulerService, Wanted } from './platform.ts';
+import { commandStep, when } from './steps.ts';
+import { readReceipt } from './systemd-files.ts';
+import { accountOf, assertRoot, journalOf, portsOf, processOf } from './systemd-host.ts';
+import { inspectService, installedValuesOf } from './systemd-service.ts';
+import { watchStep } from './writer-watch.ts';
+
+export async function openSystemd(setup: Setup): Promise<Platform> {
+  const unit = await schedulerUnitOf(setup.options);
+  assertRoot(unit.service);
+  const { ask, accepts, command } = directScheduler(setup);
+  return {
+    accepts,
+    command,
+    inspect: (wanted) => inspect(wanted, unit),
+    async look() {
+      const found = await processOf(unit.service);
+      if (found === 'stopped') return { state: 'stopped' };
+      if (found !== 'running') return { state: 'failed', exit: found, isFinal: true };
+      if ((await portsOf(unit.service))?.length === 0)
+        return { state: 'silent', why: 'its process does not listen yet' };
+      const sighting = await ask([localUrlOf((await readInstalled(unit))?.options ?? setup.options)]);
+      if (sighting.state !== 'silent') return sighting;
+      return { ...sighting, why: `${sighting.why}; see ${lineOf(journalOf(unit.service))}` };
+    },
+  };
+}
+
+async function readInstalled(unit: Unit): Promise<SchedulerService['installed']> {
+  const values = await installedValuesOf(unit);
+  if (values === null) return null;
+  const home = homeOf(unit.service);
+  const options = installedOptionsOf({ file: { name: OPTIONS_FILE, content: anchoredAt(home, values) } });
+  const keyFile = values['order-key-file'];
+  if (keyFile === undefined || path.isAbsolute(keyFile)) return { options, fingerprint: null };
+  const fingerprint = await openOrderKey(path.join(home, keyFile), { mayCreate: false }).then(
+    fingerprintOf,
+    (error: unknown) => (hasCode(error, 'order-key-missing', 'malformed') ? null : Promise.reject(error)),
+  );
+  return { options, fingerprint };
+}
+
+const hasStateWith = ({ zkState, stateDir }: SchedulerOptions): boolean | null =>
+  zkState === null ? existsSync(path.join(stateDir, 'record')) : null;
+
+async function inspect(wanted: Wanted, unit: Unit): Promise<SchedulerService> {
+  const { options } = wanted;
+  const installed = await readInstalled(unit);
+  const former = installed?.options ?? null;
+  const hasState = hasStateWith(options) || hasStateWith(former ?? options);
+  const used = (await readReceipt(homeOf(unit.service)))?.locations ?? directoriesIn(former ?? {});
+  const locations = await Promise.all(directoriesIn(options).map(observeFolder));
+  const account = await accountOf(unit.service, locations.find(({ uid }) => uid)?.uid ?? undefined);
+  const ofState = planFolder(await observeFolder(options.stateDir), {
+    ...account,
+    expectsData: false,
+    mayTakeArchive: false,
+  });
+  const ofLocations = locations.map((folder) => ({
+    path: folder.path,
+    ...planFolder(folder, {
+      ...account,
+      expectsData: used.includes(folder.path) && hasState !== false && options.bootstrap !== 'restore',
+      mayTakeArchive: options.bootstrap !== 'auto',
+    }),
+  }));
+  const pathsTo = (...actions: readonly string[]): readonly string[] =>
+    ofLocations.filter(({ action }) => actions.includes(action)).map((folder) => folder.path);
+  const usesEtcdInPath = options.etcdBinary === null && (await findEtcdFor(options)) !== null;
+  const service = await inspectService({
+    unit,
+    formerUnit: await schedulerUnitOf(former ?? options),
+    account,
+    source: wanted.directory,
+    values: valuesOf(movedTo('.', wanted)),
+    programs: usesEtcdInPath ? { 'etcd-binary': 'etcd' } : {},
+    locations: [...new Set([...used, ...pathsTo('keep', 'give', 'take', 'leave')])],
+  });
+  const folders = [ofState, ...ofLocations];
+  return {
+    ...service,
+    installed,
+    hasState,
+    build: BUILD,
+    copyLines: null,
+    absentLocations: pathsTo('miss'),
+    notes: [...folders.flatMap((folder) => ('note' in folder ? [folder.note] : [])), ...service.notes],
+    prepare: [
+      ...when(pathsTo('take').length > 0, watchStep(options, pathsTo('take'))),
+      ...account.create,
+      ...folders.flatMap((folder) => ('words' in folder ? [commandStep(...folder.words)] : [])),
+      ...service.prepare,
+    ],
+  };
+}

@@ -1,0 +1,143 @@
+import { once } from 'node:events';
+import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { answerProofOf, isChallengeOf, PROOF_HEADER } from '../../src/protocol/api/api-trust.ts';
+import { sampleView } from '../framework/sample-view.ts';
+import { skipWithout } from '../needs.ts';
+import { writeDcos } from '../package/dcos-stand-in.ts';
+import { runCli } from './run-cli.ts';
+
+/* What needs no cluster. test/start has the rest. */
+
+async function newDirectory(...flags: readonly string[]) {
+  const home = mkdtempSync(join(tmpdir(), 'etcd-mesos-unit-'));
+  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
+  const at = (file: string): string => join(home, file);
+  const read = (file: string): string => readFileSync(at(file), 'utf8');
+  const cli = (...words: readonly string[]) =>
+    runCli([...words, '--config', at('etcd')], { PATH: `${home}:/usr/bin:/bin` });
+  const { code, stderr } = await cli(
+    'init',
+    '--no-check',
+    '--master=zk://127.0.0.1:1/mesos',
+    `--archive=${at('archive')}`,
+    ...flags,
+  );
+  expect(code, stderr).toBe(0);
+  const replace = (file: string, old: string | RegExp, text: string): void =>
+    writeFileSync(at(file), read(file).replace(old, text));
+  return { home, at, read, replace, cli };
+}
+
+/** Its `dcos` keeps the options and the secrets, and its scheduler is always healthy. */
+async function onDcos({ hasStore } = { hasStore: true }) {
+  const directory = await newDirectory('--run-with=dcos-secret-store');
+  const { home, at } = directory;
+  writeFileSync(at('view'), JSON.stringify({ ...sampleView(), archive: null }));
+  await writeDcos(home, {
+    variant: 'enterprise',
+    ...(hasStore && { store: at('store') }),
+    install: `cp "$options" ${at('stored')}`,
+    etcd: `case $2 in describe) cat ${at('stored')} ;; status) cat ${at('view')} ;; update) cp "\${5#*=}" ${at('stored')} ;; esac`,
+  });
+  return directory;
+}
+
+test('a token that is removed leaves the secret store, and a key there is never replaced', async () => {
+  const { at, read, replace, cli } = await onDcos();
+  appendFileSync(at('etcd/roles'), '0123456789abcdef bob destroy\n');
+  expect(await cli('start')).toMatchObject({ code: 0 });
+  expect(read('changes')).toMatch(/^package install etcd .*--package-version=\d/m);
+  replace('etcd/roles', /.* bob .*\n/, '');
+  expect(await cli('start')).toMatchObject({ code: 0 });
+  expect(read('store/etcd/roles')).toBe(read('etcd/roles'));
+  expect(read('changes')).toMatch(/marathon app restart --force \/etcd\n$/);
+
+  const key = read('etcd/archive.key');
+  writeFileSync(at('etcd/archive.key'), 'ab'.repeat(32));
+  expect(await cli('start')).toMatchObject({ code: 1, stderr: expect.stringContaining('holds another key') });
+  expect(read('store/etcd/archive-key')).toBe(key);
+});
+
+test('a dcos that lacks a command and exits with 0 does not count as a secret store', async () => {
+  const { at, cli } = await onDcos({ hasStore: false });
+  expect((await cli('start')).stderr).toContain('the secret store does not return etcd/');
+  expect(existsSync(at('stored'))).toBe(false);
+});
+
+test('a DC/OS service that was installed otherwise is left alone', async () => {
+  const { at, read, cli } = await onDcos();
+  writeFileSync(at('changes'), 'package install etcd\n');
+  writeFileSync(at('stored'), '{}');
+  expect((await cli('start')).stderr).toContain('has another order key');
+  expect([read('stored'), read('changes')]).toEqual(['{}', 'package install etcd\n']);
+});
+
+test('a new site’s master reaches the state and the proxy, and an edit of dcos.json is not dropped silently', async () => {
+  const { at, read, replace, cli } = await onDcos();
+  replace('etcd/options.json', '{', '{ // mine');
+  replace('etcd/dcos.json', '"mem": 3072', '"mem": 4096');
+  const { code, stderr } = await cli('start', '--master=zk://127.0.0.1:2/mesos', '--bootstrap=restore');
+  expect(code, stderr).toBe(0);
+  expect(stderr).toContain(
+    `node.mem is 4096 in dcos.json, and becomes 3072. To change it, edit ${at('etcd/options.json')}`,
+  );
+  expect(read('etcd/options.json')).toMatch(/\/\/ mine.*1:2\/mesos.*1:2\/etcd-mesos/s);
+  expect(read('etcd/proxy/proxy.json')).toContain('zk://127.0.0.1:2/mesos');
+  expect(read('stored') + read('etcd/dcos.json')).not.toContain('restore');
+});
+
+test('an app of release 0.6 is known by a token, and Marathon’s refusal or absence is shown', async (context) => {
+  skipWithout(context, 'curl');
+  const { read, cli } = await newDirectory('--run-with=marathon', '--artifact-image=image');
+  let token = 'that of another cluster';
+  // It is both Marathon and the scheduler.
+  const server = createServer(({ method, url, headers }, response) => {
+    const challenge = String(headers[PROOF_HEADER]);
+    const trust = JSON.stringify({ framework: 'etcd', ca: null, signer: null, allowsPlain: null });
+    const tasks = [{ state: 'TASK_RUNNING', host: '127.0.0.1', ports: [port] }];
+    if (method === 'PUT') response.writeHead(422).end('{"message":"Object is not valid"}');
+    else if (url === '/v1/view') response.end(JSON.stringify(sampleView()));
+    else if (url !== '/v1/trust')
+      response.end(JSON.stringify({ app: { ...JSON.parse(read('etcd/marathon.json')), tasks } }));
+    else if (!isChallengeOf(token, challenge)) response.writeHead(401).end();
+    else response.writeHead(200, { [PROOF_HEADER]: answerProofOf(token, challenge, trust) }).end(trust);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const { port } = server.address() as AddressInfo;
+  const start = async (): Promise<string> =>
+    (await cli('start', `--marathon=http://127.0.0.1:${port}`, '--master=zk://127.0.0.1:2/mesos')).stderr;
+  expect(await start()).toContain('accepts none of the directory’s tokens');
+  token = read('etcd/proxy/proxy.token').trim();
+  expect(await start()).toContain('Object is not valid');
+  await once(server.close(), 'close');
+  expect(await start()).toContain('curl: (7)');
+  expect(read('etcd/options.json')).not.toContain('127.0.0.1:2');
+});
+
+test('check opens every file, and warns of backups on this disk', async () => {
+  const { at, cli } = await newDirectory();
+  rmSync(at('etcd/roles'));
+  writeFileSync(at('etcd/order-key.pem'), 'nonsense');
+  writeFileSync(at('password'), 'two\nlines\n');
+  const flags = [
+    '--master=127.0.0.1:1',
+    `--state-dir=${at('state')}`,
+    `--etcd-password-file=${at('password')}`,
+    `--power-check-command=${at('absent')}`,
+  ];
+  const { stdout } = await cli('check', '--json', ...flags);
+  for (const text of [
+    '(--api-roles-file) cannot be read',
+    'order-key.pem: ',
+    'several lines',
+    '--power-check-command cannot be run',
+    'own disk',
+  ])
+    expect(stdout).toContain(text);
+});
