@@ -1,4 +1,4 @@
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
 import { quote } from '../../src/base/shell-quote.ts';
@@ -46,23 +46,21 @@ async function startCluster(context: TestContext) {
 test.for(TOOLCHAINS)(
   'the README’s install and three commands give a closed cluster whose data is safe, with Node.js $node',
   async (toolchain, context) => {
-    const { directory, name, services, run, view, startSite } = await newHost(context, (at) =>
-      newUser(at, toolchain),
-    );
+    const { run, view, startSite } = await newHost(context, (at) => newUser(at, toolchain));
     await run(`${install.commands}rm -r dist node_modules src`);
     await startSite('10.0.0.1', 'first');
     expect(await run(three.commands)).toContain('lose-majority: passed');
     const shown = await run(status.commands);
-    expect(isAsShown(shown, status.output.replace('etcd', name)), shown).toBe(true);
+    expect(isAsShown(shown, status.output), shown).toBe(true);
     expect(await view()).toMatchObject(SAFE);
-    for (const service of services) {
-      const pid = readFileSync(join(directory, `tools/bin/${service}.pid`), 'utf8').trim();
+    for (const service of ['etcd-mesos-etcd', 'etcd-proxy-etcd']) {
+      const pid = `$(systemctl show --property=MainPID --value ${service})`;
       expect(await run(`ps -o user:32= -p ${pid}`)).toBe(`${service}\n`);
     }
     expect(await run('systemd-analyze verify ~/etcd/*.service ~/etcd/proxy/*.service 2>&1')).not.toContain(
-      name,
+      '-etcd',
     );
-    expect(await run(`ls /etc/etcd-proxy-${name}`)).toBe('proxy.json\nproxy.token\n');
+    expect(await run('ls /etc/etcd-proxy-etcd')).toBe('proxy.json\nproxy.token\n');
     expect(await run(CONNECT)).toMatch(/\nOK\n.*\nOK\n$/s);
     expect(await run('cat "$(etcd-mesos --help | tail -n 1 | xargs)"')).toContain(init.commands);
   },
@@ -71,26 +69,26 @@ test.for(TOOLCHAINS)(
 test.for(['archive', 'far-away'])(
   'one command brings a lost site back without /mnt/%s',
   async (lost, context) => {
-    const { directory, name, services, places, run, mesos, startSite, wipe } = await startCluster(context);
-    wipe();
+    const { directory, pathOf, places, run, mesos, startSite, wipe } = await startCluster(context);
+    await wipe();
     await mesos.close();
     const kept = quote(`${directory}/it's 100% $HOME`);
-    await run(`rm -r /mnt/${lost} && cp -r ~/etcd ${kept} && rm -r ~/etcd`);
+    await run(`umount /mnt/${lost} && rmdir /mnt/${lost} && cp -r ~/etcd ${kept} && rm -r ~/etcd`);
     places.set('~/etcd', kept);
     await startSite('10.1.0.1', 'second');
-    expect(await run(`echo y | ${restore.commands}`)).toContain(`${name} is healthy`);
+    expect(await run(`echo y | ${restore.commands}`)).toContain('etcd is healthy');
     for (const client of [ETCDCTL, AS_ALICE])
       expect(await run(`${client} get greeting`)).toBe('greeting\nhello\n');
-    expect(readFileSync(`/etc/systemd/system/${services[0]}.service`, 'utf8')).not.toContain('--bootstrap');
-    expect(statSync(join(directory, 'mnt', lost)).uid).not.toBe(0);
+    expect(await run('etcd-mesos status --config ~/etcd')).not.toContain('start-option-left');
+    expect(statSync(pathOf(`/mnt/${lost}`)).uid).not.toBe(0);
   },
 );
 
 test('one command rehearses that beside the living cluster, which notices nothing', async (context) => {
-  const { directory, name, user, local, run, view } = await startCluster(context);
+  const { directory, pathOf, user, local, run, view } = await startCluster(context);
   // The living scheduler writes these at its own pace, some after a place has caught up.
   const late = ['archive', 'far-away'].flatMap((place) =>
-    ['life.json', 'tests.json', 'tls/keys'].map((file) => join(directory, 'mnt', place, file)),
+    ['life.json', 'tests.json', 'tls/keys'].map((file) => pathOf(`/mnt/${place}/${file}`)),
   );
   await until('the living cluster’s own files', PHASE_MS_MAX, () => late.map((file) => statSync(file)));
   const contents = (): Promise<string> =>
@@ -99,7 +97,7 @@ test('one command rehearses that beside the living cluster, which notices nothin
   const rehearsed = (words: string): string =>
     `etcd-mesos ${words} --config ~/etcd --scheduler https://127.0.0.1:23401`;
   const stop = await start(local(rehearse.commands), local(rehearsed('status')), user);
-  expect(await run(rehearsed('status'))).toContain(`${name}-rehearsal is healthy`);
+  expect(await run(rehearsed('status'))).toContain('etcd-rehearsal is healthy');
   const endpoints = (await run(rehearsed('endpoints etcd-servers'))).trim();
   await run(rehearsed(`tls issue tester --out ${directory}/tester`));
   const asTester = `--cert ${directory}/tester/tester.crt --key ${directory}/tester/tester.key`;
@@ -145,7 +143,7 @@ test('docs/migrate.md moves in from a closed etcd with init and start, and its d
     const { members, archive } = await view();
     return members.every(({ revision }) => revision === '4' && archive?.archivedRevision === revision);
   });
-  wipe();
+  await wipe();
   await mesos.close();
   await startSite('10.1.0.1', 'second');
   await run(`echo y | ${restore.commands}`);

@@ -25,11 +25,26 @@ const INHERITED = /^(HOME|NODE_EXTRA_CA_CERTS|(https?|no)_proxy|npm_config_(regi
 
 export interface User {
   readonly cwd: string;
+  /** The words before a command, if the user is on another host. */
+  readonly enter?: () => readonly string[];
   readonly env: Readonly<Record<string, string>>;
 }
 
+const wordsOf = (commands: string, { cwd, enter }: User): string[] => [
+  ...(enter?.() ?? []),
+  '/usr/bin/env',
+  '-C',
+  cwd,
+  '/bin/sh',
+  '-ec',
+  commands,
+];
+
 export async function shell(commands: string, user: User): Promise<string> {
-  const { stdout } = await promisify(execFile)('/bin/sh', ['-ec', commands], { ...user, maxBuffer: 2 ** 26 });
+  const { stdout } = await promisify(execFile)('/usr/bin/env', wordsOf(commands, user), {
+    ...user,
+    maxBuffer: 2 ** 26,
+  });
   return stdout;
 }
 
@@ -68,7 +83,7 @@ export async function newUser(directory: string, toolchain: (typeof TOOLCHAINS)[
 
 /** Starts a command that keeps running, and waits until `proof` succeeds. Returns a function that presses Ctrl-C. */
 export async function start(commands: string, proof: string, user: User): Promise<() => Promise<void>> {
-  const child = spawn('/bin/sh', ['-ec', `exec ${commands}`], { ...user, detached: true });
+  const child = spawn('/usr/bin/env', wordsOf(`exec ${commands}`, user), { ...user, detached: true });
   let output = '';
   for (const stream of [child.stdout, child.stderr])
     stream.on('data', (bytes: Buffer) => {

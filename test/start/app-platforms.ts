@@ -1,0 +1,180 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { isAbsolute, join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { isDeepStrictEqual } from 'node:util';
+import type { TestContext } from 'vitest';
+import { lineOf } from '../../src/base/shell-quote.ts';
+import { defaultsOf, merge } from '../../src/runtime/dcos/package-template.ts';
+import { LOGIN, startAdminRouter } from '../cli/admin-router.ts';
+import { lacksZooKeeper, skipUnless } from '../needs.ts';
+import { type MarathonApp, renderApp } from '../package/cosmos.ts';
+import { writeDcos } from '../package/dcos-stand-in.ts';
+import { keepApps, type Task } from '../package/marathon.ts';
+import { writeScript } from '../runtime/artifact/fake-parts.ts';
+import { freePorts } from '../wait.ts';
+import { startZooKeeper } from '../zookeeper-server.ts';
+import { holdMounts } from './hosts.ts';
+import { environmentOf, type OpenPlatform, type TestPlatform } from './site.ts';
+
+/* Marathon and DC/OS for `start`: real schedulers on the agents a and b, each with its own /etc, and without an image. */
+
+const OWN_ETC =
+  'mkdir etc work; mount -t overlay -o "lowerdir=/etc,upperdir=$PWD/etc,workdir=$PWD/work" etc /etc';
+
+async function startAgents(context: TestContext, home: string, id: string) {
+  skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
+  const zooKeeper = await startZooKeeper();
+  context.onTestFinished(async () => await zooKeeper.dispose());
+  const agents = new Map<string, readonly string[]>();
+  for (const name of ['a', 'b']) agents.set(name, await holdMounts(context, join(home, name), OWN_ETC));
+  const logins = [...agents].map(([name, enter]) => `${name}) exec ${lineOf(enter)} sh -c "$2" ;;`);
+  await writeScript(join(home, 'bin/ssh'), `case $1 in ${logins.join(' ')} esac`);
+  mkdirSync(join(home, 'archive'));
+  const tasks: Task[] = [];
+  let sites = 0;
+  const launch = async (app: MarathonApp, host: string): Promise<Task> => {
+    const sandbox = mkdtempSync(join(home, 'sandbox-'));
+    for (const volume of app.container.volumes)
+      if ('hostPath' in volume && !isAbsolute(volume.containerPath))
+        symlinkSync(volume.hostPath, join(sandbox, volume.containerPath));
+    const [port = 0] = await freePorts(1);
+    const env = {
+      ...environmentOf(home),
+      ...app.env,
+      MESOS_SANDBOX: sandbox,
+      ETCD_MESOS_ARTIFACT_IMAGE: '',
+      // Each site has an empty ZooKeeper.
+      ETCD_MESOS_ZK_FRAMEWORK_PERSIST: `${app.env['ETCD_MESOS_ZK_FRAMEWORK_PERSIST']}-${sites}`,
+    };
+    const words = ['etcd-mesos', ...app.args, `--port=${port}`, '--listen=127.0.0.1', '--artifact=checkout'];
+    const child = spawn('env', [...(agents.get(host) ?? ['false']), 'env', '-C', sandbox, ...words], {
+      env,
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
+    const ended = once(child, 'exit').then(([code]) => ({
+      state: 'TASK_FAILED',
+      message: `Command exited with status ${code}`,
+    }));
+    const kill = async (): Promise<void> => {
+      child.kill();
+      await ended;
+    };
+    const task = { host: '127.0.0.1', ports: [port], ended, kill };
+    tasks.push(task);
+    return task;
+  };
+  context.onTestFinished(async () => void (await Promise.all(tasks.map((task) => task.kill()))));
+  const apps = keepApps(context, { hosts: () => [...agents.keys()], launch });
+  let current: MarathonApp | null = null;
+  const put = (app: MarathonApp): void => {
+    if (isDeepStrictEqual(app, current)) return;
+    current = app;
+    // Marathon shows an app with its defaults, and with the service port that it has chosen.
+    const portDefinitions = app.portDefinitions.map((one) => ({ ...one, port: 10_000, protocol: 'tcp' }));
+    apps.put(merge(app, { disk: 0, backoffFactor: 1.15, portDefinitions }) as unknown as MarathonApp);
+  };
+  const platform = {
+    enter: () => [],
+    initFlags: `--archive ${home}/archive --zk-framework-persist zk://${zooKeeper.address}/state`,
+    processes: async () => (await apps.deployed(id)).map(({ ports }) => ports).join(),
+    installation: async () => JSON.stringify(current, null, 1),
+    async lose() {
+      await apps.remove(id);
+      current = null;
+      sites += 1;
+    },
+  } satisfies Partial<TestPlatform>;
+  return { apps, put, platform };
+}
+
+type Handler = (line: string, body: string) => readonly [status: number, answer: object];
+
+async function serve(context: TestContext, handle: Handler): Promise<string> {
+  const server = createServer((request, response) => {
+    text(request)
+      .then((body) => handle(`${request.method} ${request.url}`, body))
+      .then(
+        ([status, answer]) => response.writeHead(status).end(JSON.stringify(answer)),
+        (error: unknown) => response.writeHead(422).end(JSON.stringify({ message: String(error) })),
+      );
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  context.onTestFinished(() => void server.close().closeAllConnections());
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+export const onMarathon: OpenPlatform<TestPlatform> = async (context, home) => {
+  const id = '/etcd-mesos-etcd';
+  const { apps, put, platform } = await startAgents(context, home, id);
+  const url = await serve(context, (line, body) => {
+    if (line === `GET /v2/apps${id}`) {
+      const answer = apps.answer(`/v2/apps${id}`);
+      return answer === null ? [404, { message: `App '${id}' does not exist` }] : [200, answer];
+    }
+    if (line === `PUT /v2/apps${id}?force=true&partialUpdate=false`) put(JSON.parse(body));
+    else if (line === `POST /v2/apps${id}/restart?force=true`) apps.restart(id);
+    else return [404, { message: 'URI not found' }];
+    return [200, { deploymentId: 'a-deployment' }];
+  });
+  return {
+    ...platform,
+    initFlags: `${platform.initFlags} --run-with marathon --artifact-image etcd-mesos:0`,
+    startFlags: `--marathon ${url}/`,
+    program: 'etcd-mesos',
+  };
+};
+
+export const onDcos: OpenPlatform<TestPlatform> = async (context, home) => {
+  const { apps, put, platform } = await startAgents(context, home, '/etcd');
+  const config = JSON.parse(readFileSync(join(home, 'package/config.json'), 'utf8'));
+  let stored: object = {};
+  const deploy = (options: object): void => {
+    put(renderApp(options));
+    stored = options;
+  };
+  const cosmos = await serve(context, (line, body) => {
+    if (line === 'POST /install') deploy(JSON.parse(body));
+    else if (line === 'POST /restart') apps.restart('/etcd');
+    else if (line === 'POST /cosmos/service/update') deploy(JSON.parse(body).options);
+    else if (line !== 'POST /cosmos/service/describe') return [404, {}];
+    const resolvedOptions = merge(defaultsOf(config), stored);
+    return [
+      200,
+      {
+        package: { version: '1', config },
+        upgradesTo: [],
+        downgradesTo: [],
+        resolvedOptions,
+        marathonDeploymentId: 'a-deployment',
+      },
+    ];
+  });
+  const firstTask = (): string | number => {
+    const [task] = apps.running('/etcd');
+    return task === undefined ? 404 : `https://${task.host}:${task.ports[0]}`;
+  };
+  const router = await startAdminRouter('etcd', firstTask, cosmos, apps.answer);
+  context.onTestFinished(async () => await router.close());
+  const variables = lineOf(Object.entries(router.environment).map((pair) => pair.join('=')));
+  await writeDcos(join(home, 'bin'), {
+    variant: 'open',
+    settings: { 'core.dcos_url': router.url, 'core.dcos_acs_token': LOGIN, 'core.ssl_verify': router.caFile },
+    install: `curl -sf --data-binary "@$options" ${cosmos}/install`,
+    restart: `curl -sf -d '' ${cosmos}/restart`,
+    etcd: `env ${variables} etcd-mesos --as-dcos-subcommand "$@"`,
+  });
+  return {
+    ...platform,
+    initFlags: `${platform.initFlags} --run-with dcos`,
+    startFlags: '',
+    program: 'dcos etcd --name=etcd',
+    async lose() {
+      await platform.lose();
+      rmSync(join(home, 'bin/changes'));
+    },
+  };
+};

@@ -1,0 +1,102 @@
+import { expect, test } from 'vitest';
+import { PLATFORMS } from './platforms.ts';
+import { failed, openSite, type Site, succeeded } from './site.ts';
+
+const BOB = '0123456789abcdef'.repeat(4);
+
+test.for(PLATFORMS)(
+  'start looks first and proves its result, under $name',
+  async ({ name, open }, context) => {
+    const site = await openSite(context, open);
+    const hasAgents = name !== 'systemd';
+    await startsFirst(site, hasAgents);
+    await leavesWhatWorks(site, hasAgents);
+    await changesAnOption(site);
+    await removesToken(site, hasAgents);
+    await goesBack(site, hasAgents);
+  },
+);
+
+async function startsFirst(
+  { init, run, start, copyAsPrinted, platform, view, home }: Site,
+  hasAgents: boolean,
+): Promise<void> {
+  await init();
+  await run(`echo ${BOB} >bob.token; echo ${BOB} bob destroy >>etcd/roles`);
+  const nothing = await platform.installation();
+  const plan = succeeded(await start('--dry-run'));
+  expect(plan).toContain('it does not run');
+  expect(plan).not.toMatch(/[\da-f]{64}/);
+  expect(await platform.installation()).toBe(nothing);
+  if (hasAgents) {
+    const withoutFiles = failed(await start());
+    expect(withoutFiles).toMatch(/has exited with 2.*stderr.*Nothing was put back/s);
+    succeeded(await copyAsPrinted(withoutFiles));
+  }
+  const output = succeeded(await start());
+  expect(output).toContain(`Next: ${platform.program} drill run lose-majority --config ${home}/etcd\n`);
+  expect(output).not.toContain('There are no backups');
+  const { health, archive, warnings } = await view();
+  expect([health.state, archive?.lastVerification?.problems]).toEqual(['healthy', []]);
+  expect(warnings.some(({ code }) => code === 'backups-on-own-disk')).toBe(hasAgents);
+}
+
+async function leavesWhatWorks(
+  { init, run, start, edit, copyAsPrinted, platform }: Site,
+  hasAgents: boolean,
+): Promise<void> {
+  const before = [await platform.processes(), await platform.installation()];
+  expect(succeeded(await start())).not.toMatch(/^\+ /m);
+
+  const printed = await init('second');
+  expect(failed(await start('', 'second'))).toMatch(/another order key.*--replace-service/s);
+  if (hasAgents) expect(failed(await copyAsPrinted(printed))).toContain('keys of another cluster');
+
+  edit({ role: 'other' });
+  expect(failed(await start())).toContain('--role cannot be changed from etcd-role to other');
+  await run('printf "two\\nlines\\n" >etcd/password');
+  edit({ role: undefined, 'etcd-password-file': 'password' });
+  expect(failed(await start())).toContain('has several lines');
+  edit({ 'etcd-password-file': undefined });
+  expect([await platform.processes(), await platform.installation()]).toEqual(before);
+}
+
+async function changesAnOption({ start, edit, platform }: Site): Promise<void> {
+  const before = await platform.processes();
+  edit({ 'archive-keep-fulls': 17 });
+  expect(succeeded(await start('--dry-run'))).toMatch(/keep.fulls: .* → 17\n/i);
+  expect(await platform.processes()).toBe(before);
+  expect(succeeded(await start())).not.toContain('backup now');
+  expect(await platform.processes()).not.toBe(before);
+}
+
+async function removesToken(
+  { attempt, run, start, copyAsPrinted, platform }: Site,
+  hasAgents: boolean,
+): Promise<void> {
+  const asBob = `${platform.program} backup now --config etcd --token-file bob.token`;
+  await run(`${asBob}; sed -i '/ bob /d' etcd/roles`);
+  // One of the two agents has the standby.
+  for (const agent of hasAgents ? ['a', 'b'] : []) {
+    const refusal = failed(await start());
+    expect(refusal).toContain('still apply: roles on');
+    succeeded(await copyAsPrinted(refusal, agent));
+  }
+  expect(succeeded(await start())).toContain('roles has changed');
+  expect(failed(await attempt(asBob))).toContain('token is wrong');
+}
+
+/** No check can see that an agent lacks a new file, or that a port is taken. */
+async function goesBack({ run, start, edit, view, master }: Site, hasAgents: boolean): Promise<void> {
+  await run('echo secret >etcd/password; cp etcd/options.json good.json');
+  edit({
+    'archive-keep-fulls': 18,
+    ...(hasAgents ? { 'etcd-password-file': 'password' } : { port: new URL(master()).port }),
+  });
+  expect(failed(await start())).toMatch(
+    /has exited with [24].*former values were.*fulls: 17\n.*It runs with them again/is,
+  );
+  await run('cp good.json etcd/options.json');
+  expect((await view()).health.state).toBe('healthy');
+  expect(succeeded(await start())).not.toContain('Start or restart');
+}

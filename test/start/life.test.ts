@@ -1,0 +1,130 @@
+import { expect, type TestContext, test } from 'vitest';
+import { releasedProgram, WITH_START } from '../compatibility/released-program.ts';
+import { clock, runUntilStopped, until } from '../wait.ts';
+import {
+  failed,
+  installBuild,
+  onSystemd,
+  openSite,
+  type Site,
+  SOCKET,
+  succeeded,
+  WAIT_MS_MAX,
+} from './site.ts';
+
+const ETCDCTL = `etcdctl --endpoints ${SOCKET} --command-timeout 20s`;
+const BOB = '0123456789abcdef'.repeat(4);
+const LOGIN = { credentials: { etcd: 'of-the-scheduler' } };
+
+/** Writes one key after another through the proxy. */
+function startWriter(context: TestContext, { attempt, run }: Site) {
+  const acknowledged: string[] = [];
+  const stop = runUntilStopped(async (signal) => {
+    for (let count = 0; !signal.aborted; count += 1) {
+      const { code } = await attempt(`${ETCDCTL} put key-${count} value`);
+      if (code === 0) acknowledged.push(`key-${count}`);
+      await clock.sleep(500, signal);
+    }
+  });
+  context.onTestFinished(stop);
+  const expectAll = async (): Promise<void> => {
+    const expected = [...acknowledged];
+    const stored = await until('a read', WAIT_MS_MAX, () => run(`${ETCDCTL} get key- --prefix --keys-only`));
+    expect(expected.filter((key) => !stored.includes(`${key}\n`))).toEqual([]);
+  };
+  const expectProgress = async (): Promise<void> => {
+    const { length } = acknowledged;
+    await until('another write', WAIT_MS_MAX, () => acknowledged.length > length);
+    await expectAll();
+  };
+  return { stop, expectAll, expectProgress };
+}
+
+test('a cluster loses no write from its install by release 0.6 to its uninstall', async (context) => {
+  const release = await releasedProgram(context, WITH_START);
+  const site = await openSite(context, onSystemd, { size: 3, access: LOGIN });
+  const { home, platform, attempt, run, start, edit, view } = site;
+  const proxyProcess = (): Promise<string> =>
+    run('systemctl show --property=MainPID --value etcd-proxy-etcd');
+  const followAdvice = async (output: string): Promise<void> => {
+    await run(/^Next: (.*update.*)/m.exec(output)?.[1] ?? expect.unreachable(output));
+    await until('the update', 2 * WAIT_MS_MAX, async () =>
+      (await view()).plans.every(({ status }) => status === 'COMPLETE'),
+    );
+  };
+
+  // Release 0.6 leaves it to the operator to lead the proxy past the master's login.
+  installBuild(home, release);
+  await run(`echo ${LOGIN.credentials.etcd} >secret; echo 'far:/etcd /mnt/far-away nfs nofail' >/etc/fstab`);
+  await site.init('etcd', '--principal etcd --secret-file secret --archive-copy /mnt/far-away');
+  edit({ artifact: undefined });
+  edit({ scheduler: `http://127.0.0.1:${platform.port}` }, 'etcd/proxy/proxy.json');
+  await run(`echo ${BOB} >bob.token; echo ${BOB} bob destroy >>etcd/roles`);
+  succeeded(await start());
+  const writer = startWriter(context, site);
+  await writer.expectProgress();
+  const firstProxy = await proxyProcess();
+
+  installBuild(home);
+  const upgrade = succeeded(await start());
+  expect(upgrade).toMatch(/etcd-proxy-etcd still runs an older release.*systemctl restart etcd-proxy-etcd/);
+  await followAdvice(upgrade);
+  await writer.expectProgress();
+
+  edit({ mem: '1GiB' });
+  const growth = succeeded(await start());
+  expect(growth).toContain('mem: 768MiB → 1GiB');
+  await followAdvice(growth);
+  await writer.expectProgress();
+
+  // The options go back, and the token that was removed with them does not.
+  const asBob = 'etcd-mesos backup now --config etcd --token-file bob.token';
+  await run(`${asBob}; sed -i '/ bob /d' etcd/roles`);
+  edit({ port: new URL(site.master()).port });
+  expect(failed(await start())).toMatch(/has exited with 4.*It runs with them again/s);
+  edit({ port: platform.port });
+  expect(failed(await attempt(asBob))).toContain('token is wrong');
+  await writer.expectProgress();
+  expect(await proxyProcess()).toBe(firstProxy);
+
+  await platform.reboot(['archive']);
+  expect(succeeded(await start())).toContain('/mnt/far-away is left alone, because /etc/fstab names');
+  expect(await run('stat -c %U /mnt/far-away; ls -A /mnt/far-away')).toBe('root\n');
+  expect((await view()).warnings.map(({ code }) => code)).toContain('backup-mount-missing');
+  await writer.expectProgress();
+  await platform.reboot();
+  await writer.expectProgress();
+
+  await run(`etcd-mesos start --config etcd --master ${site.master()} --rehearse-into /var/lib/try --yes >try.txt 2>&1 &
+    until grep 'uninstall --destroy-data' try.txt >remove.sh; do kill -0 $! || { cat try.txt; exit 1; }; sleep 1; done
+    sh remove.sh; kill $!; wait`);
+  expect(await run('systemctl is-active etcd-mesos-etcd')).toBe('active\n');
+  await writer.expectProgress();
+
+  // Only what is archived can outlive a site.
+  await writer.stop();
+  const revision = (await run(`${ETCDCTL} get none -w json | jq .header.revision`)).trim();
+  await until(
+    'the last write in the archive',
+    WAIT_MS_MAX,
+    async () => (await view()).archive?.archivedRevision === revision,
+  );
+  await site.loseSite();
+  // The directory as init wrote it has no address for the proxy.
+  edit({ scheduler: undefined }, 'etcd/proxy/proxy.json');
+  expect(failed(await start(`--master ${site.master()}`, 'etcd/proxy'))).toContain(
+    'the master refuses the proxy',
+  );
+  expect(succeeded(await start(`--master ${site.master()} --bootstrap=restore --yes`))).toContain(
+    'Clients connect to',
+  );
+  await writer.expectAll();
+
+  expect(await run('etcd-mesos uninstall --destroy-data --config etcd')).toContain(
+    '/etc/etcd-mesos-etcd/archive.key',
+  );
+  await platform.reboot();
+  expect((await attempt('systemctl is-active etcd-mesos-etcd etcd-proxy-etcd')).output).toBe(
+    'inactive\ninactive\n',
+  );
+});
