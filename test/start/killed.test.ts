@@ -65,6 +65,8 @@ async function threeStarts(
   site.edit({ 'max-connections': 500 }, 'etcd/proxy/proxy.json');
   await startAndNote();
   await site.loseSite();
-  await startAndNote(`--master ${site.master()} --bootstrap=restore --yes`);
+  // life.test.ts has the watching under systemd, where this test is long enough.
+  const hurry = 'reboot' in site.platform ? '--take-over-epoch 1' : '';
+  await startAndNote(`--master ${site.master()} --bootstrap=restore --yes ${hurry}`);
   return states;
 }

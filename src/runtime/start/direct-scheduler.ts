@@ -1,9 +1,13 @@
-import { describeError, hasCode } from '../../base/errors.ts';
+import { hasCode } from '../../base/errors.ts';
 import { withTls } from '../../base/http-address.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { readTrust } from '../http/api-trust.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
-import { createSchedulerClient, type SchedulerRoute } from '../http/scheduler-client.ts';
+import {
+  createSchedulerClient,
+  SchedulerClientError,
+  type SchedulerRoute,
+} from '../http/scheduler-client.ts';
 import { programWords } from '../machine/installation.ts';
 import type { Setup } from '../setup/setup.ts';
 import type { Platform, Sighting } from './platform.ts';
@@ -29,7 +33,8 @@ export function directScheduler({ directory, options }: Setup): DirectScheduler 
             return { state: 'answers', view, tasks: new Map(), notes: [] };
           causes.push(`${base} is the scheduler of ${view.framework.name}`);
         } catch (error) {
-          causes.push(describeError(error));
+          if (!(error instanceof SchedulerClientError)) throw error;
+          causes.push(error.message);
         }
       }
       return { state: 'silent', why: causes.join('; ') };

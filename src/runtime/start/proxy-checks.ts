@@ -62,7 +62,9 @@ export async function readThrough(service: string, { listen }: ProxyRoleOptions)
     await client.confirmQuorum(AbortSignal.timeout(REQUEST_MS_MAX));
     return null;
   } catch (error) {
-    return describeError(error);
+    return hasCode(error, 'aborted')
+      ? `a read got no answer within ${REQUEST_MS_MAX / 1000} s`
+      : describeError(error);
   } finally {
     client.close();
   }

@@ -50,7 +50,8 @@ export async function awaitServing(scheduler: Scheduler, waiting: Waiting): Prom
     if (view.health.state === 'degraded') degradedAtMs ??= clock.monotonicMs();
     const hasWaited = degradedAtMs !== null && clock.monotonicMs() - degradedAtMs > DEGRADED_MS_MAX;
     if (serves(view, hasWaited) && (view.mesos.subscribed || !waiting.needsMaster)) return sighting;
-    if (view.mesos.problem !== null) show('mesos', view.mesos.problem);
+    if (view.mesos.problem !== null)
+      show(view.mesos.problem.replaceAll(/\d+/g, ''), `Mesos: ${view.mesos.problem}`);
     for (const { code, message } of view.blocked) show(code, message);
     if (view.recovery.outlook?.state !== 'asking') continue;
     await runCommand(scheduler, 'recover', ...when(waiting.isConfirmed, '--yes'));
