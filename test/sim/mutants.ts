@@ -17,8 +17,10 @@ const unknownReservationsKept: Mutant['replace'] = {
   'src/reconcile/members/unknown-tasks.ts': {
     removeUnknown: (original) => (pass, membership) => {
       const { length } = pass.wants;
+      const oldDisks = [...pass.record.oldDisks];
       original(pass, membership);
       pass.wants.length = length;
+      pass.record.oldDisks = oldDisks;
     },
   },
 };
