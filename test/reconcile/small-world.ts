@@ -526,6 +526,7 @@ export class SmallWorld {
         );
         return;
       case 'fence':
+      case 'mark-outvoted':
         return;
       case 'stop':
         if (member.phase === 'running' || member.differs)
