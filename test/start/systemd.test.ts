@@ -50,6 +50,49 @@ test('the services get the files and rights that their options need, and no more
   );
 });
 
+test('mistakes that no process would exit over are named first, and a new cluster may follow an uninstall', async (context) => {
+  const { init, run, start, edit, platform } = await openSite(context, onSystemd);
+  const [closed] = await freePorts(1);
+  await init();
+  expect(succeeded(await start())).toMatch(/Next: etcd-mesos drill run lose-majority .*--config /);
+  await run('systemctl stop etcd-mesos-etcd; cp -a etcd sound');
+  const installed = await platform.installation();
+
+  await run('openssl rand -hex 32 >etcd/archive.key');
+  edit({ master: `http://127.0.0.1:${closed}` });
+  expect(failed(await start())).toMatch(/the new master does not answer.*another key than the backups/s);
+
+  await run(`cp -a sound/. etcd; printf '#!/bin/sh\\r\\necho on\\r\\n' >etcd/power; chmod 755 etcd/power`);
+  edit({ 'power-check-command': './power' });
+  expect(failed(await start())).toContain('has Windows line ends');
+
+  await run(`cp -a sound/. etcd; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 \\
+    -pkeyopt ec_param_enc:explicit -nodes -subj /CN=ours -days 999 -keyout etcd/ca.key -out etcd/ca.crt`);
+  edit({ 'tls-ca-certificate-file': 'ca.crt', 'tls-ca-key-file': 'ca.key' });
+  expect(failed(await start())).toContain('explicit curve parameters');
+
+  await run('cp -a sound/. etcd; openssl rand -hex 32 >etcd/proxy/proxy.token');
+  edit({ 'state-dir': '/var/lib/elsewhere' });
+  expect(succeeded(await start('--dry-run'))).toMatch(
+    /^(?=.*roles lacks the token)(?=.*state stays behind)/s,
+  );
+  expect(succeeded(await start('--dry-run', 'etcd/proxy'))).toContain(
+    'No scheduler has confirmed the new token',
+  );
+  edit({ 'framework-name': 'renamed' });
+  expect(succeeded(await start('--dry-run'))).toContain('A new name means another cluster');
+  expect(await platform.installation()).toBe(installed);
+
+  await run(`cp -a sound/. etcd; cd /etc/systemd/system; mkdir etcd-mesos-etcd.service.d
+    printf '[Service]\\nEnvironment=ETCD_MESOS_MEM=768\\n' >etcd-mesos-etcd.service.d/own.conf; systemctl daemon-reload`);
+  expect(succeeded(await start())).toContain('The directory’s mem has no effect');
+  await run(
+    'etcd-mesos uninstall --destroy-data --config etcd; rm -r etcd; find /mnt/archive -mindepth 1 -delete',
+  );
+  await init();
+  expect(succeeded(await start())).toContain('Clients connect to');
+});
+
 test('a proxy counts as started only once it works, or if its cluster is away', async (context) => {
   const { init, attempt, run, start, edit } = await openSite(context, onSystemd);
   await init();

@@ -1,4 +1,6 @@
+import { createReadStream } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
+import { text } from 'node:stream/consumers';
 import { parseRolesFile } from '../../protocol/api/api-tokens.ts';
 import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
 import { type OptionKey, optionSpec, type SchedulerOptions } from '../../protocol/options/options.ts';
@@ -20,8 +22,11 @@ import { failureOf, type Judged, judged } from './check-line.ts';
 type Opener = (flag: string, file: string, options: SchedulerOptions) => Promise<unknown>;
 
 const openProgram: Opener = async (flag, program) => {
-  if ((await findExecutable(program)) === null)
-    throw new Error(`${flag} cannot be run: ${describeMissing(program)}`);
+  const file = await findExecutable(program);
+  if (file === null) throw new Error(`${flag} cannot be run: ${describeMissing(program)}`);
+  // A binary may be executable without being readable.
+  const head = await text(createReadStream(file, { end: 255, encoding: 'latin1' })).catch(() => '');
+  if (/^#![^\n]*\r/.test(head)) throw new Error(`${flag} cannot be run: ${program} has Windows line ends`);
 };
 
 /** The scheduler's own readers. Any other file only has to be a readable text. */

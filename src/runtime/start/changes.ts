@@ -18,7 +18,8 @@ export function changesBetween(before: Settings, after: Settings): readonly Chan
 }
 
 /** An app's command and its other variables are the user's, and may hold anything. */
-const SECRET_NAME = /^(cmd|args\.|env\.(?!ETCD_MESOS_))|api.token$|access_key|\.(credential|parameters)\./i;
+const SECRET_NAME =
+  /^(cmd|args\.|env\.(?!ETCD_MESOS_)|labels\..*(password|secret|token))|api.token$|access_key|\.(credential|parameters)\./i;
 
 export function shownValue(name: string, value: string | undefined): string {
   if (value === undefined || value === '') return '(not set)';

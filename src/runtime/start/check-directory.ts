@@ -1,12 +1,18 @@
+import path from 'node:path';
+import { parseRolesFile } from '../../protocol/api/api-tokens.ts';
 import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
 import type { OptionKey } from '../../protocol/options/options.ts';
 import { assertApart } from '../archive/scheduler-archive.ts';
 import { checkGivenCa } from '../check/check-authority.ts';
 import { checkFiles } from '../check/check-files.ts';
+import { readTextFile } from '../machine/text-file.ts';
+import { proxyFolderOf, readSettings } from '../setup/command-defaults.ts';
+import { OPTIONS_FILE, PROXY_FILE } from '../setup/directory-options.ts';
 import type { PlatformName } from '../setup/platform-name.ts';
 import { assertComplete, assertHoldsNoData, gapsOf, ownFileKeysOf, type Setup } from '../setup/setup.ts';
 import { wouldNotWork } from './plan.ts';
 import { say } from './programs.ts';
+import { when } from './steps.ts';
 
 /** Rejects if no scheduler could start with the directory, whatever is installed. */
 export async function checkDirectory(setup: Setup, name: PlatformName): Promise<void> {
@@ -22,6 +28,28 @@ export async function checkDirectory(setup: Setup, name: PlatformName): Promise<
     failed.map(({ observed, advice }) => `${observed}. ${advice}`),
   );
   if (refusal !== null) throw refusal;
+  // A proxy's unreadable files are named where it is started, and must not keep the scheduler down.
+  for (const note of await proxyMismatchesIn(setup).catch(() => [])) say(`warning: ${note}`);
+}
+
+/** These are no refusals, because a token may have to be revoked before its successor exists. */
+async function proxyMismatchesIn({ directory, options, files }: Setup): Promise<readonly string[]> {
+  const folder = proxyFolderOf(directory);
+  const values = await readSettings(path.join(folder, PROXY_FILE));
+  const { 'framework-name': frameworkName = 'etcd', 'proxy-token-file': tokenFile } = values;
+  const ofName = when(
+    frameworkName !== options.frameworkName,
+    `${OPTIONS_FILE} names the cluster ${options.frameworkName}, but ${PROXY_FILE} names ${frameworkName}. A new name means another cluster.`,
+  );
+  const rolesFile = files['apiRolesFile'];
+  if (tokenFile === undefined || rolesFile === undefined) return ofName;
+  const token = (await readTextFile(path.resolve(folder, tokenFile))).trim();
+  const { tokens } = parseRolesFile(await readTextFile(path.join(directory, rolesFile)));
+  const isListed = tokens.some(({ secret }) => secret === token);
+  return [
+    ...ofName,
+    ...when(!isListed, `${rolesFile} lacks the token in ${tokenFile}, so proxies get no certificates.`),
+  ];
 }
 
 /** Rejects if etcd could not use the operator's CA. */

@@ -67,7 +67,8 @@ export function planFolder({ path, content, uid, missingMount }: Folder, claim: 
     return miss(`/etc/fstab names ${missingMount}, which is not mounted. Mount it, and repeat your command.`);
   if (claim.expectsData && (content === 'absent' || content === 'empty'))
     return miss(
-      `this host has used it, and now it is ${content}. Is it not mounted? If its disk is new, run: ${lineOf(create)}`,
+      `this host has used it, and now it is ${content}. Is it not mounted? ` +
+        `A lost archive needs archive-given-up in options.json. If its disk is new, run: ${lineOf(create)}`,
     );
   if (uid !== null && uid === claim.uid) return { action: 'keep' };
   if (typeof content === 'object') return miss(`it cannot be read: ${content.unreadable}`);

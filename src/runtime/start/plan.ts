@@ -3,7 +3,7 @@ import type { NamedFiles } from '../../protocol/api/named-files.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import { forbiddenChanges, oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
-import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { type OptionKey, optionSpec, type SchedulerOptions } from '../../protocol/options/options.ts';
 import { SetupError } from '../setup/setup.ts';
 import { describeChange } from './changes.ts';
 import type { Answer, Change, Exit, SchedulerService, Service, Sighting, Step, Wanted } from './platform.ts';
@@ -176,7 +176,7 @@ function wrongSite(
 
 export function wouldNotWork(name: string, problems: readonly string[]): SetupError | null {
   if (problems.length === 0) return null;
-  return new SetupError('check-failed', `${name} would not work:\n${problems.join('\n')}`, {
+  return new SetupError('check-failed', `${name} would not work:\n${[...new Set(problems)].join('\n')}`, {
     hint: 'It was left as it is. Correct this, and repeat your command.',
   });
 }
@@ -188,18 +188,24 @@ function harmfulChanges({ wanted, service, sighting }: Observation): readonly st
   if (sighting.state !== 'answers') return forbiddenChanges(before, wanted.options);
   const { members, counters, archive, scheduler } = sighting.view;
   if (counters.passes > 0 && members.every(({ seat }) => seat === null)) return [];
-  const locations = [
-    { key: 'archive', option: 'archive-key-file', state: archive?.state },
-    { key: 'archiveCopy', option: 'archive-copy-key-file', state: archive?.copy?.state },
-  ] as const;
-  const lockedOut = locations
-    .filter(({ key, state }) => state === 'following' && before[key] === wanted.options[key])
-    .filter(({ option }) => differingIn(wanted, scheduler.files ?? {}, 'atStart').includes(option));
+  const states = { archive: archive?.state, archiveCopy: archive?.copy?.state };
+  const differing = differingIn(wanted, scheduler.files ?? {}, 'atStart');
+  const lockedOut = LOCATION_KEYS.filter(
+    ({ key }) => states[key] === 'following' && before[key] === wanted.options[key],
+  ).filter(({ keyFile }) => differing.includes(optionSpec(keyFile).name));
   return [
     ...forbiddenChanges(before, wanted.options),
-    ...lockedOut.map(({ key, option }) => `--${option} has another key than the backups in ${before[key]}`),
+    ...lockedOut.map(({ key, keyFile }) => wrongKeyProblem(keyFile, before[key])),
   ];
 }
+
+export const LOCATION_KEYS = [
+  { key: 'archive', keyFile: 'archiveKeyFile' },
+  { key: 'archiveCopy', keyFile: 'archiveCopyKeyFile' },
+] as const;
+
+export const wrongKeyProblem = (keyFile: OptionKey, location: string | null): string =>
+  `--${optionSpec(keyFile).name} has another key than the backups in ${location}`;
 
 /** Returns the options whose file the scheduler has with another content than the directory. */
 function differingIn({ digests }: Wanted, files: NamedFiles, when: 'atStart' | 'now'): readonly string[] {

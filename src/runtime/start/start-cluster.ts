@@ -1,8 +1,6 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { assess } from '../../assessment/assess.ts';
 import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
-import type { PublishedView } from '../../protocol/api/view.ts';
 import { oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
 import { createOrderKey } from '../../protocol/signature.ts';
 import { zkStateBeside } from '../setup/choices.ts';
@@ -14,6 +12,7 @@ import { printPlan, unlessRefused } from './carry-out.ts';
 import { checkDirectory, checkNewCa } from './check-directory.ts';
 import { openDcos } from './dcos.ts';
 import { openMarathon } from './marathon.ts';
+import { nextSteps } from './next-steps.ts';
 import { observe } from './observe.ts';
 import { bringsNewCa, isEstablished, planScheduler } from './plan.ts';
 import type { Platform, Settings, Step } from './platform.ts';
@@ -82,6 +81,9 @@ async function startCluster(directory: string, request: StartRequest): Promise<v
     if (usesFlags) answer = await startScheduler(platform, await observe(lasting, platform), request, []);
     if (name === 'systemd') await startProxy({ ...proxy, scheduler: answer.view.scheduler });
   }
+  const { size } = answer.view;
+  if (size !== (lasting.options.size ?? size))
+    say(`warning: the cluster has been scaled to ${size}. Set cluster-size in ${OPTIONS_FILE} to that.`);
   await showStatus(platform);
   for (const line of nextSteps(answer.view, platform, name)) say(line);
 }
@@ -118,27 +120,4 @@ async function siteSteps(directory: string, site: Settings): Promise<readonly St
 function newKeySteps({ options: { orderKeyFile, restoreWithNewCa }, files }: Setup): readonly Step[] {
   if (restoreWithNewCa !== 'true' || orderKeyFile === null || !('orderKeyFile' in files)) return [];
   return when(!existsSync(orderKeyFile), writeStep(orderKeyFile, createOrderKey().pem));
-}
-
-function nextSteps(
-  view: PublishedView,
-  platform: Pick<Platform, 'command'>,
-  name: PlatformName,
-): readonly string[] {
-  const next = (...words: readonly string[]): string => `Next: ${platform.command(...words).typed}`;
-  if (view.move?.state === 'waiting')
-    return ['Move each client to a proxy, one at a time. See docs/migrate.md.', next('move-in', 'cut-over')];
-  const update = view.plans.find((plan) => plan.name === 'update')?.status ?? 'COMPLETE';
-  const behind = 'The members do not have the new options or release yet.';
-  if (update === 'WAITING' || update === 'PENDING') {
-    if (view.size >= 3) return [behind, next('update', 'start')];
-    return [
-      `${behind} Clients cannot write while the only member restarts.`,
-      next('update', 'start', '--force'),
-    ];
-  }
-  if (update !== 'COMPLETE') return [behind, next('update', 'status')];
-  if (!assess(view).problems.some(({ code }) => code === 'drill-unproven')) return [];
-  const needs = `A drill runs on this machine. It needs the members’ version of etcd in PATH, and reads ${view.archive?.place}.`;
-  return [...when(name !== 'systemd', needs), next('drill', 'run', 'lose-majority')];
 }

@@ -73,6 +73,7 @@ export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
     mayTakeArchive: false,
   });
   const differs = found.changes.length + found.outdated.length > 0;
+  const hasOtherToken = found.outdated.includes(`${values['proxy-token-file']} has changed`);
   const { socketGroup } = options;
   const service = {
     ...found,
@@ -90,6 +91,10 @@ export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
     notes: [
       ...found.notes,
       ...('note' in ofData ? [ofData.note] : []),
+      ...when(
+        hasOtherToken && way.acceptsToken === null && scheduler !== 'pending',
+        'No scheduler has confirmed the new token. With a wrong one, the proxy fails when its certificate ends. Repeat your command when the scheduler is back.',
+      ),
       ...(differs ? [] : await releaseNotesOf(unit.service)),
     ],
     prepare: [
@@ -100,7 +105,6 @@ export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
     restart: [...when(socketGroup !== undefined, commandStep('chmod', '711', dataDir)), ...found.restart],
   };
   const isRunning = installed !== null && (await processOf(unit.service)) === 'running';
-  const hasOtherToken = found.outdated.includes(`${values['proxy-token-file']} has changed`);
   const servesOther =
     hasOtherToken &&
     installed?.['master'] !== values['master'] &&

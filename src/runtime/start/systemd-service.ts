@@ -82,7 +82,7 @@ export async function inspectService(wanted: Installation): Promise<Service> {
     changes,
     outdated: [...outdated, ...when(existsSync(mark), 'an earlier start was interrupted')],
     problems: access.problems,
-    notes: [...access.notes, ...files.notes],
+    notes: [...access.notes, ...files.notes, ...(await overrideNotesOf(service, values))],
     prepare: [
       ...when(changes.length + outdated.length > 0, writeStep(mark, '')),
       ...files.steps,
@@ -101,6 +101,16 @@ export async function inspectService(wanted: Installation): Promise<Service> {
       ...restart,
     ],
   };
+}
+
+async function overrideNotesOf(service: string, values: Settings): Promise<readonly string[]> {
+  const variables = await propertyOf(service, 'Environment');
+  return Object.keys(values)
+    .filter((name) => variables.includes(`${variableOf(name)}=`))
+    .map(
+      (name) =>
+        `The directory’s ${name} has no effect, because ${service} sets ${variableOf(name)}. See systemctl cat ${service}`,
+    );
 }
 
 const onceIn = (values: Settings): Settings =>

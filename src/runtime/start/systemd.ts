@@ -16,8 +16,9 @@ import { observeFolder, planFolder } from './locations.ts';
 import type { Platform, SchedulerService, Wanted } from './platform.ts';
 import { commandStep, when } from './steps.ts';
 import { readReceipt } from './systemd-files.ts';
-import { accountOf, assertRoot, journalOf, portsOf, processOf } from './systemd-host.ts';
+import { accountOf, assertRoot, journalOf, portsOf, processOf, propertyOf } from './systemd-host.ts';
 import { inspectService, installedValuesOf } from './systemd-service.ts';
+import { tryChanges } from './try-changes.ts';
 import { watchStep } from './writer-watch.ts';
 
 export async function openSystemd(setup: Setup): Promise<Platform> {
@@ -58,6 +59,10 @@ async function readInstalled(unit: Unit): Promise<SchedulerService['installed']>
 const hasStateWith = ({ zkState, stateDir }: SchedulerOptions): boolean | null =>
   zkState === null ? existsSync(path.join(stateDir, 'record')) : null;
 
+/** An uninstall leaves the service like this. Without a state, it then belongs to no cluster. */
+const isRetired = async ({ service }: Unit): Promise<boolean> =>
+  (await propertyOf(service, 'UnitFileState')) === 'disabled' && (await processOf(service)) === 'stopped';
+
 async function inspect(wanted: Wanted, unit: Unit): Promise<SchedulerService> {
   const { options } = wanted;
   const installed = await readInstalled(unit);
@@ -94,12 +99,20 @@ async function inspect(wanted: Wanted, unit: Unit): Promise<SchedulerService> {
   const folders = [ofState, ...ofLocations];
   return {
     ...service,
-    installed,
+    installed: hasState === false && (await isRetired(unit)) ? null : installed,
     hasState,
     build: BUILD,
     copyLines: null,
     absentLocations: pathsTo('miss'),
-    notes: [...folders.flatMap((folder) => ('note' in folder ? [folder.note] : [])), ...service.notes],
+    problems: [...service.problems, ...(former === null ? [] : await tryChanges(former, wanted, service))],
+    notes: [
+      ...folders.flatMap((folder) => ('note' in folder ? [folder.note] : [])),
+      ...when(
+        hasState === true && hasStateWith(options) === false,
+        `The cluster’s state stays behind in ${former?.stateDir}. To keep it, stop the scheduler and move it to ${options.stateDir} first.`,
+      ),
+      ...service.notes,
+    ],
     prepare: [
       ...when(pathsTo('take').length > 0, watchStep(options, pathsTo('take'))),
       ...account.create,

@@ -1,0 +1,25 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { absenceAdviceOf } from '../../../src/runtime/setup/platform-name.ts';
+import { nextSteps } from '../../../src/runtime/start/next-steps.ts';
+import { provenPage } from '../../framework/page/sample-page.ts';
+
+const PLATFORM = { command: (...words: readonly string[]) => ({ run: words, typed: words.join(' ') }) };
+
+test('start suggests a drill only until one has passed', () => {
+  expect(nextSteps(provenPage({}, []).view, PLATFORM, 'systemd')).toEqual(['Next: drill run lose-majority']);
+  expect(nextSteps(provenPage().view, PLATFORM, 'systemd')).toEqual([]);
+});
+
+test('on DC/OS, the advice for a silent scheduler names the subcommand', async ({ onTestFinished }) => {
+  const directory = mkdtempSync(join(tmpdir(), 'next-steps-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, 'dcos.json'), '{}');
+  writeFileSync(
+    join(directory, 'options.json'),
+    '{"master": "http://master:5050", "framework-name": "store"}',
+  );
+  expect(await absenceAdviceOf(directory)).toContain('dcos etcd --name=store');
+});
