@@ -54,7 +54,9 @@ test('the npm package contains no extra files, and runs as the Marathon app in d
     'package/monitoring/dashboard.json',
     'package/monitoring/prometheus.yml',
     'package/package.json',
+    'package/package/config.json',
     'package/package/marathon.json.mustache',
+    'package/package/package.json',
   ]);
 
   const app = withoutImage();
