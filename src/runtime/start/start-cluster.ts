@@ -83,7 +83,7 @@ async function startCluster(directory: string, request: StartRequest): Promise<v
   }
   const { size } = answer.view;
   if (size !== (lasting.options.size ?? size))
-    say(`warning: the cluster has been scaled to ${size}. Set cluster-size in ${OPTIONS_FILE} to that.`);
+    say(`warning: the cluster’s size is ${size}, but ${OPTIONS_FILE} has ${lasting.options.size}.`);
   await showStatus(platform);
   for (const line of nextSteps(answer.view, platform, name)) say(line);
 }
