@@ -5,6 +5,7 @@ import { hideCredentials } from '../../base/hide-credentials.ts';
 import { printable } from '../../base/printable-text.ts';
 import { dcosMode } from './dcos-mode.ts';
 import { type DirectoryPart, pathOf, useOf } from './directory-uses.ts';
+import { parseProxyValues } from './proxy-values.ts';
 
 /* With a cluster's directory, a command takes from there what neither a flag nor a variable has set. */
 
@@ -110,25 +111,10 @@ async function takeTwoLocations(command: Command, directory: string): Promise<vo
 
 async function takeProxy(command: Command, directory: string): Promise<void> {
   const values = await (await loadDefaults()).proxyDefaults(directory);
+  const isUsed = (name: string): boolean => isOpen(command, name);
+  const parsed = parseProxyValues(command, { options: command.options, values, source: directory, isUsed });
   // These lead to a cluster also if the file does not have them.
-  const parsed: Record<string, unknown> = {
-    frameworkName: null,
-    master: null,
-    scheduler: null,
-    discoverySrv: null,
-  };
-  for (const [name, text] of Object.entries(values)) {
-    const option = command.options.find(({ long }) => long === `--${name}`);
-    if (option === undefined)
-      command.error(`error: the proxy has no option ${name}, which ${directory} sets`);
-    try {
-      parsed[option.attributeName()] = option.parseArg?.(text, undefined);
-    } catch (error) {
-      if (isOpen(command, option.attributeName()))
-        command.error(`error: ${name} in ${directory} is invalid. ${describeError(error)}`);
-    }
-  }
-  offer(command, parsed);
+  offer(command, { frameworkName: null, master: null, scheduler: null, discoverySrv: null, ...parsed });
 }
 
 async function takeOptions(command: Command, config: string): Promise<void> {

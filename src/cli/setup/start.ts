@@ -1,6 +1,5 @@
 import path from 'node:path';
 import { type Command, Option } from 'commander';
-import { describeError } from '../../base/errors.ts';
 import { ONE_START_KEYS } from '../../protocol/options/option-groups.ts';
 import { urlKind } from '../../protocol/options/option-kinds.ts';
 import { OPTIONS, optionSpec } from '../../protocol/options/options.ts';
@@ -12,6 +11,7 @@ import type { StartRequest } from '../../runtime/start/start-cluster.ts';
 import { confirm } from '../common/confirm.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { parserOf } from '../common/option-values.ts';
+import { parseProxyValues } from '../common/proxy-values.ts';
 import { conflictIn, type ProxyFlags, proxyOptions, roleOptionsOf } from '../proxy/proxy-flags.ts';
 
 interface Flags {
@@ -86,15 +86,9 @@ function parseProxy(command: Command, folder: string, values: Settings): ProxyRo
   const options = proxyOptions({});
   const proxy = command.createCommand();
   for (const option of options) proxy.addOption(option);
-  for (const [name, text] of Object.entries(anchoredProxyValues(folder, values))) {
-    const option = options.find(({ long }) => long === `--${name}`);
-    if (option === undefined) command.error(`error: the proxy has no option ${name}, which ${file} sets`);
-    try {
-      proxy.setOptionValue(option.attributeName(), option.parseArg?.(text, undefined));
-    } catch (error) {
-      command.error(`error: ${name} in ${file} is invalid. ${describeError(error)}`);
-    }
-  }
+  const anchored = anchoredProxyValues(folder, values);
+  const parsed = parseProxyValues(command, { options, values: anchored, source: file, isUsed: () => true });
+  for (const [name, value] of Object.entries(parsed)) proxy.setOptionValue(name, value);
   const flags = proxy.opts<ProxyFlags>();
   const conflict = conflictIn(flags);
   if (conflict !== null) command.error(`error: the proxy would refuse ${file}: ${conflict}`);

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { quote } from '../../base/shell-quote.ts';
+import { lineOf, quote } from '../../base/shell-quote.ts';
 
 /** Files that an app reads from a folder of its agents. */
 export interface AgentFiles {
@@ -37,8 +37,8 @@ function copyCommandOf({ from, to, user, names, programs = [], identity }: Agent
     'set -e; draft=$(mktemp -d); trap "rm -r $draft" EXIT; cd "$draft"; tar -xf -',
     'sudo=sudo; [ "$(id -u)" != 0 ] || sudo=',
     ...(identity === undefined ? [] : [guardOf(identity)]),
-    ...[...installs].flatMap(([install, own]) => ['$sudo \\', `  ${install} ${own.map(quote).join(' ')}`]),
+    ...[...installs].flatMap(([install, own]) => ['$sudo \\', `  ${install} ${lineOf(own)}`]),
   ];
   const remote = `\n${script.map((line) => `      ${line}\n`).join('')}    `;
-  return `    tar -chf - -C ${[from, ...names].map(quote).join(' ')} | ssh "$agent" ${quote(remote)}`;
+  return `    tar -chf - -C ${lineOf([from, ...names])} | ssh "$agent" ${quote(remote)}`;
 }
