@@ -53,7 +53,7 @@ export function decide(spec: Spec, record: ClusterRecord, seen: Observation): De
   takeStock(pass);
 
   // A cluster that is not ours may be fenced, or may have taken writes that ours lacks.
-  if (tendMove(pass)) return decisionOf(pass, { actions: [], membership: null, givenUp: false });
+  if (tendMove(pass) === 'halt') return decisionOf(pass, { actions: [], membership: null, givenUp: false });
 
   // An operator has given the data up. Anything else would only rebuild what is being removed.
   if (isUninstalling(pass.record)) return decideUninstall(pass);

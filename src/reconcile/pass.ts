@@ -81,13 +81,19 @@ export function block(pass: Pass, code: Blocked['code'], slot: string | null, me
 }
 
 /** Queues an order for the seat's supervisor, or reports that the supervisor is too old to support the order. */
-export function order(pass: Pass, seat: DraftSeat, body: OrderBody, reason: string): void {
+export function order(
+  pass: Pass,
+  seat: DraftSeat,
+  body: OrderBody,
+  reason: string,
+  attempt: number = pass.record.epoch.attempt,
+): void {
   const objection = objectionToOrder(pass, seat, body.kind);
   if (objection !== null) {
     block(pass, 'older-supervisor', seat.slot, objection);
     return;
   }
-  const { number: epoch, attempt } = pass.record.epoch;
+  const epoch = pass.record.epoch.number;
   pass.actions.push({ kind: 'order', seat: structuredClone(seat), body, epoch, attempt, reason });
   wakeWithin(pass, BUSY_WAKE_MS);
 }

@@ -112,7 +112,7 @@ export interface Modules {
   'src/reconcile/recovery/finish.ts': typeof import('../../src/reconcile/recovery/finish.ts');
   'src/reconcile/recovery/late-disks.ts': { lastQuorumAtMs(): null };
   'src/reconcile/recovery/lost-quorum.ts': typeof import('../../src/reconcile/recovery/lost-quorum.ts');
-  'src/reconcile/recovery/move-in.ts': { mayStart(pass: Pass, move: Move): boolean };
+  'src/reconcile/recovery/move-in.ts': { awaitStart(pass: Pass, move: Move): 'halt' | 'continue' };
   'src/reconcile/recovery/move-steps.ts': { differenceOf(): null };
   'src/reconcile/recovery/old-etcd.ts': { alarmsToLift(pass: Pass, move: Move): readonly string[] };
   'src/reconcile/recovery/new-data.ts': { isRaisedEnough(): boolean };

@@ -55,7 +55,10 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
     scenario: 'move-in',
     replace: {
       'src/reconcile/recovery/move-in.ts': {
-        mayStart: (original) => (pass, move) => original(pass, move) || true,
+        awaitStart: (original) => (pass, move) => {
+          original(pass, move);
+          return 'continue';
+        },
       },
     },
   },

@@ -1,5 +1,6 @@
 import type { Finding } from '../../assessment/problems.ts';
 import type { PublishedMove } from '../../protocol/api/move.ts';
+import { stageOf } from '../../protocol/record/move-stage.ts';
 import { breachSinceCommit } from '../../reconcile/recovery/move-in.ts';
 import { obstacleOf } from '../../reconcile/recovery/move-steps.ts';
 import { latestAnswer } from '../../reconcile/recovery/old-etcd.ts';
@@ -9,11 +10,12 @@ type Source = Pick<SchedulerSnapshot, 'record' | 'observation'>;
 
 export function moveOf({ record, observation: seen }: Source): PublishedMove | undefined {
   if (record?.move === undefined) return undefined;
-  const { state, from, cutOver, rehearsal } = record.move;
+  const { from, rehearsal } = record.move;
   const old = (seen && latestAnswer({ seen }))?.state;
-  const step = record.recovery === null ? 'aborting' : 'cutting-over';
+  const { kind } = stageOf(record.move, record.recovery);
   return {
-    state: state === 'waiting' && cutOver !== null ? step : state,
+    // A rehearsal changes nothing for the clients, and the view shows it as a recovery.
+    state: kind === 'rehearsing' ? 'waiting' : kind,
     from,
     old: old == null ? null : { clusterId: old.clusterId, version: old.version, revision: old.revision },
     proxies: (seen?.recovery.proxies ?? []).map((proxy) => {

@@ -1,7 +1,7 @@
 import type { CutOverRequest } from '../../protocol/api/move.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { ALARMS_MAX, type Move, newAlarmId } from '../../protocol/record/move.ts';
-import { isMove } from '../../protocol/record/recovery.ts';
+import { stageOf } from '../../protocol/record/move-stage.ts';
 import {
   type AppliedCommand,
   already,
@@ -34,30 +34,34 @@ export function applyMoveCommand(
     const { move, recovery } = pass.record;
     if (move === undefined)
       return refused('there is no move', 'A move needs a new cluster whose scheduler has --move-from.');
-    if (command.verb === 'continue') return startAnyway(move);
-    if (move.state !== 'waiting')
-      return refused(
-        'the cut-over has been committed',
-        'The only way back is a snapshot of the new cluster.',
-      );
-    if (command.verb !== 'abort') return begin(pass, move, command);
-    if (!isMove(recovery)) return already('neither a cut-over nor a rehearsal is in progress');
-    cancelRecovery(pass, recovery, `${command.by} has aborted it`);
+    const stage = stageOf(move, recovery);
+    const { verb, by } = command;
+    if (stage.kind === 'committed' || stage.kind === 'moved') {
+      if (verb !== 'continue')
+        return refused(
+          'the cut-over has been committed',
+          'The only way back is a snapshot of the new cluster.',
+        );
+      return stage.kind === 'moved' ? already('the new members have been started') : startAnyway(move);
+    }
+    if (verb === 'continue')
+      return refused('no cut-over has been committed', 'Run etcd-mesos move-in cut-over.');
+    if (verb !== 'abort') return begin(pass, move, command);
+    if (stage.kind === 'waiting' || stage.kind === 'aborting')
+      return already('neither a cut-over nor a rehearsal is in progress');
+    cancelRecovery(pass, stage.recovery, `${by} has aborted it`);
     return done('aborted; the old cluster keeps its clients');
   });
 }
 
 function startAnyway(move: Draft<Move>): CommandAnswer {
-  if (move.state === 'waiting')
-    return refused('no cut-over has been committed', 'Run etcd-mesos move-in cut-over.');
-  if (move.state === 'moved') return already('the new members have been started');
   move.state = 'moved';
   return done('the new members start with the data of the cut-over');
 }
 
 function begin(pass: Pass, move: Draft<Move>, command: MoveCommand): CommandAnswer {
   const { record, seen } = pass;
-  if (record.recovery !== null || move.cutOver !== null)
+  if (record.recovery !== null || stageOf(move, record.recovery).kind !== 'waiting')
     return refused('another try is in progress', WAIT_HINT);
   const isRehearsal = command.verb !== 'cut-over';
   const objection = objectionToTry(pass, move) ?? (isRehearsal ? null : objectionToProxies(pass, command));

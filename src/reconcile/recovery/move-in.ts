@@ -1,7 +1,7 @@
 import { formatDuration } from '../../base/duration.ts';
 import { isUninstalling } from '../../protocol/record/cluster-record.ts';
-import { isMoveAlarm, type Move } from '../../protocol/record/move.ts';
-import { isMove, type Recovery } from '../../protocol/record/recovery.ts';
+import { type CutOver, isMoveAlarm, type Move } from '../../protocol/record/move.ts';
+import { type MoveTry, stageOf } from '../../protocol/record/move-stage.ts';
 import { block, type Draft, type Facts, freshStatus, nameOf, order, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { rulesOf } from '../recovery-kinds.ts';
@@ -12,23 +12,40 @@ import type { OldState } from './requests.ts';
 
 /* Begins, aborts and ends a move from a running etcd. See docs/contributing/spec/move-in.md. */
 
-/** Returns whether nothing else may be done until the old cluster has answered. */
-export function tendMove(pass: Pass): boolean {
+/** `halt` means that nothing else may be done in this pass. */
+type Course = 'halt' | 'continue';
+
+export function tendMove(pass: Pass): Course {
   const { record } = pass;
   const { moveFrom } = pass.spec;
   const isBlank = record.epoch.phase === 'preparing' && record.seats.every(({ data }) => data === null);
   if (moveFrom !== undefined && isBlank && record.recovery === null) record.move ??= newMove();
   const { move } = record;
-  if (move === undefined) return false;
+  if (move === undefined) return 'continue';
   // A cluster that has formed without a commit was adopted. The record then knows nothing about its move.
   const isOver = move.state === 'waiting' ? record.epoch.phase === 'formed' : moveFrom === undefined;
   if (isOver && move.state !== 'committed') {
     delete record.move;
-    return false;
+    return 'continue';
   }
   if (moveFrom !== undefined) move.from = [...moveFrom];
-  if (move.state === 'waiting') return followOld(pass, move);
-  return move.state === 'committed' && !isUninstalling(record) && !mayStart(pass, move);
+  const stage = stageOf(move, record.recovery);
+  switch (stage.kind) {
+    case 'waiting':
+      pinOld(pass, move);
+      explainWait(pass, move);
+      return 'continue';
+    case 'rehearsing':
+    case 'cutting-over':
+      return followTry(pass, move, stage);
+    case 'aborting':
+      noteLift(pass, move, stage.cutOver);
+      return awaitLift(pass, move);
+    case 'committed':
+      return isUninstalling(record) ? 'continue' : awaitStart(pass, move);
+    case 'moved':
+      return 'continue';
+  }
 }
 
 function newMove(): Draft<Move> {
@@ -49,41 +66,46 @@ export function askOld(pass: Pass): void {
   if (move !== undefined) pass.requests = { ...pass.requests, old: requestOf(pass, move) };
 }
 
-function followOld(pass: Pass, move: Draft<Move>): boolean {
-  const { record, seen, spec } = pass;
+function pinOld(pass: Pass, move: Draft<Move>): void {
+  const old = currentAnswer(pass, move)?.state;
+  if (old != null && objectionToOld(old, null) === null) move.clusterId ??= old.clusterId;
+}
+
+function followTry(pass: Pass, move: Draft<Move>, stage: MoveTry): Course {
   const answer = currentAnswer(pass, move);
   const old = answer?.state ?? null;
-  if (old !== null && objectionToOld(old, null) === null) move.clusterId ??= old.clusterId;
-  const { recovery } = record;
-  const { cutOver } = move;
-  if (isMove(recovery)) {
-    if (cutOver !== null && old?.hashed !== undefined) cutOver.hashed = old.hashed;
-    const reason =
-      answer?.problem ?? failureOf(pass, move, recovery) ?? (old && changeOf(old, move, recovery));
-    if (reason === null) return false;
-    cancelRecovery(pass, recovery, reason);
-  } else if (
-    cutOver !== null &&
-    answer?.lift?.includes(cutOver.alarm) &&
-    !old?.alarms.includes(cutOver.alarm)
-  )
-    cutOver.isRaised = old === null;
-  if (cutOver?.isRaised === false) move.cutOver = null;
+  if (stage.kind === 'cutting-over' && old?.hashed !== undefined) stage.cutOver.hashed = old.hashed;
+  const reason = answer?.problem ?? whyAbort(pass, move, stage) ?? (old && whyOldAborts(old, stage));
+  if (reason === null) return 'continue';
+  cancelRecovery(pass, stage.recovery, reason);
+  return awaitLift(pass, move);
+}
+
+function noteLift(pass: Pass, move: Move, cutOver: Draft<CutOver>): void {
+  const answer = currentAnswer(pass, move);
+  if (answer?.state == null || answer.lift?.includes(cutOver.alarm) !== true) return;
+  if (!answer.state.alarms.includes(cutOver.alarm)) cutOver.isRaised = false;
+}
+
+function awaitLift(pass: Pass, move: Draft<Move>): Course {
+  const { record, seen, spec } = pass;
+  if (move.cutOver?.isRaised === false) move.cutOver = null;
   explainWait(pass, move);
   // An uninstall must not take away the only scheduler that can lift the alarm (rule M6).
-  if (record.uninstall?.confirmed !== true || move.cutOver === null) return false;
-  if (seen.wallMs - record.uninstall.askedAtMs < spec.unreachableTimeoutMs) return true;
+  if (record.uninstall?.confirmed !== true || move.cutOver === null) return 'continue';
+  if (seen.wallMs - record.uninstall.askedAtMs < spec.unreachableTimeoutMs) return 'halt';
   move.cutOver = null;
-  return false;
+  return 'continue';
 }
 
 /** Rule M4. */
-function failureOf(pass: Pass, { generation, cutOver }: Move, recovery: Recovery): Objection {
+function whyAbort(pass: Pass, { generation }: Move, stage: MoveTry): Objection {
   const { record } = pass;
+  const { recovery } = stage;
   if (isUninstalling(record)) return 'the service is being uninstalled';
   if (generation !== record.generation) return 'a new scheduler has taken over';
-  if (cutOver !== null && tookMsOf(pass, recovery) > cutOver.pauseMsMax)
-    return `the pause has reached its limit of ${formatDuration(cutOver.pauseMsMax)}`;
+  if (stage.kind === 'cutting-over' && tookMsOf(pass, recovery) > stage.cutOver.pauseMsMax)
+    return `the pause has reached its limit of ${formatDuration(stage.cutOver.pauseMsMax)}`;
   if (recovery.attempt > rulesOf(recovery).attemptsMax)
     return recovery.rejected[0]?.problem ?? 'a member has lost the data';
   for (const seat of record.seats) {
@@ -95,9 +117,10 @@ function failureOf(pass: Pass, { generation, cutOver }: Move, recovery: Recovery
   return null;
 }
 
-function changeOf(old: OldState, { cutOver }: Move, { step }: Recovery): Objection {
-  const isFenced = cutOver?.isRaised === true && step !== 'fence';
-  return objectionToOld(old, cutOver?.alarm ?? null) ?? (isFenced ? breachOf(old, cutOver.alarm) : null);
+function whyOldAborts(old: OldState, stage: MoveTry): Objection {
+  if (stage.kind === 'rehearsing') return objectionToOld(old, null);
+  const { alarm } = stage.cutOver;
+  return objectionToOld(old, alarm) ?? (stage.fence === 'up' ? breachOf(old, alarm) : null);
 }
 
 function explainWait(pass: Pass, move: Move): void {
@@ -121,24 +144,29 @@ export function awaitCutOver(pass: Pass): void {
   retireOutdatedSeats(pass);
   // A supervisor keeps a draft of the order's own attempt, and each try has written one for the attempt in the record.
   const { epoch, seats } = pass.record;
-  const later = { ...pass, record: { ...pass.record, epoch: { ...epoch, attempt: epoch.attempt + 1 } } };
   for (const seat of seats.filter((one) => freshStatus(pass, one)?.recovery?.hasWorkFiles))
-    order(later, seat, { kind: 'discard', args: { what: 'work-files' } }, 'the try is over');
+    order(
+      pass,
+      seat,
+      { kind: 'discard', args: { what: 'work-files' } },
+      'the try is over',
+      epoch.attempt + 1,
+    );
 }
 
 /** A scheduler may have been away since the commit, and an operator may have gone back to the old cluster (rule M5). */
-function mayStart(pass: Pass, move: Draft<Move>): boolean {
+function awaitStart(pass: Pass, move: Draft<Move>): Course {
   const { seats, epoch } = pass.record;
   if (seats.some((seat) => freshStatus(pass, seat)?.identity?.token === epoch.token)) {
     move.state = 'moved';
-    return true;
+    return 'continue';
   }
   const answer = latestAnswer(pass);
-  if (answer === null) return false;
+  if (answer === null) return 'halt';
   const objection = answer.state === null ? answer.problem : breachSinceCommit(pass, answer.state);
   if (objection != null)
     block(pass, 'move-needs-approval', null, `the new members are not started: ${objection}`);
-  return objection === null;
+  return objection === null ? 'continue' : 'halt';
 }
 
 export function breachSinceCommit({ record }: Pick<Facts, 'record'>, old: OldState): Objection {

@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { countOf } from '../../base/quantities.ts';
-import type { CutOver, Move } from '../../protocol/record/move.ts';
+import type { CutOver } from '../../protocol/record/move.ts';
+import { stageOf } from '../../protocol/record/move-stage.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import type { Draft, Pass } from '../pass.ts';
@@ -30,10 +31,11 @@ export function obstacleOf({ address, obstacle }: MovingProxy): Objection {
   return obstacle === null ? null : `the proxy on ${address} ${PROXY_OBSTACLES[obstacle] ?? 'is not ready'}`;
 }
 
-function partsOf(pass: Pass): { move: Draft<Move>; cutOver: Draft<CutOver>; old: OldState | null } {
-  const { move } = pass.record;
-  assert(move?.cutOver != null, 'a cut-over is stored with its recovery');
-  return { move, cutOver: move.cutOver, old: currentAnswer(pass, move)?.state ?? null };
+function partsOf(pass: Pass): { cutOver: Draft<CutOver>; old: OldState | null } {
+  const { move, recovery } = pass.record;
+  const stage = move && stageOf(move, recovery);
+  assert(move !== undefined && stage?.kind === 'cutting-over', 'a cut-over is stored with its recovery');
+  return { cutOver: stage.cutOver, old: currentAnswer(pass, move)?.state ?? null };
 }
 
 export function holdRequests(pass: Pass): StepOutcome {
@@ -77,7 +79,7 @@ export function compareAndCommit(pass: Pass, recovery: Recovery, fates: readonly
   if (founders.length < size) return cancelled(`only ${founders.length} of ${size} members have the data`);
   if (file.authentication && pass.record.tls === undefined && pass.spec.hasPassword !== true)
     return cancelled('the data has authentication, so the new cluster needs TLS or --etcd-password-file');
-  if (move.cutOver === null) {
+  if (stageOf(move, recovery).kind === 'rehearsing') {
     const pauseMs = tookMsOf(pass, recovery) + FIXED_MS + file.sizeBytes / START_BYTES_PER_MS;
     const found = {
       sizeBytes: file.sizeBytes,
@@ -88,7 +90,7 @@ export function compareAndCommit(pass: Pass, recovery: Recovery, fates: readonly
     pass.record.recovery = null;
     return recovering('the rehearsal has passed');
   }
-  const difference = differenceOf(file, move.cutOver, old);
+  const difference = differenceOf(file, partsOf(pass).cutOver, old);
   if (difference !== null) return cancelled(difference);
   file.provenRevision = file.revision;
   const outcome = writeDrafts(pass, recovery, fates);

@@ -1,6 +1,6 @@
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { isMoveAlarm, type Move } from '../../protocol/record/move.ts';
-import { isMove } from '../../protocol/record/recovery.ts';
+import { type MoveTry, stageOf } from '../../protocol/record/move-stage.ts';
 import { FRESH_MS } from '../observation.ts';
 import { type Pass, viewOf } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
@@ -15,16 +15,32 @@ export const HOW_TO_LIFT = 'run etcdctl alarm disarm against the old cluster';
 
 /** The request follows from the record, so it is stored before it is made, and each step gets an answer of its own (E8). */
 export function requestOf(pass: Pass, move: Move): OldEtcdRequest {
-  const { recovery } = pass.record;
-  const { state, cutOver } = move;
-  if (!isMove(recovery)) {
-    const lift = state === 'waiting' && isRecordTrusted(pass) ? alarmsToLift(pass, move) : [];
-    return { id: `lift ${lift}`, lift, isUrgent: state !== 'moved' && cutOver !== null };
+  const stage = stageOf(move, pass.record.recovery);
+  switch (stage.kind) {
+    case 'waiting':
+    case 'aborting': {
+      const lift = isRecordTrusted(pass) ? alarmsToLift(pass, move) : [];
+      return { id: `lift ${lift}`, lift, isUrgent: stage.kind === 'aborting' };
+    }
+    case 'rehearsing':
+    case 'cutting-over':
+      return requestOfTry(stage);
+    case 'committed':
+    case 'moved':
+      return { id: 'lift ', lift: [], isUrgent: stage.kind === 'committed' };
   }
-  const [id, isUrgent] = [jobIdOf(recovery, recovery.step), cutOver !== null];
-  if (cutOver?.isRaised === true && recovery.step === 'fence') return { id, isUrgent, raise: cutOver.alarm };
-  if (cutOver?.isRaised === true && cutOver.hashed === undefined)
-    return { id: `${recovery.id}/hash`, isUrgent, reads: 'hash' };
+}
+
+function requestOfTry(stage: MoveTry): OldEtcdRequest {
+  const { recovery } = stage;
+  const id = jobIdOf(recovery, recovery.step);
+  const isUrgent = stage.kind === 'cutting-over';
+  if (stage.kind === 'cutting-over') {
+    const { fence, cutOver } = stage;
+    if (fence === 'rising') return { id, isUrgent, raise: cutOver.alarm };
+    if (fence === 'up' && cutOver.hashed === undefined)
+      return { id: `${recovery.id}/hash`, isUrgent, reads: 'hash' };
+  }
   return recovery.step === 'compare' ? { id, isUrgent, reads: 'users' } : { id, isUrgent };
 }
 
