@@ -1,8 +1,9 @@
 import { readBody } from '../base/body.ts';
 import type { HttpTransport } from '../base/ports.ts';
+import type { Right } from '../base/rights.ts';
 import type { UnaryMethod } from './messages.ts';
 import { type AuthState, EtcdError } from './port.ts';
-import { decodeFields, encodeFields, textOf, uint64Of } from './protobuf.ts';
+import { bytesOf, decodeFields, encodeFields, textOf, textsOf, uint64Of } from './protobuf.ts';
 
 type Call = <Request, Response>(
   method: UnaryMethod<Request, Response>,
@@ -75,4 +76,41 @@ export async function readAuthState(
     },
   );
   return { isEnabled, revision: BigInt(revision) };
+}
+
+const rolesMethod: UnaryMethod<string, readonly string[]> = {
+  path: '/etcdserverpb.Auth/UserGet',
+  encode: (user) => encodeFields([[1, user]]),
+  decode: (bytes) => textsOf(decodeFields(bytes), 2),
+};
+
+const FIRST_KEY = '\0';
+/** Sorts after every key in Latin-1. */
+const NO_END = '\u0100';
+/** In the order of `authpb.Permission.Type`. */
+const MODES: readonly (readonly Right['mode'][])[] = [['read'], ['write'], ['read', 'write']];
+
+const rightsMethod: UnaryMethod<string, readonly Right[]> = {
+  path: '/etcdserverpb.Auth/RoleGet',
+  encode: (role) => encodeFields([[1, role]]),
+  decode: (bytes) =>
+    bytesOf(decodeFields(bytes), 2).flatMap((permission) => {
+      const fields = decodeFields(permission);
+      const keyAt = (number: number): string =>
+        Buffer.from(bytesOf(fields, number).at(-1) ?? []).toString('latin1');
+      const from = keyAt(2) || FIRST_KEY;
+      const to = keyAt(3) === FIRST_KEY ? NO_END : keyAt(3) || from + FIRST_KEY;
+      return (MODES[Number(uint64Of(fields, 1))] ?? []).map((mode) => ({ mode, from, to }));
+    }),
+};
+
+/** etcd tells that to the user and to root, also under an alarm. A user that does not exist has no rights. */
+export async function readRights(call: Call, user: string, signal: AbortSignal): Promise<readonly Right[]> {
+  const roles = await call(rolesMethod, user, signal).catch((error: unknown): readonly string[] => {
+    if (error instanceof EtcdError && error.message.includes('user name not found')) return [];
+    throw error;
+  });
+  if (roles.includes('root'))
+    return (['read', 'write', 'manage'] as const).map((mode) => ({ mode, from: FIRST_KEY, to: NO_END }));
+  return (await Promise.all(roles.map((role) => call(rightsMethod, role, signal)))).flat();
 }

@@ -5,7 +5,8 @@ import { withDeadline } from '../base/deadline.ts';
 import { describeError, hasCode } from '../base/errors.ts';
 import { withoutBrackets } from '../base/http-address.ts';
 import type { Clock, HttpTransport } from '../base/ports.ts';
-import { authenticate, readAuthState } from './auth-calls.ts';
+import type { Right } from '../base/rights.ts';
+import { authenticate, readAuthState, readRights } from './auth-calls.ts';
 import { etcdErrorOf, provesQuorum } from './error-texts.ts';
 import type { RootPassword } from './login.ts';
 import {
@@ -73,7 +74,11 @@ export function createEtcdClient(
   endpoint: EtcdEndpoint,
   clock: Clock,
   transport: HttpTransport | null = null,
-): EtcdClient & Required<Pick<EtcdClient, 'authState'>> & { readonly raiseAlarm: EtcdClient['disarm'] } {
+): EtcdClient &
+  Required<Pick<EtcdClient, 'authState'>> & {
+    readonly raiseAlarm: EtcdClient['disarm'];
+    rightsOf(user: string, signal: AbortSignal): Promise<readonly Right[]>;
+  } {
   const { call, close } = openChannel(endpoint, clock);
   /** This channel has no response size limit, because --max-request-bytes may allow a single very large value. */
   let unlimited: ReturnType<typeof openChannel> | null = null;
@@ -86,6 +91,7 @@ export function createEtcdClient(
     clusterVersion: async (signal) =>
       transport === null ? null : await fetchClusterVersion(transport, endpoint.url, signal),
     authState: async (signal) => await requestAuthState({ call, transport, url: endpoint.url }, signal),
+    rightsOf: (user, signal) => readRights(call, user, signal),
     confirmQuorum: async (signal) => {
       try {
         await call(confirmMethod, null, signal);

@@ -41,25 +41,39 @@ export function commandOf(
   { identity, mode, initialCluster, unchecked }: Work & { readonly kind: 'start' },
   hasServed: boolean,
 ): EtcdCommand {
-  const { launch, volume, listenHosts, credentials } = options;
-  const member = { ...launch, tls: setupOf(credentials) };
-  const listeners = listenHosts.map((host) => ({ ...member, host }));
-  const peerUrl = peerUrlOf(member);
-  const args = etcdArguments({
-    version: options.etcdVersion,
-    name: launch.slot,
+  const { launch, volume, credentials } = options;
+  const peerUrl = peerUrlOf({ ...launch, tls: setupOf(credentials) });
+  return commandOn(options, {
     dataDirectory: volume.dataDirectory(identity.epoch),
     logDirectory: volume.logDirectory(identity.epoch),
-    listenPeerUrls: listeners.map(peerUrlOf),
-    listenClientUrls: [...new Set([...listeners.map(clientUrlOf), ...listeners.map(securestClientUrlOf)])],
-    peerUrl,
-    clientUrl: clientUrlOf(member),
     token: identity.token,
-    options: launch.etcd,
-    ...(credentials && servesTls(member) && { tls: { files: credentials.files(), peerName: PEER_NAME } }),
     ...(hasServed
       ? { state: 'existing', initialCluster: [{ name: launch.slot, peerUrl }] }
       : { state: mode === 'bootstrap' ? 'new' : 'existing', initialCluster, unchecked }),
+  });
+}
+
+/** Builds the command line of an etcd that has this member's ports, options and certificates, on any data. */
+export function commandOn(
+  options: EtcdCommandOptions,
+  data: Pick<
+    EtcdStart,
+    'dataDirectory' | 'logDirectory' | 'token' | 'state' | 'initialCluster' | 'unchecked'
+  >,
+): EtcdCommand {
+  const { launch, listenHosts, credentials } = options;
+  const member = { ...launch, tls: setupOf(credentials) };
+  const listeners = listenHosts.map((host) => ({ ...member, host }));
+  const args = etcdArguments({
+    ...data,
+    version: options.etcdVersion,
+    name: launch.slot,
+    listenPeerUrls: listeners.map(peerUrlOf),
+    listenClientUrls: [...new Set([...listeners.map(clientUrlOf), ...listeners.map(securestClientUrlOf)])],
+    peerUrl: peerUrlOf(member),
+    clientUrl: clientUrlOf(member),
+    options: launch.etcd,
+    ...(credentials && servesTls(member) && { tls: { files: credentials.files(), peerName: PEER_NAME } }),
   });
   return {
     command: SETPRIV,

@@ -13,6 +13,7 @@ import { OrderWork } from './order-work.ts';
 import { ProxyNotice } from './proxy-notice.ts';
 import { DataFileServer, type ServedFile } from './recovery/data-file-server.ts';
 import { JobRunner, type JobWork } from './recovery/job-runner.ts';
+import { trialRunner } from './recovery/trial-etcd.ts';
 import { createStatusBoard, type StatusDraft } from './status-board.ts';
 import type { MemberVolume, StoredIdentity } from './volume.ts';
 import { VolumeState } from './volume-state.ts';
@@ -74,7 +75,8 @@ export function createSupervisor(options: SupervisorOptions): Supervisor {
   const volume = new VolumeState({ volume: options.volume, credentials, owner, clock, log, onOpen: publish });
   const etcd = new MemberEtcd(options, volume, publish);
   const isEtcdDown = (): boolean => etcd.process.state === 'down';
-  const jobs = new JobRunner({ clock, log, volume, loadJobs, isEtcdDown, onChange: publish });
+  const runTrial = trialRunner(options);
+  const jobs = new JobRunner({ clock, log, volume, loadJobs, runTrial, isEtcdDown, onChange: publish });
   const dataFiles = new DataFileServer({ clock: options.clock, log, cluster, schedulerKey, jobs, loadJobs });
   const notice: ProxyNotice = new ProxyNotice(clock, () => status().sequence);
   const work = new OrderWork({
@@ -189,6 +191,7 @@ function draftOf(
       quorumAgeMs: etcd.quorumAgeMs(),
       newestMinor: NEWEST_MINOR,
       archiveFormat: NEWEST_ARCHIVE_FORMAT,
+      runsTrials: true,
     },
   };
 }

@@ -80,6 +80,7 @@ export const RECOVERY_LAYOUT = {
   salvage: 'recovery/salvage',
   draft: 'recovery/draft',
   draftData: 'recovery/draft/data',
+  trial: 'recovery/trial',
 } as const;
 
 export interface VolumeOwner {

@@ -4,8 +4,10 @@ import { runningClock } from '../base/running-clock.ts';
 import { compareViews } from '../protocol/api/endpoint-view.ts';
 import {
   type CutOffCause,
+  encodeMoveDetails,
   encodeMoveReport,
   encodeProxyReport,
+  MOVE_DETAILS_HEADER,
   MOVE_REPORT_HEADER,
   PROXY_REPORT_HEADER,
 } from '../protocol/api/proxy-report.ts';
@@ -30,6 +32,7 @@ import {
   type Routing,
   stateOf,
 } from './members/routing.ts';
+import { createTrialReader } from './members/trial-reader.ts';
 
 /**
  * Gives etcd clients one address that follows the cluster.
@@ -101,6 +104,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
     },
     ended.signal,
   );
+  const trial = createTrialReader({ ...options, clock, view: () => table.known.view });
 
   const awaitSources = async (): Promise<void> => {
     const tried = board.tried(...SOURCE_NAMES);
@@ -132,7 +136,10 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
         const moving = moveReportOf(table.routing(), gateway.hasOpaqueClient());
         return {
           [PROXY_REPORT_HEADER]: encodeProxyReport(id, cutOffCauseOf(table, keeper)),
-          ...(moving && { [MOVE_REPORT_HEADER]: encodeMoveReport(moving) }),
+          ...(moving && {
+            [MOVE_REPORT_HEADER]: encodeMoveReport(moving),
+            [MOVE_DETAILS_HEADER]: encodeMoveDetails({ ...gateway.longRequests(), read: trial.latest() }),
+          }),
         };
       };
       const discovery = { ...sources, clock, transport, table, board, report };
@@ -140,6 +147,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
       await Promise.all([
         ...[watchZooKeeper, pollScheduler, pollDns, pollMaster].map((loop) => loop(discovery, ended.signal)),
         awaitSources(),
+        trial.run(ended.signal),
         keeper?.run(schedulersToAsk, proofByMembers(options, table), ended.signal),
         forward(signal).finally(() => ended.abort()),
       ]);

@@ -43,7 +43,7 @@ const RULES: Readonly<Record<Recovery['kind'], Rules>> = {
   },
   'initial-snapshot': { ...QUORUM_LOSS, needArchive: [], hasOldCluster: false },
   'move-in': { ...MOVE, steps: ['hold', 'quiet', 'fence', ...NEW_DATA, 'compare'] },
-  'move-rehearsal': { ...MOVE, steps: [...NEW_DATA, 'compare'] },
+  'move-rehearsal': { ...MOVE, steps: ['compare', 'build', 'fetch', 'start'] },
 };
 
 export function rulesOf({ kind }: Pick<Recovery, 'kind'>): Rules {

@@ -29,7 +29,7 @@ const FIXTURES: Record<string, () => Promise<{ volume: MemberVolume; disk: Recov
   'in memory': async () => {
     const memory = createMemoryDisk();
     const unused = async () => expect.unreachable();
-    const model = { readLog: unused, salvage: unused, writeDraft: async () => draft };
+    const model = { readLog: unused, salvage: unused, writeTrial: unused, writeDraft: async () => draft };
     return { volume: memory.connect(), disk: createMemoryRecoveryDisk(memory, model) };
   },
 };

@@ -60,7 +60,10 @@ test.for([
       isLearner: false,
       errors: [],
     });
-    const ports = { ...UNUSED, openEtcd: async () => ({ status, confirmQuorum, close: () => undefined }) };
+    const ports = {
+      ...UNUSED,
+      openEtcd: async () => ({ status, confirmQuorum, rightsOf: async () => [], close: () => undefined }),
+    };
     const report = await clock.during(
       askMember(ports, bareAddress('http://a:2379', null), null, new AbortController().signal),
     );

@@ -33,7 +33,7 @@ async function world(context: TestContext) {
   const place = { saved: null, localHosts: [], zone: null };
   const table = new MemberTable({ ...place, clock, log, onNewLeader: ignore, onChange: ignore });
   const old: OldMembers = {
-    ...{ urls: [oldUrl], accessTo: () => ({ kind: 'plain' }) },
+    ...{ urls: [oldUrl], user: null, accessTo: () => ({ kind: 'plain' }) },
     ...{ openEtcd: unused, etcdHttp: { request: unused } },
   };
   const limits = { connectionsMax: 100, keeper: null, writeNow: () => 0 };

@@ -41,10 +41,18 @@ export interface OldCluster {
   start(...members: readonly number[]): Promise<void>;
 }
 
+export interface OldClusterOptions {
+  readonly directory: string;
+  readonly size?: number;
+  readonly pki?: OldPki;
+  /** They override the usual ones. */
+  readonly flags?: readonly string[];
+}
+
 export async function startOldCluster(
   context: Cleanup,
   etcd: EtcdBinary,
-  { directory, size = 3, pki }: { readonly directory: string; readonly size?: number; readonly pki?: OldPki },
+  { directory, size = 3, pki, flags = [] }: OldClusterOptions,
 ): Promise<OldCluster> {
   mkdirSync(directory, { recursive: true });
   const all = (await freePorts(2 * size)).map((port) => `${pki ? 'https' : 'http'}://127.0.0.1:${port}`);
@@ -62,6 +70,7 @@ export async function startOldCluster(
     ...['listen', 'initial-advertise'].map((verb) => `--${verb}-peer-urls=${peers[at]}`),
     `--initial-cluster=${peers.map((url, other) => `old-${other}=${url}`)}`,
     ...(pki ? [...tlsOf('', pki.server), ...tlsOf('peer-', pki.peer)] : []),
+    ...flags,
   ];
   const running = new Map<number, ChildProcess>();
   const access = pki ? [`--cacert=${pki.ca}`, `--cert=${pki.client}.crt`, `--key=${pki.client}.key`] : [];

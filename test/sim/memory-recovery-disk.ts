@@ -5,6 +5,7 @@ import type {
   OpenDataFile,
   RecoveryDisk,
 } from '../../src/member/recovery/recovery-disk.ts';
+import type { TrialJob } from '../../src/protocol/recovery/jobs.ts';
 import type { MemoryDisk } from './memory-volume.ts';
 
 /** The parts of a {@link RecoveryDisk} that depend on how etcd's data is modelled. */
@@ -17,6 +18,7 @@ export interface ModelData extends Pick<RecoveryDisk, 'readLog'> {
   ): Promise<{ readonly bytes: Uint8Array; readonly committedRevision: bigint }>;
   /** @param snapshot the bytes of the data file, including its trailing hash */
   writeDraft(job: DraftJob, snapshot: Uint8Array): ReturnType<RecoveryDisk['writeDraft']>;
+  writeTrial(job: TrialJob, snapshot: Uint8Array, alarm: string): Promise<string>;
 }
 
 /** Keeps the data file of recovery jobs on a {@link MemoryDisk}. */
@@ -42,15 +44,18 @@ export function createMemoryRecoveryDisk(disk: MemoryDisk, model: ModelData): Re
       const { dataFile } = disk.workFiles('read');
       return dataFile === null ? null : opened(disk, dataFile);
     },
-    writeDraft: async (job) => {
-      const work = disk.workFiles('write');
-      const { dataFile } = work;
-      if (dataFile === null) throw new Error('there is no data file');
-      Object.assign(work, { dataFile: null, hasDraftData: true, draft: null });
-      return await model.writeDraft(job, dataFile.bytes);
-    },
+    writeDraft: async (job) => await model.writeDraft(job, takeDataFile(disk)),
+    writeTrial: async (job, alarm) => await model.writeTrial(job, takeDataFile(disk), alarm),
     freeBytes: async () => Number.POSITIVE_INFINITY,
   };
+}
+
+function takeDataFile(disk: MemoryDisk): Uint8Array {
+  const work = disk.workFiles('write');
+  const { dataFile } = work;
+  if (dataFile === null) throw new Error('there is no data file');
+  Object.assign(work, { dataFile: null, hasDraftData: true, draft: null });
+  return dataFile.bytes;
 }
 
 function opened(disk: MemoryDisk, file: { bytes: Uint8Array }): OpenDataFile {

@@ -1,5 +1,8 @@
 import { assert } from '../../src/base/assert.ts';
+import { isDamaged } from './model-corruption.ts';
+import type { EtcdProcess } from './model-etcd.ts';
 import { type AlarmRequest, OLD_URLS, type OldEtcd } from './old-etcd.ts';
+import { isOnTrial } from './sim-disk.ts';
 import type { World } from './world.ts';
 
 /* The rules of a move, judged by what the two clusters are sent and by what they acknowledge. */
@@ -18,6 +21,8 @@ export class MoveChecks {
   readonly #acknowledged: { readonly key: string; readonly isOld: boolean }[] = [];
   readonly #lifted = new Set<string>();
   readonly #recorded = new Set<string>();
+  /** The processes of rehearsals that a client has tried to write to. */
+  readonly #tried = new Set<EtcdProcess>();
   #violation: string | null = null;
   #liftedByHandAtMs = Number.NEGATIVE_INFINITY;
   #startedAtMs: number | null = null;
@@ -57,13 +62,40 @@ export class MoveChecks {
     else if (raised && this.#lifted.has(memberId)) this.#violation = `M1 violated: ${memberId} is used again`;
     else if (!raised && epoch?.phase === 'formed') this.#violation = 'M5 violated: a lift after the commit';
     else if (!raised && isOpen) this.#violation = 'M4 violated: a lift before the abort is stored';
+    else if (raised && !this.#hasEverySeatServed()) this.#violation = 'M8 violated: a fence without a trial';
     if (!raised) this.#lifted.add(memberId);
+  }
+
+  #hasEverySeatServed(): boolean {
+    const tried = [...this.#tried];
+    const { seats = [] } = this.#world.record() ?? {};
+    return seats.every(
+      ({ volumeId, lost }) =>
+        lost !== null || tried.some(({ commandLine }) => commandLine.dataDirectory.includes(volumeId)),
+    );
+  }
+
+  /** A client that knows the new members' addresses writes to them as soon as they listen. */
+  #writeToTrials(): void {
+    for (const process of this.#world.etcd.running) {
+      if (!isOnTrial(process) || !process.serving || this.#tried.has(process)) continue;
+      this.#tried.add(process);
+      void this.#put(`http://${process.host}:${process.commandLine.clientPort}`, 'stray').then((isDone) => {
+        if (isDone) this.#violation = 'M8 violated: the cluster of a rehearsal has acknowledged a write';
+      });
+    }
+  }
+
+  #members(): readonly EtcdProcess[] {
+    return [...this.#world.etcd.running].filter((process) => !isOnTrial(process));
   }
 
   /** Returns whether the write was acknowledged. */
   async write(old: OldEtcd, url: string): Promise<boolean> {
     this.#keys += 1;
     const [key, isOld] = [`moved-${this.#keys}`, OLD_URLS.includes(url)];
+    if (!isOld && !this.isCommitted)
+      this.#violation = 'M8 violated: a proxy sends a client to a new member before the commit';
     const isDone = isOld ? old.put(key) : await this.#put(url, key);
     if (isDone) this.#acknowledged.push({ key, isOld });
     return isDone;
@@ -81,7 +113,12 @@ export class MoveChecks {
   /** Call often. */
   check(): void {
     assert(this.#violation === null, this.#violation ?? '');
-    if (this.#world.etcds().length > 0) this.#startedAtMs ??= this.#world.clock.monotonicMs();
+    this.#writeToTrials();
+    assert(
+      !this.#members().some(({ data }) => isDamaged(data.store)),
+      'M3 violated: the data of a damaged member was moved',
+    );
+    if (this.#members().length > 0) this.#startedAtMs ??= this.#world.clock.monotonicMs();
     assert(!this.#lacksOneOf(this.#beforeComparison), 'M3 violated: the comparison has missed a write');
     assert(this.isExcused || !this.hasLostWrites, 'M3 or M5 violated: only the old cluster has a write');
   }
@@ -91,7 +128,7 @@ export class MoveChecks {
   }
 
   #lacksOneOf(count: number): boolean {
-    return [...this.#world.etcd.running].some(({ data, serving }) =>
+    return this.#members().some(({ data, serving }) =>
       this.#acknowledged.some(
         ({ key, isOld }, at) => serving && isOld && at < count && !data.store.values.has(key),
       ),

@@ -3,6 +3,7 @@ import { askMember } from '../../src/proxy/members/member-report.ts';
 import { MemberTable, type SavedMembers } from '../../src/proxy/members/member-table.ts';
 import { askOldMember, moveReportOf, type OldMembers } from '../../src/proxy/members/old-members.ts';
 import { evictionOf, type KnownMember, pickMember } from '../../src/proxy/members/routing.ts';
+import { createTrialReader } from '../../src/proxy/members/trial-reader.ts';
 import { OLD_URLS, type OldEtcd } from './old-etcd.ts';
 import type { World } from './world.ts';
 
@@ -18,18 +19,21 @@ export interface MoveProxyOptions {
   readonly world: World;
   readonly old: OldEtcd;
   readonly name: string;
+  /** Whether it reports like a proxy of release 0.6. */
+  readonly isOlder: boolean;
   /** Sends one write to this URL. */
   readonly write: (url: string) => Promise<void>;
 }
 
-export function startMoveProxy({ world, old, name, write }: MoveProxyOptions): MoveProxy {
+export function startMoveProxy({ world, old, name, isOlder, write }: MoveProxyOptions): MoveProxy {
   const { clock } = world;
   const log = world.story.logger(name, { from: 'warn' });
   const unused = () => Promise.reject(new Error('nothing else is asked'));
   const oldMembers: OldMembers = {
     urls: OLD_URLS,
     accessTo: () => ({ kind: 'plain' }),
-    openEtcd: async () => old.member(),
+    user: null,
+    openEtcd: async (url) => old.member(url),
     etcdHttp: { request: unused },
   };
   let saved: SavedMembers | null = null;
@@ -60,12 +64,20 @@ export function startMoveProxy({ world, old, name, write }: MoveProxyOptions): M
       signal,
     );
     checkNewMembers();
+    const trial = createTrialReader({
+      ...ports,
+      log,
+      view: () => table.known.view,
+      openEtcd: async (url) => ({ ...world.etcd.connect('10.0.3.1', url), rightsOf: unused }),
+    });
+    void trial.run(signal);
     const repeat = async (everyMs: number, work: () => unknown): Promise<void> => {
       for (; !signal.aborted; await clock.sleep(everyMs, signal)) await work();
     };
     void repeat(300, () => {
       const [scheduler, report] = [world.scheduler(), moveReportOf(table.routing(), false)];
-      if (report !== null) scheduler?.noteMovingProxy({ ...report, id, address: name });
+      const details = isOlder ? undefined : { waitingCalls: 0, streams: 0, read: trial.latest() };
+      if (report !== null) scheduler?.noteMovingProxy({ ...report, details, id, address: name });
       const view = scheduler?.snapshot().endpointView;
       if (view != null) table.offerView(view, 'scheduler');
       table.noteSourcesTried();

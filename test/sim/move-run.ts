@@ -9,9 +9,10 @@ import { createOldEtcd, OLD_URLS, type OldEtcd } from './old-etcd.ts';
 import type { Chance } from './prng.ts';
 import type { Stage } from './recovery/disaster.ts';
 import { isHealthy } from './settling.ts';
-import type { WorldOptions } from './world.ts';
+import { isOnTrial } from './sim-disk.ts';
+import type { World, WorldOptions } from './world.ts';
 
-/* The scenario `move-in`. One fault strikes at one step of a cut-over, and an operator then tries until it is done. */
+/* The scenario `move-in`. One fault strikes at one step of a rehearsal or a cut-over, and an operator then tries until it is done. */
 
 interface Scene extends Stage {
   readonly old: OldEtcd;
@@ -22,7 +23,18 @@ interface Scene extends Stage {
   until(what: string, condition: () => boolean, limitMs?: number): Promise<void>;
 }
 
-const STEPS = ['hold', 'quiet', 'fence', 'build', 'fetch', 'write-drafts', 'compare', 'committed'] as const;
+const CUT_OVER_STEPS = ['hold', 'quiet', 'fence', 'build', 'fetch', 'write-drafts', 'compare', 'committed'];
+/** A rehearsal's last step has moments that the record does not show. */
+const TRIAL_MOMENTS: Readonly<Record<string, (world: World) => boolean>> = {
+  'a trial’s first etcd': ({ etcd }) => [...etcd.running].some(isOnTrial),
+  'a trial’s quorum': ({ etcd }) =>
+    [...etcd.running].some((process) => isOnTrial(process) && process.serving),
+};
+const STEPS = [
+  ...CUT_OVER_STEPS,
+  ...['compare', 'build', 'fetch', 'start', 'discard'].map((step) => `a rehearsal’s ${step}`),
+  ...Object.keys(TRIAL_MOMENTS),
+];
 const BY = { kind: 'move-in', by: 'operator' } as const;
 const PAUSE_MS_MAX = 15_000;
 /** Every fault has ended by then. */
@@ -94,19 +106,18 @@ export function moveScriptOf(
   const options = chance.stream('move');
   const [size, isElected] = [options.pick([1, 3, 3, 3]), options.chance(0.3)];
   const fault = MOVE_FAULTS[seed % MOVE_FAULTS.length] ?? '';
-  const step = STEPS[Math.floor(seed / MOVE_FAULTS.length) % STEPS.length];
+  const step = STEPS[Math.floor(seed / MOVE_FAULTS.length) % STEPS.length] ?? '';
   let old: OldEtcd | undefined;
   const play = async (stage: Stage): Promise<void> => {
     const scene = sceneOf(stage, chance);
     old = scene.old;
     const { world, say, checks } = scene;
+    if (options.chance(0.3)) old.damaged = options.pick(OLD_URLS);
     world.startScheduler();
     await scene.until('clients write through the proxies', () => checks.count('old') > 10);
     applyToStore(old.store, { kind: 'compact', revision: 5 });
-    const isAt = ({ recovery, move }: ClusterRecord): boolean =>
-      recovery?.kind === 'move-in' ? recovery.step === step : move?.state === step;
     let struckAtMs = Number.POSITIVE_INFINITY;
-    void world.recordWhere(isAt).then(() => {
+    void reached(world, step).then(() => {
       say(`at ${step}: ${fault}`);
       struckAtMs = world.clock.monotonicMs();
       FAULTS[fault]?.(scene);
@@ -119,11 +130,24 @@ export function moveScriptOf(
     assert(fault !== 'nothing' || checks.failedWrites === 0, 'a write has failed in an undisturbed move');
     for (const proxy of scene.proxies) proxy.stop();
   };
-  const oldMember = async () => old?.member() ?? Promise.reject(new Error('the run has not begun'));
+  const oldMember = async (url: string) =>
+    old?.member(url) ?? Promise.reject(new Error('the run has not begun'));
   return {
     world: { size, hosts: 4, latencyMs: 1, isElected, oldMember, spec: { moveFrom: OLD_URLS } },
     play,
   };
+}
+
+async function reached(world: World, step: string): Promise<void> {
+  const isNow = TRIAL_MOMENTS[step];
+  if (isNow === undefined) await world.recordWhere((record) => stepOf(record) === step);
+  else while (!isNow(world)) await world.clock.sleep(5);
+}
+
+function stepOf({ recovery, move }: ClusterRecord): string | undefined {
+  if (recovery !== null)
+    return recovery.kind === 'move-in' ? recovery.step : `a rehearsal’s ${recovery.step}`;
+  return move?.state === 'waiting' && move.rehearsal !== null ? 'a rehearsal’s discard' : move?.state;
 }
 
 function sceneOf(stage: Stage, chance: Chance): Scene {
@@ -133,7 +157,8 @@ function sceneOf(stage: Stage, chance: Chance): Scene {
   const write = async (url: string): Promise<void> => {
     if (!(await checks.write(old, url))) checks.failedWrites += 1;
   };
-  const proxyOf = (name: string): MoveProxy => startMoveProxy({ world, old, name, write });
+  const proxyOf = (name: string): MoveProxy =>
+    startMoveProxy({ world, old, name, write, isOlder: chance.stream(name).chance(0.2) });
   return {
     ...{ ...stage, old, checks, proxies: [proxyOf('proxy-a'), proxyOf('proxy-b')] },
     later: (fromMs, toMs, act) => void world.clock.sleep(random.between(fromMs, toMs)).then(act),
@@ -168,7 +193,7 @@ function operatorOf(scene: Scene): () => false {
       checks.isLossAccepted = true;
       world.send({ ...BY, verb: 'continue' });
     } else if (move.state === 'waiting' && proxies.length === 2)
-      world.send(move.rehearsal === null ? { ...BY, verb: 'rehearse' } : cutOver);
+      world.send(move.rehearsal === null || move.rehearsal.outdated ? { ...BY, verb: 'rehearse' } : cutOver);
     return false;
   };
 }

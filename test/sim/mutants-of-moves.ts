@@ -1,3 +1,4 @@
+import type { RecoveryDisk } from '../../src/member/recovery/recovery-disk.ts';
 import type { Mutant } from './mutant.ts';
 
 /** Bugs in a move from a running etcd. */
@@ -19,6 +20,35 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
     about: 'a cut-over is committed although the old cluster has a later revision (M3)',
     scenario: 'move-in',
     replace: { 'src/reconcile/recovery/move-steps.ts': { differenceOf: () => () => null } },
+  },
+  {
+    name: 'trial-takes-writes',
+    about: 'the data of a rehearsal’s cluster has no alarm (M8)',
+    scenario: 'move-in',
+    replace: {
+      'src/member/recovery/job-work.ts': {
+        createJobWork: (original) => (options) => {
+          const writeTrial: RecoveryDisk['writeTrial'] = (job) => options.disk.writeTrial(job, '');
+          return original({ ...options, disk: { ...options.disk, writeTrial } });
+        },
+      },
+    },
+  },
+  {
+    name: 'fence-without-trial',
+    about: 'a rehearsal passes although the new members have not run (M8)',
+    scenario: 'move-in',
+    replace: { 'src/reconcile/recovery/rehearsal.ts': { isOlder: () => () => true } },
+  },
+  {
+    name: 'one-old-member-vouches',
+    about: 'the first old member’s hash stands for the majority’s (M3)',
+    scenario: 'move-in',
+    replace: {
+      'src/reconcile/recovery/old-votes.ts': {
+        countVotes: (original) => (votes, voters) => original(votes.slice(0, 1), voters),
+      },
+    },
   },
   {
     name: 'late-alarm-stays',

@@ -4,13 +4,22 @@ import type { AlarmName } from '../../src/etcd/port.ts';
 import type { OldMember } from '../../src/framework/recovery/recovery-ports.ts';
 import type { AskPorts } from '../../src/proxy/members/member-report.ts';
 import { AUTH_REVISION, databaseOf, hashOf } from './model-backend.ts';
+import { rot } from './model-corruption.ts';
 import { alarmsOf, applyToStore, createKeyStore, type KeyStore } from './model-store.ts';
 import type { RandomStream } from './prng.ts';
 
-/* The old cluster of a move. Its members are not modelled: it has a quorum or it has none. */
+/* The old cluster of a move. It has a quorum or it has none, and its members share one store. */
 
 export const OLD_URLS = ['http://10.0.8.1:2379', 'http://10.0.8.2:2379', 'http://10.0.8.3:2379'];
 const CLUSTER_ID = 'c0ffee';
+const idOf = (url: string): string => 'abc'.charAt(OLD_URLS.indexOf(url));
+const MEMBERS = OLD_URLS.map((url) => ({
+  id: idOf(url),
+  name: `old-${idOf(url)}`,
+  peerUrls: [],
+  clientUrls: [url],
+  isLearner: false,
+}));
 
 export interface AlarmRequest {
   readonly memberId: string;
@@ -22,7 +31,9 @@ export interface OldEtcd {
   hasQuorum: boolean;
   /** The next such request of a scheduler takes effect after this long, whether or not it still waits. */
   readonly lateMs: { raise: number; lift: number };
-  member(): OldMember & Awaited<ReturnType<AskPorts['openEtcd']>>;
+  /** The URL of the member whose disk has a wrong value. */
+  damaged: string | null;
+  member(url: string): OldMember & Awaited<ReturnType<AskPorts['openEtcd']>>;
   /** Returns whether the write is acknowledged. */
   put(key: string): boolean;
   /** What an operator does with etcdctl. */
@@ -60,8 +71,15 @@ export function createOldEtcd(
     await clock.sleep(2_000, signal);
     throw new Error('the connection was lost');
   };
-  const status = () => ({
-    ...{ clusterId: CLUSTER_ID, memberId: 'a', version: '3.4.23', raftTerm: '2', isLearner: false },
+  const copyFor = (url: string): KeyStore => {
+    const copy = structuredClone(store);
+    if (url === old.damaged) rot(copy, url);
+    return copy;
+  };
+  const status = (url: string) => ({
+    dbSizeBytes: 0,
+    dbSizeInUseBytes: 0,
+    ...{ clusterId: CLUSTER_ID, memberId: idOf(url), version: '3.4.23', raftTerm: '2', isLearner: false },
     leaderId: old.hasQuorum ? 'b' : null,
     revision: String(store.revision),
     errors: alarmsOf(store).map(
@@ -71,24 +89,28 @@ export function createOldEtcd(
   const old: OldEtcd = {
     store,
     hasQuorum: true,
+    damaged: null,
     lateMs: { raise: 0, lift: 0 },
     put: (key) => old.hasQuorum && applyToStore(store, { kind: 'put', key, value: key }) === null,
     setAlarm: (memberId, alarm, raised) =>
       void applyToStore(store, { kind: 'alarm', memberId, alarm, raised }),
-    member: () => ({
-      status: (signal) => answer(false, signal, status),
+    member: (url) => ({
+      status: (signal) => answer(false, signal, () => status(url)),
+      members: (signal) => answer(false, signal, () => MEMBERS),
+      v2Keys: (signal) => answer(false, signal, () => 'off' as const),
+      rightsOf: (_user, signal) => answer(true, signal, () => []),
       confirmQuorum: (signal) => answer(true, signal, () => undefined),
       raiseAlarm: (memberId, _alarm, signal) => change({ memberId, raised: true }, signal),
       disarm: (memberId, _alarm, signal) => change({ memberId, raised: false }, signal),
       hashKv: (revision, signal) =>
         answer(false, signal, async () => ({
-          hash: await hashOf(structuredClone(store), Number(revision)),
+          hash: await hashOf(copyFor(url), Number(revision)),
           compactRevision: String(store.compactRevision),
         })),
       authState: (signal) => answer(true, signal, () => ({ isEnabled: false, revision: AUTH_REVISION })),
       keySizes: (_from, _count, signal) => answer(false, signal, () => ({ keys: [] })),
       async *snapshot(signal) {
-        const copy = await answer(false, signal, () => structuredClone(store));
+        const copy = await answer(false, signal, () => copyFor(url));
         const database = await databaseOf(copy, undefined, alarmsOf(copy));
         await clock.sleep(random.between(50, 1_500), signal);
         yield database;

@@ -2,7 +2,7 @@ import type { DraftJob, RecoveryDisk } from '../../src/member/recovery/recovery-
 import { type MemberVolume, RECOVERY_LAYOUT } from '../../src/member/volume.ts';
 import { createMemoryRecoveryDisk } from './memory-recovery-disk.ts';
 import { createMemoryDisk, type MemoryDisk } from './memory-volume.ts';
-import type { ModelEtcd } from './model-etcd.ts';
+import type { EtcdProcess, ModelEtcd } from './model-etcd.ts';
 import type { DataDirectory } from './model-raft.ts';
 import { createModelData, type ModelDataOptions } from './recovery/model-data.ts';
 import { swapHosts } from './swapped-hosts.ts';
@@ -112,7 +112,7 @@ export function createSimDisk(etcd: ModelEtcd, observer?: DiskObserver): SimDisk
         },
         removeWorkFiles: async () => {
           await volume.removeWorkFiles();
-          etcd.erase(host, draftIn(path));
+          etcd.erase(host, `${path}/${RECOVERY_LAYOUT.directory}`);
         },
         removeEpochsBefore: async (epoch) => {
           await volume.removeEpochsBefore(epoch);
@@ -133,6 +133,10 @@ export function createSimDisk(etcd: ModelEtcd, observer?: DiskObserver): SimDisk
         ...user,
         etcd,
         dataOf: (epoch) => etcd.dataUnder(host, disk.connect().dataDirectory(epoch))[0],
+        saveTrial: (data) => {
+          etcd.install(host, `${path}/${RECOVERY_LAYOUT.trial}`, data);
+          return `${path}/${RECOVERY_LAYOUT.trial}`;
+        },
         saveDraft: (job, data) => {
           observer?.drafted(job, data);
           etcd.install(host, draftIn(path), data);
@@ -144,3 +148,7 @@ export function createSimDisk(etcd: ModelEtcd, observer?: DiskObserver): SimDisk
 }
 
 const draftIn = (volumePath: string): string => `${volumePath}/${RECOVERY_LAYOUT.draftData}`;
+
+/** Whether the process belongs to the cluster of a rehearsal, which is no epoch. */
+export const isOnTrial = ({ commandLine }: EtcdProcess): boolean =>
+  commandLine.dataDirectory.endsWith(RECOVERY_LAYOUT.trial);

@@ -7,7 +7,7 @@ import {
   type RequiresUser,
 } from './model-etcd.ts';
 import type { DataDirectory } from './model-raft.ts';
-import { createSimDisk, type SimDisk } from './sim-disk.ts';
+import { createSimDisk, isOnTrial, type SimDisk } from './sim-disk.ts';
 import { type SimMesosDisk, WORK_DIRECTORY } from './sim-mesos.ts';
 import type { Story } from './story.ts';
 import type { WorldBasics } from './world-basics.ts';
@@ -59,7 +59,7 @@ export function createWorldEtcd(
     logsSnapshots: options.logsSnapshots,
     diskMs: (host) => slowDisks.get(host) ?? 0,
     onAcknowledged: (node, key) => epochs.acknowledged(node, key),
-    observer: withStory(etcdObserver, story),
+    observer: withStory(withoutTrials(etcdObserver), story),
   });
   network.onChange(etcd.networkChanged);
   const disk = createSimDisk(etcd, {
@@ -109,6 +109,17 @@ export function createWorldEtcd(
       [...etcd.running].some(
         (process) => process.host === host && process.serving && process.commandLine.clientPort === port,
       ),
+  };
+}
+
+/** The rules of an epoch do not hold for the cluster of a rehearsal. move-checks.ts has those that do. */
+function withoutTrials(observer: EtcdObserver): EtcdObserver {
+  const trials = new WeakSet<DataDirectory>();
+  return {
+    ...observer,
+    started: (process) => (isOnTrial(process) ? trials.add(process.data) : observer.started(process)),
+    committed: (leader, entry) => trials.has(leader.data) || observer.committed(leader, entry),
+    elected: (leader) => trials.has(leader.data) || observer.elected(leader),
   };
 }
 

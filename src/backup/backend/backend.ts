@@ -1,4 +1,4 @@
-import { decodeFields, uint64Of } from '../../etcd/protobuf.ts';
+import { decodeFields, encodeFields, uint64Of } from '../../etcd/protobuf.ts';
 import { NEWEST_MINOR } from '../../protocol/etcd-versions.ts';
 import type { ReadableFile } from '../bolt/file-port.ts';
 import { nameText } from '../bolt/format.ts';
@@ -224,6 +224,13 @@ function decodeAlarm(key: string): StoredAlarm {
     memberId: uint64Of(fields, 1).toString(16),
     alarm: ALARMS[Number(uint64Of(fields, 2))] ?? 'unknown',
   };
+}
+
+export function encodeAlarm({ memberId, alarm }: StoredAlarm): Buffer {
+  return encodeFields([
+    [1, BigInt(`0x${memberId}`)],
+    [2, BigInt(ALARMS.indexOf(alarm))],
+  ]);
 }
 
 function decoded(bytes: Buffer, bucket: string) {

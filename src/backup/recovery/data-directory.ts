@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { BUCKETS, META, minorOf, openBackend } from '../backend/backend.ts';
+import { BUCKETS, encodeAlarm, META, minorOf, openBackend } from '../backend/backend.ts';
 import { writeMeta } from '../backend/copy-buckets.ts';
 import type { EditableFile } from '../bolt/file-port.ts';
 import { BoltWriter } from '../bolt/writer.ts';
@@ -17,11 +17,13 @@ export interface DirectoryContent extends WalOwner {
   /** The database is given the schema of this etcd minor version. */
   readonly etcdMinor: number;
   readonly keepsAlarms: boolean;
+  /** The member ID of a CORRUPT alarm that takes the place of the dropped ones. */
+  readonly alarm?: string | undefined;
   /** The initial size of the log segment. Some etcd versions cannot repair a torn write past this offset. */
   readonly segmentBytes: number;
 }
 
-export interface Founder {
+export interface Founder extends Pick<DirectoryContent, 'alarm'> {
   readonly name: string;
   readonly token: string;
   /** All founding members, including this one. */
@@ -49,6 +51,7 @@ export function founderContent({
   members: listed,
   etcdMinor,
   firstIndex,
+  alarm,
 }: Founder): DirectoryContent {
   const members = listed.map((member) => ({ ...member, id: memberIdOf(member.peerUrl, token) }));
   const voters = [...BigUint64Array.from(members, ({ id }) => id).sort()];
@@ -63,6 +66,7 @@ export function founderContent({
     snapshot: { term: 1, index: firstIndex ?? members.length },
     etcdMinor,
     keepsAlarms: false,
+    alarm,
     segmentBytes: SEGMENT_BYTES,
   };
 }
@@ -81,7 +85,11 @@ export async function reassignDatabase(file: EditableFile, content: DirectoryCon
   writer.begin(BUCKETS.membersRemoved);
   // This drops the cluster version and any downgrade. The first leader derives the version from the running members.
   writer.begin(BUCKETS.cluster);
-  if (!content.keepsAlarms) writer.begin(BUCKETS.alarm);
+  if (!content.keepsAlarms) {
+    writer.begin(BUCKETS.alarm);
+    if (content.alarm !== undefined)
+      writer.append(encodeAlarm({ memberId: content.alarm, alarm: 'CORRUPT' }), Buffer.alloc(0));
+  }
   const confState = Buffer.from(`{"voters":[${voters.join(',')}],"auto_leave":false}`);
   const storageMinor = Math.min(etcdMinor, minorOf(backend));
   await writeMeta(backend, writer, {

@@ -48,7 +48,7 @@ async function load(ports: BuildPorts, note: AddNote): Promise<SourceData> {
 
 /** Describes the snapshot of a move, so that the scheduler can compare it with the old cluster (rule M3). */
 async function originOf(copy: WorkingCopy): Promise<DataFile['origin']> {
-  const hash = await copy.hash();
+  const { hash, largestBytes } = await copy.measure();
   const { backend } = copy;
   const counts = new Map<bigint, number>();
   for await (const { ttlSeconds } of backend.leases())
@@ -57,6 +57,7 @@ async function originOf(copy: WorkingCopy): Promise<DataFile['origin']> {
   return {
     alarms: (await backend.alarms()).flatMap(({ alarm, memberId }) => (alarm === 'CORRUPT' ? memberId : [])),
     hash,
+    largestBytes,
     compactRevision: String(backend.compactRevision),
     authRevision: String(backend.authRevision),
     leases: leases.sort((one, other) => one.ttlSeconds - other.ttlSeconds).slice(0, LEASE_COUNTS_MAX),

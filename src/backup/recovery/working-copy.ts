@@ -8,6 +8,7 @@ import { appendChanges, raiseRevision, type SpliceBatch, type SpliceResult } fro
 import { likelySkips } from '../backend/survivors.ts';
 import type { EditableFile, ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import type { FreePages } from '../bolt/free-pages.ts';
+import type { Leaf } from '../bolt/pages.ts';
 import { BoltWriter } from '../bolt/writer.ts';
 import type { Proof } from '../format/documents.ts';
 import { type AuthState, writeAuthState } from './auth-state.ts';
@@ -79,12 +80,21 @@ export class WorkingCopy {
     await this.#edit((writer) => writeAuthState(writer, state));
   }
 
-  /** Computes the HashKV result at the latest revision. */
-  async hash(): Promise<number> {
-    return await this.#checkedHash(
-      await openBackend(tracked(this.#file, 'hashing the data', this.#job)),
-      hashKv,
+  /** Computes the HashKV result at the latest revision, and finds the size of the largest record in the same scan. */
+  async measure(): Promise<{ readonly hash: number; readonly largestBytes: number }> {
+    let largestBytes = 0;
+    async function* measured(leaves: AsyncIterable<Leaf>): AsyncGenerator<Leaf, void, undefined> {
+      for await (const leaf of leaves) {
+        for (let index = 0; index < leaf.count && leaf.bytes.length > largestBytes; index += 1)
+          largestBytes = Math.max(largestBytes, leaf.valueEnd(index) - leaf.valueStart(index));
+        yield leaf;
+      }
+    }
+    const backend = await openBackend(tracked(this.#file, 'hashing the data', this.#job));
+    const hash = await this.#checkedHash(backend, (scanned) =>
+      hashKv({ ...scanned, keys: { scan: () => measured(scanned.keys.scan()) } }),
     );
+    return { hash, largestBytes };
   }
 
   /** Computes the HashKV result that corresponds to `proof`. */

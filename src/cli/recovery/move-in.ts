@@ -1,12 +1,10 @@
-import type { Command } from 'commander';
-import { type StatusLine, statusLine } from '../../assessment/phrase.ts';
+import { type Command, InvalidArgumentError } from 'commander';
 import { formatDuration, HOUR_MS, SECOND_MS } from '../../base/duration.ts';
-import { countOf, formatBytes } from '../../base/quantities.ts';
-import { PAUSE_LIMITS_MS, type PublishedMove } from '../../protocol/api/move.ts';
+import { PAUSE_LIMITS_MS } from '../../protocol/api/move.ts';
 import { recoveryReceiptSchema } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { durationKind } from '../../protocol/options/option-kinds.ts';
-import type { Rehearsal } from '../../protocol/record/move.ts';
+import { HAZARD_NAMES } from '../../protocol/record/move.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
@@ -16,28 +14,43 @@ import { addQueryOptions, connect } from '../common/scheduler-flags.ts';
 import { labelledLines, textOf } from '../common/text-layout.ts';
 import { addOperationOptions, operate, type Result } from '../operations/operation.ts';
 import { type ApprovalFlags, approve, previewStream, printConsequences } from './approval.ts';
+import { previewLines } from './move-preview.ts';
+import { RecoveryCommandError } from './recovery-error.ts';
 
-interface CutOverFlags extends ApprovalFlags {
+interface RehearsalFlags extends ApprovalFlags {
+  readonly accept?: readonly string[];
+}
+
+interface CutOverFlags extends RehearsalFlags {
   readonly maxPause?: number;
   readonly allowDirectWrites?: true;
 }
 
 const YES = ['--yes', 'Do not ask for confirmation'] as const;
-/** Kubernetes renews an election every 2 s, and gives up after 10 s without a renewal. */
-const ELECTION_MS = 8_000;
-/** etcd's clients renew a lease after a third of its time. */
-const LEASE_SHARE = 2 / 3;
+const ACCEPT = [
+  '--accept <hazard>',
+  `Go on in spite of this finding of the rehearsal; can be repeated (${HAZARD_NAMES.join(', ')})`,
+] as const;
+
+function parseHazards(text: string, others: readonly string[] = []): readonly string[] {
+  const names = text.split(',').map((name) => name.trim());
+  if (names.some((name) => HAZARD_NAMES.every((known) => known !== name)))
+    throw new InvalidArgumentError(`Use one of ${HAZARD_NAMES.join(', ')}.`);
+  return [...new Set([...others, ...names])];
+}
 
 export function register(command: Command): void {
   command.addHelpText('after', '\nThe scheduler and the proxies need --move-from. Details: docs/migrate.md');
   addQueryOptions(command.command('rehearse'))
-    .description('Build the data of the old cluster and discard it, and show what a cut-over would cost')
-    .action(async (flags: ApprovalFlags) => {
+    .description('Run the new cluster on the old one’s data, discard it, and show what a cut-over would cost')
+    .option(...ACCEPT, parseHazards)
+    .action(async (flags: RehearsalFlags) => {
       const view = await rehearse(await connect(flags), flags);
-      if (view !== null)
-        printResult(flags, view.move ?? {}, (paint) =>
-          textOf(['', ...labelledLines(previewLines(view), paint)]),
-        );
+      if (view === null) return;
+      printResult(flags, view.move ?? {}, (paint) =>
+        textOf(['', ...labelledLines(previewLines(view, flags.accept), paint)]),
+      );
+      assertAccepted(view, flags);
     });
   addOperationOptions(command.command('cut-over'), { waits: true })
     .description('Hold the clients’ requests, fence the old cluster, and continue here with its data')
@@ -47,6 +60,7 @@ export function register(command: Command): void {
       parserOf(durationKind(...PAUSE_LIMITS_MS)),
     )
     .option('--allow-direct-writes', 'Go on if somebody writes past the proxies; such a client is cut off')
+    .option(...ACCEPT, parseHazards)
     .option(...YES)
     .action(cutOver);
   addOperationOptions(command.command('abort'), { waits: true })
@@ -86,33 +100,60 @@ async function send(
 }
 
 /** Returns the status afterwards, or `null` if the rehearsal has failed. */
-async function rehearse(client: SchedulerClient, flags: ApprovalFlags): Promise<PublishedView | null> {
+async function rehearse(client: SchedulerClient, flags: RehearsalFlags): Promise<PublishedView | null> {
   await approve(client, { ...flags, wait: true }, { path: '/v1/move-in/rehearse', body: {} }, (id, view) => {
-    if (view.move?.rehearsal?.id === id) return ok('the rehearsal has passed');
+    if (view.move?.rehearsal?.id === id)
+      return ok(
+        openHazardsOf(view, flags).length === 0 ? 'the rehearsal has passed' : 'the rehearsal has ended',
+      );
     return view.recovery.running?.id === id ? null : { isDone: false, text: 'the rehearsal has failed' };
   });
   return process.exitCode === 0 ? await client.view() : null;
+}
+
+function openHazardsOf({ move }: PublishedView, { accept = [] }: RehearsalFlags): readonly string[] {
+  const names = move?.rehearsal?.found?.hazards.map(({ name }) => name);
+  return [...new Set(names)].filter((name) => !accept.includes(name));
+}
+
+function assertAccepted(view: PublishedView, flags: RehearsalFlags): void {
+  const names = openHazardsOf(view, flags);
+  if (names.length === 0) return;
+  throw new RecoveryCommandError('move-has-hazards', `the move is refused because of ${names.join(', ')}`, {
+    hint: `Nothing was changed. Remove the causes, or add\n--accept ${[...(flags.accept ?? []), ...names].join(',')}`,
+  });
+}
+
+/** The operator may have removed the cause of a hazard since. */
+function needsRehearsal(view: PublishedView, flags: RehearsalFlags): boolean {
+  const { atMs = 0, outdated } = view.move?.rehearsal ?? {};
+  return view.atMs - atMs >= HOUR_MS || outdated !== undefined || openHazardsOf(view, flags).length > 0;
 }
 
 async function cutOver(flags: CutOverFlags): Promise<void> {
   const [client, path] = [await connect(flags), '/v1/move-in/cut-over'];
   await client.assertAllowed(path);
   const before = await client.view();
-  const isRehearsed = before.atMs - (before.move?.rehearsal?.atMs ?? 0) < HOUR_MS;
-  const view = isRehearsed ? before : await rehearse(client, flags);
+  const view = needsRehearsal(before, flags) ? await rehearse(client, flags) : before;
   if (view?.move?.rehearsal == null) return;
   const { proxies, rehearsal, from } = view.move;
   const usualMs = Math.min(Math.max(20, Math.ceil(rehearsal.pauseMs / 500)) * SECOND_MS, PAUSE_LIMITS_MS[1]);
-  const { maxPause: maxPauseMs = usualMs, allowDirectWrites } = flags;
+  const { maxPause: maxPauseMs = usualMs, allowDirectWrites, accept } = flags;
   const stream = previewStream(flags);
-  stream.write(textOf(labelledLines(previewLines(view), paintFor(stream, process.env))));
+  stream.write(textOf(labelledLines(previewLines(view, accept), paintFor(stream, process.env))));
+  assertAccepted(view, flags);
   printConsequences(flags, [
     'The old cluster gets an alarm, and refuses writes for good. A client that does not use one of these proxies is cut off. There is no way back but a snapshot.',
     `Any failure aborts the cut-over, and so does a pause of ${formatDuration(maxPauseMs)}. That needs a scheduler and the old quorum. If they stay away, and status does not say that the move is committed, lift the alarm by hand:`,
   ]);
-  stream.write(`  etcdctl --endpoints=${from.join(',')} alarm disarm\n\n`);
+  const isSecure = from.some((url) => url.startsWith('https:'));
+  const files = isSecure ? ' --cacert=CA_FILE --cert=CERTIFICATE_FILE --key=KEY_FILE' : '';
+  stream.write(`  etcdctl --endpoints=${from.join(',')}${files} alarm disarm\n`);
+  stream.write(
+    `${isSecure ? 'Use the files of --move-from. ' : ''}If etcd asks for a user, add --user=root.\n\n`,
+  );
   if (!(await confirm('Cut over now?', flags))) return;
-  const body = { proxies: proxies.map(({ id }) => id), maxPauseMs, allowDirectWrites };
+  const body = { proxies: proxies.map(({ id }) => id), maxPauseMs, allowDirectWrites, accept };
   await approve(client, flags, { path, body }, resultOf);
 }
 
@@ -122,48 +163,4 @@ function resultOf(id: string, { move, blocked, recovery: { last } }: PublishedVi
   if (last?.id !== id || last.state === 'starting' || move?.state === 'aborting') return null;
   if (last.state !== 'cancelled') return ok(SERVING);
   return { isDone: false, text: 'the cut-over was aborted, and the old cluster takes writes' };
-}
-
-function previewLines({ move, tls }: PublishedView): readonly StatusLine[] {
-  if (move?.rehearsal == null) return [];
-  const { old, from, rehearsal } = move;
-  const size = formatBytes(rehearsal.sizeBytes);
-  const opens = from.some((url) => url.startsWith('https:')) && tls?.wanted !== 'required';
-  const labelled = (label: string, texts: readonly string[]): readonly StatusLine[] =>
-    texts.map((text, at) => statusLine(at === 0 ? label : null, text));
-  return [
-    statusLine(
-      'old cluster',
-      old ? `${old.clusterId}, etcd ${old.version}, revision ${old.revision}, ${size}` : size,
-    ),
-    ...labelled('proxies', proxyTexts(move)),
-    statusLine('pause', `about ${(rehearsal.pauseMs / SECOND_MS).toFixed(1)}s`),
-    ...labelled('suffers', sufferersOf(rehearsal)),
-    ...labelled('warning', opens ? ['the old cluster has TLS, but the new one is open to everyone'] : []),
-  ];
-}
-
-function proxyTexts({ proxies }: PublishedMove): readonly string[] {
-  if (proxies.length === 0) return ['none, so every client that runs is cut off'];
-  return proxies.map(
-    ({ address, connections, obstacle }) =>
-      obstacle ?? `${address}, with ${countOf(connections, 'connection')}`,
-  );
-}
-
-function sufferersOf({ pauseMs, leases, hasElections }: Rehearsal): readonly string[] {
-  const losesElections = hasElections && pauseMs > ELECTION_MS;
-  return [
-    'requests whose timeout is shorter than the pause',
-    ...leases
-      .filter(({ ttlSeconds }) => ttlSeconds * SECOND_MS * LEASE_SHARE < pauseMs)
-      .map(
-        ({ ttlSeconds, count }) => `${countOf(count, 'lease')} of ${ttlSeconds}s, whose owners may give up`,
-      ),
-    ...(losesElections
-      ? [
-          'Kubernetes’ controller manager and scheduler, which restart after 10s without renewing their leadership',
-        ]
-      : []),
-  ];
 }

@@ -8,6 +8,8 @@ export class RecoveryCommandError extends CodedError<
   | 'no-source'
   /** A member on an unreachable host may still be running. */
   | 'host-may-run'
+  /** The rehearsal of a move has found something that would lose data or lock clients out. */
+  | 'move-has-hazards'
   /** There is no such report. */
   | 'not-found'
 > {}

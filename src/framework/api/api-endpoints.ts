@@ -2,8 +2,10 @@ import * as z from 'zod';
 import { assess } from '../../assessment/assess.ts';
 import { hostPort, withoutBrackets } from '../../base/http-address.ts';
 import {
+  MOVE_DETAILS_HEADER,
   MOVE_REPORT_HEADER,
   PROXY_REPORT_HEADER,
+  parseMoveDetails,
   parseMoveReport,
   parseProxyReport,
 } from '../../protocol/api/proxy-report.ts';
@@ -56,7 +58,12 @@ export function endpointRoutes({ view, noteProxy, noteMovingProxy }: EndpointSou
           noteProxy?.({ ...report, address: originOf(context), isServing: assess(current).isServing });
         const moving = current.move && parseMoveReport(context.req.header(MOVE_REPORT_HEADER));
         if (report && moving)
-          noteMovingProxy?.({ ...moving, id: report.id, address: originOf(context) ?? 'an unknown address' });
+          noteMovingProxy?.({
+            ...moving,
+            details: parseMoveDetails(context.req.header(MOVE_DETAILS_HEADER)),
+            id: report.id,
+            address: originOf(context) ?? 'an unknown address',
+          });
         if (current.endpoints.client.length === 0) return notFormed(context, current);
         if (name === 'etcd-servers') return context.text(`${current.endpoints.client.join(',')}\n`);
         const urls = name === 'peer' ? current.endpoints.peer : current.endpoints.client;

@@ -8,7 +8,11 @@ export function moveRoutes(source: CommandSource): readonly ApiRoute[] {
     submitAndRespond(context, source, { kind: 'move-in', verb, by: operatorOf(context) });
   const example = '{"proxies": [], "maxPauseMs": 30000}, with the IDs from move.proxies in /v1/view';
   return [
-    change('/v1/move-in/rehearse', 'build the data of the old cluster, and discard it', submit('rehearse')),
+    change(
+      '/v1/move-in/rehearse',
+      'run the new cluster on the old one’s data, and discard it',
+      submit('rehearse'),
+    ),
     restricted(
       'POST /v1/move-in/cut-over',
       `move in from the old cluster; body ${example}`,

@@ -16,7 +16,8 @@ import { isMove } from '../../protocol/record/recovery.ts';
 import { TICKET_HEADER, TicketError } from '../../protocol/recovery/ticket.ts';
 import { servesPlain } from '../../protocol/tls/member-tls.ts';
 import type { Archiving } from '../archiving/archiving.ts';
-import { type OldEtcdPorts, oldSnapshot } from './old-etcd.ts';
+import { oldSnapshot } from './old-etcd.ts';
+import type { OldEtcdPorts } from './old-members.ts';
 import type { RecoveryPorts, RecoverySource } from './recovery-ports.ts';
 import type { Tickets } from './tickets.ts';
 

@@ -1,5 +1,7 @@
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
-import type { Probe } from '../../protocol/member-status.ts';
+import type { Right } from '../../base/rights.ts';
+import type { EtcdMember, Probe } from '../../protocol/member-status.ts';
+import type { OldSurvey } from '../../protocol/record/move.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { PowerState } from '../../reconcile/recovery/requests.ts';
 
@@ -29,8 +31,15 @@ export interface OldMember {
   status(
     this: void,
     signal: AbortSignal,
-  ): Promise<Pick<Probe, 'clusterId' | 'version' | 'revision'> & { readonly errors: readonly string[] }>;
+  ): Promise<
+    Pick<Probe, 'clusterId' | 'memberId' | 'version' | 'revision' | 'dbSizeBytes' | 'dbSizeInUseBytes'> & {
+      readonly errors: readonly string[];
+    }
+  >;
   confirmQuorum(signal: AbortSignal): Promise<unknown>;
+  members(signal: AbortSignal): Promise<readonly EtcdMember[]>;
+  v2Keys(signal: AbortSignal): Promise<OldSurvey['v2']>;
+  rightsOf(user: string, signal: AbortSignal): Promise<readonly Right[]>;
   raiseAlarm(memberId: string, alarm: 'CORRUPT', signal: AbortSignal): Promise<void>;
   disarm(memberId: string, alarm: 'CORRUPT', signal: AbortSignal): Promise<void>;
   hashKv(

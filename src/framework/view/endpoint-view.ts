@@ -34,13 +34,20 @@ export function nextEndpointView(
 }
 
 /** Proxies never return to an earlier epoch, so they learn of a move's first one only when it has started (rule M5). */
-function servedOf({ epoch, move }: ClusterRecord): Pick<EndpointView, 'epoch' | 'clusterId' | 'old'> | null {
+function servedOf({
+  epoch,
+  move,
+  recovery,
+}: ClusterRecord): Pick<EndpointView, 'epoch' | 'clusterId' | 'old'> | null {
   const { number, phase, clusterId } = epoch;
   if (move === undefined || move.state === 'moved')
     return phase === 'formed' && clusterId !== null ? { epoch: number, clusterId } : null;
   if (move.clusterId === null || phase === 'adopting') return null;
   const hold = move.cutOver && { id: move.cutOver.alarm, forMs: move.cutOver.pauseMsMax };
-  return { epoch: 0, clusterId: move.clusterId, old: { clients: move.from, hold } };
+  const trial = recovery?.step === 'start' && {
+    trial: { id: recovery.id, hasUsers: recovery.file?.authentication === true },
+  };
+  return { epoch: 0, clusterId: move.clusterId, old: { clients: move.from, hold, ...trial } };
 }
 
 function memberOf(seat: Seat, { disruption }: ClusterRecord): ViewMember {

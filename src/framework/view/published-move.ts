@@ -4,6 +4,7 @@ import { stageOf } from '../../protocol/record/move-stage.ts';
 import { breachSinceCommit } from '../../reconcile/recovery/move-in.ts';
 import { obstacleOf } from '../../reconcile/recovery/move-steps.ts';
 import { latestAnswer } from '../../reconcile/recovery/old-etcd.ts';
+import { expectedPauseMs, objectionToRehearsal } from '../../reconcile/recovery/rehearsal.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
 type Source = Pick<SchedulerSnapshot, 'record' | 'observation'>;
@@ -13,16 +14,24 @@ export function moveOf({ record, observation: seen }: Source): PublishedMove | u
   const { from, rehearsal } = record.move;
   const old = (seen && latestAnswer({ seen }))?.state;
   const { kind } = stageOf(record.move, record.recovery);
+  const proxies = seen?.recovery.proxies ?? [];
+  const outdated =
+    seen && rehearsal && kind === 'waiting' && objectionToRehearsal({ record, seen }, rehearsal);
   return {
     // A rehearsal changes nothing for the clients, and the view shows it as a recovery.
     state: kind === 'rehearsing' ? 'waiting' : kind,
     from,
     old: old == null ? null : { clusterId: old.clusterId, version: old.version, revision: old.revision },
-    proxies: (seen?.recovery.proxies ?? []).map((proxy) => {
-      const { id, address, connections } = proxy;
-      return { id, address, connections, obstacle: obstacleOf(proxy) };
+    proxies: proxies.map((proxy) => {
+      const { id, address, connections, details } = proxy;
+      const long = details && { waitingCalls: details.waitingCalls, streams: details.streams };
+      return { id, address, connections, obstacle: obstacleOf(proxy), ...long };
     }),
-    rehearsal,
+    rehearsal: rehearsal && {
+      ...rehearsal,
+      pauseMs: expectedPauseMs(rehearsal, proxies),
+      ...(outdated ? { outdated } : {}),
+    },
   };
 }
 

@@ -54,7 +54,7 @@ function newEpochSteps(
   current: string,
   details: readonly string[],
 ): Step[] {
-  const names = [...rulesOf(recovery).steps, 'start'];
+  const names = [...new Set<string>([...rulesOf(recovery).steps, 'start'])];
   return names.map((name, at) =>
     name === current
       ? step(name, 'STARTED', [describeStep(name), ...details].join('; '))

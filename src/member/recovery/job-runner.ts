@@ -3,7 +3,7 @@ import { withDeadline } from '../../base/deadline.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Order } from '../../protocol/orders.ts';
-import type { Job, JobResult, JobStatus } from '../../protocol/recovery/jobs.ts';
+import type { Job, JobResult, JobStatus, TrialJob } from '../../protocol/recovery/jobs.ts';
 import type { VolumeState } from '../volume-state.ts';
 import type { JobWatch } from './recovery-disk.ts';
 
@@ -14,7 +14,10 @@ export interface JobWork {
   readDataFile(): AsyncIterable<Uint8Array>;
 }
 
+export type RunTrial = (job: TrialJob, dataDirectory: string, watch: JobWatch) => Promise<never>;
+
 export interface JobContext extends JobWatch {
+  readonly runTrial: RunTrial;
   readonly volume: VolumeState;
   readonly access: Order['access'];
 }
@@ -27,6 +30,7 @@ export interface JobRunnerOptions {
   readonly log: Logger;
   readonly volume: VolumeState;
   readonly loadJobs: () => Promise<JobWork>;
+  readonly runTrial: RunTrial;
   readonly isEtcdDown: () => boolean;
   readonly onChange: () => void;
 }
@@ -143,7 +147,7 @@ export class JobRunner {
   }
 
   async #work(current: CurrentJob, access: Order['access']): Promise<JobResult> {
-    const { clock, volume, loadJobs, isEtcdDown, onChange } = this.#options;
+    const { clock, volume, loadJobs, runTrial, isEtcdDown, onChange } = this.#options;
     const { signal } = current.stop;
     const work = await loadJobs();
     signal.throwIfAborted();
@@ -157,6 +161,6 @@ export class JobRunner {
       publishAtMs = this.#progressAtMs + PROGRESS_MS;
       onChange();
     };
-    return await work.run(current.job, { volume, access, signal, onProgress });
+    return await work.run(current.job, { volume, runTrial, access, signal, onProgress });
   }
 }

@@ -8,8 +8,9 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock, HttpTransport } from '../../base/ports.ts';
 import { type Launch, peerUrlOf } from '../../protocol/launch.ts';
 import type { Members } from '../../protocol/members-port.ts';
+import { TRIAL_ALARM } from '../../protocol/record/move.ts';
 import { downloadDataFile } from '../../protocol/recovery/download.ts';
-import type { DataFile, Job, JobResult } from '../../protocol/recovery/jobs.ts';
+import type { DataFile, Job, JobResult, TrialJob } from '../../protocol/recovery/jobs.ts';
 import type { MemberCredentials } from '../credentials.ts';
 import { setupOf } from '../etcd-command.ts';
 import { RECOVERY_LAYOUT } from '../volume.ts';
@@ -77,6 +78,8 @@ async function runJob(job: Job, run: Run): Promise<JobResult> {
     case 'write-draft':
       await writeDraft(job, run);
       return { kind: job.kind };
+    case 'trial':
+      return await runTrial(job, run);
     case 'examine': {
       const found = await withNewDataFile(
         run,
@@ -183,6 +186,11 @@ async function writeDraft(job: DraftJob, run: Run): Promise<void> {
     ...(firstIndex && { firstIndex }),
     ...(await disk.writeDraft(job)),
   });
+}
+
+async function runTrial(job: TrialJob, run: Run): Promise<never> {
+  await verifyDataFile(run.disk, job.sha256, run);
+  return await run.runTrial(job, await run.disk.writeTrial(job, TRIAL_ALARM), run);
 }
 
 function accessOf({ access }: JobContext): NonNullable<JobContext['access']> {

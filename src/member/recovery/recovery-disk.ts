@@ -1,7 +1,7 @@
 import type { EditableFile } from '../../backup/bolt/file-port.ts';
 import type { JobProgress, SalvageExtent } from '../../backup/recovery/build-ports.ts';
 import type { DiskLog } from '../../backup/recovery/salvage-plan.ts';
-import type { DataDraft, Job } from '../../protocol/recovery/jobs.ts';
+import type { DataDraft, Job, TrialJob } from '../../protocol/recovery/jobs.ts';
 
 export type DraftJob = Extract<Job, { kind: 'write-draft' }>;
 
@@ -27,6 +27,11 @@ export interface RecoveryDisk {
   openFile(): Promise<OpenDataFile | null>;
   /** Moves the data file into a new data directory for this member. `MemberVolume.markDraft` completes the draft. */
   writeDraft(job: DraftJob): Promise<Pick<DataDraft, 'clusterId' | 'memberId'>>;
+  /**
+   * Moves the data file into a data directory that can never become a draft, and returns its path.
+   * @param alarm the member ID of a CORRUPT alarm that the data gets
+   */
+  writeTrial(job: TrialJob, alarm: string): Promise<string>;
   freeBytes(): Promise<number>;
 }
 

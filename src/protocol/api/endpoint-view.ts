@@ -51,6 +51,8 @@ export const endpointViewSchema = z.object({
       clients: z.array(httpUrl).max(OLD_URLS_MAX),
       /** Asks the proxies to hold all requests, for at most `forMs` from when they first see it. */
       hold: z.object({ id: etcdId, forMs: z.number().min(0) }).nullable(),
+      /** Asks each proxy to read from the members, which run the cluster of a rehearsal. */
+      trial: z.object({ id: z.string().regex(/^[\w-]{1,64}$/), hasUsers: z.boolean() }).optional(),
     })
     .optional(),
 });

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { HOUR_MS, SECOND_MS } from '../../base/duration.ts';
-import { PROXIES_MAX, rehearsalSchema } from '../record/move.ts';
+import { HAZARD_NAMES, PROXIES_MAX, rehearsalSchema } from '../record/move.ts';
 
 /** The `move` field of `GET /v1/view`. */
 export const moveViewSchema = z.object({
@@ -16,9 +16,13 @@ export const moveViewSchema = z.object({
       address: z.string(),
       connections: z.number(),
       obstacle: z.string().nullable(),
+      /** The calls that wait on purpose, and the watches and keep-alives. Absent for a proxy of release 0.6. */
+      waitingCalls: z.number().optional(),
+      streams: z.number().optional(),
     }),
   ),
-  rehearsal: rehearsalSchema.nullable(),
+  /** `outdated` says why a cut-over needs another one. */
+  rehearsal: rehearsalSchema.extend({ outdated: z.string().optional() }).nullable(),
 });
 export type PublishedMove = z.infer<typeof moveViewSchema>;
 
@@ -30,5 +34,7 @@ export const cutOverRequestSchema = z.strictObject({
   proxies: z.array(z.string().max(64)).max(PROXIES_MAX),
   maxPauseMs: z.number().min(PAUSE_LIMITS_MS[0]).max(PAUSE_LIMITS_MS[1]),
   allowDirectWrites: z.boolean().default(false),
+  /** The hazards that the operator accepts. */
+  accept: z.array(z.enum(HAZARD_NAMES)).max(HAZARD_NAMES.length).optional(),
 });
 export type CutOverRequest = z.infer<typeof cutOverRequestSchema>;

@@ -44,3 +44,36 @@ export function parseMoveReport(header: string | undefined): MoveReport | null {
     /^(\d{1,9});([0-9a-f]{1,16})?;([a-z-]{1,32})?$/.exec(header ?? '') ?? [];
   return count === undefined ? null : { connections: Number(count), held, obstacle };
 }
+
+/** A header of its own, because a scheduler of release 0.6 ignores a move report with more fields. */
+export const MOVE_DETAILS_HEADER = 'x-etcd-mesos-proxy-rehearsal';
+
+/** A proxy has read from every member of this rehearsal's cluster. */
+export interface TrialRead {
+  readonly id: string;
+  /** The name in its certificate. */
+  readonly user: string | null;
+  /** Whether its clients may do there all that they may in the old cluster. */
+  readonly keepsRights: boolean;
+}
+
+export interface MoveDetails {
+  /** The calls that wait on purpose, as for a lock. */
+  readonly waitingCalls: number;
+  /** The gRPC streams of watches and keep-alives. */
+  readonly streams: number;
+  readonly read: TrialRead | null;
+}
+
+export function encodeMoveDetails({ waitingCalls, streams, read }: MoveDetails): string {
+  const trial = read === null ? [] : [read.id, read.keepsRights ? 'same' : 'fewer', read.user ?? ''];
+  return [waitingCalls, streams, ...trial].join(';');
+}
+
+export function parseMoveDetails(header: string | undefined): MoveDetails | undefined {
+  const [, calls, streams, id, rights, user = null] =
+    /^(\d{1,9});(\d{1,9})(?:;([\w-]{1,64});(same|fewer);([\w.@:-]{1,64})?)?$/.exec(header ?? '') ?? [];
+  if (calls === undefined) return undefined;
+  const read = id === undefined ? null : { id, user, keepsRights: rights === 'same' };
+  return { waitingCalls: Number(calls), streams: Number(streams), read };
+}

@@ -15,6 +15,9 @@ const ID_DIGITS = 16;
 export const newAlarmId = (freshId: string): string =>
   (ALARM_PREFIX + freshId.replaceAll('-', '')).slice(0, ID_DIGITS);
 
+/** The data of a rehearsal's cluster has this alarm, so etcd itself refuses every write (rule M8). */
+export const TRIAL_ALARM = ALARM_PREFIX.padEnd(ID_DIGITS, '0');
+
 /** Whether some scheduler has raised the alarm for a move. */
 export const isMoveAlarm = (memberId: string): boolean =>
   memberId.length === ID_DIGITS && memberId.startsWith(ALARM_PREFIX);
@@ -35,6 +38,34 @@ export const hashedSchema = z.strictObject({
   hash: z.number().int(),
 });
 
+export const HAZARD_NAMES = [
+  'v2-keys',
+  'large-values',
+  'little-room',
+  'proxy-users',
+  'indirect-addresses',
+] as const;
+
+/** What would lose data or lock clients out. A later release may have other names. */
+const hazardSchema = z.object({ name: z.string(), message: z.string() });
+export type Hazard = z.infer<typeof hazardSchema>;
+
+/** What the old cluster's voters have answered. */
+const surveySchema = z.strictObject({
+  voters: z.number().int(),
+  /** The URLs of those that have the data to be moved, one for each. */
+  agreeing: z.array(z.string()),
+  differing: z.array(z.strictObject({ id: etcdId, name: z.string() })),
+  /** The keys of the v2 API. `off` means that no member serves it. */
+  v2: z.enum(['off', 'none', 'some', 'unreadable']),
+  /** Whether one of the given addresses is a member's own. */
+  isDirect: z.boolean(),
+  hasElections: z.boolean(),
+  /** How long this takes if all members hash at once. */
+  tookMs: z.number().min(0),
+});
+export type OldSurvey = z.infer<typeof surveySchema>;
+
 const cutOverSchema = z.strictObject({
   /** The member ID of this try's alarm. It also names the hold of the proxies. */
   alarm: etcdId,
@@ -42,6 +73,8 @@ const cutOverSchema = z.strictObject({
   /** The proxies that the operator was shown. */
   proxies: z.array(z.string()).max(PROXIES_MAX),
   allowsDirectWrites: z.boolean(),
+  /** The names of the hazards that the operator has accepted. Kept until the commit. */
+  accepted: z.array(z.string()).optional(),
   /** Stored before the alarm is raised (rule M1). */
   isRaised: z.boolean(),
   /** The old cluster's hash under the alarm. */
@@ -59,6 +92,23 @@ export const rehearsalSchema = z.object({
   leases: leaseCountsSchema,
   /** Whether the data has the leases by which Kubernetes elects its controllers. */
   hasElections: z.boolean(),
+  /** Absent in a rehearsal of release 0.6, which started no etcd. */
+  found: z
+    .object({
+      /** Stands for the seats and options that were tried. */
+      setup: z.string(),
+      /** `false` if a supervisor was too old to run the new cluster. */
+      hasRun: z.boolean(),
+      /** Whether the old cluster has ever been compacted. A quiet watch may then be unable to resume. */
+      isCompacted: z.boolean(),
+      largestBytes: z.number().optional(),
+      requestBytesMax: z.number(),
+      quotaBytes: z.number(),
+      hazards: z.array(hazardSchema),
+      warnings: z.array(z.string()),
+      untested: z.array(z.string()),
+    })
+    .optional(),
 });
 export type Rehearsal = z.infer<typeof rehearsalSchema>;
 
@@ -79,7 +129,9 @@ export const moveSchema = z.strictObject({
   alarms: z.array(etcdId).max(ALARMS_MAX),
   /** Set from the operator's command on. After an abort, it is kept until the alarm is known to be lifted. */
   cutOver: cutOverSchema.nullable(),
-  /** The latest one that has passed. */
+  /** The latest one, unless it has failed or still runs. */
   rehearsal: rehearsalSchema.nullable(),
+  /** The latest one. After the commit it is kept only if a member differs, whose revision then means nothing. */
+  survey: surveySchema.optional(),
 });
 export type Move = z.infer<typeof moveSchema>;

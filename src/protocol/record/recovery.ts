@@ -89,12 +89,12 @@ export type PlaceName = z.infer<typeof placeSchema>;
  * data before it is replaced.
  */
 export const RECOVERY_STEPS = ['read-logs', 'archive-disks', 'build', 'fetch', 'write-drafts'] as const;
-const STEPS = [...RECOVERY_STEPS, 'hold', 'quiet', 'fence', 'compare'] as const;
-/** Includes the steps that only a move has. */
+const STEPS = [...RECOVERY_STEPS, 'hold', 'quiet', 'fence', 'compare', 'start'] as const;
+/** Includes the steps that only a move has. `start` is a step of its rehearsal, and follows the steps of any other. */
 export type RecoveryStep = (typeof STEPS)[number];
 
 const stepTimesSchema = z
-  .array(z.strictObject({ step: z.enum(['detect', ...STEPS, 'start']), tookMs: z.number().min(0) }))
+  .array(z.strictObject({ step: z.enum(['detect', ...STEPS]), tookMs: z.number().min(0) }))
   .max(8);
 
 /** What is known about one member of the old cluster. */
@@ -146,7 +146,7 @@ export const recoverySchema = z.strictObject({
   token: z.string().min(1),
   step: z.enum(STEPS),
   stepStartedAtMs: wallMs,
-  /** The time spent waiting for more members to get the data file. */
+  /** The time spent waiting for more members to get the data file, or for the proxies in a rehearsal. */
   waitedMs: z.number().min(0),
   /** How long a member or a job has been stalled during the current step. */
   stalledMs: z.number().min(0),

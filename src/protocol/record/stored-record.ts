@@ -152,6 +152,7 @@ function from9(old: Fields): Fields {
 }
 
 function needsSchema10(record: ClusterRecord): boolean {
+  if ((record.move?.survey ?? record.move?.cutOver?.accepted) !== undefined) return true;
   // Earlier releases would forget the revocations of an abandoned CA.
   if (record.tls?.abandoned !== undefined) return true;
   // Earlier releases would destroy an outvoted volume.

@@ -42,6 +42,11 @@ const sourceSchema = z.discriminatedUnion('kind', [
 ]);
 export type BuildSource = z.infer<typeof sourceSchema>;
 
+const foundersSchema = z
+  .array(z.object({ name: slotName, peerUrl: url }))
+  .min(1)
+  .max(16);
+
 export const jobSchema = z.discriminatedUnion('kind', [
   /** Stop etcd and find the end of its write-ahead log. etcd stays stopped until it is ordered to start. */
   z.object({ kind: z.literal('read-log') }),
@@ -59,17 +64,28 @@ export const jobSchema = z.discriminatedUnion('kind', [
     epoch: epochNumber,
     attempt: z.number().int().min(1),
     token: z.string().min(1),
-    members: z
-      .array(z.object({ name: slotName, peerUrl: url }))
-      .min(1)
-      .max(16),
+    members: foundersSchema,
     /** The Raft index at which the log begins. Default, and with an older supervisor: the number of members. */
     firstIndex: z.number().int().min(1).optional(),
+  }),
+  /**
+   * Run etcd on the data file, with an alarm that refuses all writes, until the job is aborted (rule M8). It leaves no
+   * draft. Its progress is {@link TRIAL_SERVES} once etcd has a quorum.
+   */
+  z.object({
+    kind: z.literal('trial'),
+    sha256: sha256Text,
+    sizeBytes: z.number().int().min(0),
+    token: z.string().min(1),
+    members: foundersSchema,
   }),
   /** Salvage the disk of an earlier epoch into a snapshot file, and list the changes after the given revision. */
   z.object({ kind: z.literal('examine'), afterRevision: uint64Text }),
 ]);
 export type Job = z.infer<typeof jobSchema>;
+export type TrialJob = Extract<Job, { kind: 'trial' }>;
+
+export const TRIAL_SERVES = 'serving reads';
 
 export const logReadingSchema = z.object({
   /** The last entry in the intact part of the log or in the database, or `null` if neither is usable. */
@@ -94,6 +110,8 @@ const originSchema = z.object({
   compactRevision: uint64Text,
   authRevision: uint64Text,
   leases: leaseCountsSchema,
+  /** The largest stored revision of a key, which is about the size of its request. Absent before release 0.7. */
+  largestBytes: z.number().int().optional(),
 });
 
 export const dataFileSchema = z.object({
@@ -190,6 +208,8 @@ export const recoveryStatusSchema = z.object({
   newestMinor: z.number().int().optional(),
   /** The latest format of the archive that this supervisor can read. If absent, that is 1. */
   archiveFormat: z.number().int().optional(),
+  /** Set if this supervisor has the job `trial`. */
+  runsTrials: z.literal(true).optional(),
 });
 export type RecoveryStatus = z.infer<typeof recoveryStatusSchema>;
 
@@ -204,4 +224,5 @@ export const NO_RECOVERY_WORK: RecoveryStatus = {
   quorumAgeMs: null,
   newestMinor: NEWEST_MINOR,
   archiveFormat: NEWEST_ARCHIVE_FORMAT,
+  runsTrials: true,
 };

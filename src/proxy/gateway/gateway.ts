@@ -53,6 +53,8 @@ const ETCD_TIMEOUT_MS = 7_000;
 const ANSWER_MS_MAX = 250;
 /** etcd would have timed out a write of this age. The request waits on purpose, as for a lock, and is never ended. */
 const LONG_CALL_MS = 10_000;
+/** A rehearsal expects that a call of this age will outlast the hold. */
+const WAITING_MS = 2_000;
 
 /** A client that has no member yet. */
 interface Client {
@@ -141,6 +143,16 @@ export class Gateway {
   }
 
   /** Whether a client speaks TLS itself. It cannot be asked to reconnect, and it trusts only one cluster's CA. */
+  /** Counts what a cut-over would have to end. */
+  longRequests(): { readonly waitingCalls: number; readonly streams: number } {
+    const beforeMs = this.#options.clock.monotonicMs() - WAITING_MS;
+    const all = this.#links().map(({ requests }) => requests.countLong(beforeMs));
+    return {
+      waitingCalls: all.reduce((sum, { waitingCalls }) => sum + waitingCalls, 0),
+      streams: all.reduce((sum, { streams }) => sum + streams, 0),
+    };
+  }
+
   hasOpaqueClient(): boolean {
     return this.#links().some(({ isOpaque }) => isOpaque);
   }

@@ -72,6 +72,16 @@ export class OpenRequests {
     return [...this.#streams.values()].some(({ isSuspect }) => isSuspect);
   }
 
+  /** Counts the calls that have waited since `beforeMs`, and the watches and keep-alives. */
+  countLong(beforeMs: number): { readonly waitingCalls: number; readonly streams: number } {
+    const calls = [...this.#streams.values()].filter(isCall);
+    // A call that has had its first answer and goes on, such as observing an election, delays a drain too.
+    const waiting = calls.filter(({ sentAtMs, hasResponseHeaders }) =>
+      sentAtMs === null ? hasResponseHeaders : sentAtMs <= beforeMs,
+    );
+    return { waitingCalls: waiting.length, streams: this.#streams.size - calls.length };
+  }
+
   get hasCalls(): boolean {
     return [...this.#streams.values()].some(isCall);
   }

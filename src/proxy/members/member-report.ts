@@ -2,6 +2,7 @@ import { readBody } from '../../base/body.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { withTls } from '../../base/http-address.ts';
 import type { Clock, HttpTransport } from '../../base/ports.ts';
+import type { Right } from '../../base/rights.ts';
 import type { MemberStatus, Probe } from '../../protocol/member-status.ts';
 import { type Members, MembersError, type StatusWait } from '../../protocol/members-port.ts';
 import { alarmsIn, isMoveAlarm } from '../../protocol/record/move.ts';
@@ -62,6 +63,7 @@ interface Etcd {
   status(signal: AbortSignal): Promise<EtcdStatus & { readonly errors: readonly string[] }>;
   /** Also resolves if etcd has confirmed the quorum, and then refuses the caller's user. */
   confirmQuorum(signal: AbortSignal): Promise<unknown>;
+  rightsOf(user: string, signal: AbortSignal): Promise<readonly Right[]>;
   close(): void;
 }
 

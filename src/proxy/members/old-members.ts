@@ -10,6 +10,8 @@ import { isHolding, type Routing, stateOf } from './routing.ts';
 /** The way to the old cluster of a move, with that cluster's own credentials. */
 export interface OldMembers extends Pick<AskPorts, 'openEtcd' | 'etcdHttp'> {
   readonly urls: readonly string[];
+  /** The name in the client certificate, which etcd takes for the user. */
+  readonly user: string | null;
   readonly accessTo: (url: string) => Access;
 }
 

@@ -1,3 +1,4 @@
+import { SECOND_MS } from '../../base/duration.ts';
 import type { CutOverRequest } from '../../protocol/api/move.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { ALARMS_MAX, type Move, newAlarmId } from '../../protocol/record/move.ts';
@@ -15,9 +16,11 @@ import {
 import type { Draft, Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { cancelRecovery, openRecovery } from '../recovery/lifecycle.ts';
+import { objectionToHazards } from '../recovery/move-hazards.ts';
 import { obstacleOf } from '../recovery/move-steps.ts';
 import { candidatesOf } from '../recovery/new-seats.ts';
 import { latestAnswer, objectionToOld } from '../recovery/old-etcd.ts';
+import { expectedPauseMs, objectionToRehearsal } from '../recovery/rehearsal.ts';
 import { isDelivered } from '../tls/certificates.ts';
 
 export type MoveCommand = { readonly kind: 'move-in'; readonly by: string } & (
@@ -66,16 +69,48 @@ function begin(pass: Pass, move: Draft<Move>, command: MoveCommand): CommandAnsw
   const isRehearsal = command.verb !== 'cut-over';
   const objection = objectionToTry(pass, move) ?? (isRehearsal ? null : objectionToProxies(pass, command));
   if (objection !== null) return refused(objection, 'Nothing was changed. See etcd-mesos status.');
-  if (!isRehearsal && move.rehearsal === null)
-    return refused('no rehearsal has passed', 'Run etcd-mesos move-in rehearse.');
+  const refusal = isRehearsal ? null : refusalByRehearsal(pass, move, command);
+  if (refusal !== null) return refusal;
   const { id } = openRecovery(pass, [], { kind: isRehearsal ? 'move-rehearsal' : 'move-in', by: command.by });
   move.generation = record.generation;
-  if (isRehearsal) return { ...done('the rehearsal has begun; it only reads the old cluster'), recovery: id };
+  if (isRehearsal) {
+    // If this one fails, an earlier one proves nothing any more.
+    move.rehearsal = null;
+    return { ...done('the rehearsal has begun; it only reads the old cluster'), recovery: id };
+  }
   const { proxies, maxPauseMs: pauseMsMax, allowDirectWrites: allowsDirectWrites } = command;
   const alarm = newAlarmId(seen.freshId);
   move.alarms = [...move.alarms, alarm].slice(-ALARMS_MAX);
-  move.cutOver = { alarm, pauseMsMax, proxies, allowsDirectWrites, isRaised: false };
+  move.cutOver = {
+    alarm,
+    pauseMsMax,
+    proxies,
+    allowsDirectWrites,
+    isRaised: false,
+    accepted: command.accept ?? [],
+  };
   return { ...done('the cut-over has begun'), recovery: id };
+}
+
+/** Rule M8. */
+function refusalByRehearsal(
+  pass: Pass,
+  move: Move,
+  { accept = [], maxPauseMs }: CutOverRequest,
+): CommandAnswer | null {
+  const { rehearsal } = move;
+  const again = 'Run etcd-mesos move-in rehearse.';
+  if (rehearsal === null) return refused('no rehearsal has passed', again);
+  const outdated = objectionToRehearsal(pass, rehearsal);
+  if (outdated !== null) return refused(outdated, again);
+  const hazards = objectionToHazards(rehearsal.found?.hazards ?? [], accept);
+  if (hazards !== null) return refused(hazards, 'Nothing was changed. After a change, rehearse again.');
+  const pauseMs = expectedPauseMs(rehearsal, pass.seen.recovery.proxies);
+  if (pauseMs <= maxPauseMs) return null;
+  return refused(
+    `the expected pause of ${(pauseMs / SECOND_MS).toFixed(1)}s is longer than --max-pause`,
+    'Nothing was changed. Raise --max-pause, or rehearse again while the hosts are quiet.',
+  );
 }
 
 function objectionToTry(pass: Pass, { clusterId }: Move): Objection {

@@ -49,6 +49,7 @@ const REASONS: Readonly<Record<Job['kind'], string>> = {
   build: 'build the data file for a recovery',
   fetch: 'all members of the new epoch need the same data file',
   'write-draft': 'prepare the data directory of the new epoch',
+  trial: 'a rehearsal runs the new cluster, and discards it',
   examine: 'find out whether the disk holds writes that were not recovered',
 };
 

@@ -2,9 +2,11 @@ import { formatDuration } from '../../base/duration.ts';
 import { isUninstalling } from '../../protocol/record/cluster-record.ts';
 import { type CutOver, isMoveAlarm, type Move } from '../../protocol/record/move.ts';
 import { type MoveTry, stageOf } from '../../protocol/record/move-stage.ts';
+import { isMemoryKill } from '../members/memory-kills.ts';
 import { block, type Draft, type Facts, freshStatus, nameOf, order, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { rulesOf } from '../recovery-kinds.ts';
+import { PROBLEM_LENGTH_MAX } from './jobs.ts';
 import { cancelRecovery, tookMsOf } from './lifecycle.ts';
 import { retireOutdatedSeats } from './new-seats.ts';
 import { breachOf, currentAnswer, HOW_TO_LIFT, latestAnswer, objectionToOld, requestOf } from './old-etcd.ts';
@@ -75,7 +77,9 @@ function followTry(pass: Pass, move: Draft<Move>, stage: MoveTry): Course {
   const answer = currentAnswer(pass, move);
   const old = answer?.state ?? null;
   if (stage.kind === 'cutting-over' && old?.hashed !== undefined) stage.cutOver.hashed = old.hashed;
-  const reason = answer?.problem ?? whyAbort(pass, move, stage) ?? (old && whyOldAborts(old, stage));
+  if (old?.survey !== undefined) move.survey = old.survey;
+  const reason =
+    answer?.problem ?? old?.disagreement ?? whyAbort(pass, move, stage) ?? (old && whyOldAborts(old, stage));
   if (reason === null) return 'continue';
   cancelRecovery(pass, stage.recovery, reason);
   return awaitLift(pass, move);
@@ -109,7 +113,9 @@ function whyAbort(pass: Pass, { generation }: Move, stage: MoveTry): Objection {
   if (recovery.attempt > rulesOf(recovery).attemptsMax)
     return recovery.rejected[0]?.problem ?? 'a member has lost the data';
   for (const seat of record.seats) {
-    if (seat.taskEnd !== null || seat.lost !== null) return `${nameOf(seat)} has failed`;
+    if (isMemoryKill(seat.taskEnd)) return `${nameOf(seat)} was killed, because it needs more memory (--mem)`;
+    const end = seat.taskEnd ?? seat.lost;
+    if (end !== null) return `${nameOf(seat)} has failed: ${end.message}`.slice(0, PROBLEM_LENGTH_MAX);
     const job = freshStatus(pass, seat)?.recovery?.job;
     if (job?.id.startsWith(`${recovery.id}/`) && job.problem !== null)
       return `${nameOf(seat)}: ${job.problem}`;

@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { countOf } from '../../base/quantities.ts';
-import type { CutOver } from '../../protocol/record/move.ts';
+import type { CutOver, Move, OldSurvey } from '../../protocol/record/move.ts';
 import { stageOf } from '../../protocol/record/move-stage.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
@@ -8,9 +8,11 @@ import type { Draft, Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import type { StepOutcome } from '../recovery-kinds.ts';
 import type { MemberFate } from './fates.ts';
-import { tookMsOf } from './lifecycle.ts';
+import { hazardsOf, objectionToHazards } from './move-hazards.ts';
 import { writeDrafts } from './new-data.ts';
 import { breachOf, currentAnswer } from './old-etcd.ts';
+import { hasMajority, remarksOn, SILENT_ON_USERS } from './old-votes.ts';
+import { objectionToData, objectionToRehearsal } from './rehearsal.ts';
 import type { MovingProxy, OldState } from './requests.ts';
 import { cancelled, recovering } from './situation.ts';
 
@@ -18,9 +20,6 @@ import { cancelled, recovering } from './situation.ts';
 
 /** How long the old revision must stand still before the fence (rule M2). */
 const QUIET_MS = 500;
-/** What a cut-over takes beyond its rehearsal: the hold, the quiet, the fence, and the start of etcd on the data. */
-const FIXED_MS = 2_100;
-const START_BYTES_PER_MS = 300_000;
 
 const PROXY_OBSTACLES: Readonly<Record<string, string>> = {
   'own-tls': 'has a client that speaks TLS itself',
@@ -31,11 +30,11 @@ export function obstacleOf({ address, obstacle }: MovingProxy): Objection {
   return obstacle === null ? null : `the proxy on ${address} ${PROXY_OBSTACLES[obstacle] ?? 'is not ready'}`;
 }
 
-function partsOf(pass: Pass): { cutOver: Draft<CutOver>; old: OldState | null } {
+function partsOf(pass: Pass): { move: Draft<Move>; cutOver: Draft<CutOver>; old: OldState | null } {
   const { move, recovery } = pass.record;
   const stage = move && stageOf(move, recovery);
   assert(move !== undefined && stage?.kind === 'cutting-over', 'a cut-over is stored with its recovery');
-  return { cutOver: stage.cutOver, old: currentAnswer(pass, move)?.state ?? null };
+  return { move, cutOver: stage.cutOver, old: currentAnswer(pass, move)?.state ?? null };
 }
 
 export function holdRequests(pass: Pass): StepOutcome {
@@ -50,7 +49,10 @@ export function holdRequests(pass: Pass): StepOutcome {
 }
 
 export function awaitQuiet(pass: Pass): StepOutcome {
-  const { cutOver, old } = partsOf(pass);
+  const { move, cutOver, old } = partsOf(pass);
+  // A proxy may have started since the command.
+  const objection = move.rehearsal && objectionToRehearsal(pass, move.rehearsal);
+  if (objection !== null) return cancelled(objection);
   if (!cutOver.allowsDirectWrites) {
     if (old !== null && old.revision !== old.first.revision)
       return cancelled(
@@ -67,45 +69,53 @@ export function awaitFence(pass: Pass): StepOutcome {
   return old?.alarms.includes(cutOver.alarm) === true ? 'done' : recovering('raising the alarm');
 }
 
-/** The commit point of a move (rule M3), and the end of a rehearsal. */
-export function compareAndCommit(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepOutcome {
-  const { move, size } = pass.record;
-  const { file, founders } = recovery;
-  assert(move !== undefined && file !== null, 'a move compares the file that it has built');
-  const old = currentAnswer(pass, move)?.state;
+/** A rehearsal compares the old members with each other. A cut-over compares its file with them, and commits. */
+export function compareWithOld(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepOutcome {
+  const { move } = pass.record;
+  assert(move !== undefined, 'only a move has an old cluster');
+  if (stageOf(move, recovery).kind === 'cutting-over') return commit(pass, recovery, fates);
+  return currentAnswer(pass, move)?.state?.survey === undefined
+    ? recovering('comparing the old members')
+    : 'done';
+}
+
+/** The commit point of a move (rule M3). */
+function commit(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepOutcome {
+  const { move, cutOver, old } = partsOf(pass);
+  const { file } = recovery;
+  const { survey } = move;
   if (old?.users === undefined) return recovering('asking the old cluster once more');
-  if (file.origin === undefined) return cancelled('the members’ supervisor is too old for a move');
-  if (old.users === null) return cancelled('the old cluster does not tell whether its users have changed');
-  if (founders.length < size) return cancelled(`only ${founders.length} of ${size} members have the data`);
-  if (file.authentication && pass.record.tls === undefined && pass.spec.hasPassword !== true)
-    return cancelled('the data has authentication, so the new cluster needs TLS or --etcd-password-file');
-  if (stageOf(move, recovery).kind === 'rehearsing') {
-    const pauseMs = tookMsOf(pass, recovery) + FIXED_MS + file.sizeBytes / START_BYTES_PER_MS;
-    const found = {
-      sizeBytes: file.sizeBytes,
-      leases: file.origin.leases,
-      hasElections: old.hasElections === true,
-    };
-    move.rehearsal = { id: recovery.id, atMs: pass.seen.wallMs, pauseMs: Math.round(pauseMs), ...found };
-    pass.record.recovery = null;
-    return recovering('the rehearsal has passed');
-  }
-  const difference = differenceOf(file, partsOf(pass).cutOver, old);
-  if (difference !== null) return cancelled(difference);
-  file.provenRevision = file.revision;
+  assert(file !== null && survey !== undefined, 'the users are read after the build and the survey');
+  // The data may have changed since the rehearsal.
+  const hazards = hazardsOf({ ...survey, ...file.origin, sizeBytes: file.sizeBytes }, pass.spec.etcd);
+  const objection =
+    objectionToData(pass, recovery, file) ??
+    differenceOf(file, cutOver, old, survey) ??
+    objectionToHazards(hazards, cutOver.accepted ?? []);
+  if (objection !== null) return cancelled(objection);
+  if (hasMajority(survey)) file.provenRevision = file.revision;
   const outcome = writeDrafts(pass, recovery, fates);
-  if (pass.record.epoch.phase === 'formed') move.state = 'committed';
+  if (pass.record.epoch.phase !== 'formed') return outcome;
+  move.state = 'committed';
+  delete cutOver.accepted;
+  if (survey.differing.length === 0) delete move.survey;
   return outcome;
 }
 
-function differenceOf(file: DataFile, { alarm, hashed }: CutOver, old: OldState): Objection {
+function differenceOf(
+  file: DataFile,
+  { alarm, hashed }: CutOver,
+  old: OldState,
+  survey: OldSurvey,
+): Objection {
   const { origin, revision, authentication } = file;
   if (origin?.alarms.includes(alarm) !== true) return 'the snapshot was not taken under the alarm';
   const breach = breachOf(old, alarm, revision);
   if (breach !== null) return breach;
   const isSame = hashed?.revision === revision && hashed.compactRevision === origin.compactRevision;
   if (!isSame || hashed.hash !== origin.hash)
-    return 'the snapshot’s hash differs from the old cluster’s. Compare its members with etcdctl endpoint hashkv';
+    return ['the snapshot’s hash differs from the old cluster’s', ...remarksOn(survey)].join('; ');
+  if (old.users === null) return SILENT_ON_USERS;
   const hasSameUsers = old.users?.revision === origin.authRevision && old.users.isEnabled === authentication;
   return hasSameUsers ? null : 'the users of the old cluster have changed since the snapshot';
 }

@@ -39,9 +39,9 @@ export function replaceOutdatedSeats(pass: Pass, recovery: Recovery): void {
 }
 
 /**
- * Before the first start, retires the seats that differ from the configured version or etcd options, and returns whether
- * there were any. The operator may have changed those because the data needs a newer etcd or a higher quota, and no update
- * can run yet.
+ * Before the first start, retires the seats that differ from the configured version or etcd options or have less memory,
+ * and returns whether there were any. The operator may have changed those because the data needs it, and no update can run
+ * yet.
  */
 export function retireOutdatedSeats(pass: Pass): boolean {
   const { spec, record } = pass;
@@ -51,7 +51,10 @@ export function retireOutdatedSeats(pass: Pass): boolean {
   };
   // Replace all seats at once, because a new seat takes its version from the others.
   if (!record.seats.every(isBlank)) return false;
-  const outdated = record.seats.filter(({ pinned }) => !isSamePinned(pinned, spec));
+  const outdated = record.seats.filter(
+    ({ pinned, resources }) =>
+      !isSamePinned(pinned, spec) || resources.memMb < Math.floor(spec.resources.memMb),
+  );
   for (const seat of outdated) retire(pass, seat, 'the configuration has changed before the first start');
   return outdated.length > 0;
 }

@@ -39,9 +39,10 @@ function requestOfTry(stage: MoveTry): OldEtcdRequest {
     const { fence, cutOver } = stage;
     if (fence === 'rising') return { id, isUrgent, raise: cutOver.alarm };
     if (fence === 'up' && cutOver.hashed === undefined)
-      return { id: `${recovery.id}/hash`, isUrgent, reads: 'hash' };
+      return { id: `${recovery.id}/hash`, isUrgent, reads: 'survey' };
   }
-  return recovery.step === 'compare' ? { id, isUrgent, reads: 'users' } : { id, isUrgent };
+  if (recovery.step !== 'compare') return { id, isUrgent };
+  return { id, isUrgent, reads: stage.kind === 'rehearsing' ? 'survey' : 'users' };
 }
 
 /** The last try's alarm is lifted even if nobody has seen it, because it may be on its way through the log. */

@@ -9,7 +9,7 @@ import { rulesOf, type StepOutcome, stalled } from '../recovery-kinds.ts';
 import { tlsObstacle } from '../tls/archived-state.ts';
 import { fatesOf, type MemberFate } from './fates.ts';
 import { cancelRecovery, countStall, enterStep } from './lifecycle.ts';
-import { awaitFence, awaitQuiet, compareAndCommit, holdRequests } from './move-steps.ts';
+import { awaitFence, awaitQuiet, compareWithOld, holdRequests } from './move-steps.ts';
 import { buildFile, fetchFile, writeDrafts } from './new-data.ts';
 import { replaceOutdatedSeats, replaceUnusableSeats } from './new-seats.ts';
 import { archiveDisks, readLogs } from './old-data.ts';
@@ -17,6 +17,7 @@ import { describeEarlierDisks } from './old-sources.ts';
 import { hasConfirmedQuorum, requestPowerChecks, trackOutage } from './outage.ts';
 import { considerRecovery, PAUSED, unknownMemberOf } from './policy.ts';
 import { followPlaces } from './read-place.ts';
+import { runTrial } from './rehearsal.ts';
 import { cancelled, publishSituation, recovering } from './situation.ts';
 
 /** Detects a lost quorum and advances the recovery. See docs/contributing/spec/recovery.md. */
@@ -103,7 +104,8 @@ const STEPS: Readonly<Record<RecoveryStep, Step>> = {
   hold: holdRequests,
   quiet: awaitQuiet,
   fence: awaitFence,
-  compare: compareAndCommit,
+  compare: compareWithOld,
+  start: runTrial,
 };
 
 /** The archive is a source, and also shows whether another scheduler has started a later epoch (invariant S6). */

@@ -3,6 +3,7 @@ import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { describeSeatless, seatlessVotersOf } from '../cluster/voters.ts';
 import { nameOf, type Pass } from '../pass.ts';
+import { remarksOn } from './old-votes.ts';
 import { isSourceCorrupt, rankedDisks, sourceSeatOf } from './sources.ts';
 import { mayLoseOlderUsers } from './write-loss.ts';
 
@@ -31,10 +32,7 @@ export function describePoint({ epoch, target, full }: ArchivePoint): string {
 function describeSource(pass: Pass, recovery: Recovery): string {
   const { kind, point, choice, by } = recovery;
   if (kind === 'initial-snapshot') return 'the cluster was created from --initial-snapshot';
-  if (kind === 'move-in') {
-    const { clusterId, cutOver } = pass.record.move ?? {};
-    return `the old cluster ${clusterId} was fenced by the alarm ${cutOver?.alarm}, and had the same revision, hash and users`;
-  }
+  if (kind === 'move-in') return describeMove(pass);
   if (point !== null) return `${by} requested a restore to ${describePoint(point)}`;
   const builder = seatsOf(pass.record).find(({ id }) => id === recovery.builder?.seat);
   if (builder !== undefined && recovery.builder?.earlierEpoch !== undefined)
@@ -47,4 +45,15 @@ function describeSource(pass: Pass, recovery: Recovery): string {
   }
   const why = disks.length === 1 ? 'the only log that could be read' : 'the most advanced usable log';
   return `the disk of ${nameOf(disk)} was used, because it had ${why} (term ${disk.last.term}, index ${disk.last.index})`;
+}
+
+function describeMove({ record }: Pass): string {
+  const { clusterId, cutOver, survey } = record.move ?? {};
+  const accepted = cutOver?.accepted ?? [];
+  return [
+    `the old cluster ${clusterId} was fenced by the alarm ${cutOver?.alarm}, and had the same revision, hash and users`,
+    ...(survey === undefined ? [] : remarksOn(survey)),
+    ...(survey?.v2 === 'some' ? ['the keys of the v2 API were left behind'] : []),
+    ...(accepted.length > 0 ? [`the operator has accepted ${accepted.join(', ')}`] : []),
+  ].join('; ');
 }

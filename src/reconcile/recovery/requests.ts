@@ -1,5 +1,5 @@
-import type { MoveReport } from '../../protocol/api/proxy-report.ts';
-import type { CutOver } from '../../protocol/record/move.ts';
+import type { MoveDetails, MoveReport } from '../../protocol/api/proxy-report.ts';
+import type { CutOver, OldSurvey } from '../../protocol/record/move.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import type { Survey } from '../places/sight.ts';
@@ -32,7 +32,7 @@ export interface OldEtcdRequest {
   /** The member IDs of CORRUPT alarms. */
   readonly raise?: string;
   readonly lift?: readonly string[];
-  readonly reads?: 'hash' | 'users';
+  readonly reads?: 'survey' | 'users';
 }
 
 export interface OldAnswer extends OldEtcdRequest {
@@ -56,13 +56,17 @@ export interface OldState extends Pick<CutOver, 'hashed'> {
   readonly first: { readonly revision: string; readonly ageMs: number };
   /** `null` if etcd does not tell. */
   readonly users?: { readonly isEnabled: boolean; readonly revision: string } | null;
-  readonly hasElections?: boolean;
+  /** A survey comes with the hash that the voters vouch for, or else with why they vouch for none. */
+  readonly survey?: OldSurvey;
+  readonly disagreement?: string | undefined;
 }
 
 /** A proxy that has just said that it follows the old cluster. */
 export interface MovingProxy extends MoveReport {
   readonly id: string;
   readonly address: string;
+  /** Absent for a proxy of release 0.6. */
+  readonly details?: MoveDetails | undefined;
 }
 
 export const NO_REQUESTS: RecoveryRequests = {

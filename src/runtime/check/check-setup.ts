@@ -1,26 +1,21 @@
 import { access, constants } from 'node:fs/promises';
 import { withDeadline } from '../../base/deadline.ts';
-import { reachOld } from '../../framework/recovery/old-etcd.ts';
 import { memorySharesOf } from '../../framework/tasks/member-task.ts';
-import { judgeVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
+import { type EtcdVersion, judgeVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
 import { formatSize } from '../../protocol/options/option-kinds.ts';
 import { mistakesOf } from '../../protocol/options/option-mistakes.ts';
 import { warningsOf } from '../../protocol/options/option-warnings.ts';
 import type { OptionKey, SchedulerOptions } from '../../protocol/options/options.ts';
-import { alarmsIn } from '../../protocol/record/move.ts';
-import { objectionToOld } from '../../reconcile/recovery/old-etcd.ts';
 import { diskWarningsOf, observeBackupDisks } from '../archive/backup-disks.ts';
 import { readManifest } from '../artifact/manifest.ts';
 import { findEtcdFor } from '../artifact/member-artifact.ts';
-import { openOldEtcd } from '../http/old-etcd.ts';
-import { createLogger } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
-import { openPasswordFile } from '../password/password-file.ts';
 import { checkGivenCa } from './check-authority.ts';
 import { checkFiles } from './check-files.ts';
 import { type CheckLine, failureOf, type Judged, judged, type SetupCheck } from './check-line.ts';
 import { judgeMaster, judgePermissions, readMesos } from './check-master.ts';
+import { checkOldCluster } from './check-old-cluster.ts';
 import { judgeRoom } from './check-room.ts';
 import { checkPlace, judgeState, readRecord } from './check-storage.ts';
 
@@ -50,7 +45,11 @@ export async function checkSetup(
   const unseen = () => [judged('unknown', 'not observed, because the master could not be asked')];
   const state = record.then((stored) => [judgeState(options, stored)]);
   const stateOptions = options.zkState === null ? '--state-dir' : '--zk-framework-persist and --zk-auth-file';
-  const etcd = bounded(() => checkEtcd(options));
+  const etcd = bounded(() => findMembersEtcd(options));
+  const version = etcd.then(
+    (found) => found.version,
+    () => null,
+  );
   const topics = await Promise.all([
     about('options', 'the options', Promise.resolve(judgeOptions(options))),
     about(
@@ -58,11 +57,11 @@ export async function checkSetup(
       '--tls-ca-certificate-file',
       bounded(() => checkGivenCa(options, record)),
     ),
-    about('etcd', '--etcd-binary or --artifact-file', etcd),
+    about('etcd', '--etcd-binary or --artifact-file', etcd.then(judgeEtcd)),
     about(
       'options',
       '--move-from and its files',
-      bounded((within) => checkOldCluster(options, within)),
+      bounded(async (within) => checkOldCluster(options, { version: await version, fileKeys }, within)),
     ),
     about('master', '--master, and that the masters run', mesos.then(judgeMaster)),
     about('permissions', '--principal', mesos.then(judgePermissions, unseen)),
@@ -120,28 +119,24 @@ function judgeOptions(options: SchedulerOptions): readonly Judged[] {
   ];
 }
 
-async function checkOldCluster(options: SchedulerOptions, signal: AbortSignal): Promise<readonly Judged[]> {
-  const [{ moveFrom: from, etcdPasswordFile }, clock] = [options, createSystemClock()];
-  if (from === null) return [];
-  const password = await openPasswordFile(etcdPasswordFile, clock, createLogger({ level: 'silent' }));
-  const old = await openOldEtcd(options, clock, password?.login);
-  const ports = { clock, recovery: { oldMember: old.member } };
-  const { status } = await reachOld(ports, { from, clusterId: null }, signal).finally(old.close);
-  const objection = objectionToOld({ ...status, alarms: alarmsIn(status.errors) }, null);
-  return [
-    objection === null
-      ? judged('passed', `the old cluster ${status.clusterId} runs etcd ${status.version}, and has a quorum`)
-      : judged('failed', objection, 'See docs/migrate.md. After a move, remove --move-from.'),
-  ];
+interface MembersEtcd {
+  readonly name: string;
+  readonly version: EtcdVersion | null;
 }
 
-async function checkEtcd(options: SchedulerOptions): Promise<readonly Judged[]> {
+async function findMembersEtcd(options: SchedulerOptions): Promise<MembersEtcd> {
   const { artifactEtcdVersion, artifactFile, artifactImage, etcdBinary } = options;
   // An image has the scheduler's etcd, and the scheduler usually runs from that image and not on this machine.
   const local = artifactImage !== null && etcdBinary === null ? null : await findEtcdFor(options);
   if (artifactFile !== null) await access(artifactFile, constants.R_OK);
   const packed = artifactFile === null ? null : (await readManifest(artifactFile)).etcdVersion;
-  const version = readEtcdVersion(packed ?? local?.version ?? artifactEtcdVersion);
+  return {
+    name: local?.path ?? 'etcd',
+    version: readEtcdVersion(packed ?? local?.version ?? artifactEtcdVersion),
+  };
+}
+
+function judgeEtcd({ name, version }: MembersEtcd): readonly Judged[] {
   if (version === null)
     return [
       judged(
@@ -152,8 +147,7 @@ async function checkEtcd(options: SchedulerOptions): Promise<readonly Judged[]> 
     ];
   const { refusal, warnings } = judgeVersion(version);
   const [objection] = refusal === null ? warnings : [refusal];
-  if (objection === undefined)
-    return [judged('passed', `${local?.path ?? 'etcd'} ${version.text} has no known defect`)];
+  if (objection === undefined) return [judged('passed', `${name} ${version.text} has no known defect`)];
   const more = refusal === null && warnings.length > 1 ? `; and ${warnings.length - 1} more` : '';
   return [
     judged('failed', objection + more, 'Use a release without defects: docs/reference/etcd-versions.md.'),

@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -43,6 +44,7 @@ export async function openOldEtcd(options: MoveOptions, clock: Clock, login?: Lo
   const members = new Map<string, ReturnType<typeof openEtcd>>();
   return {
     urls: options.moveFrom ?? [],
+    user: identity?.cert ? nameIn(identity.cert) : null,
     accessTo,
     openEtcd,
     etcdHttp: connector.http,
@@ -56,6 +58,11 @@ export async function openOldEtcd(options: MoveOptions, clock: Clock, login?: Lo
       await connector.close();
     },
   };
+}
+
+/** Of several common names, Go takes the last. */
+function nameIn(certificate: string): string | null {
+  return [new X509Certificate(certificate).toLegacyObject().subject?.CN].flat().at(-1) ?? null;
 }
 
 async function readIdentity({ moveFromCaFile, moveFromCertificateFile, moveFromKeyFile }: MoveOptions) {

@@ -1,5 +1,6 @@
 import { mkdir, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
+import type { Founder } from '../../backup/recovery/data-directory.ts';
 import type { Clock, Processes } from '../../base/ports.ts';
 import type { FileVolume } from '../../member/file-volume.ts';
 import { requireRoom } from '../../member/recovery/data-file.ts';
@@ -39,6 +40,19 @@ export function createFileRecoveryDisk(options: FileRecoveryDiskOptions): Recove
     await rm(pathOf('dataFile'), { force: true });
     if (!(await exists(pathOf('directory')))) await mkdir(pathOf('directory'), { mode: 0o700 });
   };
+  const write = async (
+    place: 'draftData' | 'trial',
+    founder: Omit<Founder, 'name' | 'etcdMinor'>,
+  ): ReturnType<typeof writeDataDirectory> => {
+    const target = { dataDirectory: pathOf(place), logDirectory: null };
+    return await writeDataDirectory({
+      ...founder,
+      database: pathOf('dataFile'),
+      target,
+      name: slot,
+      etcdMinor,
+    });
+  };
   return {
     freeBytes,
     readLog: async (epoch, signal) => await readDiskLog(diskOf(epoch), signal),
@@ -57,17 +71,11 @@ export function createFileRecoveryDisk(options: FileRecoveryDiskOptions): Recove
     },
     openFile: async () =>
       (await exists(pathOf('dataFile'))) ? await editLocalFile(pathOf('dataFile')) : null,
-    async writeDraft({ token, members, firstIndex }) {
-      const target = { dataDirectory: pathOf('draftData'), logDirectory: null };
-      return await writeDataDirectory({
-        database: pathOf('dataFile'),
-        target,
-        name: slot,
-        token,
-        members,
-        etcdMinor,
-        firstIndex,
-      });
+    writeDraft: async ({ token, members, firstIndex }) =>
+      await write('draftData', { token, members, firstIndex }),
+    async writeTrial({ token, members }, alarm) {
+      await write('trial', { token, members, alarm });
+      return pathOf('trial');
     },
   };
 }

@@ -14,7 +14,7 @@ async function answerToFence(stalls: 'one' | 'all'): Promise<OldAnswer | undefin
   const old = createOldEtcd(clock, createChance(1).stream('old'), () => undefined);
   const stalled = new Set<string>();
   const oldMember = (url: string): Promise<OldMember> => {
-    const member = old.member();
+    const member = old.member(url);
     return Promise.resolve({
       ...member,
       raiseAlarm: async (...request) => {

@@ -51,6 +51,7 @@ beforeEach(async () => {
     readLog: async () => LOG,
     salvage: async () => ({ bytes: recordedSnapshot('3.5.30').subarray(0, -32), committedRevision: 1n }),
     writeDraft: async () => NEW_IDS,
+    writeTrial: async () => expect.unreachable(),
   };
   builder = { dataFile: () => ReadableStream.from([content]) };
   world = createModelWorld(async () =>

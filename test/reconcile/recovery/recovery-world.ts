@@ -208,6 +208,8 @@ export class RecoveryWorld extends SmallWorld {
         this.#change(member, { draft: { epoch, attempt, token, sha256, clusterId: `c${epoch}`, memberId } });
         return { kind: job.kind };
       }
+      case 'trial':
+        throw new Error('a trial has no result');
       case 'examine':
         return { kind: job.kind, found: { revision, changes: 0, keys: [], snapshot: 'snapshot' } };
     }

@@ -6,7 +6,7 @@ import type { ModelData } from '../memory-recovery-disk.ts';
 import { databaseOf, storeOf } from '../model-backend.ts';
 import type { ModelEtcd } from '../model-etcd.ts';
 import { applyPayload, copyOfData, type DataDirectory } from '../model-raft.ts';
-import type { KeyStore } from '../model-store.ts';
+import { applyToStore, type KeyStore } from '../model-store.ts';
 import type { RandomStream } from '../prng.ts';
 
 export interface ModelDataOptions {
@@ -17,6 +17,8 @@ export interface ModelDataOptions {
   readonly slot: string;
   readonly dataOf: (epoch: number) => DataDirectory | undefined;
   readonly saveDraft: (job: DraftJob, data: DataDirectory) => void;
+  /** Returns the path. */
+  readonly saveTrial: (data: DataDirectory) => string;
 }
 
 /** Reads logs, salvages disks and writes drafts in the etcd model. Each step takes time, so that it can be interrupted. */
@@ -27,7 +29,20 @@ export function createModelData({
   slot,
   dataOf,
   saveDraft,
+  saveTrial,
 }: ModelDataOptions): ModelData {
+  const founderOf = async (
+    { members: initialCluster, token }: Pick<DraftJob, 'members' | 'token'>,
+    snapshot: Uint8Array,
+    alarm?: string,
+  ): Promise<DataDirectory> => {
+    await clock.sleep(random.between(5, 300));
+    const own = initialCluster.find(({ name }) => name === slot);
+    if (own === undefined) throw new Error(`${slot} is not one of the initial members`);
+    const store = await storeOf(snapshot.subarray(0, -HASH_BYTES));
+    if (alarm) applyToStore(store, { kind: 'alarm', memberId: alarm, alarm: 'CORRUPT', raised: true });
+    return etcd.createFounder({ initialCluster, token, peerUrl: own.peerUrl }, store);
+  };
   return {
     readLog: async (epoch, signal) => {
       await clock.sleep(random.between(5, 300), signal);
@@ -48,13 +63,9 @@ export function createModelData({
       const store = extent === 'committed' ? committed : storeAt(data, data.log.length);
       return { bytes: await databaseOf(store), committedRevision: BigInt(committed.revision) };
     },
+    writeTrial: async (job, snapshot, alarm) => saveTrial(await founderOf(job, snapshot, alarm)),
     writeDraft: async (job, snapshot) => {
-      await clock.sleep(random.between(5, 300));
-      const { members: initialCluster, token } = job;
-      const own = initialCluster.find(({ name }) => name === slot);
-      if (own === undefined) throw new Error(`${slot} is not one of the initial members`);
-      const store = await storeOf(snapshot.subarray(0, -HASH_BYTES));
-      const data = etcd.createFounder({ initialCluster, token, peerUrl: own.peerUrl }, store);
+      const data = await founderOf(job, snapshot);
       saveDraft(job, data);
       return { clusterId: data.clusterId, memberId: data.memberId };
     },

@@ -1,0 +1,180 @@
+import { assert } from '../../base/assert.ts';
+import { countOf } from '../../base/quantities.ts';
+import { clientUrlOf, peerUrlOf } from '../../protocol/launch.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { OldSurvey, Rehearsal } from '../../protocol/record/move.ts';
+import type { Recovery } from '../../protocol/record/recovery.ts';
+import { type DataFile, TRIAL_SERVES } from '../../protocol/recovery/jobs.ts';
+import { type DraftSeat, type Facts, nameOf, type Pass } from '../pass.ts';
+import type { Objection } from '../quorum.ts';
+import { type StepOutcome, stalled } from '../recovery-kinds.ts';
+import { liveStatus } from './fates.ts';
+import { runJob } from './jobs.ts';
+import { jobIdOf, tookMsOf } from './lifecycle.ts';
+import { hazardsOf, hazardsOfUsers, requestBytesMaxOf } from './move-hazards.ts';
+import { remarksOn } from './old-votes.ts';
+import type { MovingProxy } from './requests.ts';
+import { cancelled, recovering } from './situation.ts';
+
+/* The last step of a rehearsal, in which the new cluster runs on trial, and how long its result holds (rule M8). */
+
+/** What a cut-over takes beyond its rehearsal: the hold, the quiet and the fence. */
+const FIXED_MS = 2_100;
+/** How long a proxy lets a call go on that waits on purpose. */
+const WAITING_CALL_MS = 7_000;
+/** Stands in for the time of a trial that supervisors cannot run. */
+const START_BYTES_PER_MS = 100_000;
+const PROXIES_MS_MAX = 20_000;
+
+export function runTrial(pass: Pass, recovery: Recovery): StepOutcome {
+  const { move, seats } = pass.record;
+  const { file } = recovery;
+  assert(move?.survey !== undefined && file !== null, 'a trial follows the survey and the build');
+  const objection = objectionToData(pass, recovery, file);
+  if (objection !== null) return cancelled(objection);
+  const older = seats.filter((seat) => isOlder(pass, seat));
+  const pending =
+    older.length > 0 ? null : (awaitMembers(pass, recovery, file) ?? awaitProxies(pass, recovery));
+  if (pending !== null) return pending;
+  move.rehearsal = resultOf(pass, { recovery, file, survey: move.survey, older });
+  pass.record.recovery = null;
+  return recovering('the rehearsal has ended');
+}
+
+/** Holds for a rehearsal and a cut-over alike. */
+export function objectionToData({ record, spec }: Pass, { founders }: Recovery, file: DataFile): Objection {
+  if (file.origin === undefined) return 'the members’ supervisor is too old for a move';
+  if (founders.length < record.size) return `only ${founders.length} of ${record.size} members have the data`;
+  if (file.authentication && record.tls === undefined && spec.hasPassword !== true)
+    return 'the data has authentication, so the new cluster needs TLS or --etcd-password-file';
+  return null;
+}
+
+function isOlder(pass: Pass, seat: DraftSeat): boolean {
+  const status = liveStatus(pass, seat);
+  return status !== null && status.recovery?.runsTrials !== true;
+}
+
+function awaitMembers(pass: Pass, recovery: Recovery, { sha256, sizeBytes }: DataFile): StepOutcome | null {
+  const { seats } = pass.record;
+  const members = seats.map((seat) => ({ name: seat.slot, peerUrl: peerUrlOf(seat) }));
+  const job = { kind: 'trial', sha256, sizeBytes, token: recovery.token, members } as const;
+  const outcomes = seats.map((seat) => runJob(pass, seat, jobIdOf(recovery, 'start'), job));
+  const [problem] = outcomes.flatMap((outcome) => ('problem' in outcome ? outcome.problem : []));
+  const serving = seats.filter(
+    (seat) => liveStatus(pass, seat)?.recovery?.job?.progress?.step === TRIAL_SERVES,
+  );
+  if (problem === undefined && serving.length === seats.length) return null;
+  recovery.waitedMs = 0;
+  if (problem !== undefined) return stalled(problem);
+  return recovering(`${serving.length} of ${seats.length} members have a quorum`);
+}
+
+function awaitProxies({ seen, record }: Pass, recovery: Recovery): StepOutcome | null {
+  const unread = unreadOf(seen.recovery.proxies, recovery.id);
+  if (unread[0] === undefined) return null;
+  recovery.waitedMs += seen.elapsedMs;
+  if (recovery.waitedMs < PROXIES_MS_MAX)
+    return recovering(`waiting for ${countOf(unread.length, 'proxy', 'proxies')} to read from the members`);
+  const ports = record.seats.map((seat) => new URL(clientUrlOf(seat)).host).join(', ');
+  return cancelled(
+    `the proxy on ${unread[0].address} cannot read from all new members. A firewall may close their client ports ${ports}. The proxy’s log has the error`,
+  );
+}
+
+/** A proxy of an earlier release cannot read from a trial, and refuses nothing. */
+function unreadOf(proxies: readonly MovingProxy[], id: string): readonly MovingProxy[] {
+  return proxies.filter(({ details }) => details !== undefined && details.read?.id !== id);
+}
+
+interface Trial {
+  readonly recovery: Recovery;
+  readonly file: DataFile;
+  readonly survey: OldSurvey;
+  /** The seats whose supervisors cannot run a trial. If there are any, none has run. */
+  readonly older: readonly DraftSeat[];
+}
+
+function resultOf(pass: Pass, trial: Trial): Rehearsal {
+  const { record, seen, spec } = pass;
+  const { recovery, file, survey, older } = trial;
+  const { sizeBytes, origin } = file;
+  const largestBytes = origin?.largestBytes;
+  const surveyMs = recovery.times.find(({ step }) => step === 'compare')?.tookMs ?? 0;
+  const trialMs = older.length > 0 ? sizeBytes / START_BYTES_PER_MS : -recovery.waitedMs;
+  // In a cut-over the old members hash while the new ones build.
+  const pauseMs = FIXED_MS + Math.max(survey.tookMs, tookMsOf(pass, recovery) - surveyMs + trialMs);
+  const reads = seen.recovery.proxies.flatMap(({ details }) =>
+    details?.read?.id === recovery.id ? details.read : [],
+  );
+  return {
+    id: recovery.id,
+    atMs: seen.wallMs,
+    pauseMs: Math.round(pauseMs),
+    sizeBytes,
+    leases: origin?.leases ?? [],
+    hasElections: survey.hasElections,
+    found: {
+      setup: setupOf(record),
+      hasRun: older.length === 0,
+      isCompacted: origin?.compactRevision !== '0',
+      largestBytes,
+      requestBytesMax: requestBytesMaxOf(spec.etcd),
+      quotaBytes: spec.etcd.quotaBytes,
+      hazards: [
+        ...hazardsOf({ ...survey, sizeBytes, largestBytes }, spec.etcd),
+        ...hazardsOfUsers(reads.filter(({ keepsRights }) => !keepsRights).map(({ user }) => user)),
+      ],
+      warnings: [...remarksOn(survey)],
+      untested: untestedOf(trial),
+    },
+  };
+}
+
+function untestedOf({ survey, older }: Trial): string[] {
+  const untested = [
+    'the old members’ flags, such as --max-request-bytes, --max-txn-ops and --auto-compaction-retention. Compare them with --etcd-flags and our options',
+  ];
+  if (survey.v2 === 'none')
+    untested.push('hidden keys of the v2 API, whose names begin with _. They are not moved');
+  if (older.length > 0)
+    untested.push(
+      `the new cluster itself, because the supervisor of ${older.map(nameOf).join(', ')} is of an earlier release`,
+    );
+  return untested;
+}
+
+/** A seat keeps its ports and its version. The order of an object's keys changes when the record is read again. */
+function setupOf({ seats, move }: ClusterRecord): string {
+  const parts = seats.map(({ id, host, pinned, resources, tls }) => [
+    id,
+    host,
+    pinned.etcd,
+    resources,
+    tls?.stage,
+    tls?.trusted,
+  ]);
+  const sorted = (_key: string, value: unknown): unknown =>
+    value?.constructor === Object
+      ? Object.entries(value)
+          .filter(([, one]) => one !== undefined)
+          .toSorted()
+      : value;
+  return JSON.stringify([parts, move?.from], sorted);
+}
+
+/** Says why a rehearsal no longer allows a fence. */
+export function objectionToRehearsal(
+  { record, seen }: Pick<Facts, 'record' | 'seen'>,
+  { id, found }: Rehearsal,
+): Objection {
+  if (found === undefined) return 'the rehearsal of an earlier release has not run the new cluster';
+  if (found.setup !== setupOf(record)) return 'the members or the options have changed since the rehearsal';
+  const [unread] = found.hasRun ? unreadOf(seen.recovery.proxies, id) : [];
+  return unread === undefined ? null : `the proxy on ${unread.address} has not taken part in the rehearsal`;
+}
+
+/** The waiting calls are those of this moment, because they come and go. */
+export function expectedPauseMs({ pauseMs }: Rehearsal, proxies: readonly MovingProxy[]): number {
+  return pauseMs + (proxies.some(({ details }) => (details?.waitingCalls ?? 0) > 0) ? WAITING_CALL_MS : 0);
+}

@@ -1,0 +1,32 @@
+import { expect, test } from 'vitest';
+import {
+  hazardsOf,
+  type OldFacts,
+  objectionToHazards,
+} from '../../../src/reconcile/recovery/move-hazards.ts';
+
+const MIB = 1024 ** 2;
+const SOUND: OldFacts = { v2: 'off', isDirect: true, sizeBytes: 90 * MIB, largestBytes: 1.5 * MIB };
+const LIMITS = { quotaBytes: 100 * MIB };
+
+test.for<[Partial<OldFacts>, string]>([
+  [{}, ''],
+  [{ v2: 'none' }, ''],
+  [{ v2: 'some' }, 'v2-keys'],
+  [{ v2: 'unreadable' }, 'v2-keys'],
+  [{ largestBytes: 1.5 * MIB + 1 }, 'large-values'],
+  [{ sizeBytes: 91 * MIB }, 'little-room'],
+  [{ isDirect: false }, 'indirect-addresses'],
+])('%o has the hazards "%s"', ([facts, names]) => {
+  expect(
+    hazardsOf({ ...SOUND, ...facts }, LIMITS)
+      .map(({ name }) => name)
+      .join(),
+  ).toBe(names);
+});
+
+test('accepting one hazard accepts no other (rule H3)', () => {
+  const hazards = hazardsOf({ ...SOUND, v2: 'some', isDirect: false }, LIMITS);
+  expect(objectionToHazards(hazards, ['v2-keys'])).toMatch(/^no address.*--accept indirect-addresses$/);
+  expect(objectionToHazards(hazards, ['v2-keys', 'indirect-addresses'])).toBeNull();
+});
