@@ -219,6 +219,7 @@ function startDraft(view: MemberView, order: Order & { kind: 'start-draft' }): W
   if (identity?.epoch === epoch && identity.started) {
     if (identity.token !== token)
       return refuse('already-started', `etcd has already run on other data in epoch ${epoch}`);
+    if (order.args.stopped) return { kind: 'nothing', message: 'the data is in place' };
     const args: StartArgs = {
       mode: 'resume',
       token,

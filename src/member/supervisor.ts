@@ -189,6 +189,7 @@ function draftOf(
       quorumAgeMs: etcd.quorumAgeMs(),
       newestMinor: NEWEST_MINOR,
       archiveFormat: NEWEST_ARCHIVE_FORMAT,
+      canStayStopped: true,
     },
   };
 }

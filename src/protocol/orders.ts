@@ -177,7 +177,14 @@ const kinds = [
    * Turn the draft with this token into the data directory of the order's epoch, and start etcd. The order can be
    * repeated. This is the first order of a recovery that carries the new epoch (invariant S5).
    */
-  z.strictObject({ kind: z.literal('start-draft'), args: z.strictObject({ token: z.string().min(1) }) }),
+  z.strictObject({
+    kind: z.literal('start-draft'),
+    args: z.strictObject({
+      token: z.string().min(1),
+      /** The draft becomes the member's data, but etcd is not started. */
+      stopped: z.literal(true).optional(),
+    }),
+  }),
   /** Delete either the files of recovery jobs, or the data from before the member's current epoch (invariant S8). */
   z.strictObject({
     kind: z.literal('discard'),
