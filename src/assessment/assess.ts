@@ -26,6 +26,8 @@ export interface Assessment {
   readonly alarms: readonly string[];
   /** Whether the members' data differs, or is in doubt. Such a cluster is not called healthy either. */
   readonly mayDiffer: boolean;
+  /** Whether the clients' data may be in another cluster, which `--move-from` names. */
+  readonly isSplit: boolean;
   /** Why what was observed is out of date, or `null` if it is current. */
   readonly blindness: Problem | null;
   readonly problems: readonly Problem[];
@@ -37,6 +39,9 @@ export function assess(view: PublishedView): Assessment {
   const blindness = problems.find(({ blinds }) => blinds) ?? null;
   const alarms = alarmsOf(view);
   const mayDiffer = problems.some(({ code }) => code === 'corrupt' || code === 'members-differ');
+  const isSplit = problems.some(
+    ({ code }) => code === 'old-cluster-writable' || code === 'move-from-differs',
+  );
   const isSick = alarms.length > 0 || mayDiffer;
   const state = view.health.state === 'healthy' && isSick ? 'degraded' : view.health.state;
   const health: Assessment['health'] =
@@ -45,7 +50,7 @@ export function assess(view: PublishedView): Assessment {
       : { ...view.health, state: 'unknown', healthyVoters: 0, leader: null };
   // Members whose disks hang still name a leader, so the quorum does not count as lost although none of them serves.
   const isServing = ['healthy', 'degraded', 'needs-user'].includes(health.state) && health.healthyVoters > 0;
-  return { health, isServing, alarms, mayDiffer, blindness, problems, safety: safetyOf(problems) };
+  return { health, isServing, alarms, mayDiffer, isSplit, blindness, problems, safety: safetyOf(problems) };
 }
 
 /** Adds the verdict, and takes back what is out of date, so that no reader of the JSON mistakes it for the present. */

@@ -34,7 +34,7 @@ const PHASES: Readonly<Record<NonNullable<PublishedView['epoch']>['phase'], stri
 export function healthPhrase(view: PublishedView): Phrase {
   if (view.uninstall?.done === true) return ['is uninstalled'];
   const { size } = view;
-  const { health, alarms, mayDiffer, blindness } = assess(view);
+  const { health, alarms, mayDiffer, isSplit, blindness } = assess(view);
   if (blindness !== null) return ['is in an ', highlight('unknown', 'bad'), ' state: the scheduler is stuck'];
   const state =
     view.uninstall?.confirmed === true
@@ -44,6 +44,8 @@ export function healthPhrase(view: PublishedView): Phrase {
     health.voters === 0
       ? `no voters yet (target size: ${size})`
       : `${health.healthyVoters} of ${health.voters} voters healthy${size === health.voters ? '' : `, ${size} configured`}`;
+  if (health.state === 'healthy' && isSplit)
+    return [highlight('may lack the old cluster’s writes', 'bad'), `: ${voters}`];
   if (health.state !== 'degraded' || alarms.length === 0)
     return ['is ', state, `: ${voters}${mayDiffer ? ', but their data may differ' : ''}`];
   const missing = health.healthyVoters < size ? `; ${voters}` : '';

@@ -56,7 +56,7 @@ export const alarmsOf = ({ members }: PublishedView): readonly string[] => [
 ];
 
 function memberConditions(view: PublishedView): readonly Condition[] {
-  const alarms = isReported(view, 'no-space', 'corrupt') ? [] : alarmsOf(view);
+  const alarms = isReported(view, 'no-space', 'corrupt', 'cluster-moved') ? [] : alarmsOf(view);
   const unmeasured = view.members.filter(
     ({ healthy, diskFreeBytes }) => healthy && diskFreeBytes === undefined,
   );

@@ -96,6 +96,10 @@ function stepOf(view: PublishedView, outlook: RecoveryOutlook): Step & { readonl
         'If you have a copy of the CA’s key, put it back. Otherwise replace the CA. Clients without a proxy will need new certificates:',
       command: 'tls rotate-ca --force',
     };
+  // A recovery would start the same data with the same ports and options.
+  const isCurable = (found('move-ports-closed') ?? found('move-etcd-fails')) !== undefined;
+  if (isCurable && outlook.members.every(({ fate }) => fate === 'present'))
+    return { advice: 'Then:', command: 'status' };
   const hasSource = outlook.choices.length > 0 || outlook.isReadingArchive;
   if (!outlook.mayRecover || !hasSource) {
     const advice = `${whyNoRecovery(view, outlook)} To ask the members directly, best from another network:`;

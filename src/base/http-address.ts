@@ -23,6 +23,10 @@ export function hasPort(text: string): boolean {
   return /^([a-z][a-z0-9+.-]*:\/\/)?(\[[^\]]*\]|[^/:]*):\d+(\/|$)/i.test(text.trim());
 }
 
+export function portOf({ port, protocol }: URL): number {
+  return Number(port || (protocol === 'https:' ? 443 : 80));
+}
+
 /** The URL without a trailing slash, so that a path can be added. */
 export function baseOf(url: URL): string {
   return `${url.protocol}//${url.host}${url.pathname.replace(/\/+$/, '')}`;

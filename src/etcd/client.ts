@@ -3,7 +3,7 @@ import { type ChannelOptions, Client, credentials, Metadata, type ServiceError }
 import { jsonOf, readBody } from '../base/body.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError, hasCode } from '../base/errors.ts';
-import { withoutBrackets } from '../base/http-address.ts';
+import { hasPort, portOf, withoutBrackets } from '../base/http-address.ts';
 import type { Clock, HttpTransport } from '../base/ports.ts';
 import { authenticate, readAuthState } from './auth-calls.ts';
 import { etcdErrorOf, provesQuorum } from './error-texts.ts';
@@ -307,8 +307,8 @@ function unary<Request, Response>(
 
 function connect(url: string, identity: ClientIdentity | null, options: ChannelOptions): Client {
   if (url.startsWith('unix:')) return new Client(url, credentials.createInsecure(), options);
-  const { protocol, hostname, port } = new URL(url);
-  const target = `${hostname}:${port === '' ? '2379' : port}`;
+  const { protocol, hostname } = new URL(url);
+  const target = `${hostname}:${hasPort(url) ? portOf(new URL(url)) : 2379}`;
   if (protocol !== 'https:') return new Client(target, credentials.createInsecure(), options);
   const pem = (part: keyof ClientIdentity) => (identity?.[part] ? Buffer.from(identity[part]) : null);
   const secure = credentials.createSsl(pem('ca'), pem('key'), pem('cert'), {

@@ -1,10 +1,11 @@
 import type { Logger, StateStore } from '../base/ports.ts';
 import { withOptions } from '../reconcile/commands/uninstall-commands.ts';
 import { withArchivedEpoch } from './adoption/archived-epoch.ts';
-import { adoptedInstead, type FirstStart, type FirstStartPorts, firstStart } from './adoption/first-start.ts';
+import { type FirstStart, type FirstStartPorts, firstStart } from './adoption/first-start.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import { refuseFrozen } from './adoption/frozen-options.ts';
 import { type InitialDataPorts, startFromArchive, withInitialSnapshot } from './adoption/initial-data.ts';
+import { checkStored } from './adoption/interrupted-cut-over.ts';
 import type { Archiving } from './archiving/archiving.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { RecordKeeper } from './record-keeper.ts';
@@ -72,7 +73,7 @@ async function startOf(
     return { ...first, record, reason: 'no cluster record is stored' };
   }
   await refuseFrozen(stored, { config, store: ports.store, log });
-  const instead = await adoptedInstead(input, stored, signal);
+  const instead = await checkStored(input, stored, signal);
   if (instead !== null) return { ...instead, reason: 'the stored cluster record is out of date' };
   const isGivingUp = stored.epoch.phase === 'adopting' && config.bootstrap === 'restore';
   const current = isGivingUp

@@ -22,6 +22,7 @@ import { createMemberChecks } from './members/member-checks.ts';
 import { type AskPorts, askMember, isEtcdHealthy } from './members/member-report.ts';
 import { MemberTable, type MemberTableOptions, type SavedMembers } from './members/member-table.ts';
 import { askOldMember, moveReportOf } from './members/old-members.ts';
+import { namedClusters, OriginGuard } from './members/origin-guard.ts';
 import {
   areClientPortsClosed,
   isUsable,
@@ -73,8 +74,10 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
   const ended = new AbortController();
   const board = new SourceBoard(log);
   let saved = options.saved;
+  const guard = options.old && new OriginGuard(log);
   const table: MemberTable = new MemberTable({
     ...options,
+    guard,
     onNewLeader: (change) => void gateway.followNewLeader(change),
     onChange: () => {
       checkNewMembers();
@@ -140,6 +143,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
       await Promise.all([
         ...[watchZooKeeper, pollScheduler, pollDns, pollMaster].map((loop) => loop(discovery, ended.signal)),
         awaitSources(),
+        options.old && namedClusters(options.old, clock, ended.signal).then((ids) => guard?.noteNamed(ids)),
         keeper?.run(schedulersToAsk, proofByMembers(options, table), ended.signal),
         forward(signal).finally(() => ended.abort()),
       ]);
@@ -178,7 +182,11 @@ function describeTable(table: MemberTable): Omit<ProxyStatus, 'listen' | 'source
       from: table.viewFrom,
     },
     members,
-    warnings: [...warningsOf(table), ...(areClientPortsClosed(routing) ? [PORTS_CLOSED] : [])],
+    warnings: [
+      ...(table.originWarning === null ? [] : [table.originWarning]),
+      ...warningsOf(table),
+      ...(areClientPortsClosed(routing) ? [PORTS_CLOSED] : []),
+    ],
   };
 }
 
@@ -201,6 +209,7 @@ function cutOffCauseOf(table: MemberTable, keeper: CertificateKeeper | null): Cu
   const routing = table.routing();
   if (routing.members.some((member) => isUsable(stateOf(member, routing))))
     return areClientPortsClosed(routing) ? 'client-ports' : null;
+  if (table.originWarning !== null) return 'other-origin';
   if (keeper === null) return isClosed(table) ? 'no-token' : 'no-member';
   return keeper.accessTo(isClosed(table)).kind === 'none' ? 'no-certificate' : 'no-member';
 }

@@ -1,5 +1,5 @@
 import { timeOf } from '../../assessment/archive-status.ts';
-import { type Highlight, highlight, statusLine } from '../../assessment/phrase.ts';
+import { type Highlight, highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import type { DirectMember, DirectStatus } from '../../runtime/direct/direct-status.ts';
 import type { Paint } from '../common/colours.ts';
@@ -20,7 +20,7 @@ const NONE_FOUND =
 
 /** The output of `etcd-mesos status --direct`. */
 export function renderDirectStatus(found: DirectStatus, paint: Paint): string {
-  const { name, quorum, sources, members, archive, copy } = printableAll(found);
+  const { name, quorum, sources, members, archive, copy, old } = printableAll(found);
   const summary = [
     ...sources.map(({ source, failed, message }) =>
       failed
@@ -29,6 +29,7 @@ export function renderDirectStatus(found: DirectStatus, paint: Paint): string {
     ),
     statusLine('archive', describeArchive(archive)),
     ...(copy === undefined ? [] : [statusLine('copy', describeArchive(copy))]),
+    ...oldClusterLines(old, members),
   ];
   const problems = members.flatMap(({ slot, hostname, problem }) =>
     problem === null ? [] : [statusLine(slot ?? hostname, problem)],
@@ -52,6 +53,29 @@ export function renderDirectStatus(found: DirectStatus, paint: Paint): string {
     ...labelledSection('problems', problems, paint),
     ...(endpoints.size === 0 || clusters.size > 1 ? [] : ['', `endpoints: ${[...endpoints].join(',')}`]),
   ]);
+}
+
+function oldClusterLines(old: DirectStatus['old'], members: readonly DirectMember[]): readonly StatusLine[] {
+  const label = 'old cluster';
+  if (old === undefined) {
+    const mayBeMoving =
+      members.some(({ status }) => status?.phase === 'idle') &&
+      members.every(({ status }) => status?.identity == null);
+    return mayBeMoving
+      ? [statusLine(label, 'not asked. In a move, add --move-from to see whether it is fenced')]
+      : [];
+  }
+  if ('problem' in old) return [statusLine(label, highlight('cannot be read', 'bad'), `: ${old.problem}`)];
+  const name = `${old.from.join(',')}, at revision ${old.revision}, `;
+  if (old.fence === null) return [statusLine(label, name, 'is not fenced')];
+  return [
+    statusLine(
+      label,
+      name,
+      highlight('is fenced', 'bad'),
+      ` by the move ${old.fence}, and refuses writes. See docs/migrate.md before you lift the alarm`,
+    ),
+  ];
 }
 
 function rowOf(member: DirectMember): readonly string[] {

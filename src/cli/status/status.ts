@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { assessed } from '../../assessment/assess.ts';
+import { assess, assessed } from '../../assessment/assess.ts';
 import { baseOf, hasPort, parseHttpAddress } from '../../base/http-address.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
@@ -20,11 +20,12 @@ The API token is needed only to see the output of a failed --fence-command or
 
 --direct takes the scheduler's options from flags, the environment and --config.
 It finds the members through --master, --state-dir or --zk-framework-persist,
-and reads --archive. It changes nothing. For members that require TLS, it uses
-the order key, or else the files in ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY.
+and reads --archive and --move-from. It changes nothing. For members that require
+TLS, it uses the order key, or else the files in ETCDCTL_CACERT, ETCDCTL_CERT and
+ETCDCTL_KEY.
 
 Exit code: 0 if the cluster is healthy (with --direct: if it has a quorum),
-1 if not.`;
+1 if not, or if it may lack writes of the cluster at --move-from.`;
 
 export function register(command: Command): void {
   addQueryOptions(command)
@@ -54,7 +55,7 @@ export function register(command: Command): void {
           ...(process.stdout.isTTY ? { columns: process.stdout.columns } : {}),
         }),
       );
-      process.exitCode = view.health.state === 'healthy' ? 0 : 1;
+      process.exitCode = view.health.state === 'healthy' && !assess(view).isSplit ? 0 : 1;
     });
 }
 

@@ -55,7 +55,11 @@ export function healthOf(view: PublishedView | null): ServiceHealth {
     case 'healthy':
       return { serving, value: view.intent === null ? 200 : 203, reasons };
     case 'forming':
-      return { serving, value: 202, reasons: ['the cluster has not formed yet', ...reasons] };
+      return {
+        serving: isOldServing(view),
+        value: 202,
+        reasons: ['the cluster has not formed yet', ...reasons],
+      };
     case 'quorum-lost':
       return { serving, value: 500, reasons: [`the quorum is lost: ${count}`, ...reasons] };
     case 'degraded':
@@ -70,6 +74,14 @@ export function healthOf(view: PublishedView | null): ServiceHealth {
     default:
       return unreachable(state);
   }
+}
+
+/** A move may wait for days, while the endpoints lead to an old cluster that has a quorum and no alarm. */
+function isOldServing({ move, blocked }: PublishedView): boolean {
+  const isImpaired = blocked.some(
+    ({ code }) => code === 'old-cluster-fenced' || code === 'old-cluster-unusable',
+  );
+  return move?.state === 'waiting' && move.old !== null && !isImpaired;
 }
 
 function reasonsOf(view: PublishedView): readonly string[] {

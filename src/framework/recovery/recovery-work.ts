@@ -105,8 +105,16 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
   return {
     afterPass: (pass) => {
       lastPassMs = clock.monotonicMs();
-      const { probe, power, fence, survey, archiveFile: file, old: asked } = pass.decision.requests;
-      const { epoch, outage, move } = pass.record;
+      const {
+        probe,
+        power,
+        fence,
+        survey,
+        archiveFile: file,
+        old: asked,
+        oldTarget,
+      } = pass.decision.requests;
+      const { epoch, outage } = pass.record;
       const version = `${epoch.number} ${outage?.id}`;
       const of = ({ id, task }: Seat) => ({ id, version: `${version} ${task}` });
       probes.follow(probe.map((seat) => ({ ...of(seat), work: probing(parts, seat, epoch.clusterId) })));
@@ -117,12 +125,12 @@ export function createRecoveryWork(parts: RecoveryWorkParts): RecoveryWork {
       fences.follow(fence.map((seat) => ({ ...of(seat), work: fencing(parts, seat, isStillDue) })));
       surveys.follow(survey === null ? [] : [{ id: survey, version, work: surveying(parts, pass) }]);
       olds.follow(
-        asked && move
+        asked && oldTarget
           ? [
               {
                 id: asked.id,
-                version: `${move.clusterId} ${asked.isUrgent}`,
-                work: askingOld(parts, move, asked),
+                version: `${oldTarget.clusterId} ${asked.isUrgent}`,
+                work: askingOld(parts, oldTarget, asked),
               },
             ]
           : [],

@@ -1,6 +1,7 @@
 import type { EndpointView, ViewMember } from '../../protocol/api/endpoint-view.ts';
 import { clientUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { clusterOriginOf } from '../../protocol/record/origin.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { FrameworkConfig } from '../config.ts';
 
@@ -20,10 +21,12 @@ export function nextEndpointView(
   );
   if (served === null || seats.length === 0) return previous;
   const counter = previous?.counter ?? 0;
+  const origin = clusterOriginOf(record);
   const view: EndpointView = {
     framework: name,
     cluster: record.cluster,
     ...served,
+    ...(origin && { origin }),
     generation: record.generation,
     counter,
     scheduler: apiUrl ?? null,

@@ -17,6 +17,7 @@ const CAUSES: ReadonlyMap<string, string> = new Map<CutOffCause, string>([
   ['no-certificate', 'has no valid certificate'],
   ['no-member', 'finds no usable member'],
   ['client-ports', 'cannot connect to the client ports'],
+  ['other-origin', 'has a --move-from that this cluster did not come from'],
 ]);
 
 export interface HeardReport extends ProxyReport {

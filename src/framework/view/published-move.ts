@@ -1,12 +1,15 @@
 import type { Finding } from '../../assessment/problems.ts';
 import type { PublishedMove } from '../../protocol/api/move.ts';
+import { whyOtherOrigin } from '../../protocol/cluster-origin.ts';
+import { isMoveAlarm } from '../../protocol/record/move.ts';
 import { stageOf } from '../../protocol/record/move-stage.ts';
+import { clusterOriginOf } from '../../protocol/record/origin.ts';
 import { breachSinceCommit } from '../../reconcile/recovery/move-in.ts';
 import { obstacleOf } from '../../reconcile/recovery/move-steps.ts';
 import { latestAnswer } from '../../reconcile/recovery/old-etcd.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
-type Source = Pick<SchedulerSnapshot, 'record' | 'observation'>;
+type Source = Pick<SchedulerSnapshot, 'record' | 'observation' | 'decision'>;
 
 export function moveOf({ record, observation: seen }: Source): PublishedMove | undefined {
   if (record?.move === undefined) return undefined;
@@ -17,7 +20,10 @@ export function moveOf({ record, observation: seen }: Source): PublishedMove | u
     // A rehearsal changes nothing for the clients, and the view shows it as a recovery.
     state: kind === 'rehearsing' ? 'waiting' : kind,
     from,
-    old: old == null ? null : { clusterId: old.clusterId, version: old.version, revision: old.revision },
+    old:
+      old == null || old.clusterId !== (record.move.clusterId ?? old.clusterId)
+        ? null
+        : { clusterId: old.clusterId, version: old.version, revision: old.revision },
     proxies: (seen?.recovery.proxies ?? []).map((proxy) => {
       const { id, address, connections } = proxy;
       return { id, address, connections, obstacle: obstacleOf(proxy) };
@@ -26,12 +32,22 @@ export function moveOf({ record, observation: seen }: Source): PublishedMove | u
   };
 }
 
-export function moveWarningsOf({ record, observation: seen }: Source): readonly Finding[] {
+/** What is wrong with the cluster at `--move-from`, once ours has data (rules M5 and M9). */
+export function moveWarningsOf({ record, observation: seen, decision }: Source): readonly Finding[] {
+  const from = decision?.requests.oldTarget?.from;
+  if (record === null || from === undefined || (record.move?.state ?? 'moved') !== 'moved') return [];
   const answer = seen && latestAnswer({ seen });
-  if (record?.move?.state !== 'moved' || answer?.isRunning !== true) return [];
-  const breach = answer.state && breachSinceCommit({ record }, answer.state);
-  if (breach !== null)
-    return [{ code: 'old-cluster-writable', message: `${breach}; what is written there never arrives here` }];
-  const message = `the old cluster at ${record.move.from.join(',')} still serves old data and keeps leases alive`;
-  return [{ code: 'old-cluster-runs', message }];
+  const old = answer?.state ?? null;
+  const origin = clusterOriginOf(record);
+  const { clusterId } = record.epoch;
+  const why = whyOtherOrigin({ origin, clusterId }, old === null ? [] : [old.clusterId]);
+  if (why !== null) return [{ code: 'move-from-differs', message: `nothing moves: ${why}` }];
+  if (answer?.isRunning !== true || old?.clusterId === clusterId) return [];
+  const name = `the old cluster at ${from.join(',')}`;
+  const unfenced = old === null || old.alarms.some(isMoveAlarm) ? null : `${name} is not fenced`;
+  const breach = (old && breachSinceCommit({ record }, old)) ?? unfenced;
+  if (breach === null)
+    return [{ code: 'old-cluster-runs', message: `${name} still serves old data and keeps leases alive` }];
+  const code = origin === undefined ? 'old-cluster-unfenced' : 'old-cluster-writable';
+  return [{ code, message: `${breach}; what is written there never arrives here` }];
 }

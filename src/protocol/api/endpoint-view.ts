@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { clusterOriginSchema } from '../cluster-origin.ts';
 import { etcdId } from '../identifiers.ts';
 import { OLD_URLS_MAX } from '../record/move.ts';
 
@@ -45,6 +46,7 @@ export const endpointViewSchema = z.object({
   zookeeper: z.string().max(8192).nullable(),
   /** All members of this epoch, including learners and members that are down. */
   members: z.array(viewMemberSchema).min(1).max(VIEW_MEMBERS_MAX),
+  origin: clusterOriginSchema.optional(),
   /** Present in epoch 0, whose `members` are those that wait for the data. */
   old: z
     .object({

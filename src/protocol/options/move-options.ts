@@ -1,4 +1,4 @@
-import { parseHttpAddress } from '../../base/http-address.ts';
+import { parseHttpAddress, portOf } from '../../base/http-address.ts';
 import { OLD_URLS_MAX } from '../record/move.ts';
 import { matching, type OptionKind, pathKind } from './option-kinds.ts';
 import { option } from './option-spec.ts';
@@ -11,7 +11,9 @@ const oldUrlsKind: OptionKind<readonly string[]> = {
     const parts = text.split(',').map((part) => part.trim());
     const urls = parts.flatMap((part) => {
       const url = /^https?:\/\/[^/]+:\d+\/?$/i.test(part) ? parseHttpAddress(part, 0) : null;
-      return url === null || url.port === '' ? [] : url.origin;
+      if (url === null) return [];
+      // A parsed URL drops the ports 80 and 443, and without a port an etcd client means 2379.
+      return `${url.protocol}//${url.hostname}:${portOf(url)}`;
     });
     return urls.length === parts.length && urls.length <= OLD_URLS_MAX ? { value: [...new Set(urls)] } : null;
   },

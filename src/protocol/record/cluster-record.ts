@@ -200,6 +200,8 @@ export const recordSchema = z.strictObject({
   tls: tlsRecordSchema.optional(),
   /** Present from a first start with `--move-from`, until that option is removed after the move. Owner: recovery/ */
   move: moveSchema.optional(),
+  /** The alarm with which another cluster's move has fenced this one, as a quorum last showed it. Owner: space/ */
+  fencedBy: etcdId.optional(),
   /** Set from the first sign that a majority is down until a quorum reads again. Owner: recovery/ */
   outage: outageSchema.nullable(),
   /** While it is set, the old epoch's data is unchanged, and other work rests. Owner: recovery/ */

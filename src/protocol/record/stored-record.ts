@@ -154,6 +154,8 @@ function from9(old: Fields): Fields {
 function needsSchema10(record: ClusterRecord): boolean {
   // Earlier releases would forget the revocations of an abandoned CA.
   if (record.tls?.abandoned !== undefined) return true;
+  // Earlier releases would lift the fence.
+  if (record.fencedBy !== undefined) return true;
   // Earlier releases would destroy an outvoted volume.
   return seatsOf(record).some(({ oldData = [] }) => oldData.some(({ outvoted }) => outvoted !== undefined));
 }

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { clusterOriginSchema } from '../cluster-origin.ts';
 import { NEWEST_MINOR } from '../etcd-versions.ts';
 import { etcdId, logPosition, slotName, uint64Text } from '../identifiers.ts';
 
@@ -118,6 +119,8 @@ export const dataFileSchema = z.object({
   /** Whether etcd authentication is enabled in the file. */
   authentication: z.boolean(),
   origin: originSchema.optional(),
+  /** The scheduler hands this on from report to report. Releases up to 0.6 drop it, and can still read the record. */
+  clusterOrigin: clusterOriginSchema.optional(),
   /** Anything else that the report should mention, such as a damaged backup that was skipped. */
   notes: z.array(z.string().max(500)).max(8),
 });
@@ -190,6 +193,8 @@ export const recoveryStatusSchema = z.object({
   newestMinor: z.number().int().optional(),
   /** The latest format of the archive that this supervisor can read. If absent, that is 1. */
   archiveFormat: z.number().int().optional(),
+  /** Whether this supervisor knows the argument `stopped` of `start-draft`. */
+  canStayStopped: z.boolean().optional(),
 });
 export type RecoveryStatus = z.infer<typeof recoveryStatusSchema>;
 
@@ -204,4 +209,5 @@ export const NO_RECOVERY_WORK: RecoveryStatus = {
   quorumAgeMs: null,
   newestMinor: NEWEST_MINOR,
   archiveFormat: NEWEST_ARCHIVE_FORMAT,
+  canStayStopped: true,
 };

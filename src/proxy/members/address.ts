@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { portOf, withoutBrackets } from '../../base/http-address.ts';
 import { viewMemberSchema } from '../../protocol/api/endpoint-view.ts';
 
 const { slot, seat, supervisor } = viewMemberSchema.shape;
@@ -20,6 +21,6 @@ export function bareAddress(client: string, supervisorUrl: string | null): Membe
 
 /** Returns the URL's host and port. An IPv6 address is returned without brackets. */
 export function socketAddressOf(url: string): { readonly host: string; readonly port: number } {
-  const { hostname, port, protocol } = new URL(url);
-  return { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || (protocol === 'https:' ? 443 : 80)) };
+  const parsed = new URL(url);
+  return { host: withoutBrackets(parsed.hostname), port: portOf(parsed) };
 }

@@ -12,6 +12,7 @@ import { bareAddress, type MemberAddress, memberAddressSchema, socketAddressOf }
 import { type FollowedEpoch, isPassedOver, RESET_HINT, withReports, withView } from './followed-epoch.ts';
 import { type LeaderChange, LeaderChanges } from './leader-changes.ts';
 import { knowsLeader } from './member-report.ts';
+import type { OriginGuard } from './origin-guard.ts';
 import { type Hold, type KnownMember, latestReport, type Routing } from './routing.ts';
 
 const addresses = z.array(memberAddressSchema).max(VIEW_MEMBERS_MAX).default([]);
@@ -36,6 +37,8 @@ export interface MemberTableOptions {
   readonly localHosts: readonly string[];
   /** The proxy's zone. If `null`, the proxy uses the zone of a member on this machine. */
   readonly zone: string | null;
+  /** Present if the proxy has `--move-from`. */
+  readonly guard?: OriginGuard | undefined;
   readonly onChange: () => void;
   /** Called before `onChange`. */
   readonly onNewLeader: (change: LeaderChange) => void;
@@ -92,6 +95,10 @@ export class MemberTable {
     return this.#known;
   }
 
+  get originWarning(): string | null {
+    return this.#options.guard?.warning ?? null;
+  }
+
   get viewFrom(): string {
     return this.#viewFrom;
   }
@@ -103,7 +110,8 @@ export class MemberTable {
 
   /** `followed` is `null` until it is safe to forward, because saved addresses may belong to an old epoch. */
   routing(): Routing {
-    const followed = this.#isOpen ? this.#followed : null;
+    const isAdmitted = this.#options.guard?.admits(this.#followed?.cluster ?? null) ?? true;
+    const followed = this.#isOpen && isAdmitted ? this.#followed : null;
     const [nowMs, realNowMs] = [this.#clock.monotonicMs(), this.#options.clock.monotonicMs()];
     return {
       members: this.#members,
@@ -212,6 +220,7 @@ export class MemberTable {
       this.#follow(withReports(this.#followed, reports, isGone && this.#known.view === null));
       this.#isOpen = this.#followed !== null;
     }
+    if (this.#isOpen) this.#options.guard?.judge(this.#followed?.cluster ?? null, this.#known.view);
     this.#options.onChange();
   }
 

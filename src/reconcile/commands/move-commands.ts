@@ -15,6 +15,8 @@ import {
 import type { Draft, Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { cancelRecovery, openRecovery } from '../recovery/lifecycle.ts';
+import { breachSinceCommit } from '../recovery/move-in.ts';
+import { giveUpLaterWrites } from '../recovery/move-start.ts';
 import { obstacleOf } from '../recovery/move-steps.ts';
 import { candidatesOf } from '../recovery/new-seats.ts';
 import { latestAnswer, objectionToOld } from '../recovery/old-etcd.ts';
@@ -40,9 +42,11 @@ export function applyMoveCommand(
       if (verb !== 'continue')
         return refused(
           'the cut-over has been committed',
-          'The only way back is a snapshot of the new cluster.',
+          'If the new cluster does not serve, see etcd-mesos status. Once it has served, the only way back is a snapshot of it.',
         );
-      return stage.kind === 'moved' ? already('the new members have been started') : startAnyway(move);
+      return stage.kind === 'moved'
+        ? already('the new members have been started')
+        : startAnyway(pass, move, by);
     }
     if (verb === 'continue')
       return refused('no cut-over has been committed', 'Run etcd-mesos move-in cut-over.');
@@ -54,9 +58,13 @@ export function applyMoveCommand(
   });
 }
 
-function startAnyway(move: Draft<Move>): CommandAnswer {
+function startAnyway(pass: Pass, move: Draft<Move>, by: string): CommandAnswer {
+  const old = latestAnswer(pass)?.state;
+  if (old != null && breachSinceCommit(pass, old) === null)
+    return already('the old cluster is fenced and unchanged, so the new members start by themselves');
   move.state = 'moved';
-  return done('the new members start with the data of the cut-over');
+  giveUpLaterWrites(pass, by);
+  return done('the new members start with the data of the cut-over, at a raised revision');
 }
 
 function begin(pass: Pass, move: Draft<Move>, command: MoveCommand): CommandAnswer {

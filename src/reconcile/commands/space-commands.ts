@@ -11,7 +11,7 @@ import {
   WAIT_HINT,
 } from '../command-answers.ts';
 import { authenticationObstacle } from '../members/etcd-authentication.ts';
-import { leaderLast, type Membership, memberOf } from '../members/membership.ts';
+import { alarmsOf, leaderLast, type Membership, memberOf } from '../members/membership.ts';
 import { type DraftSeat, objectionToOrder, type Pass } from '../pass.ts';
 import { BY_SCHEDULER, newRound } from '../space/rounds.ts';
 import { NO_SPACE_WORK, retryRelief } from '../space/space.ts';
@@ -118,7 +118,12 @@ function disarm(pass: Pass, membership: Membership | null, { alarm, by }: Disarm
   const refusal = authenticationObstacle(pass);
   if (refusal !== null) return reject(refusal);
   if (membership === null) return reject('no member can complete a linearizable read');
-  if (!membership.contact.probe.alarms.some((one) => one.alarm === alarm)) {
+  if (alarmsOf(membership, alarm).length === 0) {
+    if (alarm === 'CORRUPT' && pass.record.fencedBy !== undefined)
+      return refused(
+        'this alarm is the fence of a move. Without it, two clusters may take writes',
+        'If the new cluster has never served, and never will, run etcdctl alarm disarm.',
+      );
     return already(`no ${alarm} alarm is active`);
   }
   if (space?.disarm?.alarm === alarm) {

@@ -13,3 +13,14 @@ export function hasUnstartedDraft(
 export function showsEarlierEpoch({ data }: DraftSeat, { identity }: MemberStatus): boolean {
   return identity !== null && data !== null && identity.epoch < data.epoch;
 }
+
+/**
+ * Whether the epoch's next revisions may already name other writes, which the old cluster of a move has taken. Its
+ * members then never run, and their drafts are only the source of a recovery that raises the revision (invariant S7).
+ */
+export function mustRaiseRevision({ record: { epoch, recoveries } }: Pass): boolean {
+  return recoveries.some(
+    ({ kind, result }) =>
+      kind === 'move-in' && result?.epoch === epoch.number && result.loss.kind === 'possible',
+  );
+}

@@ -3,6 +3,7 @@ import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import { includesAddress, peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus, Probe } from '../../protocol/member-status.ts';
+import { isMoveAlarm } from '../../protocol/record/move.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { FAILING_MS } from '../../protocol/serving.ts';
 import type { ClusterHealth, MemberList, MemberState } from '../decision.ts';
@@ -102,8 +103,9 @@ function isIntact({ record }: Pass, { seat, probe, status }: Witness, verdict: V
   );
 }
 
+/** Leaves out the alarm of a move, which says nothing about the data, and is not ours to lift (rule M9). */
 export function alarmsOf({ contact }: Membership, name: 'NOSPACE' | 'CORRUPT'): Probe['alarms'] {
-  return contact.probe.alarms.filter(({ alarm }) => alarm === name);
+  return contact.probe.alarms.filter(({ alarm, memberId }) => alarm === name && !isMoveAlarm(memberId));
 }
 
 /**

@@ -4,7 +4,7 @@ import type { OrderBody } from '../../protocol/orders.ts';
 import { consequencesOf } from '../losses.ts';
 import { block, type DraftSeat, freshStatus, type Pass, seatsOf, viewOf, wakeWithin } from '../pass.ts';
 import { quorumOf } from '../quorum.ts';
-import { hasUnstartedDraft } from './drafts.ts';
+import { hasUnstartedDraft, mustRaiseRevision } from './drafts.ts';
 import { isBeingRemoved, type Membership, memberOf, membershipOf, witnessesOf } from './membership.ts';
 import { compareLogs } from './seat-data.ts';
 import { staleness } from './staleness.ts';
@@ -42,7 +42,8 @@ export function mayResume(pass: Pass, membership: Membership | null, seat: Draft
 /** No member runs at an address that its peers do not know. But a recovery's draft is only a source once it has run. */
 function isOnlyRead(pass: Pass, seat: DraftSeat): boolean {
   const status = freshStatus(pass, seat);
-  return seat.data?.formerHost !== undefined && (status === null || !hasUnstartedDraft(pass, status));
+  const mustNotServe = seat.data?.formerHost !== undefined || mustRaiseRevision(pass);
+  return mustNotServe && (status === null || !hasUnstartedDraft(pass, status));
 }
 
 /**

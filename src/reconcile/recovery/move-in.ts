@@ -6,6 +6,7 @@ import { block, type Draft, type Facts, freshStatus, nameOf, order, type Pass } 
 import type { Objection } from '../quorum.ts';
 import { rulesOf } from '../recovery-kinds.ts';
 import { cancelRecovery, tookMsOf } from './lifecycle.ts';
+import { noteOldRevision } from './move-start.ts';
 import { retireOutdatedSeats } from './new-seats.ts';
 import { breachOf, currentAnswer, HOW_TO_LIFT, latestAnswer, objectionToOld, requestOf } from './old-etcd.ts';
 import type { OldState } from './requests.ts';
@@ -28,7 +29,9 @@ export function tendMove(pass: Pass): Course {
     delete record.move;
     return 'continue';
   }
-  if (moveFrom !== undefined) move.from = [...moveFrom];
+  // Proxies follow these addresses, so an option that names another cluster must not replace them (rule H1).
+  const isSameCluster = move.clusterId === null || latestAnswer(pass)?.state?.clusterId === move.clusterId;
+  if (moveFrom !== undefined && isSameCluster) move.from = [...moveFrom];
   const stage = stageOf(move, record.recovery);
   switch (stage.kind) {
     case 'waiting':
@@ -63,7 +66,12 @@ function newMove(): Draft<Move> {
 /** Call last, so that nothing is asked for a step that this pass has ended. */
 export function askOld(pass: Pass): void {
   const { move } = pass.record;
-  if (move !== undefined) pass.requests = { ...pass.requests, old: requestOf(pass, move) };
+  const from = pass.spec.moveFrom ?? move?.from;
+  if (from === undefined) return;
+  // Once nothing is read or changed there, the question is which cluster the option names (rule M9).
+  const clusterId = move === undefined || move.state === 'moved' ? null : move.clusterId;
+  const old = move === undefined ? { id: 'watch', isUrgent: false } : requestOf(pass, move);
+  pass.requests = { ...pass.requests, old, oldTarget: { from, clusterId } };
 }
 
 function pinOld(pass: Pass, move: Draft<Move>): void {
@@ -135,6 +143,9 @@ function explainWait(pass: Pass, move: Move): void {
     const message = `the old cluster was fenced by the move ${alarm}, of which this scheduler has no record`;
     const advice = `If no new cluster has ever served its data, ${HOW_TO_LIFT}`;
     block(pass, 'old-cluster-fenced', null, `${message}. ${advice}`);
+  } else if (pass.spec.moveFrom === undefined) {
+    const message = `--move-from was removed before the cut-over, and the data is still at ${move.from.join(',')}`;
+    block(pass, 'move-from-removed', null, message);
   } else if (objection !== null) block(pass, 'old-cluster-unusable', null, objection);
   else block(pass, 'move-waits', null, `clients are served by the old cluster at ${move.from.join(',')}`);
 }
@@ -164,9 +175,10 @@ function awaitStart(pass: Pass, move: Draft<Move>): Course {
   const answer = latestAnswer(pass);
   if (answer === null) return 'halt';
   const objection = answer.state === null ? answer.problem : breachSinceCommit(pass, answer.state);
-  if (objection != null)
-    block(pass, 'move-needs-approval', null, `the new members are not started: ${objection}`);
-  return objection === null ? 'continue' : 'halt';
+  if (objection === null) return 'continue';
+  if (answer.state !== null) noteOldRevision(pass, answer.state.revision);
+  block(pass, 'move-needs-approval', null, `the new members are not started: ${objection}`);
+  return 'halt';
 }
 
 export function breachSinceCommit({ record }: Pick<Facts, 'record'>, old: OldState): Objection {

@@ -1,11 +1,13 @@
 import { assert } from '../../base/assert.ts';
 import { peerUrlOf } from '../../protocol/launch.ts';
 import { type Epoch, newEpoch } from '../../protocol/record/cluster-record.ts';
+import { clusterOriginOf } from '../../protocol/record/origin.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { DataDraft, DataFile } from '../../protocol/recovery/jobs.ts';
 import { needsOperator } from '../destruction.ts';
 import { consequencesOf, reinstateSeat } from '../losses.ts';
 import { excuseAbsence } from '../members/absence.ts';
+import { mustRaiseRevision } from '../members/drafts.ts';
 import { forgetData, noteData } from '../members/seat-data.ts';
 import { type DraftSeat, isSurplus, nameOf, type Pass } from '../pass.ts';
 import { archiveEndOf } from '../places/survey.ts';
@@ -36,6 +38,8 @@ export function objectionToNewEpoch(
 ): Objection {
   const running = fates.find(({ status }) => status?.phase === 'running' || status?.phase === 'backing-off');
   if (running !== undefined) return `etcd has not stopped yet on ${nameOf(running.seat)}`;
+  // The members that were not read have never served.
+  if (mustRaiseRevision(pass)) return null;
   const unread = fates.filter(({ seat }) => members.find((one) => one.seat === seat.id)?.log == null);
   if (unread.length > 0 && !pass.seen.mesos.subscribed) return 'waiting for a Mesos master';
   const returning = unread.find(({ seat }) => isAboutToReturn(pass, seat));
@@ -64,6 +68,7 @@ export function startEpoch(
     clusterId,
     voters: founders.map(({ seat }) => seat.id).toSorted(),
   };
+  const clusterOrigin = clusterOriginOf(record);
   const result = {
     epoch: number,
     attempt,
@@ -73,7 +78,7 @@ export function startEpoch(
     knownRevision: knownRevisionOf(pass),
     servedUntilMs: servedUntilMsOf(pass),
     ...riskOfRecovery(pass, recovery),
-    file,
+    file: { ...file, ...(clusterOrigin && { clusterOrigin }) },
   };
   const isCorrupt = isSourceCorrupt(pass, recovery);
   const reason = describeChoice(pass, recovery);

@@ -122,6 +122,8 @@ export function whyNeverAutomatic(spec: RecoverySpec): string | null {
 function objectionToActingAlone(pass: Pass, fates: readonly MemberFate[], loss: WriteLoss): Objection {
   const { isAutomatic, maxLossMs } = pass.spec.recovery;
   if (!isAutomatic) return 'automatic recovery is disabled (--auto-reseed=false)';
+  if (pass.record.fencedBy !== undefined)
+    return 'this cluster has moved, and a recovery would let it take writes again';
   const suspect = fates.find(
     ({ seat, hasDisk }) => hasDisk && !isCorrupt(seat) && isSuspected(pass, null, seat),
   );

@@ -1,5 +1,6 @@
 import type { Recovery, RecoveryStep } from '../../protocol/record/recovery.ts';
 import type { Situation } from '../../protocol/recovery/outlook.ts';
+import { mustRaiseRevision } from '../members/drafts.ts';
 import type { Membership } from '../members/membership.ts';
 import { contradictionOf } from '../members/staleness.ts';
 import { BUSY_WAKE_MS, nameOf, type Pass, wakeWithin } from '../pass.ts';
@@ -9,6 +10,7 @@ import { rulesOf, type StepOutcome, stalled } from '../recovery-kinds.ts';
 import { tlsObstacle } from '../tls/archived-state.ts';
 import { fatesOf, type MemberFate } from './fates.ts';
 import { cancelRecovery, countStall, enterStep } from './lifecycle.ts';
+import { explainNoQuorum, raiseRevision } from './move-start.ts';
 import { awaitFence, awaitQuiet, compareAndCommit, holdRequests } from './move-steps.ts';
 import { buildFile, fetchFile, writeDrafts } from './new-data.ts';
 import { replaceOutdatedSeats, replaceUnusableSeats } from './new-seats.ts';
@@ -27,6 +29,8 @@ export function recover(pass: Pass, membership: Membership | null): void {
     if (record.recovery !== null && !rulesOf(record.recovery).hasOldCluster) record.recovery = null;
     trackOutage(pass, membership);
     requestPowerChecks(pass);
+    raiseRevision(pass);
+    explainNoQuorum(pass);
   }
   const { recovery, outage } = record;
   if (recovery === null && outage === null) return;
@@ -85,7 +89,7 @@ function reasonToCancel(
   if (returned !== undefined) return `${nameOf(returned.seat)} has returned with its data`;
   const { attemptsMax } = rulesOf(recovery);
   if (recovery.attempt > attemptsMax) return `${attemptsMax} attempts have failed`;
-  if (recovery.kind === 'quorum-loss' && hasConfirmedQuorum(pass, membership))
+  if (recovery.kind === 'quorum-loss' && hasConfirmedQuorum(pass, membership) && !mustRaiseRevision(pass))
     return 'the quorum has returned';
   if (recovery.by !== null) return contradictionOf(pass);
   if (!pass.spec.recovery.isAutomatic) return 'automatic recovery has been disabled';

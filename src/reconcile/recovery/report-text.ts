@@ -2,6 +2,7 @@ import { seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { describeSeatless, seatlessVotersOf } from '../cluster/voters.ts';
+import { mustRaiseRevision } from '../members/drafts.ts';
 import { nameOf, type Pass } from '../pass.ts';
 import { isSourceCorrupt, rankedDisks, sourceSeatOf } from './sources.ts';
 import { mayLoseOlderUsers } from './write-loss.ts';
@@ -16,6 +17,8 @@ export function describeChoice(pass: Pass, recovery: Recovery): string {
   if (recovery.choice !== 'disks') skipped.push(...(recovery.read?.notes ?? []));
   if (isSourceCorrupt(pass, recovery)) skipped.push('The data on that disk was known to be corrupt');
   if (recovery.choice !== 'disks' && mayLoseOlderUsers(pass, recovery)) skipped.push(USERS);
+  if (mustRaiseRevision(pass))
+    skipped.push('It has the data of the cut-over, without what the old cluster has taken since');
   const seatless = describeSeatless(seatlessVotersOf(pass));
   if (seatless !== '')
     skipped.push(

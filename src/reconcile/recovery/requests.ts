@@ -20,8 +20,10 @@ export interface RecoveryRequests {
   readonly survey: string | null;
   /** Download this data file from the seat's supervisor, and archive it as a full backup of the current epoch. */
   readonly archiveFile: { readonly id: string; readonly seat: Seat; readonly file: DataFile } | null;
-  /** Present while the record has a move. */
+  /** Both are present while the record has a move, or `--move-from` is set. */
   readonly old?: OldEtcdRequest;
+  /** With a `clusterId`, no other cluster is asked. */
+  readonly oldTarget?: { readonly from: readonly string[]; readonly clusterId: string | null };
 }
 
 /** Changes and reads the old cluster of a move, and then looks at it. Each new ID starts anew. */

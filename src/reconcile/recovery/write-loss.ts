@@ -6,6 +6,7 @@ import type { RecoveryChoice } from '../../protocol/recovery/outlook.ts';
 import { timesOf } from '../clocks.ts';
 import { areVotersKnown, mayHaveQuorumWithout } from '../cluster/voters.ts';
 import { isCorrupt } from '../losses.ts';
+import { mustRaiseRevision } from '../members/drafts.ts';
 import { type DraftSeat, nameOf, type Pass, seatById } from '../pass.ts';
 import { PLACE_WORDS } from '../places/sight.ts';
 import { archiveEndOf, unreadBeside } from '../places/survey.ts';
@@ -32,6 +33,7 @@ const ESTIMATE_GAIN_MS_MIN = 1_000;
  * @param revision the last committed revision in the recovered data, or `null` if unknown
  */
 function riskOf(pass: Pass, disks: readonly DraftSeat[], revision: string | null): Risk {
+  if (mustRaiseRevision(pass)) return { loss: { kind: 'possible', boundMs: null } };
   const { outage } = pass.record;
   const logs = disks.map(({ id }) => id);
   if (logs.length > 0 && areVotersKnown(pass) && !mayHaveQuorumWithout(pass, logs))

@@ -3,7 +3,7 @@ import { taskIdOf } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { isDown, objectionToPausing } from '../cluster/disruption.ts';
 import { consequencesOf } from '../losses.ts';
-import { hasUnstartedDraft, showsEarlierEpoch } from '../members/drafts.ts';
+import { hasUnstartedDraft, mustRaiseRevision, showsEarlierEpoch } from '../members/drafts.ts';
 import { whatFollowsFailures } from '../members/failing-launches.ts';
 import { type Membership, memberOf } from '../members/membership.ts';
 import { mayResume, resumptionOf } from '../members/safe-to-start.ts';
@@ -199,7 +199,11 @@ function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): 
     return;
   }
   if (data?.started === true && (hasUnstartedDraft(pass, status) || hasLostDraft(seat, status))) {
-    const body = { kind: 'start-draft', args: { token: pass.record.epoch.token } } as const;
+    const stopped = mustRaiseRevision(pass) && status.recovery?.canStayStopped === true;
+    const body = {
+      kind: 'start-draft',
+      args: { token: pass.record.epoch.token, ...(stopped && { stopped }) },
+    } as const;
     if (mayResume(pass, membership, seat)) order(pass, seat, body, `epoch ${data.epoch} has begun`);
     return;
   }

@@ -17,14 +17,14 @@ export function heldRevisionOf({ seen: { archive } }: Pass, revision: string): s
 /** Compacts revisions older than the retention period. Those that are not archived are kept while the quota allows. */
 export function compactExpired(pass: Pass, membership: Membership): void {
   const { archive, expiredRevision } = pass.seen;
-  const { space, disruption } = pass.record;
+  const { space, disruption, fencedBy } = pass.record;
   // A defragmentation that only waits must not stop the compaction, because it may wait for days.
   // A compaction would spoil a comparison, and etcd refuses it under the alarm.
   const isComparing =
     space?.doubt !== undefined &&
     (space.doubt.alarms.length > 0 || verdictOf(pass, membership.set.voters) === null);
   const isBusy = space?.relief != null || isComparing || disruption?.kind === 'defragment';
-  if (expiredRevision === null || isBusy) return;
+  if (expiredRevision === null || isBusy || fencedBy !== undefined) return;
   const isUrgent = usagesOf(membership).some(isLarge) && (archive?.lagMs ?? 0) >= ARCHIVE_MS_MAX;
   const target = isUrgent ? expiredRevision : heldRevisionOf(pass, expiredRevision);
   const { revision } = membership.contact.probe;

@@ -6,6 +6,7 @@ import { alarmsOf, type Membership } from '../members/membership.ts';
 import { BUSY_WAKE_MS, block, order, type Pass, wakeWithin } from '../pass.ts';
 import { ARCHIVE_MS_MAX, compactTo, heldRevisionOf } from './compaction.ts';
 import { handleCorruption } from './corruption.ts';
+import { noteMoveFence } from './move-fence.ts';
 import { BY_SCHEDULER, type DraftSpace, defragmentNext, dropRound, newRound } from './rounds.ts';
 import { defragmentAtThreshold } from './threshold.ts';
 import { type DbUsage, isLarge, QUOTA_WARNING_RATIO, usagesOf } from './usage.ts';
@@ -38,6 +39,7 @@ export function maintainSpace(pass: Pass, membership: Membership | null): void {
   const { record } = pass;
   const space: DraftSpace = record.space ?? { ...NO_SPACE_WORK };
   record.space = space;
+  noteMoveFence(pass, membership);
   handleCorruption(pass, membership, space);
   if (membership !== null) {
     disarmOnRequest(pass, membership, space);

@@ -13,6 +13,7 @@ import { createConnector } from '../http/connector.ts';
 import { readSecretText } from '../machine/secret-file.ts';
 import { readConfigFile } from '../scheduler/config-file.ts';
 import { findMembers, type MemberAddress, type SourceResult } from './find-members.ts';
+import { type OldClusterState, readOldCluster } from './old-cluster-state.ts';
 
 /** The output of `etcd-mesos status --direct --json`. */
 export interface DirectStatus {
@@ -25,6 +26,8 @@ export interface DirectStatus {
   readonly archive: ArchiveSurvey | { readonly problem: string } | null;
   /** Present if the archive has a copy. */
   readonly copy?: DirectStatus['archive'];
+  /** Present if `--move-from` or the record names the old cluster of a move. */
+  readonly old?: OldClusterState;
 }
 
 export interface DirectMember extends MemberAddress {
@@ -50,17 +53,27 @@ export async function readDirectStatus(
   supervisors: readonly string[],
 ): Promise<DirectStatus> {
   const options = await readDirectOptions(inputs);
-  const [{ sources, addresses, orderKey }, archive, copy] = await Promise.all([
+  const [{ sources, addresses, orderKey, move }, archive, copy] = await Promise.all([
     findMembers(options, supervisors, inputs.environment['MESOS_SANDBOX']),
     readArchive(options, 'archive'),
     readArchive(options, 'archiveCopy'),
   ]);
+  const from = options.moveFrom ?? move?.from;
+  const old = from && (await readOldCluster(options, from));
   const members = await Promise.all(
     addresses.map(async (address) => await askMember(address, orderKey, inputs.environment)),
   );
   const withoutQuorum = members.some(({ status }) => status !== null) ? 'unconfirmed' : 'unknown';
   const quorum = members.some(({ hasQuorum }) => hasQuorum) ? 'confirmed' : withoutQuorum;
-  return { name: options.frameworkName, quorum, sources, members, archive, ...(copy && { copy }) };
+  return {
+    name: options.frameworkName,
+    quorum,
+    sources,
+    members,
+    archive,
+    ...(copy && { copy }),
+    ...(old && { old }),
+  };
 }
 
 /** Resolves the scheduler's options. `masterUrls` is empty if no master is configured. */

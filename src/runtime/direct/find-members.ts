@@ -5,6 +5,7 @@ import { findOurs, isVisible, portsOf, readMasterFacts } from '../../framework/a
 import type { MasterSource } from '../../mesos/master-source.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import type { Move } from '../../protocol/record/move.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
@@ -31,6 +32,7 @@ export interface SourceResult {
 interface Found {
   readonly message: string;
   readonly addresses: readonly MemberAddress[];
+  readonly move?: Move | undefined;
 }
 
 const MASTER_TIMEOUT_MS = 15_000;
@@ -43,6 +45,7 @@ export async function findMembers(
 ): Promise<{
   readonly sources: readonly SourceResult[];
   readonly addresses: readonly MemberAddress[];
+  readonly move: Move | undefined;
   /** `null` if it cannot be read. Only closed members ask for it. */
   readonly orderKey: OrderKey | null;
 }> {
@@ -60,7 +63,8 @@ export async function findMembers(
     at === all.findIndex((other) => (seat === null ? other.url === url : other.seat === seat));
   return {
     orderKey: await orderKey,
-    sources: results.map(({ addresses: _, ...result }) => result),
+    sources: results.map(({ source, failed, message }) => ({ source, failed, message })),
+    move: results[0].move,
     addresses: all.filter(isFirst).sort((a, b) => (a.slot ?? '').localeCompare(b.slot ?? '')),
   };
 }
@@ -76,13 +80,16 @@ async function settle(source: SourceResult['source'], search: Promise<Found>): P
 async function fromRecord({ zkState, stateDir }: SchedulerOptions, state: StateReader): Promise<Found> {
   const bytes = await state.recordBytes();
   if (bytes === null) return { message: `none in ${zkState ?? stateDir}`, addresses: [] };
-  const { epoch, seats, recovery } = parseRecord(bytes);
+  const { epoch, seats, recovery, move } = parseRecord(bytes);
   const work =
     recovery === null
       ? ''
       : `; a ${describeKind(recovery.kind)} has begun, and only a scheduler can finish it`;
+  const commit =
+    move === undefined ? '' : `; the move is ${move.state === 'waiting' ? 'not committed' : 'committed'}`;
   return {
-    message: `epoch ${epoch.number}, ${countOf(seats.length, 'member')}${work}`,
+    move,
+    message: `epoch ${epoch.number}, ${countOf(seats.length, 'member')}${work}${commit}`,
     addresses: seats.map((seat) => ({
       slot: seat.slot,
       seat: seat.id,

@@ -12,7 +12,7 @@ export function nextSteps(
 ): readonly string[] {
   const next = (...words: readonly string[]): string => `Next: ${platform.command(...words).typed}`;
   if (view.move?.state === 'waiting')
-    return ['Move each client to a proxy, one at a time. See docs/migrate.md.', next('move-in', 'cut-over')];
+    return ['Move each client to a proxy, one at a time. See docs/migrate.md.', next('move-in', 'rehearse')];
   const update = view.plans.find((plan) => plan.name === 'update')?.status ?? 'COMPLETE';
   const behind = 'The members do not have the new options or release yet.';
   if (update === 'WAITING' || update === 'PENDING') {

@@ -24,6 +24,8 @@ export interface Observation {
   readonly sighting: Sighting;
   /** Whether the scheduler accepts one of the directory's tokens, or `null` if none has told. */
   readonly acceptsToken: boolean | null;
+  /** Why the directory's `--move-from`, or its absence, does not fit the cluster. */
+  readonly originProblems: readonly string[];
   /** The masters that the directory names, which `--master` has not changed yet. */
   readonly storedMasters: readonly string[];
 }
@@ -41,7 +43,10 @@ export function planScheduler(seen: Observation, consent: Consent): Plan | Setup
   const { wanted, service, sighting } = seen;
   const whyForeign = whyAnotherCluster(seen);
   if (whyForeign !== null && !consent.replacesOther) return anotherCluster(service.name, whyForeign);
-  const problems = [...service.problems, ...(whyForeign === null ? harmfulChanges(seen) : [])];
+  const problems = [
+    ...service.problems,
+    ...(whyForeign === null ? [...harmfulChanges(seen), ...seen.originProblems] : []),
+  ];
   const refusal =
     wrongSite(seen, consent) ??
     wouldNotWork(service.name, problems) ??

@@ -21,6 +21,8 @@ export interface Way {
   readonly refusal: { readonly isLogin: boolean; readonly message: string } | null;
   /** `null` if no scheduler has answered. */
   readonly acceptsToken: boolean | null;
+  /** The addresses at which the proxy would ask for its view. */
+  readonly schedulers: readonly string[];
 }
 
 /** Rejects if one of the proxy's files is unusable. */
@@ -40,7 +42,11 @@ export async function tryWay(options: ProxyRoleOptions): Promise<Way> {
     await sources.close();
   }
   const answers = token === null ? [] : await Promise.all(urls.map((base) => acceptsAt({ base }, token)));
-  return { refusal, acceptsToken: answers.includes(true) || (answers.includes(false) ? false : null) };
+  return {
+    refusal,
+    schedulers: urls,
+    acceptsToken: answers.includes(true) || (answers.includes(false) ? false : null),
+  };
 }
 
 /** Asks the service's own process, because another proxy may have the usual port. */

@@ -12,6 +12,7 @@ import { SetupError } from '../setup/setup.ts';
 import { homeOf, proxyUnitOf } from '../setup/systemd.ts';
 import { carryOut, unlessRefused } from './carry-out.ts';
 import { observeFolder, planFolder } from './locations.ts';
+import { proxyOriginProblems } from './origin-check.ts';
 import { type Consent, type Plan, planProxy } from './plan.ts';
 import type { Exit, Settings, Step } from './platform.ts';
 import { say } from './programs.ts';
@@ -87,6 +88,9 @@ export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
         `there is no group ${socketGroup}`,
       ),
       ...(scheduler === 'pending' ? [] : loginProblemsOf(way, parseProxy(folder, values), file)),
+      ...(scheduler === 'pending' && request.replacesOther
+        ? []
+        : await proxyOriginProblems(options, way.schedulers)),
     ],
     notes: [
       ...found.notes,

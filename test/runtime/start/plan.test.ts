@@ -67,6 +67,7 @@ const NEW_SITE = { master: 'http://new:5050', bootstrap: 'restore' };
 const OTHER_KEY = answer({ 'archive-key-file': { name: 'archive.key', atStart: 'old', now: 'old' } });
 
 interface Case extends Partial<SchedulerService>, Partial<Consent> {
+  readonly originProblems?: readonly string[];
   readonly values?: object;
   readonly sighting?: Sighting;
   readonly acceptsToken?: boolean;
@@ -91,6 +92,7 @@ function planFor({ values, sighting = answer(), acceptsToken, ...rest }: Case): 
       service: { ...SERVICE, ...rest },
       sighting,
       acceptsToken: acceptsToken ?? null,
+      originProblems: rest.originProblems ?? [],
       storedMasters: ['http://old:5050'],
     },
     { ...NO_CONSENT, ...rest },
