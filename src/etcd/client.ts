@@ -308,7 +308,7 @@ function unary<Request, Response>(
 function connect(url: string, identity: ClientIdentity | null, options: ChannelOptions): Client {
   if (url.startsWith('unix:')) return new Client(url, credentials.createInsecure(), options);
   const { protocol, hostname } = new URL(url);
-  const target = `${hostname}:${hasPort(url) ? portOf(new URL(url)) : 2379}`;
+  const target = targetOf(url);
   if (protocol !== 'https:') return new Client(target, credentials.createInsecure(), options);
   const pem = (part: keyof ClientIdentity) => (identity?.[part] ? Buffer.from(identity[part]) : null);
   const secure = credentials.createSsl(pem('ca'), pem('key'), pem('cert'), {
@@ -322,4 +322,9 @@ function checkName(certificate: X509Certificate, host: string): Error | undefine
   const isAddress = /^[\d.]+$|:/.test(host);
   const match = isAddress ? certificate.checkIP(host) : certificate.checkHost(host, { subject: 'never' });
   return match === undefined ? new Error(`the server’s certificate is not for ${host}`) : undefined;
+}
+
+export function targetOf(url: string): string {
+  const parsed = new URL(url);
+  return `${parsed.hostname}:${hasPort(url) ? portOf(parsed) : 2379}`;
 }

@@ -38,10 +38,11 @@ export function createHealthCheck({
     }
     if (nowMs - lookedAtMs < LOOK_MS) return;
     const shown = view();
-    // The health routes also succeed after an uninstall, to tell DC/OS that it has finished.
+    // The health routes also succeed after an uninstall, to tell DC/OS that it has finished. Before the commit of a
+    // move they speak of the old cluster.
     const isWrong =
       shown !== null &&
-      (shown.health.state === 'healthy' || healthOf(shown).serving) &&
+      (shown.health.state === 'healthy' || (healthOf(shown).serving && shown.move?.state !== 'waiting')) &&
       shown.uninstall?.done !== true;
     if (isWrong && wasWrong) wrongMs += nowMs - lookedAtMs;
     lookedAtMs = nowMs;

@@ -148,6 +148,7 @@ describe('a scheduler', () => {
       'roles on agent2',
       { ...ON_AGENTS, sighting: { ...answer(), tasks: new Map([['agent2', roles('old', 'old')]]) } },
     ],
+    ['began empty', { originProblems: ['this cluster began empty'] }],
     ['still has the state', { values: NEW_SITE, movesSite: true, hasState: true }],
     ['an unfinished restore', installed('ours', NEW_SITE)],
   ])('is refused with “%s”', ([message, given]) => {

@@ -1,0 +1,227 @@
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { assess } from '../../src/assessment/assess.ts';
+import { describeOutcome } from '../../src/assessment/recovery-status.ts';
+import { renderStatus } from '../../src/cli/status/status-table.ts';
+import { healthOf } from '../../src/framework/api/api-health.ts';
+import { clusterOriginOf } from '../../src/protocol/record/origin.ts';
+import { serializeRecord } from '../../src/protocol/record/stored-record.ts';
+import { REVISION_BUMP } from '../../src/protocol/recovery/jobs.ts';
+import { RECOVERY_SPEC } from '../reconcile/recovery-spec.ts';
+import { alarmsOf, applyToStore } from './model-store.ts';
+import { createOldEtcd, OLD_URLS } from './old-etcd.ts';
+import { createChance } from './prng.ts';
+import { HEALTHY_WITHIN_MS, isHealthy } from './settling.ts';
+import { simEtcdOptions } from './sim-config.ts';
+import { createWorld } from './world.ts';
+
+/* What surrounds a move: the cluster's origin (rule M9), a fence without Mesos, and a start that fails after the commit. */
+
+const BY = { kind: 'move-in', by: 'alice' } as const;
+const OTHER_URL = 'http://10.0.9.1:2379';
+
+function sceneOf({ size = 3, isMoving = true } = {}) {
+  const recovery = { ...RECOVERY_SPEC, maxLossMs: 600_000 };
+  const world = createWorld({
+    ...{ seed: 1, size, hosts: 6, latencyMs: 1, debug: false },
+    spec: { recovery, ...(isMoving && { moveFrom: OLD_URLS }) },
+    oldMember: async (url) => {
+      const member = old.member();
+      if (url !== OTHER_URL) return member;
+      return {
+        ...member,
+        status: async (signal) => ({ ...(await member.status(signal)), clusterId: 'bad' }),
+      };
+    },
+  });
+  onTestFinished(world.end);
+  const old = createOldEtcd(world.clock, createChance(1).stream('old'), () => undefined);
+  old.put('first');
+  const view = () => world.view() ?? expect.unreachable('no scheduler');
+  const record = () => world.record() ?? expect.unreachable('no record');
+  const until = (what: string, holds: () => boolean): Promise<void> =>
+    world.runUntil(what, holds, HEALTHY_WITHIN_MS);
+  const awaitCode = (wanted: string): Promise<void> =>
+    until(wanted, () => world.view() !== null && assess(view()).problems.some(({ code }) => code === wanted));
+  const awaitHealth = (epoch = 1): Promise<void> =>
+    until(`a healthy epoch ${epoch}`, () => isHealthy(world) && record().epoch.number === epoch);
+  world.startScheduler();
+  return {
+    ...{ world, old, view, record, until, awaitCode, awaitHealth },
+    status: (): string => renderStatus(view(), (text) => text).replaceAll(/\s+/g, ' '),
+    /** Returns as soon as the command is sent. */
+    cutOver: async (): Promise<void> => {
+      await world.run(20_000);
+      world.send({ ...BY, verb: 'rehearse' });
+      await until('the rehearsal', () => record().move?.rehearsal != null);
+      await world.run(5_000);
+      world.send({ ...BY, verb: 'cut-over', proxies: [], maxPauseMs: 60_000, allowDirectWrites: false });
+    },
+    lift: (): void => {
+      for (const { memberId } of alarmsOf(old.store)) old.setAlarm(memberId, 'CORRUPT', false);
+    },
+    destroy: async (count: number): Promise<void> => {
+      for (const host of world.seatHosts().slice(0, count)) await world.markGone(world.loseHost(host));
+    },
+  };
+}
+
+describe('the origin of a cluster', () => {
+  test('a cluster that began empty reports --move-from, and is still repaired and recovered', async () => {
+    const { world, view, record, awaitCode, awaitHealth, destroy, status } = sceneOf({ isMoving: false });
+    await awaitHealth();
+    world.startWith({ moveFrom: OLD_URLS });
+    await awaitCode('move-from-differs');
+    await world.run(10_000);
+    await destroy(2);
+    await awaitHealth(2);
+    expect(status()).toMatch(/may lack the old cluster’s writes.*this cluster began empty/);
+    expect(view().endpointView?.origin).toEqual({ movedFrom: null });
+    expect(JSON.parse(Buffer.from(serializeRecord(record())).toString()).schemaVersion).toBeLessThan(10);
+  });
+
+  test('outlasts the option, and tells the old cluster from another', async () => {
+    const { world, record, until, awaitCode, awaitHealth, cutOver, lift } = sceneOf();
+    await cutOver();
+    await awaitHealth();
+    world.startWith({ moveFrom: [OTHER_URL] });
+    await awaitCode('move-from-differs');
+    world.startWith({ moveFrom: undefined });
+    await until('the end of the move', () => record().move === undefined);
+    world.startWith({ moveFrom: [OTHER_URL] });
+    await awaitCode('move-from-differs');
+    world.startWith({ moveFrom: OLD_URLS });
+    await awaitCode('old-cluster-runs');
+    lift();
+    await awaitCode('old-cluster-writable');
+
+    const asRelease6 = structuredClone(record());
+    for (const { result } of asRelease6.recoveries) delete result?.file.clusterOrigin;
+    expect(clusterOriginOf(asRelease6)).toEqual({ movedFrom: 'c0ffee' });
+  });
+
+  test('is unknown after an adoption, which only warns of an unfenced old cluster', async () => {
+    const { world, view, awaitCode, awaitHealth, cutOver, lift } = sceneOf();
+    await cutOver();
+    await awaitHealth();
+    await world.wipeRecord();
+    await awaitCode('old-cluster-runs');
+    lift();
+    await awaitCode('old-cluster-unfenced');
+    expect(view().endpointView).not.toHaveProperty('origin');
+    expect(assess(view()).isSplit).toBe(false);
+  });
+
+  test('stays the old cluster if the option is changed or removed before the cut-over', async () => {
+    const { world, view, awaitCode } = sceneOf();
+    await world.run(20_000);
+    world.startWith({ moveFrom: [OTHER_URL] });
+    await world.run(20_000);
+    await awaitCode('old-cluster-unusable');
+    expect(view().endpoints.client).toEqual(OLD_URLS);
+    world.startWith({ moveFrom: undefined });
+    await awaitCode('move-from-removed');
+    expect(world.etcds()).toEqual([]);
+  });
+});
+
+test('until the cut-over, the health routes follow the old cluster’s quorum', async () => {
+  const { world, old, view, awaitCode } = sceneOf();
+  await world.run(20_000);
+  expect(healthOf(view())).toMatchObject({ serving: true, value: 202 });
+  old.hasQuorum = false;
+  await awaitCode('old-cluster-unusable');
+  expect(healthOf(view()).serving).toBe(false);
+});
+
+test('without Mesos, a new scheduler shows the fence, and lifts it once most supervisors answer', async () => {
+  const { world, old, until, awaitCode, cutOver } = sceneOf();
+  await cutOver();
+  await until('the fence', () => alarmsOf(old.store).length > 0);
+  world.killScheduler('in the pause', 1_000);
+  world.failOverMaster(10 * HEALTHY_WITHIN_MS);
+  for (const host of world.seatHosts().slice(1)) world.network.isolate(host);
+  await awaitCode('old-cluster-fenced');
+  await world.run(10_000);
+  expect(old.put('fenced')).toBe(false);
+  world.network.heal(world.seatHosts()[1] ?? '');
+  await world.runUntil('a write', () => old.put('lifted'), 15_000);
+});
+
+test('a cluster of ours that has moved away keeps its fence, and is not recovered unasked', async () => {
+  const { world, record, awaitCode, awaitHealth, destroy, status } = sceneOf({ isMoving: false });
+  await awaitHealth();
+  const stores = [...world.etcd.running].map(({ data }) => data.store);
+  for (const store of stores)
+    applyToStore(store, { kind: 'alarm', memberId: '6d6f760000000001', alarm: 'CORRUPT', raised: true });
+  await awaitCode('cluster-moved');
+  const outcomes: string[] = [];
+  world.send({ kind: 'disarm', alarm: 'CORRUPT', by: 'alice' }, ({ outcome }) => outcomes.push(outcome));
+  await world.run(60_000);
+  expect(outcomes).toEqual(['refused']);
+  expect(stores.flatMap(alarmsOf)).toHaveLength(3);
+  expect(record().space).toBeNull();
+  await destroy(2);
+  await awaitCode('recovery-needs-approval');
+  expect(status()).toContain('a recovery would let it take writes again');
+});
+
+test.for([
+  { size: 1, deadHosts: 0 },
+  { size: 3, deadHosts: 0 },
+  { size: 3, deadHosts: 1 },
+])(
+  'move-in continue names the lost revisions, and never uses them again: %j',
+  async ({ size, deadHosts }) => {
+    const { world, old, record, until, awaitCode, awaitHealth, cutOver, lift } = sceneOf({ size });
+    await cutOver();
+    world.planCrash({ kind: 'order start-draft', nth: 1, when: 'before', downMs: 10_000 });
+    await until('the crash', () => !world.schedulerRuns);
+    lift();
+    old.put('lost');
+    old.put('lost too');
+    await awaitCode('move-needs-approval');
+    old.hasQuorum = false;
+    for (const host of world.seatHosts().slice(0, deadHosts)) world.reboot(host);
+    world.killScheduler('after the old cluster has stopped', 1_000);
+    await world.run(15_000);
+    world.send({ ...BY, verb: 'continue' });
+    await until('a member runs', () => world.etcds().length > 0);
+    for (const { data } of world.etcd.running) expect(data.store.revision).toBeGreaterThan(REVISION_BUMP);
+    await awaitHealth(2);
+    const lost = expect.stringContaining(
+      `revisions ${old.store.revision - 1} to ${old.store.revision} are lost`,
+    );
+    expect(record().recoveries.map(describeOutcome)).toEqual([lost, lost]);
+    for (const { data } of world.etcd.running) expect(data.store.values.has('first')).toBe(true);
+  },
+);
+
+describe('without a quorum after the commit', () => {
+  test('status names the closed ports, and opening them is the cure', async () => {
+    const { world, record, awaitCode, awaitHealth, cutOver, status } = sceneOf();
+    await cutOver();
+    void world
+      .recordWhere(({ move }) => move?.state === 'committed')
+      .then(() => {
+        const hosts = world.seatHosts();
+        for (const [at, host] of hosts.entries()) world.network.cut(host, hosts.at(at - 1) ?? '');
+      });
+    await awaitCode('move-ports-closed');
+    await world.run(120_000);
+    expect(status()).toContain(`peer port ${record().seats[0]?.ports.peer}`);
+    expect(status()).toContain('Open the members’ peer and client ports');
+    expect(status()).not.toMatch(/etcd-mesos recover\b/);
+    world.network.healAll();
+    await awaitHealth();
+  });
+
+  test('status names a failing etcd, and other options are the cure', async () => {
+    const { world, awaitCode, awaitHealth, cutOver, status } = sceneOf();
+    await cutOver();
+    world.setSickness(({ launch }) => (launch.etcd.snapshotCount > 5_000 ? 'etcd' : null));
+    await awaitCode('move-etcd-fails');
+    expect(status()).toContain('they get them without a quorum');
+    world.startWith({ etcd: simEtcdOptions({ snapshotCount: 5_000 }) });
+    await awaitHealth();
+  });
+});
