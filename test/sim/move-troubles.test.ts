@@ -10,7 +10,7 @@ import { RECOVERY_SPEC } from '../reconcile/recovery-spec.ts';
 import { alarmsOf, applyToStore } from './model-store.ts';
 import { createOldEtcd, OLD_URLS } from './old-etcd.ts';
 import { createChance } from './prng.ts';
-import { HEALTHY_WITHIN_MS, isHealthy } from './settling.ts';
+import { HEALTHY_WITHIN_MS } from './settling.ts';
 import { simEtcdOptions } from './sim-config.ts';
 import { createWorld } from './world.ts';
 
@@ -25,7 +25,7 @@ function sceneOf({ size = 3, isMoving = true } = {}) {
     ...{ seed: 1, size, hosts: 6, latencyMs: 1, debug: false },
     spec: { recovery, ...(isMoving && { moveFrom: OLD_URLS }) },
     oldMember: async (url) => {
-      const member = old.member();
+      const member = old.member(url);
       if (url !== OTHER_URL) return member;
       return {
         ...member,
@@ -43,7 +43,7 @@ function sceneOf({ size = 3, isMoving = true } = {}) {
   const awaitCode = (wanted: string): Promise<void> =>
     until(wanted, () => world.view() !== null && assess(view()).problems.some(({ code }) => code === wanted));
   const awaitHealth = (epoch = 1): Promise<void> =>
-    until(`a healthy epoch ${epoch}`, () => isHealthy(world) && record().epoch.number === epoch);
+    until(`a healthy epoch ${epoch}`, () => world.health()?.state === 'healthy' && record().epoch.number === epoch);
   world.startScheduler();
   return {
     ...{ world, old, view, record, until, awaitCode, awaitHealth },

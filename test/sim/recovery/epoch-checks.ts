@@ -154,6 +154,8 @@ export class EpochChecks {
       for (const { id, host } of seats)
         if (id === command.seat) this.#lastCopies.discard(host, this.clusterId);
     }
+    if (command.kind === 'move-in' && command.verb === 'continue')
+      this.#request = { source: 'disks', revision: null, mayDropAuthentication: false };
     if (command.kind !== 'recover' && command.kind !== 'restore') return;
     const { mayDropAuthentication, hostsOff } = command;
     for (const { hostname, host } of this.#record?.seats ?? []) {
