@@ -43,7 +43,10 @@ function sceneOf({ size = 3, isMoving = true } = {}) {
   const awaitCode = (wanted: string): Promise<void> =>
     until(wanted, () => world.view() !== null && assess(view()).problems.some(({ code }) => code === wanted));
   const awaitHealth = (epoch = 1): Promise<void> =>
-    until(`a healthy epoch ${epoch}`, () => world.health()?.state === 'healthy' && record().epoch.number === epoch);
+    until(
+      `a healthy epoch ${epoch}`,
+      () => world.health()?.state === 'healthy' && record().epoch.number === epoch,
+    );
   world.startScheduler();
   return {
     ...{ world, old, view, record, until, awaitCode, awaitHealth },

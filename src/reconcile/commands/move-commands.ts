@@ -16,9 +16,9 @@ import {
 import type { Draft, Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { cancelRecovery, openRecovery } from '../recovery/lifecycle.ts';
+import { objectionToHazards } from '../recovery/move-hazards.ts';
 import { breachSinceCommit } from '../recovery/move-in.ts';
 import { giveUpLaterWrites } from '../recovery/move-start.ts';
-import { objectionToHazards } from '../recovery/move-hazards.ts';
 import { obstacleOf } from '../recovery/move-steps.ts';
 import { candidatesOf } from '../recovery/new-seats.ts';
 import { latestAnswer, objectionToOld } from '../recovery/old-etcd.ts';

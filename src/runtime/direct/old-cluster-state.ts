@@ -1,5 +1,5 @@
 import { describeError } from '../../base/errors.ts';
-import { reachOld } from '../../framework/recovery/old-etcd.ts';
+import { reachOld } from '../../framework/recovery/old-members.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { alarmsIn, isMoveAlarm } from '../../protocol/record/move.ts';
 import { openOldEtcd } from '../http/old-etcd.ts';

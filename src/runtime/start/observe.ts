@@ -7,7 +7,7 @@ import { digestOf, FILES_LOOK_MS } from '../scheduler/named-files.ts';
 import { ADMIN_TOKEN_FILE } from '../setup/directory-options.ts';
 import { fingerprintOf, ownFileKeysOf, readSetup, type Setup } from '../setup/setup.ts';
 import { openOrderKey } from '../state/order-key-file.ts';
-import { schedulerOriginProblems } from './origin-check.ts';
+import { schedulerOriginProblems } from './move-from-check.ts';
 import type { Observation } from './plan.ts';
 import type { Platform, Sighting, Wanted } from './platform.ts';
 

@@ -12,7 +12,7 @@ import { SetupError } from '../setup/setup.ts';
 import { homeOf, proxyUnitOf } from '../setup/systemd.ts';
 import { carryOut, unlessRefused } from './carry-out.ts';
 import { observeFolder, planFolder } from './locations.ts';
-import { proxyOriginProblems } from './origin-check.ts';
+import { proxyOriginProblems } from './move-from-check.ts';
 import { type Consent, type Plan, planProxy } from './plan.ts';
 import type { Exit, Settings, Step } from './platform.ts';
 import { say } from './programs.ts';
