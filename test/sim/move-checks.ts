@@ -34,7 +34,7 @@ export class MoveChecks {
     this.#world = world;
     void world
       .recordWhere(({ epoch, move, recovery }) => {
-        if (recovery?.step === 'write-drafts') this.#beforeComparison = this.#acknowledged.length;
+        if (recovery?.kind === 'move-in' && recovery.step === 'write-drafts') this.#beforeComparison = this.#acknowledged.length;
         for (const alarm of move?.alarms ?? []) this.#recorded.add(alarm);
         return epoch.phase === 'formed';
       })
