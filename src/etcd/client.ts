@@ -3,7 +3,7 @@ import { type ChannelOptions, Client, credentials, Metadata, type ServiceError }
 import { jsonOf, readBody } from '../base/body.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError, hasCode } from '../base/errors.ts';
-import { withoutBrackets } from '../base/http-address.ts';
+import { hasPort, portOf, withoutBrackets } from '../base/http-address.ts';
 import type { Clock, HttpTransport } from '../base/ports.ts';
 import type { Right } from '../base/rights.ts';
 import { authenticate, readAuthState, readRights } from './auth-calls.ts';
@@ -313,8 +313,8 @@ function unary<Request, Response>(
 
 function connect(url: string, identity: ClientIdentity | null, options: ChannelOptions): Client {
   if (url.startsWith('unix:')) return new Client(url, credentials.createInsecure(), options);
-  const { protocol, hostname, port } = new URL(url);
-  const target = `${hostname}:${port === '' ? '2379' : port}`;
+  const { protocol, hostname } = new URL(url);
+  const target = targetOf(url);
   if (protocol !== 'https:') return new Client(target, credentials.createInsecure(), options);
   const pem = (part: keyof ClientIdentity) => (identity?.[part] ? Buffer.from(identity[part]) : null);
   const secure = credentials.createSsl(pem('ca'), pem('key'), pem('cert'), {
@@ -328,4 +328,9 @@ function checkName(certificate: X509Certificate, host: string): Error | undefine
   const isAddress = /^[\d.]+$|:/.test(host);
   const match = isAddress ? certificate.checkIP(host) : certificate.checkHost(host, { subject: 'never' });
   return match === undefined ? new Error(`the server’s certificate is not for ${host}`) : undefined;
+}
+
+export function targetOf(url: string): string {
+  const parsed = new URL(url);
+  return `${parsed.hostname}:${hasPort(url) ? portOf(parsed) : 2379}`;
 }

@@ -191,6 +191,7 @@ function draftOf(
       quorumAgeMs: etcd.quorumAgeMs(),
       newestMinor: NEWEST_MINOR,
       archiveFormat: NEWEST_ARCHIVE_FORMAT,
+      canStayStopped: true,
       runsTrials: true,
     },
   };

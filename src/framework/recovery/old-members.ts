@@ -4,7 +4,8 @@ import { isLoopback, withoutBrackets } from '../../base/http-address.ts';
 import type { Clock } from '../../base/ports.ts';
 import { runningClock } from '../../base/running-clock.ts';
 import type { EtcdMember } from '../../protocol/member-status.ts';
-import { type Move, OLD_URLS_MAX } from '../../protocol/record/move.ts';
+import { OLD_URLS_MAX } from '../../protocol/record/move.ts';
+import type { OldTarget } from '../../reconcile/recovery/requests.ts';
 import type { OldMember, RecoveryPorts } from './recovery-ports.ts';
 
 /* Finds the members of a move's old cluster that can be asked. */
@@ -13,7 +14,6 @@ export interface OldEtcdPorts {
   readonly clock: Clock;
   readonly recovery: Pick<RecoveryPorts, 'oldMember'>;
 }
-export type OldTarget = Pick<Move, 'clusterId' | 'survey'> & { readonly from: readonly string[] };
 
 export interface Reached {
   readonly url: string;

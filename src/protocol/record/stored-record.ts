@@ -155,6 +155,8 @@ function needsSchema10(record: ClusterRecord): boolean {
   if ((record.move?.survey ?? record.move?.cutOver?.accepted) !== undefined) return true;
   // Earlier releases would forget the revocations of an abandoned CA.
   if (record.tls?.abandoned !== undefined) return true;
+  // Earlier releases would lift the fence.
+  if (record.fencedBy !== undefined) return true;
   // Earlier releases would destroy an outvoted volume.
   return seatsOf(record).some(({ oldData = [] }) => oldData.some(({ outvoted }) => outvoted !== undefined));
 }

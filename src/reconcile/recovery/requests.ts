@@ -1,5 +1,5 @@
 import type { MoveDetails, MoveReport } from '../../protocol/api/proxy-report.ts';
-import type { CutOver, OldSurvey } from '../../protocol/record/move.ts';
+import type { CutOver, Move, OldSurvey } from '../../protocol/record/move.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import type { Survey } from '../places/sight.ts';
@@ -20,9 +20,13 @@ export interface RecoveryRequests {
   readonly survey: string | null;
   /** Download this data file from the seat's supervisor, and archive it as a full backup of the current epoch. */
   readonly archiveFile: { readonly id: string; readonly seat: Seat; readonly file: DataFile } | null;
-  /** Present while the record has a move. */
+  /** Both are present while the record has a move, or `--move-from` is set. */
   readonly old?: OldEtcdRequest;
+  readonly oldTarget?: OldTarget;
 }
+
+/** With a `clusterId`, no other cluster is asked. */
+export type OldTarget = Pick<Move, 'clusterId' | 'survey'> & { readonly from: readonly string[] };
 
 /** Changes and reads the old cluster of a move, and then looks at it. Each new ID starts anew. */
 export interface OldEtcdRequest {
