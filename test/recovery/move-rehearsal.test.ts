@@ -132,8 +132,8 @@ test('members that cannot reach each other fail the rehearsal, and a trial takes
 
 test('too little memory and a flag that crashes etcd are refused, until the options are corrected', async (context) => {
   const { trial, old, start, change, refusalOf } = await prepare(context);
-  // The local Mesos enforces no limit, so this kills an etcd that outgrows a sixteenth of its own, as the kernel would.
-  const limit = '$(($(tr -dc 0-9 <<< "$GOMEMLIMIT") * 1024 / 16))';
+  // The local Mesos enforces no limit, so this kills an etcd that outgrows an eighth of its own, as the kernel would.
+  const limit = '$(($(tr -dc 0-9 <<< "$GOMEMLIMIT") * 1024 / 8))';
   const etcd = wrapped(
     trial.directory,
     `(while used=$(awk '/VmRSS/ {print $2}' /proc/$$/status) && [ "$used" -lt ${limit} ]; do sleep 0.02; done; kill -9 $$) >/dev/null 2>&1 & :`,
@@ -141,9 +141,9 @@ test('too little memory and a flag that crashes etcd are refused, until the opti
   start(etcd);
   await startMovingProxy(trial, old);
   expect(await refusalOf(...CUT_OVER)).toMatch(/etcd was killed.*more memory/);
-  await change(etcd, '--mem', '1536');
+  await change(etcd, '--mem', '896');
   await trial.command(...REHEARSE);
-  await change(etcd, '--mem', '1536', '--etcd-flags=--auth-token=neither');
+  await change(etcd, '--mem', '896', '--etcd-flags=--auth-token=neither');
   expect((await trial.scheduler().view()).move?.rehearsal?.outdated).toContain('have changed');
   expect(await refusalOf(...CUT_OVER)).toMatch(/etcd exited .* invalid auth options/);
 });
@@ -322,6 +322,7 @@ test('a proxy and a supervisor of release 0.6 are named as untested, and refuse 
   ]);
   trial.startBuilt(
     PROGRAM,
+    '--artifact=tarball',
     '--cluster-size=1',
     ...old.flags,
     `--artifact-file=${globSync(`${output}/*.tar.gz`)[0]}`,

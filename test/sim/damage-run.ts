@@ -173,7 +173,10 @@ function operatorOf({ world, checks, intact }: Scene): () => void {
     const report = reportOf(world);
     hasDecided &&= report !== '';
     const seats = world.record()?.seats ?? [];
-    const wrong = seats.filter(({ host }) => world.dataOn(host).some(({ store }) => isDamaged(store)));
+    // An outvoted volume may lie on the host of its successor.
+    const wrong = seats.filter(({ host, data }) =>
+      world.dataOn(host).some(({ store, memberId }) => memberId === data?.memberId && isDamaged(store)),
+    );
     const trusted = seats.find(({ host }) => intact.includes(host) && !world.isGone(host));
     if (report.includes('all voters have identical data'))
       assert(wrong.length === 0, 'E8 violated: the alarm is called groundless, but a member is damaged');

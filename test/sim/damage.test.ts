@@ -37,6 +37,11 @@ test.each([
     situation: [/has a wrong value\n.* the disks of \S+ are lost/, /starts \(join\)/, /members differ/],
   },
   {
+    seed: 74_838_183,
+    discovery: 'the alarm is raised, and the successor lies beside the outvoted volume',
+    situation: [/on (\S+) has a wrong value[\s\S]*add a learner at http:\/\/\1:/, /its volume is kept/],
+  },
+  {
     seed: 8069,
     discovery: 'an intact member is still refused when the operator decides',
     situation: [

@@ -183,6 +183,8 @@ function operatorOf(scene: Scene): () => false {
       return false;
     actedAtMs = world.clock.monotonicMs();
     const proxies = move.proxies.map(({ id }) => id);
+    const isRehearsed =
+      move.rehearsal !== null && !move.rehearsal.outdated && move.rehearsal.pauseMs <= PAUSE_MS_MAX;
     const cutOver: MoveCommand = {
       ...BY,
       verb: 'cut-over',
@@ -194,7 +196,7 @@ function operatorOf(scene: Scene): () => false {
       checks.isLossAccepted = true;
       world.send({ ...BY, verb: 'continue' });
     } else if (move.state === 'waiting' && proxies.length === 2)
-      world.send(move.rehearsal === null || move.rehearsal.outdated ? { ...BY, verb: 'rehearse' } : cutOver);
+      world.send(isRehearsed ? cutOver : { ...BY, verb: 'rehearse' });
     return false;
   };
 }

@@ -124,10 +124,11 @@ function assertAccepted(view: PublishedView, flags: RehearsalFlags): void {
   });
 }
 
-/** The operator may have removed the cause of a hazard since. */
-function needsRehearsal(view: PublishedView, flags: RehearsalFlags): boolean {
-  const { atMs = 0, outdated } = view.move?.rehearsal ?? {};
-  return view.atMs - atMs >= HOUR_MS || outdated !== undefined || openHazardsOf(view, flags).length > 0;
+/** What would refuse the cut-over may have been mended since. */
+function needsRehearsal(view: PublishedView, flags: CutOverFlags): boolean {
+  const { atMs = 0, pauseMs = 0, outdated } = view.move?.rehearsal ?? {};
+  const refuses = openHazardsOf(view, flags).length > 0 || pauseMs > (flags.maxPause ?? pauseMs);
+  return view.atMs - atMs >= HOUR_MS || outdated !== undefined || refuses;
 }
 
 async function cutOver(flags: CutOverFlags): Promise<void> {
