@@ -322,7 +322,7 @@ test('a proxy and a supervisor of release 0.6 are named as untested, and refuse 
   ]);
   trial.startBuilt(
     PROGRAM,
-    '--artifact=tarball',
+    '--artifact=serve',
     '--cluster-size=1',
     ...old.flags,
     `--artifact-file=${globSync(`${output}/*.tar.gz`)[0]}`,

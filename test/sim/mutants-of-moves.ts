@@ -46,7 +46,10 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
     scenario: 'move-in',
     replace: {
       'src/reconcile/recovery/old-votes.ts': {
-        countVotes: (original) => (votes, voters) => original(votes.slice(0, 1), voters),
+        countVotes: (original) => (votes, voters) => ({
+          ...original(votes.slice(0, 1), voters),
+          differing: votes.slice(1).map(({ id }) => ({ id, name: id })),
+        }),
       },
     },
   },
