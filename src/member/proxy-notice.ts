@@ -70,7 +70,7 @@ export class ProxyNotice {
       });
   }
 
-  /** Starts work that stops etcd once the proxies have moved their clients, and keeps them away until it ends (H6). */
+  /** Starts work that stalls etcd once the proxies send new requests elsewhere, which they do until it ends (H6). */
   async withoutClients<T>(work: () => Promise<T>): Promise<T> {
     this.#isPausing = true;
     try {

@@ -158,11 +158,3 @@ test('a member of another cluster can neither hold requests nor end them', () =>
   report('c', 9, 'leader', { cluster: 'theirs', clusterId: 'other', handover: 1 });
   expect([held(), newLeaders]).toEqual(['', []]);
 });
-
-test('clients leave a member whose supervisor announces a pause, but only for a better one', () => {
-  const { check, report, fateOf } = world();
-  report('a', 2, 'leader', { isPausing: true });
-  expect(fateOf('a')).toEqual(['draining', 'member-leaving']);
-  for (const name of 'bc') check(name, DISCONNECTED);
-  expect(fateOf('a')).toEqual(['draining', null]);
-});

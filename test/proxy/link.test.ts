@@ -1,9 +1,15 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer as createHttpServer, type IncomingMessage } from 'node:http';
+import {
+  Agent,
+  createServer as createHttpServer,
+  get,
+  type IncomingMessage,
+  type ServerResponse,
+} from 'node:http';
 import { connect, createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
-import type { Server, Socket } from 'node:net';
-import { buffer } from 'node:stream/consumers';
+import { createConnection, createServer, type Server, type Socket } from 'node:net';
+import { buffer, text } from 'node:stream/consumers';
 import { expect, type TestContext, test } from 'vitest';
 import { ignore, Link } from '../../src/proxy/gateway/link.ts';
 import { OriginCheck } from '../../src/proxy/gateway/origin-check.ts';
@@ -75,7 +81,7 @@ async function http2World(context: TestContext) {
     };
     return { client, server, answer };
   };
-  return { call, link: link() };
+  return { call, session, link: link() };
 }
 
 test('only the streams that have waited since before the new leader are ended, and with an unknown outcome', async (context) => {
@@ -171,7 +177,93 @@ test.for<readonly [string, (link: Link, member: Socket) => unknown]>([
     link().requests.suspectUnanswered(0);
     end(link(), socket);
     const response = await dropped;
-    const text = expect.stringContaining('may have been applied') as string;
-    expect([response.status, await response.json()]).toEqual([504, { error: text, code: 14, message: text }]);
+    const message = expect.stringContaining('may have been applied') as string;
+    expect([response.status, await response.json()]).toEqual([504, { error: message, code: 14, message }]);
   },
 );
+
+test('pauses end no stream and wait for none, and a later stop ends a watch at once', async (context) => {
+  const { call, session, link } = await http2World(context);
+  const watch = await call();
+  const lock = await call();
+  await watch.answer();
+  link.divert(0);
+  await once(session, 'goaway');
+  expect(link.isMoving(0)).toBe(true);
+  for (const nowMs of [1_000, 300_000]) {
+    link.divert(nowMs);
+    link.tick(nowMs, false);
+    expect([link.isMoving(nowMs), await watch.answer()]).toEqual([false, 'answer']);
+  }
+
+  link.drain(400_000, 5_000, 7_000);
+  link.tick(400_000, false);
+  expect(link.isMoving(400_000)).toBe(true);
+  expect((await once(watch.client, 'trailers'))[0]).toMatchObject({ 'grpc-status': '14' });
+  expect(await lock.answer()).toBe('answer');
+});
+
+/** One HTTP/1 connection whose server answers only when the test does. */
+async function http1World(context: TestContext) {
+  const etcd = createHttpServer({ keepAliveTimeout: 0 });
+  const { url, link } = await linkTo(context, etcd);
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  context.onTestFinished(() => agent.destroy());
+  const call = async () => {
+    const response = once(get(url, { agent }), 'response').then(([message]) => message as IncomingMessage);
+    const [{ socket }, server] = (await once(etcd, 'request')) as [IncomingMessage, ServerResponse];
+    return { response, server, socket };
+  };
+  return { call, link, divertLater: () => link().divert(clock.monotonicMs() + 60_000) };
+}
+
+test('a pause leaves a waiting HTTP/1 call and a quiet watch alone, and closes the idle connection', async (context) => {
+  const { call, divertLater } = await http1World(context);
+  const { response, server, socket } = await call();
+  divertLater();
+  server.write('created');
+  const watch = await response;
+  divertLater();
+  server.end(', changed');
+  expect(await text(watch)).toBe('created, changed');
+  divertLater();
+  await once(socket, 'close');
+});
+
+test.for(['busy', 'held'])(
+  'in a pause, a %s HTTP/1 client is answered and then leaves by itself',
+  async (kind, context) => {
+    const { call, link, divertLater } = await http1World(context);
+    const sinceMs = clock.monotonicMs();
+    const first = await call();
+    first.server.end('first');
+    await text(await first.response);
+    link().tick(sinceMs, kind === 'held');
+    if (kind === 'held') divertLater();
+    else link().divert(sinceMs);
+    link().tick(sinceMs, false);
+
+    const { response, server, socket } = await call();
+    expect(socket).toBe(first.socket);
+    const closed = once(socket, 'close');
+    // Like etcd, send no such header.
+    server.removeHeader('connection');
+    server.end('second');
+    expect(await text(await response)).toBe('second');
+    await closed;
+  },
+);
+
+test('a pause leaves TLS that passes through alone, because its silence may be a watch', async (context) => {
+  const { url, link } = await linkTo(
+    context,
+    createServer((socket) => socket.pipe(socket)),
+  );
+  const client = createConnection(socketAddressOf(url));
+  context.onTestFinished(() => void client.destroy());
+  client.write('\x16 hello');
+  await once(client, 'data');
+  link().divert(clock.monotonicMs() + 60_000);
+  link().tick(clock.monotonicMs() + 120_000, false);
+  expect(await text(client.end('event'))).toBe('event');
+});

@@ -12,6 +12,8 @@ import {
   evictionOf,
   type KnownMember,
   LEADERLESS_MS_MAX,
+  mustDivert,
+  PAUSE_MS_MAX,
   pickMember,
   stateOf,
 } from '../../src/proxy/members/routing.ts';
@@ -188,6 +190,77 @@ describe('existing connections', () => {
     const a = member('a');
     offer(viewOf(['b', 'c'], { counter: 2 }));
     expect([eviction(a), eviction(member('b'))]).toEqual(['member-leaving', null]);
+  });
+});
+
+describe('a pause', () => {
+  const ANNOUNCED = { isPausing: true } as const;
+  const DEFRAGMENTING = viewMember('a', { draining: true, defragmenting: true });
+
+  function pausing() {
+    const cluster = healthy();
+    /** What happens to the connections of `a` if it reports this after that time. */
+    const fateAfter = (durationMs: number, report: Partial<MemberReport> | null) => {
+      cluster.pass(durationMs);
+      cluster.check(['b', 'c']);
+      cluster.check(['a'], report);
+      const a = cluster.member('a');
+      return cluster.eviction(a) ?? (mustDivert(a, cluster.table.routing()) ? 'diverted' : 'untouched');
+    };
+    return { ...cluster, fateAfter };
+  }
+
+  test.for(['leader', 'down', 'defragmenting'] as const)(
+    'ends streams only at its limit, while the member reports %s',
+    (health) => {
+      const { fateAfter, connect } = pausing();
+      expect(fateAfter(0, ANNOUNCED)).toBe('diverted');
+      expect(connect(4)).toBe('bcbc');
+      expect(fateAfter(PAUSE_MS_MAX - 1, { ...ANNOUNCED, health })).toBe('diverted');
+      expect(fateAfter(1, { ...ANNOUNCED, health })).toBe('member-leaving');
+    },
+  );
+
+  test('does not count the time in which the member still serves, as while it waits for an older proxy', () => {
+    const { fateAfter } = pausing();
+    for (let second = 0; second < 7; second += 1) expect(fateAfter(1_000, ANNOUNCED)).toBe('diverted');
+    expect(fateAfter(PAUSE_MS_MAX - 1, { ...ANNOUNCED, health: 'down' })).toBe('diverted');
+  });
+
+  test('excuses the stale report at its end, and the next pause has the full time again', () => {
+    const { fateAfter } = pausing();
+    for (let count = 0; count < 2; count += 1) {
+      expect(fateAfter(0, ANNOUNCED)).toBe('diverted');
+      expect(fateAfter(PAUSE_MS_MAX - 1, { health: 'down' })).toBe('untouched');
+      expect(fateAfter(1, {})).toBe('untouched');
+    }
+  });
+
+  test('does not hide a host that falls silent, or bad data', () => {
+    const { fateAfter } = pausing();
+    fateAfter(0, ANNOUNCED);
+    expect(fateAfter(0, { ...ANNOUNCED, health: 'bad-data' })).toBe('member-leaving');
+    expect(fateAfter(PAUSE_MS_MAX, null)).toBe('member-failing');
+  });
+
+  test('may be announced by the view alone, and may turn into a stop', () => {
+    const { fateAfter, offer } = pausing();
+    offer(viewOf([DEFRAGMENTING, 'b', 'c'], { counter: 2 }));
+    expect(fateAfter(60_000, {})).toBe('diverted');
+    expect(fateAfter(0, { health: 'defragmenting', reads: reportOf('a').reads })).toBe('diverted');
+    offer(viewOf([viewMember('a', { draining: true }), 'b', 'c'], { counter: 3 }));
+    expect(fateAfter(0, ANNOUNCED)).toBe('member-leaving');
+  });
+
+  test('touches no connection if there is no better member', () => {
+    const { fateAfter, offer } = pausing();
+    offer(
+      viewOf([DEFRAGMENTING, ...['b', 'c'].map((name) => viewMember(name, { seat: 'other' }))], {
+        counter: 2,
+      }),
+    );
+    expect(fateAfter(0, ANNOUNCED)).toBe('untouched');
+    expect(fateAfter(60_000, { ...ANNOUNCED, health: 'defragmenting' })).toBe('untouched');
   });
 });
 

@@ -46,12 +46,14 @@ function servedOf({ epoch, move }: ClusterRecord): Pick<EndpointView, 'epoch' | 
 function memberOf(seat: Seat, { disruption }: ClusterRecord): ViewMember {
   // A drill must surprise the proxies, as a real crash would.
   const isInterrupted = disruption?.seat === seat.id && !['move-leader', 'drill'].includes(disruption.kind);
+  const isStopping = seat.lost !== null || seat.paused !== null;
   return {
     slot: seat.slot,
     seat: seat.id,
     client: clientUrlOf(seat),
     supervisor: supervisorUrlOf(seat),
     zone: seat.zone,
-    draining: seat.lost !== null || seat.paused !== null || isInterrupted,
+    draining: isStopping || isInterrupted,
+    ...(!isStopping && isInterrupted && disruption.kind === 'defragment' && { defragmenting: true }),
   };
 }

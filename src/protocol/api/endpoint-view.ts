@@ -24,6 +24,8 @@ export const viewMemberSchema = z.object({
   zone: z.string().max(256).nullable(),
   /** Whether the member is about to be removed, stopped or defragmented. If so, clients should use another member. */
   draining: z.boolean(),
+  /** Set if it is draining only for a defragmentation, so that open streams may stay. Absent up to release 0.6. */
+  defragmenting: z.boolean().optional(),
 });
 export type ViewMember = z.infer<typeof viewMemberSchema>;
 

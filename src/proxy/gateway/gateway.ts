@@ -11,6 +11,7 @@ import {
   evictionOf,
   isCongested,
   type KnownMember,
+  mustDivert,
   pickMember,
   type Routing,
   servesTls,
@@ -133,6 +134,7 @@ export class Gateway {
       const eviction =
         evictionOf(route.member, route.clusterId, routing) ?? (mustEncrypt ? 'member-leaving' : null);
       if (eviction !== null) this.#evict(route, eviction, routing.nowMs);
+      else if (mustDivert(route.member, routing)) this.#divert(route, routing.nowMs);
       const isHeld = routing.leadership.holds(route.member, routing.nowMs);
       for (const link of route.links) link.tick(routing.nowMs, isHeld);
     }
@@ -145,10 +147,11 @@ export class Gateway {
     return this.#links().some(({ isOpaque }) => isOpaque);
   }
 
-  /** Whether clients have been asked to leave this member, and are still connected to it. */
+  /** Whether clients have been asked to leave this member, and still need time for that. */
   isMovingFrom(member: KnownMember): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
     return [...this.#routes].some(
-      (route) => route.member === member && [...route.links].some((link) => link.isDraining),
+      (route) => route.member === member && [...route.links].some((link) => link.isMoving(nowMs)),
     );
   }
 
@@ -309,6 +312,14 @@ export class Gateway {
     this.#ended[reason] += connections;
     const { slot, client } = member.address;
     this.#options.log.info('moving connections', { slot, client, reason, connections });
+  }
+
+  #divert({ member, links }: Route, nowMs: number): void {
+    const connections = [...links].filter((link) => !link.isAskedToReconnect).length;
+    for (const link of links) link.divert(nowMs);
+    if (connections === 0) return;
+    const { slot, client } = member.address;
+    this.#options.log.info('diverting new requests', { slot, client, connections });
   }
 
   #turnAway(client: Socket, reason: 'no-member' | 'limit'): void {

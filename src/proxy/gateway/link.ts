@@ -1,14 +1,15 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';
+import { ResponseTracker } from './http1-responses.ts';
 import { FrameTracker, GO_AWAY } from './http2-frames.ts';
 import { connectToMember, type Target } from './member-socket.ts';
 import { NO_ANSWER, OpenRequests } from './open-requests.ts';
 import { type OriginCheck, REFUSAL } from './origin-check.ts';
 import { SchemeRewriter } from './scheme-rewriter.ts';
 
-/** If a GOAWAY cannot be sent, a draining connection counts as idle after this much silence. */
+/** If a GOAWAY cannot be sent, a connection counts as idle after this much silence. */
 const IDLE_MS = 500;
-/** A client that has been sent a GOAWAY begins no more streams after this long. */
+/** A client that has been asked to reconnect begins no more requests on this connection after this long. */
 const GO_AWAY_MS = 1_000;
 /** How long a client may be silent after the proxy's own response, before its connection is closed. */
 const RESPONDED_IDLE_MS = 1_000;
@@ -49,12 +50,17 @@ export class Link {
   });
   readonly #memberFrames = new FrameTracker('server', {
     onFrame: (header) => this.requests.noteMemberFrame(header),
-    forward: (bytes) => this.#send(this.#client, bytes),
+    forward: (bytes) => this.#toClient(bytes),
   });
+  readonly #responses = new ResponseTracker((bytes) => this.#send(this.#client, bytes));
   readonly #isEncrypted: boolean;
   readonly #scheme: SchemeRewriter | null;
   #isConnected = false;
   #isHeld = false;
+  /** When the client was first asked to reconnect. That cannot be taken back. */
+  #askedAtMs: number | null = null;
+  /** When the member last sent a part of an HTTP/1 response. */
+  #respondedAtMs = Number.NEGATIVE_INFINITY;
   #drain: { endsAtMs: number; callsEndAtMs: number; activeAtMs: number; bytes: number } | null = null;
 
   /** @param client a paused socket that has an error listener */
@@ -82,6 +88,10 @@ export class Link {
     return this.#drain !== null;
   }
 
+  get isAskedToReconnect(): boolean {
+    return this.#askedAtMs !== null;
+  }
+
   /** Whether the client speaks TLS itself, which hides its requests. */
   get isOpaque(): boolean {
     return this.#clientFrames.protocol === 'tls';
@@ -89,6 +99,34 @@ export class Link {
 
   get #owesResponse(): boolean {
     return this.#clientFrames.protocol === 'other' && this.#client.writable && this.requests.hasUnanswered();
+  }
+
+  /** Whether work on the member should wait for this client. It does not wait for streams that may stay. */
+  isMoving(nowMs: number): boolean {
+    return this.isDraining || (this.#askedAtMs !== null && nowMs - this.#askedAtMs < GO_AWAY_MS);
+  }
+
+  /**
+   * Makes the client use another connection for new requests, and ends nothing that is open (rule H6). TLS that passes
+   * through stays, because its silence may be a watch. Call it repeatedly while the member is paused.
+   */
+  divert(nowMs: number): void {
+    const isIdle =
+      this.#clientFrames.protocol === 'other' &&
+      this.#responses.isBetweenResponses &&
+      nowMs - this.#respondedAtMs >= IDLE_MS;
+    const isOwing = this.#isHeld || this.#owesResponse || this.#client.writableLength > 0;
+    if (!this.#isConnected || (isIdle && !isOwing)) this.close();
+    this.#askToReconnect(nowMs);
+  }
+
+  /** Returns when the client was first asked. */
+  #askToReconnect(nowMs: number): number {
+    if (this.#askedAtMs !== null) return this.#askedAtMs;
+    this.#askedAtMs = nowMs;
+    this.#memberFrames.insert(() => (this.#memberFrames.hasGoAway ? null : GO_AWAY));
+    this.#responses.askToClose();
+    return nowMs;
   }
 
   /**
@@ -101,13 +139,10 @@ export class Link {
       this.close();
       return;
     }
+    const askedAtMs = this.#askToReconnect(nowMs);
     const isTold = this.#memberFrames.protocol === 'http2';
-    const [endsAtMs, callsEndAtMs] = [
-      nowMs + (isTold ? Math.min(graceMs, GO_AWAY_MS) : graceMs),
-      nowMs + callsMs,
-    ];
-    if (this.#drain === null)
-      this.#memberFrames.insert(() => (this.#memberFrames.hasGoAway ? null : GO_AWAY));
+    const endsAtMs = isTold ? Math.min(nowMs + graceMs, askedAtMs + GO_AWAY_MS) : nowMs + graceMs;
+    const callsEndAtMs = nowMs + callsMs;
     this.#drain ??= { endsAtMs, callsEndAtMs, activeAtMs: nowMs, bytes: this.#bytes() };
     this.#drain.endsAtMs = Math.min(this.#drain.endsAtMs, endsAtMs);
     this.#drain.callsEndAtMs = Math.min(this.#drain.callsEndAtMs, callsEndAtMs);
@@ -204,8 +239,17 @@ export class Link {
   /** Returns `false` to pause reading from the member until the client has caught up. */
   #fromMember(bytes: Uint8Array): boolean {
     this.#memberFrames.pass(bytes);
-    if (this.#clientFrames.protocol === 'other') this.requests.noteResponseBytes();
     return !this.#client.writableNeedDrain;
+  }
+
+  #toClient(bytes: Uint8Array): void {
+    if (this.#clientFrames.protocol !== 'other') {
+      this.#send(this.#client, bytes);
+      return;
+    }
+    this.#responses.pass(bytes);
+    this.requests.noteResponseBytes();
+    this.#respondedAtMs = this.#ports.clock.monotonicMs();
   }
 
   /** Held requests stay in the socket, so holding needs no queue. */

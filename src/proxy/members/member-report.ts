@@ -55,6 +55,10 @@ export type Health =
 
 export const knowsLeader = ({ health }: MemberReport): boolean => health === 'quorum' || health === 'leader';
 
+/** Supervisors before release 0.5 announce no pause, and report only the defragmentation itself. */
+export const isPaused = (report: MemberReport | null): boolean =>
+  report?.isPausing === true || report?.health === 'defragmenting';
+
 type EtcdStatus = Pick<Probe, 'clusterId' | 'memberId' | 'revision' | 'leaderId' | 'raftTerm' | 'isLearner'>;
 
 /** The part of an etcd client that a check needs. */

@@ -11,8 +11,8 @@ import { ServingJudge } from '../../protocol/serving.ts';
 import { bareAddress, type MemberAddress, memberAddressSchema, socketAddressOf } from './address.ts';
 import { type FollowedEpoch, isPassedOver, RESET_HINT, withReports, withView } from './followed-epoch.ts';
 import { type LeaderChange, LeaderChanges } from './leader-changes.ts';
-import { knowsLeader } from './member-report.ts';
-import { type Hold, type KnownMember, latestReport, type Routing } from './routing.ts';
+import { isPaused, knowsLeader } from './member-report.ts';
+import { type Hold, type KnownMember, latestReport, PAUSE_MS_MAX, type Routing } from './routing.ts';
 
 const addresses = z.array(memberAddressSchema).max(VIEW_MEMBERS_MAX).default([]);
 
@@ -159,6 +159,10 @@ export class MemberTable {
       member.servedAtMs = Math.max(member.servedAtMs, askedAtMs - report.ageMs);
       member.realServedAtMs = realAskedAtMs - report.ageMs;
     }
+    // The time runs from the last read, because a member still serves while its supervisor waits for other proxies.
+    const passAgeMs = report?.reads.passAgeMs ?? null;
+    if (isPaused(report) && passAgeMs !== null)
+      member.excusedUntilMs = Math.max(member.excusedUntilMs, askedAtMs - passAgeMs + PAUSE_MS_MAX);
     if (report !== null) {
       const others = this.#members.flatMap((other) =>
         other !== member && latestReport(other)?.clusterId === report.clusterId ? other.judge : [],
@@ -252,6 +256,7 @@ export class MemberTable {
         check: null,
         servedAtMs: NEVER,
         realServedAtMs: NEVER,
+        excusedUntilMs: NEVER,
         failedAtMs: NEVER,
         connections: 0,
         handshakes: 0,

@@ -1,7 +1,7 @@
 import type { ServingJudge } from '../../protocol/serving.ts';
 import type { MemberAddress } from './address.ts';
 import type { FollowedEpoch } from './followed-epoch.ts';
-import { type Health, knowsLeader, type MemberReport } from './member-report.ts';
+import { type Health, isPaused, knowsLeader, type MemberReport } from './member-report.ts';
 
 /* Pure functions that decide where a new connection goes, and what happens to the existing ones. */
 
@@ -20,6 +20,8 @@ export interface KnownMember {
   servedAtMs: number;
   /** The same in real time. */
   realServedAtMs: number;
+  /** Until when its latest pause explains that it does not serve. Its first reports after a pause are still stale. */
+  excusedUntilMs: number;
   readonly judge: ServingJudge;
   /** When a connection to the member last failed. */
   failedAtMs: number;
@@ -59,6 +61,11 @@ export interface LeaderVerdicts {
 
 /** How long a member may be without a leader before its clients are moved. An election takes less than this. */
 export const LEADERLESS_MS_MAX = 3_000;
+/**
+ * How long a hash or a defragmentation may stall a member before its streams are ended. Keep-alives stall too, and a
+ * lease of 10 s that is renewed after a third of that must still reach another member. See docs/speed.md.
+ */
+export const PAUSE_MS_MAX = 5_000;
 /** How long other members are preferred after a failed connection attempt. */
 const AVOID_MS = 5_000;
 /** Long enough for one client to try every member, if each attempt times out. */
@@ -155,13 +162,27 @@ export function evictionOf(member: KnownMember, clusterId: string | null, routin
   const state = stateOf(member, routing);
   if (state === 'serving') return null;
   if (state === 'held' || state === 'fenced') return 'cut-over';
-  const isBetter = (other: KnownMember): boolean =>
-    latestReport(other)?.health === 'quorum' &&
-    !hasJustFailed(other, routing) &&
-    (state === 'draining' ? stateOf(other, routing) === 'serving' : isUsable(stateOf(other, routing)));
-  if (!routing.members.some(isBetter)) return null;
-  if (state === 'stalled' || routing.nowMs - member.servedAtMs >= LEADERLESS_MS_MAX) return 'member-failing';
-  return isDraining(member) || state === 'defragmenting' ? 'member-leaving' : null;
+  if (!hasBetterMember(state, routing)) return null;
+  const isExcused = routing.nowMs < member.excusedUntilMs && state !== 'bad-data';
+  if (state === 'stalled') return 'member-failing';
+  if (!isExcused && isPaused(latestReport(member))) return 'member-leaving';
+  if (!isExcused && routing.nowMs - member.servedAtMs >= LEADERLESS_MS_MAX) return 'member-failing';
+  return member.address.draining && member.address.defragmenting !== true ? 'member-leaving' : null;
+}
+
+/** Whether the connections that may stay should take no new requests, because the member pauses or is about to. */
+export function mustDivert(member: KnownMember, routing: Routing): boolean {
+  const pauses = member.address.defragmenting === true || isPaused(latestReport(member));
+  return pauses && hasBetterMember(stateOf(member, routing), routing);
+}
+
+function hasBetterMember(state: MemberState, routing: Routing): boolean {
+  return routing.members.some(
+    (other) =>
+      latestReport(other)?.health === 'quorum' &&
+      !hasJustFailed(other, routing) &&
+      (state === 'draining' ? stateOf(other, routing) === 'serving' : isUsable(stateOf(other, routing))),
+  );
 }
 
 const hasJustFailed = ({ failedAtMs }: KnownMember, { nowMs }: Routing): boolean =>

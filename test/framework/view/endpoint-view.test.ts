@@ -57,6 +57,21 @@ test('a member drains while it is moved, paused or interrupted, but not while it
   ]);
 });
 
+test.for([
+  ['defragment', null, [undefined, true]],
+  ['defragment', { by: 'ops', atMs: 1 }, [undefined, undefined]],
+  ['restart', null, [undefined, undefined]],
+] as const)(
+  'streams may stay only if a defragmentation is the sole cause: %s, %o',
+  ([kind, paused, marks]) => {
+    const record = formed({
+      seats: [at(0), at(1, { paused })],
+      disruption: { kind, seat: 's1' } as Disruption,
+    });
+    expect(after(record)?.members.map(({ defragmenting }) => defragmenting)).toEqual(marks);
+  },
+);
+
 test('a scheduler that has just started does not publish a learner as an endpoint', () => {
   const ours = formed({ seats: [at(0), at(1), at(2), at(3)], intent: { add: { seat: 's3' } } as Intent });
   const endpoints = publishedEndpointsOf({
