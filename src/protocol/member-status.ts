@@ -188,7 +188,7 @@ export const memberStatusSchema = z.object({
    * the supervisor is too old to let proxies long-poll.
    */
   handover: z.number().int().nullable().optional(),
-  /** Set while proxies should keep their clients away, because work is about to stop etcd, or is stopping it. */
+  /** Set while proxies should send new requests elsewhere, because work is about to stall etcd, or is stalling it. */
   isPausing: z.literal(true).optional(),
   /** Why etcd runs without some of the operator's flags, or else `null`. Absent if the supervisor is too old for them. */
   flagProblem: z.string().nullable().optional(),

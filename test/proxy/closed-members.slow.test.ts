@@ -105,6 +105,8 @@ test.concurrent('plain clients get the proxy’s certificate and a GOAWAY, and T
   const session = open();
   const large = 'x'.repeat(4 * 1024 * 1024);
   context.expect((await post(session, large)) === `https kube ${large}`).toBe(true);
+  // As the Go library of etcd 3.4 does.
+  context.expect(await text(open().request({ ':authority': path }))).toBe('https kube ');
   const [response] = (await once(request({ socketPath: path }).end(), 'response')) as [IncomingMessage];
   context.expect(await text(response)).toBe('HTTP/1 kube ');
 

@@ -3,9 +3,10 @@ import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Agent, createServer as createHttpServer, type IncomingMessage, request } from 'node:http';
+import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { buffer, text } from 'node:stream/consumers';
+import { buffer, json, text } from 'node:stream/consumers';
 import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
 import { type TestContext, test } from 'vitest';
 import { startClientGateway } from '../../src/runtime/trial/client-gateway.ts';
@@ -99,6 +100,27 @@ test.concurrent('a connection leaves a member without a leader, but only for one
     .toContain('etcd_mesos_proxy_connections_ended_total{reason="member-failing"} 1');
 });
 
+test.concurrent('a pause diverts a client, and ends its stream only once the member has stalled too long', async (context) => {
+  const etcd = () => createHttp2Server((incoming, response) => incoming.pipe(response));
+  const { a, b, scheduler, proxy } = await world(context, etcd);
+  const session = connectHttp2(proxy.url).on('error', () => undefined);
+  context.onTestFinished(() => session.destroy());
+  const watch = session.request({ ':method': 'POST' }).on('error', () => undefined);
+  watch.write('created');
+  await once(watch, 'data');
+  a.status = { ...a.status, isPausing: true };
+  scheduler.view = viewOf([a.address, b.address], { counter: 2 });
+  await once(session, 'goaway');
+  watch.write('event');
+  await once(watch, 'data');
+  const ended = async () => (await proxy.status()).connections.ended;
+  context.expect(await ended()).toMatchObject({ 'member-leaving': 0, 'member-failing': 0 });
+
+  a.status = { ...a.status, busy: 'defragmenting', probe: null };
+  await until('the end of the stream', STEP_MS_MAX, () => watch.closed);
+  context.expect(await ended()).toMatchObject({ 'member-leaving': 1, 'member-failing': 0 });
+});
+
 test.concurrent('a member of an old epoch loses its connections and gets no more', async (context) => {
   const { a, b, scheduler, proxy } = await world(context);
   const socket = await openEcho(proxy.port);
@@ -176,11 +198,17 @@ test.concurrent('a request from a web page is refused, also after other requests
   const put = async (headers: Record<string, string>) => {
     const sent = request(`${proxy.url}/v3/kv/put`, { method: 'POST', agent, headers }).end('{}');
     const [response] = (await once(sent, 'response')) as [IncomingMessage];
-    return [response.statusCode, sent.reusedSocket, await text(response)];
+    return [response.statusCode, sent.reusedSocket, await json(response)];
   };
-  const refusal = context.expect.stringContaining('--allow-origins');
-  context.expect(await put({})).toEqual([200, false, '1']);
-  context.expect(await put({ origin: 'https://admin.example' })).toEqual([200, true, '2']);
+  const message = context.expect.stringContaining('Origin header');
+  const refusal = {
+    error: message,
+    code: 7,
+    message,
+    hint: context.expect.stringContaining('--allow-origins'),
+  };
+  context.expect(await put({})).toEqual([200, false, 1]);
+  context.expect(await put({ origin: 'https://admin.example' })).toEqual([200, true, 2]);
   context.expect(await put({ origin: 'https://page.example' })).toEqual([403, true, refusal]);
   const upgrade = { connection: 'upgrade', upgrade: 'websocket', origin: 'null' };
   context.expect(await put(upgrade)).toEqual([403, false, refusal]);

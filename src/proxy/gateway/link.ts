@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';
+import { HeaderRewriter } from './header-rewriter.ts';
 import { ResponseTracker } from './http1-responses.ts';
 import { FrameTracker, GO_AWAY } from './http2-frames.ts';
 import { connectToMember, type Target } from './member-socket.ts';
 import { NO_ANSWER, OpenRequests } from './open-requests.ts';
 import { type OriginCheck, REFUSAL } from './origin-check.ts';
-import { SchemeRewriter } from './scheme-rewriter.ts';
 
 /** If a GOAWAY cannot be sent, a connection counts as idle after this much silence. */
 const IDLE_MS = 500;
@@ -54,7 +54,7 @@ export class Link {
   });
   readonly #responses = new ResponseTracker((bytes) => this.#send(this.#client, bytes));
   readonly #isEncrypted: boolean;
-  readonly #scheme: SchemeRewriter | null;
+  readonly #headers: HeaderRewriter | null;
   #isConnected = false;
   #isHeld = false;
   /** When the client was first asked to reconnect. That cannot be taken back. */
@@ -68,7 +68,9 @@ export class Link {
     this.#client = client;
     this.#ports = ports;
     this.#isEncrypted = target.tls !== undefined;
-    this.#scheme = target.tls?.protocol === 'h2' ? new SchemeRewriter() : null;
+    const isUnixSocket = client.remoteAddress === undefined;
+    this.#headers =
+      target.tls?.protocol === 'h2' ? new HeaderRewriter({ replacesAuthority: isUnixSocket }) : null;
     const callback = (size: number): boolean => this.#fromMember(readBuffer.subarray(0, size));
     const onread = { buffer: readBuffer, callback };
     const member = connectToMember(target, ports.clock, onread, () =>
@@ -223,7 +225,7 @@ export class Link {
 
   #fromClient(bytes: Buffer): void {
     if (this.#member.destroyed) return;
-    this.#scheme?.rewrite(bytes);
+    this.#headers?.rewrite(bytes);
     if (!this.#ports.origins.permits(bytes)) {
       this.#respond(REFUSAL);
       this.#ports.onRefused();

@@ -107,13 +107,11 @@ const isUnanswered = ({ sentAtMs }: Stream, sinceMs: number): boolean =>
 
 /** gRPC's code for a failure that passes. Clients of etcd's JSON API go by it too: without it, Patroni gives up its lock. */
 const UNAVAILABLE = 14;
-const NO_RESPONSE = 'the proxy got no response from etcd; the request may have been applied';
 
 /** For HTTP/1. curl repeats any request, even a POST, if a reused connection is closed without a response. */
 export const NO_ANSWER = responseOf('504 Gateway Timeout', {
-  error: NO_RESPONSE,
   code: UNAVAILABLE,
-  message: NO_RESPONSE,
+  message: 'the proxy got no response from etcd; the request may have been applied',
 });
 
 /** Never REFUSED_STREAM: it promises that nothing was applied, and gRPC then repeats the request by itself. */

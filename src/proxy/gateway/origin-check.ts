@@ -10,15 +10,24 @@ const ORIGIN_LINE = /\norigin:([^\n]*)(?=\n)/gi;
 /** How much of an unfinished line is kept. It is longer than any allowed origin, so a cut line matches none. */
 const LINE_CHARACTERS_MAX = 1024;
 
-/** Returns the last HTTP/1 response of a connection. */
-export function responseOf(status: string, json: object): string {
-  const body = `${JSON.stringify(json)}\n`;
+/**
+ * Returns the last HTTP/1 response of a connection. Its body has the form of etcd's own errors, because clients decide by
+ * gRPC's `code` whether to try again.
+ */
+export function responseOf(
+  status: string,
+  failure: { readonly code: number; readonly message: string; readonly hint?: string },
+): string {
+  const body = `${JSON.stringify({ error: failure.message, ...failure })}\n`;
   const headers = `content-type: application/json\r\nconnection: close\r\ncontent-length: ${Buffer.byteLength(body)}`;
   return `HTTP/1.1 ${status}\r\n${headers}\r\n\r\n${body}`;
 }
 
+const PERMISSION_DENIED = 7;
+
 export const REFUSAL = responseOf('403 Forbidden', {
-  error: 'the proxy refuses requests with an Origin header, because any web page could send them',
+  code: PERMISSION_DENIED,
+  message: 'the proxy refuses requests with an Origin header, because any web page could send them',
   hint: 'To allow this origin, start the proxy with --allow-origins.',
 });
 

@@ -1,29 +1,54 @@
 import { once } from 'node:events';
-import { connect, createServer } from 'node:http2';
+import { type ClientHttp2Session, connect, createServer } from 'node:http2';
 import { duplexPair } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
-import { SchemeRewriter } from '../../src/proxy/gateway/scheme-rewriter.ts';
+import { HeaderRewriter } from '../../src/proxy/gateway/header-rewriter.ts';
 
-function rewritten(bytes: Buffer, pieceBytes: number, rewriter = new SchemeRewriter()): Buffer {
+function rewritten(
+  bytes: Buffer,
+  pieceBytes: number,
+  rewriter = new HeaderRewriter({ replacesAuthority: false }),
+): Buffer {
   const copy = Buffer.from(bytes);
   for (let at = 0; at < copy.length; at += pieceBytes) rewriter.rewrite(copy.subarray(at, at + pieceBytes));
   return copy;
 }
 
+/** Connects to a real server, which answers with what it has received. */
+function sessionThrough(rewriter: HeaderRewriter, pieceBytes: number): ClientHttp2Session {
+  const [client, nearClient] = duplexPair();
+  const [server, nearServer] = duplexPair();
+  nearClient.on('data', (bytes: Buffer) => nearServer.write(rewritten(bytes, pieceBytes, rewriter)));
+  nearServer.pipe(nearClient);
+  createServer((request, response) => {
+    const { scheme, authority, url, headers } = request;
+    void text(request).then((body) =>
+      response.end(JSON.stringify([scheme, authority, url, headers['long'], body])),
+    );
+  }).emit('connection', server);
+  return connect('http://etcd:1', { createConnection: () => client });
+}
+
+test.for([
+  ['/var/lib/etcd-proxy-etcd/etcd.sock', 65_536],
+  ['run/etcd.sock', 1],
+  // Compression would lengthen this one.
+  ['/{~}/{~}', 7],
+] as const)('the path %s becomes a host name, and overflowing tables stay in step', async ([path, size]) => {
+  const session = sessionThrough(new HeaderRewriter({ replacesAuthority: true }), size);
+  for (let count = 0; count < 300; count += 1) {
+    const long = String(count ** 2 % 101).padEnd(60, 'v');
+    const seen: unknown = JSON.parse(await text(session.request({ ':authority': path, long })));
+    expect(seen).toEqual(['https', expect.stringMatching(/^X+$/), '/', long, '']);
+  }
+  session.destroy();
+});
+
 test.for([1, 7, 65_536])(
   'a real server sees https and nothing else changed, in pieces of %i',
   async (size) => {
-    const [client, nearClient] = duplexPair();
-    const [server, nearServer] = duplexPair();
-    const rewriter = new SchemeRewriter();
-    nearClient.on('data', (bytes: Buffer) => nearServer.write(rewritten(bytes, size, rewriter)));
-    nearServer.pipe(nearClient);
-    createServer((request, response) => {
-      const { scheme, url, headers } = request;
-      void text(request).then((body) => response.end(JSON.stringify([scheme, url, headers['long'], body])));
-    }).emit('connection', server);
-    const session = connect('http://etcd', { createConnection: () => client });
+    const session = sessionThrough(new HeaderRewriter({ replacesAuthority: false }), size);
     // In UTF-8, this character ends with the byte that stands for the scheme.
     const body = '\u0086'.repeat(20_000);
     for (const [path, long] of [
@@ -33,7 +58,7 @@ test.for([1, 7, 65_536])(
     ]) {
       const stream = session.request({ ':path': path, ':method': 'POST', long }).end(body);
       await once(stream, 'response');
-      expect(JSON.parse(await text(stream))).toEqual(['https', path, long, body]);
+      expect(JSON.parse(await text(stream))).toEqual(['https', 'etcd:1', path, long, body]);
     }
     session.destroy();
   },
