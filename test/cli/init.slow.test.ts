@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, type TestContext, test } from 'vitest';
 import { quote } from '../../src/base/shell-quote.ts';
 import { PROGRAM } from '../built-program.ts';
 import { skipWithout } from '../needs.ts';
@@ -16,8 +16,26 @@ function newPaths(): { readonly directory: string; readonly archive: string } {
   return { directory: join(parent, 'my $etcd'), archive: join(parent, 'archive') };
 }
 
-test('init asks in a terminal until an answer is valid, and other commands take the directory', async (context) => {
+async function initInTerminal(context: TestContext, answers: string[]): Promise<string> {
   skipWithout(context, 'script');
+  const command = [process.execPath, PROGRAM, 'init', '--no-check'].map(quote).join(' ');
+  const terminal = spawn('script', ['-qec', command, '/dev/null'], {
+    env: { TERM: 'dumb' },
+    signal: context.signal,
+  });
+  let printed = '';
+  terminal.stdout.setEncoding('utf8').on('data', (text: string) => {
+    printed += text;
+    if (text.endsWith(': ')) terminal.stdin.write(`${answers.shift()}\n`);
+  });
+  expect(await once(terminal, 'close'), printed).toEqual([0, null]);
+  return printed;
+}
+
+const proxyValuesIn = (directory: string): Record<string, string> =>
+  JSON.parse(readFileSync(join(directory, 'proxy/proxy.json'), 'utf8')) as Record<string, string>;
+
+test('init asks in a terminal until an answer is valid, and other commands take the directory', async (context) => {
   const { directory, archive } = newPaths();
   const answers = [
     directory,
@@ -32,17 +50,7 @@ test('init asks in a terminal until an answer is valid, and other commands take 
     'monthly=12',
     '',
   ];
-  const command = [process.execPath, PROGRAM, 'init', '--no-check'].map(quote).join(' ');
-  const terminal = spawn('script', ['-qec', command, '/dev/null'], {
-    env: { TERM: 'dumb' },
-    signal: context.signal,
-  });
-  let printed = '';
-  terminal.stdout.setEncoding('utf8').on('data', (text: string) => {
-    printed += text;
-    if (text.endsWith(': ')) terminal.stdin.write(`${answers.shift()}\n`);
-  });
-  expect(await once(terminal, 'close'), printed).toEqual([0, null]);
+  const printed = await initInTerminal(context, answers);
   expect(printed).toContain('Allowed choices are systemd');
   expect(printed).toContain(`etcd-mesos start --config '${directory}'`);
   expect(JSON.parse(readFileSync(join(directory, 'options.json'), 'utf8'))).toMatchObject({
@@ -95,3 +103,53 @@ test('init gives the proxies what they need to reach the old cluster of a move',
     }
   }
 });
+
+const SOCKET = 'unix:///var/lib/etcd-proxy-etcd/etcd.sock';
+
+test.for([
+  { flags: [], urls: SOCKET, says: `Only root can reach etcd at ${SOCKET}` },
+  {
+    flags: ['--socket-group', 'app'],
+    urls: SOCKET,
+    group: 'app',
+    says: 'Root and the group app can reach etcd',
+  },
+  { flags: ['--loopback'], urls: `${SOCKET},http://127.0.0.1:2379`, says: 'Every user and task' },
+  {
+    flags: ['--loopback', '12379'],
+    urls: `${SOCKET},http://127.0.0.1:12379`,
+    says: 'at http://127.0.0.1:12379',
+  },
+])('init $flags says who can reach etcd', async ({ flags, urls, group, says }) => {
+  const { directory, archive } = newPaths();
+  const { stdout, stderr } = await runCli([
+    'init',
+    '--no-check',
+    '--config',
+    directory,
+    '--master=127.0.0.1:1',
+    ...flags,
+    '--archive',
+    archive,
+  ]);
+  expect(stdout, stderr).toContain(says);
+  const values = proxyValuesIn(directory);
+  expect([values['listen-client-urls'], values['socket-group']]).toEqual([urls, group]);
+  const unit = readFileSync(join(directory, 'proxy/etcd-proxy-etcd.service'), 'utf8');
+  expect(/^SupplementaryGroups=(.*)/m.exec(unit)?.[1]).toBe(group);
+});
+
+test.for([
+  ['app', { 'socket-group': 'app' }],
+  ['loopback', { 'listen-client-urls': `${SOCKET},http://127.0.0.1:2379` }],
+] as const)(
+  'init asks who connects if that is not Kubernetes, and takes %s',
+  async ([answer, values], context) => {
+    const { directory, archive } = newPaths();
+    const earlier = [directory, '', '', '', '127.0.0.1:1', archive, '', '', ''];
+    expect(await initInTerminal(context, [...earlier, 'two words', answer])).toContain(
+      'the number of a group',
+    );
+    expect(proxyValuesIn(directory)).toMatchObject(values);
+  },
+);

@@ -39,7 +39,7 @@ test('the services get the files and rights that their options need, and no more
   const asMember = `setpriv --reuid nobody --regid clients --clear-groups ${PUT}`;
   await run('groupadd clients');
   edit({ 'socket-group': 'clients' }, 'etcd/proxy/proxy.json');
-  succeeded(await start('', 'etcd/proxy'));
+  expect(succeeded(await start('', 'etcd/proxy'))).toContain('Root and the group clients can reach etcd');
   await run(asMember);
   expect(await run('stat -c "%a %G" /var/lib/etcd-proxy-etcd/etcd.sock')).toBe('660 clients\n');
   expect(await run('find /var/lib/etcd-proxy-etcd -type f -perm /077')).toBe('');

@@ -38,7 +38,7 @@ export interface ProxyFlags extends Partial<MoveOptions> {
 
 const DEFAULT_NAME = 'etcd';
 const DEFAULT_MASTER = 'http://127.0.0.1:5050';
-const DEFAULT_LISTEN: Endpoint = { host: '127.0.0.1', port: 2379 };
+export const DEFAULT_LISTEN: Endpoint = { host: '127.0.0.1', port: 2379 };
 const LIST_MAX = 16;
 /** Linux allows 107 bytes. Two are kept for a leading `./`. */
 const SOCKET_PATH_BYTES_MAX = 105;
@@ -54,6 +54,10 @@ const RETIRED = [
   'logtostderr [flag]',
   'alsologtostderr [flag]',
 ];
+
+export const parseGroup: (text: string) => string = parserOf(
+  textKind(/^\w[\w.-]{0,63}$/, 'the name or the number of a group'),
+);
 
 export function proxyOptions(environment: Environment): readonly Option[] {
   const option = <T>(flags: string, about: string, parse: (text: string) => T): Option => {
@@ -92,7 +96,7 @@ export function proxyOptions(environment: Environment): readonly Option[] {
     option(
       '--socket-group <group>',
       'Group that may use the Unix sockets (default: only the proxy’s user and root may)',
-      parserOf(textKind(/^\w[\w.-]{0,63}$/, 'the name or the number of a group')),
+      parseGroup,
     ),
     option(
       '--proxy-token-file <path>',

@@ -13,17 +13,24 @@ import { CLIENTS, DCOS_MASTER, type Facts, PLATFORMS } from '../../runtime/setup
 import { directoriesIn, isBucket } from '../../runtime/setup/directory-options.ts';
 import { copyLinesOf } from '../../runtime/setup/marathon.ts';
 import { assertUnused, createDirectory } from '../../runtime/setup/new-directory.ts';
+import { describeAccess, type ProxyAccess, proxyAddressesOf } from '../../runtime/setup/proxy-access.ts';
 import { gapsOf, ownFileKeysOf, type Setup, SetupError } from '../../runtime/setup/setup.ts';
 import { renderSetupCheck } from '../check.ts';
 import { paintFor } from '../common/colours.ts';
 import { configOption } from '../common/directory-defaults.ts';
-import { parsePath, parserOf } from '../common/option-values.ts';
+import { integerParser, parsePath, parserOf } from '../common/option-values.ts';
 import { printLine } from '../common/output.ts';
+import { DEFAULT_LISTEN, parseGroup } from '../proxy/proxy-flags.ts';
 
-interface Flags extends Facts {
+interface Flags extends Facts, ProxyAccess {
   readonly config?: string;
   readonly check: boolean;
 }
+
+/** The proxy serves its status two ports higher. */
+const LOOPBACK_PORT_MAX = 65_533;
+const WHO_CONNECTS =
+  'Who may use the proxy: root, the name of a group, or loopback for every user of its host';
 
 const HELP = `
 Every option of the scheduler is accepted too, and replaces init's choice. It
@@ -45,6 +52,12 @@ export function register(command: Command): void {
       new Option('--data-size <size>', 'The most that the database may hold, with its history')
         .argParser(parserOf(OPTIONS.quotaBytes.kind))
         .default(2 * 1024 ** 3, '2GiB'),
+    )
+    .option('--socket-group <group>', 'A group that may use the proxy’s socket, besides root', parseGroup)
+    .addOption(
+      new Option('--loopback [port]', 'Let the proxy also listen on 127.0.0.1, for every user of its host')
+        .argParser(integerParser(1, LOOPBACK_PORT_MAX))
+        .preset(String(DEFAULT_LISTEN.port)),
     )
     .option('--no-check', 'Write the directory without checking Mesos, the backups and etcd')
     .allowUnknownOption()
@@ -95,7 +108,9 @@ async function askForRest(command: Command, typed: Partial<GivenOptions>): Promi
       Object.assign(given, { [key]: parserOf(optionSpec(key).kind)(text) }),
     );
   };
-  for (const option of command.options.filter(({ required }) => required)) {
+  for (const option of command.options.filter(
+    ({ required, long }) => required && long !== '--socket-group',
+  )) {
     const name = option.attributeName();
     if (command.getOptionValue(name) && command.getOptionValueSource(name) !== 'default') continue;
     const parse = option.parseArg ?? parsePath;
@@ -118,8 +133,16 @@ async function askForRest(command: Command, typed: Partial<GivenOptions>): Promi
   await askFor('archiveKeepThinned', 'Backups to keep beyond 30 days, such as weekly=26,monthly=12', 'none');
   await askFor('tlsCaCertificateFile', 'The certificate of your own CA', 'the scheduler makes a CA');
   if (given['tlsCaCertificateFile']) await askFor('tlsCaKeyFile', 'The file with its key', 'the same');
+  const { client, socketGroup, loopback } = flags();
+  if (client === 'other' && socketGroup === undefined && loopback === undefined)
+    await ask(WHO_CONNECTS, 'root', (text) => setWhoConnects(command, text));
   terminal.close();
   return given;
+}
+
+function setWhoConnects(command: Command, answer: string): void {
+  if (answer === 'loopback') command.setOptionValue('loopback', DEFAULT_LISTEN.port);
+  else if (answer !== 'root') command.setOptionValue('socketGroup', parseGroup(answer));
 }
 
 async function check(setup: Setup, { runWith }: Facts): Promise<void> {
@@ -148,7 +171,8 @@ async function check(setup: Setup, { runWith }: Facts): Promise<void> {
   });
 }
 
-function nextSteps(setup: Setup, { runWith }: Facts): readonly string[] {
+function nextSteps(setup: Setup, flags: Flags): readonly string[] {
+  const { runWith } = flags;
   const { directory, options } = setup;
   const sudo = runWith === 'systemd' && process.getuid?.() !== 0 ? ['sudo'] : [];
   const marathon = runWith === 'marathon' ? ['--marathon', 'http://MARATHON:8080'] : [];
@@ -161,9 +185,20 @@ function nextSteps(setup: Setup, { runWith }: Facts): readonly string[] {
       (place) => `On the scheduler’s agents, the user ${options.user} must be able to write to ${place}.`,
     ),
     ...((options.secretFile ?? options.serviceAccount) === null ? [] : [proxyLoginNote(runWith)]),
+    ...describeAccess(proxyAddressesOf(options.frameworkName, flags), flags.socketGroup),
+    ...accessNotes(flags),
     'Next:',
     `  ${lineOf([...sudo, 'etcd-mesos', 'start', '--config', directory, ...marathon])}`,
   ];
+}
+
+function accessNotes({ runWith, client, socketGroup, loopback }: Flags): readonly string[] {
+  if (socketGroup !== undefined) {
+    const hosts = runWith === 'systemd' ? 'the scheduler’s host and on each client’s' : 'each client’s host';
+    return [`The group ${socketGroup} must exist on ${hosts}.`];
+  }
+  if (client === 'kubernetes' || loopback !== undefined) return [];
+  return ['For a client that is not root, set socket-group in proxy/proxy.json. See docs/install.md.'];
 }
 
 /** The scheduler's login may destroy volumes, so no proxy gets it. */

@@ -14,6 +14,7 @@ import {
 import { createOrderKey } from '../../protocol/signature.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { readSecretText } from '../machine/secret-file.ts';
+import { listenUrlOf } from '../proxy/client-listeners.ts';
 import { type Facts, withChoices } from './choices.ts';
 import { DCOS_FILE, packageOptionsOf } from './dcos.ts';
 import {
@@ -25,6 +26,7 @@ import {
   valuesOf,
 } from './directory-options.ts';
 import { agentFolderOf, MARATHON_FILE, marathonAppOf } from './marathon.ts';
+import { type ProxyAccess, proxyAddressesOf } from './proxy-access.ts';
 import { assertHoldsNoData, jsonText, readSetup, type Setup, SetupError } from './setup.ts';
 import { proxyUnitOf, schedulerUnitOf, serviceOf, unitOf } from './systemd.ts';
 
@@ -59,7 +61,7 @@ export async function assertUnused(directory: string): Promise<void> {
  */
 export async function createDirectory(
   directory: string,
-  request: Facts & { readonly given: Partial<GivenOptions> },
+  request: Facts & ProxyAccess & { readonly given: Partial<GivenOptions> },
   check: (draft: Setup) => Promise<void>,
 ): Promise<Setup> {
   const chosen = withChoices(request.given, request);
@@ -75,7 +77,7 @@ export async function createDirectory(
     await mkdir(path.join(draft, PROXY_FOLDER), { mode: 0o700 });
     await write(await secretsAndOptions(chosen, request));
     const setup = await readSetup(draft);
-    await write({ ...(await schedulerFiles(setup, request)), ...(await proxyFiles(setup)) });
+    await write({ ...(await schedulerFiles(setup, request)), ...(await proxyFiles(setup, request)) });
     await check(setup);
     for (const folder of [PROXY_FOLDER, '.']) await syncDirectory(path.join(draft, folder));
     await rename(draft, directory);
@@ -150,7 +152,7 @@ async function schedulerFiles(setup: Setup, { runWith }: Facts): Promise<Files> 
 /** The files that a proxy shares with the scheduler. */
 const FOR_PROXIES = ['masterCaFile', 'moveFromCaFile', 'moveFromCertificateFile', 'moveFromKeyFile'] as const;
 
-async function proxyFiles({ options, files }: Setup): Promise<Files> {
+async function proxyFiles({ options, files }: Setup, access: ProxyAccess): Promise<Files> {
   const { frameworkName, masterUrls, moveFrom } = options;
   const service = serviceOf('proxy', frameworkName);
   const shared = FOR_PROXIES.filter((key) => key in files);
@@ -169,12 +171,12 @@ async function proxyFiles({ options, files }: Setup): Promise<Files> {
     }),
     'proxy-token-file': 'proxy.token',
     'data-dir': `/var/lib/${service}`,
-    // A folder below /run would be replaced at each restart, and a container that has mounted it would lose the socket.
-    'listen-client-urls': `unix:///var/lib/${service}/etcd.sock`,
+    'listen-client-urls': proxyAddressesOf(frameworkName, access).map(listenUrlOf).join(),
+    'socket-group': access.socketGroup,
   };
   return {
     [`${PROXY_FOLDER}/${PROXY_FILE}`]: jsonText(values),
-    [`${PROXY_FOLDER}/${service}.service`]: unitOf(proxyUnitOf(frameworkName)),
+    [`${PROXY_FOLDER}/${service}.service`]: unitOf(proxyUnitOf(frameworkName, access.socketGroup)),
     ...copies,
   };
 }

@@ -8,6 +8,7 @@ import { listenUrlOf } from '../proxy/client-listeners.ts';
 import type { ProxyRoleOptions } from '../proxy/proxy-role.ts';
 import { readSettings } from '../setup/command-defaults.ts';
 import { PROXY_FILE } from '../setup/directory-options.ts';
+import { describeAccess } from '../setup/proxy-access.ts';
 import { SetupError } from '../setup/setup.ts';
 import { homeOf, proxyUnitOf } from '../setup/systemd.ts';
 import { carryOut, unlessRefused } from './carry-out.ts';
@@ -152,7 +153,9 @@ export async function startProxy(request: ProxyRequest): Promise<void> {
   const mayBeAway = request.scheduler === 'elsewhere';
   const { absence } = await carryOut(plan, (which) => awaitRead(name, optionsWith(which), mayBeAway));
   await apply(edits);
-  const urls = optionsWith('new').listen.map(listenUrlOf).join();
+  const { listen, socketGroup } = optionsWith('new');
+  for (const line of describeAccess(listen, socketGroup)) say(line);
+  const urls = listen.map(listenUrlOf).join();
   if (absence === null) say(`Clients connect to ${urls}`);
   else
     say(`warning: ${name} listens at ${urls}, but the cluster is away. The proxy keeps trying.\n${absence}`);
