@@ -48,7 +48,7 @@ test('a defragmentation by threshold of all three members fails no request of Ku
   trial.start(...args, '--defragment-threshold=50');
   const lists = new Set<number>();
   await until('the files to shrink', PHASE_MS_MAX, async () => {
-    // A consistent list depends on kube-apiserver's watch, which the proxy has to move too.
+    // A consistent list depends on kube-apiserver's watch, which stays on the member that pauses.
     lists.add((await api.request('GET', '/api/v1/namespaces')).status);
     return await areSmall('dbSizeBytes');
   });

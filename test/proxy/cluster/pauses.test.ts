@@ -68,3 +68,25 @@ test(`a restart under ${WATCHERS} watchers with TLS evicts no other member, and 
   expect(watchers.ended()).toBe(moved);
   await watchers.awaitWrite();
 });
+
+test('two defragmentations of all members end no watch, and a restart still moves its watchers', async (context) => {
+  const trial = await startRecoveryTrial(context);
+  trial.start();
+  const urls = (await trial.inStage('closed')).record.seats.map(clientUrlOf);
+  const proxy = await trial.startProxy();
+  await proxy.awaitServing(urls);
+  const watchers = startWatchers([proxy.url], 6);
+  context.onTestFinished(watchers.close);
+  await watchers.awaitAll();
+  for (let round = 0; round < 2; round += 1) {
+    await trial.members();
+    await trial.command('defragment', '--wait');
+  }
+  expect(proxy.lines.join()).toContain('diverting new requests');
+  expect(watchers.ended()).toBe(0);
+
+  const [, follower] = await trial.members();
+  const moved = (await proxy.status()).members.find(({ slot }) => slot === follower.slot)?.connections;
+  await restartUnderWatchers(trial, follower, watchers);
+  expect(watchers.ended()).toBe(moved);
+});
