@@ -3,9 +3,10 @@ import { type ChannelOptions, Client, credentials, Metadata, type ServiceError }
 import { jsonOf, readBody } from '../base/body.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError, hasCode } from '../base/errors.ts';
-import { withoutBrackets } from '../base/http-address.ts';
+import { hasPort, portOf, withoutBrackets } from '../base/http-address.ts';
 import type { Clock, HttpTransport } from '../base/ports.ts';
-import { authenticate, readAuthState } from './auth-calls.ts';
+import type { Right } from '../base/rights.ts';
+import { authenticate, readAuthState, readRights } from './auth-calls.ts';
 import { etcdErrorOf, provesQuorum } from './error-texts.ts';
 import type { RootPassword } from './login.ts';
 import {
@@ -73,7 +74,11 @@ export function createEtcdClient(
   endpoint: EtcdEndpoint,
   clock: Clock,
   transport: HttpTransport | null = null,
-): EtcdClient & Required<Pick<EtcdClient, 'authState'>> & { readonly raiseAlarm: EtcdClient['disarm'] } {
+): EtcdClient &
+  Required<Pick<EtcdClient, 'authState'>> & {
+    readonly raiseAlarm: EtcdClient['disarm'];
+    rightsOf(user: string, signal: AbortSignal): Promise<readonly Right[]>;
+  } {
   const { call, close } = openChannel(endpoint, clock);
   /** This channel has no response size limit, because --max-request-bytes may allow a single very large value. */
   let unlimited: ReturnType<typeof openChannel> | null = null;
@@ -86,6 +91,7 @@ export function createEtcdClient(
     clusterVersion: async (signal) =>
       transport === null ? null : await fetchClusterVersion(transport, endpoint.url, signal),
     authState: async (signal) => await requestAuthState({ call, transport, url: endpoint.url }, signal),
+    rightsOf: (user, signal) => readRights(call, user, signal),
     confirmQuorum: async (signal) => {
       try {
         await call(confirmMethod, null, signal);
@@ -307,8 +313,8 @@ function unary<Request, Response>(
 
 function connect(url: string, identity: ClientIdentity | null, options: ChannelOptions): Client {
   if (url.startsWith('unix:')) return new Client(url, credentials.createInsecure(), options);
-  const { protocol, hostname, port } = new URL(url);
-  const target = `${hostname}:${port === '' ? '2379' : port}`;
+  const { protocol, hostname } = new URL(url);
+  const target = targetOf(url);
   if (protocol !== 'https:') return new Client(target, credentials.createInsecure(), options);
   const pem = (part: keyof ClientIdentity) => (identity?.[part] ? Buffer.from(identity[part]) : null);
   const secure = credentials.createSsl(pem('ca'), pem('key'), pem('cert'), {
@@ -322,4 +328,9 @@ function checkName(certificate: X509Certificate, host: string): Error | undefine
   const isAddress = /^[\d.]+$|:/.test(host);
   const match = isAddress ? certificate.checkIP(host) : certificate.checkHost(host, { subject: 'never' });
   return match === undefined ? new Error(`the server’s certificate is not for ${host}`) : undefined;
+}
+
+export function targetOf(url: string): string {
+  const parsed = new URL(url);
+  return `${parsed.hostname}:${hasPort(url) ? portOf(parsed) : 2379}`;
 }

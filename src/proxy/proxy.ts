@@ -4,8 +4,10 @@ import { runningClock } from '../base/running-clock.ts';
 import { compareViews } from '../protocol/api/endpoint-view.ts';
 import {
   type CutOffCause,
+  encodeMoveDetails,
   encodeMoveReport,
   encodeProxyReport,
+  MOVE_DETAILS_HEADER,
   MOVE_REPORT_HEADER,
   PROXY_REPORT_HEADER,
 } from '../protocol/api/proxy-report.ts';
@@ -22,6 +24,7 @@ import { createMemberChecks } from './members/member-checks.ts';
 import { type AskPorts, askMember, isEtcdHealthy } from './members/member-report.ts';
 import { MemberTable, type MemberTableOptions, type SavedMembers } from './members/member-table.ts';
 import { askOldMember, moveReportOf } from './members/old-members.ts';
+import { namedClusters, OriginGuard } from './members/origin-guard.ts';
 import {
   areClientPortsClosed,
   isUsable,
@@ -30,6 +33,7 @@ import {
   type Routing,
   stateOf,
 } from './members/routing.ts';
+import { createTrialReader } from './members/trial-reader.ts';
 
 /**
  * Gives etcd clients one address that follows the cluster.
@@ -73,8 +77,10 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
   const ended = new AbortController();
   const board = new SourceBoard(log);
   let saved = options.saved;
+  const guard = options.old && new OriginGuard(log);
   const table: MemberTable = new MemberTable({
     ...options,
+    guard,
     onNewLeader: (change) => void gateway.followNewLeader(change),
     onChange: () => {
       checkNewMembers();
@@ -101,6 +107,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
     },
     ended.signal,
   );
+  const trial = createTrialReader({ ...options, clock, view: () => table.known.view });
 
   const awaitSources = async (): Promise<void> => {
     const tried = board.tried(...SOURCE_NAMES);
@@ -132,7 +139,10 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
         const moving = moveReportOf(table.routing(), gateway.hasOpaqueClient());
         return {
           [PROXY_REPORT_HEADER]: encodeProxyReport(id, cutOffCauseOf(table, keeper)),
-          ...(moving && { [MOVE_REPORT_HEADER]: encodeMoveReport(moving) }),
+          ...(moving && {
+            [MOVE_REPORT_HEADER]: encodeMoveReport(moving),
+            [MOVE_DETAILS_HEADER]: encodeMoveDetails({ ...gateway.longRequests(), read: trial.latest() }),
+          }),
         };
       };
       const discovery = { ...sources, clock, transport, table, board, report };
@@ -140,6 +150,8 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
       await Promise.all([
         ...[watchZooKeeper, pollScheduler, pollDns, pollMaster].map((loop) => loop(discovery, ended.signal)),
         awaitSources(),
+        options.old && namedClusters(options.old, clock, ended.signal).then((ids) => guard?.noteNamed(ids)),
+        trial.run(ended.signal),
         keeper?.run(schedulersToAsk, proofByMembers(options, table), ended.signal),
         forward(signal).finally(() => ended.abort()),
       ]);
@@ -178,7 +190,11 @@ function describeTable(table: MemberTable): Omit<ProxyStatus, 'listen' | 'source
       from: table.viewFrom,
     },
     members,
-    warnings: [...warningsOf(table), ...(areClientPortsClosed(routing) ? [PORTS_CLOSED] : [])],
+    warnings: [
+      ...(table.originWarning === null ? [] : [table.originWarning]),
+      ...warningsOf(table),
+      ...(areClientPortsClosed(routing) ? [PORTS_CLOSED] : []),
+    ],
   };
 }
 
@@ -201,6 +217,7 @@ function cutOffCauseOf(table: MemberTable, keeper: CertificateKeeper | null): Cu
   const routing = table.routing();
   if (routing.members.some((member) => isUsable(stateOf(member, routing))))
     return areClientPortsClosed(routing) ? 'client-ports' : null;
+  if (table.originWarning !== null) return 'other-origin';
   if (keeper === null) return isClosed(table) ? 'no-token' : 'no-member';
   return keeper.accessTo(isClosed(table)).kind === 'none' ? 'no-certificate' : 'no-member';
 }

@@ -1,6 +1,7 @@
 import type { EndpointView, ViewMember } from '../../protocol/api/endpoint-view.ts';
 import { clientUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { clusterOriginOf } from '../../protocol/record/origin.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { FrameworkConfig } from '../config.ts';
 
@@ -20,10 +21,12 @@ export function nextEndpointView(
   );
   if (served === null || seats.length === 0) return previous;
   const counter = previous?.counter ?? 0;
+  const origin = clusterOriginOf(record);
   const view: EndpointView = {
     framework: name,
     cluster: record.cluster,
     ...served,
+    ...(origin && { origin }),
     generation: record.generation,
     counter,
     scheduler: apiUrl ?? null,
@@ -34,13 +37,20 @@ export function nextEndpointView(
 }
 
 /** Proxies never return to an earlier epoch, so they learn of a move's first one only when it has started (rule M5). */
-function servedOf({ epoch, move }: ClusterRecord): Pick<EndpointView, 'epoch' | 'clusterId' | 'old'> | null {
+function servedOf({
+  epoch,
+  move,
+  recovery,
+}: ClusterRecord): Pick<EndpointView, 'epoch' | 'clusterId' | 'old'> | null {
   const { number, phase, clusterId } = epoch;
   if (move === undefined || move.state === 'moved')
     return phase === 'formed' && clusterId !== null ? { epoch: number, clusterId } : null;
   if (move.clusterId === null || phase === 'adopting') return null;
   const hold = move.cutOver && { id: move.cutOver.alarm, forMs: move.cutOver.pauseMsMax };
-  return { epoch: 0, clusterId: move.clusterId, old: { clients: move.from, hold } };
+  const trial = recovery?.step === 'start' && {
+    trial: { id: recovery.id, hasUsers: recovery.file?.authentication === true },
+  };
+  return { epoch: 0, clusterId: move.clusterId, old: { clients: move.from, hold, ...trial } };
 }
 
 function memberOf(seat: Seat, { disruption }: ClusterRecord): ViewMember {

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { clusterOriginSchema } from '../cluster-origin.ts';
 import { etcdId } from '../identifiers.ts';
 import { OLD_URLS_MAX } from '../record/move.ts';
 
@@ -47,12 +48,15 @@ export const endpointViewSchema = z.object({
   zookeeper: z.string().max(8192).nullable(),
   /** All members of this epoch, including learners and members that are down. */
   members: z.array(viewMemberSchema).min(1).max(VIEW_MEMBERS_MAX),
+  origin: clusterOriginSchema.optional(),
   /** Present in epoch 0, whose `members` are those that wait for the data. */
   old: z
     .object({
       clients: z.array(httpUrl).max(OLD_URLS_MAX),
       /** Asks the proxies to hold all requests, for at most `forMs` from when they first see it. */
       hold: z.object({ id: etcdId, forMs: z.number().min(0) }).nullable(),
+      /** Asks each proxy to read from the members, which run the cluster of a rehearsal. */
+      trial: z.object({ id: z.string().regex(/^[\w-]{1,64}$/), hasUsers: z.boolean() }).optional(),
     })
     .optional(),
 });

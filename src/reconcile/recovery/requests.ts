@@ -1,5 +1,5 @@
-import type { MoveReport } from '../../protocol/api/proxy-report.ts';
-import type { CutOver } from '../../protocol/record/move.ts';
+import type { MoveDetails, MoveReport } from '../../protocol/api/proxy-report.ts';
+import type { CutOver, Move, OldSurvey } from '../../protocol/record/move.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import type { Survey } from '../places/sight.ts';
@@ -20,9 +20,13 @@ export interface RecoveryRequests {
   readonly survey: string | null;
   /** Download this data file from the seat's supervisor, and archive it as a full backup of the current epoch. */
   readonly archiveFile: { readonly id: string; readonly seat: Seat; readonly file: DataFile } | null;
-  /** Present while the record has a move. */
+  /** Both are present while the record has a move, or `--move-from` is set. */
   readonly old?: OldEtcdRequest;
+  readonly oldTarget?: OldTarget;
 }
+
+/** With a `clusterId`, no other cluster is asked. */
+export type OldTarget = Pick<Move, 'clusterId' | 'survey'> & { readonly from: readonly string[] };
 
 /** Changes and reads the old cluster of a move, and then looks at it. Each new ID starts anew. */
 export interface OldEtcdRequest {
@@ -32,7 +36,7 @@ export interface OldEtcdRequest {
   /** The member IDs of CORRUPT alarms. */
   readonly raise?: string;
   readonly lift?: readonly string[];
-  readonly reads?: 'hash' | 'users';
+  readonly reads?: 'survey' | 'users';
 }
 
 export interface OldAnswer extends OldEtcdRequest {
@@ -56,13 +60,17 @@ export interface OldState extends Pick<CutOver, 'hashed'> {
   readonly first: { readonly revision: string; readonly ageMs: number };
   /** `null` if etcd does not tell. */
   readonly users?: { readonly isEnabled: boolean; readonly revision: string } | null;
-  readonly hasElections?: boolean;
+  /** A survey comes with the hash that the voters vouch for, or else with why they vouch for none. */
+  readonly survey?: OldSurvey;
+  readonly disagreement?: string | undefined;
 }
 
 /** A proxy that has just said that it follows the old cluster. */
 export interface MovingProxy extends MoveReport {
   readonly id: string;
   readonly address: string;
+  /** Absent for a proxy of release 0.6. */
+  readonly details?: MoveDetails | undefined;
 }
 
 export const NO_REQUESTS: RecoveryRequests = {

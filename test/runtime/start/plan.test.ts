@@ -67,6 +67,7 @@ const NEW_SITE = { master: 'http://new:5050', bootstrap: 'restore' };
 const OTHER_KEY = answer({ 'archive-key-file': { name: 'archive.key', atStart: 'old', now: 'old' } });
 
 interface Case extends Partial<SchedulerService>, Partial<Consent> {
+  readonly originProblems?: readonly string[];
   readonly values?: object;
   readonly sighting?: Sighting;
   readonly acceptsToken?: boolean;
@@ -91,6 +92,7 @@ function planFor({ values, sighting = answer(), acceptsToken, ...rest }: Case): 
       service: { ...SERVICE, ...rest },
       sighting,
       acceptsToken: acceptsToken ?? null,
+      originProblems: rest.originProblems ?? [],
       storedMasters: ['http://old:5050'],
     },
     { ...NO_CONSENT, ...rest },
@@ -146,6 +148,7 @@ describe('a scheduler', () => {
       'roles on agent2',
       { ...ON_AGENTS, sighting: { ...answer(), tasks: new Map([['agent2', roles('old', 'old')]]) } },
     ],
+    ['began empty', { originProblems: ['this cluster began empty'] }],
     ['still has the state', { values: NEW_SITE, movesSite: true, hasState: true }],
     ['an unfinished restore', installed('ours', NEW_SITE)],
   ])('is refused with “%s”', ([message, given]) => {
