@@ -95,6 +95,7 @@ install_lacking() {
   services=
   case " $lacking " in *' etcd-server '*) has /etc/init.d/etcd || services=etcd ;; esac
   case " $lacking " in *' prometheus '*) has /etc/init.d/prometheus || services="$services prometheus" ;; esac
+  case " $lacking " in *' postgresql '*) has /etc/init.d/postgresql || services="$services postgresql" ;; esac
   # $as_root and $lacking must be split into words. Services started by a package must not inherit the lock.
   # shellcheck disable=SC2086
   {

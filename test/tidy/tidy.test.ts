@@ -35,6 +35,7 @@ describe('the project', () => {
     const known = folders.map(({ folder }) => path.basename(folder));
     const whole = [
       'archive',
+      'clients',
       'compatibility',
       'conformance',
       'contract',
