@@ -10,6 +10,7 @@ export type Tier = 'first' | 'integration' | 'long' | 'named';
 /** What scripts/lib/test-tools.sh can install. */
 export type Tool =
   | 'ca-tools'
+  | 'clients'
   | 'debian-etcd'
   | 'debootstrap'
   | 'etcd'
@@ -113,6 +114,7 @@ export const SUITES: readonly Suite[] = [
   scenarios('production', 'long', { tools: ['networking'] }),
   scenarios('operations', 'long'),
   scenarios('proxy/cluster', 'long', { tools: ['strace'] }),
+  scenarios('clients', 'long', { tools: ['clients'] }),
   scenarios('tls', 'long', { tools: ['kubernetes', 'ca-tools'] }),
   scenarios('drills/cluster', 'long'),
   scenarios('monitoring/cluster', 'long', { tools: ['prometheus', 'strace'] }),

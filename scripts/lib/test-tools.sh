@@ -11,6 +11,7 @@ install_tools() {
   for tool in "$@"; do
     case $tool in
     ca-tools) build_kubeadm || note_missing kubeadm ;;
+    clients) install_clients || note_missing 'client libraries' ;;
     etcd) build_etcd || use_any_etcd ;;
     s3) build_s3_server || note_missing versitygw ;;
     kubernetes) build_kubernetes || note_missing Kubernetes ;;
@@ -23,6 +24,13 @@ note_missing() { MISSING_TOOLS="${MISSING_TOOLS:+$MISSING_TOOLS, }$1"; }
 note_packages_of() {
   case $1 in
   ca-tools) note_lacking golang-cfssl cfssl ;;
+  clients)
+    note_lacking default-jdk-headless javac
+    note_lacking maven mvn
+    note_lacking python3-pip /usr/bin/pip3
+    set -- /usr/lib/postgresql/*/bin/initdb
+    note_lacking postgresql "$1"
+    ;;
   debian-etcd)
     note_lacking etcd-server etcd
     note_lacking etcd-client etcdctl
@@ -130,4 +138,26 @@ build_kubeadm() {
     return 1
   }
   export PATH="$PATH:$folder"
+}
+
+# Installs the Python and Java libraries that test/clients/programs pins, once. Go fetches its own when a test compiles.
+clients_minutes=10
+
+install_clients() {
+  folder=$root/.cache/clients
+  pins=test/clients/programs
+  stamp=$({ /usr/bin/python3 --version && cat $pins/requirements.txt $pins/pom.xml; } | sha256sum)
+  if [ "$(cat "$folder/stamp" 2>/dev/null)" = "$stamp" ]; then return 0; fi
+  say "Installing Patroni, Python's etcd3 and jetcd into $folder"
+  rm -rf "$folder"
+  # Patroni does not run as root, so it needs the Python that every user can run.
+  {
+    timeout "${clients_minutes}m" /usr/bin/pip3 install --no-deps --target "$folder/python" -r $pins/requirements.txt &&
+      timeout "${clients_minutes}m" mvn --batch-mode --file $pins/pom.xml -DoutputDirectory="$folder/java" \
+        org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies
+  } >.cache/clients.log 2>&1 9>&- || {
+    say 'Tests with real clients are skipped here: the installation failed, see .cache/clients.log.'
+    return 1
+  }
+  printf '%s\n' "$stamp" >"$folder/stamp"
 }
