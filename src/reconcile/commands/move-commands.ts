@@ -1,7 +1,8 @@
+import { SECOND_MS } from '../../base/duration.ts';
 import type { CutOverRequest } from '../../protocol/api/move.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { ALARMS_MAX, type Move, newAlarmId } from '../../protocol/record/move.ts';
-import { isMove } from '../../protocol/record/recovery.ts';
+import { stageOf } from '../../protocol/record/move-stage.ts';
 import {
   type AppliedCommand,
   already,
@@ -15,9 +16,11 @@ import {
 import type { Draft, Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { cancelRecovery, openRecovery } from '../recovery/lifecycle.ts';
+import { objectionToHazards } from '../recovery/move-hazards.ts';
 import { obstacleOf } from '../recovery/move-steps.ts';
 import { candidatesOf } from '../recovery/new-seats.ts';
 import { latestAnswer, objectionToOld } from '../recovery/old-etcd.ts';
+import { expectedPauseMs, objectionToRehearsal } from '../recovery/rehearsal.ts';
 import { isDelivered } from '../tls/certificates.ts';
 
 export type MoveCommand = { readonly kind: 'move-in'; readonly by: string } & (
@@ -34,44 +37,80 @@ export function applyMoveCommand(
     const { move, recovery } = pass.record;
     if (move === undefined)
       return refused('there is no move', 'A move needs a new cluster whose scheduler has --move-from.');
-    if (command.verb === 'continue') return startAnyway(move);
-    if (move.state !== 'waiting')
-      return refused(
-        'the cut-over has been committed',
-        'The only way back is a snapshot of the new cluster.',
-      );
-    if (command.verb !== 'abort') return begin(pass, move, command);
-    if (!isMove(recovery)) return already('neither a cut-over nor a rehearsal is in progress');
-    cancelRecovery(pass, recovery, `${command.by} has aborted it`);
+    const stage = stageOf(move, recovery);
+    const { verb, by } = command;
+    if (stage.kind === 'committed' || stage.kind === 'moved') {
+      if (verb !== 'continue')
+        return refused(
+          'the cut-over has been committed',
+          'The only way back is a snapshot of the new cluster.',
+        );
+      return stage.kind === 'moved' ? already('the new members have been started') : startAnyway(move);
+    }
+    if (verb === 'continue')
+      return refused('no cut-over has been committed', 'Run etcd-mesos move-in cut-over.');
+    if (verb !== 'abort') return begin(pass, move, command);
+    if (stage.kind === 'waiting' || stage.kind === 'aborting')
+      return already('neither a cut-over nor a rehearsal is in progress');
+    cancelRecovery(pass, stage.recovery, `${by} has aborted it`);
     return done('aborted; the old cluster keeps its clients');
   });
 }
 
 function startAnyway(move: Draft<Move>): CommandAnswer {
-  if (move.state === 'waiting')
-    return refused('no cut-over has been committed', 'Run etcd-mesos move-in cut-over.');
-  if (move.state === 'moved') return already('the new members have been started');
   move.state = 'moved';
   return done('the new members start with the data of the cut-over');
 }
 
 function begin(pass: Pass, move: Draft<Move>, command: MoveCommand): CommandAnswer {
   const { record, seen } = pass;
-  if (record.recovery !== null || move.cutOver !== null)
+  if (record.recovery !== null || stageOf(move, record.recovery).kind !== 'waiting')
     return refused('another try is in progress', WAIT_HINT);
   const isRehearsal = command.verb !== 'cut-over';
   const objection = objectionToTry(pass, move) ?? (isRehearsal ? null : objectionToProxies(pass, command));
   if (objection !== null) return refused(objection, 'Nothing was changed. See etcd-mesos status.');
-  if (!isRehearsal && move.rehearsal === null)
-    return refused('no rehearsal has passed', 'Run etcd-mesos move-in rehearse.');
+  const refusal = isRehearsal ? null : refusalByRehearsal(pass, move, command);
+  if (refusal !== null) return refusal;
   const { id } = openRecovery(pass, [], { kind: isRehearsal ? 'move-rehearsal' : 'move-in', by: command.by });
   move.generation = record.generation;
-  if (isRehearsal) return { ...done('the rehearsal has begun; it only reads the old cluster'), recovery: id };
+  if (isRehearsal) {
+    // If this one fails, an earlier one proves nothing any more.
+    move.rehearsal = null;
+    return { ...done('the rehearsal has begun; it only reads the old cluster'), recovery: id };
+  }
   const { proxies, maxPauseMs: pauseMsMax, allowDirectWrites: allowsDirectWrites } = command;
   const alarm = newAlarmId(seen.freshId);
   move.alarms = [...move.alarms, alarm].slice(-ALARMS_MAX);
-  move.cutOver = { alarm, pauseMsMax, proxies, allowsDirectWrites, isRaised: false };
+  move.cutOver = {
+    alarm,
+    pauseMsMax,
+    proxies,
+    allowsDirectWrites,
+    isRaised: false,
+    accepted: command.accept ?? [],
+  };
   return { ...done('the cut-over has begun'), recovery: id };
+}
+
+/** Rule M8. */
+function refusalByRehearsal(
+  pass: Pass,
+  move: Move,
+  { accept = [], maxPauseMs }: CutOverRequest,
+): CommandAnswer | null {
+  const { rehearsal } = move;
+  const again = 'Run etcd-mesos move-in rehearse.';
+  if (rehearsal === null) return refused('no rehearsal has passed', again);
+  const outdated = objectionToRehearsal(pass, rehearsal);
+  if (outdated !== null) return refused(outdated, again);
+  const hazards = objectionToHazards(rehearsal.found?.hazards ?? [], accept);
+  if (hazards !== null) return refused(hazards, 'Nothing was changed. After a change, rehearse again.');
+  const pauseMs = expectedPauseMs(rehearsal, pass.seen.recovery.proxies);
+  if (pauseMs <= maxPauseMs) return null;
+  return refused(
+    `the expected pause of ${(pauseMs / SECOND_MS).toFixed(1)}s is longer than --max-pause`,
+    'Nothing was changed. Raise --max-pause, or rehearse again while the hosts are quiet.',
+  );
 }
 
 function objectionToTry(pass: Pass, { clusterId }: Move): Objection {
