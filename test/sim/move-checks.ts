@@ -1,7 +1,6 @@
 import { assert } from '../../src/base/assert.ts';
-import { isDamaged } from './model-corruption.ts';
 import type { EtcdProcess } from './model-etcd.ts';
-import { type AlarmRequest, OLD_URLS, type OldEtcd } from './old-etcd.ts';
+import { type AlarmRequest, OLD_URLS, type OldEtcd, WRONG_VALUE } from './old-etcd.ts';
 import { isOnTrial } from './sim-disk.ts';
 import type { World } from './world.ts';
 
@@ -116,7 +115,7 @@ export class MoveChecks {
     assert(this.#violation === null, this.#violation ?? '');
     this.#writeToTrials();
     assert(
-      !this.#members().some(({ data }) => isDamaged(data.store)),
+      !this.#members().some(({ data }) => data.store.changes.some(({ value }) => value === WRONG_VALUE)),
       'M3 violated: the data of a damaged member was moved',
     );
     if (this.#members().length > 0) this.#startedAtMs ??= this.#world.clock.monotonicMs();

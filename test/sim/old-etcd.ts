@@ -4,13 +4,13 @@ import type { AlarmName } from '../../src/etcd/port.ts';
 import type { OldMember } from '../../src/framework/recovery/recovery-ports.ts';
 import type { AskPorts } from '../../src/proxy/members/member-report.ts';
 import { AUTH_REVISION, databaseOf, hashOf } from './model-backend.ts';
-import { rot } from './model-corruption.ts';
 import { alarmsOf, applyToStore, createKeyStore, type KeyStore } from './model-store.ts';
 import type { RandomStream } from './prng.ts';
 
 /* The old cluster of a move. It has a quorum or it has none, and its members share one store. */
 
 export const OLD_URLS = ['http://10.0.8.1:2379', 'http://10.0.8.2:2379', 'http://10.0.8.3:2379'];
+export const WRONG_VALUE = 'rotten';
 const CLUSTER_ID = 'c0ffee';
 const idOf = (url: string): string => 'abc'.charAt(OLD_URLS.indexOf(url));
 const MEMBERS = OLD_URLS.map((url) => ({
@@ -31,7 +31,7 @@ export interface OldEtcd {
   hasQuorum: boolean;
   /** The next such request of a scheduler takes effect after this long, whether or not it still waits. */
   readonly lateMs: { raise: number; lift: number };
-  /** The URL of the member whose disk has a wrong value. */
+  /** The URL of the member whose disk has wrong values. */
   damaged: string | null;
   /** Whether that member also lacks a write. */
   isBehind: boolean;
@@ -75,7 +75,7 @@ export function createOldEtcd(
   };
   const copyFor = (url: string): KeyStore => {
     const copy = structuredClone(store);
-    if (url === old.damaged) rot(copy, url);
+    if (url === old.damaged) for (const change of copy.changes) Object.assign(change, { value: WRONG_VALUE });
     return copy;
   };
   const status = (url: string) => ({
