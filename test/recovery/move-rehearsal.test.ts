@@ -174,6 +174,7 @@ test('an alarm, data above the quota, and large values are refused', async (cont
   await put('later', 3 * MIB);
   expect(oneLine((await trial.cli(...CUT_OVER)).stdout)).toMatch(/cancelled: .*--accept large-values/);
   await awaitReadyToMove(trial);
+  expect(trial.record().move?.rehearsal).toBeNull();
   await trial.command(...CUT_OVER, '--accept=large-values');
   await etcdctlOf(from, `--endpoints=${proxy.url}`)('put after 1');
 });
@@ -228,7 +229,12 @@ test('a cluster whose advertised names cannot be reached moves once that is acce
   const { trial, old, refusalOf } = await prepare(context, { size: 3, flags });
   const named = { ...old, urls: old.urls.slice(0, 1), flags: [`--move-from=${old.urls[0]}`] };
   trial.start('--cluster-size=1', ...named.flags);
-  await startMovingProxy(trial, named);
+  // The proxy serves, although it shares no address with the scheduler.
+  await startMovingProxy(trial, {
+    ...old,
+    urls: old.urls.slice(1, 2),
+    flags: [`--move-from=${old.urls[1]}`],
+  });
   expect(await refusalOf(...REHEARSE)).toMatch(/only 1 of 3 old voters.*indirect-addresses: .*load balancer/);
   await trial.command(...CUT_OVER, '--accept=indirect-addresses');
   const { reason, result } = await trial.recovered(1);
@@ -294,6 +300,16 @@ test('a proxy whose user would have fewer rights is refused', async (context) =>
   ])
     await old.etcdctl(line);
   expect(await refusalOf(...CUT_OVER)).toContain('--accept proxy-users');
+  await old.etcdctl(`user grant-role ${user} root`);
+  await trial.command(...REHEARSE);
+  await old.etcdctl(`user revoke-role ${user} root`);
+  expect(oneLine((await trial.cli(...CUT_OVER)).stdout)).toContain('have changed since the rehearsal');
+  expect(
+    trial
+      .record()
+      .recoveries.at(-1)
+      ?.times.map(({ step }) => step),
+  ).toEqual(['hold']);
   await old.etcdctl(`user grant-role ${user} root`);
   expect(await trial.command(...CUT_OVER)).toContain('--cacert=');
   await etcdctlOf(from, `--endpoints=${proxy.url}`)('put after 1');

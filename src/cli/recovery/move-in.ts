@@ -128,7 +128,8 @@ function assertAccepted(view: PublishedView, flags: RehearsalFlags): void {
 function needsRehearsal(view: PublishedView, flags: CutOverFlags): boolean {
   const { atMs = 0, pauseMs = 0, outdated } = view.move?.rehearsal ?? {};
   const refuses = openHazardsOf(view, flags).length > 0 || pauseMs > (flags.maxPause ?? pauseMs);
-  return view.atMs - atMs >= HOUR_MS || outdated !== undefined || refuses;
+  // In any other state the scheduler refuses the rehearsal too, and says why before anything is printed.
+  return view.move?.state !== 'waiting' || view.atMs - atMs >= HOUR_MS || outdated !== undefined || refuses;
 }
 
 async function cutOver(flags: CutOverFlags): Promise<void> {

@@ -13,6 +13,7 @@ import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts'
 import { DISCOVERY, discoveryDomainOf, vipOf } from '../../protocol/dns-names.ts';
 import type { MovingProxy } from '../../reconcile/recovery/requests.ts';
 import type { ProxyReports } from '../view/proxy-reports.ts';
+import { isOldServing } from './api-health.ts';
 import {
   type ApiContext,
   type ApiRoute,
@@ -55,7 +56,11 @@ export function endpointRoutes({ view, noteProxy, noteMovingProxy }: EndpointSou
         }
         const report = parseProxyReport(context.req.header(PROXY_REPORT_HEADER));
         if (report !== null)
-          noteProxy?.({ ...report, address: originOf(context), isServing: assess(current).isServing });
+          noteProxy?.({
+            ...report,
+            address: originOf(context),
+            isServing: assess(current).isServing || isOldServing(current),
+          });
         const moving = current.move && parseMoveReport(context.req.header(MOVE_REPORT_HEADER));
         if (report && moving)
           noteMovingProxy?.({

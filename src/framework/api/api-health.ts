@@ -77,7 +77,7 @@ export function healthOf(view: PublishedView | null): ServiceHealth {
 }
 
 /** A move may wait for days, while the endpoints lead to an old cluster that has a quorum and no alarm. */
-function isOldServing({ move, blocked }: PublishedView): boolean {
+export function isOldServing({ move, blocked }: PublishedView): boolean {
   const isImpaired = blocked.some(
     ({ code }) => code === 'old-cluster-fenced' || code === 'old-cluster-unusable',
   );

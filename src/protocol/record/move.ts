@@ -97,6 +97,8 @@ export const rehearsalSchema = z.object({
     .object({
       /** Stands for the seats and options that were tried. */
       setup: z.string(),
+      /** The revision of the users whose rights were compared, or `null` if authentication was off. */
+      authRevision: uint64Text.nullable(),
       /** `false` if a supervisor was too old to run the new cluster. */
       hasRun: z.boolean(),
       /** Whether the old cluster has ever been compacted. A quiet watch may then be unable to resume. */

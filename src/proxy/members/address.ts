@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { portOf, withoutBrackets } from '../../base/http-address.ts';
-import { viewMemberSchema } from '../../protocol/api/endpoint-view.ts';
+import { type EndpointView, viewMemberSchema } from '../../protocol/api/endpoint-view.ts';
 
 const { slot, seat, supervisor } = viewMemberSchema.shape;
 
@@ -12,11 +12,27 @@ export const memberAddressSchema = z.object({
   supervisor: supervisor.nullable(),
   /** The cluster ID, if this is a member of a move's old cluster. */
   oldCluster: z.string().optional(),
+  /** Set if no scheduler has vouched for that, so that the member itself must tell its cluster. */
+  isUnlisted: z.literal(true).optional(),
 });
 export type MemberAddress = z.infer<typeof memberAddressSchema>;
 
 export function bareAddress(client: string, supervisorUrl: string | null): MemberAddress {
   return { client, supervisor: supervisorUrl, slot: null, seat: null, zone: null, draining: false };
+}
+
+/** If the scheduler knows the old cluster only by other addresses, as while they are being changed, the proxy keeps its own. */
+export function oldAddressesOf(
+  { old, clusterId }: EndpointView,
+  own: readonly string[],
+): readonly MemberAddress[] {
+  if (old === undefined) return [];
+  const addressOf = (url: string): MemberAddress => ({ ...bareAddress(url, null), oldCluster: clusterId });
+  const unlisted = old.clients.some((url) => own.includes(url)) ? [] : own;
+  return [
+    ...old.clients.map(addressOf),
+    ...unlisted.map((url) => ({ ...addressOf(url), isUnlisted: true as const })),
+  ];
 }
 
 /** Returns the URL's host and port. An IPv6 address is returned without brackets. */

@@ -8,7 +8,7 @@ import {
   VIEW_MEMBERS_MAX,
 } from '../../protocol/api/endpoint-view.ts';
 import { ServingJudge } from '../../protocol/serving.ts';
-import { bareAddress, type MemberAddress, memberAddressSchema, socketAddressOf } from './address.ts';
+import { type MemberAddress, memberAddressSchema, oldAddressesOf, socketAddressOf } from './address.ts';
 import { type FollowedEpoch, isPassedOver, RESET_HINT, withReports, withView } from './followed-epoch.ts';
 import { type LeaderChange, LeaderChanges } from './leader-changes.ts';
 import { isPaused, knowsLeader } from './member-report.ts';
@@ -37,7 +37,8 @@ export interface MemberTableOptions {
   readonly localHosts: readonly string[];
   /** The proxy's zone. If `null`, the proxy uses the zone of a member on this machine. */
   readonly zone: string | null;
-  /** Present if the proxy has `--move-from`. */
+  /** Both are present if the proxy has `--move-from`. */
+  readonly old?: { readonly urls: readonly string[] } | undefined;
   readonly guard?: OriginGuard | undefined;
   readonly onChange: () => void;
   /** Called before `onChange`. */
@@ -244,7 +245,7 @@ export class MemberTable {
 
   #listMembers(): void {
     const { view, master, dns } = this.#known;
-    const old = view?.old?.clients.map((url) => ({ ...bareAddress(url, null), oldCluster: view.clusterId }));
+    const old = view && oldAddressesOf(view, this.#options.old?.urls ?? []);
     const inView: readonly MemberAddress[] = [...(old ?? []), ...(view?.members ?? [])];
     const all = [...inView, ...this.#older, ...master, ...dns];
     const { localHosts } = this.#options;

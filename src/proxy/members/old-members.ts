@@ -23,7 +23,7 @@ export function accessToOld(old: OldMembers | undefined, url: string): Access {
 
 export async function askOldMember(
   { old, clock }: { readonly old?: OldMembers | undefined; readonly clock: Clock },
-  { client, oldCluster }: MemberAddress,
+  { client, oldCluster, isUnlisted }: MemberAddress,
   signal: AbortSignal,
 ): Promise<MemberReport> {
   const access = accessToOld(old, client);
@@ -33,7 +33,7 @@ export async function askOldMember(
   try {
     return await askEtcd(etcd, client, clock, signal);
   } catch (error) {
-    if (!hasCode(error, 'needs-user', 'denied')) throw error;
+    if (isUnlisted || !hasCode(error, 'needs-user', 'denied')) throw error;
     // Since etcd 3.5 the status needs a user with rights, which a proxy does not have.
     const text = await readHealth(old.etcdHttp, `${client}/health?exclude=NOSPACE`, signal);
     const health = text === 'true' ? 'quorum' : text.includes('ALARM CORRUPT') ? 'fenced' : 'no-leader';

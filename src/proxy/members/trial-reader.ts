@@ -34,7 +34,7 @@ export function createTrialReader(ports: TrialPorts): TrialReader {
   let logged = '';
   const noteFailure = (error: unknown): null => {
     const problem = describeError(error);
-    if (problem !== logged) log.info('cannot read from the rehearsal’s members yet', { problem });
+    if (problem !== logged) log.info('the read for a rehearsal has not passed yet', { problem });
     logged = problem;
     return null;
   };
@@ -74,7 +74,13 @@ async function readAll(
   // A client with a password keeps its user. The others act under the name in the proxy's certificate.
   const secure = old?.urls.filter((url) => url.startsWith('https:')) ?? [];
   if (!hasUsers || old?.user == null || secure.length === 0) return { user, keepsRights: true };
-  const before = await Promise.any(secure.map((url) => readAs(old, url, old.user, signal)));
+  const before = await Promise.any(secure.map((url) => readAs(old, url, old.user, signal))).catch(
+    ({ errors }: AggregateError) => {
+      throw new Error(`the old cluster at --move-from does not tell the rights of ${old.user}`, {
+        cause: errors[0],
+      });
+    },
+  );
   return { user, keepsRights: covers(rights, before) };
 }
 

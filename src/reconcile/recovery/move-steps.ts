@@ -38,14 +38,28 @@ function partsOf(pass: Pass): { move: Draft<Move>; cutOver: Draft<CutOver>; old:
 }
 
 export function holdRequests(pass: Pass): StepOutcome {
-  const { cutOver } = partsOf(pass);
+  const { move, cutOver, old } = partsOf(pass);
   const { proxies } = pass.seen.recovery;
   if (cutOver.proxies.some((id) => proxies.every((proxy) => proxy.id !== id)))
     return cancelled('a proxy has fallen silent before it confirmed its hold');
   const [obstacle] = proxies.flatMap((proxy) => obstacleOf(proxy) ?? []);
   if (obstacle !== undefined) return cancelled(obstacle);
+  if (old?.users === undefined) return recovering('asking the old cluster for its users');
+  const areRightsKnown =
+    old.users?.isEnabled !== true || old.users.revision === move.rehearsal?.found?.authRevision;
+  if (!areRightsKnown && cutOver.accepted?.includes('proxy-users') !== true)
+    return outdated(
+      move,
+      'the users of the old cluster have changed since the rehearsal. Repeat the command, which rehearses again',
+    );
   const busy = proxies.filter(({ held }) => held !== cutOver.alarm).length;
   return busy === 0 ? 'done' : recovering(`waiting for the requests in ${countOf(busy, 'proxy', 'proxies')}`);
+}
+
+/** Aborts, so that the next try begins with a rehearsal, which finds the cause without a pause for the clients. */
+function outdated(move: Draft<Move>, reason: string): StepOutcome {
+  move.rehearsal = null;
+  return cancelled(reason);
 }
 
 export function awaitQuiet(pass: Pass): StepOutcome {
@@ -86,13 +100,11 @@ function commit(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): S
   const { survey } = move;
   if (old?.users === undefined) return recovering('asking the old cluster once more');
   assert(file !== null && survey !== undefined, 'the users are read after the build and the survey');
-  // The data may have changed since the rehearsal.
-  const hazards = hazardsOf({ ...survey, ...file.origin, sizeBytes: file.sizeBytes }, pass.spec.etcd);
-  const objection =
-    objectionToData(pass, recovery, file) ??
-    differenceOf(file, cutOver, old, survey) ??
-    objectionToHazards(hazards, cutOver.accepted ?? []);
+  const objection = objectionToData(pass, recovery, file) ?? differenceOf(file, cutOver, old, survey);
   if (objection !== null) return cancelled(objection);
+  const hazards = hazardsOf({ ...survey, ...file.origin, sizeBytes: file.sizeBytes }, pass.spec.etcd);
+  const unaccepted = objectionToHazards(hazards, cutOver.accepted ?? []);
+  if (unaccepted !== null) return outdated(move, unaccepted);
   if (hasMajority(survey)) file.provenRevision = file.revision;
   const outcome = writeDrafts(pass, recovery, fates);
   if (pass.record.epoch.phase !== 'formed') return outcome;

@@ -37,6 +37,7 @@ function requestOfTry(stage: MoveTry): OldEtcdRequest {
   const isUrgent = stage.kind === 'cutting-over';
   if (stage.kind === 'cutting-over') {
     const { fence, cutOver } = stage;
+    if (recovery.step === 'hold') return { id, isUrgent, reads: 'users' };
     if (fence === 'rising') return { id, isUrgent, raise: cutOver.alarm };
     if (fence === 'up' && cutOver.hashed === undefined)
       return { id: `${recovery.id}/hash`, isUrgent, reads: 'survey' };

@@ -62,6 +62,12 @@ export function remarksOn(survey: OldSurvey): readonly string[] {
     return [
       `the data is not compared with a majority, because only ${agreeing.length} of ${voters} old voters can be reached`,
     ];
-  if (differing.length === 0) return [];
-  return [`the data of the old member ${namesOf(survey)} differs from the majority’s, and is not used`];
+  const silent = voters - agreeing.length - differing.length;
+  const remarks: string[] = [];
+  if (differing.length > 0)
+    remarks.push(
+      `the data of the old member ${namesOf(survey)} differs from the majority’s, and is not used`,
+    );
+  if (silent > 0) remarks.push(`${silent} of ${voters} old voters cannot be reached, but a majority agrees`);
+  return remarks;
 }

@@ -75,10 +75,10 @@ function awaitProxies({ seen, record }: Pass, recovery: Recovery): StepOutcome |
   if (unread[0] === undefined) return null;
   recovery.waitedMs += seen.elapsedMs;
   if (recovery.waitedMs < PROXIES_MS_MAX)
-    return recovering(`waiting for ${countOf(unread.length, 'proxy', 'proxies')} to read from the members`);
+    return recovering(`${countOf(unread.length, 'proxy has', 'proxies have')} not read from the members yet`);
   const ports = record.seats.map((seat) => new URL(clientUrlOf(seat)).host).join(', ');
   return cancelled(
-    `the proxy on ${unread[0].address} cannot read from all new members. A firewall may close their client ports ${ports}. The proxy’s log has the error`,
+    `the proxy on ${unread[0].address} cannot read from all new members, or cannot look up its rights. Its log has the error. A firewall may close the client ports ${ports}`,
   );
 }
 
@@ -116,6 +116,7 @@ function resultOf(pass: Pass, trial: Trial): Rehearsal {
     hasElections: survey.hasElections,
     found: {
       setup: setupOf(record),
+      authRevision: file.authentication ? (origin?.authRevision ?? null) : null,
       hasRun: older.length === 0,
       isCompacted: origin?.compactRevision !== '0',
       largestBytes,
