@@ -22,6 +22,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   proxy: async () => (await import('./proxy.ts')).proxy,
   recovery: async () => (await import('./recovery.ts')).recoveryOf(sizesMib, false),
   'recovery-aged': async () => (await import('./recovery.ts')).recoveryOf(sizesMib, true),
+  stall: async () => (await import('./stall.ts')).stallOf(sized(6144).sizeMib),
   undo: async () => (await import('./undo.ts')).undoOf(sizesMib),
   tls: async () => (await import('./tls.ts')).tls,
   watchers: async () => (await import('./watchers.ts')).watchers,
@@ -61,6 +62,7 @@ if (!areNamesKnown || !areSizesValid || !areCountsValid) {
       `NAME is one of ${Object.keys(BENCHMARKS).join(', ')}; N is at least 1.\n` +
       `--sizes lists the store sizes for recovery, move-in and undo, each from 0 to ${SIZE_MIB_MAX} MiB.\n` +
       '--size and --rate are the store size and the writes a second for day, bad-day, limits and largest.\n' +
+      '--size is also the largest store for stall.\n' +
       '--mem is the memory of each member for limits.\n',
   );
   process.exit(2);
