@@ -1,10 +1,13 @@
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, type TestContext, test } from 'vitest';
+import { PROGRAM } from '../built-program.ts';
 import { runCli } from '../cli/run-cli.ts';
+import { releasedProgram, WITH_START } from '../compatibility/released-program.ts';
 import { skipUnless, skipWithout } from '../needs.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
+import { startProxy } from '../proxy/proxy-process.ts';
 import { acceptedEtcds, type EtcdBinary, installedEtcds, scenarioEtcd } from '../real-etcd/binaries.ts';
 import { enableAuthentication, etcdctlOf } from '../tls/proxy-users.ts';
 import { freePorts, until } from '../wait.ts';
@@ -129,14 +132,18 @@ test('members that cannot reach each other fail the rehearsal, and a trial takes
 
 test('too little memory and a flag that crashes etcd are refused, until the options are corrected', async (context) => {
   const { trial, old, start, change, refusalOf } = await prepare(context);
-  // The local Mesos enforces no limit. With this one, etcd does not fit into the default memory of a test.
-  const etcd = wrapped(trial.directory, '[ "$(tr -dc 0-9 <<< "$GOMEMLIMIT")" -gt 256 ] || ulimit -d 20000');
+  // The local Mesos enforces no limit, so this kills an etcd that outgrows a sixteenth of its own, as the kernel would.
+  const limit = '$(($(tr -dc 0-9 <<< "$GOMEMLIMIT") * 1024 / 16))';
+  const etcd = wrapped(
+    trial.directory,
+    `(while used=$(awk '/VmRSS/ {print $2}' /proc/$$/status) && [ "$used" -lt ${limit} ]; do sleep 0.02; done; kill -9 $$) >/dev/null 2>&1 & :`,
+  );
   start(etcd);
   await startMovingProxy(trial, old);
-  expect(await refusalOf(...CUT_OVER)).toMatch(/etcd exited .* memory/);
-  await change(etcd, '--mem', '512');
+  expect(await refusalOf(...CUT_OVER)).toMatch(/etcd was killed.*more memory/);
+  await change(etcd, '--mem', '1536');
   await trial.command(...REHEARSE);
-  await change(etcd, '--mem', '512', '--etcd-flags=--auth-token=neither');
+  await change(etcd, '--mem', '1536', '--etcd-flags=--auth-token=neither');
   expect((await trial.scheduler().view()).move?.rehearsal?.outdated).toContain('have changed');
   expect(await refusalOf(...CUT_OVER)).toMatch(/etcd exited .* invalid auth options/);
 });
@@ -165,7 +172,7 @@ test('an alarm, data above the quota, and large values are refused', async (cont
     'longer than --max-pause',
   );
   await put('later', 3 * MIB);
-  expect(oneLine((await trial.cli(...CUT_OVER)).stdout)).toMatch(/aborted.*--accept large-values/);
+  expect(oneLine((await trial.cli(...CUT_OVER)).stdout)).toMatch(/cancelled: .*--accept large-values/);
   await awaitReadyToMove(trial);
   await trial.command(...CUT_OVER, '--accept=large-values');
   await etcdctlOf(from, `--endpoints=${proxy.url}`)('put after 1');
@@ -302,4 +309,27 @@ test('an old cluster that is newer than ours is refused', async (context) => {
   start(`--etcd-binary=${ours?.path}`);
   await startMovingProxy(trial, old);
   expect(await refusalOf(...CUT_OVER)).toContain('but the members run etcd');
+});
+
+test('a proxy and a supervisor of release 0.6 are named as untested, and refuse nothing', async (context) => {
+  const released = await releasedProgram(context, WITH_START);
+  const { trial, from, old } = await prepare(context);
+  const output = join(trial.directory, 'released');
+  execFileSync(process.execPath, [
+    join(released, '../../scripts/artifact.ts'),
+    `--output=${output}`,
+    `--etcd=${from.path}`,
+  ]);
+  trial.startBuilt(
+    PROGRAM,
+    '--cluster-size=1',
+    ...old.flags,
+    `--artifact-file=${globSync(`${output}/*.tar.gz`)[0]}`,
+  );
+  const proxy = await startProxy(context, [`--scheduler=${trial.apiUrl}`, ...old.flags], {}, [], released);
+  await awaitReadyToMove(trial);
+  expect(oneLine(await trial.command(...CUT_OVER))).toMatch(
+    /untested .*the supervisor of etcd-0 .* earlier release.*the proxy on 127\.0\.0\.1, because it is of an earlier release/,
+  );
+  await etcdctlOf(from, `--endpoints=${proxy.url}`)('put after 1');
 });

@@ -113,6 +113,7 @@ export function moveScriptOf(
     old = scene.old;
     const { world, say, checks } = scene;
     if (options.chance(0.3)) old.damaged = options.pick(OLD_URLS);
+    old.isBehind = options.chance(0.5);
     world.startScheduler();
     await scene.until('clients write through the proxies', () => checks.count('old') > 10);
     applyToStore(old.store, { kind: 'compact', revision: 5 });

@@ -33,6 +33,8 @@ export interface OldEtcd {
   readonly lateMs: { raise: number; lift: number };
   /** The URL of the member whose disk has a wrong value. */
   damaged: string | null;
+  /** Whether that member also lacks a write. */
+  isBehind: boolean;
   member(url: string): OldMember & Awaited<ReturnType<AskPorts['openEtcd']>>;
   /** Returns whether the write is acknowledged. */
   put(key: string): boolean;
@@ -81,7 +83,7 @@ export function createOldEtcd(
     dbSizeInUseBytes: 0,
     ...{ clusterId: CLUSTER_ID, memberId: idOf(url), version: '3.4.23', raftTerm: '2', isLearner: false },
     leaderId: old.hasQuorum ? 'b' : null,
-    revision: String(store.revision),
+    revision: String(store.revision - Number(url === old.damaged && old.isBehind)),
     errors: alarmsOf(store).map(
       ({ memberId, alarm }) => `memberID:${BigInt(`0x${memberId}`)} alarm:${alarm} `,
     ),
@@ -90,6 +92,7 @@ export function createOldEtcd(
     store,
     hasQuorum: true,
     damaged: null,
+    isBehind: false,
     lateMs: { raise: 0, lift: 0 },
     put: (key) => old.hasQuorum && applyToStore(store, { kind: 'put', key, value: key }) === null,
     setAlarm: (memberId, alarm, raised) =>

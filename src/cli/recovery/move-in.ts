@@ -158,7 +158,7 @@ async function cutOver(flags: CutOverFlags): Promise<void> {
 }
 
 function resultOf(id: string, { move, blocked, recovery: { last } }: PublishedView): Result {
-  const question = blocked.find(({ code }) => code === 'move-needs-approval');
+  const question = blocked.find(({ code }) => code === 'move-needs-approval' || code === 'move-etcd-fails');
   if (question !== undefined) return { isDone: false, text: `${question.message}; see etcd-mesos status` };
   if (last?.id !== id || last.state === 'starting' || move?.state === 'aborting') return null;
   if (last.state !== 'cancelled') return ok(SERVING);

@@ -282,7 +282,7 @@ export function describeOrder(body: OrderBody): string {
     case 'mark-outvoted':
       return 'mark its volume as outvoted';
     case 'start-draft':
-      return 'start etcd with the recovered data';
+      return body.args.stopped ? 'put the data in place' : 'start etcd with the recovered data';
     case 'discard':
       return body.args.what === 'old-epochs'
         ? 'delete the data of earlier epochs'

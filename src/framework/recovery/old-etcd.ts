@@ -1,7 +1,7 @@
 import { describeError } from '../../base/errors.ts';
 import { alarmsIn } from '../../protocol/record/move.ts';
-import type { OldAnswer, OldEtcdRequest, OldState } from '../../reconcile/recovery/requests.ts';
-import { type OldEtcdPorts, type OldTarget, type Reached, reachOld } from './old-members.ts';
+import type { OldAnswer, OldEtcdRequest, OldState, OldTarget } from '../../reconcile/recovery/requests.ts';
+import { type OldEtcdPorts, type Reached, reachOld } from './old-members.ts';
 import { surveyOld } from './old-survey.ts';
 import type { Work } from './requested-work.ts';
 

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { etcdId, uint64Text, wallMs } from '../identifiers.ts';
 import { leaseCountsSchema } from '../recovery/jobs.ts';
 
-/* A move from a running etcd, the "old cluster". The rules M1 to M7 are in docs/contributing/spec/move-in.md. */
+/* A move from a running etcd, the "old cluster". The rules M1 to M9 are in docs/contributing/spec/move-in.md. */
 
 export const OLD_URLS_MAX = 16;
 export const PROXIES_MAX = 256;

@@ -144,7 +144,6 @@ export class Gateway {
     this.#admit();
   }
 
-  /** Whether a client speaks TLS itself. It cannot be asked to reconnect, and it trusts only one cluster's CA. */
   /** Counts what a cut-over would have to end. */
   longRequests(): { readonly waitingCalls: number; readonly streams: number } {
     const beforeMs = this.#options.clock.monotonicMs() - WAITING_MS;
@@ -155,6 +154,7 @@ export class Gateway {
     };
   }
 
+  /** Whether a client speaks TLS itself. It cannot be asked to reconnect, and it trusts only one cluster's CA. */
   hasOpaqueClient(): boolean {
     return this.#links().some(({ isOpaque }) => isOpaque);
   }
