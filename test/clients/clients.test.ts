@@ -195,7 +195,8 @@ test('a quorum recovery does what the page’s table says', async (context) => {
   expect(afterRecovery('Patroni')).toMatchObject({ lock: 'go on', watch: 'go on' });
 });
 
-// It comes last, because its data would slow down the others.
+// It comes last, because its data would slow down the others. It needs a host that defragments this much within the
+// time for which the proxy leaves streams on a paused member.
 test('the routine jobs at 256 MiB cost nothing', async (context) => {
   const mebibyte = randomBytes(1024 ** 2);
   for (let count = 0; count < 256; count += 1) await cluster.keys.put(`filler/${count}`, mebibyte);
