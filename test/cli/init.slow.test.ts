@@ -153,3 +153,15 @@ test.for([
     expect(proxyValuesIn(directory)).toMatchObject(values);
   },
 );
+
+test.for([
+  [['--loopback=80'], '1024'],
+  [['--loopback=25400', '--port=25400'], 'the scheduler’s own --port'],
+] as const)('init refuses %j, at which no proxy could listen', async ([flags, says]) => {
+  const { directory, archive } = newPaths();
+  const place = [`--config=${directory}`, '--master=127.0.0.1:1', `--archive=${archive}`];
+  expect(await runCli(['init', '--no-check', ...place, ...flags])).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining(says),
+  });
+});

@@ -121,6 +121,31 @@ test.concurrent('a pause diverts a client, and ends its stream only once the mem
   context.expect(await ended()).toMatchObject({ 'member-leaving': 1, 'member-failing': 0 });
 });
 
+test.concurrent('a busy JSON client changes its member on one connection, and no request fails', async (context) => {
+  const etcd = () =>
+    createHttpServer((incoming, response) =>
+      incoming.pipe(response.setHeader('port', incoming.socket.localPort ?? 0)),
+    );
+  const { a, b, scheduler, proxy } = await world(context, etcd);
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  context.onTestFinished(() => agent.destroy());
+  const body = 'x'.repeat(200_000);
+  const ask = async (): Promise<unknown> => {
+    const [response] = (await once(request(proxy.url, { method: 'POST', agent }).end(body), 'response')) as [
+      IncomingMessage,
+    ];
+    context.expect((await text(response)).length).toBe(body.length);
+    return response.headers['port'];
+  };
+  const first = await ask();
+  const { accepted } = (await proxy.status()).connections;
+  a.status = { ...a.status, isPausing: true };
+  scheduler.view = viewOf([a.address, b.address], { counter: 2 });
+  let port = first;
+  while (port === first) port = await ask();
+  context.expect((await proxy.status()).connections).toMatchObject({ accepted, open: 1, failed: 0 });
+});
+
 test.concurrent('a member of an old epoch loses its connections and gets no more', async (context) => {
   const { a, b, scheduler, proxy } = await world(context);
   const socket = await openEcho(proxy.port);

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { ResponseTracker } from '../../src/proxy/gateway/http1-responses.ts';
 
+const REQUEST = Buffer.from('POST /v3/kv/put HTTP/1.1\r\n\r\n');
 const OK = 'HTTP/1.1 200 OK\r\n';
 const SIZED = `${OK}Content-Length: 4\r\nX: ${'x'.repeat(200)}\r\n\r\n\r\n\r\n`;
 /** Its chunk looks like the end of a response. */
@@ -8,10 +9,10 @@ const WATCH = `${OK}Transfer-Encoding: chunked\r\n\r\nA\r\nabc\r\n0\r\n\r\n\r\n`
 
 /** Returns the numbers of bytes after which the connection is idle. */
 function idleAfter(responses: string): number[] {
-  const tracker = new ResponseTracker(() => undefined);
+  const tracker = new ResponseTracker();
   return [...Buffer.from(responses)].flatMap((byte, at) => {
-    tracker.pass(Uint8Array.of(byte));
-    return tracker.isBetweenResponses ? [at + 1] : [];
+    tracker.noteMemberBytes(Uint8Array.of(byte));
+    return tracker.beginsAnew(REQUEST) ? [at + 1] : [];
   });
 }
 
@@ -35,12 +36,14 @@ test.for([
   expect(idleAfter(response)).toEqual([]);
 });
 
-test.for([1, 7, 65_536])('only a response with a length asks to close, in pieces of %i', (size) => {
-  const forwarded: Uint8Array[] = [];
-  const tracker = new ResponseTracker((piece) => forwarded.push(piece));
-  const responses = `${WATCH}0\r\n\r\n${SIZED}${SIZED}`;
-  tracker.askToClose();
-  for (let at = 0; at < responses.length; at += size)
-    tracker.pass(Buffer.from(responses.slice(at, at + size)));
-  expect(String(Buffer.concat(forwarded))).toBe(responses.replace('X: ', 'Connection: close\r\nX: '));
+test.for([1, 7, 65_536])('requests that were sent ahead, in pieces of %i, must all be answered', (size) => {
+  const tracker = new ResponseTracker();
+  const requests = Buffer.concat([REQUEST, REQUEST]);
+  for (let at = 0; at < requests.length; at += size)
+    tracker.noteClientBytes(requests.subarray(at, at + size));
+  tracker.noteMemberBytes(Buffer.from(SIZED));
+  expect(tracker.beginsAnew(REQUEST)).toBe(false);
+  tracker.noteMemberBytes(Buffer.from(SIZED));
+  expect(tracker.beginsAnew(REQUEST)).toBe(true);
+  expect(tracker.beginsAnew(Buffer.from('"the rest of a body"}'))).toBe(false);
 });

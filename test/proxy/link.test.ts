@@ -31,7 +31,8 @@ async function linkTo(context: TestContext, etcd: Server, write = writeNow) {
       link = new Link(client.on('error', ignore), address, {
         ...{ clock, writeNow: write, origins: new OriginCheck([]) },
         ...{ onConnected: ignore, onRequestsEnded: ignore, onRefused: ignore, onEarlyError: ignore },
-        onEnd: (_, isUnused) => isUnused && accept(client),
+        mayHandOver: () => true,
+        onEnd: (_, end) => end !== 'closed' && accept(client),
       });
     },
   });
@@ -210,14 +211,15 @@ async function http1World(context: TestContext) {
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   context.onTestFinished(() => agent.destroy());
   const call = async () => {
-    const response = once(get(url, { agent }), 'response').then(([message]) => message as IncomingMessage);
+    const request = get(url, { agent });
+    const response = once(request, 'response').then(([message]) => message as IncomingMessage);
     const [{ socket }, server] = (await once(etcd, 'request')) as [IncomingMessage, ServerResponse];
-    return { response, server, socket };
+    return { request, response, server, socket };
   };
-  return { call, link, divertLater: () => link().divert(clock.monotonicMs() + 60_000) };
+  return { call, divertLater: () => link().divert(clock.monotonicMs() + 60_000) };
 }
 
-test('a pause leaves a waiting HTTP/1 call and a quiet watch alone, and closes the idle connection', async (context) => {
+test('a pause leaves a waiting HTTP/1 call and a quiet watch alone, and moves the next request', async (context) => {
   const { call, divertLater } = await http1World(context);
   const { response, server, socket } = await call();
   divertLater();
@@ -227,32 +229,29 @@ test('a pause leaves a waiting HTTP/1 call and a quiet watch alone, and closes t
   server.end(', changed');
   expect(await text(watch)).toBe('created, changed');
   divertLater();
-  await once(socket, 'close');
+  const left = once(socket, 'close');
+  const next = await call();
+  await left;
+  next.server.end('elsewhere');
+  expect([next.request.reusedSocket, await text(await next.response)]).toEqual([true, 'elsewhere']);
 });
 
-test.for(['busy', 'held'])(
-  'in a pause, a %s HTTP/1 client is answered and then leaves by itself',
-  async (kind, context) => {
-    const { call, link, divertLater } = await http1World(context);
-    const sinceMs = clock.monotonicMs();
-    const first = await call();
-    first.server.end('first');
-    await text(await first.response);
-    link().tick(sinceMs, kind === 'held');
-    if (kind === 'held') divertLater();
-    else link().divert(sinceMs);
-    link().tick(sinceMs, false);
-
-    const { response, server, socket } = await call();
-    expect(socket).toBe(first.socket);
-    const closed = once(socket, 'close');
-    // Like etcd, send no such header.
-    server.removeHeader('connection');
-    server.end('second');
-    expect(await text(await response)).toBe('second');
-    await closed;
-  },
-);
+test('what a WebSocket client sends is no request, and never gets an HTTP response', async (context) => {
+  const upgrade = 'HTTP/1.1 101 Switching Protocols\r\n\r\n';
+  const pong = Promise.withResolvers<unknown>();
+  const etcd = createServer((socket) =>
+    socket.once('data', () => socket.once('data', pong.resolve).write(upgrade)),
+  );
+  const { url, link } = await linkTo(context, etcd);
+  const client = createConnection(socketAddressOf(url));
+  client.write('GET /v3/watch HTTP/1.1\r\nUpgrade: websocket\r\n\r\n');
+  await once(client, 'readable');
+  client.write('pong');
+  await pong.promise;
+  expect(link().requests.hasUnanswered()).toBe(false);
+  link().close();
+  expect(await text(client)).toBe(upgrade);
+});
 
 test('a pause leaves TLS that passes through alone, because its silence may be a watch', async (context) => {
   const { url, link } = await linkTo(

@@ -27,6 +27,8 @@ interface Flags extends Facts, ProxyAccess {
   readonly check: boolean;
 }
 
+/** The proxy does not run as root. */
+const LOOPBACK_PORT_MIN = 1024;
 /** The proxy serves its status two ports higher. */
 const LOOPBACK_PORT_MAX = 65_533;
 const WHO_CONNECTS =
@@ -56,7 +58,7 @@ export function register(command: Command): void {
     .option('--socket-group <group>', 'A group that may use the proxy’s socket, besides root', parseGroup)
     .addOption(
       new Option('--loopback [port]', 'Let the proxy also listen on 127.0.0.1, for every user of its host')
-        .argParser(integerParser(1, LOOPBACK_PORT_MAX))
+        .argParser(integerParser(LOOPBACK_PORT_MIN, LOOPBACK_PORT_MAX))
         .preset(String(DEFAULT_LISTEN.port)),
     )
     .option('--no-check', 'Write the directory without checking Mesos, the backups and etcd')
@@ -74,6 +76,8 @@ async function init(command: Command): Promise<void> {
   const directory = path.resolve(flags.config);
   await assertUnused(directory);
   const setup = await createDirectory(directory, { ...flags, given }, async (draft) => {
+    if (flags.loopback === draft.options.port)
+      command.error('error: --loopback names the scheduler’s own --port');
     if (flags.check) await check(draft, flags);
   });
   for (const line of nextSteps(setup, flags)) printLine(line);

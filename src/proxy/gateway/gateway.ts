@@ -260,7 +260,7 @@ export class Gateway {
       const tls =
         !isAsIs && access?.kind === 'tls' ? { context: access.contextFor(protocol), protocol } : undefined;
       const route = this.#routeTo(member, routing.followed?.clusterId ?? null, !isAsIs && tls === undefined);
-      this.#connect(socket, route, tls, () => this.#dispatch(client, new Set([...tried, member])));
+      this.#connect(client, route, tls, tried);
     }
     this.#waiting.delete(client);
   }
@@ -270,17 +270,19 @@ export class Gateway {
     return this.#options.keeper?.accessTo(servesTls(member)) ?? { kind: 'plain' };
   }
 
-  #connect(client: Socket, route: Route, tls: Target['tls'], retry: () => void): void {
+  #connect(client: Client, route: Route, tls: Target['tls'], tried: ReadonlySet<KnownMember>): void {
     const { member } = route;
-    const onEnd: LinkPorts['onEnd'] = (link, isUnused) => {
+    const onEnd: LinkPorts['onEnd'] = (link, end) => {
       member.connections -= 1;
       route.links.delete(link);
       if (route.links.size === 0) this.#routes.delete(route);
-      if (!isUnused) return;
+      if (end === 'handed-over')
+        this.#dispatch({ ...client, untilMs: clock.monotonicMs() + WAIT_MS_MAX }, new Set());
+      if (end !== 'unreached') return;
       member.handshakes -= 1;
       this.#failed += 1;
       member.failedAtMs = this.#options.clock.monotonicMs();
-      retry();
+      this.#dispatch(client, new Set([...tried, member]));
     };
     const onConnected = (): void => {
       member.handshakes -= 1;
@@ -300,10 +302,21 @@ export class Gateway {
       keeper?.noteRefusal(`the TLS handshake with ${member.address.client} failed: ${describeError(error)}`);
     };
     const origins = new OriginCheck(allowedOrigins);
-    const ports = { clock, writeNow, onConnected, onEnd, origins, onRefused, onEarlyError, onRequestsEnded };
+    const mayHandOver = (): boolean => !this.#isStopping;
+    const ports = {
+      clock,
+      writeNow,
+      mayHandOver,
+      onConnected,
+      onEnd,
+      origins,
+      onRefused,
+      onEarlyError,
+      onRequestsEnded,
+    };
     member.connections += 1;
     member.handshakes += 1;
-    route.links.add(new Link(client, { ...socketAddressOf(member.address.client), tls }, ports));
+    route.links.add(new Link(client.socket, { ...socketAddressOf(member.address.client), tls }, ports));
   }
 
   #routeTo(member: KnownMember, clusterId: string | null, isPlain: boolean): Route {

@@ -4,57 +4,52 @@
 const LINE_BYTES_MAX = 64;
 const LINE_FEED = 0x0a;
 const CRLF_BYTES = 2;
-const CONNECTION_CLOSE = Buffer.from('Connection: close\r\n');
+const REQUEST_LINE_END = ' HTTP/1.';
+const REQUEST_START = /^[A-Z]+ \//;
 
 /** What the next line is. After a WebSocket's handshake, or anything unknown, the response counts as `endless`. */
 type Part = 'status' | 'header' | 'chunk-size' | 'trailer' | 'endless';
 
-/** Tells an idle connection from one with a quiet watch. */
+/** Finds the moments at which a connection can change its member, because nothing is open on it. */
 export class ResponseTracker {
-  readonly #forward: (bytes: Uint8Array) => void;
   #part: Part = 'status';
   #line = '';
   /** What the headers have said about the body: its length, or how it ends. `continue` precedes the real response. */
   #body: number | 'chunked' | 'continue' | 'endless' = 'endless';
   #bodyLeft = 0;
-  #asksToClose = false;
+  /** A client may send requests ahead. A body that looks like one makes this too high, which only keeps it in place. */
+  #unanswered = 0;
+  /** The client's last bytes, in which the end of a request line may have begun. */
+  #tail = '';
+  #isUpgraded = false;
 
-  constructor(forward: (bytes: Uint8Array) => void) {
-    this.#forward = forward;
+  /** Whether the connection has become a WebSocket, on which the client's bytes are no requests. */
+  get isUpgraded(): boolean {
+    return this.#isUpgraded;
   }
 
-  get isBetweenResponses(): boolean {
-    return this.#part === 'status' && this.#line === '' && this.#bodyLeft === 0 && this.#body !== 'continue';
+  /** Whether the client's next bytes begin a request, and all earlier ones are answered in full. */
+  beginsAnew(bytes: Buffer): boolean {
+    const isBetween =
+      this.#part === 'status' && this.#line === '' && this.#bodyLeft === 0 && this.#body !== 'continue';
+    return (
+      isBetween && this.#unanswered <= 0 && REQUEST_START.test(bytes.toString('latin1', 0, LINE_BYTES_MAX))
+    );
   }
 
-  /**
-   * Adds `Connection: close` to the next response that has a length, and so is no stream. The client then closes the
-   * connection itself. If the proxy closed a busy one, a request could be on its way.
-   */
-  askToClose(): void {
-    this.#asksToClose = true;
+  noteClientBytes(bytes: Buffer): void {
+    const text = this.#tail + bytes.toString('latin1');
+    this.#unanswered += text.split(REQUEST_LINE_END).length - 1;
+    this.#tail = text.slice(1 - REQUEST_LINE_END.length);
   }
 
-  /** Forwards the member's next bytes. */
-  pass(bytes: Uint8Array): void {
-    let forwarded = 0;
+  noteMemberBytes(bytes: Uint8Array): void {
     for (let at = 0; at < bytes.length && this.#part !== 'endless'; ) {
       const skipped = Math.min(this.#bodyLeft, bytes.length - at);
       this.#bodyLeft -= skipped;
       if (skipped === 0) this.#consume(bytes[at] ?? 0);
       at += skipped || 1;
-      if (!this.#mustInsert) continue;
-      this.#asksToClose = false;
-      this.#forward(Buffer.concat([bytes.subarray(0, at), CONNECTION_CLOSE]));
-      forwarded = at;
     }
-    this.#forward(bytes.subarray(forwarded));
-  }
-
-  get #mustInsert(): boolean {
-    return (
-      this.#asksToClose && this.#part === 'header' && this.#line === '' && typeof this.#body === 'number'
-    );
   }
 
   #consume(byte: number): void {
@@ -68,6 +63,8 @@ export class ResponseTracker {
     switch (this.#part) {
       case 'status':
         this.#body = line.startsWith('http/1.1 100') ? 'continue' : 'endless';
+        this.#isUpgraded = line.startsWith('http/1.1 101');
+        if (this.#body !== 'continue') this.#unanswered -= 1;
         return line.startsWith('http/1.') ? 'header' : 'endless';
       case 'header':
         return line === '' ? this.#beginBody() : this.#readHeader(line);

@@ -31,11 +31,13 @@ export interface LinkPorts {
   readonly onEarlyError: (error: Error) => void;
   /** Writes as many bytes as the socket accepts immediately, and returns their count. Keeps no reference to `bytes`. */
   readonly writeNow: (socket: Socket, bytes: Uint8Array) => number;
+  /** Whether another link would take the client's next request. */
+  readonly mayHandOver: () => boolean;
   /**
-   * Called once. `isUnused` means that the member was never reached, so the client's socket can be used for another
-   * link.
+   * Called once. Unless it is `closed`, the client's socket is paused, and can be used for another link: either the member
+   * was `unreached`, or the client is `handed-over` between two requests.
    */
-  readonly onEnd: (link: Link, isUnused: boolean) => void;
+  readonly onEnd: (link: Link, end: 'closed' | 'unreached' | 'handed-over') => void;
 }
 
 /** Connects one client to one member and copies bytes in both directions. */
@@ -50,17 +52,25 @@ export class Link {
   });
   readonly #memberFrames = new FrameTracker('server', {
     onFrame: (header) => this.requests.noteMemberFrame(header),
-    forward: (bytes) => this.#toClient(bytes),
+    forward: (bytes) => this.#send(this.#client, bytes),
   });
-  readonly #responses = new ResponseTracker((bytes) => this.#send(this.#client, bytes));
+  readonly #responses = new ResponseTracker();
   readonly #isEncrypted: boolean;
   readonly #headers: HeaderRewriter | null;
   #isConnected = false;
   #isHeld = false;
   /** When the client was first asked to reconnect. That cannot be taken back. */
   #askedAtMs: number | null = null;
-  /** When the member last sent a part of an HTTP/1 response. */
-  #respondedAtMs = Number.NEGATIVE_INFINITY;
+  /** What this link listens to on the client's socket, which may outlive it. */
+  readonly #listeners = Object.entries({
+    end: () => void this.#member.end(),
+    drain: () => void this.#member.resume(),
+    data: (bytes: Buffer) => this.#fromClient(bytes),
+    close: () => {
+      this.#member.destroy();
+      this.#ports.onEnd(this, 'closed');
+    },
+  });
   #drain: { endsAtMs: number; callsEndAtMs: number; activeAtMs: number; bytes: number } | null = null;
 
   /** @param client a paused socket that has an error listener */
@@ -81,7 +91,7 @@ export class Link {
       if (this.#memberFrames.protocol === 'unknown') ports.onEarlyError(error);
     });
     member.on('close', (hasFailed) => {
-      if (!this.#isConnected) return ports.onEnd(this, true);
+      if (!this.#isConnected) return ports.onEnd(this, 'unreached');
       if (hasFailed) this.close();
     });
   }
@@ -109,16 +119,11 @@ export class Link {
   }
 
   /**
-   * Makes the client use another connection for new requests, and ends nothing that is open (rule H6). TLS that passes
+   * Makes the client's new requests go to another member, and ends nothing that is open (rule H6). TLS that passes
    * through stays, because its silence may be a watch. Call it repeatedly while the member is paused.
    */
   divert(nowMs: number): void {
-    const isIdle =
-      this.#clientFrames.protocol === 'other' &&
-      this.#responses.isBetweenResponses &&
-      nowMs - this.#respondedAtMs >= IDLE_MS;
-    const isOwing = this.#isHeld || this.#owesResponse || this.#client.writableLength > 0;
-    if (!this.#isConnected || (isIdle && !isOwing)) this.close();
+    if (!this.#isConnected) this.close();
     this.#askToReconnect(nowMs);
   }
 
@@ -127,7 +132,6 @@ export class Link {
     if (this.#askedAtMs !== null) return this.#askedAtMs;
     this.#askedAtMs = nowMs;
     this.#memberFrames.insert(() => (this.#memberFrames.hasGoAway ? null : GO_AWAY));
-    this.#responses.askToClose();
     return nowMs;
   }
 
@@ -203,12 +207,7 @@ export class Link {
     member
       .on('end', () => (this.#owesResponse ? this.close() : client.destroySoon()))
       .on('drain', () => this.#regulateClient());
-    client.on('end', () => member.end()).on('drain', () => member.resume());
-    client.on('data', (bytes: Buffer) => this.#fromClient(bytes));
-    client.on('close', () => {
-      member.destroy();
-      this.#ports.onEnd(this, false);
-    });
+    for (const [event, listener] of this.#listeners) client.on(event, listener);
     this.#regulateClient();
     this.#ports.onConnected();
   }
@@ -231,27 +230,35 @@ export class Link {
       this.#ports.onRefused();
       return;
     }
+    const mayLeave = this.isAskedToReconnect && this.#clientFrames.protocol === 'other';
+    if (mayLeave && this.#responses.beginsAnew(bytes) && this.#ports.mayHandOver()) {
+      this.#handOver(bytes);
+      return;
+    }
     this.#clientFrames.pass(bytes);
     const { protocol } = this.#clientFrames;
-    if (protocol === 'tls' || protocol === 'other')
+    if (protocol !== 'tls' && protocol !== 'http2') this.#responses.noteClientBytes(bytes);
+    if (protocol === 'tls' || (protocol === 'other' && !this.#responses.isUpgraded))
       this.requests.noteClientBytes(this.#ports.clock.monotonicMs());
     if (this.#member.writableNeedDrain) this.#client.pause();
+  }
+
+  /** HTTP/1 has no GOAWAY, and closing an idle connection would fail a request that is just on its way. */
+  #handOver(request: Buffer): void {
+    for (const [event, listener] of this.#listeners) this.#client.off(event, listener);
+    this.#member.destroy();
+    this.#client.pause().unshift(request);
+    this.#ports.onEnd(this, 'handed-over');
   }
 
   /** Returns `false` to pause reading from the member until the client has caught up. */
   #fromMember(bytes: Uint8Array): boolean {
     this.#memberFrames.pass(bytes);
-    return !this.#client.writableNeedDrain;
-  }
-
-  #toClient(bytes: Uint8Array): void {
-    if (this.#clientFrames.protocol !== 'other') {
-      this.#send(this.#client, bytes);
-      return;
+    if (this.#clientFrames.protocol === 'other') {
+      this.#responses.noteMemberBytes(bytes);
+      this.requests.noteResponseBytes();
     }
-    this.#responses.pass(bytes);
-    this.requests.noteResponseBytes();
-    this.#respondedAtMs = this.#ports.clock.monotonicMs();
+    return !this.#client.writableNeedDrain;
   }
 
   /** Held requests stay in the socket, so holding needs no queue. */
