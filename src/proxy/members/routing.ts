@@ -63,9 +63,9 @@ export interface LeaderVerdicts {
 export const LEADERLESS_MS_MAX = 3_000;
 /**
  * How long a hash or a defragmentation may stall a member before its streams are ended. Keep-alives stall too, and a
- * lease of 10 s that is renewed after a third of that must still reach another member. See docs/speed.md.
+ * lease of 30 s that is renewed after a third of that must still reach another member. See docs/speed.md.
  */
-export const PAUSE_MS_MAX = 5_000;
+export const PAUSE_MS_MAX = 15_000;
 /** How long other members are preferred after a failed connection attempt. */
 const AVOID_MS = 5_000;
 /** Long enough for one client to try every member, if each attempt times out. */
