@@ -236,6 +236,13 @@ describe('a pause', () => {
     }
   });
 
+  test('that is over excuses no later failure', () => {
+    const { fateAfter } = pausing();
+    fateAfter(0, ANNOUNCED);
+    fateAfter(100, {});
+    expect(fateAfter(LEADERLESS_MS_MAX, null)).toBe('member-failing');
+  });
+
   test('does not hide a host that falls silent, or bad data', () => {
     const { fateAfter } = pausing();
     fateAfter(0, ANNOUNCED);

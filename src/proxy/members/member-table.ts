@@ -13,7 +13,14 @@ import { type FollowedEpoch, isPassedOver, RESET_HINT, withReports, withView } f
 import { type LeaderChange, LeaderChanges } from './leader-changes.ts';
 import { isPaused, knowsLeader } from './member-report.ts';
 import type { OriginGuard } from './origin-guard.ts';
-import { type Hold, type KnownMember, latestReport, PAUSE_MS_MAX, type Routing } from './routing.ts';
+import {
+  type Hold,
+  type KnownMember,
+  LEADERLESS_MS_MAX,
+  latestReport,
+  PAUSE_MS_MAX,
+  type Routing,
+} from './routing.ts';
 
 const addresses = z.array(memberAddressSchema).max(VIEW_MEMBERS_MAX).default([]);
 
@@ -172,6 +179,9 @@ export class MemberTable {
     const passAgeMs = report?.reads.passAgeMs ?? null;
     if (isPaused(report) && passAgeMs !== null)
       member.excusedUntilMs = Math.max(member.excusedUntilMs, askedAtMs - passAgeMs + PAUSE_MS_MAX);
+    // Once the pause is over, a member that fails must be left as quickly as ever.
+    if (report !== null && !isPaused(report))
+      member.excusedUntilMs = Math.min(member.excusedUntilMs, askedAtMs + LEADERLESS_MS_MAX);
     if (report !== null) {
       const others = this.#members.flatMap((other) =>
         other !== member && latestReport(other)?.clusterId === report.clusterId ? other.judge : [],
