@@ -20,9 +20,9 @@ export interface SupervisedMember {
   /** The path of a second volume, mounted at `wal`. The volume is used only if `launch.wal` is set. */
   readonly walPath: string;
   /** Starts a supervisor as a new task and waits until it responds. */
-  start(changes?: { launch?: Partial<Launch>; env?: Record<string, string> }): Promise<void>;
+  start(changes?: StartChanges): Promise<void>;
   /** Starts a supervisor and returns its exit code and output. */
-  startAndFail(changes?: { launch?: Partial<Launch>; env?: Record<string, string> }): Promise<Ended>;
+  startAndFail(changes?: StartChanges): Promise<Ended>;
   status(): Promise<MemberStatus>;
   statusWhere(
     what: string,
@@ -36,6 +36,12 @@ export interface SupervisedMember {
   /** Resolves when the most recently started supervisor has exited. */
   readonly ended: Promise<Ended>;
   close(): Promise<void>;
+}
+interface StartChanges {
+  readonly launch?: Partial<Launch>;
+  readonly env?: Record<string, string>;
+  /** The entry script of another release. */
+  readonly program?: string;
 }
 export interface Envelope {
   readonly epoch: number;
@@ -109,10 +115,10 @@ export async function createSupervisedMember(
   const etcdPids = new Set<number>();
   const { members, close } = createConnector({ orderKey: () => key });
 
-  const spawnNext = (changes: { launch?: Partial<Launch>; env?: Record<string, string> } = {}) => {
+  const spawnNext = (changes: StartChanges = {}) => {
     tasks += 1;
     launch = { ...base, task: `${base.slot}__${tasks}`, ...changes.launch };
-    const child = spawn(process.execPath, [PROGRAM, 'run-member'], {
+    const child = spawn(process.execPath, [changes.program ?? PROGRAM, 'run-member'], {
       cwd: sandbox,
       env: { PATH: process.env['PATH'] ?? '', [LAUNCH_VARIABLE]: JSON.stringify(launch), ...changes.env },
       stdio: ['ignore', 'pipe', 'pipe'],

@@ -9,6 +9,7 @@ import { revisionOf, takeFull } from '../../src/backup/log/full.ts';
 import { encodeFields } from '../../src/etcd/protobuf.ts';
 import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { createGateway } from '../../src/framework/recovery/gateway.ts';
+import type { RecoverySource } from '../../src/framework/recovery/recovery-ports.ts';
 import { createTickets } from '../../src/framework/recovery/tickets.ts';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
 import type { Order } from '../../src/protocol/orders.ts';
@@ -66,8 +67,15 @@ function putAt(revision: bigint, value: Buffer): RevisionEvents {
   return { revision, events: [encodeFields([[2, keyValue]])] };
 }
 
-/** Serves the archive as a scheduler does during a recovery. Returns what a `build` job needs to read it. */
-export async function serveArchive(context: TestContext, archive: Archive): Promise<Order['access']> {
+/**
+ * Serves the archive as a scheduler does during a recovery. Returns what a `build` job needs to read it.
+ * @param snapshot is served in its place, as the file of `--initial-snapshot`
+ */
+export async function serveArchive(
+  context: TestContext,
+  archive: Archive,
+  snapshot?: RecoverySource,
+): Promise<Order['access']> {
   const request = { cluster: 'c', epoch: 2, kind: 'restore', by: 'ann', freshId: 'a', wallMs: 1 } as const;
   const current = record({ seats: [seat()], recovery: newRecovery(request) });
   const app = withGateway(new Hono(), () => gateway);
@@ -80,8 +88,13 @@ export async function serveArchive(context: TestContext, archive: Archive): Prom
     tickets,
     record: () => current,
     archiving: { openSource: () => Promise.resolve(archive) },
-    recovery: { initialSnapshot: null, oldMember: () => Promise.reject(new Error('there is no move')) },
+    recovery: {
+      initialSnapshot: snapshot
+        ? { place: 'a test', check: async () => {}, open: async () => snapshot }
+        : null,
+      oldMember: () => Promise.reject(new Error('there is no move')),
+    },
   });
   // The tickets of the other jobs are signed at time 0, and all orders must agree on the scheduler's clock.
-  return { ...tickets.issue(current, 'archive', seat().task), sentAtMs: 0 };
+  return { ...tickets.issue(current, snapshot ? 'initial-snapshot' : 'archive', seat().task), sentAtMs: 0 };
 }

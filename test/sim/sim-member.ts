@@ -150,11 +150,12 @@ export function startSimMember(options: SimMemberOptions): SimMember {
   const credentials = options.tls && {
     credentials: killable.port(options.tls.credentials(host, volumePath), ['publicKey', 'stored', 'files']),
   };
+  let jobs: ReturnType<typeof createJobWork> | undefined;
   const loadJobs = async () => {
     assert(options.downloads !== undefined, 'a supervisor needs connections to run recovery jobs');
     const { members, http } = options.downloads;
     const user = { clock: ownClock, random: options.random, slot: launch.slot };
-    return createJobWork({
+    jobs ??= createJobWork({
       disk: killable.port(options.disk.openForJobs(host, volumePath, user)),
       members: { ...members, dataFile: (...args) => killable.stream(members.dataFile(...args)) },
       http: killable.port(pausableTransport(http, killable)),
@@ -163,6 +164,7 @@ export function startSimMember(options: SimMemberOptions): SimMember {
       ...credentials,
       etcdVersion: versionOfProgram(launch.etcdBinary),
     });
+    return jobs;
   };
 
   const run = async (): Promise<void> => {

@@ -1,6 +1,7 @@
 import { createHash, type Hash } from 'node:crypto';
 import type { ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import { readAhead } from '../bolt/read-ahead.ts';
+import type { ReadBackCheck } from '../bolt/read-back-check.ts';
 import { BackendError } from './backend-error.ts';
 
 /** The size of the SHA-256 hash that follows the database in a snapshot file. */
@@ -8,26 +9,33 @@ export const HASH_BYTES = 32;
 /** The size of a database is a multiple of 512 bytes. If 32 bytes are left over, the file ends with a hash. */
 const SECTOR_BYTES = 512;
 
-/**
- * Verifies a snapshot's trailing hash and returns the database without the hash. Throws a {@link BackendError} with
- * code `hash-missing` or `hash-mismatch`.
- */
+/** The end of a snapshot, and the SHA-256 of all bytes before it. */
+export interface Trailer {
+  readonly stored: Buffer;
+  readonly found: Buffer;
+}
+
+/** Verifies a snapshot's trailing hash and returns the database without the hash. Throws like {@link checkTrailer}. */
 export async function checkedDatabase(snapshot: ReadableFile): Promise<ReadableFile> {
-  const sizeBytes = snapshot.sizeBytes - HASH_BYTES;
-  if (snapshot.sizeBytes % SECTOR_BYTES !== HASH_BYTES || sizeBytes <= 0) {
+  const database = databaseIn(snapshot);
+  const stored = Buffer.alloc(HASH_BYTES);
+  await snapshot.readAt(stored, database.sizeBytes);
+  checkTrailer(snapshot.sizeBytes, { stored, found: (await hashOf(database)).digest() });
+  return database;
+}
+
+/** Throws a {@link BackendError} with code `hash-missing` or `hash-mismatch`. */
+export function checkTrailer(snapshotBytes: number, { stored, found }: Trailer): void {
+  if (snapshotBytes % SECTOR_BYTES !== HASH_BYTES || snapshotBytes <= HASH_BYTES) {
     throw new BackendError(
       'hash-missing',
-      `the ${snapshot.sizeBytes}-byte snapshot file does not end with an integrity hash`,
+      `the ${snapshotBytes}-byte snapshot file does not end with an integrity hash`,
       {
         hint: 'Take a snapshot from a running etcd. A copy of etcd’s db file has no hash, so it cannot be verified.',
       },
     );
   }
-  const database = databaseIn(snapshot);
-  const stored = Buffer.alloc(HASH_BYTES);
-  await snapshot.readAt(stored, sizeBytes);
-  const found = (await hashOf(database)).digest();
-  if (found.equals(stored)) return database;
+  if (found.equals(stored)) return;
   throw new BackendError(
     'hash-mismatch',
     `the snapshot’s computed hash is ${found.toString('hex')}, but the hash stored in the file is ${stored.toString('hex')}`,
@@ -48,18 +56,23 @@ export function databaseIn(snapshot: ReadableFile): ReadableFile {
 }
 
 /** Turns a database into a snapshot by appending its hash. Returns the SHA-256 of the entire snapshot in hex. */
-export async function sealSnapshot(database: ReadableFile & WritableFile): Promise<string> {
-  const hash = await hashOf(database);
+export async function sealSnapshot(
+  database: ReadableFile & WritableFile,
+  readBack?: ReadBackCheck,
+): Promise<string> {
+  const hash = await hashOf(database, readBack);
   const trailer = hash.copy().digest();
+  readBack?.update(trailer);
   await database.writeAt(trailer, database.sizeBytes);
   return hash.update(trailer).digest('hex');
 }
 
-async function hashOf(file: ReadableFile): Promise<Hash> {
+async function hashOf(file: ReadableFile, readBack?: ReadBackCheck): Promise<Hash> {
   const hash = createHash('sha256');
   let offset = 0;
   for await (const chunk of readAhead(file)) {
     hash.update(chunk);
+    readBack?.update(chunk);
     offset += chunk.length;
   }
   if (offset < file.sizeBytes)

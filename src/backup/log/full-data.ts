@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { mapAhead } from '../../base/map-ahead.ts';
-import { HASH_BYTES } from '../backend/snapshot-file.ts';
+import { HASH_BYTES, type Trailer } from '../backend/snapshot-file.ts';
 import type { ReadableFile } from '../bolt/file-port.ts';
 import { ArchiveError } from '../errors.ts';
 import {
@@ -131,6 +131,7 @@ export function databaseFile(
 export interface HashCheck {
   update(part: Uint8Array): void;
   readonly sizeBytes: number;
+  trailer(): Trailer;
   /** Throws if the trailing hash does not match. */
   assertSealed(): void;
   /** Returns the hex-encoded hash of the entire stream. */
@@ -142,7 +143,9 @@ export function createHashCheck(name: string): HashCheck {
   const body = createHash('sha256');
   let tail: Uint8Array = new Uint8Array();
   let sizeBytes = 0;
+  const trailer = (): Trailer => ({ stored: Buffer.from(tail), found: body.copy().digest() });
   return {
+    trailer,
     update: (part) => {
       sizeBytes += part.byteLength;
       if (part.byteLength >= HASH_BYTES) {
@@ -159,8 +162,8 @@ export function createHashCheck(name: string): HashCheck {
       return sizeBytes;
     },
     assertSealed: () => {
-      const found = body.copy().digest();
-      if (tail.byteLength === HASH_BYTES && found.equals(tail)) return;
+      const { stored, found } = trailer();
+      if (found.equals(stored)) return;
       throw new ArchiveError('corrupt', `${name} (${sizeBytes} bytes) does not end with a valid checksum`);
     },
     sha256: () => body.copy().update(tail).digest('hex'),

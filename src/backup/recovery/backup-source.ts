@@ -182,7 +182,10 @@ export async function fromBackups(
   );
 }
 
-/** Copies a full backup to the work file, checks it, and appends the log as far as it can be read. */
+/**
+ * Copies a full backup to the work file, and appends the log as far as it can be read. If there is nothing to append, the
+ * copy's structure is not checked yet.
+ */
 export async function loadBackup(
   history: ArchivedHistory,
   { full, to }: Candidate,
@@ -192,7 +195,7 @@ export async function loadBackup(
   const onProgress = ({ step, done, total }: RestoreProgress): void =>
     ports.onProgress({ step, doneBytes: done, totalBytes: total });
   await copyFull({ archive: history.archive, onProgress, signal: ports.signal }, full, file);
-  const copy = await WorkingCopy.open(file, ports);
+  const copy = await WorkingCopy.openUnchecked(file, ports);
   const base = copy.backend;
   if (ports.etcdVersion !== undefined) await checkVersion(base, ports.etcdVersion);
   return { ...(await history.extend(copy, to)), copy, base };
@@ -213,6 +216,7 @@ export async function fromCandidate(
   if (revision > to)
     throw new UnusableSourceError('unsuitable', `the full backup was taken later, at revision ${revision}`);
   const hash = await history.compareHash(copy);
+  await copy.check();
   if (hash !== null && hash.mismatch !== null) throw new UnusableSourceError('contradicted', hash.mismatch);
   return { ...committedData(copy), archiveRevision: revision, provenRevision: hash?.revision ?? null };
 }

@@ -1,11 +1,16 @@
 import { crc32 } from 'node:zlib';
 import { type DataFile, LEASE_COUNTS_MAX } from '../../protocol/recovery/jobs.ts';
 import type { EtcdBackend } from '../backend/backend.ts';
+import { BackendError } from '../backend/backend-error.ts';
 import { recordsUpTo } from '../backend/key-list.ts';
 import { isTombstone } from '../backend/revision-key.ts';
-import { checkedDatabase } from '../backend/snapshot-file.ts';
+import { checkTrailer } from '../backend/snapshot-file.ts';
 import type { EditableFile } from '../bolt/file-port.ts';
+import { fillFile } from '../bolt/fill-file.ts';
+import { readAhead } from '../bolt/read-ahead.ts';
+import { ReadBackCheck } from '../bolt/read-back-check.ts';
 import { openBolt } from '../bolt/reader.ts';
+import { createHashCheck } from '../log/full-data.ts';
 import { checkFileSize, lacksHash } from '../restore/snapshot-check.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import { fromHead, openHistory } from './backup-source.ts';
@@ -37,10 +42,7 @@ async function load(ports: BuildPorts, note: AddNote): Promise<SourceData> {
     return await fromHead(history, ports);
   }
   const file = await download(snapshot, ports);
-  // Open the database first, so that a truncated or unrelated file is not reported as having a wrong hash.
-  checkSize((await openBolt(file)).sizeBytes, ports.quotaBytes);
   if (lacksHash(file.sizeBytes)) note(NO_HASH_NOTE);
-  else await checkedDatabase(file);
   const copy = await WorkingCopy.openUnchecked(file, ports);
   await checkVersion(copy.backend, ports.etcdVersion);
   return committedData(copy);
@@ -68,19 +70,44 @@ const NO_HASH_NOTE =
   'The snapshot has no checksum, like any copy of member/snap/db. Its structure is sound, but altered keys and values ' +
   'cannot be detected, and writes that were only in the member’s write-ahead log are missing.';
 
+/** Checks the snapshot's hash as it arrives, and then that the work file holds what has arrived. */
 async function download({ bytes, sizeBytes }: SnapshotStream, ports: BuildPorts): Promise<EditableFile> {
   const file = await ports.emptyFile();
-  for await (const part of bytes) {
-    ports.signal.throwIfAborted();
-    checkFileSize(Math.max(sizeBytes ?? 0, file.sizeBytes + part.length), ports.quotaBytes);
-    await file.writeAt(part, file.sizeBytes);
-    ports.onProgress({ step: 'reading the snapshot', doneBytes: file.sizeBytes, totalBytes: sizeBytes });
-  }
-  if (sizeBytes === null || file.sizeBytes >= sizeBytes) return file;
-  throw new ArchiveStoreError(
-    'unavailable',
-    `the snapshot download ended after ${file.sizeBytes} of ${sizeBytes} bytes`,
+  const hashes = sizeBytes !== null && lacksHash(sizeBytes) ? null : createHashCheck('the snapshot');
+  const readBack = new ReadBackCheck();
+  let receivedBytes = 0;
+  const received = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
+    for await (const part of bytes) {
+      ports.signal.throwIfAborted();
+      receivedBytes += part.length;
+      checkFileSize(Math.max(sizeBytes ?? 0, receivedBytes), ports.quotaBytes);
+      hashes?.update(part);
+      readBack.update(part);
+      yield part;
+    }
+  };
+  await fillFile(file, received(), (doneBytes) =>
+    ports.onProgress({ step: 'reading the snapshot', doneBytes, totalBytes: sizeBytes }),
   );
+  if (sizeBytes !== null && receivedBytes !== sizeBytes)
+    throw new ArchiveStoreError(
+      'unavailable',
+      `the snapshot download ended after ${receivedBytes} of ${sizeBytes} bytes`,
+    );
+  // Without this, the seal would vouch for a wrong write.
+  if (!(await readBack.matches(readAhead(file)))) {
+    throw new BackendError(
+      'hash-mismatch',
+      'the snapshot on the member’s disk differs from what was downloaded',
+      {
+        hint: 'Check the agent’s disk.',
+      },
+    );
+  }
+  // Open the database first, so that a truncated or unrelated file is not reported as having a wrong hash.
+  checkSize((await openBolt(file)).sizeBytes, ports.quotaBytes);
+  if (hashes !== null && !lacksHash(receivedBytes)) checkTrailer(receivedBytes, hashes.trailer());
+  return file;
 }
 
 async function hasKeys(backend: EtcdBackend): Promise<boolean> {

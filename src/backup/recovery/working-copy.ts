@@ -9,6 +9,7 @@ import { likelySkips } from '../backend/survivors.ts';
 import type { EditableFile, ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import type { FreePages } from '../bolt/free-pages.ts';
 import type { Leaf } from '../bolt/pages.ts';
+import type { ReadBackCheck } from '../bolt/read-back-check.ts';
 import { BoltWriter } from '../bolt/writer.ts';
 import type { Proof } from '../format/documents.ts';
 import { type AuthState, writeAuthState } from './auth-state.ts';
@@ -129,15 +130,23 @@ export class WorkingCopy {
     return hash;
   }
 
-  /** Turns the file into a snapshot without members or alarms, optionally at a raised revision. */
-  async seal(raiseTo: bigint | null): Promise<Pick<DataFile, 'sha256' | 'sizeBytes'>> {
+  /** Drops the members and the alarms, and optionally raises the revision. */
+  async detach(raiseTo: bigint | null): Promise<void> {
     await this.#edit(async (writer) => {
       await dropMembersAndAlarms(this.#backend, writer);
       if (raiseTo === null) return;
       await writer.extend(BUCKETS.key);
       await raiseRevision(writer, this.#backend, raiseTo);
     });
-    const sha256 = await sealSnapshot(tracked(this.#file, 'computing the checksum', this.#job));
+  }
+
+  /** Detaches the data, and turns the file into a snapshot. */
+  async seal(
+    raiseTo: bigint | null,
+    readBack?: ReadBackCheck,
+  ): Promise<Pick<DataFile, 'sha256' | 'sizeBytes'>> {
+    await this.detach(raiseTo);
+    const sha256 = await sealSnapshot(tracked(this.#file, 'computing the checksum', this.#job), readBack);
     return { sha256, sizeBytes: this.#file.sizeBytes };
   }
 

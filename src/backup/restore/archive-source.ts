@@ -1,4 +1,5 @@
 import type { WritableFile } from '../bolt/file-port.ts';
+import { fillFile } from '../bolt/fill-file.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Batch } from '../format/batch.ts';
 import { type Full, readFull } from '../log/full.ts';
@@ -22,13 +23,10 @@ export async function copyFull(
   to: WritableFile,
 ): Promise<void> {
   const total = full.document.sizeBytes;
-  let done = 0;
-  onProgress?.({ step: 'reading the full backup', done, total, unit: 'bytes' });
-  for await (const piece of readFull(archive, full, signal)) {
-    await to.writeAt(piece, done);
-    done += piece.byteLength;
+  const report = (done: number): void =>
     onProgress?.({ step: 'reading the full backup', done, total, unit: 'bytes' });
-  }
+  report(0);
+  await fillFile(to, readFull(archive, full, signal), report);
 }
 
 /** How far beyond its target a restore reads, because a lease's TTL follows its first key in the log. */

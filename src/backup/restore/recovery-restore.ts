@@ -54,7 +54,7 @@ export async function testRestore(
     history = new ArchivedHistory(archive, ancestry, ignore, signal);
     const to = revisionOf(full);
     const { copy } = await fromCandidate(history, { full, to }, to, portsOf(file, options));
-    await copy.seal(null);
+    await copy.detach(null);
     return null;
   } catch (error) {
     // Damage that is found before the backup is read lies elsewhere in the archive.

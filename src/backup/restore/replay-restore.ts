@@ -5,6 +5,7 @@ import { watchDefectsOf } from '../../protocol/etcd-versions.ts';
 import { isAuthEnabledIn } from '../backend/backend.ts';
 import { UNKNOWN_LEASE_TTL_SECONDS } from '../backend/logged-leases.ts';
 import { checkedDatabase, databaseIn } from '../backend/snapshot-file.ts';
+import { fillFile } from '../bolt/fill-file.ts';
 import { openBolt } from '../bolt/reader.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Proof } from '../format/documents.ts';
@@ -170,11 +171,7 @@ async function takeSnapshot(
   const client = createStreamClient({ url }, host.clock);
   const taken = await work.newFile('full');
   try {
-    let offset = 0;
-    for await (const piece of client.snapshot(signal)) {
-      await taken.writeAt(piece, offset);
-      offset += piece.byteLength;
-    }
+    await fillFile(taken, client.snapshot(signal));
     const database = await openBolt(await checkedDatabase(taken));
     const ttlOf = (id: bigint): bigint => times.get(id) ?? UNKNOWN_LEASE_TTL_SECONDS;
     return await writeNewFile(

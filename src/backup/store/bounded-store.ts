@@ -1,5 +1,6 @@
-import { orAborted, startDeadline } from '../../base/deadline.ts';
+import { DeadlineError, orAborted, startDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
+import { untilStalled } from '../../base/stalled-stream.ts';
 import { type ArchiveStore, ArchiveStoreError, throwIfAborted } from './store-port.ts';
 
 /**
@@ -42,9 +43,7 @@ export async function limited<T>(
     return await orAborted(deadline.signal, work(deadline.signal));
   } catch (error) {
     // Report a timeout even if the underlying store rejected with an abort error.
-    if (deadline.passed) {
-      throw new ArchiveStoreError('unavailable', `${place} did not respond within ${callMsMax} ms`);
-    }
+    if (deadline.passed) throw timedOut({ place, callMsMax });
     throwIfAborted(signal);
     throw error;
   } finally {
@@ -58,20 +57,14 @@ export async function* boundedStream<T>(
   signal: AbortSignal,
   begin: (within: AbortSignal) => AsyncIterable<T>,
 ): AsyncGenerator<T, void, undefined> {
-  const stop = new AbortController();
-  const steps = begin(AbortSignal.any([signal, stop.signal]))[Symbol.asyncIterator]();
-  let isIdle = true;
   try {
-    for (;;) {
-      isIdle = false;
-      const { done, value } = await limited(limit, signal, async () => await steps.next());
-      isIdle = true;
-      if (done === true) return;
-      yield value;
-    }
-  } finally {
-    stop.abort();
-    // If the iterator's `next()` is still pending, skip `return()` because it would hang too.
-    if (isIdle) await steps.return?.();
+    yield* untilStalled(limit.clock, limit.callMsMax, signal, begin);
+  } catch (error) {
+    throwIfAborted(signal);
+    throw error instanceof DeadlineError ? timedOut(limit) : error;
   }
+}
+
+function timedOut({ place, callMsMax }: Omit<CallLimit, 'clock'>): ArchiveStoreError {
+  return new ArchiveStoreError('unavailable', `${place} did not respond within ${callMsMax} ms`);
 }

@@ -1,12 +1,16 @@
 import { createHash } from 'node:crypto';
-import type { EditableFile } from '../../backup/bolt/file-port.ts';
 import { readAhead } from '../../backup/bolt/read-ahead.ts';
+import type { ReadBackCheck } from '../../backup/bolt/read-back-check.ts';
 import { hasCode } from '../../base/errors.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { JobError } from './job-runner.ts';
 import type { JobWatch, OpenDataFile, RecoveryDisk } from './recovery-disk.ts';
 
-const CHUNK_BYTES = 512 * 1024;
+/** The data file as this process has built or downloaded it. Both checksums were taken from the same bytes in memory. */
+export interface HashedFile {
+  readonly sha256: string;
+  readonly readBack: ReadBackCheck;
+}
 
 export async function openDataFile(disk: RecoveryDisk): Promise<OpenDataFile> {
   const file = await disk.openFile();
@@ -30,44 +34,19 @@ export async function* readDataFile(disk: RecoveryDisk, watch?: JobWatch): Async
   }
 }
 
-export async function verifyDataFile(disk: RecoveryDisk, sha256: string, watch: JobWatch): Promise<void> {
+/** Reads the whole data file, and rejects unless it has this SHA-256. */
+export async function verifyDataFile(
+  disk: RecoveryDisk,
+  sha256: string,
+  hashed: HashedFile | null,
+  watch: JobWatch,
+): Promise<void> {
+  if (hashed?.sha256 === sha256 && (await hashed.readBack.matches(readDataFile(disk, watch)))) return;
   const hash = createHash('sha256');
   for await (const chunk of readDataFile(disk, watch)) hash.update(chunk);
   const found = hash.digest('hex');
   if (found !== sha256)
     throw new JobError('unusable', `the data file has SHA-256 ${found} instead of ${sha256}`);
-}
-
-/**
- * Collects the small chunks from the network into large writes, because each write has a fixed cost. The download goes on
- * while another thread writes.
- */
-export async function fillDataFile(
-  file: EditableFile,
-  chunks: AsyncIterable<Uint8Array>,
-  onWritten: (doneBytes: number) => void,
-): Promise<void> {
-  let [buffer, spare] = [Buffer.allocUnsafe(CHUNK_BYTES), Buffer.allocUnsafe(CHUNK_BYTES)];
-  let filled = 0;
-  let writing = Promise.resolve();
-  const flush = async (): Promise<void> => {
-    await writing;
-    writing = file.writeAt(buffer.subarray(0, filled), file.sizeBytes).then(() => onWritten(file.sizeBytes));
-    // If this write fails, the next `await writing` throws the error.
-    writing.catch(() => undefined);
-    [buffer, spare, filled] = [spare, buffer, 0];
-  };
-  for await (const chunk of chunks) {
-    for (let offset = 0; offset < chunk.length; ) {
-      const part = chunk.subarray(offset, offset + buffer.length - filled);
-      buffer.set(part, filled);
-      filled += part.length;
-      offset += part.length;
-      if (filled === buffer.length) await flush();
-    }
-  }
-  await flush();
-  await writing;
 }
 
 const MAKE_ROOM = 'free up space on the agent’s disk';

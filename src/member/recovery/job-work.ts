@@ -1,3 +1,5 @@
+import { fillFile } from '../../backup/bolt/fill-file.ts';
+import { ReadBackCheck } from '../../backup/bolt/read-back-check.ts';
 import { buildDataFile } from '../../backup/recovery/build.ts';
 import type { BuildPorts } from '../../backup/recovery/build-ports.ts';
 import { examineDisk } from '../../backup/recovery/examine.ts';
@@ -16,7 +18,7 @@ import { setupOf } from '../etcd-command.ts';
 import { RECOVERY_LAYOUT } from '../volume.ts';
 import {
   explainFullDisk,
-  fillDataFile,
+  type HashedFile,
   openDataFile,
   readDataFile,
   requireRoom,
@@ -38,15 +40,20 @@ export interface JobWorkOptions {
   /** The version of this member's etcd, such as `3.5.16`. */
   readonly etcdVersion: string;
 }
-type Run = JobWorkOptions & JobContext;
+/** What one job leaves for the next. A restart forgets it. */
+interface Memory {
+  hashed: HashedFile | null;
+}
+type Run = JobWorkOptions & JobContext & { readonly memory: Memory };
 type FilePorts = Pick<BuildPorts, 'salvage' | 'emptyFile' | 'onProgress' | 'signal'>;
 
 export function createJobWork(options: JobWorkOptions): JobWork {
+  const memory: Memory = { hashed: null };
   return {
     readDataFile: () => readDataFile(options.disk),
     async run(job, context) {
       try {
-        return await runJob(job, { ...options, ...context });
+        return await runJob(job, { ...options, ...context, memory });
       } catch (error) {
         const isDamaged = error instanceof SalvageError && error.code === 'damaged';
         if (isDamaged || error instanceof UnusableSourceError) {
@@ -130,6 +137,7 @@ async function withNewDataFile<T>(
       return { file: current.file, committedRevision };
     },
   };
+  run.memory.hashed = null;
   await volume.removeWorkFiles();
   try {
     const result = await write(ports);
@@ -147,8 +155,10 @@ async function build(job: Extract<Job, { kind: 'build' }>, run: Run, ports: File
   const { clock, signal } = run;
   const { epoch = 0, clusterId = null } = earlierDataOf(job) ?? run.volume.known.identity ?? {};
   const gateway = { transport: run.http, clock, access: accessOf(run) };
-  return await buildDataFile(job, {
+  const readBack = new ReadBackCheck();
+  const file = await buildDataFile(job, {
     ...ports,
+    readBack,
     archive: gatewayArchive(gateway),
     initialSnapshot: async () => await openGatewaySnapshot(gateway, signal),
     disk: clusterId === null ? null : { epoch, clusterId },
@@ -156,14 +166,18 @@ async function build(job: Extract<Job, { kind: 'build' }>, run: Run, ports: File
     quotaBytes: run.launch.etcd.quotaBytes,
     nowMs: gateway.access.sentAtMs,
   });
+  run.memory.hashed = { sha256: file.sha256, readBack };
+  return file;
 }
 
 async function download(job: Extract<Job, { kind: 'fetch' }>, run: Run, ports: FilePorts): Promise<void> {
   requireRoom(job.sizeBytes, await run.disk.freeBytes());
   const chunks = downloadDataFile(run, { ...job, ticket: accessOf(run).ticket }, run.signal);
-  await fillDataFile(await ports.emptyFile(), chunks, (doneBytes) =>
+  const readBack = new ReadBackCheck();
+  await fillFile(await ports.emptyFile(), readBack.following(chunks), (doneBytes) =>
     ports.onProgress({ step: 'downloading the data file', doneBytes, totalBytes: job.sizeBytes }),
   );
+  run.memory.hashed = { sha256: job.sha256, readBack };
 }
 
 async function writeDraft(job: DraftJob, run: Run): Promise<void> {
@@ -177,7 +191,7 @@ async function writeDraft(job: DraftJob, run: Run): Promise<void> {
   if (!job.members.some((member) => member.name === launch.slot && member.peerUrl === peerUrl)) {
     throw new JobError('unusable', `the new member list does not include ${launch.slot} at ${peerUrl}`);
   }
-  await verifyDataFile(disk, sha256, run);
+  await verifyDataFile(disk, sha256, run.memory.hashed, run);
   await volume.markDraft({
     epoch,
     attempt,
@@ -189,7 +203,7 @@ async function writeDraft(job: DraftJob, run: Run): Promise<void> {
 }
 
 async function runTrial(job: TrialJob, run: Run): Promise<never> {
-  await verifyDataFile(run.disk, job.sha256, run);
+  await verifyDataFile(run.disk, job.sha256, run.memory.hashed, run);
   return await run.runTrial(job, await run.disk.writeTrial(job, TRIAL_ALARM), run);
 }
 
