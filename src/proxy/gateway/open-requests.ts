@@ -3,6 +3,7 @@ import { responseOf } from './origin-check.ts';
 
 /** A stream of HTTP/2, or else a whole connection. */
 interface Stream {
+  readonly openedAtMs: number;
   /** When the client sent its oldest message that has no answer, or `null` if it waits for nothing. */
   sentAtMs: number | null;
   hasResponseHeaders: boolean;
@@ -30,6 +31,7 @@ export class OpenRequests {
     else if (stream !== undefined && type === TYPE.data && length > 0) stream.sentAtMs ??= nowMs;
     else if (stream === undefined && type === TYPE.headers && this.#streams.size < STREAMS_MAX)
       this.#streams.set(id, {
+        openedAtMs: nowMs,
         sentAtMs: null,
         hasResponseHeaders: false,
         isSuspect: false,
@@ -52,7 +54,12 @@ export class OpenRequests {
   /** Without visible frames, all bytes count as a request. */
   noteClientBytes(nowMs: number): void {
     const isSuspect = this.#streams.get(WHOLE_CONNECTION)?.isSuspect ?? false;
-    this.#streams.set(WHOLE_CONNECTION, { sentAtMs: nowMs, hasResponseHeaders: false, isSuspect });
+    this.#streams.set(WHOLE_CONNECTION, {
+      openedAtMs: nowMs,
+      sentAtMs: nowMs,
+      hasResponseHeaders: false,
+      isSuspect,
+    });
   }
 
   /** Only for HTTP/1, which has one request at a time. Inside TLS, a response may belong to any of several. */
@@ -76,8 +83,9 @@ export class OpenRequests {
   countLong(beforeMs: number): { readonly waitingCalls: number; readonly streams: number } {
     const calls = [...this.#streams.values()].filter(isCall);
     // A call that has had its first answer and goes on, such as observing an election, delays a drain too.
-    const waiting = calls.filter(({ sentAtMs, hasResponseHeaders }) =>
-      sentAtMs === null ? hasResponseHeaders : sentAtMs <= beforeMs,
+    // Only its age tells it from a response that is on its way.
+    const waiting = calls.filter(({ openedAtMs, sentAtMs, hasResponseHeaders }) =>
+      sentAtMs === null ? hasResponseHeaders && openedAtMs <= beforeMs : sentAtMs <= beforeMs,
     );
     return { waitingCalls: waiting.length, streams: this.#streams.size - calls.length };
   }
