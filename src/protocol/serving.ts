@@ -125,3 +125,6 @@ export class ServingJudge {
 function extended({ firstMs, lastMs }: Period, atMs: number, pauseMsMax: number): Period {
   return { firstMs: atMs - lastMs < pauseMsMax ? firstMs : atMs, lastMs: atMs };
 }
+
+/** With the default election timeout, etcd gives up a write after this long. So a draining proxy waits no longer for a call. */
+export const ETCD_TIMEOUT_MS = 7_000;

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import { ETCD_TIMEOUT_MS } from '../../protocol/serving.ts';
 import type { Access, CertificateKeeper } from '../certificate/certificate-keeper.ts';
 import { socketAddressOf } from '../members/address.ts';
 import { type LeaderChange, PATIENT_SETTLE_MS, SETTLE_MS } from '../members/leader-changes.ts';
@@ -46,9 +47,6 @@ const GRACE_MS: Readonly<Record<Eviction | 'proxy-stopping', number>> = {
   'cut-over': 1_000,
   'proxy-stopping': 2_000,
 };
-
-/** With the default election timeout, etcd gives up a write after this long. */
-const ETCD_TIMEOUT_MS = 7_000;
 
 /** How long a planned change of leader waits for a request in flight. By then it has reached the leader's log. */
 const ANSWER_MS_MAX = 250;
