@@ -24,7 +24,7 @@ import { createMemberChecks } from './members/member-checks.ts';
 import { type AskPorts, askMember, isEtcdHealthy } from './members/member-report.ts';
 import { MemberTable, type MemberTableOptions, type SavedMembers } from './members/member-table.ts';
 import { askOldMember, moveReportOf } from './members/old-members.ts';
-import { namedClusters, OriginGuard } from './members/origin-guard.ts';
+import { OriginGuard } from './members/origin-guard.ts';
 import {
   areClientPortsClosed,
   isUsable,
@@ -150,7 +150,7 @@ export function createProxy(options: ProxyOptions, sources: Sources): EtcdProxy 
       await Promise.all([
         ...[watchZooKeeper, pollScheduler, pollDns, pollMaster].map((loop) => loop(discovery, ended.signal)),
         awaitSources(),
-        options.old && namedClusters(options.old, clock, ended.signal).then((ids) => guard?.noteNamed(ids)),
+        options.old && guard?.run(options.old, clock, ended.signal),
         trial.run(ended.signal),
         keeper?.run(schedulersToAsk, proofByMembers(options, table), ended.signal),
         forward(signal).finally(() => ended.abort()),

@@ -1,19 +1,23 @@
 import { expect, test } from 'vitest';
 import type { ClusterOrigin } from '../../src/protocol/cluster-origin.ts';
+import { newAlarmId } from '../../src/protocol/record/move.ts';
 import { MemberTable, type SavedMembers, savedMembersSchema } from '../../src/proxy/members/member-table.ts';
 import { OriginGuard } from '../../src/proxy/members/origin-guard.ts';
 import { pickMember } from '../../src/proxy/members/routing.ts';
 import { silentLogger as log } from '../silent-logger.ts';
+import { createOldEtcd, OLD_URLS } from '../sim/old-etcd.ts';
+import { createChance } from '../sim/prng.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 import { reportOf, viewMember, viewOf } from './samples.ts';
 
 const EMPTY = { movedFrom: null };
 const MOVED = { movedFrom: '1d' };
+const WRITABLE = { clusterId: '1d', hasLeader: true, isFenced: false };
 
 function proxyWith(named: readonly string[] | null, saved: SavedMembers | null = null) {
   const clock = createVirtualClock();
   const guard = new OriginGuard(log);
-  if (named !== null) guard.noteNamed(named);
+  if (named !== null) guard.noteNamed(named.map((clusterId) => ({ ...WRITABLE, clusterId })));
   const ignore = (): void => undefined;
   const table = new MemberTable({
     clock,
@@ -27,6 +31,8 @@ function proxyWith(named: readonly string[] | null, saved: SavedMembers | null =
   });
   return {
     table,
+    guard,
+    clock,
     offer: (origin: ClusterOrigin | undefined) =>
       table.offerView(viewOf([viewMember('a')], { origin }), 'scheduler'),
     serves: (): boolean => {
@@ -64,4 +70,45 @@ test('a proxy that serves goes on when it learns the origin, and refuses after a
   second.offer(undefined);
   expect(second.serves()).toBe(false);
   expect(second.table.originWarning).toContain('serves nobody: this cluster began empty');
+});
+
+test.for<[string, boolean, (typeof WRITABLE)[] | null]>([
+  ['takes writes', false, [WRITABLE]],
+  ['is still being asked', false, null],
+  ['is fenced, although one member lags', true, [WRITABLE, { ...WRITABLE, isFenced: true }]],
+  ['has only a member that may have missed the fence', true, [{ ...WRITABLE, hasLeader: false }]],
+  ['is off', true, []],
+  ['has left its address to one of our proxies', true, [{ ...WRITABLE, clusterId: 'c1' }]],
+])('without a view, a proxy serves if the old cluster %s: %s', ([, isServed, named]) => {
+  for (const source of ['master', 'dns'] as const) {
+    const { table, guard, serves } = proxyWith(null);
+    if (named !== null) guard.noteNamed(named);
+    table.offerAddresses(source, [viewMember('a')]);
+    expect(serves()).toBe(isServed);
+  }
+});
+
+test('a view without an origin, as of release 0.6, ends the refusal', () => {
+  const { table, offer, serves } = proxyWith(['1d']);
+  table.offerAddresses('master', [viewMember('a')]);
+  expect(serves()).toBe(false);
+  expect(table.originWarning).toContain('is not fenced');
+  offer(undefined);
+  expect(serves()).toBe(true);
+  expect(table.originWarning).toBeNull();
+});
+
+test('a later fence ends the refusal and the questions, but an outage of the old cluster does not', async () => {
+  const { table, guard, clock, serves } = proxyWith(null);
+  const old = createOldEtcd(clock, createChance(1).stream('old'), () => undefined);
+  const members = { urls: OLD_URLS, openEtcd: async (url: string) => old.member(url) };
+  const asking = guard.run(members, clock, new AbortController().signal);
+  table.offerAddresses('dns', [viewMember('a')]);
+  await clock.during(clock.sleep(5_000));
+  old.hasQuorum = false;
+  await clock.during(clock.sleep(5_000));
+  expect(serves()).toBe(false);
+  old.setAlarm(newAlarmId('0123456789'), 'CORRUPT', true);
+  await clock.during(asking);
+  expect(serves()).toBe(true);
 });

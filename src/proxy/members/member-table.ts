@@ -235,7 +235,7 @@ export class MemberTable {
       this.#follow(withReports(this.#followed, reports, isGone && this.#known.view === null));
       this.#isOpen = this.#followed !== null;
     }
-    if (this.#isOpen) this.#options.guard?.judge(this.#followed?.cluster ?? null, this.#known.view);
+    if (this.#isOpen && this.#followed !== null) this.#options.guard?.judge(this.#followed, this.#known.view);
     this.#options.onChange();
   }
 

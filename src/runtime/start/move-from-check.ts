@@ -4,7 +4,7 @@ import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { isUninstalling } from '../../protocol/record/cluster-record.ts';
 import { clusterOriginOf } from '../../protocol/record/origin.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
-import { namedClusters } from '../../proxy/members/origin-guard.ts';
+import { namedMembers } from '../../proxy/members/origin-guard.ts';
 import { SILENT } from '../check/check-master.ts';
 import { type MoveOptions, openOldEtcd } from '../http/old-etcd.ts';
 import { createSchedulerClient } from '../http/scheduler-client.ts';
@@ -63,5 +63,6 @@ async function problemsOf(options: MoveOptions, cluster: KnownCluster | null): P
 async function askNamed(options: MoveOptions): Promise<readonly string[]> {
   const clock = createSystemClock();
   const old = await openOldEtcd(options, clock);
-  return await namedClusters(old, clock, new AbortController().signal).finally(old.close);
+  const members = await namedMembers(old, clock, new AbortController().signal).finally(old.close);
+  return members.map(({ clusterId }) => clusterId);
 }
