@@ -50,7 +50,7 @@ async function load(ports: BuildPorts, note: AddNote): Promise<SourceData> {
 
 /** Describes the snapshot of a move, so that the scheduler can compare it with the old cluster (rule M3). */
 async function originOf(copy: WorkingCopy): Promise<DataFile['origin']> {
-  const { hash, largestBytes } = await copy.measure();
+  const { hash, largestBytes, largestRevision } = await copy.measure();
   const { backend } = copy;
   const counts = new Map<bigint, number>();
   for await (const { ttlSeconds } of backend.leases())
@@ -60,6 +60,7 @@ async function originOf(copy: WorkingCopy): Promise<DataFile['origin']> {
     alarms: (await backend.alarms()).flatMap(({ alarm, memberId }) => (alarm === 'CORRUPT' ? memberId : [])),
     hash,
     largestBytes,
+    largestRevision: String(largestRevision),
     compactRevision: String(backend.compactRevision),
     authRevision: String(backend.authRevision),
     leases: leases.sort((one, other) => one.ttlSeconds - other.ttlSeconds).slice(0, LEASE_COUNTS_MAX),

@@ -3,6 +3,7 @@ import { BUCKETS, type EtcdBackend, openBackend, type ScannedBackend } from '../
 import { checkStructure } from '../backend/check-structure.ts';
 import { dropMembersAndAlarms } from '../backend/copy-buckets.ts';
 import { type HashKv, hashKv } from '../backend/hash-kv.ts';
+import { checkRevisionKey, revisionOf } from '../backend/revision-key.ts';
 import { sealSnapshot } from '../backend/snapshot-file.ts';
 import { appendChanges, raiseRevision, type SpliceBatch, type SpliceResult } from '../backend/splice.ts';
 import { likelySkips } from '../backend/survivors.ts';
@@ -81,13 +82,23 @@ export class WorkingCopy {
     await this.#edit((writer) => writeAuthState(writer, state));
   }
 
-  /** Computes the HashKV result at the latest revision, and finds the size of the largest record in the same scan. */
-  async measure(): Promise<{ readonly hash: number; readonly largestBytes: number }> {
+  /** Computes the HashKV result at the latest revision, and finds the largest record in the same scan. */
+  async measure(): Promise<{
+    readonly hash: number;
+    readonly largestBytes: number;
+    readonly largestRevision: bigint;
+  }> {
     let largestBytes = 0;
+    let largestRevision = 0n;
     async function* measured(leaves: AsyncIterable<Leaf>): AsyncGenerator<Leaf, void, undefined> {
       for await (const leaf of leaves) {
-        for (let index = 0; index < leaf.count && leaf.bytes.length > largestBytes; index += 1)
-          largestBytes = Math.max(largestBytes, leaf.valueEnd(index) - leaf.valueStart(index));
+        for (let index = 0; index < leaf.count && leaf.bytes.length > largestBytes; index += 1) {
+          const bytes = leaf.valueEnd(index) - leaf.valueStart(index);
+          if (bytes <= largestBytes) continue;
+          checkRevisionKey(leaf.key(index));
+          largestBytes = bytes;
+          largestRevision = revisionOf(leaf.key(index));
+        }
         yield leaf;
       }
     }
@@ -95,7 +106,7 @@ export class WorkingCopy {
     const hash = await this.#checkedHash(backend, (scanned) =>
       hashKv({ ...scanned, keys: { scan: () => measured(scanned.keys.scan()) } }),
     );
-    return { hash, largestBytes };
+    return { hash, largestBytes, largestRevision };
   }
 
   /** Computes the HashKV result that corresponds to `proof`. */

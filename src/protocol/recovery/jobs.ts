@@ -113,6 +113,8 @@ const originSchema = z.object({
   leases: leaseCountsSchema,
   /** The largest stored revision of a key, which is about the size of its request. Absent before release 0.7. */
   largestBytes: z.number().int().optional(),
+  /** The revision that wrote it. */
+  largestRevision: uint64Text.optional(),
 });
 
 export const dataFileSchema = z.object({
