@@ -107,11 +107,21 @@ export function kill(
   pass.actions.push({ kind: 'kill', task, agentId, graceMs, reason });
 }
 
+/** Fewer than three members lose their quorum in a restart. */
+export function updateNeedsForce({ size, seats }: ClusterRecord): boolean {
+  return Math.max(size, seats.length) < 3;
+}
+
+/** Advice must work in the state in which it is printed (rule H7). */
+export function updateCommandOf(record: ClusterRecord): string {
+  return updateNeedsForce(record) ? 'etcd-mesos update start --force' : 'etcd-mesos update start';
+}
+
 /** Returns an error message if the supervisor is known to be too old for this kind of order, or `null` otherwise. */
 export function objectionToOrder(pass: Pass, seat: DraftSeat, kind: OrderKind): Objection {
   const status = freshStatus(pass, seat);
   if (status === null || status.protocol >= protocolOf(kind)) return null;
-  const rollOut = 'to upgrade the supervisor, run etcd-mesos update start';
+  const rollOut = `to upgrade the supervisor, run ${updateCommandOf(pass.record)}`;
   return `the supervisor of ${seat.slot} (build ${status.build}) is too old to support ${kind} requests; ${rollOut}`;
 }
 

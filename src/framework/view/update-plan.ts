@@ -3,7 +3,7 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Target } from '../../protocol/record/open-changes.ts';
 import { cannotStart } from '../../reconcile/members/failing-launches.ts';
 import type { Observation, Spec } from '../../reconcile/observation.ts';
-import { type Pass, slotsOf, startPass } from '../../reconcile/pass.ts';
+import { type Pass, slotsOf, startPass, updateCommandOf, updateNeedsForce } from '../../reconcile/pass.ts';
 import { objectionToTarget } from '../../reconcile/updates/update-objections.ts';
 import {
   describeUpdate,
@@ -57,7 +57,8 @@ function waitOf(record: ClusterRecord, spec: Spec, target: Target): string | nul
   const isDone = seatsToUpdate(record, target, rollout?.scope ?? 'options').length === 0;
   const autoStarts = spec.updateStrategy === 'serial' && epoch.source.kind !== 'adopted';
   if (rollout === null ? isDone || !autoStarts : isDone && rollout.scope === 'options') {
-    return 'to start, run etcd-mesos update start';
+    const cost = updateNeedsForce(record) ? 'the cluster takes no writes while a member restarts; ' : '';
+    return `${cost}to start, run ${updateCommandOf(record)}`;
   }
   return null;
 }

@@ -4,6 +4,7 @@ import type { PublishedMember } from '../../protocol/api/view.ts';
 import { readPin } from '../../protocol/artifact-pin.ts';
 import { refusalOf } from '../../protocol/etcd-versions.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { updateCommandOf } from '../../reconcile/pass.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { QUOTA_WARNING_RATIO } from '../../reconcile/space/usage.ts';
 import { describeDifference } from '../members/data-comparison.ts';
@@ -75,11 +76,12 @@ function unusedImagesOf({ seats }: ClusterRecord): readonly Finding[] {
 }
 
 function unusedFlagsOf({ record, decision }: SchedulerSnapshot): readonly Finding[] {
-  return (record?.seats ?? []).flatMap(({ id, slot, pinned }) => {
+  if (record === null) return [];
+  return record.seats.flatMap(({ id, slot, pinned }) => {
     const status = decision?.members.find(({ seat }) => seat === id)?.status;
     if (pinned.etcd.flags === undefined || status == null || status.flagProblem === null) return [];
     const why =
-      status.flagProblem ?? 'its supervisor is too old for --etcd-flags; run etcd-mesos update start';
+      status.flagProblem ?? `its supervisor is too old for --etcd-flags; run ${updateCommandOf(record)}`;
     return [{ code: 'flag-not-used', message: `${slot}: ${why}`, slot }];
   });
 }

@@ -1,7 +1,7 @@
 import { type EtcdVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { authenticationObstacle, whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { etcdVersionOf, type Membership, witnessesOf } from '../members/membership.ts';
-import { block, type DraftSeat, freshStatus, order, type Pass } from '../pass.ts';
+import { block, type DraftSeat, freshStatus, order, type Pass, updateCommandOf } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 
 /*
@@ -70,7 +70,7 @@ export function reportLeftDowngrade(pass: Pass): void {
     'downgrade-enabled',
     null,
     `a downgrade to etcd ${left.probe.downgradeTo} is enabled in the cluster, but no update is in progress. ` +
-      'Run `etcd-mesos update start` to roll out the configured etcd version',
+      `Run \`${updateCommandOf(pass.record)}\` to roll out the configured etcd version`,
   );
 }
 

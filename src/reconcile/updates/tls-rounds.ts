@@ -10,7 +10,16 @@ import {
 import { whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { cannotStart } from '../members/failing-launches.ts';
 import { isServing, type Membership, memberOf } from '../members/membership.ts';
-import { block, type Draft, type DraftSeat, freshStatus, type Pass, seatById, wakeWithin } from '../pass.ts';
+import {
+  block,
+  type Draft,
+  type DraftSeat,
+  freshStatus,
+  type Pass,
+  seatById,
+  updateCommandOf,
+  wakeWithin,
+} from '../pass.ts';
 import { forgetPlan, isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
 import { canSign, faultOf, isRotating, isTurningBack, whatRotationAwaits } from '../tls/authorities.ts';
@@ -183,7 +192,7 @@ function objectionToSetup(pass: Pass, seat: DraftSeat, setup: TlsSetup): Objecti
   if (away !== undefined) return `waiting for ${away.slot} to return or to be replaced`;
   const old = seats.filter((one) => freshStatus(pass, one)?.tls === undefined).map(({ slot }) => slot);
   if (old.length > 0 && setup.stage !== 'open')
-    return `the supervisors of ${old.join(', ')} are too old for TLS; run etcd-mesos update start`;
+    return `the supervisors of ${old.join(', ')} are too old for TLS; run ${updateCommandOf(pass.record)}`;
   if (stageOf(seat) !== 'open' || canSign(pass, tls?.signer?.id)) return null;
   return tls?.signer === null
     ? 'the certificate authority is being created'

@@ -171,3 +171,8 @@ test('shows who paused the plan', () => {
   expect(planOf({ ...ours, plans }, 'recovery').paused).toEqual({ by: 'bob', atMs: 0 });
   expect(planOf({ ...ours, plans }, 'update').paused).toBeUndefined();
 });
+
+test('suggests the --force that a single member needs', () => {
+  const single = cluster([], { size: 1, seats: cluster([]).seats.slice(0, 1) });
+  expect(treeOf(single)).toContain('a member restarts; to start, run etcd-mesos update start --force');
+});
