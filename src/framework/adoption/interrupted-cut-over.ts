@@ -2,6 +2,7 @@ import { withDeadline } from '../../base/deadline.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
 import { pinOf } from '../../protocol/members-port.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { stageOf } from '../../protocol/record/move-stage.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { adoptedInstead, type FirstStart, type FirstStartInput, type OnWait } from './first-start.ts';
@@ -18,14 +19,15 @@ export async function checkStored(
   stored: ClusterRecord,
   signal: AbortSignal,
 ): Promise<FirstStart | null> {
-  const cutOver = stored.move?.state === 'waiting' ? stored.move.cutOver : null;
-  if (cutOver === null) return await adoptedInstead(input, stored, signal);
+  const stage = stored.move && stageOf(stored.move, stored.recovery);
+  if (stage?.kind !== 'cutting-over' && stage?.kind !== 'aborting')
+    return await adoptedInstead(input, stored, signal);
   const onStartWait: OnWait = (wait) => {
     const fence =
       'the old cluster may have the alarm of an interrupted cut-over. Before that is lifted, Mesos or a majority of ' +
       'the supervisors must confirm that no new member has started';
     const message = wait === null ? fence : `${fence}; ${wait.message}`;
-    input.monitor?.onStartWait(cutOver.isRaised ? { code: 'old-cluster-fenced', message } : wait);
+    input.monitor?.onStartWait(stage.cutOver.isRaised ? { code: 'old-cluster-fenced', message } : wait);
   };
   onStartWait(null);
   const answered = new AbortController();

@@ -1,6 +1,6 @@
 import { withDeadline } from '../../base/deadline.ts';
 import { runningClock } from '../../base/running-clock.ts';
-import { compareUint64 } from '../../protocol/identifiers.ts';
+import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import { extraScanMs } from '../../protocol/long-scans.ts';
 import type { OldSurvey } from '../../protocol/record/move.ts';
 import { countVotes, type OldVote } from '../../reconcile/recovery/old-votes.ts';
@@ -69,7 +69,7 @@ async function askRound(
       users: await withDeadline(clock, HASH_MS_MAX, signal, (within) => voter.client.authState(within)),
     })),
   );
-  const wanted = members.map(({ status }) => status.revision).reduce(laterOf);
+  const wanted = highestUint64(members.map(({ status }) => status.revision));
   const voteOf = async (member: (typeof members)[number]): Promise<Timed> => {
     const { url, client, status, users } = member;
     const startedAtMs = clock.monotonicMs();
@@ -88,8 +88,6 @@ async function askRound(
   }
   return await successesOf(votes);
 }
-
-const laterOf = (one: string, other: string): string => (compareUint64(one, other) < 0 ? other : one);
 
 async function successesOf<T>(tries: readonly Promise<T>[]): Promise<readonly T[]> {
   const values = (await Promise.allSettled(tries)).flatMap((one) =>

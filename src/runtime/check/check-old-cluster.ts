@@ -10,11 +10,8 @@ import { alarmsIn } from '../../protocol/record/move.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { hazardsOf, hazardsOfUsers } from '../../reconcile/recovery/move-hazards.ts';
 import { objectionToOld } from '../../reconcile/recovery/old-etcd.ts';
-import { openOldEtcd } from '../http/old-etcd.ts';
-import { createLogger } from '../log/logger.ts';
-import { createSystemClock } from '../machine/clock.ts';
+import { withOldCluster } from '../direct/old-cluster-state.ts';
 import { readSecretText } from '../machine/secret-file.ts';
-import { openPasswordFile } from '../password/password-file.ts';
 import { type Judged, judged } from './check-line.ts';
 
 interface Known {
@@ -30,13 +27,9 @@ export async function checkOldCluster(
   { version, fileKeys }: Known,
   signal: AbortSignal,
 ): Promise<readonly Judged[]> {
-  const { moveFrom: from, etcdPasswordFile, quotaBytes } = options;
+  const { moveFrom: from, quotaBytes } = options;
   if (from === null) return [];
-  const clock = createSystemClock();
-  const password = await openPasswordFile(etcdPasswordFile, clock, createLogger({ level: 'silent' }));
-  const old = await openOldEtcd(options, clock, password?.login);
-  const ports = { clock, recovery: { oldMember: old.member } };
-  try {
+  return await withOldCluster(options, async (ports, oldUser) => {
     const first = await reachOld(ports, { from, clusterId: null }, signal);
     const { status } = first;
     const objection = objectionToOld({ ...status, alarms: alarmsIn(status.errors) }, null);
@@ -49,7 +42,7 @@ export async function checkOldCluster(
     const rolesFile = fileKeys.includes('apiRolesFile') ? options.apiRolesFile : null;
     const hazards = [
       ...hazardsOf({ v2: await v2KeysOf(ports, reached, signal), isDirect, sizeBytes }, { quotaBytes }),
-      ...hazardsOfUsers(await weakerUsers(first, old.user, await proxyNamesIn(rolesFile), signal)),
+      ...hazardsOfUsers(await weakerUsers(first, oldUser, await proxyNamesIn(rolesFile), signal)),
     ];
     const few = `only ${reached.length} of ${listed.length} old voters can be reached, so no majority will vouch for the data`;
     return [
@@ -61,9 +54,7 @@ export async function checkOldCluster(
         judged('warning', message, `Otherwise the cut-over needs --accept ${name}.`),
       ),
     ];
-  } finally {
-    await old.close();
-  }
+  });
 }
 
 /** The data has the version of the oldest member. */
