@@ -95,7 +95,7 @@ export const rehearsalSchema = z.object({
   /** Absent in a rehearsal of release 0.6, which started no etcd. */
   found: z
     .object({
-      /** Stands for the seats and options that were tried. */
+      /** A digest of the seats and options that were tried. */
       setup: z.string(),
       /** The revision of the users whose rights were compared, or `null` if authentication was off. */
       authRevision: uint64Text.nullable(),

@@ -17,10 +17,11 @@ export function requestBytesMaxOf({ flags = '' }: Limits): number {
 export interface OldFacts extends Pick<OldSurvey, 'v2' | 'isDirect'> {
   readonly sizeBytes: number;
   readonly largestBytes?: number | undefined;
+  readonly largestRevision?: string | undefined;
 }
 
 export function hazardsOf(
-  { v2, isDirect, sizeBytes, largestBytes = 0 }: OldFacts,
+  { v2, isDirect, sizeBytes, largestBytes = 0, largestRevision }: OldFacts,
   limits: Limits,
 ): readonly Hazard[] {
   const hazards: Hazard[] = [];
@@ -34,9 +35,12 @@ export function hazardsOf(
   }
   const limit = requestBytesMaxOf(limits);
   if (largestBytes > limit) {
+    // The status and the timeline must not show the names of keys.
+    const key =
+      largestRevision === undefined ? '' : ` (the key that was written at revision ${largestRevision})`;
     hazards.push({
       name: 'large-values',
-      message: `the largest value has ${formatBytes(largestBytes)}, but the new cluster refuses requests above ${formatBytes(limit)}. Put the old cluster’s --max-request-bytes into --etcd-flags`,
+      message: `the largest value has ${formatBytes(largestBytes)}${key}, but the new cluster refuses requests above ${formatBytes(limit)}. Put the old cluster’s --max-request-bytes into --etcd-flags`,
     });
   }
   if (sizeBytes > limits.quotaBytes * FULL_SHARE) {
@@ -66,6 +70,12 @@ export function hazardsOfUsers(users: readonly (string | null)[]): readonly Haza
         ? 'clients without a password would lose their rights, because a proxy shows the new cluster no certificate. Use TLS, and give the proxy a token'
         : `clients without a password will act as the user ${user}, who is missing or has fewer rights than the name in --move-from-certificate-file. Create that user with those roles in the old cluster`,
   }));
+}
+
+/** Whether the hazards name this user, or have no room for another name. */
+export function coversUser(hazards: readonly Hazard[], user: string | null): boolean {
+  const named = hazards.filter(({ name }) => name === 'proxy-users').map(({ message }) => message);
+  return named.length >= NAMED_MAX || hazardsOfUsers([user]).every(({ message }) => named.includes(message));
 }
 
 export function objectionToHazards(hazards: readonly Hazard[], accepted: readonly string[]): Objection {

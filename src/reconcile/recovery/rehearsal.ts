@@ -1,17 +1,18 @@
 import { assert } from '../../base/assert.ts';
 import { countOf } from '../../base/quantities.ts';
 import { clientUrlOf, peerUrlOf } from '../../protocol/launch.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { OldSurvey, Rehearsal } from '../../protocol/record/move.ts';
+import { setupDigestOf } from '../../protocol/record/move-setup.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import { type DataFile, TRIAL_SERVES } from '../../protocol/recovery/jobs.ts';
+import { ETCD_TIMEOUT_MS } from '../../protocol/serving.ts';
 import { type DraftSeat, type Facts, nameOf, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { type StepOutcome, stalled } from '../recovery-kinds.ts';
 import { liveStatus } from './fates.ts';
 import { runJob } from './jobs.ts';
 import { jobIdOf, tookMsOf } from './lifecycle.ts';
-import { hazardsOf, hazardsOfUsers, requestBytesMaxOf } from './move-hazards.ts';
+import { coversUser, hazardsOf, hazardsOfUsers, requestBytesMaxOf } from './move-hazards.ts';
 import { remarksOn } from './old-votes.ts';
 import type { MovingProxy } from './requests.ts';
 import { cancelled, recovering } from './situation.ts';
@@ -20,8 +21,6 @@ import { cancelled, recovering } from './situation.ts';
 
 /** What a cut-over takes beyond its rehearsal: the hold, the quiet and the fence. */
 const FIXED_MS = 2_100;
-/** How long a proxy lets a call go on that waits on purpose. */
-const WAITING_CALL_MS = 7_000;
 /** Stands in for the time of a trial that supervisors cannot run. */
 const START_BYTES_PER_MS = 100_000;
 const PROXIES_MS_MAX = 20_000;
@@ -87,6 +86,12 @@ function unreadOf(proxies: readonly MovingProxy[], id: string): readonly MovingP
   return proxies.filter(({ details }) => details !== undefined && details.read?.id !== id);
 }
 
+function weakerUsersOf(proxies: readonly MovingProxy[], id: string): readonly (string | null)[] {
+  return proxies.flatMap(({ details }) =>
+    details?.read?.id === id && !details.read.keepsRights ? [details.read.user] : [],
+  );
+}
+
 interface Trial {
   readonly recovery: Recovery;
   readonly file: DataFile;
@@ -99,14 +104,10 @@ function resultOf(pass: Pass, trial: Trial): Rehearsal {
   const { record, seen, spec } = pass;
   const { recovery, file, survey, older } = trial;
   const { sizeBytes, origin } = file;
-  const largestBytes = origin?.largestBytes;
   const surveyMs = recovery.times.find(({ step }) => step === 'compare')?.tookMs ?? 0;
   const trialMs = older.length > 0 ? sizeBytes / START_BYTES_PER_MS : -recovery.waitedMs;
   // In a cut-over the old members hash while the new ones build.
   const pauseMs = FIXED_MS + Math.max(survey.tookMs, tookMsOf(pass, recovery) - surveyMs + trialMs);
-  const reads = seen.recovery.proxies.flatMap(({ details }) =>
-    details?.read?.id === recovery.id ? details.read : [],
-  );
   return {
     id: recovery.id,
     atMs: seen.wallMs,
@@ -115,16 +116,16 @@ function resultOf(pass: Pass, trial: Trial): Rehearsal {
     leases: origin?.leases ?? [],
     hasElections: survey.hasElections,
     found: {
-      setup: setupOf(record),
+      setup: setupDigestOf(record),
       authRevision: file.authentication ? (origin?.authRevision ?? null) : null,
       hasRun: older.length === 0,
       isCompacted: origin?.compactRevision !== '0',
-      largestBytes,
+      largestBytes: origin?.largestBytes,
       requestBytesMax: requestBytesMaxOf(spec.etcd),
       quotaBytes: spec.etcd.quotaBytes,
       hazards: [
-        ...hazardsOf({ ...survey, sizeBytes, largestBytes }, spec.etcd),
-        ...hazardsOfUsers(reads.filter(({ keepsRights }) => !keepsRights).map(({ user }) => user)),
+        ...hazardsOf({ ...survey, ...origin, sizeBytes }, spec.etcd),
+        ...hazardsOfUsers(weakerUsersOf(seen.recovery.proxies, recovery.id)),
       ],
       warnings: [...remarksOn(survey)],
       untested: untestedOf(trial),
@@ -145,37 +146,23 @@ function untestedOf({ survey, older }: Trial): string[] {
   return untested;
 }
 
-/** A seat keeps its ports and its version. The order of an object's keys changes when the record is read again. */
-function setupOf({ seats, move }: ClusterRecord): string {
-  const parts = seats.map(({ id, host, pinned, resources, tls }) => [
-    id,
-    host,
-    pinned.etcd,
-    resources,
-    tls?.stage,
-    tls?.trusted,
-  ]);
-  const sorted = (_key: string, value: unknown): unknown =>
-    value?.constructor === Object
-      ? Object.entries(value)
-          .filter(([, one]) => one !== undefined)
-          .toSorted()
-      : value;
-  return JSON.stringify([parts, move?.from], sorted);
-}
-
 /** Says why a rehearsal no longer allows a fence. */
 export function objectionToRehearsal(
   { record, seen }: Pick<Facts, 'record' | 'seen'>,
   { id, found }: Rehearsal,
 ): Objection {
   if (found === undefined) return 'the rehearsal of an earlier release has not run the new cluster';
-  if (found.setup !== setupOf(record)) return 'the members or the options have changed since the rehearsal';
+  if (found.setup !== setupDigestOf(record))
+    return 'the members or the options have changed since the rehearsal';
   const [unread] = found.hasRun ? unreadOf(seen.recovery.proxies, id) : [];
-  return unread === undefined ? null : `the proxy on ${unread.address} has not taken part in the rehearsal`;
+  if (unread !== undefined) return `the proxy on ${unread.address} has not taken part in the rehearsal`;
+  // A proxy that was silent when the rehearsal ended reports its read only afterwards.
+  return weakerUsersOf(seen.recovery.proxies, id).every((user) => coversUser(found.hazards, user))
+    ? null
+    : 'a proxy has reported since the rehearsal that its clients would lose rights';
 }
 
 /** The waiting calls are those of this moment, because they come and go. */
 export function expectedPauseMs({ pauseMs }: Rehearsal, proxies: readonly MovingProxy[]): number {
-  return pauseMs + (proxies.some(({ details }) => (details?.waitingCalls ?? 0) > 0) ? WAITING_CALL_MS : 0);
+  return pauseMs + (proxies.some(({ details }) => (details?.waitingCalls ?? 0) > 0) ? ETCD_TIMEOUT_MS : 0);
 }

@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import {
+  coversUser,
   hazardsOf,
+  hazardsOfUsers,
   type OldFacts,
   objectionToHazards,
 } from '../../../src/reconcile/recovery/move-hazards.ts';
@@ -29,4 +31,15 @@ test('accepting one hazard accepts no other (rule H3)', () => {
   const hazards = hazardsOf({ ...SOUND, v2: 'some', isDirect: false }, LIMITS);
   expect(objectionToHazards(hazards, ['v2-keys'])).toMatch(/^no address.*--accept indirect-addresses$/);
   expect(objectionToHazards(hazards, ['v2-keys', 'indirect-addresses'])).toBeNull();
+});
+
+test('a large value is identified by its revision', () => {
+  const [hazard] = hazardsOf({ ...SOUND, largestBytes: 2 * MIB, largestRevision: '42' }, LIMITS);
+  expect(hazard?.message).toContain('written at revision 42');
+});
+
+test('the hazards cover the users that they were made for, however many, and no other', () => {
+  const users = [null, ...'abcdefghijk'];
+  expect(users.filter((user) => !coversUser(hazardsOfUsers(users), user))).toEqual([]);
+  expect(coversUser(hazardsOfUsers(['a']), 'b')).toBe(false);
 });
