@@ -12,7 +12,7 @@ import { PROGRAM } from '../built-program.ts';
 import { apiOf } from '../framework/api/api-fixture.ts';
 import { OUTLOOK, RECOVERY_REPORT, viewWith } from '../framework/sample-recovery.ts';
 import { sampleArchive } from '../framework/sample-view.ts';
-import type { CliResult } from './run-cli.ts';
+import { type CliResult, runCli } from './run-cli.ts';
 
 /** Runs a command against the real API. Any approval immediately results in `report`. Stdin is left open. */
 async function run(
@@ -214,4 +214,41 @@ test('status does not show the member of a lost host as running', () => {
   } as const;
   const members = view.members.map((member) => ({ ...member, ...lost }));
   expect(renderStatus({ ...view, members }, plain)).toMatch(/gone_by_operator +no response/);
+});
+
+test('move-in cut-over --json prints the findings if a hazard refuses it', async () => {
+  const hazards = [{ name: 'v2-keys', message: 'the old cluster has keys of the v2 API' }];
+  const found = {
+    setup: '',
+    authRevision: null,
+    hasRun: true,
+    isCompacted: false,
+    requestBytesMax: 1,
+    quotaBytes: 1,
+    hazards,
+    warnings: [],
+    untested: [],
+  };
+  const rehearsal = { id: 'r', atMs: 1, pauseMs: 1, sizeBytes: 1, leases: [], hasElections: false, found };
+  const move = { state: 'waiting', from: [], old: null, proxies: [], rehearsal };
+  const view = { ...viewWith({}), move };
+  const submit = () => Promise.resolve({ outcome: 'done', message: 'begun', recovery: 'r' } as const);
+  let passes = 0;
+  const server = await startApiServer(
+    () => {
+      passes += 1;
+      return apiOf({ ...view, counters: { ...view.counters, passes } }, { submit });
+    },
+    { listen: '127.0.0.1', port: 0 },
+  );
+  onTestFinished(() => server.close());
+  const result = await runCli([
+    'move-in',
+    'cut-over',
+    '--yes',
+    '--json',
+    `--scheduler=127.0.0.1:${server.port}`,
+  ]);
+  expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('--accept v2-keys') });
+  expect(JSON.parse(result.stdout)).toEqual(move);
 });

@@ -143,6 +143,8 @@ async function cutOver(flags: CutOverFlags): Promise<void> {
   const { maxPause: maxPauseMs = usualMs, allowDirectWrites, accept } = flags;
   const stream = previewStream(flags);
   stream.write(textOf(labelledLines(previewLines(view, accept), paintFor(stream, process.env))));
+  // With --json, the findings of a refusal are the result, as in `rehearse`.
+  if (openHazardsOf(view, flags).length > 0) printResult(flags, view.move, () => '');
   assertAccepted(view, flags);
   printConsequences(flags, [
     'The old cluster gets an alarm, and refuses writes for good. A client that does not use one of these proxies is cut off. There is no way back but a snapshot.',

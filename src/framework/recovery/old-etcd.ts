@@ -1,8 +1,7 @@
 import { ContentReader } from '../../backup/store/content-reader.ts';
-import { describeError } from '../../base/errors.ts';
 import { alarmsIn } from '../../protocol/record/move.ts';
 import type { OldAnswer, OldEtcdRequest, OldState, OldTarget } from '../../reconcile/recovery/requests.ts';
-import { type OldEtcdPorts, type Reached, reachOld } from './old-members.ts';
+import { describeOldError, type OldEtcdPorts, type Reached, reachOld } from './old-members.ts';
 import { surveyOld } from './old-survey.ts';
 import type { Work } from './requested-work.ts';
 
@@ -34,7 +33,7 @@ export function askingOld(ports: OldEtcdPorts, target: OldTarget, request: OldEt
         const state = { clusterId, version, revision, alarms: alarmsIn(errors), first: since, ...read };
         if (!signal.aborted) publish({ ...request, ...heard, atMs, state });
       } catch (error) {
-        const problem = `the old cluster cannot be used: ${describeError(error)}`;
+        const problem = `the old cluster cannot be used: ${describeOldError(error)}`;
         if (!signal.aborted)
           publish({ ...request, ...heard, atMs: clock.monotonicMs(), state: null, problem });
       }

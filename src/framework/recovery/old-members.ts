@@ -1,5 +1,5 @@
 import { withDeadline } from '../../base/deadline.ts';
-import { describeError } from '../../base/errors.ts';
+import { describeError, hasCode } from '../../base/errors.ts';
 import { isLoopback, withoutBrackets } from '../../base/http-address.ts';
 import type { Clock } from '../../base/ports.ts';
 import { runningClock } from '../../base/running-clock.ts';
@@ -25,6 +25,13 @@ export interface Reached {
 /** An election of the old cluster takes less than this. */
 export const QUORUM_MS_MAX = 3_000;
 
+export function describeOldError(error: unknown): string {
+  const hint = hasCode(error, 'needs-user', 'denied')
+    ? ' (give root’s password with --etcd-password-file)'
+    : '';
+  return describeError(error) + hint;
+}
+
 /**
  * Returns the first member of the pinned cluster that has a quorum. One that differs from the majority comes last: its
  * data is wrong, but it can still lift an alarm.
@@ -40,7 +47,7 @@ export async function reachOld(
   const urls = new Set([...from, ...(differing.length > 0 ? (survey?.agreeing ?? []) : [])]);
   const tries = [...urls].map((url) =>
     reachMember(ports, url, clusterId, signal, heard).catch((error: unknown) =>
-      Promise.reject(`${url}: ${describeError(error)}`),
+      Promise.reject(`${url}: ${describeOldError(error)}`),
     ),
   );
   const sound = tries.map(async (one) =>
