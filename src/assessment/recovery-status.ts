@@ -2,6 +2,7 @@ import { formatAge, formatDuration } from '../base/duration.ts';
 import { countOf, formatBytes } from '../base/quantities.ts';
 import type { RunningRecovery } from '../protocol/api/recoveries.ts';
 import type { PublishedView } from '../protocol/api/view.ts';
+import { hasRemark, MOVE_REMARKS } from '../protocol/record/move-remarks.ts';
 import type { RecoveryReport, WriteLoss } from '../protocol/record/recovery.ts';
 import { REVISION_BUMP } from '../protocol/recovery/jobs.ts';
 import type { RecoveryChoice } from '../protocol/recovery/outlook.ts';
@@ -44,11 +45,30 @@ export function totalMsOf({ times }: RecoveryReport): number {
  * The result of a recovery in a few words.
  * @param loss `null` if the recovery was cancelled
  * @param isLossFound see {@link isLossCertain}
+ * @param hasCaveat see {@link caveatOf}
  */
-export function verdictOf(loss: WriteLoss | null, isLossFound = false): Highlight {
+export function verdictOf(loss: WriteLoss | null, isLossFound = false, hasCaveat = false): Highlight {
   if (loss === null) return highlight('cancelled', 'warning');
   if (loss.kind === 'possible') return highlight(isLossFound ? 'writes lost' : 'loss possible', 'bad');
+  if (hasCaveat) return highlight('moved', 'warning');
   return highlight(loss.kind === 'complete' ? 'complete' : 'restored', 'good');
+}
+
+export function verdictOfReport(report: RecoveryReport): Highlight {
+  return verdictOf(report.result?.loss ?? null, isLossCertain(report), caveatOf(report) !== null);
+}
+
+/** Describes a move that has the old cluster's last revision, but cannot vouch for all of its data. Otherwise `null`. */
+export function caveatOf(report: RecoveryReport): string | null {
+  const { kind, result } = report;
+  if (kind !== 'move-in' || result?.loss.kind !== 'complete') return null;
+  const caveats = [
+    ...(result.file.provenRevision === null ? ['it was not compared with a majority of the old voters'] : []),
+    ...(hasRemark(report, 'v2Left') ? [MOVE_REMARKS.v2Left] : []),
+    ...(hasRemark(report, 'v2Unread') ? [MOVE_REMARKS.v2Unread] : []),
+  ];
+  if (caveats.length === 0) return null;
+  return `the data of the v3 API is here up to revision ${result.file.revision}, but ${caveats.join(', and ')}`;
 }
 
 /** Gives the proven bound first, and the estimate with its assumption after it (invariant E1). */
@@ -95,6 +115,8 @@ type LateDisk = RecoveryReport['lateDisks'][number];
 export function describeOutcome(report: RecoveryReport): string {
   const { result, reason } = report;
   if (result === null) return reason;
+  const caveat = caveatOf(report);
+  if (caveat !== null) return caveat;
   const disk = diskWithLostChanges(report);
   const overlap = describeOverlap(report);
   const revisions = lostRevisionsOf(report);
@@ -132,15 +154,17 @@ export function describeJob({ state, progress, problem }: RunningRecovery['jobs'
   return `${step}${doneBytes === 0 && total === '' ? '' : `, ${formatBytes(doneBytes)}${total}`}${retry}`;
 }
 
-export function lastRecoveryLines({ recovery, atMs }: PublishedView): readonly StatusLine[] {
+export function lastRecoveryLines({ recovery, move, atMs }: PublishedView): readonly StatusLine[] {
   const { last, whyNeverAutomatic: why } = recovery;
   const notice =
     why === undefined
       ? []
       : [statusLine('notice', `a majority of dead hosts is never recovered automatically: ${why}`)];
   if (last === null) return notice;
+  // A rehearsal that passes leaves no report, so the report of a failed one would stay the latest.
+  if (last.kind === 'move-rehearsal' && (move?.rehearsal != null || recovery.running !== null)) return notice;
   const when = ` (${formatAge(atMs - last.decidedAtMs)} ago); see etcd-mesos recovery show`;
-  return [statusLine('recovery', verdictOf(last.loss, last.isLossFound), when), ...notice];
+  return [statusLine('recovery', verdictOf(last.loss, last.isLossFound, last.hasCaveat), when), ...notice];
 }
 
 export function runningRecoveryLines({ recovery: { running, last } }: PublishedView): readonly StatusLine[] {

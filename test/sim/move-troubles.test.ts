@@ -1,8 +1,12 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { assess } from '../../src/assessment/assess.ts';
 import { describeOutcome } from '../../src/assessment/recovery-status.ts';
+import { renderReport } from '../../src/cli/recovery/report-table.ts';
 import { renderStatus } from '../../src/cli/status/status-table.ts';
+import { EtcdError } from '../../src/etcd/port.ts';
 import { healthOf } from '../../src/framework/api/api-health.ts';
+import type { OldMember } from '../../src/framework/recovery/recovery-ports.ts';
+import type { CutOverRequest } from '../../src/protocol/api/move.ts';
 import { clusterOriginOf } from '../../src/protocol/record/origin.ts';
 import { serializeRecord } from '../../src/protocol/record/stored-record.ts';
 import { REVISION_BUMP } from '../../src/protocol/recovery/jobs.ts';
@@ -19,14 +23,17 @@ import { createWorld } from './world.ts';
 const BY = { kind: 'move-in', by: 'alice' } as const;
 const OTHER_URL = 'http://10.0.9.1:2379';
 
-function sceneOf({ size = 3, isMoving = true } = {}) {
+/** Replaces some answers of an old member. */
+type Answers = (member: OldMember, url: string) => Partial<OldMember>;
+
+function sceneOf({ size = 3, isMoving = true } = {}, answers: Answers = () => ({})) {
   const recovery = { ...RECOVERY_SPEC, maxLossMs: 600_000 };
   const world = createWorld({
     ...{ seed: 1, size, hosts: 6, latencyMs: 1, debug: false },
     spec: { recovery, ...(isMoving && { moveFrom: OLD_URLS }) },
     oldMember: async (url) => {
       const member = old.member(url);
-      if (url !== OTHER_URL) return member;
+      if (url !== OTHER_URL) return { ...member, ...answers(member, url) };
       return {
         ...member,
         status: async (signal) => ({ ...(await member.status(signal)), clusterId: 'bad' }),
@@ -51,13 +58,25 @@ function sceneOf({ size = 3, isMoving = true } = {}) {
   return {
     ...{ world, old, view, record, until, awaitCode, awaitHealth },
     status: (): string => renderStatus(view(), (text) => text).replaceAll(/\s+/g, ' '),
+    report: (): string =>
+      renderReport(record().recoveries.at(-1) ?? expect.unreachable('no report'), (text) => text).replaceAll(
+        /\s+/g,
+        ' ',
+      ),
     /** Returns as soon as the command is sent. */
-    cutOver: async (): Promise<void> => {
+    cutOver: async (accept?: CutOverRequest['accept']): Promise<void> => {
       await world.run(20_000);
       world.send({ ...BY, verb: 'rehearse' });
       await until('the rehearsal', () => record().move?.rehearsal != null);
       await world.run(5_000);
-      world.send({ ...BY, verb: 'cut-over', proxies: [], maxPauseMs: 60_000, allowDirectWrites: false });
+      world.send({
+        ...BY,
+        verb: 'cut-over',
+        proxies: [],
+        maxPauseMs: 60_000,
+        allowDirectWrites: false,
+        accept,
+      });
     },
     lift: (): void => {
       for (const { memberId } of alarmsOf(old.store)) old.setAlarm(memberId, 'CORRUPT', false);
@@ -175,7 +194,7 @@ test.for([
 ])(
   'move-in continue names the lost revisions, and never uses them again: %j',
   async ({ size, deadHosts }) => {
-    const { world, old, record, until, awaitCode, awaitHealth, cutOver, lift } = sceneOf({ size });
+    const { world, old, record, until, awaitCode, awaitHealth, cutOver, lift, report } = sceneOf({ size });
     await cutOver();
     world.planCrash({ kind: 'order start-draft', nth: 1, when: 'before', downMs: 10_000 });
     await until('the crash', () => !world.schedulerRuns);
@@ -195,6 +214,7 @@ test.for([
       `revisions ${old.store.revision - 1} to ${old.store.revision} are lost`,
     );
     expect(record().recoveries.map(describeOutcome)).toEqual([lost, lost]);
+    expect(report()).toContain('cut-over epoch 1, ID');
     for (const { data } of world.etcd.running) expect(data.store.values.has('first')).toBe(true);
   },
 );
@@ -227,4 +247,84 @@ describe('without a quorum after the commit', () => {
     world.startWith({ etcd: simEtcdOptions({ snapshotCount: 5_000 }) });
     await awaitHealth();
   });
+});
+
+describe('a rehearsal', () => {
+  test('is outdated by a proxy that reports fewer rights only after its end', async () => {
+    const { world, view, record, until } = sceneOf();
+    await world.run(20_000);
+    world.send({ ...BY, verb: 'rehearse' });
+    await until('the rehearsal', () => record().move?.rehearsal != null);
+    const outdatedIf = async (keepsRights: boolean): Promise<string | undefined> => {
+      const read = { id: record().move?.rehearsal?.id ?? '', user: 'web', keepsRights };
+      const details = { waitingCalls: 0, streams: 0, read };
+      world
+        .scheduler()
+        ?.noteMovingProxy({ id: 'late', address: 'a', connections: 1, held: null, obstacle: null, details });
+      await world.run(2_000);
+      return view().move?.rehearsal?.outdated;
+    };
+    expect(await outdatedIf(true)).toBeUndefined();
+    expect(await outdatedIf(false)).toContain('would lose rights');
+    expect(view().move?.rehearsal?.found?.setup).toMatch(/^[0-9a-f]{64}$/);
+  });
+
+  test('that was cancelled leaves the status when another one has passed', async () => {
+    const { world, record, until, status } = sceneOf();
+    await world.run(20_000);
+    world.send({ ...BY, verb: 'rehearse' });
+    world.send({ ...BY, verb: 'abort' });
+    await world.run(10_000);
+    expect(status()).toContain('recovery cancelled');
+    world.send({ ...BY, verb: 'rehearse' });
+    await until('the rehearsal', () => record().move?.rehearsal != null);
+    await world.run(5_000);
+    expect(status()).not.toContain('recovery cancelled');
+  });
+
+  test.for(['status', 'hashKv'])('names --etcd-password-file if the old %s needs a user', async (call) => {
+    const refuse = (): Promise<never> => Promise.reject(new EtcdError('needs-user', 'user name is empty'));
+    const { world, record } = sceneOf({}, () => ({ [call]: refuse }));
+    await world.run(20_000);
+    const texts: string[] = [];
+    world.send({ ...BY, verb: 'rehearse' }, ({ message }) => texts.push(message));
+    await world.run(20_000);
+    expect(record().recoveries[0]?.reason ?? texts[0]).toContain('--etcd-password-file');
+  });
+});
+
+test.for<[string, Answers, string, string]>([
+  ['a sound cluster', () => ({}), 'complete', 'no acknowledged write is lost'],
+  [
+    'keys of the v2 API',
+    () => ({ v2Keys: async () => 'some' }),
+    'moved',
+    'but the keys of the v2 API were left behind',
+  ],
+  [
+    'an unreadable v2 API',
+    () => ({ v2Keys: () => Promise.reject(new Error('reset')) }),
+    'moved',
+    'but the v2 API could not be read',
+  ],
+  [
+    'one of three voters',
+    (_, url) => (url === OLD_URLS[0] ? {} : { status: () => Promise.reject(new Error('refused')) }),
+    'moved',
+    'but it was not compared with a majority',
+  ],
+  [
+    'a single voter',
+    (member) => ({ members: async (signal) => (await member.members(signal)).slice(0, 1) }),
+    'complete',
+    'would not show damage on that member',
+  ],
+])('the report of a move with %s claims only what is known', async ([, answers, verdict, text]) => {
+  const { awaitHealth, cutOver, record, report, status } = sceneOf({ size: 1 }, answers);
+  await cutOver(['v2-keys']);
+  await awaitHealth();
+  expect(report()).toContain(`result ${verdict}:`);
+  expect(report()).toContain(text);
+  expect(status()).toContain(`recovery ${verdict}`);
+  expect(record().recoveries[0]?.result?.loss).toEqual({ kind: 'complete' });
 });

@@ -1,18 +1,18 @@
 import { timeOf } from '../../assessment/archive-status.ts';
-import { type Highlight, highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
+import { highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
 import {
   describeKind,
   describeOutcome,
   describeRequester,
   describeStep,
-  isLossCertain,
   totalMsOf,
-  verdictOf,
+  verdictOfReport,
 } from '../../assessment/recovery-status.ts';
 import { formatAge } from '../../base/duration.ts';
 import { printable } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { OldVolume, RecoveriesAnswer } from '../../protocol/api/recoveries.ts';
+import { hasRemark } from '../../protocol/record/move-remarks.ts';
 import type { MemberEvidence, OldDisk, RecoveryReport } from '../../protocol/record/recovery.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import type { Paint } from '../common/colours.ts';
@@ -104,10 +104,6 @@ export function renderReport(report: RecoveryReport, paint: Paint): string {
   ]);
 }
 
-function verdictOfReport(report: RecoveryReport): Highlight {
-  return verdictOf(report.result?.loss ?? null, isLossCertain(report));
-}
-
 const durationText = (ms: number): string => (ms < 60_000 ? `${(ms / 1000).toFixed(2)}s` : formatAge(ms));
 
 /** Tells the operator which period to check in the clients' logs. */
@@ -118,26 +114,29 @@ function riskLines({ result }: RecoveryReport): readonly StatusLine[] {
   return [statusLine('at risk', `writes from ${from} to ${until}`)];
 }
 
-function epochLines({ oldEpoch, reason, result }: RecoveryReport): readonly StatusLine[] {
+function epochLines(report: RecoveryReport): readonly StatusLine[] {
+  const { oldEpoch, reason, result } = report;
   if (result === null) return [];
   const { epoch, clusterId, founders, knownRevision, file } = result;
+  // After `move-in continue`, the old cluster is the one at --move-from, and not the previous epoch.
+  const previous = hasRemark(report, 'continued') ? 'cut-over' : 'old cluster';
   const old =
     oldEpoch === null
       ? []
       : [
-          statusLine('old cluster', `epoch ${oldEpoch.number}, ID ${oldEpoch.clusterId}`),
+          statusLine(previous, `epoch ${oldEpoch.number}, ID ${oldEpoch.clusterId}`),
           statusLine('known', `the old cluster reached at least revision ${knownRevision}`),
         ];
   return [
     statusLine('source', reason),
     ...old,
-    ...fileLines(file),
+    ...fileLines(report, file),
     statusLine('new cluster', `epoch ${epoch}, ID ${clusterId}, started with ${founders.join(', ')}`),
   ];
 }
 
-function fileLines(file: DataFile): readonly StatusLine[] {
-  const { revision, headRevision, diskRevision, archiveRevision, forkRevision, provenRevision } = file;
+function fileLines(report: RecoveryReport, file: DataFile): readonly StatusLine[] {
+  const { revision, headRevision, diskRevision, archiveRevision, forkRevision } = file;
   const origins = [
     ...(diskRevision === null ? [] : [`disk up to ${diskRevision}`]),
     ...(archiveRevision === null ? [] : [`archive up to ${archiveRevision}`]),
@@ -149,11 +148,23 @@ function fileLines(file: DataFile): readonly StatusLine[] {
     statusLine('recovered', `revision ${revision} (${origins.join(', ')})`),
     ...(headRevision === revision ? [] : [statusLine('raised', raised)]),
     ...(forkRevision === null ? [] : [statusLine('fork', fork)]),
-    provenRevision === null
-      ? statusLine('hash', highlight('unproven', 'warning'), ': no hash from the old cluster was comparable')
-      : statusLine('hash', highlight('matches', 'good'), ` the old cluster’s at revision ${provenRevision}`),
+    hashLine(report, file),
     ...file.notes.map((note) => statusLine('note', note)),
   ];
+}
+
+function hashLine(report: RecoveryReport, { provenRevision }: DataFile): StatusLine {
+  if (provenRevision === null) {
+    const why =
+      report.kind === 'move-in'
+        ? 'no majority of the old voters has confirmed it'
+        : 'no hash from the old cluster was comparable';
+    return statusLine('hash', highlight('unproven', 'warning'), `: ${why}`);
+  }
+  const what = hasRemark(report, 'onlyVoter')
+    ? `the only old voter’s at revision ${provenRevision}. That checks the copy, but would not show damage on that member`
+    : `the old cluster’s at revision ${provenRevision}`;
+  return statusLine('hash', highlight('matches', 'good'), ` ${what}`);
 }
 
 function evidenceLines({ slot, hostname, evidence, log }: MemberEvidence): readonly StatusLine[] {

@@ -4,9 +4,8 @@ import {
   describeOutcome,
   describeRequester,
   describeStep,
-  isLossCertain,
   totalMsOf,
-  verdictOf,
+  verdictOfReport,
 } from '../../assessment/recovery-status.ts';
 import { formatAge } from '../../base/duration.ts';
 import { countOf } from '../../base/quantities.ts';
@@ -41,7 +40,7 @@ export function runningSteps({ plans }: PublishedView): Html {
 
 function reportHtml(report: RecoveryReport, isOpen: boolean): Html {
   const { id, kind, by, decidedAtMs, result, times } = report;
-  const verdict = verdictOf(result?.loss ?? null, isLossCertain(report));
+  const verdict = verdictOfReport(report);
   const totalMs = totalMsOf(report);
   let doneMs = 0;
   const rows = times.map(({ step, tookMs }) => {

@@ -1,5 +1,6 @@
 import type { Finding } from '../../assessment/problems.ts';
 import {
+  caveatOf,
   describeOutcome,
   diskWithLostChanges,
   isLossCertain,
@@ -78,6 +79,7 @@ function summaryOf(report: RecoveryReport): PublishedRecovery['last'] {
     loss: result?.loss ?? null,
     ...(result?.estimateMs === undefined ? {} : { estimateMs: result.estimateMs }),
     ...(isLossCertain(report) ? { isLossFound: true } : {}),
+    ...(caveatOf(report) === null ? {} : { hasCaveat: true }),
   };
 }
 

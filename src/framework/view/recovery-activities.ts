@@ -1,9 +1,10 @@
 import {
+  caveatOf,
   describeKind,
   describeLoss,
   describeRequester,
   describeStep,
-  verdictOf,
+  verdictOfReport,
 } from '../../assessment/recovery-status.ts';
 import type { Activity } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
@@ -61,13 +62,14 @@ function stepChanges(before: ClusterRecord, { recovery, seats }: ClusterRecord):
   return parts;
 }
 
-function stateChange({ kind, state, reason, result }: RecoveryReport): Activity {
+function stateChange(report: RecoveryReport): Activity {
+  const { kind, state, reason, result } = report;
   const name = describeKind(kind);
   if (result === null) return activity(null, `the ${name} was cancelled`, reason, 'notice');
   const { epoch, founders } = result;
   if (state === 'starting')
     return activity(null, `starting epoch ${epoch} with ${founders.join(', ')}`, reason);
   const text = state === 'serving' ? `epoch ${epoch} is serving clients` : `the ${name} has finished`;
-  const level = state === 'serving' ? verdictOf(result.loss).tone : undefined;
-  return activity(null, text, describeLoss(result), level);
+  const level = state === 'serving' ? verdictOfReport(report).tone : undefined;
+  return activity(null, text, caveatOf(report) ?? describeLoss(result), level);
 }

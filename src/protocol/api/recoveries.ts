@@ -70,6 +70,8 @@ export const recoveryViewSchema = z.object({
       estimateMs: estimateSchema,
       /** Set if an old disk has shown changes that the recovery lost. */
       isLossFound: z.literal(true).optional(),
+      /** Set if a move has left keys of the v2 API behind, or was not compared with a majority. */
+      hasCaveat: z.literal(true).optional(),
     })
     .nullable(),
   /** Why the scheduler's options never recover from a majority of dead hosts without an operator. Absent if they can. */

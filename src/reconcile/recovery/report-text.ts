@@ -1,4 +1,5 @@
 import { seatsOf } from '../../protocol/record/cluster-record.ts';
+import { MOVE_REMARKS } from '../../protocol/record/move-remarks.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { describeSeatless, seatlessVotersOf } from '../cluster/voters.ts';
@@ -18,8 +19,7 @@ export function describeChoice(pass: Pass, recovery: Recovery): string {
   if (recovery.choice !== 'disks') skipped.push(...(recovery.read?.notes ?? []));
   if (isSourceCorrupt(pass, recovery)) skipped.push('The data on that disk was known to be corrupt');
   if (recovery.choice !== 'disks' && mayLoseOlderUsers(pass, recovery)) skipped.push(USERS);
-  if (mustRaiseRevision(pass))
-    skipped.push('It has the data of the cut-over, without what the old cluster has taken since');
+  if (mustRaiseRevision(pass)) skipped.push(MOVE_REMARKS.continued);
   const seatless = describeSeatless(seatlessVotersOf(pass));
   if (seatless !== '')
     skipped.push(
@@ -56,7 +56,9 @@ function describeMove({ record }: Pass): string {
   return [
     `the old cluster ${clusterId} was fenced by the alarm ${cutOver?.alarm}, and had the same revision, hash and users`,
     ...(survey === undefined ? [] : remarksOn(survey)),
-    ...(survey?.v2 === 'some' ? ['the keys of the v2 API were left behind'] : []),
+    ...(survey?.voters === 1 ? [MOVE_REMARKS.onlyVoter] : []),
+    ...(survey?.v2 === 'some' ? [MOVE_REMARKS.v2Left] : []),
+    ...(survey?.v2 === 'unreadable' ? [MOVE_REMARKS.v2Unread] : []),
     ...(accepted.length > 0 ? [`the operator has accepted ${accepted.join(', ')}`] : []),
   ].join('; ');
 }
