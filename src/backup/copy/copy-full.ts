@@ -32,16 +32,21 @@ export async function copyFull(
       yield part;
     }
   };
+  let put: Pick<FullDocument, 'compressed'> | null = null;
   try {
     // An object is stored whole or not at all, so what an interrupted copier has left can be used.
-    if ((await to.store.head(key, signal)) === null) await unlessExists(putData(to, key, data(), signal));
+    if ((await to.store.head(key, signal)) === null)
+      put = await unlessExists(putData(to, key, data(), signal));
   } catch (error) {
     if (isDamage(error) || (error instanceof ArchiveError && error.code === 'missing')) return error.message;
     throw error;
   }
   const { compressed: _, ...kept } = original;
   try {
-    const stored = to.format === 1 ? {} : { compressed: await digestOf(to.store.read(key, { signal })) };
+    const stored =
+      to.format === 1
+        ? {}
+        : { compressed: put?.compressed ?? (await digestOf(to.store.read(key, { signal }))) };
     const document: FullDocument = { ...kept, ...stored, version: to.format, lineage: lineageOf(to, epoch) };
     await verifyFull(to, { name, document }, signal);
     if (isThinned) await markThinned(to, original.epoch, name, signal);
@@ -58,11 +63,12 @@ export async function copyFull(
   }
 }
 
-async function unlessExists(put: Promise<unknown>): Promise<void> {
+async function unlessExists<T>(put: Promise<T>): Promise<T | null> {
   try {
-    await put;
+    return await put;
   } catch (error) {
     if (!(error instanceof ArchiveStoreError && error.code === 'exists')) throw error;
+    return null;
   }
 }
 

@@ -27,7 +27,8 @@ export async function buildDataFile(
     const data = await load(source, ports, (note) => notes.add(note));
     const { revision, isAuthEnabled } = data.copy.backend;
     const raiseTo = raiseAbove === null ? null : laterOf(revision, BigInt(raiseAbove)) + REVISION_BUMP;
-    const { sha256, sizeBytes } = await data.copy.seal(raiseTo, ports.readBack);
+    await data.copy.detach(raiseTo);
+    const { sha256, sizeBytes } = await data.copy.seal(ports.readBack);
     if (sizeBytes >= LONG_SCAN_BYTES && data.archiveRevision !== null && data.provenRevision !== revision)
       notes.add(
         'A large database is hashed less often, because a hash stops a member. No hash covers the last revisions.',

@@ -32,7 +32,8 @@ export async function examineDisk(
         if (keys.size < KEYS_MAX) keys.add(keyText(key));
       }
     }
-    await copy.seal(null);
+    await copy.detach(null);
+    await copy.seal();
     return { revision: String(copy.backend.revision), changes, keys: [...keys] };
   });
 }

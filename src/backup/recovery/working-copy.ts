@@ -151,12 +151,9 @@ export class WorkingCopy {
     });
   }
 
-  /** Detaches the data, and turns the file into a snapshot. */
-  async seal(
-    raiseTo: bigint | null,
-    readBack?: ReadBackCheck,
-  ): Promise<Pick<DataFile, 'sha256' | 'sizeBytes'>> {
-    await this.detach(raiseTo);
+  /** Turns the file into a snapshot. */
+  async seal(readBack?: ReadBackCheck): Promise<Pick<DataFile, 'sha256' | 'sizeBytes'>> {
+    await this.check();
     const sha256 = await sealSnapshot(tracked(this.#file, 'computing the checksum', this.#job), readBack);
     return { sha256, sizeBytes: this.#file.sizeBytes };
   }

@@ -5,10 +5,12 @@ import { type Full, revisionOf } from '../log/full.ts';
 import { ArchivedHistory } from '../recovery/archived-history.ts';
 import { type BackupPorts, fromCandidate, loadBackup } from '../recovery/backup-source.ts';
 import { isDataError } from '../recovery/unusable-source.ts';
+import type { WorkingCopy } from '../recovery/working-copy.ts';
 import { forReading } from '../store/unreadable-parts.ts';
 import { findAncestry, withoutAncestors } from './ancestry.ts';
 import { RestoreError } from './restore-error.ts';
 import type { RestoredSnapshot, RestoreOptions } from './restore-options.ts';
+import type { RestoreReport } from './restore-report.ts';
 import { restoreWith, type Written } from './splice-restore.ts';
 import type { WorkFile } from './work-directory.ts';
 
@@ -20,10 +22,28 @@ const ignore = (): void => undefined;
 
 /** Like `restoreBySplice`, but edits a copy of the full backup in place, as a recovery does. */
 export async function restoreAsRecovery(options: RestoreOptions): Promise<RestoredSnapshot> {
-  return await restoreWith(writeAsRecovery, options);
+  const writeSealed = async (file: WorkFile, full: Full): Promise<Written> => {
+    const { copy, ...written } = await writeAsRecovery(file, full, options);
+    const { sizeBytes } = await copy.seal();
+    return { ...written, sizeBytes };
+  };
+  return await restoreWith(writeSealed, options);
 }
 
-async function writeAsRecovery(file: WorkFile, full: Full, options: RestoreOptions): Promise<Written> {
+/** Like {@link restoreAsRecovery}, but discards the result, which therefore needs no hash. A mismatch is only reported. */
+export async function testAsRecovery(
+  options: Omit<RestoreOptions, 'acceptsMismatch'>,
+): Promise<RestoreReport> {
+  const { file, report } = await restoreWith(writeAsRecovery, { ...options, acceptsMismatch: true });
+  await file.remove();
+  return report;
+}
+
+async function writeAsRecovery(
+  file: WorkFile,
+  full: Full,
+  options: RestoreOptions,
+): Promise<Written & { readonly copy: WorkingCopy }> {
   const { archive, plan, raiseBy, signal } = options;
   const history = new ArchivedHistory(archive, plan.ancestry, ignore, signal);
   const { copy, ...loaded } = await loadBackup(history, { full, to: plan.revision }, portsOf(file, options));
@@ -33,8 +53,9 @@ async function writeAsRecovery(file: WorkFile, full: Full, options: RestoreOptio
     throw history.damage ?? new RestoreError('unreachable', why);
   }
   const raiseTo = raiseBy === undefined ? null : revision + raiseBy;
-  const { sizeBytes } = await copy.seal(raiseTo);
-  return { ...loaded, notes: history.logNotes, revision, headRevision: raiseTo ?? revision, sizeBytes };
+  await copy.detach(raiseTo);
+  const { sizeBytes } = file;
+  return { ...loaded, copy, notes: history.logNotes, revision, headRevision: raiseTo ?? revision, sizeBytes };
 }
 
 /**

@@ -28,7 +28,7 @@ export interface Written extends SpliceResult {
   readonly base: Pick<EtcdBackend, 'revision' | 'compactRevision'>;
   readonly notes: LogNotes;
 }
-/** Fills an empty file with a snapshot of the plan's revision, made from `full` and the log. */
+/** Fills an empty file with the database at the plan's revision, made from `full` and the log. */
 type SnapshotWriter = (file: WorkFile, full: Full, options: RestoreOptions) => Promise<Written>;
 
 /** Builds a compact snapshot, by writing a full backup's records and the logged changes into a new database. */
@@ -160,7 +160,7 @@ async function compareHashes(
   await collectProofs(proofs, archive, ancestry, { from, to: full.revision, signal });
   await collectProofs(proofs, archive, ancestry, { from: revision, to: revision, signal });
   // The archived hashes refer to the original revision numbers, so ignore the `--raise-by` bump here.
-  const result = { ...(await openBackend(databaseIn(file))), revision, compactRevision };
+  const result = { ...(await openBackend(file)), revision, compactRevision };
   return await compareProofs(result, proofs.within(compactRevision + 1n, revision), {
     countMax: proofsMax,
     onProgress: (done, total) => onProgress?.({ step: 'comparing hashes', done, total, unit: 'hashes' }),

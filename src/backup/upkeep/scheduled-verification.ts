@@ -1,6 +1,6 @@
 import { describeError } from '../../base/errors.ts';
 import type { Archive } from '../log/archive.ts';
-import { restoreAsRecovery } from '../restore/recovery-restore.ts';
+import { testAsRecovery } from '../restore/recovery-restore.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
 import { planRestore } from '../restore/restore-plan.ts';
@@ -31,8 +31,7 @@ export async function verifyNewest(
   const archive = forReading(stored);
   try {
     const plan = await planRestore(archive, { kind: 'head' }, options);
-    const { file, report } = await restoreAsRecovery({ ...options, archive, plan, acceptsMismatch: true });
-    await file.remove();
+    const report = await testAsRecovery({ ...options, archive, plan });
     const { proofs, passedOver, revision } = report;
     return {
       revision,

@@ -11,7 +11,7 @@ import { readLog } from '../log/log-reader.ts';
 import { sizeOf } from '../log/log-segments.ts';
 import { readReports } from '../log/recovery-reports.ts';
 import { type Ancestry, findAncestry } from '../restore/ancestry.ts';
-import { restoreAsRecovery } from '../restore/recovery-restore.ts';
+import { testAsRecovery } from '../restore/recovery-restore.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import { planRestore, type RestorePlan } from '../restore/restore-plan.ts';
 import { disagreementText, type ProofReport } from '../restore/restore-proofs.ts';
@@ -250,17 +250,14 @@ class Verifier {
   async #restore(object: string, plan: RestorePlan): Promise<ProofReport | null> {
     const { work, onProgress, signal } = this.#options;
     if (work === undefined) return null;
-    const { file, report } = await restoreAsRecovery({
+    const { proofs } = await testAsRecovery({
       archive: this.#archive,
       plan,
       work,
-      acceptsMismatch: true,
       onProgress: (progress) =>
         onProgress?.({ ...progress, step: `test restore of revision ${plan.revision}: ${progress.step}` }),
       signal,
     });
-    await file.remove();
-    const { proofs } = report;
     this.addProblems(proofs.disagreeing.map((each) => ({ object, problem: disagreementText(each) })));
     return proofs;
   }
