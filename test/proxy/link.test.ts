@@ -10,19 +10,22 @@ import {
 import { connect, createServer as createHttp2Server, type ServerHttp2Stream } from 'node:http2';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
+import { createSecureContext, createServer as createTlsServer } from 'node:tls';
 import { expect, type TestContext, test } from 'vitest';
 import { ignore, Link } from '../../src/proxy/gateway/link.ts';
+import type { Target } from '../../src/proxy/gateway/member-socket.ts';
 import { OriginCheck } from '../../src/proxy/gateway/origin-check.ts';
 import { socketAddressOf } from '../../src/proxy/members/address.ts';
 import { listenForClients } from '../../src/runtime/proxy/client-listeners.ts';
 import { writeNow } from '../../src/runtime/proxy/write-now.ts';
 import { silentLogger } from '../silent-logger.ts';
-import { clock } from '../wait.ts';
+import { clock, until } from '../wait.ts';
+import { createFakeAuthority } from './fake-authority.ts';
 import { serve } from './fake-member.ts';
 
 /** Puts a link before `etcd`. `link` returns that of the latest client. */
-async function linkTo(context: TestContext, etcd: Server, write = writeNow) {
-  const address = socketAddressOf((await serve(context, etcd)).url);
+async function linkTo(context: TestContext, etcd: Server, write = writeNow, tls?: Target['tls']) {
+  const address = { ...socketAddressOf((await serve(context, etcd)).url), tls };
   let link: Link;
   const listeners = await listenForClients([{ host: '127.0.0.1', port: 0 }], {
     flag: '--listen',
@@ -265,4 +268,37 @@ test('a pause leaves TLS that passes through alone, because its silence may be a
   link().divert(clock.monotonicMs() + 60_000);
   link().tick(clock.monotonicMs() + 120_000, false);
   expect(await text(client.end('event'))).toBe('event');
+});
+
+/** Returns a function that sends a request on a new connection, which the link wraps in TLS. */
+async function tlsWorld(context: TestContext, write = writeNow) {
+  const authority = await createFakeAuthority();
+  const etcd = createTlsServer(await authority.issue('server', 'etcd', '127.0.0.1'));
+  const tls = { context: createSecureContext({ ca: authority.ca }), protocol: 'http/1.1' } as const;
+  const { url } = await linkTo(context, etcd, write, tls);
+  return async () => {
+    const client = createConnection(socketAddressOf(url));
+    context.onTestFinished(() => void client.destroy());
+    client.write('GET / HTTP/1.1\r\n\r\n');
+    const [member] = (await once(etcd, 'secureConnection')) as [Socket];
+    await once(member.on('error', ignore), 'data');
+    return { client, member };
+  };
+}
+
+test('clients that have fallen behind their TLS members get their own bytes, up to the last', async (context) => {
+  const behind = new Set<Socket>();
+  const call = await tlsWorld(context, (socket, bytes) => {
+    const sent = writeNow(socket, bytes);
+    if (sent < bytes.length) behind.add(socket);
+    return sent;
+  });
+  const calls = [await call(), await call()].map((one) => ({
+    ...one,
+    payload: randomBytes(32 * 1024 * 1024),
+  }));
+  for (const { member, payload } of calls) member.end(payload);
+  await until('both sockets are full', 30_000, () => behind.size === calls.length);
+  const areWhole = calls.map(async ({ client, payload }) => (await buffer(client)).equals(payload));
+  expect(await Promise.all(areWhole)).toEqual([true, true]);
 });
