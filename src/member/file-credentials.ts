@@ -70,6 +70,8 @@ export function createFileCredentials(
   let ownKey: KeyObject | null = null;
   const key = (): KeyObject =>
     (ownKey ??= held === null ? generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey : keyOf(held));
+  /** Every status shows it, and exporting a key is slow. */
+  let publicKey: string | null = null;
   const hold = (next: Held | null): void => {
     held = next;
     identities = { client: next === null ? null : identityOf(next, 'client') };
@@ -84,7 +86,7 @@ export function createFileCredentials(
     throw reason;
   };
   return {
-    publicKey: () => publicKeyText(createPublicKey(key())),
+    publicKey: () => (publicKey ??= publicKeyText(createPublicKey(key()))),
     stored: () => held?.state ?? null,
     files: () => filesIn(directory()),
     load: async () => await inTurn(load),

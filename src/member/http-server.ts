@@ -120,8 +120,8 @@ function createHandler(
       return respond(response, 200, toProtocolVersion(supervisor.status(), clientProtocol));
     }
     const gone = new AbortController();
-    request.once('close', () => gone.abort());
-    response.once('close', () => gone.abort());
+    request.once('close', () => gone.abort('closed'));
+    response.once('close', () => gone.abort('closed'));
     waiting[share] += 1;
     try {
       const signal = AbortSignal.any([gone.signal, closing]);

@@ -37,12 +37,12 @@ export function createStatusBoard(clock: Clock): StatusBoard {
       ({ significant, progress } = next);
       changedAtMs = clock.monotonicMs();
       sequence += 1;
-      for (const waiter of waiting) waiter.abort();
+      for (const waiter of waiting) waiter.abort('changed');
     },
     async wait(after, waitMs, signal) {
       if (sequence !== after || signal.aborted) return;
       const woken = new AbortController();
-      const wake = () => woken.abort();
+      const wake = () => woken.abort('aborted');
       waiting.add(woken);
       signal.addEventListener('abort', wake, { once: true });
       await clock.sleep(waitMs, woken.signal);
