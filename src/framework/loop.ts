@@ -84,7 +84,7 @@ export function createWake(clock: Clock): Wake {
   return {
     mark() {
       marked = true;
-      sleeper.abort();
+      sleeper.abort('marked');
     },
     async next(waitMs, signal) {
       const startMs = clock.monotonicMs();

@@ -116,7 +116,8 @@ function sealOf(key: ArchiveKey, name: string, header: Buffer, shape: SealShape)
     'etcd-mesos archive object',
     KEY_BYTES + NONCE_PREFIX_BYTES,
   );
-  const [secret, prefix] = [keyMaterial.subarray(0, KEY_BYTES), keyMaterial.subarray(KEY_BYTES)];
+  const secret = createSecretKey(keyMaterial.subarray(0, KEY_BYTES));
+  const prefix = keyMaterial.subarray(KEY_BYTES);
   const nonceOf = (number: number): Buffer => {
     assert(number <= 0xffff_ffff, 'the frame number must fit in 32 bits');
     const counter = Buffer.alloc(4);

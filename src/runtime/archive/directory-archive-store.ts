@@ -90,7 +90,10 @@ export async function openDirectoryArchiveStore(
     head: async (key, signal) => {
       throwIfAborted(signal);
       const file = directory.pathOf(key);
-      const found = await attempt(`${key} cannot be checked`, async () => await unlessAbsent(stat(file)));
+      const found = await attempt(`${key} cannot be checked`, () =>
+        // The log's writer asks for an absent file after each append, and an exception is slow.
+        unlessAbsent(stat(file, { throwIfNoEntry: false })),
+      );
       return found?.isFile() === true ? { key, sizeBytes: found.size } : null;
     },
     list: (prefix, options) => attemptAll('the archive cannot be listed', listFiles(root, prefix, options)),

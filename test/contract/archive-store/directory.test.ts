@@ -1,5 +1,5 @@
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdir, mkdtemp, readdir, rename, rm, utimes, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rename, rm, symlink, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -29,6 +29,13 @@ const setUp = async () => {
 };
 archiveStoreContract('in a directory', setUp);
 growingObjectsContract('in a directory', setUp);
+
+test('an object that cannot be checked does not count as absent', async () => {
+  const root = await freshDirectory();
+  const store = await openDirectoryArchiveStore(root);
+  await symlink('loop', join(root, 'loop'));
+  await expect(store.head('loop', never)).rejects.toMatchObject({ code: 'unavailable' });
+});
 
 test('killing a writer leaves no partial objects and loses no acknowledged writes', async () => {
   const root = await freshDirectory();
