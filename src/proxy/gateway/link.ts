@@ -205,6 +205,7 @@ export class Link {
 
   /** A client that is not yet connected to its member is handed back unused. */
   close(): void {
+    flushReads();
     this.#member.destroy();
     if (this.#owesResponse) this.#respond(NO_ANSWER);
     else if (this.#isConnected) this.#client.destroy();
