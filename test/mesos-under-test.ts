@@ -1,7 +1,11 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describeError } from '../src/base/errors.ts';
-import type { LocalCluster, LocalClusterOptions } from '../src/local/cluster/local-cluster.ts';
+import type {
+  LocalCluster,
+  LocalClusterOptions,
+  LocalClusterWorld,
+} from '../src/local/cluster/local-cluster.ts';
 import { startLocalCluster } from '../src/runtime/trial/start-local-cluster.ts';
 import { PROGRAM } from './built-program.ts';
 import { createApacheMesos, type Isolation } from './real-mesos/apache-mesos.ts';
@@ -17,7 +21,7 @@ export const isRealMesos = ISOLATION !== '';
 /** Whether each container has its own mount namespace, into which Mesos mounts the container's volumes. */
 export const hasOwnMounts = ISOLATION === 'linux';
 
-export interface MesosOptions extends LocalClusterOptions {
+export interface MesosOptions extends LocalClusterOptions, Pick<LocalClusterWorld, 'programs'> {
   /** The command that runs the local Mesos. Defaults to the current build. */
   readonly program?: readonly [string, ...string[]];
 }

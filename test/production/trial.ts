@@ -65,7 +65,7 @@ export interface MembershipBounds {
   lostMax: number;
 }
 
-export interface TrialOptions extends Pick<MesosOptions, 'access' | 'program' | 'zookeeper'> {
+export interface TrialOptions extends Omit<MesosOptions, 'directory' | 'agents'> {
   /** Variables to add to the environment that the schedulers inherit from the test. */
   readonly environment?: Readonly<Record<string, string>>;
   /** Leaves out TLS, the tokens and the writer's proxy. */
