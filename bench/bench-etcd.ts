@@ -1,7 +1,8 @@
 import { mkdir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { type LoneEtcd, restoreSnapshot, startLoneEtcd } from '../test/archive/lone-etcd.ts';
 import { acceptedEtcds, type EtcdBinary, restoreProgram } from '../test/real-etcd/binaries.ts';
+import { MissingRequirement } from './harness.ts';
 
 /** A single-member etcd cluster for a benchmark. */
 export type BenchEtcd = Pick<LoneEtcd, 'url' | 'stop'>;
@@ -17,15 +18,18 @@ export const TUNING = {
 /** Returns etcd 3.6, with which docs/speed.md was measured, or else the newest version. */
 export function benchBinary(): EtcdBinary {
   const binary = acceptedEtcds().find(({ version }) => version.minor === 6) ?? acceptedEtcds().at(-1);
-  if (binary === undefined) throw new Error('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
+  if (binary === undefined)
+    throw new MissingRequirement('no etcd found in PATH, ETCD_BINARIES or .cache/etcd');
   return binary;
 }
+
+export const etcdctlProgram = (): string => join(dirname(benchBinary().path), 'etcdctl');
 
 /** Returns the path of the etcdutl or etcdctl binary that matches the benchmarked etcd. */
 export function snapshotRestoreProgram(): string {
   const binary = benchBinary();
   const restore = restoreProgram(binary);
-  if (restore === null) throw new Error(`no snapshot restore tool found next to ${binary.path}`);
+  if (restore === null) throw new MissingRequirement(`no snapshot restore tool found next to ${binary.path}`);
   return restore;
 }
 

@@ -36,7 +36,7 @@ export interface ScheduledCluster extends TimedCluster {
 }
 
 /** Polling the view costs the scheduler CPU time. A member's address is in the view long before it serves. */
-export const VIEW_POLL_MS = 150;
+const VIEW_POLL_MS = 150;
 
 /** Starts a Mesos with four agents. The scheduler starts with an empty state directory, so nothing is cached. */
 export async function createScheduledCluster({ home, artifact, hasTls }: Setup): Promise<ScheduledCluster> {
@@ -107,11 +107,11 @@ export async function createScheduledCluster({ home, artifact, hasTls }: Setup):
   };
 }
 
-export async function startMesos(home: string | null, directory: string, agents = 4): Promise<LocalCluster> {
+async function startMesos(home: string | null, directory: string): Promise<LocalCluster> {
   const path = process.env['PATH'] ?? '';
   return await startLocalCluster({
     directory,
-    agents: agentNames(agents).map((hostname) => ({
+    agents: agentNames(4).map((hostname) => ({
       hostname,
       cpus: 4,
       memMb: 4096,

@@ -4,7 +4,19 @@
  */
 export interface Comparison {
   readonly name: string;
-  readonly unit: 's' | 'ms' | 'MB' | 'KB' | 'CPU s' | 'offers' | 'writes' | 'writes/s' | 'requests';
+  readonly unit:
+    | 's'
+    | 'ms'
+    | 'MB'
+    | 'KB'
+    | 'CPU s'
+    | 'offers'
+    | 'writes'
+    | 'writes/s'
+    | 'lists/s'
+    | 'requests'
+    | '%'
+    | '% of a core';
   /** The highest acceptable result, or the lowest for a rate. */
   readonly aim: number;
   /** Whether `aim` limits the ratio to the baseline (default), the absolute value, or the excess over the baseline. */
@@ -27,12 +39,33 @@ export interface BenchResult extends Comparison {
 /** The duration of one run and of its steps. */
 export interface Timing {
   readonly seconds: number;
-  readonly steps: readonly (readonly [name: string, seconds: number])[];
+  readonly steps: readonly TimedStep[];
 }
+type TimedStep = readonly [name: string, seconds: number];
+
+export type Note = (line: string) => void;
+
+/** Ends the run with its message, and no stack trace. */
+export class MissingRequirement extends Error {}
 
 /** A benchmark reports its progress through `note`. */
-export type Benchmark = (repeats: number, note: (line: string) => void) => Promise<readonly BenchResult[]>;
+export type Benchmark = (repeats: number, note: Note) => Promise<readonly BenchResult[]>;
 
+export async function timed(name: string, work: () => Promise<unknown>): Promise<TimedStep> {
+  const startMs = performance.now();
+  await work();
+  return [name, (performance.now() - startMs) / 1000];
+}
+
+export function timingOf(steps: readonly TimedStep[]): Timing {
+  return { seconds: steps.reduce((sum, [, seconds]) => sum + seconds, 0), steps };
+}
+
+export function describeSteps(who: string, { steps }: Timing): string {
+  return `${who}, in seconds: ${steps.map(([name, seconds]) => `${name} ${seconds.toFixed(2)}`).join(', ')}`;
+}
+
+/** Without `baselines`, the floor and the ratio are NaN. */
 export function summarise(
   comparison: Comparison,
   measured: readonly number[],
@@ -59,9 +92,10 @@ export function print(results: readonly BenchResult[], json: boolean): void {
   const rows = results.map((result) => [
     result.name,
     `${result.value} ${result.unit} (${result.spread.value.join('–')})`,
-    `${result.floor} ${result.unit} (${result.spread.floor.join('–')})`,
-    `${result.ratio}`,
-    `${aimOf(result)}${isMet(result) ? '' : '  missed'}`,
+    ...(Number.isNaN(result.floor)
+      ? ['', '']
+      : [`${result.floor} ${result.unit} (${result.spread.floor.join('–')})`, `${result.ratio}`]),
+    `${aimOf(result)}${isMissed(result) ? '  missed' : ''}`,
   ]);
   const table = [['what', 'etcd-mesos: median (range)', 'baseline: median (range)', 'ratio', 'aim'], ...rows];
   const widths =
@@ -80,9 +114,9 @@ function aimOf({ judged = 'ratio', aim, unit }: BenchResult): string {
   return { ratio: `${aim}`, value: `${aim} ${unit}`, excess: `+${aim} ${unit}` }[judged];
 }
 
-function isMet({ judged = 'ratio', value, floor, ratio, aim, unit }: BenchResult): boolean {
+function isMissed({ judged = 'ratio', value, floor, ratio, aim, unit }: BenchResult): boolean {
   const result = { ratio, value, excess: value - floor }[judged];
-  return unit === 'writes/s' ? result >= aim : result <= aim;
+  return unit.endsWith('/s') ? result < aim : result > aim;
 }
 
 export function median(values: readonly number[]): number {
@@ -96,6 +130,6 @@ function rangeOf(values: readonly number[]): [number, number] {
   return [round(Math.min(...values)), round(Math.max(...values))];
 }
 
-function round(value: number): number {
+export function round(value: number): number {
   return Math.round(value * 1000) / 1000;
 }

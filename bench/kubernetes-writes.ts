@@ -14,6 +14,7 @@ import { makeSecrets, programOf } from '../test/kubernetes/control-plane.ts';
 import { createKubeClient, type KubeClient } from '../test/kubernetes/kube-client.ts';
 import { clock, freePorts, until } from '../test/wait.ts';
 import { startBenchEtcd } from './bench-etcd.ts';
+import { MissingRequirement } from './harness.ts';
 import { RECORDING, type Recording } from './recording.ts';
 
 const NODES = 200;
@@ -24,6 +25,10 @@ const WRITES = 8_000;
 /** Records what a real kube-apiserver writes for a busy cluster, unless an earlier run has done so. */
 export async function recordKubernetes(note: (line: string) => void): Promise<void> {
   if (existsSync(RECORDING)) return;
+  if (!existsSync(programOf('kube-apiserver')))
+    throw new MissingRequirement(
+      'the first run records the writes of kube-apiserver, which is neither in KUBERNETES_DIR nor in PATH; ./scripts/check kubernetes builds it',
+    );
   note('recording the writes of kube-apiserver, once');
   const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
   const etcd = await startBenchEtcd(directory, null);

@@ -1,27 +1,42 @@
 import { parseArgs } from 'node:util';
-import { type Benchmark, type BenchResult, print } from './harness.ts';
+import { benchBinary } from './bench-etcd.ts';
+import { type Build, findBuilds } from './builds.ts';
+import { type Benchmark, type BenchResult, MissingRequirement, print } from './harness.ts';
+import { leaveNothingBehind } from './leftovers.ts';
+import { describeMachine } from './machine.ts';
 import type { SizeOptions } from './size/load.ts';
 
-/** `npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…] [--size MIB] [--rate N] [--mem MIB]` */
-const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
+type Loaders = Readonly<Record<string, (builds: readonly Build[]) => Promise<Benchmark>>>;
+
+/** These take `--against` and `--profiles`. */
+const COMPARING: Loaders = {
+  archiving: async (builds) => (await import('./size/archiving.ts')).archivingOf(builds, sized(128, 300)),
+  day: async (builds) => (await import('./size/day.ts')).dayOf(builds, sized(384, HALF_IDLE_RATE), skipped),
+  largest: async (builds) => (await import('./size/benchmarks.ts')).largestOf(builds, sized(6144)),
+  'move-in': async (builds) => (await import('./move-in.ts')).moveInOf(builds, sizesMib),
+  pause: async (builds) => (await import('./pause.ts')).pauseOf(builds),
+  'proxy-lists': async (builds) => (await import('./proxy-lists.ts')).proxyListsOf(builds),
+  recovery: async (builds) => (await import('./recovery.ts')).recoveryOf(builds, sizesMib, false),
+  'recovery-aged': async (builds) => (await import('./recovery.ts')).recoveryOf(builds, sizesMib, true),
+};
+const BENCHMARKS: Loaders = {
+  ...COMPARING,
+  'bad-day': async (builds) => (await import('./size/day.ts')).badDayOf(builds, sized(384, HALF_IDLE_RATE)),
+  limits: async (builds) =>
+    (await import('./size/benchmarks.ts')).limitsOf(
+      builds,
+      sized(SIZE_MIB_MAX),
+      Number(values.mem) || undefined,
+    ),
+  proxy: async () => (await import('./proxy.ts')).proxy,
   archive: async () => (await import('./archive.ts')).archive,
   'archive-log': async () => (await import('./archive-log.ts')).archiveLog,
-  day: async () => (await import('./size/day.ts')).dayOf(sized(384, HALF_IDLE_RATE)),
-  'bad-day': async () => (await import('./size/day.ts')).badDayOf(sized(384, HALF_IDLE_RATE)),
-  limits: async () =>
-    (await import('./size/benchmarks.ts')).limitsOf(sized(SIZE_MIB_MAX), Number(values.mem) || undefined),
-  largest: async () => (await import('./size/benchmarks.ts')).largestOf(sized(6144)),
   'deploy-repair': async () => (await import('./deploy-repair.ts')).deployRepair,
   deploy: async () => (await import('./deploy-repair.ts')).deploy,
   repair: async () => (await import('./deploy-repair.ts')).repair,
   profile: async () => (await import('./deploy-repair.ts')).profile,
   'log-rate': async () => (await import('./log-rate.ts')).logRate,
-  'move-in': async () => (await import('./move-in.ts')).moveInOf(sizesMib),
   offers: async () => (await import('./offers.ts')).offers,
-  pause: async () => (await import('./pause.ts')).pause,
-  proxy: async () => (await import('./proxy.ts')).proxy,
-  recovery: async () => (await import('./recovery.ts')).recoveryOf(sizesMib, false),
-  'recovery-aged': async () => (await import('./recovery.ts')).recoveryOf(sizesMib, true),
   stall: async () => (await import('./stall.ts')).stallOf(sized(6144).sizeMib),
   undo: async () => (await import('./undo.ts')).undoOf(sizesMib),
   tls: async () => (await import('./tls.ts')).tls,
@@ -32,6 +47,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
 const SIZE_MIB_MAX = 1800;
 /** Writes a second at which one core for the members and their clients is still half idle. */
 const HALF_IDLE_RATE = 50;
+const DAY_PARTS = ['separate-hosts', 'test-restore', 'jobs'];
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -42,6 +58,9 @@ const { values, positionals } = parseArgs({
     size: { type: 'string' },
     mem: { type: 'string' },
     rate: { type: 'string' },
+    against: { type: 'string' },
+    profiles: { type: 'string' },
+    skip: { type: 'string' },
   },
 });
 const loaders = positionals.flatMap((name) => BENCHMARKS[name] ?? []);
@@ -56,23 +75,44 @@ const sized = (sizeMib: number, rate = 200): SizeOptions => ({
 const areCountsValid = [values.repeats, values.size ?? '1', values.mem ?? '1', values.rate ?? '1'].every(
   (text) => /^[1-9]\d*$/.test(text),
 );
-if (!areNamesKnown || !areSizesValid || !areCountsValid) {
+const skipped = values.skip?.split(',') ?? [];
+const arePartsKnown = skipped.every((part) => DAY_PARTS.includes(part));
+const canCompare =
+  (values.against ?? values.profiles) === undefined || positionals.every((name) => name in COMPARING);
+if (!areNamesKnown || !areSizesValid || !areCountsValid || !arePartsKnown || !canCompare) {
   process.stderr.write(
     `usage: npm run bench -- NAME… [--json] [--repeats N] [--sizes MIB,…] [--size MIB] [--rate N] [--mem MIB]\n` +
+      '         [--against CHECKOUT] [--profiles DIRECTORY] [--skip PART,…]\n' +
       `NAME is one of ${Object.keys(BENCHMARKS).join(', ')}; N is at least 1.\n` +
       `--sizes lists the store sizes for recovery, move-in and undo, each from 0 to ${SIZE_MIB_MAX} MiB.\n` +
-      '--size and --rate are the store size and the writes a second for day, bad-day, limits and largest.\n' +
+      '--size and --rate are the store size and the writes a second for archiving, day, bad-day, limits and largest.\n' +
       '--size is also the largest store for stall.\n' +
-      '--mem is the memory of each member for limits.\n',
+      '--mem is the memory of each member for limits.\n' +
+      '--against also measures the build in another checkout, and --profiles keeps CPU profiles.\n' +
+      `  Both are for ${Object.keys(COMPARING).join(', ')}.\n` +
+      `--skip leaves out parts of day: ${DAY_PARTS.join(', ')}.\n`,
   );
   process.exit(2);
 }
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
-if (positionals.some((name) => /^(archive|recovery|move-in|undo|day|bad-day|limits|largest)/.test(name)))
-  await (await import('./kubernetes-writes.ts')).recordKubernetes(note);
+leaveNothingBehind();
 const results: BenchResult[] = [];
-for (const load of loaders) {
-  const benchmark = await load();
-  results.push(...(await benchmark(repeats, note)));
+try {
+  note(describeMachine());
+  const builds = findBuilds(values, note);
+  if (positionals.some((name) => name in COMPARING)) note(`etcd ${benchBinary().version.text}`);
+  if (positionals.some((name) => /^(archiv|recovery|move-in|undo|day|bad-day|limits|largest)/.test(name)))
+    await (await import('./kubernetes-writes.ts')).recordKubernetes(note);
+  for (const load of loaders) {
+    const benchmark = await load(builds);
+    const rows = await benchmark(repeats, note);
+    results.push(...rows);
+    if (!values.json && rows.length > 0) print(rows, false);
+  }
+} catch (error) {
+  console.error(error instanceof MissingRequirement ? error.message : error);
+  process.exitCode = 1;
 }
-if (results.length > 0) print(results, values.json);
+if (values.json && results.length > 0) print(results, true);
+// After a failure, a load or a wait may still be running.
+process.stdout.write('', () => process.exit());

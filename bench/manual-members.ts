@@ -1,4 +1,4 @@
-import { type ChildProcess, execFile, type PromiseWithChild, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, type PromiseWithChild } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,6 +11,7 @@ import { etcdOptions } from '../src/protocol/launch.ts';
 import { findEtcdProgram } from '../src/runtime/artifact/etcd-program.ts';
 import { createSystemClock } from '../src/runtime/machine/clock.ts';
 import { freePorts } from '../test/wait.ts';
+import { startServer } from './scheduler-process.ts';
 import { until, untilHealthy, untilListening } from './timed-cluster.ts';
 
 const clock = createSystemClock();
@@ -76,7 +77,7 @@ export async function createManualMembers(
       options: etcdOptions.parse({ quotaBytes }),
       ...security,
     });
-    member.process = spawn(etcd.path, args, { stdio: 'ignore', env: { PATH: '/usr/bin:/bin' } });
+    member.process = startServer([etcd.path, ...args]);
   };
   const grow = async (): Promise<void> => {
     const contact = members[0] as ManualMember;

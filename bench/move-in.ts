@@ -1,91 +1,94 @@
-import { execFile, spawn } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { promisify } from 'node:util';
-import { createCleanups } from '../test/cleanups.ts';
-import { runCli } from '../test/cli/run-cli.ts';
+import { join } from 'node:path';
 import { buildGoClients, startGoClients } from '../test/proxy/cluster/go-clients.ts';
 import { isReadyToMove } from '../test/recovery/old-etcd.ts';
-import { freePorts, until } from '../test/wait.ts';
+import { until } from '../test/wait.ts';
 import { KEYS_PER_MIB, writeFull } from './backend-data.ts';
-import { benchBinary, snapshotRestoreProgram } from './bench-etcd.ts';
-import { startMesos, view } from './by-scheduler.ts';
-import { type Benchmark, type BenchResult, summarise } from './harness.ts';
-import { clientUrl, createManualMembers, untilHealthyMember } from './manual-members.ts';
-import { recoverByHand } from './recovery-by-hand.ts';
-import { PROGRAM, startScheduler, stop } from './scheduler-process.ts';
+import { type Build, inTurn } from './builds.ts';
+import { Figures } from './figures.ts';
+import {
+  type Benchmark,
+  type Comparison,
+  describeSteps,
+  type Note,
+  type Timing,
+  timed,
+  timingOf,
+} from './harness.ts';
+import { scratchDirectory } from './leftovers.ts';
+import { FOR_2_GIB, withOurClusters } from './our-cluster.ts';
+import { type PlainCluster, withPlainCluster } from './plain-cluster.ts';
+import { flushDisk } from './timed-cluster.ts';
 
 /* Measures the longest time without an acknowledged write in a move from a running etcd. */
 
 const STEP_MS_MAX = 300_000;
-const execute = promisify(execFile);
+const SHAPE = { ...FOR_2_GIB, members: 3, spareAgents: 0 };
 
-export function moveInOf(sizesMib: readonly number[]): Benchmark {
+export function moveInOf(builds: readonly Build[], sizesMib: readonly number[]): Benchmark {
   return async (repeats, note) => {
     const clients = await buildGoClients();
-    const results: BenchResult[] = [];
+    const figures = new Figures(note);
     for (const sizeMib of sizesMib) {
-      const [pauses, predictions, byHand]: [number[], number[], number[]] = [[], [], []];
-      for (let repeat = 0; repeat < repeats; repeat += 1) {
-        const run = await measure(clients, sizeMib, note);
-        note(`${sizeMib} MiB, in seconds: ${JSON.stringify(run)}`);
-        pauses.push(run.pause);
-        predictions.push(run.predicted);
-        byHand.push(run.byHand);
-      }
-      const errors = pauses.map((pause, at) => Math.abs((predictions[at] ?? 0) - pause));
       const name = `move of ${sizeMib} MiB`;
-      results.push(
-        summarise({ name: `${name}, compared with etcdutl`, unit: 's', aim: 2 }, pauses, byHand),
-        summarise({ name: `${name}, error of the rehearsal`, unit: 's', aim: 0.33 }, errors, pauses),
-      );
+      const pauseRow: Comparison = { name: `${name}, compared with etcdutl`, unit: 's', aim: 1.4 };
+      const errorRow: Comparison = {
+        name: `${name}, error of the rehearsal`,
+        unit: '%',
+        aim: 33,
+        judged: 'value',
+      };
+      const snapshot = join(scratchDirectory(tmpdir()), 'snapshot.db');
+      await writeFull(snapshot, Math.max(1, sizeMib * KEYS_PER_MIB));
+      await withPlainCluster(SHAPE, async (old) => {
+        await old.restore(snapshot);
+        await old.start();
+        for (let repeat = 0; repeat < repeats; repeat += 1) {
+          for (const build of inTurn(builds, repeat)) {
+            const { pauseMs, predictedMs } = await moveByScheduler(old, build, { name, clients }, note);
+            note(`${build.name}: the rehearsal predicted ${(predictedMs / 1000).toFixed(2)} s`);
+            figures.add(pauseRow, build.name, pauseMs / 1000);
+            figures.add(errorRow, build.name, (100 * Math.abs(predictedMs - pauseMs)) / pauseMs);
+            // Without its fence, the old cluster can be moved again.
+            await old.etcdctl('alarm', 'disarm');
+          }
+          const byHand = await moveByHand(old);
+          note(describeSteps('by hand', byHand));
+          figures.add(pauseRow, 'baseline', byHand.seconds);
+        }
+      });
     }
-    return results;
+    return figures.results();
   };
 }
 
-async function measure(clients: string, sizeMib: number, note: (line: string) => void) {
-  const binary = benchBinary();
-  const { onTestFinished: later, run: cleanUp } = createCleanups();
-  const directory = await mkdtemp(join(tmpdir(), 'etcd-mesos-bench-'));
-  later(() => rm(directory, { recursive: true, force: true }));
-  try {
-    const old = await createManualMembers(binary.path);
-    later(old.close);
-    const snapshot = join(directory, 'snapshot.db');
-    await writeFull(snapshot, Math.max(1, sizeMib * KEYS_PER_MIB));
-    while (old.members.length < 3) old.members.push(await old.createMember());
-    await Promise.all(old.members.map((member) => old.restore(member, snapshotRestoreProgram(), snapshot)));
-    for (const member of old.members) old.start(member, 'restored');
-    await Promise.all(old.members.map(untilHealthyMember));
-    const urls = old.members.map(clientUrl);
+async function moveByHand(old: PlainCluster): Promise<Timing> {
+  await flushDisk();
+  return await withPlainCluster(SHAPE, async (cluster) =>
+    timingOf([
+      await timed('snapshot save', () => old.saveSnapshot()),
+      await timed('snapshot restore', () => cluster.restore(old.saved)),
+      await timed('start', () => cluster.start()),
+    ]),
+  );
+}
 
-    const saveMs = performance.now();
-    await execute(join(dirname(binary.path), 'etcdctl'), [
-      `--endpoints=${urls[0]}`,
-      'snapshot',
-      'save',
-      snapshot,
-    ]);
-    const saveSeconds = (performance.now() - saveMs) / 1000;
-    const byHand = saveSeconds + (await recoverByHand(binary, snapshot)).etcdutl.seconds;
-
-    const [port = 0, proxyPort] = await freePorts(2);
-    const [api, from] = [`http://127.0.0.1:${port}`, `--move-from=${urls}`];
-    const mesos = await startMesos(null, join(directory, 'mesos'), 3);
-    later(mesos.close);
-    const scheduler = startScheduler(mesos.masterUrl, directory, port, [
-      ...['--artifact=checkout', '--hostname=127.0.0.1', `--etcd-binary=${binary.path}`, '--mem=3072', from],
-    ]);
-    later(() => stop(scheduler));
-    const listen = [`--listen-client-urls=127.0.0.1:${proxyPort}`, '--listen-metrics-urls=127.0.0.1:0'];
-    const words = [PROGRAM, 'proxy', `--scheduler=${api}`, `--data-dir=${directory}`, from, ...listen];
-    const proxy = spawn(process.execPath, words, { stdio: 'ignore' });
-    later(() => stop(proxy));
-    await until('the new members and the proxy', STEP_MS_MAX, async () => isReadyToMove(await view(api)));
+async function moveByScheduler(
+  old: PlainCluster,
+  build: Build,
+  { name, clients }: { readonly name: string; readonly clients: string },
+  note: Note,
+): Promise<{ readonly pauseMs: number; readonly predictedMs: number }> {
+  const options = [
+    `--move-from=${old.urls.join()}`,
+    `--move-from-ca-file=${old.client.caFile}`,
+    `--move-from-certificate-file=${old.client.identityFile}`,
+  ];
+  return await withOurClusters([build], { ...SHAPE, options }, note, async ([cluster]) => {
+    const proxy = await cluster.proxy(...options);
+    await cluster.awaitView('the new members and the proxy', isReadyToMove);
     const writer = startGoClients(clients, 1, [
-      `-endpoints=127.0.0.1:${proxyPort}`,
+      `-endpoints=${proxy.url}`,
       '-name=move/',
       '-watch',
       // A watch that replays the whole store stalls the member that it reaches.
@@ -93,31 +96,25 @@ async function measure(clients: string, sizeMib: number, note: (line: string) =>
       '-rest=20ms',
       '-timeout=5m',
     ]);
-    later(writer.close);
-    await writer.awaitWrites();
-
-    const command = async (...args: readonly string[]): Promise<string> => {
-      const { code, stdout, stderr } = await runCli(
-        ['move-in', ...args, `--scheduler=${api}`],
-        {},
-        null,
-        STEP_MS_MAX,
-      );
-      if (code !== 0) throw new Error(`move-in ${args[0]} has failed: ${stdout}${stderr}`);
-      return stdout;
-    };
-    await command('rehearse');
-    await until('the new members', STEP_MS_MAX, async () => isReadyToMove(await view(api)));
-    const predicted = ((await view(api)).move?.rehearsal?.pauseMs ?? Number.NaN) / 1000;
-    const fromMs = Date.now();
-    note((await command('cut-over', '--yes', '--max-pause=4m')).replace(/^.*(?=steps \()/s, ''));
-    // The writer gives up its lease in a long pause, which `awaitWrites` takes for a failure.
-    const doneMs = Date.now();
-    await until('a write', STEP_MS_MAX, () => writer.haveWrittenSince(doneMs));
-    const failed = writer.writes.find(({ error }) => error !== undefined);
-    if (failed !== undefined) throw new Error(`a write has failed: ${failed.error}`);
-    return { pause: writer.longestPauseMs(fromMs, Date.now()) / 1000, predicted, byHand };
-  } finally {
-    await cleanUp(false);
-  }
+    try {
+      await writer.awaitWrites();
+      await cluster.command('move-in', 'rehearse');
+      const { move } = await cluster.awaitView('the new members', isReadyToMove);
+      await flushDisk();
+      const pauseMs = await cluster.program.profile(name, async () => {
+        const fromMs = Date.now();
+        const report = await cluster.command('move-in', 'cut-over', '--yes', '--max-pause=4m');
+        note(report.replace(/^.*(?=steps \()/s, ''));
+        // The writer gives up its lease in a long pause, which `awaitWrites` takes for a failure.
+        const doneMs = Date.now();
+        await until('a write', STEP_MS_MAX, () => writer.haveWrittenSince(doneMs));
+        return writer.longestPauseMs(fromMs, Date.now());
+      });
+      const failed = writer.writes.find(({ error }) => error !== undefined);
+      if (failed !== undefined) throw new Error(`a write has failed: ${failed.error}`);
+      return { pauseMs, predictedMs: move?.rehearsal?.pauseMs ?? Number.NaN };
+    } finally {
+      await writer.close();
+    }
+  });
 }

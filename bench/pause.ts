@@ -1,13 +1,12 @@
-import { spawn } from 'node:child_process';
 import { clientUrlOf } from '../src/protocol/launch.ts';
-import { runCli } from '../test/cli/run-cli.ts';
-import { startTrial } from '../test/production/trial.ts';
 import { buildGoClients, type GoClients, startGoClients } from '../test/proxy/cluster/go-clients.ts';
 import { hostsOf } from '../test/recovery/hosts.ts';
-import { clock, freePorts, until } from '../test/wait.ts';
-import { type Benchmark, median, summarise } from './harness.ts';
-import { PROGRAM, stop } from './scheduler-process.ts';
-import { untilHealthy } from './timed-cluster.ts';
+import { clock } from '../test/wait.ts';
+import { type Build, inTurn } from './builds.ts';
+import { startGateway } from './gateway.ts';
+import { type Benchmark, type BenchResult, median, type Note, summarise } from './harness.ts';
+import { FOR_2_GIB, type OurCluster, withOurClusters } from './our-cluster.ts';
+import { stop } from './scheduler-process.ts';
 
 /*
  * Measures the longest time without an acknowledged write when the leader changes. All ways to the cluster are measured
@@ -22,6 +21,8 @@ type Outcome = Record<
   Way,
   { readonly seconds: number; readonly isCutOff: boolean; readonly failed: number }
 > & {
+  readonly build: Build;
+  readonly event: Event;
   readonly electionSeconds: number;
 };
 
@@ -29,17 +30,40 @@ type Outcome = Record<
 const WRITERS = 3;
 /** Longer pauses are cut off. A leader stays frozen for this long at most. */
 const WINDOW_MS = 11_000;
-const STEP_MS_MAX = 120_000;
 
-export const pause: Benchmark = async (repeats, note) => {
-  const cluster = await startCluster(await buildGoClients());
-  const outcomes = new Map(EVENTS.map((event): [Event, Outcome[]] => [event, []]));
-  try {
-    for (let repeat = 0; repeat < repeats; repeat += 1)
-      for (const [event, all] of outcomes) all.push(await measure(cluster, event));
-  } finally {
-    await cluster.trial.end(false);
-  }
+export const pauseOf =
+  (builds: readonly Build[]): Benchmark =>
+  async (repeats, note) => {
+    const clients = await buildGoClients();
+    const outcomes: Outcome[] = [];
+    const takeTurn = async (cluster: OurCluster): Promise<void> => {
+      for (const event of EVENTS) {
+        const outcome = await measure(cluster, clients, event);
+        note(
+          `= ${event}, ${cluster.build.name}: ${WAYS.map((way) => `${way} ${cellOf([outcome], way)}`).join('; ')}`,
+        );
+        outcomes.push(outcome);
+      }
+    };
+    const shape = { ...FOR_2_GIB, members: 3, spareAgents: 0, options: [] };
+    await withOurClusters(builds, shape, note, async (clusters) => {
+      await Promise.all(clusters.map((cluster) => cluster.awake(() => cluster.awaitArchived())));
+      for (let repeat = 0; repeat < repeats; repeat += 1)
+        for (const cluster of inTurn(clusters, repeat)) await cluster.awake(() => takeTurn(cluster));
+    });
+    return [...Map.groupBy(outcomes, ({ build }) => build)].flatMap(([build, own]) => {
+      note(build.name);
+      const results = report(
+        Map.groupBy(own, ({ event }) => event),
+        note,
+      );
+      return results.map((result) =>
+        builds.length === 1 ? result : { ...result, name: `${result.name} (${build.name})` },
+      );
+    });
+  };
+
+function report(outcomes: ReadonlyMap<Event, readonly Outcome[]>, note: Note): readonly BenchResult[] {
   note('| event | a new leader exists after | through the proxy | `etcd gateway` | no proxy |');
   note('| --- | --- | --- | --- | --- |');
   for (const [event, all] of outcomes) {
@@ -56,7 +80,7 @@ export const pause: Benchmark = async (repeats, note) => {
       summarise({ name: `${event}, against the election`, unit: 's', aim: 1.5 }, ours, elections),
     ];
   });
-};
+}
 
 function cellOf(all: readonly Outcome[], way: Way): string {
   const own = all.map((outcome) => outcome[way]);
@@ -65,32 +89,13 @@ function cellOf(all: readonly Outcome[], way: Way): string {
   return `${over}${median(own.map(({ seconds }) => seconds)).toFixed(2)} s, ${failed} failed`;
 }
 
-async function startCluster(clients: string) {
-  const trial = await startTrial('pause', 3, { isOpen: true });
-  return { trial, scheduler: trial.start(), hosts: hostsOf(trial), clients };
-}
-type Cluster = Awaited<ReturnType<typeof startCluster>>;
-
-async function measure({ trial, scheduler, hosts, clients }: Cluster, event: Event): Promise<Outcome> {
-  const { seats } = (await trial.settled('three members')).record;
-  const leader = await until('a healthy cluster', STEP_MS_MAX, async () => {
-    const { health, members } = await scheduler.view();
-    return (
-      health.state === 'healthy' &&
-      seats.find(({ id }) => members.some((one) => one.leader && one.seat === id))
-    );
-  });
-  const [urls, api] = [seats.map(clientUrlOf), `--scheduler=${scheduler.apiUrl()}`];
-  const [proxy = '', gateway = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-  const proxyArgs = [api, `--data-dir=${trial.directory}`, '--listen-metrics-urls=127.0.0.1:0'];
-  const children = [
-    spawn(process.execPath, [PROGRAM, 'proxy', ...proxyArgs, `--listen-client-urls=${proxy}`], {
-      stdio: 'ignore',
-    }),
-    spawn('etcd', ['gateway', 'start', `--endpoints=${urls.join()}`, `--listen-addr=${gateway}`], {
-      stdio: 'ignore',
-    }),
-  ];
+async function measure(cluster: OurCluster, clients: string, event: Event): Promise<Outcome> {
+  const hosts = hostsOf(cluster.trial);
+  const urls = (await cluster.trial.settled('three members')).record.seats.map(clientUrlOf);
+  const { flags: tls } = await cluster.certificate();
+  const proxy = await cluster.servingProxy();
+  const [leader, ...followers] = await cluster.awaitHealthy();
+  const gateway = await startGateway(urls);
   const started: GoClients[] = [];
   const start = (writers: number, endpoints: string, timeout: string): GoClients => {
     const flags = [
@@ -98,42 +103,46 @@ async function measure({ trial, scheduler, hosts, clients }: Cluster, event: Eve
       `-endpoints=${endpoints}`,
       `-timeout=${timeout}`,
       '-rest=1ms',
+      ...(endpoints === proxy.url ? [] : tls),
     ];
     started.push(startGoClients(clients, writers, flags));
     return started.at(-1) as GoClients;
   };
   try {
-    for (const address of [proxy, gateway]) await untilHealthy(`http://${address}`);
     const ways = {
-      proxy: start(WRITERS, proxy, '10s'),
-      gateway: start(WRITERS, gateway, '10s'),
+      proxy: start(WRITERS, proxy.url, '10s'),
+      gateway: start(WRITERS, gateway.url, '10s'),
       direct: start(WRITERS, urls.join(), '10s'),
     };
     // A writer that gives up at once finds the new leader as soon as there is one.
-    const probes = seats.filter((seat) => seat !== leader).map((seat) => start(1, clientUrlOf(seat), '30ms'));
+    const probes = followers.map((seat) => start(1, clientUrlOf(seat), '30ms'));
     for (const each of started) await each.awaitWrites();
-    const fromMs = Date.now();
-    if (event === 'the leader is killed') hosts.signalEtcd('SIGKILL', leader);
-    else if (event === 'the leader freezes') hosts.freeze(leader);
-    else if ((await runCli(['leader', 'move', api])).code !== 0) throw new Error('leader move has failed');
-    const doneMs = Date.now();
-    while (Date.now() - fromMs < WINDOW_MS && !started.every((each) => each.haveWrittenSince(doneMs)))
-      await clock.sleep(100);
-    const toMs = Date.now();
-    const outcomeOf = (way: Way): Outcome[Way] => ({
-      seconds: ways[way].longestPauseMs(fromMs, toMs) / 1000,
-      isCutOff: !ways[way].haveWrittenSince(doneMs),
-      failed: ways[way].writes.filter(({ error }) => error !== undefined).length,
+    return await cluster.program.profile(event, async () => {
+      const fromMs = Date.now();
+      if (event === 'the leader is killed') hosts.signalEtcd('SIGKILL', leader);
+      else if (event === 'the leader freezes') hosts.freeze(leader);
+      else await cluster.command('leader', 'move');
+      const doneMs = Date.now();
+      while (Date.now() - fromMs < WINDOW_MS && !started.every((each) => each.haveWrittenSince(doneMs)))
+        await clock.sleep(100);
+      const toMs = Date.now();
+      const outcomeOf = (way: Way): Outcome[Way] => ({
+        seconds: ways[way].longestPauseMs(fromMs, toMs) / 1000,
+        isCutOff: !ways[way].haveWrittenSince(doneMs),
+        failed: ways[way].writes.filter(({ error }) => error !== undefined).length,
+      });
+      const electionSeconds = Math.min(...probes.map((probe) => probe.longestPauseMs(fromMs, toMs))) / 1000;
+      if (event === 'the leader freezes') hosts.thaw(leader);
+      return {
+        build: cluster.build,
+        event,
+        proxy: outcomeOf('proxy'),
+        gateway: outcomeOf('gateway'),
+        direct: outcomeOf('direct'),
+        electionSeconds,
+      };
     });
-    const electionSeconds = Math.min(...probes.map((probe) => probe.longestPauseMs(fromMs, toMs))) / 1000;
-    return {
-      proxy: outcomeOf('proxy'),
-      gateway: outcomeOf('gateway'),
-      direct: outcomeOf('direct'),
-      electionSeconds,
-    };
   } finally {
-    if (event === 'the leader freezes') hosts.thaw(leader);
-    await Promise.all([...started.map((each) => each.close()), ...children.map((child) => stop(child))]);
+    await Promise.all([...started.map((each) => each.close()), stop(gateway.child)]);
   }
 }

@@ -3,7 +3,8 @@ import { startLocalTrial } from '../src/runtime/trial/local-up.ts';
 import { startMesos } from '../test/mesos-under-test.ts';
 import { putMethod, rangeMethod } from '../test/real-etcd/kv-client.ts';
 import { clock, freePorts } from '../test/wait.ts';
-import { type Benchmark, type BenchResult, median, summarise } from './harness.ts';
+import type { Forwarder } from './gateway.ts';
+import { type Benchmark, type BenchResult, median, type Note, summarise } from './harness.ts';
 import { usageOf } from './process-usage.ts';
 import { type Call, callOf, type Measured, measure, measureInTurn, openConnections } from './proxy-load.ts';
 import { PROGRAM, stop } from './scheduler-process.ts';
@@ -21,11 +22,6 @@ export const PUT_LARGE = callOf(putMethod, { key: 'large', value: 'x'.repeat(102
 export const RANGE = callOf(rangeMethod, { from: 'large', to: '', countMax: 1 });
 const READ = callOf(rangeMethod, { from: 'small', to: '', countMax: 1 });
 
-type Note = Parameters<Benchmark>[1];
-interface Forwarder {
-  readonly url: string;
-  readonly child: ChildProcess;
-}
 type Starters = Readonly<Record<'proxy' | 'gateway', () => Promise<Forwarder>>>;
 
 export const proxy: Benchmark = async (repeats, note) => {

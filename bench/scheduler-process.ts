@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
+import { spawnInOwnSession } from '../test/own-session.ts';
 
 export const PROGRAM = join(import.meta.dirname, '../dist/etcd-mesos.js');
 
@@ -23,6 +24,14 @@ export function startScheduler(
   const log = openSync(join(directory, 'scheduler.log'), 'a');
   const child = spawn(process.execPath, [PROGRAM, ...args], { stdio: ['ignore', log, log] });
   closeSync(log);
+  return child;
+}
+
+/** Gives the process a session of its own, as our members have, because Linux divides the cores between sessions. */
+export function startServer(command: readonly string[]): ChildProcess {
+  const child = spawnInOwnSession(command, { PATH: '/usr/bin:/bin' });
+  child.stdout.resume();
+  child.stderr.resume();
   return child;
 }
 

@@ -1,5 +1,8 @@
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { promisify } from 'node:util';
 import { createEtcdClient } from '../src/etcd/client.ts';
 import type { EtcdEndpoint } from '../src/etcd/port.ts';
 import { createSystemClock } from '../src/runtime/machine/clock.ts';
@@ -18,6 +21,11 @@ const POLL_MS = 10;
 /** Allows for loading a large database on a slow machine. */
 const LIMIT_MS = 300_000;
 const clock = createSystemClock();
+
+/** Keeps the writes of a set-up out of the next measurement. */
+export async function flushDisk(): Promise<void> {
+  await promisify(execFile)('sync', ['--file-system', tmpdir()]);
+}
 
 /** Waits for the port to open. A gRPC client that connected earlier would add its reconnect backoff to the timing. */
 export async function untilListening(url: string): Promise<void> {
@@ -44,9 +52,9 @@ export async function untilHealthy(at: string | EtcdEndpoint): Promise<void> {
   }
 }
 
-/** Waits until the member at `url` acknowledges a write. */
-export async function untilWritten(url: string): Promise<void> {
-  const client = createKvClient({ url }, clock);
+/** Waits until the member acknowledges a write. */
+export async function untilWritten(endpoint: EtcdEndpoint): Promise<void> {
+  const client = createKvClient(endpoint, clock);
   await until(async (signal) => {
     await client.put('bench/written', '', signal);
     return true;

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { scratchDirectory } from '../leftovers.ts';
 
 /** Where backups and their tests run. The members, the proxy and the load inherit the benchmark's own cores. */
 export interface JobHost {
@@ -14,7 +14,7 @@ export interface JobHost {
 export async function withJobHost<T>(isApart: boolean, use: (host: JobHost) => Promise<T>): Promise<T> {
   const cores = ownCores();
   if (isApart && cores.length < 2) throw new Error('separate hosts need two cores');
-  const directory = await mkdtemp(join(isApart ? '/dev/shm' : tmpdir(), 'etcd-mesos-bench-'));
+  const directory = scratchDirectory(isApart ? '/dev/shm' : tmpdir());
   if (isApart) pin(process.pid, cores.slice(0, -1));
   try {
     return await use({ directory, enter: (pid) => pin(pid, isApart ? cores.slice(-1) : cores) });

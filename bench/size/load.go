@@ -29,13 +29,14 @@ var (
 	endpoint = flag.String("endpoint", "", "a URL")
 	putsFile = flag.String("puts", "", "JSON with the keys and values to write, in base64")
 	rate     = flag.Int("rate", 200, "writes a second")
-	keys     = flag.Int("keys", 1, "how many keys below bench/ there are to read")
+	keys     = flag.Int("keys", 1, "how many keys below bench/ there are to read, or 0 for no reads")
 	identity = flag.String("identity", "", "for TLS: a file with a key and its certificate")
 	ca       = flag.String("ca", "", "for TLS")
 	clients  []*clientv3.Client
 	lock     sync.Mutex
 	current  = &period{failures: map[string]int{}}
 	revision int64
+	earlier  int64
 )
 
 func check(err error) {
@@ -71,6 +72,9 @@ func watch(client *clientv3.Client) {
 	for changes := range client.Watch(clientv3.WithRequireLeader(context.Background()), "/registry/", clientv3.WithPrefix()) {
 		lock.Lock()
 		revision = changes.Header.Revision
+		if earlier == 0 {
+			earlier = revision
+		}
 		if changes.Err() != nil {
 			current.failures["watch: "+changes.Err().Error()]++
 		}
@@ -106,17 +110,18 @@ func main() {
 		_, err := client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(key), ">", -1)).Then(clientv3.OpPut(key, value)).Commit()
 		return err
 	})
-	go every(20*time.Millisecond, "get", func(ctx context.Context, client *clientv3.Client, n int) error {
-		_, err := client.Get(ctx, stored(n*7919%*keys))
-		return err
-	})
-	go every(time.Second, "list", func(ctx context.Context, client *clientv3.Client, n int) error {
-		first := n * 7919 % *keys
-		_, err := client.Get(ctx, stored(first), clientv3.WithRange(stored(first+5000)), clientv3.WithLimit(500))
-		return err
-	})
+	if *keys > 0 {
+		go every(20*time.Millisecond, "get", func(ctx context.Context, client *clientv3.Client, n int) error {
+			_, err := client.Get(ctx, stored(n*7919%*keys))
+			return err
+		})
+		go every(time.Second, "list", func(ctx context.Context, client *clientv3.Client, n int) error {
+			first := n * 7919 % *keys
+			_, err := client.Get(ctx, stored(first), clientv3.WithRange(stored(first+5000)), clientv3.WithLimit(500))
+			return err
+		})
+	}
 	// Like kube-apiserver, it compacts up to the revision of its last turn, but ten times as often.
-	var earlier int64
 	go every(30*time.Second, "compaction", func(ctx context.Context, client *clientv3.Client, _ int) (err error) {
 		lock.Lock()
 		to, isDue := earlier, 0 < earlier && earlier < revision
@@ -135,6 +140,6 @@ func main() {
 		ended.requests.Wait()
 		times := append(ended.writesMs, 0)
 		slices.Sort(times)
-		check(json.NewEncoder(os.Stdout).Encode(map[string]any{"failures": ended.failures, "p99Ms": times[len(times)*99/100], "slowestMs": times[len(times)-1]}))
+		check(json.NewEncoder(os.Stdout).Encode(map[string]any{"failures": ended.failures, "writes": len(ended.writesMs), "p99Ms": times[len(times)*99/100], "slowestMs": times[len(times)-1]}))
 	}
 }

@@ -8,12 +8,13 @@ import { clock } from '../../test/wait.ts';
 import { writeFull } from '../backend-data.ts';
 import { recordedPuts } from '../recording.ts';
 import { stop } from '../scheduler-process.ts';
+import type { Containers } from './containers.ts';
 
 /** About the size of a pod. One such key fills a page. */
 const VALUE_BYTES = 3900;
 const KEYS_PER_MIB = 256;
 /** Lets the connections open and the just-in-time compilers finish. */
-const WARM_UP_MS = 10_000;
+const WARM_UP_MS = 5_000;
 
 export interface SizeOptions {
   readonly sizeMib: number;
@@ -23,20 +24,21 @@ export interface SizeOptions {
 /** What the clients saw. The times are those of writes. */
 export interface Period {
   readonly failures: Readonly<Record<string, number>>;
+  readonly writes: number;
   readonly p99Ms: number;
   readonly slowestMs: number;
 }
 
 export interface Load {
   endPeriod(): Promise<Period>;
-  stop(): Promise<void>;
+  /** Returns how many requests have failed since the warm-up. */
+  stop(): Promise<number>;
 }
 
 export interface Data {
-  readonly directory: string;
   /** Every cluster starts from this file, which is far quicker than writing its keys. */
   readonly snapshot: string;
-  startLoad(...flags: readonly string[]): Promise<Load>;
+  startLoad(containers: Containers, url: string, ...flags: readonly string[]): Promise<Load>;
 }
 
 export async function withData<T>(
@@ -56,25 +58,37 @@ export async function withData<T>(
     );
     const common = [`-puts=${puts}`, `-keys=${keys}`, `-rate=${writesPerSecond}`];
     return await use({
-      directory,
       snapshot,
-      startLoad: (...flags) => startLoad(program, [...common, ...flags]),
+      startLoad: (containers, url, ...flags) =>
+        startLoad(program, containers, [...common, `-endpoint=${url}`, ...flags]),
     });
   } finally {
     await rm(directory, { recursive: true });
   }
 }
 
-async function startLoad(program: string, flags: readonly string[]): Promise<Load> {
+async function startLoad(program: string, containers: Containers, flags: readonly string[]): Promise<Load> {
   const child = spawn(program, flags, { stdio: ['pipe', 'pipe', 'inherit'] });
+  containers.enter('load', child.pid ?? Number.NaN);
+  let failed = 0;
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const endPeriod = async (): Promise<Period> => {
     child.stdin.write('\n');
     const line = await lines.next();
     if (line.done === true) throw new Error('the load has ended');
-    return JSON.parse(line.value) as Period;
+    const period = JSON.parse(line.value) as Period;
+    for (const count of Object.values(period.failures)) failed += count;
+    return period;
   };
   await clock.sleep(WARM_UP_MS);
   await endPeriod();
-  return { endPeriod, stop: () => stop(child) };
+  failed = 0;
+  return {
+    endPeriod,
+    stop: async () => {
+      await endPeriod();
+      await stop(child);
+      return failed;
+    },
+  };
 }

@@ -5,32 +5,53 @@ import type { Containers } from './containers.ts';
 import { startIdleMeter } from './host.ts';
 import type { Load, Period } from './load.ts';
 
-const ROLES = ['etcd', 'supervisor', 'scheduler', 'proxy'] as const;
+const ROLES = ['etcd', 'supervisor', 'scheduler', 'proxy', 'load'] as const;
 type Role = (typeof ROLES)[number];
 const SAMPLE_MS = 500;
 
+interface Used {
+  readonly cpuSeconds: number;
+  readonly peakMb: number;
+}
+
 export interface Step {
-  readonly name: string;
   readonly seconds: number;
   readonly period: Period | undefined;
   /** The part of the time in which the members' cores were idle. */
   readonly idle: number;
   /** The mean processor time of a role's containers, and the most memory of one process, without the page cache. */
-  readonly usage: ReadonlyMap<Role, { readonly cpuSeconds: number; readonly peakMb: number }>;
+  readonly usage: ReadonlyMap<Role, Used>;
 }
 
-export const failuresIn = (steps: readonly Step[]): number =>
-  steps.flatMap(({ period }) => Object.values(period?.failures ?? {})).reduce((sum, count) => sum + count, 0);
+export function usedBy({ usage }: Step, role: Role): Used {
+  const used = usage.get(role);
+  if (used === undefined) throw new Error(`no ${role} was running`);
+  return used;
+}
 
-export type Measure = (name: string, work: () => Promise<unknown>, load?: Load) => Promise<Step>;
+/** In percent of one core. */
+export const coreShareOf = (step: Step, role: Role): number =>
+  (100 * usedBy(step, role).cpuSeconds) / step.seconds;
+
+type Measure = (name: string, work: () => Promise<unknown>, load?: Load) => Promise<Step>;
 
 /** Prints the head of a table, and returns a function that measures some work and prints its row. */
 export function startTable(containers: Containers, note: (line: string) => void): Measure {
   const row = (...cells: readonly string[]): void => note(`| ${cells.join(' | ')} |`);
-  const columns = ['', 'time', 'failed requests', '99th percentile', 'slowest write', 'idle', ...ROLES];
+  const columns = [
+    '',
+    'time',
+    'writes',
+    'failed requests',
+    '99th percentile',
+    'slowest write',
+    'idle',
+    ...ROLES,
+  ];
   row(...columns);
   row(...columns.map(() => '---'));
   return async (name, work, load) => {
+    await load?.endPeriod();
     const endUsage = await startUsage(containers);
     const [startMs, idleSince] = [clock.monotonicMs(), startIdleMeter()];
     await work().catch(async (error: unknown) => {
@@ -42,8 +63,13 @@ export function startTable(containers: Containers, note: (line: string) => void)
     const failures = Object.entries(period?.failures ?? {}).map(([error, count]) => `${count} (${error})`);
     const clients =
       period === undefined
-        ? ['', '', '']
-        : [failures.join(', ') || '0', `${period.p99Ms.toFixed(0)} ms`, `${period.slowestMs.toFixed(0)} ms`];
+        ? ['', '', '', '']
+        : [
+            String(period.writes),
+            failures.join(', ') || '0',
+            `${period.p99Ms.toFixed(0)} ms`,
+            `${period.slowestMs.toFixed(0)} ms`,
+          ];
     const processes = ROLES.map((role) => usage.get(role)).map((used) =>
       used === undefined
         ? ''
@@ -51,7 +77,7 @@ export function startTable(containers: Containers, note: (line: string) => void)
     );
     row(name, `${seconds.toFixed(1)} s`, ...clients, `${(100 * idle).toFixed(0)} %`, ...processes);
     if (containers.memoryKills() > 0) throw new Error('a process was killed for memory');
-    return { name, seconds, period, idle, usage };
+    return { seconds, period, idle, usage };
   };
 }
 
