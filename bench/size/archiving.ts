@@ -3,7 +3,7 @@ import { type Build, inTurn } from '../builds.ts';
 import { Figures } from '../figures.ts';
 import type { Benchmark, Comparison } from '../harness.ts';
 import { FOR_2_GIB, type OurCluster, type Shape, withOurClusters } from '../our-cluster.ts';
-import { type SizeOptions, withData } from './load.ts';
+import { FAILED, type SizeOptions, withData } from './load.ts';
 import { coreShareOf, startTable, usedBy } from './steps.ts';
 
 /* The scheduler's CPU time for the archive. A single member leaves the cores idle enough for a steady rate of writes. */
@@ -39,7 +39,7 @@ export const archivingOf =
         const step = await program.profile('archiving writes', () =>
           startTable(containers, note)('only writes', () => clock.sleep(FOLLOW_MS), load),
         );
-        if ((await load.stop()) > 0) throw new Error('writes have failed; lower --rate');
+        figures.add(FAILED, build.name, await load.stop());
         await cluster.awaitArchived();
         figures.add(logRow, build.name, coreShareOf(step, 'scheduler'));
       };

@@ -5,7 +5,7 @@ import { FOR_2_GIB, FOR_8_GIB, type OurCluster, type Shape, withOurClusters } fr
 import { withPlainCluster } from '../plain-cluster.ts';
 import { loseMajority, recoverByScheduler } from '../recovery-by-scheduler.ts';
 import { flushDisk } from '../timed-cluster.ts';
-import { type SizeOptions, withData } from './load.ts';
+import { FAILED, type SizeOptions, withData } from './load.ts';
 import { replaceLeader, updateMembers } from './operations.ts';
 import { startTable, usedBy } from './steps.ts';
 
@@ -30,7 +30,7 @@ export const limitsOf =
         const failed = await load.stop();
         const loss = await loseMajority(cluster);
         await measure('a recovery from two lost hosts', () => recoverByScheduler(cluster, loss));
-        return [summarise({ name: 'failed', unit: 'requests', aim: 0, judged: 'value' }, [failed], [])];
+        return [summarise(FAILED, [failed], [])];
       });
     });
 
@@ -67,15 +67,15 @@ export const largestOf =
         cluster.freeze();
       };
       const recover = async (cluster: OurCluster): Promise<void> => {
-        const { build, containers, program, trial } = cluster;
-        const loss = await loseMajority(cluster);
-        for (const seat of loss.lost) trial.mesos.wipe(trial.agentOf(seat));
+        const { build, containers, program } = cluster;
+        await cluster.certificate();
         await flushDisk();
-        const step = await program.profile('largest recovery', () =>
-          startTable(containers, note)(`${build.name}: a recovery from the archive`, async () =>
+        const step = await program.profile('largest recovery', async () => {
+          const loss = await loseMajority(cluster);
+          return await startTable(containers, note)(`${build.name}: a recovery from the archive`, async () =>
             note(describeSteps(build.name, await recoverByScheduler(cluster, loss))),
-          ),
-        );
+          );
+        });
         figures.add(ROWS.recovery, build.name, step.seconds);
         for (const role of ['scheduler', 'supervisor'] as const)
           figures.add(ROWS[role], build.name, usedBy(step, role).peakMb);

@@ -8,7 +8,7 @@ import { stop } from '../scheduler-process.ts';
 import { flushDisk } from '../timed-cluster.ts';
 import type { Containers } from './containers.ts';
 import { withJobHost } from './host.ts';
-import type { Data, Load } from './load.ts';
+import { type Data, FAILED, type Load } from './load.ts';
 import { coreShareOf, type Step, startTable } from './steps.ts';
 
 export const PERIODS = {
@@ -22,7 +22,6 @@ export const PERIODS = {
 } as const;
 const TIMED: readonly string[] = [PERIODS.backup, PERIODS.test, PERIODS.repair];
 const IDLE_MIN = 0.5;
-const NONE = { unit: 'requests', aim: 0, judged: 'value' } as const;
 
 /** One repeat of one cluster. It begins with the load running, and all other clusters are frozen. */
 export interface Turn {
@@ -69,7 +68,7 @@ export async function compareUnderLoad({
     const measureStep = startTable(containers, note);
     let running: Load | undefined = load;
     const stopLoad = async (): Promise<void> => {
-      if (running !== undefined) add({ name: 'failed', ...NONE }, side, await running.stop());
+      if (running !== undefined) add(FAILED, side, await running.stop());
       running = undefined;
     };
     const measure: Turn['measure'] = async (period, work) => {
@@ -92,7 +91,7 @@ export async function compareUnderLoad({
     const events = lines.slice(firstLine).filter((line) => /"(member-failing|leader-lost|lost)"/.test(line));
     for (const line of events) note(line);
     const moves = events.filter((line) => line.includes('"member-failing"')).length;
-    add({ name: 'moved by the proxy from a healthy member', ...NONE }, build.name, moves);
+    add({ ...FAILED, name: 'moved by the proxy from a healthy member' }, build.name, moves);
   };
   const plainTurn = async (cluster: PlainCluster): Promise<void> => {
     const { containers, client, urls } = cluster;

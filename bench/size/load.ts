@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline';
 import { buildGoClients } from '../../test/proxy/cluster/go-clients.ts';
 import { clock } from '../../test/wait.ts';
 import { writeFull } from '../backend-data.ts';
+import type { Comparison } from '../harness.ts';
 import { recordedPuts } from '../recording.ts';
 import { stop } from '../scheduler-process.ts';
 import type { Containers } from './containers.ts';
@@ -15,6 +16,8 @@ const VALUE_BYTES = 3900;
 const KEYS_PER_MIB = 256;
 /** Lets the connections open and the just-in-time compilers finish. */
 const WARM_UP_MS = 5_000;
+
+export const FAILED: Comparison = { name: 'failed', unit: 'requests', aim: 0, judged: 'value' };
 
 export interface SizeOptions {
   readonly sizeMib: number;
