@@ -58,7 +58,10 @@ export async function loseMajorityDuringWrite(cluster: OurCluster): Promise<Loss
 }
 
 /** The time counts from marking the hosts as gone, until all members serve and a write is acknowledged. */
-export async function recoverByScheduler(cluster: OurCluster, { lost, revision }: Loss): Promise<Timing & { readonly hasWriteInFlight: boolean }> {
+export async function recoverByScheduler(
+  cluster: OurCluster,
+  { lost, revision }: Loss,
+): Promise<Timing & { readonly hasWriteInFlight: boolean }> {
   const { trial } = cluster;
   const before = trial.record().epoch.number;
   const startMs = Date.now();
@@ -74,7 +77,8 @@ export async function recoverByScheduler(cluster: OurCluster, { lost, revision }
   const endMs = Date.now();
   const report = trial.record().recoveries.at(-1);
   const reached = BigInt(report?.result?.file.revision ?? 0);
-  if (report === undefined || reached < revision) throw new Error(`revision ${reached} was recovered, not ${revision}`);
+  if (report === undefined || reached < revision)
+    throw new Error(`revision ${reached} was recovered, not ${revision}`);
   return { ...stepsOf(report, startMs, endMs), hasWriteInFlight: reached > revision };
 }
 

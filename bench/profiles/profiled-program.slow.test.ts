@@ -14,7 +14,9 @@ const PROGRAM = `
   process.stdin.on('data', function during() { ${SPIN} });
   console.log('ready');`;
 
-test('a profile has only the measured work, and outlives a SIGKILL', { timeout: LIMIT_MS }, async (context) => {
+test('a profile has only the measured work, and outlives a SIGKILL', {
+  timeout: LIMIT_MS,
+}, async (context) => {
   const profiles = temporaryDirectory(context);
   const entry = join(profiles, 'program.mjs');
   writeFileSync(entry, PROGRAM);
@@ -25,7 +27,8 @@ test('a profile has only the measured work, and outlives a SIGKILL', { timeout: 
     child.kill('SIGKILL');
     rmSync(dirname(program.entry), { recursive: true });
   });
-  const awaitFile = (name: string) => until(name, LIMIT_MS, () => globSync(`**/${name}`, { cwd: profiles })[0]);
+  const awaitFile = (name: string) =>
+    until(name, LIMIT_MS, () => globSync(`**/${name}`, { cwd: profiles })[0]);
   await once(child.stdout, 'data');
 
   await program.profile('work', async () => {

@@ -8,9 +8,9 @@ import { compareUnderLoad, PERIODS, type Script, type Turn } from './load-compar
 import {
   awaitJob,
   awaitNextBackup,
-  type ScheduledJob,
   killFollower,
   replaceLeader,
+  type ScheduledJob,
   scheduleJob,
 } from './operations.ts';
 

@@ -7,7 +7,11 @@ export type ScheduledJob = 'backup' | 'test';
 type Job = ScheduledJob | 'hash';
 
 /** Restarts the scheduler with a schedule for one job at this whole minute. Returns a view from before the job. */
-export async function scheduleJob(cluster: OurCluster, job: ScheduledJob, atMs: number): Promise<PublishedView> {
+export async function scheduleJob(
+  cluster: OurCluster,
+  job: ScheduledJob,
+  atMs: number,
+): Promise<PublishedView> {
   const before = await awaitOpenArchive(cluster);
   const at = new Date(atMs);
   const option = job === 'backup' ? '--archive-full-schedule' : '--archive-verify-schedule';
