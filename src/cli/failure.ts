@@ -5,6 +5,7 @@ import { exitCodeOf } from '../runtime/exit-code.ts';
 import { systemErrorHint } from '../runtime/machine/system-error.ts';
 import { paintFor } from './common/colours.ts';
 import { dcosMode, withOwnCommands } from './common/dcos-mode.ts';
+import { howToApply } from './common/how-to-apply.ts';
 
 /** The result of a command could not be written to stdout. */
 export class OutputError extends CodedError<'output-lost'> {
@@ -42,7 +43,7 @@ export async function reportFailure(
 /** Formats an error and its hint for the terminal. Replaces control characters, because the message is untrusted. */
 function formatError(message: string, hint: string | undefined): string {
   const lines = [...message.split('\n'), ...(hint ?? '').split('\n')].filter((line) => line !== '');
-  return lines
+  return [...lines, ...howToApply(lines)]
     .map((line, index) => `${index === 0 ? '' : '  '}${printable(withOwnCommands(line))}\n`)
     .join('');
 }

@@ -13,6 +13,7 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import type { Paint } from '../common/colours.ts';
 import { withOwnCommands } from '../common/dcos-mode.ts';
+import { howToApply } from '../common/how-to-apply.ts';
 import { COLUMNS, labelledLines, paragraph, textOf } from '../common/text-layout.ts';
 
 /** One line of a terminal's 24 is left for the prompt. */
@@ -30,7 +31,7 @@ export function renderOutage(
 ): string {
   const headline = paragraph(`${view.framework.name}: this scheduler ${outageHeadline(view, outlook)}`);
   const { advice, command } = nextStepOf(view, outlook);
-  const ending = ['', ...paragraph(advice), ...shellLines(commandLine(command))];
+  const ending = ['', ...howToApply([advice]), ...paragraph(advice), ...shellLines(commandLine(command))];
   const details = labelledLines(
     [...situationLines(view, outlook), safetyLine(view), ...memberLines(outlook), ...moreLines(view)],
     paint,

@@ -21,6 +21,7 @@ import { printableAll } from '../../base/printable-text.ts';
 import type { ActivityLine, PublishedView } from '../../protocol/api/view.ts';
 import type { Paint } from '../common/colours.ts';
 import { dcosMode, howToRemoveService, withOwnCommands } from '../common/dcos-mode.ts';
+import { howToApply } from '../common/how-to-apply.ts';
 import { archiveLines } from './archive-lines.ts';
 import { renderOutage } from './outage-screen.ts';
 import { paintLine, paintPhrase } from './paint-phrase.ts';
@@ -82,10 +83,9 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
     ...(view.archive === null ? [] : section('archive', archiveLines(view.archive, view.atMs, paint))),
   ]);
   // The steps are complete, so they are not searched for commands as the messages are.
-  return [
-    report,
-    ...section('next', nextLines(view, explainsWarnings, commandLine)).map((line) => `${line}\n`),
-  ].join('');
+  const steps = nextLines(view, explainsWarnings, commandLine);
+  const applying = howToApply([...report.split('\n'), ...steps]).map((line) => `  ${line}`);
+  return [report, ...section('next', [...steps, ...applying]).map((line) => `${line}\n`)].join('');
 }
 
 /** The short form has only the steps that cannot wait: those of grave problems, and of what keeps the cluster from serving. */
