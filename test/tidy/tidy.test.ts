@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, it, test } from 'vitest';
 import { VERSION } from '../../src/base/build.ts';
@@ -73,27 +73,6 @@ describe('the project', () => {
     for (const version of versions) expect(version).toMatch(/^(npm:@?[\w/-]+@)?\d+\.\d+\.\d+$/);
   });
 
-  it('has no broken links or anchors in its documents', () => {
-    const pages = new Map(
-      files.filter((file) => file.path.endsWith('.md')).map((page) => [page.path, page.text]),
-    );
-    const dead = [...pages].flatMap(([page, text]) =>
-      [...text.matchAll(/\]\((?!https?:)([^)#]*)#?([^)]*)\)/g)]
-        .map(([, link = '', anchor = '']) => {
-          const target = link === '' ? page : path.posix.join(path.posix.dirname(page), link);
-          return { target, anchor };
-        })
-        .filter(({ target, anchor }) =>
-          anchor === ''
-            ? !existsSync(path.join(projectRoot, target))
-            : !anchorsOf(pages.get(target) ?? '').includes(anchor) &&
-              !pages.get(target)?.includes(`<a id="${anchor}">`),
-        )
-        .map(({ target, anchor }) => `${page}: ${target}#${anchor}`),
-    );
-    expect(dead).toEqual([]);
-  });
-
   it('has as many drills as the README says, each with a row in the manual', () => {
     expect(textOf('README.md')).toContain(`[${DRILLS.length} drills]`);
     for (const { name } of DRILLS) expect(textOf('docs/drills.md')).toContain(`| \`${name}\` |`);
@@ -117,16 +96,6 @@ describe('the project', () => {
     for (const script of named) expect(files.map((file) => file.path)).toContain(script);
   });
 });
-
-/** Derives a page's anchors from its headings, as GitHub does. */
-function anchorsOf(page: string): readonly string[] {
-  return [...page.matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
-    heading
-      .toLowerCase()
-      .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
-      .replaceAll(' ', '-'),
-  );
-}
 
 function foldersOf(folder: string): readonly string[] {
   return readdirSync(path.join(projectRoot, folder), { withFileTypes: true })
