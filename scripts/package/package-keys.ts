@@ -172,7 +172,7 @@ export const PACKAGE_KEYS: Readonly<Record<OptionKey, PackageKey | null>> = {
   ...placeKeys('archiveCopy'),
   archiveCopyS3Region: {
     key: 'archive.copy_s3_region',
-    property: { description: 'Region of the copy’s bucket. Default: us-east-1.' },
+    property: { description: 'Region of the second backup location’s bucket. Default: us-east-1.' },
   },
   archiveCopyKeepMs: { key: 'archive.copy_keep_seconds' },
 

@@ -23,7 +23,7 @@ export const URL_PROPERTIES: Properties = Object.fromEntries(
       `Where backups are stored in ${scheme.toUpperCase()}, as ${example}. Each cluster needs its own archive. ` +
       'There are no backups unless you set this or archive.directory.';
     const copy =
-      `A second place, as ${example}, to which the archive is copied continuously. ` +
+      `A second backup location, as ${example}, to which the archive is copied continuously. ` +
       'A recovery reads it if the archive is lost.';
     return [
       [urlKey('archive', scheme), { description: archive, ...matching(pattern) }],

@@ -11,10 +11,10 @@ const TONES = { passed: 'good', warning: 'warning', unknown: 'warning', failed: 
 export function register(command: Command): void {
   command
     .usage('[--json] [scheduler options]')
-    .option('--json', 'Print the lines as JSON')
+    .option('--json', 'Print the results as JSON')
     .allowUnknownOption()
     .allowExcessArguments()
-    .addHelpText('after', '\nIt changes nothing on Mesos, and exits with 1 if a line has failed.')
+    .addHelpText('after', '\nIt changes nothing on Mesos, and exits with 1 if a check has failed.')
     .action(async ({ json }: { readonly json?: true }) => {
       const { checkSetup } = await import('../runtime/check/check-setup.ts');
       const { readOptions } = await import('../runtime/scheduler/scheduler-role.ts');

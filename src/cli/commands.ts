@@ -20,7 +20,7 @@ export interface CommandEntry {
 /** The headings of `--help`. Any other command is for daily operation. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Set up:': ['init', 'start', 'check', 'permissions', 'move-in', 'uninstall'],
-  'Look:': ['describe', 'status', 'endpoints', 'space', 'debug', 'diagnostics', 'help'],
+  'Inspect:': ['describe', 'status', 'endpoints', 'space', 'debug', 'diagnostics', 'help'],
   'Back up and recover:': ['backup', 'restore', 'recover', 'recovery', 'drill'],
   'Run a process:': ['scheduler', 'proxy', 'run-member', 'local'],
 };
@@ -32,17 +32,17 @@ export const groupOf = (name: string): string =>
 export const COMMANDS: readonly CommandEntry[] = [
   {
     name: 'init',
-    summary: 'Write a directory with the options and keys of a new cluster',
+    summary: 'Write the configuration directory of a new cluster: options, keys and tokens',
     load: () => import('./setup/init.ts'),
   },
   {
     name: 'start',
-    summary: 'Start the cluster of such a directory, or bring it back at a new site',
+    summary: 'Start a cluster from its configuration directory, or apply changes to it',
     load: () => import('./setup/start.ts'),
   },
   {
     name: 'check',
-    summary: 'Test the scheduler’s options against Mesos, the stores and etcd',
+    summary: 'Test the scheduler’s options against Mesos, the backup locations and etcd',
     load: () => import('./check.ts'),
   },
   {
@@ -142,7 +142,7 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: 'drill',
-    summary: 'Break a copy or the running cluster on purpose, and report how it heals',
+    summary: 'Break a drill cluster or the running cluster on purpose, and report how it heals',
     load: () => import('./drill/drill.ts'),
   },
   {

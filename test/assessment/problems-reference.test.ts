@@ -36,7 +36,10 @@ test('the codes in docs/troubleshoot.md are up to date', async () => {
     `${before}${heading}`,
     '',
     'A code in bold means that the data or the service is in danger now. Its message has the details, and',
-    '`status --warnings` prints the whole command. `npm run docs` generates these tables from `src/assessment/problems/`.',
+    '`status --warnings` prints the whole command. To change an option or a file that a row names,',
+    '[edit the configuration directory and run `start`](#how-to-follow-advice-that-names-an-option). The advice is quoted as',
+    '`status` prints it, where “the copy” is the second backup location ([other such names](glossary.md#names-in-options-codes-and-output)).',
+    '`npm run docs` generates these tables from `src/assessment/problems/`.',
     '',
     ...tables,
   ];

@@ -18,27 +18,30 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-copy-behind': row('warning', 'data', 'CopyStalled', {
     meaning:
-      'A revision that is five minutes old cannot be restored from the [copy](backup.md#a-second-place).',
+      'A revision that is five minutes old cannot be restored from the [second backup location](backup.md#a-second-place).',
     remedy: 'Check the speed of the copy’s storage. If the log has a gap, take a full backup.',
     next: CHECK,
   }),
   'archive-copy-damaged': row('warning', 'data', 'CopyStalled', {
     meaning:
-      'A test restore of the copy has failed, or parts of it are missing. A new full backup starts by itself if it is needed. The warning lasts until that test passes, and the missing parts are back or pruned.',
+      'A test restore of the second backup location has failed, or parts of it are missing. A new full backup starts by itself if it is needed. The warning lasts until that test passes, and the missing parts are back or pruned.',
     remedy: sentences`Locate the damage with ${command('backup verify')} on the copy.`,
     next: TEST_NOW,
   }),
   'archive-copy-stalled': row('warning', 'data', 'CopyStalled', {
-    meaning: 'The copy cannot be written, or its place holds something else. The archive is not affected.',
+    meaning:
+      'The second backup location cannot be written, or holds something else. The first is not affected.',
     remedy: 'Fix the cause in the message. The copy then catches up.',
     next: CHECK,
   }),
   'archive-copy-unproven': row('unproven', 'data', 'DataNotSafe', {
-    meaning: 'The copy is not known to be current and complete, or has no recent test restore.',
+    meaning:
+      'The second backup location is not known to be current and complete, or has no recent test restore.',
     next: CHECK,
   }),
   'archive-copy-used': row('warning', 'data', 'Warning', {
-    meaning: 'A recovery reads the copy, because the archive cannot be read or restores less.',
+    meaning:
+      'A recovery reads the second backup location, because the first cannot be read or restores less.',
     remedy: 'If you can repair the archive before the recovery, less may be lost.',
     next: CHECK,
   }),
@@ -93,7 +96,7 @@ export const ARCHIVE_PROBLEMS = {
     next: CHECK,
   }),
   'archive-unchecked': row('warning', 'data', 'SchedulerAbsent', {
-    meaning: 'A first start waits for the archive or its copy, which may hold an earlier cluster.',
+    meaning: 'A first start waits for a backup location, which may hold an earlier cluster.',
     remedy:
       'Make that place readable, or restart the scheduler with another one in the option that the message names.',
   }),
@@ -111,8 +114,7 @@ export const ARCHIVE_PROBLEMS = {
     next: CHECK,
   }),
   'archive-unread': row('warning', 'data', 'Warning', {
-    meaning:
-      'The scheduler failed to list the archive or its copy, so nothing there is known to be restorable.',
+    meaning: 'The scheduler failed to list a backup location, so nothing there is known to be restorable.',
     remedy: 'Fix the cause in the message.',
     next: TEST_NOW,
   }),

@@ -5,11 +5,12 @@ const OLD_DISKS = { advice: 'To list the old disks:', command: 'recovery list' }
 
 export const RECOVERY_PROBLEMS = {
   'drill-failed': row('warning', 'data', 'DrillFailed', {
-    meaning: 'A [drill](drills.md) has failed, and has not passed in the same place since.',
+    meaning:
+      'A [drill](drills.md) has failed, and has not passed since in the same mode, live or on a drill cluster.',
     next: { advice: 'To find its report:', command: 'drill history' },
   }),
   'drill-unproven': row('unproven', 'data', 'DataNotSafe', {
-    meaning: 'For 30 days, no drill has passed live, or on a copy of the cluster’s archive.',
+    meaning: 'For 30 days, no drill has passed live, or on a drill cluster with the data of the archive.',
     next: {
       advice: 'To rehearse every failure on a copy, which leaves this cluster alone:',
       command: 'drill run all',
@@ -68,7 +69,7 @@ export const RECOVERY_PROBLEMS = {
   }),
   'restart-loses-data': row('warning', 'data', 'Blocked', {
     meaning:
-      'Without a quorum, a silent member with `--storage=sandbox` is not restarted: it would lose its data.',
+      'Without a quorum, an unresponsive member with `--storage=sandbox` is not restarted: it would lose its data.',
     remedy: sentences`Get the silent member to respond. ${command('recover --source archive')} does without its data. If a majority is silent, kill their processes first.`,
     keepsMemberDown: true,
   }),

@@ -40,7 +40,7 @@ export const SCHEDULER_PROBLEMS = {
     remedy: 'Keep the archive or its copy on a network file system, or in S3.',
   }),
   'backups-share-disk': row('warning', 'data', 'DataNotSafe', {
-    meaning: 'The archive and its copy are on one file system, and would be lost together.',
+    meaning: 'Both backup locations are on one file system, and would be lost together.',
     remedy: 'Keep the copy somewhere else.',
   }),
   'clock-differs': row('warning', 'service', 'Warning', {
@@ -94,7 +94,7 @@ export const SCHEDULER_PROBLEMS = {
   'start-option-left': row('warning', 'service', 'Warning', {
     meaning:
       'An option for one start, such as `--bootstrap=restore`, is still set. It would apply again if the scheduler lost its state. [`start`](start.md#options-for-one-start) removes it.',
-    remedy: 'Restart the scheduler without it.',
+    remedy: sentences`Repeat ${command('start')} without it. If you run the scheduler by hand, remove the option and restart it.`,
   }),
   'state-not-stored': row('grave', 'data', 'SchedulerStuck', {
     meaning: 'The scheduler cannot store its state, so it changes nothing.',

@@ -12,7 +12,7 @@ export const TLS_PROBLEMS = {
   }),
   'ca-ending': row('warning', 'service', 'Warning', {
     meaning:
-      'The CA ends within 180 days. It is [your own](security.md#your-own-ca), or its replacement has not come far enough.',
+      'The CA expires within 180 days. It is [your own](security.md#your-own-ca), or its replacement has not come far enough.',
     next: PLAN,
   }),
   'ca-file-unused': row('notice', 'service', 'Notice', {
@@ -35,7 +35,7 @@ export const TLS_PROBLEMS = {
     next: CERTIFICATES,
   }),
   'certificate-ending': row('warning', 'service', 'Warning', {
-    meaning: 'A certificate or `ca.pem` from `tls issue` ends soon, or has ended.',
+    meaning: 'A certificate or `ca.pem` from `tls issue` expires soon, or has expired.',
     remedy: 'Issue another, or revoke it.',
     next: CERTIFICATES,
   }),
@@ -51,7 +51,8 @@ export const TLS_PROBLEMS = {
     next: CERTIFICATES,
   }),
   'cluster-open': row('notice', 'service', 'Notice', {
-    meaning: 'Clients need no certificate until you [close the cluster](security.md#close-an-open-cluster).',
+    meaning:
+      'Clients need no certificate until you [make the cluster TLS-only](security.md#close-an-open-cluster).',
     next: CERTIFICATES,
   }),
   'old-scheme-open': row('notice', 'service', 'Notice', {

@@ -15,7 +15,7 @@ export interface ArchiveFlags extends ArchiveLocation {
 export function addArchiveOptions(command: Command, { isOptional = false } = {}): Command {
   return addAccessOptions(
     command.addOption(
-      new Option('--archive <place>', `Directory or ${URL_EXAMPLES} of the archive`)
+      new Option('--archive <location>', `Directory or ${URL_EXAMPLES} of the archive`)
         .env('ETCD_MESOS_ARCHIVE')
         .argParser(parserOf(archiveLocationKind))
         .makeOptionMandatory(!isOptional),

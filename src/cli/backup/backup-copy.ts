@@ -16,7 +16,7 @@ interface CopyFlags extends Omit<ArchiveFlags, 'archive'> {
 export function registerCopy(command: Command): void {
   const location = parserOf(archiveLocationKind);
   addPlaceOptions(addAccessOptions(command.command('copy')), 'copy')
-    .description('Copy an archive to another place, or bring an earlier copy up to date')
+    .description('Copy an archive to another backup location, or bring an earlier copy up to date')
     .argument('<from>', `Directory or ${URL_EXAMPLES} of the archive`, location)
     .argument('<to>', `Directory or ${URL_EXAMPLES} of the copy`, location)
     .addOption(new Option('--decrypt', 'Leave the copy unencrypted').conflicts('toKeyFile'))

@@ -16,7 +16,7 @@ export function registerPins(command: Command): void {
     .argument('<full>', 'Name of the full backup, as shown by `backup now` and `backup list`, or "latest"')
     .action(pin);
   addArchiveOptions(command.command('unpin'))
-    .description('Let a pinned backup be pruned again, in the copy too')
+    .description('Let a pinned backup be pruned again, in both backup locations')
     .argument('<name>', 'Name of the pin', parseName)
     .option('--yes', 'Do not ask for confirmation')
     .addHelpText('after', '\nExit code: 1 if there is no such pin, or if the question is declined.')

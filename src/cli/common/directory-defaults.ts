@@ -31,7 +31,7 @@ export function acceptDirectory(command: Command): void {
   for (const inner of command.commands) acceptDirectory(inner);
   const isGroup = command.commands.length > 0 && command.options.length === 0;
   if (isGroup || typeof useOf(command) === 'string') return;
-  const option = configOption('A directory from init, for the options that are not given');
+  const option = configOption('The configuration directory, which supplies the options that you omit');
   command.addOption(option.helpGroup('Options:'));
   // Commander asks for mandatory options before any hook runs.
   const waiveArchive = (): void => void optionOf(command, 'archive')?.makeOptionMandatory(false);

@@ -46,7 +46,7 @@ refused or was aborted. It is 2 for a wrong command line, and 130 after Ctrl-C.`
 
 export function registerRun(command: Command): void {
   command
-    .description('Break a copy of the cluster, watch it heal, and report what that cost')
+    .description('Start a private drill cluster, break it, and report downtime and lost writes')
     .argument('<name...>', `Drills from \`drill list\`, or ${ALL}`)
     .option('--live', 'Break the running cluster instead, in ways that cannot lose data')
     .option('--yes', 'Do not ask before breaking the running cluster')
@@ -57,16 +57,24 @@ export function registerRun(command: Command): void {
       'Fail if the writes of a longer period are lost; 0 allows none',
       parseLimit,
     )
-    .option('--snapshot <file>', 'Make the copy from a snapshot; default: the cluster’s archive', parsePath)
-    .option('--empty', 'Start the copy without data');
+    .option(
+      '--snapshot <file>',
+      'Fill the drill cluster from a snapshot; default: the cluster’s archive',
+      parsePath,
+    )
+    .option('--empty', 'Start the drill cluster without data');
   addArchiveOptions(command, { isOptional: true })
     .option(
       '--size <count>',
-      'Number of members in the copy; default: as in the cluster, or 3',
+      'Number of members in the drill cluster; default: as in your cluster, or 3',
       parseClusterSize,
     )
-    .option('--etcd-binary <path>', 'etcd program for the copy; default: the one in PATH', parsePath)
-    .option('--work-dir <path>', 'Where to keep the copy; default: the temporary directory', parsePath);
+    .option('--etcd-binary <path>', 'etcd binary for the drill cluster; default: the one in PATH', parsePath)
+    .option(
+      '--work-dir <path>',
+      'Directory for the drill cluster; default: the temporary directory',
+      parsePath,
+    );
   addConnectionOptions(command)
     .addOption(new Option('--no-scheduler', 'Ask no scheduler for settings, and keep no history'))
     .addHelpText('after', EXIT_CODES)

@@ -36,7 +36,7 @@ export function register(command: Command): void {
     .argument('[id]', 'The ID from `drill history`, or a drill’s name; default: the newest', parseNonEmpty)
     .action(show);
   addConnectionOptions(command.command('abort'))
-    .description('End the drill on the running cluster, and your drills on copies on this machine')
+    .description('Abort the live drill, and stop your drill clusters on this machine')
     .option('--work-dir <path>', 'The directory that was given to `drill run`', parsePath)
     .action(abort);
 }

@@ -85,8 +85,11 @@ function registerUndo(undo: Command): void {
     .option('--cascade', 'Also select the Kubernetes objects that depend on the selected ones')
     .option('--overwrite', 'Also revert keys that have changed since')
     .option('--prune', 'Also delete keys that were created since')
-    .option('--include-expired', 'Also put back keys whose lease has ended. They get no lease')
-    .option('--until <moment>', 'Take back only the changes up to this moment', parseMoment)
+    .option(
+      '--include-expired',
+      'Also put back keys whose lease has expired or was revoked. They get no lease',
+    )
+    .option('--until <moment>', 'Undo only the changes up to this moment', parseMoment)
     .option(
       '--apiserver-has-key <names>',
       'Encryption keys that kube-apiserver can read although no object uses them, such as aescbc:v1:key1',

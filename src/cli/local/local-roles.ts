@@ -28,8 +28,8 @@ export function registerRoles(command: Command): void {
     });
   command
     .command('sweeper')
-    .description('Remove a drill’s copy after the drill’s command was killed (used internally)')
-    .requiredOption('--directory <directory>', 'Directory of the copy')
+    .description('Remove a drill cluster after the drill’s command was killed (used internally)')
+    .requiredOption('--directory <directory>', 'Directory of the drill cluster')
     .action(async (options: { directory: string }) => {
       const { runSweeper } = await import('../../runtime/drills/copy-directory.ts');
       await runSweeper(options);

@@ -29,7 +29,7 @@ interface CutOverFlags extends RehearsalFlags {
 const YES = ['--yes', 'Do not ask for confirmation'] as const;
 const ACCEPT = [
   '--accept <hazard>',
-  `Go on in spite of this finding of the rehearsal; can be repeated (${HAZARD_NAMES.join(', ')})`,
+  `Proceed despite this finding of the rehearsal; can be repeated (${HAZARD_NAMES.join(', ')})`,
 ] as const;
 
 function parseHazards(text: string, others: readonly string[] = []): readonly string[] {
@@ -53,13 +53,13 @@ export function register(command: Command): void {
       assertAccepted(view, flags);
     });
   addOperationOptions(command.command('cut-over'), { waits: true })
-    .description('Hold the clients’ requests, fence the old cluster, and continue here with its data')
+    .description('Hold the clients’ requests, make the old cluster read-only, and switch to the new one')
     .option(
       '--max-pause <duration>',
-      'Abort unless the data is here by then (default: twice the expected pause, and at least 20s)',
+      'Abort if copying the data takes longer (default: twice the expected pause, and at least 20s)',
       parserOf(durationKind(...PAUSE_LIMITS_MS)),
     )
-    .option('--allow-direct-writes', 'Go on if somebody writes past the proxies; such a client is cut off')
+    .option('--allow-direct-writes', 'Proceed even if a client bypasses the proxies; its writes will fail')
     .option(...ACCEPT, parseHazards)
     .option(...YES)
     .action(cutOver);
@@ -71,7 +71,7 @@ export function register(command: Command): void {
       ),
     );
   addOperationOptions(command.command('continue'), { waits: true })
-    .description('Start the new members after a commit, although the old cluster is not as it was then')
+    .description('Start the new members after a commit, even if the old cluster may have changed since')
     .option(...YES)
     .action(async (flags: ApprovalFlags) => {
       printConsequences(flags, [

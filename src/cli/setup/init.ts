@@ -45,13 +45,13 @@ Example:
 export function register(command: Command): void {
   command
     .usage('[options] [scheduler options]')
-    .addOption(configOption('The new directory'))
+    .addOption(configOption('The configuration directory to create'))
     .addOption(
       new Option('--run-with <platform>', 'What runs the scheduler').choices(PLATFORMS).default('systemd'),
     )
     .addOption(new Option('--client <kind>', 'What uses etcd').choices(CLIENTS).default('other'))
     .addOption(
-      new Option('--data-size <size>', 'The most that the database may hold, with its history')
+      new Option('--data-size <size>', 'Maximum size of the database, including its history')
         .argParser(parserOf(OPTIONS.quotaBytes.kind))
         .default(2 * 1024 ** 3, '2GiB'),
     )

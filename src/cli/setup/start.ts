@@ -35,7 +35,7 @@ After a lost site (docs/lost-site.md):
 
 export function register(command: Command): void {
   command
-    .addOption(configOption('A directory from init').makeOptionMandatory())
+    .addOption(configOption('The configuration directory that init wrote').makeOptionMandatory())
     .addOption(new Option('--dry-run', 'Print the plan, and change nothing').conflicts('rehearseInto'))
     .option('--master <urls>', 'The Mesos masters of a new site', parserOf(OPTIONS.masterUrls.kind))
     .option(

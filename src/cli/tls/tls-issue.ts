@@ -43,7 +43,7 @@ export function registerIssue(command: Command): void {
       'after',
       `
 The key is made on this machine and is not sent. The certificate is not renewed:
-issue another before it ends. A proxy gets and renews its own.`,
+issue another before it expires. A proxy gets and renews its own.`,
     )
     .action(issue);
 }

@@ -12,7 +12,7 @@ import { addOperationOptions, type OperationFlags, operate, type Result } from '
 import { registerIssue } from './tls-issue.ts';
 import { tlsTable } from './tls-table.ts';
 
-const INTERRUPTS = 'Go on even if a restart interrupts the quorum, as in a cluster of one member';
+const INTERRUPTS = 'Proceed even if a restart interrupts the quorum, as in a cluster of one member';
 
 const CONSENTS = ['force', 'interrupt', 'generate'] as const;
 
@@ -23,8 +23,8 @@ const PLANS = [
     `${INTERRUPTS}, and do not wait for clients of the old CA`,
   ],
   ['enable', 'Switch to TLS; --tls=required starts this by itself', INTERRUPTS],
-  ['disable', 'Switch back to plain connections; needs --tls=off', INTERRUPTS],
-  ['close', 'End a switch: stop serving clients the old scheme', INTERRUPTS],
+  ['disable', 'Switch back to connections without TLS; needs --tls=off', INTERRUPTS],
+  ['close', 'Finish a switch: become TLS-only, or after tls disable, stop serving TLS', INTERRUPTS],
 ] as const;
 
 export function register(command: Command): void {
@@ -54,7 +54,9 @@ export function register(command: Command): void {
       plan
         .option('--interrupt', `${INTERRUPTS}, but wait for those clients`)
         .option('--generate', 'Replace your own CA by one that the scheduler makes')
-        .addOption(new Option('--abandon', 'Take back the rotation that is under way').conflicts('generate'));
+        .addOption(
+          new Option('--abandon', 'Roll back the rotation that is in progress').conflicts('generate'),
+        );
     }
     plan.action(
       async (flags: OperationFlags & Partial<Record<(typeof CONSENTS)[number] | 'abandon', true>>) => {

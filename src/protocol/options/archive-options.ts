@@ -20,7 +20,7 @@ const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
 
 export const archiveLocationKind: OptionKind<string> = {
-  name: 'place',
+  name: 'location',
   accepts: [
     'an absolute or relative directory path',
     ...Object.values(STORE_KINDS).map(({ title, example }) => `${title} location such as ${example}`),
@@ -80,9 +80,9 @@ export const ARCHIVE_OPTIONS = {
   rehearseInto: option({
     name: 'rehearse-into',
     kind: directoryKind,
-    whenAbsent: 'a restored cluster takes the archive and its copy over',
+    whenAbsent: 'a restored cluster takes over both backup locations',
     about:
-      'Makes --bootstrap=restore a rehearsal: the archive and its copy are only read, ' +
+      'Makes --bootstrap=restore a rehearsal: both backup locations are only read, ' +
       'and the restored cluster keeps its backups in this empty directory.',
   }),
   takeOverEpoch: option({
@@ -107,7 +107,7 @@ export const ARCHIVE_OPTIONS = {
       'a new archive gets format 3 in S3 and 2 in a directory, and an existing one keeps its format',
     about:
       'Format 2 is much smaller, and needs release 0.4. Format 3 packs the log in S3 into few objects, and needs 0.5. ' +
-      'The archive and its copy are upgraded once every member can read the format. That cannot be undone.',
+      'Both backup locations are upgraded once every member can read the format. That cannot be undone.',
   }),
   ...placeRows('archive'),
   archiveSegmentIntervalMs: option({
@@ -177,14 +177,14 @@ export const ARCHIVE_OPTIONS = {
     whenAbsent: 'the rule that the archive has, if any',
     about:
       'Beyond --archive-keep, keeps the first full backup of so many days, weeks and months, such as ' +
-      'daily=60,weekly=26,monthly=12. The rule is stored in the archive and its copy, and only `backup prune` shortens it.',
+      'daily=60,weekly=26,monthly=12. The rule is stored in both backup locations, and only `backup prune` shortens it.',
   }),
   archiveCopy: option({
     name: 'archive-copy',
     kind: archiveLocationKind,
-    whenAbsent: 'the archive has no copy',
+    whenAbsent: 'there is no second backup location',
     about:
-      `A second directory or ${URL_EXAMPLES}, to which the archive is copied continuously. ` +
+      `A second backup location, a directory or ${URL_EXAMPLES}, to which the archive is copied continuously. ` +
       'A recovery reads it if the archive is lost.',
   }),
   ...placeRows('archiveCopy'),
@@ -192,7 +192,7 @@ export const ARCHIVE_OPTIONS = {
     name: 'archive-copy-keep',
     kind: durationKind(HOUR_MS),
     whenAbsent: 'as far as from the archive',
-    about: 'How far back you can restore from the copy.',
+    about: 'How far back you can restore from the second backup location.',
   }),
 } as const;
 

@@ -10,7 +10,7 @@ export function optionHelp(columns = 100): string {
   });
   const config = [
     '  --config <path>',
-    'A JSON file with options, or a directory from `etcd-mesos init`.',
+    'A JSON file with options, or the configuration directory from `etcd-mesos init`.',
     'Flags override environment variables, which override the file.',
   ];
   return [config.join('\n        '), ...blocks].join('\n');

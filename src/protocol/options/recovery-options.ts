@@ -81,7 +81,7 @@ export const RECOVERY_OPTIONS = {
     kind: programKind,
     whenAbsent: 'nothing proves when a host lost power, so a recovery from dead hosts needs approval',
     about:
-      'Program that tells whether a silent host has power, and changes nothing. Its arguments are the host name ' +
+      'Program that tells whether an unreachable host has power, and changes nothing. Its arguments are the host name ' +
       'and the agent ID. It must print `on`, `off` or `unknown`, and exit with 0.',
   }),
   fenceCommand: option({

@@ -9,7 +9,7 @@ export const TLS_OPTIONS = {
     initial: 'off',
     about:
       'Whether clients and peers need a certificate from the cluster’s certificate authority. A running ' +
-      'cluster serves plain clients too until `etcd-mesos tls close`, and keeps TLS until `etcd-mesos tls disable`.',
+      'cluster also serves clients without TLS until `etcd-mesos tls close`, and keeps TLS until `etcd-mesos tls disable`.',
   }),
   tlsCaCertificateFile: option({
     name: 'tls-ca-certificate-file',

@@ -17,10 +17,11 @@ const KEY_FILE: PlaceOption = {
     changes: 'never',
   },
   copy: {
-    about: 'File with the key that encrypts the copy: 32 bytes as 64 hexadecimal digits.',
-    whenAbsent: 'the copy has the archive’s key, if there is one',
+    about: 'File with the key that encrypts the second backup location: 32 bytes as 64 hexadecimal digits.',
+    whenAbsent: 'the archive’s key, if there is one',
     command: 'File with the key that encrypts the copy; default: --key-file',
-    secret: 'the key that encrypts the copy, as 64 hexadecimal digits. Default: the archive’s key',
+    secret:
+      'the key that encrypts the second backup location, as 64 hexadecimal digits. Default: the archive’s key',
   },
   isInherited: true,
 };

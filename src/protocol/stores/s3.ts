@@ -42,7 +42,7 @@ export const S3 = {
         whenAbsent: 'Amazon S3',
         command: 'S3 server, such as https://s3.example.com:9000; default: Amazon S3',
       },
-      copy: { about: 'Address of an S3-compatible server for the copy.' },
+      copy: { about: 'Address of an S3-compatible server for the second backup location.' },
       isPublic: true,
       namesServer: true,
     },
@@ -55,7 +55,7 @@ export const S3 = {
         whenAbsent: `AWS_REGION, AWS_DEFAULT_REGION or the AWS profile, else ${S3_REGION_DEFAULT}`,
         command: 'Region of the bucket; default: AWS_REGION or the AWS profile',
       },
-      copy: { about: 'Region of the copy’s bucket.' },
+      copy: { about: 'Region of the second backup location’s bucket.' },
       isPublic: true,
       usual: S3_REGION_DEFAULT,
     },
@@ -67,7 +67,7 @@ export const S3 = {
           'Put the bucket name in the path instead of the host name. Most non-Amazon S3 servers need this.',
         command: 'Put the bucket name in the path instead of the host name',
       },
-      copy: { about: 'Put the name of the copy’s bucket in the path instead of the host name.' },
+      copy: { about: 'Put the second backup location’s bucket name in the path instead of the host name.' },
       isPublic: true,
     },
     s3CaFile: {
@@ -82,8 +82,8 @@ export const S3 = {
         secret: 'additional CA certificates for the S3 server (PEM)',
       },
       copy: {
-        about: 'PEM file with additional CA certificates for the copy’s S3 server.',
-        secret: 'additional CA certificates for the copy’s S3 server (PEM)',
+        about: 'PEM file with additional CA certificates for the second backup location’s S3 server.',
+        secret: 'additional CA certificates for the second backup location’s S3 server (PEM)',
       },
     },
     s3CredentialsFile: {
@@ -97,10 +97,11 @@ export const S3 = {
         command: 'AWS credentials file with one profile of any name',
       },
       copy: {
-        about: 'AWS credentials file with one profile, for the copy’s bucket.',
+        about: 'AWS credentials file with one profile, for the second backup location.',
         whenAbsent: 'the same credentials as for the archive',
         command: 'AWS credentials file with one profile, for the copy; default: the same credentials',
-        secret: 'an AWS credentials file with one profile, for the copy. Default: the archive’s credentials',
+        secret:
+          'an AWS credentials file with one profile, for the second backup location. Default: the archive’s credentials',
       },
       isInherited: true,
     },

@@ -37,7 +37,7 @@ export function valuesOf(given: Partial<GivenOptions>): Readonly<Record<string, 
 
 export function isLocalPath(key: OptionKey, value: unknown): value is string {
   const { name, kind } = optionSpec(key);
-  if (typeof value !== 'string' || !['path', 'place'].includes(kind.name)) return false;
+  if (typeof value !== 'string' || !['path', 'location'].includes(kind.name)) return false;
   const isInPath = /-(command|binary)$/.test(name) && !value.includes('/');
   // A text that the option refuses, such as `~/key` or `host:/backups`, must not become a valid path.
   return !isInPath && !/^([\w.-]+:\/|~|\s*$)/.test(value) && kind.isSecret?.(value) !== true;

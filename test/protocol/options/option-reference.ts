@@ -70,7 +70,7 @@ const SET_IN_EXAMPLE: Readonly<Record<string, string>> = {
 };
 
 const EFFECTS = {
-  restart: 'when the scheduler restarts',
+  restart: 'when the scheduler restarts with it',
   'new members': 'to new members',
   update: 'to new members, and to running members through an [update](../update.md)',
   never: 'never: it cannot change while the cluster has members',
@@ -81,6 +81,9 @@ const HEAD = [
   '',
   'Generated from `src/protocol/options/options.ts` by `npm run docs`. [configure.md](../configure.md) is the introduction,',
   'and [options.jsonc](options.jsonc) a complete options file.',
+  '',
+  'To change an option, set it in `~/etcd/options.json` and run `etcd-mesos start --config ~/etcd`. The defaults below apply to',
+  'options that this file does not have. `init` has chosen other values for some, such as `tls` and `mem`.',
   '',
   'The environment variable of `--cluster-size`, for example, is `ETCD_MESOS_CLUSTER_SIZE`, and its key in the file is',
   '`cluster-size`. In the file, nested objects are the same as names with dots: `{"node": {"count": 3}}` is `node.count`. An empty',
