@@ -117,8 +117,8 @@ test.for([0, 1, 2])('permissions accepts the defaults of revision %i', (revision
   expect(() => readForPermissions(options)).not.toThrow();
 });
 
-test('the examples in docs/dcos.md are valid', () => {
-  const page = readFileSync(new URL('../../docs/dcos.md', import.meta.url), 'utf8');
+test.for(['dcos.md', 'without-directory.md'])('the examples in docs/%s are valid', (name) => {
+  const page = readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8');
   const examples = [...page.matchAll(/```json\n([^`]+)```/g)];
   expect(examples).not.toEqual([]);
   for (const [, json = ''] of examples) expect(checkOptions(JSON.parse(json))).toEqual([]);

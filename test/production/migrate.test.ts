@@ -9,12 +9,12 @@ import { acceptedEtcds, type EtcdBinary } from '../real-etcd/binaries.ts';
 import { freePorts, until } from '../wait.ts';
 import { PHASE_MS_MAX, startTrial, type Trial } from './trial.ts';
 
-/** Runs the commands of docs/migrate.md. Add old releases of etcd to ETCD_BINARIES to copy from them too. */
+/** Runs the commands of docs/reference/older-packages.md. It also copies from old releases in ETCD_BINARIES. */
 
 const [EXPORT_V2 = '', EXPORT_V3 = '', IMPORT = '', COUNT_MISSING = ''] = codeBlocks(
   '2. Copy the keys',
   'shell',
-  'migrate.md',
+  'reference/older-packages.md',
 );
 
 const FILL_OLD_CLUSTER = String.raw`
