@@ -117,11 +117,13 @@ test.for([0, 1, 2])('permissions accepts the defaults of revision %i', (revision
   expect(() => readForPermissions(options)).not.toThrow();
 });
 
-test.for(['dcos.md', 'without-directory.md'])('the examples in docs/%s are valid', (name) => {
-  const page = readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8');
-  const examples = [...page.matchAll(/```json\n([^`]+)```/g)];
-  expect(examples).not.toEqual([]);
-  for (const [, json = ''] of examples) expect(checkOptions(JSON.parse(json))).toEqual([]);
+test('the examples in docs/dcos.md are valid, and so are those for an install by hand', () => {
+  for (const name of ['dcos.md', 'without-directory.md']) {
+    const page = readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8');
+    const examples = [...page.matchAll(/```json\n([^`]+)```/g)];
+    expect(examples).not.toEqual([]);
+    for (const [, json = ''] of examples) expect(checkOptions(JSON.parse(json))).toEqual([]);
+  }
 });
 
 test('--check says what happens to a secret on a cluster without a secret store', () => {
