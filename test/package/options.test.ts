@@ -117,13 +117,19 @@ test.for([0, 1, 2])('permissions accepts the defaults of revision %i', (revision
   expect(() => readForPermissions(options)).not.toThrow();
 });
 
-test('the examples in docs/dcos.md are valid, and so are those for an install by hand', () => {
-  for (const name of ['dcos.md', 'without-directory.md']) {
-    const page = readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8');
-    const examples = [...page.matchAll(/```json\n([^`]+)```/g)];
-    expect(examples).not.toEqual([]);
-    for (const [, json = ''] of examples) expect(checkOptions(JSON.parse(json))).toEqual([]);
-  }
+function expectValidExamples(name: string): void {
+  const page = readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8');
+  const examples = [...page.matchAll(/```json\n([^`]+)```/g)];
+  expect(examples).not.toEqual([]);
+  for (const [, json = ''] of examples) expect(checkOptions(JSON.parse(json))).toEqual([]);
+}
+
+test('the examples in docs/dcos.md are valid', () => {
+  expectValidExamples('dcos.md');
+});
+
+test('the examples in docs/without-directory.md are valid', () => {
+  expectValidExamples('without-directory.md');
 });
 
 test('--check says what happens to a secret on a cluster without a secret store', () => {
