@@ -56,6 +56,12 @@ export function remedyText(remedy: Remedy, isPackaged = false): string {
   return [remedy].flat().map(textOf).join('');
 }
 
+const ADVISES_CHANGE =
+  /\b(?:re)?start (?:(?:the|this|every) scheduler with|(?:it |once )?with(?:out)? (?:the )?--)|No restart is needed/i;
+
+/** Whether a message asks for a change of the scheduler's options or files, as if it had been started by hand. */
+export const advisesChange = (message: string): boolean => ADVISES_CHANGE.test(message);
+
 const flagOf = (key: OptionKey): string => `--${optionSpec(key).name}`;
 
 function howToSet(remedies: readonly Remedy[], service: string): readonly string[] {

@@ -1,7 +1,10 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { noteCircumstances } from '../../src/cli/common/advised-options.ts';
 import { howToApply } from '../../src/cli/common/how-to-apply.ts';
+import { reportFailure } from '../../src/cli/failure.ts';
 import { renderStatus } from '../../src/cli/status/status-table.ts';
+import { nextHtml } from '../../src/framework/page/page-parts.ts';
+import { SetupError } from '../../src/runtime/setup/setup.ts';
 import { sampleView } from '../framework/sample-view.ts';
 
 const START = "  etcd-mesos start --config 'my etcd'";
@@ -39,3 +42,21 @@ test.for(['memory-low', 'no-archive', 'api-tokens'])(
     expect(statusWith(undefined)).not.toContain('etcd-mesos start');
   },
 );
+
+test('the hint of an error is followed by start', async () => {
+  noteCircumstances({ directory: 'my etcd' });
+  using write = vi.spyOn(process.stderr, 'write').mockImplementation((_, done: unknown) => {
+    (done as () => void)();
+    return true;
+  });
+  await reportFailure(
+    new SetupError('step-failed', 'no archive', { hint: 'Start the scheduler with --archive.' }),
+  );
+  expect(write.mock.lastCall?.[0]).toContain(START);
+});
+
+test('the page, which cannot know of a directory, mentions it beside such advice', () => {
+  const shown = (advice: string): string => String(nextHtml(sampleView(), { advice, command: 'status' }));
+  expect(shown('Start the scheduler with --archive.')).toContain('options.json');
+  expect(shown('Repair the storage.')).not.toContain('options.json');
+});

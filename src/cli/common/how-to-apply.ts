@@ -1,3 +1,4 @@
+import { advisesChange } from '../../assessment/step.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { ONE_START_KEYS } from '../../protocol/options/option-groups.ts';
 import { optionSpec } from '../../protocol/options/options.ts';
@@ -8,8 +9,6 @@ import { knownCircumstances } from './advised-options.ts';
  * and the command line adds what that means for the owner of a configuration directory.
  */
 
-const ADVISES_CHANGE =
-  /\b(?:re)?start (?:(?:the|this|every) scheduler with|(?:it |once )?with(?:out)? (?:the )?--)|No restart is needed/i;
 const FLAGS_OF_START = [...ONE_START_KEYS, 'rehearseInto' as const].map((key) => `--${optionSpec(key).name}`);
 
 /** Returns no lines unless `messages` advise a change of the scheduler's options or files. */
@@ -17,7 +16,7 @@ export function howToApply(
   messages: readonly string[],
   directory: string | undefined = knownCircumstances()?.directory,
 ): readonly string[] {
-  const advice = messages.filter((message) => ADVISES_CHANGE.test(message)).join('\n');
+  const advice = messages.filter(advisesChange).join('\n');
   if (directory === undefined || advice === '') return [];
   const flags = FLAGS_OF_START.filter((flag) => advice.includes(flag));
   return [

@@ -1,6 +1,7 @@
 import { html } from 'hono/html';
 import { timeOf } from '../../assessment/archive-status.ts';
 import type { NextStep, Phrase, Standing, StatusLine } from '../../assessment/phrase.ts';
+import { advisesChange } from '../../assessment/step.ts';
 import { commandLinesOf, type PageView } from './command-lines.ts';
 
 /** Markup from the `html` template tag, which escapes every string that is inserted into it. */
@@ -61,8 +62,11 @@ export function nextHtml(view: PageView, next: NextStep): Html {
   // A line must not break within an option.
   const wordsOf = (line: string) =>
     line.split(' ').map((word, at) => html`${at > 0 && ' '}<span>${word}</span>`);
-  return html`${note(advice)}<div class="command" data-for="${next.command}"><code class="plain">${wordsOf(plain)}</code><code class="dcos">${wordsOf(dcos)}</code><button type="button" aria-live="polite">Copy</button></div>`;
+  return html`${advisesChange(advice) && note(WITH_DIRECTORY)}${note(advice)}<div class="command" data-for="${next.command}"><code class="plain">${wordsOf(plain)}</code><code class="dcos">${wordsOf(dcos)}</code><button type="button" aria-live="polite">Copy</button></div>`;
 }
+
+const WITH_DIRECTORY =
+  'With a configuration directory, change options in its options.json, and apply any edit with etcd-mesos start.';
 
 export const dayOf = (ms: number): string => timeOf(ms).slice(0, 10);
 export const clockOf = (ms: number): string => timeOf(ms).slice(11, 19);
