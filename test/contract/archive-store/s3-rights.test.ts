@@ -20,7 +20,7 @@ const program = s3ServerProgram();
 const never = new AbortController().signal;
 const user = { accessKeyId: 'scheduler', secretAccessKey: 'schedulersecret' };
 const text = await readFile(join(import.meta.dirname, '../../../docs/s3.md'), 'utf8');
-const [, listed = ''] = /## Rights.*?```json\n(.*?)```/s.exec(text) ?? [];
+const [, listed = ''] = /## Permissions.*?```json\n(.*?)```/s.exec(text) ?? [];
 const policy = JSON.parse(listed) as Policy;
 const permissions = policy.Statement.flatMap(({ Action }) => Action);
 const table = [...text.matchAll(/^\| `(s3:\w+)` \| (?:objects|bucket) \| \S/gm)].map(
