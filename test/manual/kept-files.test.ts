@@ -10,7 +10,7 @@ import { until } from '../wait.ts';
 import { stepsByHand } from './command-blocks.ts';
 import { AS_ALICE, ETCDCTL, expectServed, loseSite, startCluster, withOptions } from './readme-cluster.ts';
 
-/* Follows docs/lost-site.md with each kept file missing, and with each one wrong. Both places are encrypted. */
+/* Restores a lost site by hand with each kept file missing, and with each one wrong. Both places are encrypted. */
 
 const secret = (): string => randomBytes(32).toString('hex');
 
@@ -40,7 +40,7 @@ async function afterLostSite(context: TestContext) {
     places.map((place) => statSync(join(place, TLS_KEY))),
   );
   await loseSite(operator, mesos);
-  const [list, start, status, recover, proxy, health] = stepsByHand('docs/lost-site.md');
+  const [list, start, status, recover, proxy, health] = stepsByHand('The site is lost');
   if (!list || !start || !status || !recover || !proxy || !health) expect.unreachable();
   return {
     operator,

@@ -26,7 +26,7 @@ export function builtEtcd(): EtcdBinary | undefined {
 }
 
 /** @param userIn makes the user who types the commands */
-export async function newHost(context: TestContext, userIn: (directory: string) => Promise<User>) {
+export async function newHost(context: TestContext, userIn: (directory: string) => User | Promise<User>) {
   skipWithout(context, 'git', 'npm', 'etcd', 'etcdctl', 'systemd-analyze');
   skipUnless(context, process.getuid?.() === 0, 'root');
   const etcd = builtEtcd()?.path ?? '';

@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
 import { findProgram } from '../needs.ts';
+import { installBuild } from '../start/site.ts';
 import { GiveUp, until } from '../wait.ts';
 
 /*
@@ -30,7 +31,7 @@ export interface User {
   readonly env: Readonly<Record<string, string>>;
 }
 
-const wordsOf = (commands: string, { cwd, enter }: User): string[] => [
+export const wordsOf = (commands: string, { cwd, enter }: User): string[] => [
   ...(enter?.() ?? []),
   '/usr/bin/env',
   '-C',
@@ -79,6 +80,16 @@ export async function newUser(directory: string, toolchain: (typeof TOOLCHAINS)[
       ETCD_MESOS_LISTEN: '127.0.0.1',
     },
   };
+}
+
+/**
+ * Has a copy of a build where the services can read it, which saves the minutes of an install.
+ * @param entry the entry script of a release; default: this checkout's
+ */
+export function userWithBuild(directory: string, entry?: string): User {
+  installBuild(directory, entry);
+  const PATH = `${directory}/dist:${directory}/prefix/bin:${process.env['PATH']}`;
+  return { cwd: directory, env: { PATH, HOME: directory } };
 }
 
 /** Starts a command that keeps running, and waits until `proof` succeeds. Returns a function that presses Ctrl-C. */

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
@@ -9,6 +9,7 @@ import { spawnInOwnSession } from '../own-session.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { freePorts, GiveUp, until } from '../wait.ts';
 import { type CommandBlock, isAsShown } from './command-blocks.ts';
+import { type User, wordsOf } from './new-user.ts';
 
 /** Types the commands of a page into a shell, answers `y` to every question, and compares the output with the page's. */
 export interface Operator {
@@ -22,6 +23,7 @@ export interface Operator {
   kill(command: string): Promise<void>;
 }
 
+/** An operator on this machine, who starts every process by hand. */
 export async function startOperator(): Promise<Operator> {
   const directory = mkdtempSync(join(tmpdir(), 'etcd-mesos-outage-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
@@ -41,6 +43,22 @@ export async function startOperator(): Promise<Operator> {
     ...['10.0.0.5:23400', '10.1.0.5:23400'].map((address) => [address, `127.0.0.1:${port}`] as const),
     ...['/mnt/', '/run/', '/var/lib/'].map((folder) => [folder, `${directory}/`] as const),
   ]);
+  return operatorOf({ cwd: directory, env }, places, PHASE_MS_MAX);
+}
+
+function applyDiff(file: string, diff: string): void {
+  const without = (lines: RegExp): string => diff.replaceAll(lines, '').replaceAll(/^./gm, '');
+  const before = without(/^\+.*\n/gm);
+  const text = readFileSync(file, 'utf8');
+  expect(text).toContain(before);
+  writeFileSync(
+    file,
+    text.replace(before, () => without(/^-.*\n/gm)),
+  );
+}
+
+export function operatorOf(user: User, places: Map<string, string>, blockMsMax: number): Operator {
+  const { cwd: directory, env } = user;
   // One pass, because a place may contain an example: the port 23809 begins with 2380.
   const local = (text: string): string => {
     const examples = [...places.keys()].map((example) => example.replaceAll(/\W/g, '\\$&'));
@@ -48,11 +66,11 @@ export async function startOperator(): Promise<Operator> {
   };
   /** What earlier blocks have exported stays set, as in one terminal. */
   let exported = '';
-  const script = (commands: string): string => `exec 2>&1; cd '${directory}'\n${local(exported + commands)}`;
+  const words = (commands: string): string[] => wordsOf(`exec 2>&1\n${local(exported + commands)}`, user);
   const running = new Map<() => Promise<void>, string>();
 
   const shell = async (commands: string): Promise<{ code: number | null; printed: string }> => {
-    const child = spawn('/bin/sh', ['-ec', script(commands)], { env, timeout: PHASE_MS_MAX });
+    const child = spawn('/usr/bin/env', words(commands), { env, timeout: blockMsMax });
     // Most commands end without reading this.
     child.stdin.on('error', () => undefined).end('y\n');
     const [chunks] = await Promise.all([child.stdout.toArray(), once(child, 'close')]);
@@ -64,14 +82,16 @@ export async function startOperator(): Promise<Operator> {
     return printed;
   };
   const start = (commands: string): (() => string) => {
-    const child = spawnInOwnSession(['/bin/sh', '-ec', script(`exec ${commands}`)], env);
+    const child = spawnInOwnSession(words(`exec ${commands}`), env);
     let printed = '';
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       printed += text;
     });
     const closed = once(child, 'close');
     const kill = async (): Promise<void> => {
-      child.kill('SIGKILL');
+      // On another host, the command is a child of the process that has entered it.
+      if (child.exitCode === null && child.signalCode === null)
+        process.kill(-(child.pid ?? Number.NaN), 'SIGKILL');
       await closed;
     };
     running.set(kill, commands);
@@ -81,17 +101,18 @@ export async function startOperator(): Promise<Operator> {
       return printed;
     };
   };
-  const followBlock = async ({ mark, commands, output }: CommandBlock): Promise<void> => {
+  const followBlock = async ({ mark, commands, file = '', output }: CommandBlock): Promise<void> => {
     const check = (printed: string): true => {
       if (!isAsShown(printed, local(output))) throw new Error(`the page shows\n${output}but got\n${printed}`);
       return true;
     };
     if (mark === 'run') check(await run(commands));
+    else if (mark === 'edit') applyDiff(local(file), local(commands));
     else if (mark === 'wait')
-      await until(commands, PHASE_MS_MAX, async () => check((await shell(commands)).printed));
+      await until(commands, blockMsMax, async () => check((await shell(commands)).printed));
     else if (mark === 'start') {
       const printed = start(commands);
-      await until(commands, PHASE_MS_MAX, () => check(printed()));
+      await until(commands, blockMsMax, () => check(printed()));
     } else expect.unreachable(`this block is ${mark}:\n${commands}`);
     exported += commands.match(/^export .*\n/gm)?.join('') ?? '';
   };

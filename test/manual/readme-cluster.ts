@@ -7,7 +7,7 @@ import { startMesos } from '../mesos-under-test.ts';
 import { skipWithout } from '../needs.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { until } from '../wait.ts';
-import { type CommandBlock, commandBlocks } from './command-blocks.ts';
+import { type CommandBlock, stepsByHand } from './command-blocks.ts';
 import { type Operator, startOperator } from './operator.ts';
 
 export const ETCDCTL = 'etcdctl --endpoints unix:///run/etcd.sock';
@@ -15,10 +15,9 @@ export const CONNECTION = '--scheduler https://10.0.0.5:23400 --token-file admin
 const DIRECTLY = `etcdctl --endpoints "$(etcd-mesos endpoints etcd-servers ${CONNECTION})"`;
 export const AS_ALICE = `${DIRECTLY} --cacert ca.pem --cert alice.crt --key alice.key`;
 
-export const byHand = (text: string): CommandBlock =>
-  ['docs/configure.md', 'docs/proxy.md']
-    .flatMap((page) => commandBlocks(page))
-    .find(({ commands }) => commands.includes(text)) ?? expect.unreachable(text);
+const byHand = (text: string): CommandBlock =>
+  stepsByHand('Start the scheduler').find(({ commands }) => commands.includes(text)) ??
+  expect.unreachable(text);
 
 export async function startSite(operator: Operator, address: string, agentCount = 3): Promise<LocalCluster> {
   const agents = Array.from({ length: agentCount }, (_, at) => ({

@@ -46,7 +46,7 @@ function settledFiles(archive: string): Map<string, string> {
 }
 
 test.for([{ load: 'busy' }, { load: 'idle' }])(
-  'docs/lost-site.md as a rehearsal changes nothing of a cluster that is $load',
+  'a rehearsal by hand changes nothing of a cluster that is $load',
   async ({ load }, context) => {
     const site = await startSecondSite(context);
     const options = site.args.slice(1).join(' ');
@@ -65,7 +65,7 @@ test.for([{ load: 'busy' }, { load: 'idle' }])(
     other.places.set('/mnt/', `${real.directory}/`);
     const front = await startReadingFront(site.server.port);
     const reading = options.replace(site.server.front.endpoint, front.endpoint);
-    const [list, start, status, ...rest] = stepsByHand('docs/lost-site.md');
+    const [list, start, status, ...rest] = stepsByHand('The site is lost');
     if (!list || !start || !status) expect.unreachable();
     await other.follow(
       { ...list, output: '…can be restored…' },
