@@ -70,11 +70,15 @@ async function main(args: readonly string[]): Promise<void> {
   }
 }
 
+/** A command that only opens the archive can still advise one that needs the scheduler, as `backup log` does. */
 function directoryOf(command: Command): string | undefined {
-  const isFromThere = ['scheduler', 'tokenFile'].every(
-    (name) => command.getOptionValueSource(name) === 'config',
-  );
-  return isFromThere ? command.opts<{ config?: string }>().config : undefined;
+  const isTaken = (name: string): boolean => command.getOptionValueSource(name) === 'config';
+  const { config, scheduler, archive } = command.opts<Partial<Record<string, string>>>();
+  const opensOnlyArchive = scheduler === undefined && archive !== undefined;
+  const isFromThere = opensOnlyArchive
+    ? ['archive', 'keyFile'].some(isTaken)
+    : ['scheduler', 'tokenFile'].every(isTaken);
+  return isFromThere ? config : undefined;
 }
 
 function whereThePagesAre(): string {
