@@ -18,12 +18,9 @@ const BLOCK_MS_MAX = 5 * PHASE_MS_MAX;
 export async function startGuideCluster(context: TestContext, release?: string) {
   const host = await newHost(context, (directory) => userWithBuild(directory, release));
   const mesos = await host.startSite('10.0.0.1', 'first');
-  // Other test files use the default port, and all hosts share one network.
+  // Other test files use the default port, and all hosts share one network. A rehearsal takes the second port.
   const [port = 0] = await freePorts(2);
-  host.places
-    .set('10.0.0.5:23400', `127.0.0.1:${port}`)
-    .set('/root/etcd', host.local('~/etcd'))
-    .set('/root/', `${host.directory}/`);
+  host.places.set('10.0.0.5:23400', `127.0.0.1:${port}`);
   const operator = operatorOf(host.user, host.places, BLOCK_MS_MAX);
 
   /** Returns the cluster's revision once both backup locations have it. */
