@@ -1,14 +1,11 @@
 import { crc32 } from 'node:zlib';
 import { type DataFile, LEASE_COUNTS_MAX } from '../../protocol/recovery/jobs.ts';
 import type { EtcdBackend } from '../backend/backend.ts';
-import { BackendError } from '../backend/backend-error.ts';
 import { recordsUpTo } from '../backend/key-list.ts';
 import { isTombstone } from '../backend/revision-key.ts';
 import { checkTrailer } from '../backend/snapshot-file.ts';
 import type { EditableFile } from '../bolt/file-port.ts';
-import { fillFile } from '../bolt/fill-file.ts';
-import { readAhead } from '../bolt/read-ahead.ts';
-import { ReadBackCheck } from '../bolt/read-back-check.ts';
+import { fillWorkFile } from '../bolt/fill-work-file.ts';
 import { openBolt } from '../bolt/reader.ts';
 import { createHashCheck } from '../log/full-data.ts';
 import { checkFileSize, lacksHash } from '../restore/snapshot-check.ts';
@@ -71,11 +68,10 @@ const NO_HASH_NOTE =
   'The snapshot has no checksum, like any copy of member/snap/db. Its structure is sound, but altered keys and values ' +
   'cannot be detected, and writes that were only in the member’s write-ahead log are missing.';
 
-/** Checks the snapshot's hash as it arrives, and then that the work file holds what has arrived. */
+/** Checks the snapshot's hash as it arrives. */
 async function download({ bytes, sizeBytes }: SnapshotStream, ports: BuildPorts): Promise<EditableFile> {
   const file = await ports.emptyFile();
   const hashes = sizeBytes !== null && lacksHash(sizeBytes) ? null : createHashCheck('the snapshot');
-  const readBack = new ReadBackCheck();
   let receivedBytes = 0;
   const received = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const part of bytes) {
@@ -83,28 +79,20 @@ async function download({ bytes, sizeBytes }: SnapshotStream, ports: BuildPorts)
       receivedBytes += part.length;
       checkFileSize(Math.max(sizeBytes ?? 0, receivedBytes), ports.quotaBytes);
       hashes?.update(part);
-      readBack.update(part);
       yield part;
     }
   };
-  await fillFile(file, received(), (doneBytes) =>
-    ports.onProgress({ step: 'reading the snapshot', doneBytes, totalBytes: sizeBytes }),
+  await fillWorkFile(
+    file,
+    received(),
+    (doneBytes) => ports.onProgress({ step: 'reading the snapshot', doneBytes, totalBytes: sizeBytes }),
+    ports.signal,
   );
   if (sizeBytes !== null && receivedBytes !== sizeBytes)
     throw new ArchiveStoreError(
       'unavailable',
       `the snapshot download ended after ${receivedBytes} of ${sizeBytes} bytes`,
     );
-  // Without this, the seal would vouch for a wrong write.
-  if (!(await readBack.matches(readAhead(file)))) {
-    throw new BackendError(
-      'hash-mismatch',
-      'the snapshot on the member’s disk differs from what was downloaded',
-      {
-        hint: 'Check the agent’s disk.',
-      },
-    );
-  }
   // Open the database first, so that a truncated or unrelated file is not reported as having a wrong hash.
   checkSize((await openBolt(file)).sizeBytes, ports.quotaBytes);
   if (hashes !== null && !lacksHash(receivedBytes)) checkTrailer(receivedBytes, hashes.trailer());

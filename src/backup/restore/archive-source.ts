@@ -1,5 +1,5 @@
-import type { WritableFile } from '../bolt/file-port.ts';
-import { fillFile } from '../bolt/fill-file.ts';
+import type { ReadableFile, WritableFile } from '../bolt/file-port.ts';
+import { fillWorkFile } from '../bolt/fill-work-file.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Batch } from '../format/batch.ts';
 import { type Full, readFull } from '../log/full.ts';
@@ -20,13 +20,13 @@ export interface LogNotes {
 export async function copyFull(
   { archive, onProgress, signal }: Pick<RestoreOptions, 'archive' | 'onProgress' | 'signal'>,
   full: Full,
-  to: WritableFile,
+  to: ReadableFile & WritableFile,
 ): Promise<void> {
   const total = full.document.sizeBytes;
   const report = (done: number): void =>
     onProgress?.({ step: 'reading the full backup', done, total, unit: 'bytes' });
   report(0);
-  await fillFile(to, readFull(archive, full, signal), report);
+  await fillWorkFile(to, readFull(archive, full, signal), report, signal);
 }
 
 /** How far beyond its target a restore reads, because a lease's TTL follows its first key in the log. */

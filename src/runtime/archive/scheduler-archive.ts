@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
+import { WorkFileError } from '../../backup/bolt/fill-work-file.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { type Full, verifyFull } from '../../backup/log/full.ts';
 import { testRestore } from '../../backup/restore/recovery-restore.ts';
@@ -195,7 +196,7 @@ async function testRestoreIn(
       return `a test restore needs ${sizeText(neededBytes)} in --state-dir, but only ${sizeText(freeBytes)} are free`;
     });
   } catch (error) {
-    if (!(error instanceof RestoreError)) throw error;
+    if (!(error instanceof RestoreError || error instanceof WorkFileError)) throw error;
     return describeError(error);
   }
 }

@@ -7,6 +7,7 @@ import { partsOf } from '../../../src/backup/store/store-port.ts';
 import { verifyNewest } from '../../../src/backup/upkeep/scheduled-verification.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
 import { RECORDED_VERSIONS, recordedSnapshot } from '../fixtures.ts';
+import { createMemoryFile } from '../memory-file.ts';
 import { createMemoryWorkDirectory } from '../memory-work-directory.ts';
 import { never } from '../sample-log.ts';
 import { type BuildInputs, type Built, buildInMemory } from './build-in-memory.ts';
@@ -42,6 +43,18 @@ describe('the archive alone', () => {
     model.damage(newestFull);
     const { bytes, notes } = await build('35');
     expect([await hashOf(bytes), notes]).toEqual([await hashAt(35), [expect.stringContaining(newestFull)]]);
+  });
+
+  test.for([
+    ['changes a byte', (bytes: Buffer) => bytes.fill(bytes.readUInt8(4000) ^ 1, 4000, 4001)],
+    ['drops the end', (bytes: Buffer) => bytes.subarray(0, -1)],
+  ] as const)('is neither used nor blamed if the member’s disk %s', async ([, damage]) => {
+    const file = createMemoryFile();
+    const { writeAt } = file;
+    file.writeAt = (bytes, offset) => writeAt(damage(Buffer.from(bytes)), offset);
+    await expect(build('head', 1, { emptyFile: async () => file })).rejects.toMatchObject({
+      name: 'WorkFileError',
+    });
   });
 
   test('stops at a damaged segment for `head`, but not for an exact revision', async () => {
