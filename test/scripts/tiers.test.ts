@@ -15,8 +15,8 @@ function suitesOf(...args: readonly string[]): readonly Suite[] {
   return request.kind === 'check' ? request.suites : expect.unreachable();
 }
 
-test('--all has every test file in exactly one suite, except for Kubernetes’ conformance tests', () => {
-  const files = globSync('test/**/*.test.ts', { cwd: projectRoot });
+test('--all has every test file in exactly one suite, except for the soak and conformance tests', () => {
+  const files = globSync('{test,bench}/**/*.test.ts', { cwd: projectRoot, exclude: ['bench/soak/**'] });
   const owners = suitesOf('--all').filter(({ repeats }) => repeats === undefined);
   expect([...owners.flatMap(filesOf), 'test/conformance/conformance.test.ts'].sort()).toEqual(files.sort());
 });
