@@ -1,4 +1,3 @@
-import { ContentReader } from '../../backup/store/content-reader.ts';
 import { alarmsIn } from '../../protocol/record/move.ts';
 import type { OldAnswer, OldEtcdRequest, OldState, OldTarget } from '../../reconcile/recovery/requests.ts';
 import { describeOldError, type OldEtcdPorts, type Reached, reachOld } from './old-members.ts';
@@ -9,8 +8,6 @@ import type { Work } from './requested-work.ts';
 
 const EVERY_MS = 2_000;
 const URGENT_EVERY_MS = 250;
-/** etcd sends a snapshot in messages of 32 KiB. Passing on each alone would cost more than its encryption. */
-const RELAY_BYTES = 256 * 1024;
 
 /** Repeats the request for as long as the passes make it. */
 export function askingOld(ports: OldEtcdPorts, target: OldTarget, request: OldEtcdRequest): Work<OldAnswer> {
@@ -60,10 +57,5 @@ export async function* oldSnapshot(
   target: OldTarget,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const snapshot = new ContentReader((await reachOld(ports, target, signal)).client.snapshot(signal));
-  try {
-    while (!(await snapshot.isAtEnd())) yield await snapshot.read(RELAY_BYTES);
-  } finally {
-    await snapshot.close();
-  }
+  yield* (await reachOld(ports, target, signal)).client.snapshot(signal);
 }
