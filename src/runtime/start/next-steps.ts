@@ -15,13 +15,13 @@ export function nextSteps(
     return ['Move each client to a proxy, one at a time. See docs/migrate.md.', next('move-in', 'rehearse')];
   const update = view.plans.find((plan) => plan.name === 'update')?.status ?? 'COMPLETE';
   const behind = 'The members do not have the new options or release yet.';
-  if (update === 'WAITING' || update === 'PENDING') {
-    if (view.size >= 3) return [behind, next('update', 'start')];
+  // A pending update begins by itself, unless it would stop the writes.
+  if (view.size < 3 && (update === 'WAITING' || update === 'PENDING'))
     return [
       `${behind} Clients cannot write while the only member restarts.`,
       next('update', 'start', '--force'),
     ];
-  }
+  if (update === 'WAITING') return [behind, next('update', 'start')];
   if (update !== 'COMPLETE') return [behind, next('update', 'status')];
   if (!assess(view).problems.some(({ code }) => code === 'drill-unproven')) return [];
   const needs = `A drill runs on this machine. It needs the members’ version of etcd in PATH, and reads ${view.archive?.place}.`;

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { planOf } from '../../../src/framework/view/plan-parts.ts';
 import { absenceAdviceOf } from '../../../src/runtime/setup/platform-name.ts';
 import { nextSteps } from '../../../src/runtime/start/next-steps.ts';
 import { provenPage } from '../../framework/page/sample-page.ts';
@@ -11,6 +12,18 @@ const PLATFORM = { command: (...words: readonly string[]) => ({ run: words, type
 test('start suggests a drill only until one has passed', () => {
   expect(nextSteps(provenPage({}, []).view, PLATFORM, 'systemd')).toEqual(['Next: drill run lose-majority']);
   expect(nextSteps(provenPage().view, PLATFORM, 'systemd')).toEqual([]);
+});
+
+test.for([
+  [3, 'WAITING', 'update start'],
+  [3, 'PENDING', 'update status'],
+  [1, 'PENDING', 'update start --force'],
+  [1, 'IN_PROGRESS', 'update status'],
+] as const)('for %i members and an update that is %s, start suggests %s', ([size, status, command]) => {
+  const plans = [{ ...planOf('update', 'serial', []), status }];
+  expect(nextSteps({ ...provenPage().view, size, plans }, PLATFORM, 'systemd').at(-1)).toBe(
+    `Next: ${command}`,
+  );
 });
 
 test('on DC/OS, the advice for a silent scheduler names the subcommand', async ({ onTestFinished }) => {
