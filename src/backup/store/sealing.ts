@@ -107,7 +107,9 @@ export function keyIdIn(beginning: Uint8Array): string | null {
   return Buffer.from(beginning).toString('hex', KEY_ID_AT, KEY_ID_AT + KEY_ID_BYTES);
 }
 
-const startsWithMagic = (bytes: Uint8Array): boolean => MAGIC.equals(bytes.subarray(0, MAGIC.byteLength));
+/** An object that was cut short may have only the beginning of the magic, or nothing. */
+const startsWithMagic = (bytes: Uint8Array): boolean =>
+  MAGIC.subarray(0, bytes.byteLength).equals(bytes.subarray(0, MAGIC.byteLength));
 
 function sealOf(key: ArchiveKey, name: string, header: Buffer, shape: SealShape): Seal {
   const keyMaterial = derived(

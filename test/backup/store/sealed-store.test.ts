@@ -353,6 +353,13 @@ describe('a key mismatch', () => {
     }
   });
 
+  test.for([0, 3, 20])('an object that is cut to %i bytes is no mismatch', async (length) => {
+    const { inner, store } = setUp();
+    await createArchive(store, archive, never);
+    for (const [name, bytes] of inner.objects) inner.objects.set(name, bytes.subarray(0, length));
+    await expect(openArchive(store, unknown, never)).rejects.toMatchObject({ code: 'corrupt' });
+  });
+
   test('a malformed key', () => {
     for (const text of ['', 'a'.repeat(63), 'a'.repeat(65), `${'a'.repeat(63)}g`]) {
       expect(archiveKeyOf(text)).toBeNull();
