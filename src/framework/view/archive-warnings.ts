@@ -112,7 +112,8 @@ function fullWarnings(archive: PublishedArchive, nowMs: number): readonly Findin
   const { lastFull, nextFullAtMs, fullWanted } = archive;
   if (lastFull === null) {
     if (fullWanted === null) return [];
-    const message = 'the archive has no full backup yet, so nothing can be restored from it';
+    // Earlier epochs may have theirs.
+    const message = 'the archive has no full backup yet of the current data, so that data cannot be restored';
     return [{ code: 'archive-full-old', message }];
   }
   if (nextFullAtMs === null || nowMs - nextFullAtMs < LATE_MS) return [];
