@@ -81,6 +81,11 @@ async function download({ bytes, sizeBytes }: SnapshotStream, ports: BuildPorts)
       hashes?.update(part);
       yield part;
     }
+    if (sizeBytes !== null && receivedBytes !== sizeBytes)
+      throw new ArchiveStoreError(
+        'unavailable',
+        `the snapshot download ended after ${receivedBytes} of ${sizeBytes} bytes`,
+      );
   };
   await fillWorkFile(
     file,
@@ -88,11 +93,6 @@ async function download({ bytes, sizeBytes }: SnapshotStream, ports: BuildPorts)
     (doneBytes) => ports.onProgress({ step: 'reading the snapshot', doneBytes, totalBytes: sizeBytes }),
     ports.signal,
   );
-  if (sizeBytes !== null && receivedBytes !== sizeBytes)
-    throw new ArchiveStoreError(
-      'unavailable',
-      `the snapshot download ended after ${receivedBytes} of ${sizeBytes} bytes`,
-    );
   // Open the database first, so that a truncated or unrelated file is not reported as having a wrong hash.
   checkSize((await openBolt(file)).sizeBytes, ports.quotaBytes);
   if (hashes !== null && !lacksHash(receivedBytes)) checkTrailer(receivedBytes, hashes.trailer());

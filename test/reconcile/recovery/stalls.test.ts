@@ -26,6 +26,16 @@ describe('a step that keeps failing', () => {
     world.run(70_000);
     expect([world.report, world.last?.outlook?.state]).toEqual([undefined, 'asking']);
   });
+
+  test('goes to another builder if the archive is the source, which is not blamed', () => {
+    const world = new RecoveryWorld({ hasArchive: true });
+    world.faults.set('build etcd-0', 'failed');
+    world.loseAgents('etcd-0', 'etcd-1', 'etcd-2');
+    world.run(30_000);
+    expect(world.record.recovery).toMatchObject({ step: 'build', attempt: 1, rejected: [] });
+    world.run(120_000);
+    expect([world.record.epoch.number, world.isWhole()]).toEqual([2, true]);
+  });
 });
 
 test('a restore stops no member if its backup cannot be read', () => {
