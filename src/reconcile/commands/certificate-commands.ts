@@ -111,8 +111,13 @@ function revoke(
   const ending = meant.filter(({ revokedAtMs }) => revokedAtMs === null);
   if (ending.length === 0)
     return { answer: already(`the certificates of ${name} were already revoked${note}`) };
+  const cutOff = ending.find(({ kind }) => kind === 'proxy')?.name;
+  const warning =
+    cutOff === undefined
+      ? ''
+      : `; this cuts off the proxies of ${cutOff} and their clients. To let them back in, run etcd-mesos tls readmit ${cutOff}`;
   return {
-    answer: done(`the certificates of ${name} are revoked${note}`),
+    answer: done(`the certificates of ${name} are revoked${note}${warning}`),
     issued: issued.map((one) => (ending.includes(one) ? { ...one, revokedAtMs: nowMs } : one)),
   };
 }

@@ -107,7 +107,9 @@ test('all certificates of a token’s proxies are revoked as one, and none is re
     serial: first['serial'],
   });
   expect(issued()).toHaveLength(1);
-  await post('revoke', { name: 'root' });
+  expect(await post('revoke', { name: 'root' })).toMatchObject({
+    message: expect.stringMatching(/cuts off the proxies .* tls readmit root$/),
+  });
   expect(await post('proxy', { publicKey })).toMatchObject({
     status: 409,
     hint: expect.stringContaining('readmit root'),
