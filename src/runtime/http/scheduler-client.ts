@@ -247,12 +247,14 @@ async function sendWithRetries(
         hint: 'Check the address and the scheduler’s log. The command may still be executed despite the timeout.',
       });
     }
+    const reason = cause instanceof HttpTransportError ? cause.cause : cause;
+    const usualHint = isUntrusted(cause) ? (hints.untrusted ?? hints.unreachable) : hints.unreachable;
     throw new SchedulerClientError(
       'unreachable',
-      `cannot reach a scheduler at ${base}: ${reasonOf(cause instanceof HttpTransportError ? cause.cause : cause)}`,
+      `cannot reach a scheduler at ${base}: ${reasonOf(reason)}`,
       {
         cause,
-        hint: isUntrusted(cause) ? (hints.untrusted ?? hints.unreachable) : hints.unreachable,
+        hint: hintOf(reason, usualHint),
       },
     );
   }
