@@ -123,6 +123,16 @@ describe('recover', () => {
     expect(result).toMatchObject({ code: 1, commands: [], stderr: expect.stringContaining('75 seconds') });
   });
 
+  test('advises all hosts, also those that were named', async () => {
+    const members = OUTLOOK.members.map((member) => ({ ...member, fate: 'unreachable' as const }));
+    const { stderr } = await run(
+      'recover --host-off agent-1',
+      '',
+      viewWith({ outlook: { ...OUTLOOK, members } }),
+    );
+    expect(stderr).toContain('--host-off agent-0 --host-off agent-1');
+  });
+
   test('--yes does not vouch for a host', async () => {
     const result = await run('recover --yes', '', outage);
     expect(result).toMatchObject({

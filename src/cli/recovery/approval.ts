@@ -60,11 +60,10 @@ export function assertHostsOff(
   { recovery: { outlook } }: PublishedView,
   { hostOff = [] }: ApprovalFlags,
 ): void {
-  const hosts = (outlook === null ? [] : unreachableHostsOf(outlook)).filter(
-    (host) => !hostOff.includes(host),
-  );
+  const unreachable = outlook === null ? [] : unreachableHostsOf(outlook);
+  const hosts = unreachable.filter((host) => !hostOff.includes(host));
   if (hosts.length === 0) return;
-  const options = hosts.map(hostOffOption).join(' ');
+  const options = unreachable.map(hostOffOption).join(' ');
   throw new RecoveryCommandError('host-may-run', `etcd may still be running on ${hosts.join(', ')}`, {
     hint: `Make sure that each host is switched off, then repeat the command with\n${options}`,
   });
