@@ -1,6 +1,8 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
+import { BUILD } from '../../src/base/build.ts';
+import { planOf } from '../../src/framework/view/plan-parts.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { sampleMember, sampleView } from '../framework/sample-view.ts';
 import { runCli } from './run-cli.ts';
@@ -196,4 +198,18 @@ test('scale --wait finishes even if a member is paused, and lists that member', 
     0,
     'the cluster has 3 members; paused: etcd-1',
   ]);
+});
+
+test.for([
+  { build: BUILD, stderr: /^$/ },
+  { build: '0.5.0 (0123456789ab)', stderr: /the scheduler, which runs 0\.5\.0/ },
+])('an update with nothing to do warns only of another release: $build', async ({ build, stderr }) => {
+  const plans = [{ ...planOf('update', 'serial', []), status: 'COMPLETE' as const }];
+  const { url } = await schedulerOf([{ ...sampleView(), build, plans }], {
+    '/v1/plans/update/start': { status: 208, body: { message: 'all members are up to date' } },
+  });
+  expect(await runCli(['update', 'start', '--wait', '--scheduler', url])).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(stderr),
+  });
 });

@@ -1,4 +1,6 @@
 import type { Command } from 'commander';
+import { VERSION } from '../../base/build.ts';
+import { printable } from '../../base/printable-text.ts';
 import { type PublishedView, publishedPlanSchema } from '../../protocol/api/view.ts';
 import { printResult } from '../common/output.ts';
 import { addQueryOptions, connect, printAnswer, type QueryFlags } from '../common/scheduler-flags.ts';
@@ -99,8 +101,20 @@ export async function commandPlan(
     path: `/v1/plans/${encodeURIComponent(name)}/${PATHS[verb]}${query === '' ? '' : `?${query}`}`,
     body: {},
     parse: (text) => ({ message: messageIn(text), json: jsonOf(text) }),
-    follow: () => ({ slots: null, resultIn: (view) => resultIn(name, view) }),
+    follow: (before) => {
+      if (name === 'update' && resultIn(name, before)?.isDone === true) warnOfOtherRelease(before);
+      return { slots: null, resultIn: (view) => resultIn(name, view) };
+    },
   });
+}
+
+/** Between the install of a release and the scheduler's restart, the members look up to date. */
+function warnOfOtherRelease({ build }: PublishedView): void {
+  if (build.split(' ')[0] === VERSION) return;
+  process.stderr.write(
+    `warning: the members follow the scheduler, which runs ${printable(build)}, but this command is ${VERSION}.\n` +
+      'To change their release, change the scheduler’s first. See docs/update.md.\n',
+  );
 }
 
 /** Returns the plan's outcome, or `null` while it is running. Waiting for confirmation counts as a failure. */
