@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { readdir, readFile, rename, stat, symlink, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -76,6 +76,29 @@ for (const binary of etcdBinaries()) {
       expect(await hashKv(backend)).toMatchObject({ hash: live.hash, revision: BigInt(revision) });
       expect(await fileTimes(etcd)).toEqual(before);
     });
+
+    check(
+      'starts no etcd on a copy that the disk has altered, and does not blame the original',
+      async (host) => {
+        const { etcd, crash } = await startWithLaggingDatabase(host);
+        await etcd.keys.put('a', '1', soon());
+        await crash();
+        const scratchDirectory = path.join(host.directory, 'scratch');
+        const copy = databaseOf({ dataDirectory: scratchDirectory, logDirectory: null });
+        for (const damage of [
+          (bytes: Buffer) => bytes.fill('!', bytes.indexOf('value'), bytes.indexOf('value') + 1),
+          (bytes: Buffer) => bytes.subarray(0, -4096),
+        ]) {
+          const salvaged = host.salvage(etcd, {
+            scratchDirectory,
+            processes: NO_PROCESSES,
+            onProgress: () => existsSync(copy) && writeFileSync(copy, damage(readFileSync(copy))),
+          });
+          await expect(salvaged).rejects.toMatchObject({ name: 'WorkFileError' });
+        }
+        expect((await host.salvage(etcd)).revision).toBe(3n);
+      },
+    );
 
     check('rejects the same writes as the cluster did, with alarms and authentication', async (host) => {
       const alarm = { memberID: 5, alarm: 'NOSPACE' };

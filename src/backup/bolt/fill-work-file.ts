@@ -7,16 +7,22 @@ import { ReadBackCheck } from './read-back-check.ts';
 /** The local disk is at fault, so this is no reason to give up the source for an older one. */
 export class WorkFileError extends CodedError<'changed'> {}
 
+export function changedWorkFile(how: 'downloaded' | 'copied'): WorkFileError {
+  return new WorkFileError('changed', `the work file on this host’s disk differs from what was ${how}`, {
+    hint: 'Check the disk and the memory of the host, and try again.',
+  });
+}
+
 /**
- * Fills a file that is about to be edited or rebuilt, and reads it back. The result gets a new hash, which would otherwise
- * vouch for a wrong write.
+ * Fills a file and reads it back. If the file is then edited or rebuilt, it gets a new hash, which would otherwise vouch
+ * for a wrong write. Returns the check, for reading the file back again.
  */
 export async function fillWorkFile(
   file: ReadableFile & WritableFile,
   chunks: AsyncIterable<Uint8Array>,
   onWritten: (doneBytes: number) => void,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<ReadBackCheck> {
   const readBack = new ReadBackCheck();
   await fillFile(file, readBack.following(chunks), onWritten);
   const written = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
@@ -27,8 +33,6 @@ export async function fillWorkFile(
       yield chunk;
     }
   };
-  if (await readBack.matches(written())) return;
-  throw new WorkFileError('changed', 'the work file on this host’s disk differs from what was downloaded', {
-    hint: 'Check the disk and the memory of the host, and try again.',
-  });
+  if (!(await readBack.matches(written()))) throw changedWorkFile('downloaded');
+  return readBack;
 }

@@ -1,4 +1,4 @@
-import { fillFile } from '../../backup/bolt/fill-file.ts';
+import { fillWorkFile } from '../../backup/bolt/fill-work-file.ts';
 import { ReadBackCheck } from '../../backup/bolt/read-back-check.ts';
 import { buildDataFile } from '../../backup/recovery/build.ts';
 import type { BuildPorts } from '../../backup/recovery/build-ports.ts';
@@ -173,9 +173,13 @@ async function build(job: Extract<Job, { kind: 'build' }>, run: Run, ports: File
 async function download(job: Extract<Job, { kind: 'fetch' }>, run: Run, ports: FilePorts): Promise<void> {
   requireRoom(job.sizeBytes, await run.disk.freeBytes());
   const chunks = downloadDataFile(run, { ...job, ticket: accessOf(run).ticket }, run.signal);
-  const readBack = new ReadBackCheck();
-  await fillFile(await ports.emptyFile(), readBack.following(chunks), (doneBytes) =>
-    ports.onProgress({ step: 'downloading the data file', doneBytes, totalBytes: job.sizeBytes }),
+  // A bad disk that showed only at `write-draft` would cost all members their attempt.
+  const readBack = await fillWorkFile(
+    await ports.emptyFile(),
+    chunks,
+    (doneBytes) =>
+      ports.onProgress({ step: 'downloading the data file', doneBytes, totalBytes: job.sizeBytes }),
+    run.signal,
   );
   run.memory.hashed = { sha256: job.sha256, readBack };
 }

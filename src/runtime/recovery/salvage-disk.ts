@@ -2,6 +2,7 @@ import { constants, copyFile, readdir, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { openBackend } from '../../backup/backend/backend.ts';
 import { hasUnknownFormat } from '../../backup/backend/backend-error.ts';
+import { checkCopy } from '../../backup/bolt/check-copy.ts';
 import type { JobProgress } from '../../backup/recovery/build-ports.ts';
 import { snapFileName } from '../../backup/recovery/raft-snapshot.ts';
 import { SalvageError } from '../../backup/recovery/salvage-error.ts';
@@ -89,12 +90,7 @@ async function writeOutput(plan: SalvagePlan, options: SalvageOptions): Promise<
   const copy: DiskPaths = { dataDirectory: options.scratchDirectory, logDirectory: null };
   onProgress?.({ step: 'copying the database', doneBytes: 0, totalBytes: null });
   await resetDirectories(copy);
-  await copyFile(
-    path.join(snapDirectoryOf(disk), plan.databaseName),
-    databaseOf(copy),
-    constants.COPYFILE_FICLONE,
-  );
-  signal.throwIfAborted();
+  await copyDatabase(path.join(snapDirectoryOf(disk), plan.databaseName), databaseOf(copy), options);
   if (plan.entries.length > 0) {
     onProgress?.({ step: 'applying the log', doneBytes: 0, totalBytes: null });
     await completeDirectory(copy, salvageContent(plan), salvageRequests(plan));
@@ -118,6 +114,19 @@ async function writeOutput(plan: SalvagePlan, options: SalvageOptions): Promise<
   await rename(databaseOf(copy), output);
   await syncDirectory(path.dirname(output));
   return revision;
+}
+
+async function copyDatabase(from: string, to: string, { onProgress, signal }: SalvageOptions): Promise<void> {
+  await copyFile(from, to, constants.COPYFILE_FICLONE);
+  const original = await openLocalFile(from);
+  try {
+    const copy = await openLocalFile(to);
+    const report = (doneBytes: number): void =>
+      onProgress?.({ step: 'checking the copy', doneBytes, totalBytes: original.sizeBytes });
+    await checkCopy(original, copy, report, signal).finally(() => copy.close());
+  } finally {
+    await original.close();
+  }
 }
 
 /** Checks that the database has applied exactly the planned log entries. Returns the database's revision. */

@@ -188,6 +188,19 @@ describe('a job', () => {
     expect(recovery().hasWorkFiles).toBe(false);
   });
 
+  test('fails if the disk alters the download, so that only this member tries again', async () => {
+    builder.dataFile = async function* () {
+      yield content;
+      await world.clock.sleep(1);
+      world.disk.workFiles('write').dataFile?.bytes.fill(0, 0, 1);
+    };
+    expect(await run(FETCH)).toMatchObject({
+      state: 'failed',
+      problem: expect.stringContaining('differs from'),
+    });
+    expect(recovery().hasWorkFiles).toBe(false);
+  });
+
   test('may download for longer than the stall timeout, if data keeps arriving', async () => {
     builder.dataFile = async function* () {
       for (const part of [content.subarray(0, 1), content.subarray(1)]) {
