@@ -3,7 +3,7 @@ import { clock } from '../../test/wait.ts';
 import type { Build } from '../builds.ts';
 import type { Benchmark, BenchResult } from '../harness.ts';
 import type { OurCluster } from '../our-cluster.ts';
-import { type SizeOptions, withData } from './load.ts';
+import { type SizeOptions, WARM_UP_MS, withData } from './load.ts';
 import { compareUnderLoad, PERIODS, type Script, type Turn } from './load-comparison.ts';
 import {
   awaitJob,
@@ -21,8 +21,6 @@ const QUIET_MS = 30_000;
 const MINUTE_MS = 60_000;
 /** A new scheduler first asks for a hash. */
 const SETTLE_MS = 10_000;
-/** For starting the profiles, and reading them. */
-const PROFILES_MS = 3_000;
 
 export const dayOf =
   (builds: readonly Build[], size: SizeOptions, skipped: readonly string[]): Benchmark =>
@@ -52,28 +50,35 @@ const QUIET_DAY: Script = {
 function ordinaryDay(hasTest: boolean): Script {
   return {
     ours: async (cluster, turn) => {
-      // A schedule has whole minutes. The quiet period fills the wait if it fits.
-      const isQuietFirst = nextStartMs() - Date.now() > QUIET_MS + PROFILES_MS + SETTLE_MS;
-      if (isQuietFirst) await QUIET_DAY.ours(cluster, turn);
+      await QUIET_DAY.ours(cluster, turn);
       await measureScheduled(cluster, turn, 'backup');
-      if (!isQuietFirst) await QUIET_DAY.ours(cluster, turn);
       if (hasTest) await measureScheduled(cluster, turn, 'test');
     },
     plain: async (cluster, turn) => {
       await stayQuiet(turn);
+      await turn.restartLoad();
       await turn.measure(PERIODS.backup, () => cluster.saveSnapshot());
       await turn.measure(PERIODS.hash, () => cluster.etcdctl('--command-timeout=5m', 'endpoint', 'hashkv'));
-      if (hasTest) await turn.measure(PERIODS.test, () => cluster.testSnapshot());
+      if (!hasTest) return;
+      await turn.restartLoad();
+      await turn.measure(PERIODS.test, () => cluster.testSnapshot());
     },
   };
 }
 
-const nextStartMs = (): number => Math.ceil((Date.now() + SETTLE_MS) / MINUTE_MS) * MINUTE_MS;
+/** A schedule has whole minutes. */
+const nextStartMs = (): number => Math.ceil((Date.now() + SETTLE_MS + WARM_UP_MS) / MINUTE_MS) * MINUTE_MS;
 
-async function measureScheduled(cluster: OurCluster, { measure }: Turn, job: ScheduledJob): Promise<void> {
+async function measureScheduled(
+  cluster: OurCluster,
+  { measure, stopLoad, restartLoad }: Turn,
+  job: ScheduledJob,
+): Promise<void> {
+  await stopLoad();
   const atMs = nextStartMs();
   let view = await scheduleJob(cluster, job, atMs);
-  await clock.sleep(Math.max(0, atMs - Date.now()));
+  await clock.sleep(Math.max(0, atMs - WARM_UP_MS - Date.now()));
+  await restartLoad();
   await measure(PERIODS[job], async () => {
     view = await awaitJob(cluster, job, view);
   });

@@ -27,6 +27,8 @@ const IDLE_MIN = 0.5;
 export interface Turn {
   readonly measure: (period: string, work: () => Promise<unknown>) => Promise<void>;
   readonly stopLoad: () => Promise<void>;
+  /** The load compacts by its own clock, so only periods that begin with a new load have the same compactions. */
+  readonly restartLoad: () => Promise<void>;
 }
 
 export interface Script {
@@ -61,15 +63,19 @@ export async function compareUnderLoad({
   const takeTurn = async (
     side: Side,
     containers: Containers,
-    load: Load,
+    startLoad: () => Promise<Load>,
     play: (turn: Turn) => Promise<void>,
   ): Promise<void> => {
     note(`${hosts}: ${side}`);
     const measureStep = startTable(containers, note);
-    let running: Load | undefined = load;
+    let running: Load | undefined = await startLoad();
     const stopLoad = async (): Promise<void> => {
       if (running !== undefined) add(FAILED, side, await running.stop());
       running = undefined;
+    };
+    const restartLoad = async (): Promise<void> => {
+      await stopLoad();
+      running = await startLoad();
     };
     const measure: Turn['measure'] = async (period, work) => {
       const step = await measureStep(period, work, running);
@@ -77,16 +83,20 @@ export async function compareUnderLoad({
       if (period === PERIODS.quiet && step.idle < IDLE_MIN)
         note("the members' cores were less than half idle without a job; lower --rate");
     };
-    await play({ measure, stopLoad });
+    await play({ measure, stopLoad, restartLoad });
     await stopLoad();
     await flushDisk();
   };
   const ourTurn = async (cluster: OurCluster): Promise<void> => {
     const { build, containers } = cluster;
     const { url, lines } = await cluster.servingProxy();
-    const load = await data.startLoad(containers, url);
-    const firstLine = lines.length;
-    await takeTurn(build.name, containers, load, (turn) => script.ours(cluster, turn));
+    const startLoad = (): Promise<Load> => data.startLoad(containers, url);
+    let firstLine = 0;
+    await takeTurn(build.name, containers, startLoad, (turn) => {
+      // What the proxy has logged about the thaw does not count.
+      firstLine = lines.length;
+      return script.ours(cluster, turn);
+    });
     // These explain failed requests.
     const events = lines.slice(firstLine).filter((line) => /"(member-failing|leader-lost|lost)"/.test(line));
     for (const line of events) note(line);
@@ -97,13 +107,9 @@ export async function compareUnderLoad({
     const { containers, client, urls } = cluster;
     const { url, child } = await startGateway(urls);
     containers.enter('proxy', child.pid ?? Number.NaN);
-    const load = await data.startLoad(
-      containers,
-      url,
-      `-identity=${client.identityFile}`,
-      `-ca=${client.caFile}`,
-    );
-    await takeTurn('baseline', containers, load, (turn) => script.plain(cluster, turn));
+    const startLoad = (): Promise<Load> =>
+      data.startLoad(containers, url, `-identity=${client.identityFile}`, `-ca=${client.caFile}`);
+    await takeTurn('baseline', containers, startLoad, (turn) => script.plain(cluster, turn));
     await stop(child);
   };
 

@@ -15,7 +15,7 @@ import type { Containers } from './containers.ts';
 const VALUE_BYTES = 3900;
 const KEYS_PER_MIB = 256;
 /** Lets the connections open and the just-in-time compilers finish. */
-const WARM_UP_MS = 5_000;
+export const WARM_UP_MS = 5_000;
 
 export const FAILED: Comparison = { name: 'failed', unit: 'requests', aim: 0, judged: 'value' };
 
