@@ -53,7 +53,7 @@ test('docs/migrate.md moves in from a closed etcd with init and start, and its d
   places.set('/etc/kubernetes/pki/etcd/ca.crt', pki.ca);
   places.set('/etc/kubernetes/pki/apiserver-etcd-client', pki.client);
   const [setUp = '', cutOver = ''] = commandBlocks('docs/migrate.md').map(({ commands }) => commands);
-  expect(await run(`{ ${setUp} } 2>&1`)).toContain('Next: etcd-mesos move-in cut-over');
+  expect(await run(`{ ${setUp} } 2>&1`)).toContain('Next: etcd-mesos move-in rehearse');
   expect(await run(`${ETCDCTL} put greeting before --prev-kv`)).toBe('OK\ngreeting\nhello\n');
   await until('the proxy to be ready', PHASE_MS_MAX, async () => isReadyToMove(await view()));
   expect(await run(`echo y | { ${cutOver} }`)).toContain('no acknowledged write is lost');
