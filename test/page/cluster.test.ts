@@ -40,8 +40,8 @@ test('one open page follows a closed cluster through a bad night', async (contex
   expect(await tab.page.locator(answer('Archive')).getByRole('img').getAttribute('aria-label')).toBe('OK');
   await tab.shows(TOLERANCE, /1 member\n+3 of 3 voters healthy/);
   await tab.shows(RESTORE, /Not proven/);
-  // Every release of etcd 3.4 has known defects.
-  await tab.shows('.verdict', /^Not (proven|fully.* etcd-defects)/s);
+  // The archive lies beside the scheduler's state.
+  await tab.shows('.verdict', /^Not fully.*backups-on-own-disk/s);
   await run(await tab.copy('.tasks li:has-text("test restore")'));
   await tab.shows(RESTORE, /Passed/);
   await tab.shows('.zones', /eu-west-1a.*eu-west-1b.*eu-west-1c/s);
