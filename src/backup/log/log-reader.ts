@@ -34,6 +34,12 @@ export interface ReadLogOptions {
 }
 
 /**
+ * How many segments are read that began after the reading did. A new writer repeats there what it has cut from the old
+ * one's last segment. Without a limit, a reader that is slower than the writer would never end.
+ */
+const LATER_SEGMENTS_MAX = 16;
+
+/**
  * Reads an epoch's log, starting at the segment that contains `from`. Each segment is read only up to the position
  * recorded in the next segment's header. This excludes anything that an old writer appended after it was fenced. Throws
  * an {@link ArchiveError} if the hash chain is broken (`corrupt`) or a segment has disappeared (`missing`).
@@ -73,6 +79,7 @@ export async function* readLog(
   try {
     current = (await segments.next()).value ?? null;
     while (current !== null) {
+      if (current.sequence > bounds.last + LATER_SEGMENTS_MAX) return;
       next = (await segments.next()).value ?? null;
       const until = next === null && gone === null ? end : next?.header?.previous;
       if (until !== undefined) current.stops.add(BigInt(until.lastRevision));

@@ -32,6 +32,23 @@ test('a verification passes, and a survey shows no gap, while the log grows betw
   expect(Number(epoch?.restorable.at(-1)?.to)).toBeGreaterThanOrEqual(Number(epoch?.log?.lastRevision));
 });
 
+test('a verification ends although segments are written faster than it reads them', async () => {
+  const { model } = await archived();
+  const { store } = model;
+  let revision = 20;
+  const head: typeof store.head = async (key, signal) => {
+    revision += 1;
+    if (revision > 200) throw new Error('the reader still follows the writer');
+    await model.log(puts(revision, revision));
+    return await store.head(key, signal);
+  };
+  const archive = { ...model.archive, store: { ...store, head } };
+  const work = createMemoryWorkDirectory();
+  const { problems, epochs } = await verifyArchive(archive, { work, signal: never });
+  expect(problems).toEqual([]);
+  expect(Number(epochs[0]?.restorable[0]?.toRevision)).toBeGreaterThanOrEqual(20);
+});
+
 test('an incomplete frame is a problem only if its writer does not finish it', async () => {
   const { model, segment } = await archived();
   const whole = model.store.objects.get(segment) as Buffer;
