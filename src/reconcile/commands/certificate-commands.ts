@@ -115,7 +115,7 @@ function revoke(
   const warning =
     cutOff === undefined
       ? ''
-      : `; this cuts off the proxies of ${cutOff} and their clients. To let them back in, run etcd-mesos tls readmit ${cutOff}`;
+      : `; this cuts off the proxies of ${cutOff} and their clients. To let them back in, replace their token if it has leaked, and then run etcd-mesos tls readmit ${cutOff}`;
   return {
     answer: done(`the certificates of ${name} are revoked${note}${warning}`),
     issued: issued.map((one) => (ending.includes(one) ? { ...one, revokedAtMs: nowMs } : one)),

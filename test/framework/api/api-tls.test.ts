@@ -108,7 +108,7 @@ test('all certificates of a token’s proxies are revoked as one, and none is re
   });
   expect(issued()).toHaveLength(1);
   expect(await post('revoke', { name: 'root' })).toMatchObject({
-    message: expect.stringMatching(/cuts off the proxies .* tls readmit root$/),
+    message: expect.stringMatching(/cuts off the proxies .* replace their token .* tls readmit root$/),
   });
   expect(await post('proxy', { publicKey })).toMatchObject({
     status: 409,
