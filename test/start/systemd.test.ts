@@ -116,6 +116,9 @@ test('a proxy counts as started only once it works, or if its cluster is away', 
     'cannot run etcd-mesos',
   );
   await run(PUT);
+
+  await run('etcd-mesos tls revoke client --config etcd; systemctl stop etcd-proxy-etcd');
+  expect(failed(await start('', 'etcd/proxy'))).toContain('the proxies of client were revoked');
 });
 
 test('a restore takes nothing from a scheduler that lives, and does not outlive a reboot', async (context) => {

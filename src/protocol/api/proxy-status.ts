@@ -14,6 +14,9 @@ export function defaultStatusPort(
   return clientPort === 0 ? 0 : clientPort + 2;
 }
 
+/** How the warning of a proxy begins whose last request for a certificate has failed. */
+export const NOT_CERTIFIED = 'cannot get or renew the certificate';
+
 const count = z.number().int().min(0);
 
 const proxyMemberSchema = z.object({

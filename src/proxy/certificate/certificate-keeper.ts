@@ -5,7 +5,7 @@ import { withDeadline } from '../../base/deadline.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type Trust, trustSchema } from '../../protocol/api/api-trust.ts';
-import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import { NOT_CERTIFIED, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import type { Protocol } from '../gateway/member-socket.ts';
 import { ProxyError } from '../proxy-error.ts';
 
@@ -127,7 +127,7 @@ export class CertificateKeeper {
   status(): { readonly tls: NonNullable<ProxyStatus['tls']>; readonly warnings: readonly string[] } {
     const own = this.#held?.own ?? null;
     const allowsPlain = this.#held?.trust.allowsPlain === true;
-    const problem = this.#problem && `cannot get or renew the certificate: ${this.#problem}`;
+    const problem = this.#problem && `${NOT_CERTIFIED}: ${this.#problem}`;
     return {
       tls: {
         allowsPlain,
@@ -177,7 +177,7 @@ export class CertificateKeeper {
     }
     if (signal.aborted) return;
     const problem = [...new Set(problems)].join('; ');
-    if (this.#problem === null) this.#ports.log.warn('cannot get or renew the certificate', { problem });
+    if (this.#problem === null) this.#ports.log.warn(NOT_CERTIFIED, { problem });
     this.#problem = problem;
   }
 

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { MINUTE_MS } from '../../base/duration.ts';
 import { lineOf } from '../../base/shell-quote.ts';
-import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import { NOT_CERTIFIED, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { listenUrlOf } from '../proxy/client-listeners.ts';
 import type { ProxyRoleOptions } from '../proxy/proxy-role.ts';
@@ -193,8 +193,10 @@ async function awaitRead(
   }
 }
 
-/** The scheduler answers, and gives the proxy no certificate, as with a token of another role. */
+/** The scheduler answers, and gives the proxy no certificate, as with a token of another role or a revoked name. */
 function isTurnedAway(status: ProxyStatus | null): boolean {
-  if (status?.tls?.certificate !== null || status.tls.allowsPlain) return false;
-  return status.sources.some(({ name, state }) => name === 'scheduler' && state === 'ok');
+  if (status?.tls === undefined || status.tls.allowsPlain) return false;
+  const getsNone =
+    status.tls.certificate === null || status.warnings.some((warning) => warning.startsWith(NOT_CERTIFIED));
+  return getsNone && status.sources.some(({ name, state }) => name === 'scheduler' && state === 'ok');
 }
