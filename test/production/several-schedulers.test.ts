@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
 import { afterEach, describe, expect, test } from 'vitest';
 import { frameworkInfoOf } from '../../src/framework/config.ts';
 import { createFixedMasterSource } from '../../src/mesos/master-source.ts';
@@ -90,12 +91,12 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     const { record } = await expectUnchanged(before, sinceMs);
     expect(record.generation, 'the same scheduler is active').toBe(before.record.generation);
 
-    const { endpoints, endpointView: view } = await first.view();
-    expect(endpoints.client).toHaveLength(before.record.size);
+    expect((await first.view()).endpoints.client).toHaveLength(before.record.size);
     await until('the endpoints in ZooKeeper to match the API', SETTLE_MS, async () => {
+      const { endpoints, endpointView: view } = await first.view();
       const { data } = await (await world.client.session()).get(world.nodes.endpoints);
       const stored = JSON.parse(Buffer.from(data).toString('utf8')) as unknown;
-      return JSON.stringify(stored) === JSON.stringify({ ...endpoints, view });
+      return isDeepStrictEqual(stored, { ...endpoints, view });
     });
   });
 
