@@ -91,9 +91,9 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
     const { record } = await expectUnchanged(before, sinceMs);
     expect(record.generation, 'the same scheduler is active').toBe(before.record.generation);
 
-    expect((await first.view()).endpoints.client).toHaveLength(before.record.size);
+    const { endpoints, endpointView: view } = await first.view();
+    expect(endpoints.client).toHaveLength(before.record.size);
     await until('the endpoints in ZooKeeper to match the API', SETTLE_MS, async () => {
-      const { endpoints, endpointView: view } = await first.view();
       const { data } = await (await world.client.session()).get(world.nodes.endpoints);
       const stored = JSON.parse(Buffer.from(data).toString('utf8')) as unknown;
       return isDeepStrictEqual(stored, { ...endpoints, view });
