@@ -8,6 +8,7 @@ import { startLocalCluster } from '../../../src/runtime/trial/start-local-cluste
 import { PROGRAM } from '../../built-program.ts';
 import { startScheduler } from '../../e2e/scheduler-process.ts';
 import { MESOS_HOMES } from '../../mesos-under-test.ts';
+import { skipUnless } from '../../needs.ts';
 import { removeAgentLeftovers } from '../../real-mesos/agent-leftovers.ts';
 import { createApacheMesos } from '../../real-mesos/apache-mesos.ts';
 import { docker } from '../docker-command.ts';
@@ -15,16 +16,13 @@ import { IMAGE, prepareImage } from '../image.ts';
 import { watchService } from './service.ts';
 
 const { missing } = await prepareImage();
-/** The Docker executor is an optional part of a Mesos installation. */
-const homes = MESOS_HOMES.filter((home) =>
-  existsSync(path.join(home, 'libexec/mesos/mesos-docker-executor')),
-);
-if (homes.length === 0)
-  console.log('--containerizer docker is not tested: MESOS_DIR has no mesos-docker-executor');
+/** An optional part of a Mesos installation. */
+const DOCKER_EXECUTOR = 'libexec/mesos/mesos-docker-executor';
 
-test.skipIf(missing !== null).for(homes)(
+test.skipIf(missing !== null).for(MESOS_HOMES)(
   'members run in the agent’s Docker engine, and keep their data when a container is killed: %s',
-  async (home) => {
+  async (home, context) => {
+    skipUnless(context, existsSync(path.join(home, DOCKER_EXECUTOR)), `${DOCKER_EXECUTOR} in MESOS_DIR`);
     await using cleanups = new AsyncDisposableStack();
     const directory = await mkdtemp(path.join(tmpdir(), 'etcd-mesos-containerizer-'));
     cleanups.defer(() => rm(directory, { recursive: true, force: true }));
