@@ -65,7 +65,7 @@ test.for([{ load: 'busy' }, { load: 'idle' }])(
     other.places.set('/mnt/', `${real.directory}/`);
     const front = await startReadingFront(site.server.port);
     const reading = options.replace(site.server.front.endpoint, front.endpoint);
-    const [list, start, status, ...rest] = stepsByHand('The site is lost');
+    const [list, start, status, _recover, ...rest] = stepsByHand('The site is lost');
     if (!list || !start || !status) expect.unreachable();
     await other.follow(
       { ...list, output: '…can be restored…' },
@@ -73,7 +73,14 @@ test.for([{ load: 'busy' }, { load: 'idle' }])(
     );
     await other.kill('etcd-mesos scheduler');
     const rehearsal = withOptions(start, `${reading} --rehearse-into /var/lib/rehearsal`);
-    await other.follow({ ...rehearsal, output: '…rehearsing the restore of cluster…' }, status, ...rest);
+    await other.follow(
+      { ...rehearsal, output: '…rehearsing the restore of cluster…' },
+      // A rehearsal signs with a CA of its own (rule H8), so it asks for no approval of the archived one.
+      { ...status, output: 'etcd is healthy: 3 of 3 voters healthy…' },
+      ...rest,
+    );
+    await other.run('etcd-mesos tls issue bob');
+    expect(await other.run('cat ca.pem')).not.toBe(await real.run('cat ca.pem'));
     await expectServed(other, ETCDCTL);
     await other.run(`${ETCDCTL} put greeting rehearsed`);
     const archived = async (place: string, value: string): Promise<boolean> =>
