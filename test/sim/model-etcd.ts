@@ -109,6 +109,8 @@ export interface EtcdProcess {
   node: RaftNode | null;
   /** Whether the process accepts client requests. */
   serving: boolean;
+  /** Stays set when the process has ended. */
+  hasServed?: true;
   /** Whether the process was stopped with SIGSTOP. It then accepts connections, but only reacts to SIGKILL. */
   isFrozen: boolean;
   /** Freezes a member that has started raft, until the returned function is called. */
@@ -471,6 +473,7 @@ export function createModelEtcd(options: ModelEtcdOptions): ModelEtcd {
       if (node.stopped) return;
       if (outcome === null) {
         process.serving = true;
+        process.hasServed = true;
         spec.onLine?.('ready to serve client requests', 'stderr');
         return;
       }

@@ -20,7 +20,9 @@ export class MoveChecks {
   readonly #acknowledged: { readonly key: string; readonly isOld: boolean }[] = [];
   readonly #lifted = new Set<string>();
   readonly #recorded = new Set<string>();
-  /** The processes of rehearsals that a client has tried to write to. */
+  /** The processes of rehearsals. One can begin to serve and end between two checks. */
+  readonly #trials = new Set<EtcdProcess>();
+  /** Those that a client has tried to write to. */
   readonly #tried = new Set<EtcdProcess>();
   #violation: string | null = null;
   #liftedByHandAtMs = Number.NEGATIVE_INFINITY;
@@ -67,18 +69,18 @@ export class MoveChecks {
   }
 
   #hasEverySeatServed(): boolean {
-    const tried = [...this.#tried];
+    const served = [...this.#trials].filter(({ hasServed }) => hasServed);
     const { seats = [] } = this.#world.record() ?? {};
     return seats.every(
       ({ volumeId, lost }) =>
-        lost !== null || tried.some(({ commandLine }) => commandLine.dataDirectory.includes(volumeId)),
+        lost !== null || served.some(({ commandLine }) => commandLine.dataDirectory.includes(volumeId)),
     );
   }
 
   /** A client that knows the new members' addresses writes to them as soon as they listen. */
   #writeToTrials(): void {
-    for (const process of this.#world.etcd.running) {
-      if (!isOnTrial(process) || !process.serving || this.#tried.has(process)) continue;
+    for (const process of this.#trials) {
+      if (!process.serving || this.#tried.has(process)) continue;
       this.#tried.add(process);
       void this.#put(`http://${process.host}:${process.commandLine.clientPort}`, 'stray').then((isDone) => {
         if (isDone) this.#violation = 'M8 violated: the cluster of a rehearsal has acknowledged a write';
@@ -113,6 +115,7 @@ export class MoveChecks {
   /** Call often. */
   check(): void {
     assert(this.#violation === null, this.#violation ?? '');
+    for (const process of this.#world.etcd.running) if (isOnTrial(process)) this.#trials.add(process);
     this.#writeToTrials();
     assert(
       !this.#members().some(({ data }) => data.store.changes.some(({ value }) => value === WRONG_VALUE)),
