@@ -1,4 +1,4 @@
-import { globSync, readFileSync } from 'node:fs';
+import { globSync, readFileSync, writeSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { expect } from 'vitest';
 import { clientUrlOf } from '../../src/protocol/launch.ts';
@@ -45,15 +45,26 @@ export async function storeValue(
 export async function rot(trial: Trial, seat: Seat, right: string): Promise<void> {
   await until('the value to be in the file', PHASE_MS_MAX, async () => {
     await using file = await open(databaseOf(trial, seat), 'r+');
-    const bytes = await file.readFile();
-    for (let at = bytes.indexOf(right); at >= 0; at = bytes.indexOf(right, at + 1))
-      await file.write('wrong', at);
-    return bytes.includes(right);
+    // Freed pages hold copies of the value. If etcd reused one meanwhile, the write would break the file's structure.
+    const pid = etcdPidOf(trial, seat);
+    process.kill(pid, 'SIGSTOP');
+    try {
+      const bytes = readFileSync(file.fd);
+      for (let at = bytes.indexOf(right); at >= 0; at = bytes.indexOf(right, at + 1))
+        writeSync(file.fd, 'wrong', at);
+      return bytes.includes(right);
+    } finally {
+      process.kill(pid, 'SIGCONT');
+    }
   });
 }
 
-export function signalEtcd(trial: Trial, { id }: Seat, signal: NodeJS.Signals): void {
+export function signalEtcd(trial: Trial, seat: Seat, signal: NodeJS.Signals): void {
+  process.kill(etcdPidOf(trial, seat), signal);
+}
+
+function etcdPidOf(trial: Trial, { id }: Seat): number {
   const { pid } =
     etcdProcesses(trial.record().cluster).find(({ seat }) => seat === id) ?? expect.unreachable();
-  process.kill(pid, signal);
+  return pid;
 }
