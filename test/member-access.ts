@@ -40,12 +40,22 @@ function cachedIdentityAt(url: string): ClientIdentity | null {
   return identity;
 }
 
+const lastPids = new Map<string, number>();
+
+/** On a busy machine, searching all processes blocks a test for so long that its requests miss their deadlines. */
+function* candidatesFor(url: string): Generator<number> {
+  const last = lastPids.get(url);
+  if (last !== undefined) yield last;
+  yield* readProcessTable().keys();
+}
+
 function identityAt(url: string): ClientIdentity | null {
-  for (const pid of readProcessTable().keys()) {
+  for (const pid of candidatesFor(url)) {
     try {
       const args = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
       const flag = (name: string) => args.find((arg) => arg.startsWith(name))?.slice(name.length);
       if (flag('--listen-client-urls=')?.split(',').includes(url) !== true) continue;
+      lastPids.set(url, pid);
       const file = join(`/proc/${pid}/root`, dirname(flag('--cert-file=') ?? ''), 'credentials.json');
       const { held } = JSON.parse(readFileSync(file, 'utf8')) as { held: string };
       const { key, certificates, ca } = JSON.parse(held) as ClientIdentity & {
