@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { noteCircumstances } from '../../src/cli/common/advised-options.ts';
 import { howToApply } from '../../src/cli/common/how-to-apply.ts';
 import { reportFailure } from '../../src/cli/failure.ts';
@@ -8,6 +8,9 @@ import { SetupError } from '../../src/runtime/setup/setup.ts';
 import { sampleView } from '../framework/sample-view.ts';
 
 const START = "  etcd-mesos start --config 'my etcd'";
+
+// Unit test files share their modules, so the directory would appear in the commands that later files print.
+afterEach(() => noteCircumstances({ directory: undefined }));
 
 test.for([
   'Restart the scheduler with --tls=required.',
