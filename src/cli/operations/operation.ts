@@ -35,7 +35,12 @@ export function addWaitOptions(command: Command, { waits }: { readonly waits: bo
 }
 
 /** The result of an operation, or `null` while the operation is in progress. */
-export type Result = { readonly isDone: boolean; readonly text: string } | null;
+export type Result = {
+  readonly isDone: boolean;
+  readonly text: string;
+  /** Lines that follow the text of a success. */
+  readonly advice?: readonly string[];
+} | null;
 
 interface ApiResponse {
   readonly message: string;
@@ -119,7 +124,7 @@ export async function waitFor(
     const result = resultIn(view);
     if (result !== null) {
       if (!result.isDone) process.stderr.write(`${printable(withOwnCommands(result.text))}\n`);
-      else if (!isQuiet) printLine(result.text);
+      else if (!isQuiet) for (const line of [result.text, ...(result.advice ?? [])]) printLine(line);
       process.exitCode = result.isDone ? 0 : 1;
       return;
     }

@@ -10,6 +10,7 @@ import { printLine } from '../common/output.ts';
 import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from '../operations/operation.ts';
 import { registerIssue } from './tls-issue.ts';
+import { registerRevoke } from './tls-revoke.ts';
 import { tlsTable } from './tls-table.ts';
 
 const INTERRUPTS = 'Proceed even if a restart interrupts the quorum, as in a cluster of one member';
@@ -35,15 +36,9 @@ export function register(command: Command): void {
     .description('Print ca.pem, the certificates of the trusted CAs')
     .action(printCa);
   registerIssue(command.command('issue'));
-  addOperationOptions(command.command('revoke'), { waits: true })
-    .description('Revoke the certificates of a name')
-    .argument('<name>', 'A name, or the serial number of one certificate', parseNonEmpty)
-    .option('--proxies', 'Include the proxies whose token has the same name as a client')
-    .action(async (name: string, flags: OperationFlags & { readonly proxies?: true }) => {
-      await send(flags, TLS_PATHS.revoke, { name, proxies: flags.proxies }, revocationIn);
-    });
+  registerRevoke(command.command('revoke'));
   addQueryOptions(command.command('readmit'))
-    .description('Let revoked proxies get certificates again')
+    .description('Let revoked proxies get certificates again; do not use this while a leaked token is valid')
     .argument('<name>', 'The name of their token', parseNonEmpty)
     .action(async (name: string, flags: QueryFlags) => await send(flags, TLS_PATHS.readmit, { name }, null));
   for (const [verb, description, force] of PLANS) {
@@ -108,17 +103,6 @@ async function send(
     parse: (text) => JSON.parse(text) as { message: string },
     follow: () => (resultIn === null ? null : { slots: null, resultIn }),
   });
-}
-
-/** Does not wait for a member that is away. It gets the list as soon as its supervisor answers. */
-function revocationIn({ tls, members }: PublishedView): Result {
-  const pending = (tls?.members ?? []).filter((one) => !one.hasRevocations).map(({ slot }) => slot);
-  if (members.some(({ slot, healthy }) => healthy && pending.includes(slot))) return null;
-  const who =
-    pending.length === 0
-      ? 'all members refuse new connections with them'
-      : `${pending.join(', ')} will learn of this on return; the other members refuse new connections with them`;
-  return { isDone: true, text: `${who}. Open connections stay until etcd-mesos pod restart ends them.` };
 }
 
 function changeIn({ tls }: PublishedView): Result {

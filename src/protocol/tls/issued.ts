@@ -53,6 +53,19 @@ export function isBarred({ kind, revokedAtMs }: Issued): boolean {
   return kind === 'proxy' && revokedAtMs !== null;
 }
 
+/** The entries that a revocation of this name or serial number covers, including those that are revoked already. */
+export function selectForRevocation<T extends Pick<Issued, 'name' | 'serial'> & { readonly kind: string }>(
+  issued: readonly T[],
+  name: string,
+  includesProxies: boolean,
+): readonly T[] {
+  const named = issued.filter((one) => one.name === name || one.serial === name.toLowerCase());
+
+  // An operator's own certificate may have the name of the proxies' token. Ending it must not stop their clients.
+  const isShared = named.some(({ kind }) => kind === 'client' || kind === 'transient');
+  return includesProxies || !isShared ? named : named.filter(({ kind }) => kind !== 'proxy');
+}
+
 /** The newest certificate that is neither revoked nor transient, for each name and kind. */
 export function newestIssued<T extends Pick<Issued, 'name' | 'revokedAtMs'> & { readonly kind: string }>(
   issued: readonly T[],

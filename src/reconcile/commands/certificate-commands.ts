@@ -1,3 +1,4 @@
+import { SINGLE_TOKEN_NAME } from '../../protocol/api/api-tokens.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { ArchivedTls, TlsRecord } from '../../protocol/record/tls-record.ts';
 import {
@@ -7,6 +8,7 @@ import {
   ISSUED_MAX,
   type Issued,
   isBarred,
+  selectForRevocation,
 } from '../../protocol/tls/issued.ts';
 import { type Times, timesOf } from '../clocks.ts';
 import { type AppliedCommand, already, type CommandAnswer, done, refused } from '../command-answers.ts';
@@ -72,8 +74,7 @@ function issue(
   const shared =
     entry.kind === 'proxy' ? issued.find((one) => one.kind === 'proxy' && one.name === name) : undefined;
   if (shared !== undefined && isBarred(shared)) {
-    const hint = `Replace their token, and then run etcd-mesos tls readmit ${name}.`;
-    return { answer: refused(`the proxies of ${name} were revoked`, hint) };
+    return { answer: refused(`the proxies of ${name} were revoked`, howToLetBackIn(name)) };
   }
   // An abandoned authority may return with a corrected chain, and what it has signed is then valid again.
   const signers = [...authorities.map(({ id }) => id), ...abandoned];
@@ -99,14 +100,11 @@ function revoke(
   { name, proxies }: CertificateCommand & { verb: 'revoke' },
   nowMs: number,
 ): Outcome {
-  const named = issued.filter((one) => one.name === name || one.serial === name.toLowerCase());
-  if (named.length === 0) {
+  const meant = selectForRevocation(issued, name, proxies);
+  if (meant.length === 0) {
     return { answer: refused(`no certificate of ${name} is known`, 'etcd-mesos tls status lists them.') };
   }
-  // An operator's own certificate may have the name of the proxies' token. Ending it must not stop their clients.
-  const isShared = named.some(({ kind }) => kind === 'client' || kind === 'transient');
-  const meant = named.filter(({ kind }) => proxies || !isShared || kind !== 'proxy');
-  const isSpared = named.some((one) => !meant.includes(one) && !isBarred(one));
+  const isSpared = issued.some((one) => one.name === name && !meant.includes(one) && !isBarred(one));
   const note = isSpared ? `; the proxies of ${name} keep theirs unless you add --proxies` : '';
   const ending = meant.filter(({ revokedAtMs }) => revokedAtMs === null);
   if (ending.length === 0)
@@ -115,19 +113,41 @@ function revoke(
   const warning =
     cutOff === undefined
       ? ''
-      : `; this cuts off the proxies of ${cutOff} and their clients. To let them back in, replace their token if it has leaked, and then run etcd-mesos tls readmit ${cutOff}`;
+      : `; this cuts off the proxies of ${cutOff} and their clients. ${howToLetBackIn(cutOff)}`;
   return {
     answer: done(`the certificates of ${name} are revoked${note}${warning}`),
     issued: issued.map((one) => (ending.includes(one) ? { ...one, revokedAtMs: nowMs } : one)),
   };
 }
 
+/**
+ * Readmitting admits every token of that name, also a leaked one. A token with another name needs no readmitting, so
+ * the proxies serve again while the leaked one stays locked out. The single token cannot have another name.
+ */
+function howToLetBackIn(name: string): string {
+  const readmitCommand = `etcd-mesos tls readmit ${name}`;
+  if (name === SINGLE_TOKEN_NAME)
+    return `If their token has leaked, replace it first. To let them back in, run ${readmitCommand}`;
+  return `If their token has leaked, give them a new one with another name, as in docs/proxy.md#replace-the-token. Otherwise run ${readmitCommand}`;
+}
+
 /** The old serial number stays revoked, as an entry of no proxy. */
 function readmit(issued: readonly Issued[], name: string): Outcome {
   const barred = issued.find((one) => one.name === name && isBarred(one));
-  if (barred === undefined) return { answer: already(`no proxies of ${name} are revoked`) };
-  return {
-    answer: done(`proxies with the token of ${name} get certificates again; the old ones stay revoked`),
-    issued: issued.map((one) => (one === barred ? { ...one, kind: 'former-proxy' } : one)),
-  };
+  if (barred !== undefined) {
+    return {
+      answer: done(`everyone with a token named ${name} gets certificates again; the old ones stay revoked`),
+      issued: issued.map((one) => (one === barred ? { ...one, kind: 'former-proxy' } : one)),
+    };
+  }
+
+  const names = issued.filter(isBarred).map((one) => one.name);
+  const revoked =
+    names.length === 0 ? 'No proxies are revoked.' : `Only the proxies of ${names.join(', ')} are revoked.`;
+  const kinds = issued.filter((one) => one.name === name).map(({ kind }) => kind);
+  if (kinds.includes('proxy') || kinds.includes('former-proxy'))
+    return { answer: already(`the proxies of ${name} already get certificates. ${revoked}`) };
+
+  const forClient = kinds.length === 0 ? '' : ` For a client, run etcd-mesos tls issue ${name}`;
+  return { answer: refused(`no proxies with a token named ${name} are known`, revoked + forClient) };
 }

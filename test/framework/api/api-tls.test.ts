@@ -2,6 +2,7 @@ import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { createClientCertificates } from '../../../src/framework/tls/client-certificates.ts';
 import { tlsWarningsOf } from '../../../src/framework/view/tls-warnings.ts';
+import { type ApiToken, singleToken } from '../../../src/protocol/api/api-tokens.ts';
 import { createKeyPair } from '../../../src/protocol/api/tls.ts';
 import { recordSchema } from '../../../src/protocol/record/cluster-record.ts';
 import { CLIENTS_MAX, revokedSerials } from '../../../src/protocol/tls/issued.ts';
@@ -21,7 +22,7 @@ const TOKEN = 'the-token-that-has-all-rights';
 const { publicKey } = createKeyPair();
 
 /** The routes, the signing and the commands, on a record in memory. The token's name is root. */
-async function closedApi() {
+async function closedApi(otherTokens: readonly ApiToken[] = []) {
   const clock = createVirtualClock();
   const authorities = createMemoryAuthorities(clock);
   const authority = await authorities.create(null);
@@ -47,7 +48,7 @@ async function closedApi() {
   const api = apiOf(sampleView(), {
     submit,
     certificates: () => certificates,
-    gate: gateOf(TOKEN, { tls: 'required' }),
+    gate: gateOf(TOKEN, { tls: 'required', tokens: [singleToken(TOKEN), ...otherTokens] }),
   });
   const post = async (verb: string, body: unknown, token: string | null = TOKEN) => {
     const headers = token === null ? {} : { authorization: `Bearer ${token}` };
@@ -108,7 +109,9 @@ test('all certificates of a token’s proxies are revoked as one, and none is re
   });
   expect(issued()).toHaveLength(1);
   expect(await post('revoke', { name: 'root' })).toMatchObject({
-    message: expect.stringMatching(/cuts off the proxies .* replace their token .* tls readmit root$/),
+    message: expect.stringMatching(
+      /cuts off the proxies .* has leaked, replace it first.* tls readmit root$/,
+    ),
   });
   expect(await post('proxy', { publicKey })).toMatchObject({
     status: 409,
@@ -118,6 +121,43 @@ test('all certificates of a token’s proxies are revoked as one, and none is re
   const fresh = await post('proxy', { publicKey });
   expect([fresh['status'], fresh['serial'] === first['serial']]).toEqual([200, false]);
   expect(revokedSerials(issued())).toEqual([first['serial']]);
+});
+
+test('readmitting fails for a name without proxies, says who can be readmitted, and may be repeated', async () => {
+  const { post } = await closedApi();
+  await post('proxy', { publicKey });
+  await post('issue', { name: 'alice', publicKey });
+  for (const name of ['root', 'alice']) await post('revoke', { name });
+
+  for (const name of ['rot', 'alice']) {
+    expect(await post('readmit', { name })).toMatchObject({
+      status: 409,
+      hint: expect.stringContaining('Only the proxies of root are revoked'),
+    });
+  }
+
+  expect(await post('readmit', { name: 'root' })).toMatchObject({ status: 200, outcome: 'done' });
+  expect(await post('readmit', { name: 'root' })).toMatchObject({ status: 200, outcome: 'already' });
+  expect(await post('readmit', { name: 'rot' })).toMatchObject({
+    status: 409,
+    hint: expect.stringContaining('No proxies are revoked'),
+  });
+});
+
+test('after a leak, the advice is a token with another name, which needs no readmitting', async () => {
+  const tokens = ['client', 'client-2'].map(
+    (name) => ({ name, secret: name.repeat(4), role: 'proxy' }) as const,
+  );
+  const { post } = await closedApi(tokens);
+  const [leaked = '', fresh = ''] = tokens.map(({ secret }) => secret);
+  const { serial } = await post('proxy', { publicKey }, leaked);
+  const advice =
+    /has leaked, give them a new one with another name.* Otherwise run etcd-mesos tls readmit client$/;
+
+  expect((await post('revoke', { name: serial }))['message']).toMatch(advice);
+  expect((await post('proxy', { publicKey }, leaked))['hint']).toMatch(advice);
+  expect(await post('proxy', { publicKey }, fresh)).toMatchObject({ status: 200 });
+  expect(await post('proxy', { publicKey }, leaked)).toMatchObject({ status: 409 });
 });
 
 test('revoking a client spares the proxies of the same name, however often it is repeated', async () => {
