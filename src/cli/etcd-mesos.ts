@@ -2,6 +2,7 @@
 import module from 'node:module';
 import { join } from 'node:path';
 import { BUILD_ID } from '../base/build.ts';
+import { markAsError } from '../runtime/log/journal.ts';
 import { enterSandbox } from '../runtime/machine/enter-sandbox.ts';
 
 /*
@@ -10,10 +11,10 @@ import { enterSandbox } from '../runtime/machine/enter-sandbox.ts';
  */
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
 if (major < 22 || (major === 22 && minor < 22)) {
-  process.stderr.write(
+  const message =
     `etcd-mesos needs Node.js 22.22 or newer, but ${process.execPath} is ${process.version}. ` +
-      'Upgrade Node.js, or run the etcd-mesos command installed by npm, which includes its own Node.js.\n',
-  );
+    'Upgrade Node.js, or run the etcd-mesos command installed by npm, which includes its own Node.js.\n';
+  process.stderr.write(markAsError(message));
   process.exit(1);
 }
 enterSandbox();

@@ -2,6 +2,7 @@ import { CodedError, describeError } from '../base/errors.ts';
 import { printable } from '../base/printable-text.ts';
 import { OptionsError } from '../protocol/options/option-sources.ts';
 import { exitCodeOf } from '../runtime/exit-code.ts';
+import { markAsError } from '../runtime/log/journal.ts';
 import { systemErrorHint } from '../runtime/machine/system-error.ts';
 import { paintFor } from './common/colours.ts';
 import { dcosMode, withOwnCommands } from './common/dcos-mode.ts';
@@ -51,6 +52,6 @@ function formatError(message: string, hint: string | undefined): string {
 /** Resolves once the text is flushed, so that piped output is not lost when the process exits. */
 async function write(text: string): Promise<void> {
   await new Promise<void>((resolve) => {
-    process.stderr.write(text, () => resolve());
+    process.stderr.write(markAsError(text), () => resolve());
   });
 }

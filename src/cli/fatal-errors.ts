@@ -1,4 +1,5 @@
 import { printable } from '../base/printable-text.ts';
+import { markAsError } from '../runtime/log/journal.ts';
 
 /**
  * Lets a command finish even if stdout is unwritable. The command then exits with an error unless `isService` is set.
@@ -22,6 +23,6 @@ export async function fail(error: unknown): Promise<never> {
   // The import fails if the program was deleted while it ran, for example together with a member's volume.
   const failure = await import('./failure.ts').catch(() => null);
   if (failure !== null) process.exit(await failure.reportFailure(error));
-  process.stderr.write(`etcd-mesos: ${printable(String(error))}\n`);
+  process.stderr.write(markAsError(`etcd-mesos: ${printable(String(error))}\n`));
   process.exit(1);
 }

@@ -1,6 +1,7 @@
 import { Command, CommanderError } from 'commander';
 import { BUILD_ID, VERSION } from '../base/build.ts';
 import { printable } from '../base/printable-text.ts';
+import { markAsError } from '../runtime/log/journal.ts';
 import { packagedFile } from '../runtime/machine/installation.ts';
 import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 import { COMMANDS, DCOS_COMMANDS, groupOf } from './commands.ts';
@@ -41,7 +42,7 @@ async function main(args: readonly string[]): Promise<void> {
     )
     // Replace control characters, because error messages echo user input.
     .configureOutput({
-      writeErr: (text) => void process.stderr.write(text.split('\n').map(printable).join('\n')),
+      writeErr: (text) => void process.stderr.write(markAsError(text.split('\n').map(printable).join('\n'))),
     });
   const typed = words.find(
     (word, at) => !word.startsWith('-') && word !== 'help' && words[at - 1] !== '--name',

@@ -1,8 +1,8 @@
-import { fstatSync } from 'node:fs';
 import { type DestinationStream, type Logger as PinoLogger, pino } from 'pino';
 import { describeError } from '../../base/errors.ts';
 import type { LogFields, Logger } from '../../base/ports.ts';
 import { TOKEN_HEADER } from '../../protocol/api/token-header.ts';
+import { isJournal, withPriority } from './journal.ts';
 import { createLogOutput, type LostLines } from './log-output.ts';
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const;
@@ -39,27 +39,19 @@ export function createLogger(options: {
     formatters: { level: (label: string) => ({ level: label }) },
     redact: { paths: SECRET_KEYS.flatMap((key) => [key, `*.${key}`]), censor: '[redacted]' },
   };
-  const stream = options.stream ?? createLogOutput(1, lostLinesNotice);
-  const hasPriorities = options.stream === undefined && isJournal();
+  const hasPriorities = options.stream === undefined && isJournal(1);
+  const format = (line: string): string => (hasPriorities ? withOwnPriority(line) : line);
+  const stream = options.stream ?? createLogOutput(1, (lost) => format(lostLinesNotice(lost)));
   const write = (line: string): void => {
     options.onLine?.(line);
-    stream.write(hasPriorities ? withPriority(line) : line);
+    stream.write(format(line));
   };
   return wrap(pino(settings, { write }));
 }
 
-/** A child process inherits the variable, so it counts only if it names this output. See systemd.exec(5). */
-function isJournal(): boolean {
-  const { dev, ino } = fstatSync(1, { bigint: true });
-  return process.env['JOURNAL_STREAM'] === `${dev}:${ino}`;
-}
-
-const SYSLOG_PRIORITIES: Readonly<Record<string, number>> = { error: 3, warn: 4, info: 6, debug: 7 };
-
-/** The journal removes the prefix, so the line stays JSON. */
-function withPriority(line: string): string {
+function withOwnPriority(line: string): string {
   const [, level = 'info'] = /^\{"level":"(\w+)"/.exec(line) ?? [];
-  return `<${SYSLOG_PRIORITIES[level]}>${line}`;
+  return withPriority(line, level);
 }
 
 function lostLinesNotice({ count, problem }: LostLines): string {
