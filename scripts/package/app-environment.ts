@@ -1,6 +1,6 @@
 import { VARIABLE_OF_2019 } from '../../src/protocol/options/option-spec.ts';
 import { type OptionKey, optionSpec, variableOf } from '../../src/protocol/options/options.ts';
-import { FORMER_PATH_VARIABLE } from '../../src/protocol/options/package-app.ts';
+import { FINGERPRINT_VARIABLE, FORMER_PATH_VARIABLE } from '../../src/protocol/options/package-app.ts';
 import { unless, value, valueOr, when } from './mustache-tags.ts';
 import { RENAMED_KEYS, renamedTo } from './old-keys.ts';
 import { FORMER_ZK_PATH, OFFERED_OPTIONS } from './package-keys.ts';
@@ -58,6 +58,7 @@ export function environmentLines(): readonly string[] {
     ifSet('archive.s3_secret_access_key', 'AWS_SECRET_ACCESS_KEY'),
     ifSet('archive.s3_proxy', 'HTTPS_PROXY'),
     ifSet(credentials, 'AWS_SHARED_CREDENTIALS_FILE', secretPath(credentials)),
+    ifSet('scheduler.order_key_fingerprint', FINGERPRINT_VARIABLE),
     line(FORMER_PATH_VARIABLE, FORMER_ZK_PATH),
     '"ETCD_MESOS_STATE_DIR": "state"',
   ];

@@ -69,7 +69,7 @@ export const APP_PROPERTIES: Properties = {
     type: 'string',
   },
   'scheduler.order_key_fingerprint': {
-    description: 'Set by `etcd-mesos start`, which recognizes its own service by it.',
+    description: 'Set by `etcd-mesos start`. The scheduler exits if it finds another order key.',
     type: 'string',
     default: '',
   },

@@ -1,4 +1,4 @@
-import ajv from 'ajv-draft-04';
+import { validatorOf } from '../../src/runtime/dcos/package-schema.ts';
 import {
   defaultsOf,
   isObject,
@@ -21,17 +21,11 @@ export function rendererOf(
   schema: JsonObject,
   template: string,
 ): (options: JsonObject, resource: object) => unknown {
-  const settings = {
-    strict: false,
-    allErrors: true,
-    verbose: true,
-    unicodeRegExp: false,
-    validateSchema: false,
-  };
-  const validate = new ajv.default(settings).compile(schema);
+  const validate = validatorOf(schema);
   return (options, resource) => {
     const merged = merge(defaultsOf(schema), options);
-    if (!validate(merged)) throw new Error(describeProblems(validate.errors ?? []));
+    const errors = validate(merged);
+    if (errors.length > 0) throw new Error(describeProblems(errors));
     return JSON.parse(renderTemplate(template, { ...merged, resource })) as unknown;
   };
 }

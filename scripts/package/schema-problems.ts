@@ -1,9 +1,9 @@
 import type { ErrorObject } from 'ajv';
-import { hideCredentials } from '../../src/base/hide-credentials.ts';
 import { excerpt } from '../../src/base/printable-text.ts';
 import { nearest } from '../../src/protocol/options/near-name.ts';
 import { OPTIONS, optionSpec } from '../../src/protocol/options/options.ts';
 import { SCHEMES, STORE_KINDS } from '../../src/protocol/stores/store-kinds.ts';
+import { describeValue, problemLines } from '../../src/runtime/dcos/package-schema.ts';
 import { SECTIONS } from './config-schema.ts';
 import { RENAMED_KEYS, RETIRED_PROPERTIES } from './old-keys.ts';
 import { OFFERED_OPTIONS } from './package-keys.ts';
@@ -38,18 +38,10 @@ const FORMATS: readonly (readonly [keys: RegExp, format: string])[] = [
   [/directory$/, 'an absolute path'],
 ];
 
-/** Reports broken rules only if every value is valid, because a value of the wrong type also breaks unrelated rules. */
 export function describeProblems(errors: readonly ErrorObject[]): string {
-  const lines = new Map<string, string>();
-  for (const error of errors.filter(({ schemaPath }) => !schemaPath.startsWith('#/allOf/'))) {
-    const isUnknown = error.keyword === 'additionalProperties';
-    const path = error.instancePath.split('/').slice(1);
-    const key = (isUnknown ? [...path, String(error.params['additionalProperty'])] : path).join('.');
-    if (!lines.has(key)) lines.set(key, isUnknown ? describeUnknown(key) : describeBadValue(key, error));
-  }
-  if (lines.size > 0) return [...lines.values()].join('\n');
-  const rules = errors.filter(({ keyword }) => keyword === 'required');
-  return rules.map(({ params }) => String(params['missingProperty'])).join('\n');
+  return problemLines(errors, (key, error) =>
+    error.keyword === 'additionalProperties' ? describeUnknown(key) : describeBadValue(key, error),
+  ).join('\n');
 }
 
 function describeUnknown(key: string): string {
@@ -65,13 +57,6 @@ function describeBadValue(key: string, error: ErrorObject): string {
   if (reason !== undefined) return `${start}. ${reason} Remove ${key}.`;
   const hasCredentials = typeof error.data === 'string' && /\/\/.*@/.test(error.data);
   return `${start}; it ${hasCredentials ? 'must not contain credentials' : requirementOf(key, error)}`;
-}
-
-function describeValue(key: string, value: unknown): string {
-  if (/token|secret/.test(key)) return 'invalid';
-  if (Array.isArray(value)) return 'an array';
-  if (typeof value === 'object' && value !== null) return 'an object';
-  return excerpt(JSON.stringify(typeof value === 'string' ? hideCredentials(value) : value));
 }
 
 function requirementOf(key: string, { keyword, schema, message = 'is not allowed' }: ErrorObject): string {

@@ -18,7 +18,7 @@ import { StartError } from './start-error.ts';
 import { LocalTrialError } from './trial/local-trial-error.ts';
 
 /** See `docs/reference/exit-codes.md`. */
-const EXIT = {
+export const EXIT = {
   ok: 0,
   /** The command ran but found a problem, such as an unhealthy cluster. */
   failed: 1,
@@ -34,6 +34,7 @@ const EXIT = {
   /** An immutable option was changed. */
   frozen: 10,
   fewOpenFiles: TASK_EXIT.fewOpenFiles,
+  otherCluster: 14,
   /** An unexpected error, which is a bug. */
   internal: 70,
 } as const;
@@ -90,6 +91,7 @@ const START_CODES: Readonly<Record<StartError['code'], ExitCode>> = {
   'archive-unusable': EXIT.badOptions,
   'state-unusable': EXIT.state,
   'order-key-missing': EXIT.state,
+  'other-cluster': EXIT.otherCluster,
   'port-in-use': EXIT.cannotListen,
   'cannot-listen': EXIT.cannotListen,
   'few-open-files': EXIT.fewOpenFiles,

@@ -12,6 +12,8 @@ export class StartError extends CodedError<
   | 'state-unusable'
   /** A cluster exists, but the signing key that its members trust is missing. */
   | 'order-key-missing'
+  /** The options, the order key and the state do not all belong to one cluster. */
+  | 'other-cluster'
   /** The configuration of a member's task is missing or invalid. */
   | 'launch-unusable'
   /** The limit of open files is too low for etcd. */

@@ -1,5 +1,13 @@
 import { once } from 'node:events';
-import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -8,7 +16,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { answerProofOf, isChallengeOf, PROOF_HEADER } from '../../src/protocol/api/api-trust.ts';
 import { sampleView } from '../framework/sample-view.ts';
 import { skipWithout } from '../needs.ts';
-import { writeDcos } from '../package/dcos-stand-in.ts';
+import { type DcosStandIn, writeDcos } from '../package/dcos-stand-in.ts';
 import { runCli } from './run-cli.ts';
 
 /* What needs no cluster. test/start has the rest. */
@@ -34,15 +42,16 @@ async function newDirectory(...flags: readonly string[]) {
 }
 
 /** Its `dcos` keeps the options and the secrets, and its scheduler is always healthy. */
-async function onDcos({ hasStore } = { hasStore: true }) {
+async function onDcos(standIn: Partial<DcosStandIn> = {}) {
   const directory = await newDirectory('--run-with=dcos-secret-store');
   const { home, at } = directory;
   writeFileSync(at('view'), JSON.stringify({ ...sampleView(), archive: null }));
   await writeDcos(home, {
     variant: 'enterprise',
-    ...(hasStore && { store: at('store') }),
+    store: at('store'),
     install: `cp "$options" ${at('stored')}`,
     etcd: `case $2 in describe) cat ${at('stored')} ;; status) cat ${at('view')} ;; update) cp "\${5#*=}" ${at('stored')} ;; esac`,
+    ...standIn,
   });
   return directory;
 }
@@ -63,8 +72,93 @@ test('a token that is removed leaves the secret store, and a key there is never 
   expect(read('store/etcd/archive-key')).toBe(key);
 });
 
+test.for(['bare', 'framed'] as const)(
+  'a key is the same as a text secret, with other line ends, and if get prints a file %s',
+  async (fileSecrets) => {
+    const { at, read, cli } = await onDcos({ fileSecrets });
+    mkdirSync(at('store/etcd'), { recursive: true });
+    writeFileSync(at('store/etcd/archive-key.text'), read('etcd/archive.key').trim());
+    writeFileSync(at('store/etcd/order-key-pem.text'), read('etcd/order-key.pem').replaceAll('\n', '\r\n'));
+    const { code, stderr } = await cli('start');
+    expect(code, stderr).toBe(0);
+    expect(read('changes').match(/^security .*/gm)).toEqual([
+      expect.stringContaining('etcd/zk-auth'),
+      expect.stringContaining('etcd/roles'),
+    ]);
+
+    writeFileSync(at('store/etcd/archive-key.text'), 'ab'.repeat(32));
+    expect((await cli('start')).stderr).toContain('etcd/archive-key holds another key');
+  },
+);
+
+test('init and start name the option that the DC/OS package refuses', async () => {
+  const { at, replace, cli } = await onDcos();
+  const refusal = 'service.name (--framework-name) is "d", which the DC/OS package refuses';
+  replace('etcd/options.json', '"framework-name": "etcd"', '"framework-name": "d"');
+  replace('etcd/dcos.json', '"standby"', '"cpus": 0, "stand_by"');
+  const { code, stderr } = await cli('start');
+  expect([code, existsSync(at('stored'))]).toEqual([1, false]);
+  for (const text of [refusal, 'has no option scheduler.stand_by', 'scheduler.cpus is 0, which'])
+    expect(stderr).toContain(text);
+
+  const flags = ['--run-with=dcos', '--no-check', '--archive=/mnt/archive', '--framework-name=d'];
+  expect(await runCli(['init', '--config', at('other'), ...flags])).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining(refusal),
+  });
+  expect(existsSync(at('other'))).toBe(false);
+});
+
+test('options that only the cluster’s package refuses are not blamed on the repository', async () => {
+  const { replace, cli } = await onDcos({ install: `fail 'Options JSON failed validation'` });
+  // Before the first start, the file is only behind the options.
+  replace('etcd/options.json', '"3GiB"', '"4GiB"');
+  const { stderr } = await cli('start');
+  expect(stderr).toContain('dcos package describe etcd --config');
+  expect(stderr).not.toMatch(/Build and publish|To change it, edit/);
+});
+
+test.for<[string, string | null, string]>([
+  ['has no instances', '{"instances": 0}', 'instances in marathon.json must be at least 1'],
+  ['is damaged', '{"id": ', 'take it from another copy of the directory'],
+  ['has 400,000 values', JSON.stringify({ args: Array(400_000).fill(0) }), 'more than 10000 values'],
+  ['is deleted', null, 'it is unknown what runs the scheduler'],
+])('nothing is sent if marathon.json %s', async ([, content, message], context) => {
+  skipWithout(context, 'curl');
+  const { at, cli } = await newDirectory('--run-with=marathon', '--artifact-image=image');
+  if (content === null) rmSync(at('etcd/marathon.json'));
+  else writeFileSync(at('etcd/marathon.json'), content);
+  const methods = new Set<string | undefined>();
+  const server = createServer(({ method }, response) => {
+    methods.add(method);
+    response.writeHead(404).end();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+
+  const { port } = server.address() as AddressInfo;
+  const { code, stderr } = await cli('start', `--marathon=http://127.0.0.1:${port}`);
+  expect(stderr).toContain(message);
+  expect([1, 2]).toContain(code);
+  expect([...methods].filter((method) => method !== 'GET')).toEqual([]);
+});
+
+test('a scheduler with another order key than its options were written for exits before it acts', async () => {
+  const { at } = await newDirectory();
+  const words = ['scheduler', '--config', at('etcd'), `--state-dir=${at('state')}`];
+  expect(await runCli(words, { ORDER_KEY_FINGERPRINT: '0123abcd' })).toMatchObject({
+    code: 14,
+    stderr: expect.stringContaining('is another order key than the one'),
+  });
+  expect([existsSync(at('state')), existsSync(at('archive'))]).toEqual([false, false]);
+
+  rmSync(at('etcd/order-key.pem'));
+  expect(await runCli(words, { ORDER_KEY_FINGERPRINT: '0123abcd' })).toMatchObject({ code: 2 });
+  expect(existsSync(at('etcd/order-key.pem'))).toBe(false);
+});
+
 test('a dcos that lacks a command and exits with 0 does not count as a secret store', async () => {
-  const { at, cli } = await onDcos({ hasStore: false });
+  const { at, cli } = await onDcos({ store: '' });
   expect((await cli('start')).stderr).toContain('the secret store does not return etcd/');
   expect(existsSync(at('stored'))).toBe(false);
 });

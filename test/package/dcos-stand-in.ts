@@ -12,12 +12,19 @@ export interface DcosStandIn {
   readonly variant: 'open' | 'enterprise';
   /** The directory of the secret store, if the CLI has the plugin for it. */
   readonly store?: string;
-  /** Shell code that installs the package `$name` with the options file `$options`, which may be empty. */
+  /**
+   * How `secrets get` prints a secret that was stored from a file, which is not known. A text secret, which is a file of
+   * the store that ends in `.text`, is always framed.
+   */
+  readonly fileSecrets?: 'bare' | 'framed';
+  /** Shell code that installs the package `$name` with the options file `$options`, which may be empty. It may call `fail`. */
   readonly install?: string;
   /** What `dcos config show` knows. */
   readonly settings?: Readonly<Record<string, string>>;
   /** Shell code for `dcos marathon app restart`. */
   readonly restart?: string;
+  /** Shell code for `dcos marathon app remove`. */
+  readonly remove?: string;
   /** Shell code for `dcos etcd` and `dcos kubectl`. */
   readonly etcd?: string;
   readonly kubectl?: string;
@@ -26,6 +33,7 @@ export interface DcosStandIn {
 /** Writes `dcos` into the folder. It adds each change to the file `changes` there, and fails while `logged-out` exists. */
 export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<void> {
   const { variant, store = '', install = ':', restart = ':', etcd = ':', kubectl = ':' } = standIn;
+  const { remove = ':', fileSecrets = 'bare' } = standIn;
   const settings = Object.entries(standIn.settings ?? {}).map(
     ([key, value]) => `'config show ${key}') exec echo ${quote(value)} ;;`,
   );
@@ -55,10 +63,22 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
     'config set '*) ;;
     ${settings.join('\n')}
     'marathon app restart') [ "$4" = --force ] && ${restart} || fail 'a deployment is unfinished' ;;
+    'config show '*) fail "unknown config key $3" ;;
+    'marathon app remove') [ "$4" = --force ] && ${remove} || fail 'a deployment is unfinished' ;;
     'package repo list') sed -n 's/^package repo add --index=0 \\(.*\\) /\\1: /p' "$changes"; exit ;;
     'package repo add') ! grep -q "^package repo add --index=0 $5 " "$changes" || fail 'the repository exists' ;;
-    'security secrets get') exec cat "$store/$4" ;;
-    'security secrets create') [ ! -e "$store/$6" ] && install -D "$5" "$store/$6" || fail 'the secret exists' ;;
+    'security secrets get')
+      for name; do :; done
+      file=$store/$name form=${fileSecrets}
+      [ ! -e "$file.text" ] || file=$file.text form=framed
+      [ -e "$file" ] || fail 'no such secret'
+      [ $form = framed ] || exec cat "$file"
+      [ "$4" != --json ] || exec ${quote(process.execPath)} -p 'JSON.stringify({ value: fs.readFileSync(0, "utf8") })' <"$file"
+      # The output looks like YAML, which would quote a text of several lines.
+      if [ "$(wc -l <"$file")" -le 1 ]; then printf 'value: %s\\n\\n' "$(cat "$file")"
+      else printf "value: '%s'\\n\\n" "$(sed '2,$s/^/\\n  /' "$file")"; fi
+      exit ;;
+    'security secrets create') [ ! -e "$store/$6" ] && [ ! -e "$store/$6.text" ] && install -D "$5" "$store/$6" || fail 'the secret exists' ;;
     'security secrets update') [ -e "$store/$6" ] && cp "$5" "$store/$6" || fail 'no such secret' ;;
     'package install '*)
       name=$3 options= answer=
@@ -66,7 +86,7 @@ export async function writeDcos(folder: string, standIn: DcosStandIn): Promise<v
         case $1 in --options=*) options=\${1#*=} ;; --options) options=$2 ;; --yes) answer=yes ;; esac
       done
       [ -n "$answer" ] || fail 'Continue installing? [yes/no] EOF'
-      ! grep -Eq "^package install $name( |$)" "$changes" || fail 'Package is already installed'
+      sed -En "/^package install $name( |$)/h; /^marathon app remove /h; \\$ { x; p; }" "$changes" | grep -q ^package && fail 'Package is already installed'
       echo 'There are no backups until you set archive.s3_url or archive.directory.' >&2
       ${install} || fail 'Object is not valid' ;;
     *) fail "the stand-in does not know: $line" ;;

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { posix } from 'node:path';
 import type { TestContext } from 'vitest';
 import { readBody } from '../../src/base/body.ts';
+import { describeError } from '../../src/base/errors.ts';
 import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { clock, GiveUp, runUntilStopped, until } from '../wait.ts';
 
@@ -51,8 +52,9 @@ export interface MarathonApps<A, T> {
   /** Waits until only healthy tasks of the newest version are left. */
   deployed(id: string): Promise<readonly [T, ...T[]]>;
   running(id: string): readonly T[];
+  /** Ends the app's tasks. What they have launched in Mesos, and what they have stored, remains. */
   remove(id: string): Promise<void>;
-  /** The answer to `GET /v2/apps/ID` or `GET /v2/apps/ID/tasks`, or `null` for a 404. */
+  /** The answer to `GET /v2/apps`, `GET /v2/apps/ID` or `GET /v2/apps/ID/tasks`, or `null` for a 404. */
   readonly answer: (path: string) => object | null;
 }
 
@@ -147,7 +149,7 @@ class KeptApp<A extends App, T extends Task> {
         void this.#check(app, instance, task);
         return task.ended;
       },
-      (error: unknown) => ({ state: 'TASK_FAILED', message: String(error) }),
+      (error: unknown) => ({ state: 'TASK_FAILED', message: describeError(error) }),
     );
     Object.assign(instance, { host: null, task: null, hasPassed: false });
     if (instance.version !== this.#version) return;
@@ -256,6 +258,8 @@ export function keepApps<A extends App, T extends Task>(
       apps.delete(absolute(id));
     },
     answer: (path) => {
+      if (path === '/v2/apps')
+        return { apps: [...apps.values()].map(({ app }) => ({ ...app, id: absolute(app.id) })) };
       const [, id = '', part] = /^\/v2\/apps(\/.*?)(\/tasks)?(\?.*)?$/.exec(path) ?? [];
       const app = apps.get(id)?.shown();
       if (app === undefined) return null;

@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -38,9 +38,16 @@ async function startAgents(context: TestContext, home: string, id: string) {
   let sites = 0;
   const launch = async (app: MarathonApp, host: string): Promise<Task> => {
     const sandbox = mkdtempSync(join(home, 'sandbox-'));
-    for (const volume of app.container.volumes)
-      if ('hostPath' in volume && !isAbsolute(volume.containerPath))
+    const enter = agents.get(host) ?? ['false'];
+    for (const volume of app.container.volumes) {
+      if (!('hostPath' in volume)) continue;
+      if (spawnSync('env', [...enter, 'test', '-e', volume.hostPath]).status !== 0)
+        throw new Error(
+          `Failed to launch container: Path '${volume.hostPath}' in HOST_PATH volume does not exist`,
+        );
+      if (!isAbsolute(volume.containerPath))
         symlinkSync(volume.hostPath, join(sandbox, volume.containerPath));
+    }
     const [port = 0] = await freePorts(1);
     const env = {
       ...environmentOf(home),
@@ -51,7 +58,7 @@ async function startAgents(context: TestContext, home: string, id: string) {
       ETCD_MESOS_ZK_FRAMEWORK_PERSIST: `${app.env['ETCD_MESOS_ZK_FRAMEWORK_PERSIST']}-${sites}`,
     };
     const words = ['etcd-mesos', ...app.args, `--port=${port}`, '--listen=127.0.0.1', '--artifact=checkout'];
-    const child = spawn('env', [...(agents.get(host) ?? ['false']), 'env', '-C', sandbox, ...words], {
+    const child = spawn('env', [...enter, 'env', '-C', sandbox, ...words], {
       env,
       stdio: ['ignore', 'ignore', 'inherit'],
     });
@@ -71,11 +78,14 @@ async function startAgents(context: TestContext, home: string, id: string) {
   const apps = keepApps(context, { hosts: () => [...agents.keys()], launch });
   let current: MarathonApp | null = null;
   const put = (app: MarathonApp): void => {
-    if (isDeepStrictEqual(app, current)) return;
-    current = app;
-    // Marathon shows an app with its defaults, and with the service port that it has chosen.
-    const portDefinitions = app.portDefinitions.map((one) => ({ ...one, port: 10_000, protocol: 'tcp' }));
-    apps.put(merge(app, { disk: 0, backoffFactor: 1.15, portDefinitions }) as unknown as MarathonApp);
+    const stored = asMarathonStores(app);
+    if (isDeepStrictEqual(stored, current)) return;
+    current = stored;
+    apps.put(stored);
+  };
+  const remove = async (): Promise<void> => {
+    await apps.remove(id);
+    current = null;
   };
   const platform = {
     enter: () => [],
@@ -83,15 +93,26 @@ async function startAgents(context: TestContext, home: string, id: string) {
     processes: async () => (await apps.deployed(id)).map(({ ports }) => ports).join(),
     installation: async () => JSON.stringify(current, null, 1),
     async lose() {
-      await apps.remove(id);
-      current = null;
+      await remove();
       sites += 1;
     },
   } satisfies Partial<TestPlatform>;
-  return { apps, put, platform };
+  return { apps, put, remove, platform };
 }
 
-type Handler = (line: string, body: string) => readonly [status: number, answer: object];
+/** Marathon adds its defaults and the service port that it has chosen, and stores `uris` as `fetch`. */
+function asMarathonStores({
+  uris,
+  ...app
+}: MarathonApp & { readonly uris?: readonly string[] }): MarathonApp {
+  if ('version' in app) throw new Error('The version field may only be combined with the id field.');
+  const portDefinitions = app.portDefinitions.map((one) => ({ ...one, port: 10_000, protocol: 'tcp' }));
+  const stored: Record<string, unknown> = { ...app, disk: 0, backoffFactor: 1.15, portDefinitions };
+  if (uris !== undefined) stored['fetch'] = uris.map((uri) => ({ uri, extract: true, cache: false }));
+  return stored as unknown as MarathonApp;
+}
+
+type Handler = (line: string, body: string) => Promise<readonly [status: number, answer: object]>;
 
 async function serve(context: TestContext, handle: Handler): Promise<string> {
   const server = createServer((request, response) => {
@@ -109,14 +130,15 @@ async function serve(context: TestContext, handle: Handler): Promise<string> {
 
 export const onMarathon: OpenPlatform<TestPlatform> = async (context, home) => {
   const id = '/etcd-mesos-etcd';
-  const { apps, put, platform } = await startAgents(context, home, id);
-  const url = await serve(context, (line, body) => {
-    if (line === `GET /v2/apps${id}`) {
-      const answer = apps.answer(`/v2/apps${id}`);
-      return answer === null ? [404, { message: `App '${id}' does not exist` }] : [200, answer];
+  const { apps, put, remove, platform } = await startAgents(context, home, id);
+  const url = await serve(context, async (line, body) => {
+    if (line.startsWith('GET ')) {
+      const answer = apps.answer(line.slice('GET '.length));
+      return answer === null ? [404, { message: 'App does not exist' }] : [200, answer];
     }
     if (line === `PUT /v2/apps${id}?force=true&partialUpdate=false`) put(JSON.parse(body));
     else if (line === `POST /v2/apps${id}/restart?force=true`) apps.restart(id);
+    else if (line === `DELETE /v2/apps${id}?force=true`) await remove();
     else return [404, { message: 'URI not found' }];
     return [200, { deploymentId: 'a-deployment' }];
   });
@@ -125,20 +147,27 @@ export const onMarathon: OpenPlatform<TestPlatform> = async (context, home) => {
     initFlags: `${platform.initFlags} --run-with marathon --artifact-image etcd-mesos:0`,
     startFlags: `--marathon ${url}/`,
     program: 'etcd-mesos',
+    deleteApp: `curl -sf -X DELETE '${url}/v2/apps${id}?force=true'`,
   };
 };
 
 export const onDcos: OpenPlatform<TestPlatform> = async (context, home) => {
-  const { apps, put, platform } = await startAgents(context, home, '/etcd');
+  const { apps, put, remove, platform } = await startAgents(context, home, '/etcd');
   const config = JSON.parse(readFileSync(join(home, 'package/config.json'), 'utf8'));
   let stored: object = {};
   const deploy = (options: object): void => {
     put(renderApp(options));
     stored = options;
   };
-  const cosmos = await serve(context, (line, body) => {
+  const cosmos = await serve(context, async (line, body) => {
+    if (line.startsWith('POST /cosmos/') && apps.answer('/v2/apps/etcd') === null)
+      return [
+        400,
+        { type: 'MarathonAppNotFound', message: 'Unable to locate service with marathon appId: /etcd' },
+      ];
     if (line === 'POST /install') deploy(JSON.parse(body));
     else if (line === 'POST /restart') apps.restart('/etcd');
+    else if (line === 'POST /remove') await remove();
     else if (line === 'POST /cosmos/service/update') deploy(JSON.parse(body).options);
     else if (line !== 'POST /cosmos/service/describe') return [404, {}];
     const resolvedOptions = merge(defaultsOf(config), stored);
@@ -163,7 +192,8 @@ export const onDcos: OpenPlatform<TestPlatform> = async (context, home) => {
   await writeDcos(join(home, 'bin'), {
     variant: 'open',
     settings: { 'core.dcos_url': router.url, 'core.dcos_acs_token': LOGIN, 'core.ssl_verify': router.caFile },
-    install: `curl -sf --data-binary "@$options" ${cosmos}/install`,
+    install: `curl -sf --data-binary "@$options" ${cosmos}/install || fail 'Options JSON failed validation'`,
+    remove: `curl -sf -d '' ${cosmos}/remove`,
     restart: `curl -sf -d '' ${cosmos}/restart`,
     etcd: `env ${variables} etcd-mesos --as-dcos-subcommand "$@"`,
   });
@@ -172,6 +202,7 @@ export const onDcos: OpenPlatform<TestPlatform> = async (context, home) => {
     initFlags: `${platform.initFlags} --run-with dcos`,
     startFlags: '',
     program: 'dcos etcd --name=etcd',
+    deleteApp: 'dcos marathon app remove --force /etcd',
     async lose() {
       await platform.lose();
       rmSync(join(home, 'bin/changes'));

@@ -10,10 +10,14 @@ test.for(PLATFORMS)(
     const site = await openSite(context, open);
     const hasAgents = name !== 'systemd';
     await startsFirst(site, hasAgents);
+    if (name === 'Marathon') await knowsItsApp(site);
     await leavesWhatWorks(site, hasAgents);
     await changesAnOption(site);
     await removesToken(site, hasAgents);
     await goesBack(site, hasAgents);
+    if (!hasAgents) return;
+    await goesBackWithoutLaunch(site);
+    await keepsSecondDirectoryOut(site);
   },
 );
 
@@ -30,7 +34,8 @@ async function startsFirst(
   expect(await platform.installation()).toBe(nothing);
   if (hasAgents) {
     const withoutFiles = failed(await start());
-    expect(withoutFiles).toMatch(/has exited with 2.*stderr.*Nothing was put back/s);
+    expect(withoutFiles).toMatch(/was not launched.*HOST_PATH.*It was removed again/s);
+    expect(await platform.installation()).toBe(nothing);
     succeeded(await copyAsPrinted(withoutFiles));
   }
   const output = succeeded(await start());
@@ -98,5 +103,52 @@ async function goesBack({ run, start, edit, view, master }: Site, hasAgents: boo
   );
   await run('cp good.json etcd/options.json');
   expect((await view()).health.state).toBe('healthy');
-  expect(succeeded(await start())).not.toContain('Start or restart');
+  expect(succeeded(await start())).not.toMatch(/Start or restart|To change it, edit/);
+}
+
+/** Marathon stores `uris` under another name. The later changes of tokens must still restart the schedulers. */
+async function knowsItsApp({ start, edit }: Site): Promise<void> {
+  edit({ id: '/another' }, 'etcd/marathon.json');
+  expect(failed(await start())).toContain('the app /etcd-mesos-etcd already runs schedulers');
+
+  edit({ id: '/etcd-mesos-etcd', uris: ['file:///etc/hostname'] }, 'etcd/marathon.json');
+  expect(succeeded(await start())).toContain('fetch.0.uri: (not set) → file:///etc/hostname');
+}
+
+async function goesBackWithoutLaunch({ run, start, edit, view, platform, home }: Site): Promise<void> {
+  const before = await platform.installation();
+  edit({ 'archive-copy': `${home}/unmounted` });
+  const output = failed(await start());
+  expect(output).toMatch(/was not launched.*It runs with them again.*unmounted must exist on each agent/s);
+  expect(output).not.toMatch(/stderr|may lack/);
+  expect(await platform.installation()).toBe(before);
+  expect((await view()).health.state).toBe('healthy');
+  await run('cp good.json etcd/options.json');
+}
+
+/** The members outlive their app. The directory `second` has the same name, and other keys. */
+async function keepsSecondDirectoryOut({ run, start, edit, view, platform }: Site): Promise<void> {
+  const before = await view();
+  const giveAgents = (files: string): Promise<string> =>
+    run(`for agent in a b; do ssh $agent "cd $PWD; cp ${files} /etc/etcd-mesos-etcd"; done`);
+  const isKeptOut = async (cause: string): Promise<void> => {
+    const output = failed(await start('', 'second'));
+    expect(output, cause).toMatch(
+      /has exited with 14.*It was removed again.*another cluster with this name/s,
+    );
+    expect(await platform.installation()).toBe('null');
+  };
+  edit({ 'cluster-size': 3 }, 'second/options.json');
+  await run(platform.deleteApp ?? '');
+  await isKeptOut('the agents have the first directory’s keys');
+
+  // ZooKeeper would refuse another login by itself.
+  await run('cp etcd/zk.auth second/');
+  await giveAgents('second/order-key.pem second/archive.key second/roles');
+  await isKeptOut('the members have the first directory’s key');
+
+  await giveAgents('etcd/order-key.pem etcd/archive.key etcd/roles');
+  succeeded(await start());
+  const { framework, size, health } = await view();
+  expect([framework.id, size, health.state]).toEqual([before.framework.id, 1, 'healthy']);
 }

@@ -37,6 +37,8 @@ export interface TestPlatform {
   readonly startFlags: string;
   /** How an operator's commands begin. */
   readonly program: string;
+  /** The command that deletes the schedulers' app, if they have one. */
+  readonly deleteApp?: string;
   /** Changes with each restart of the scheduler. */
   processes(): Promise<string>;
   /** All that `start` has installed, as text. */

@@ -10,6 +10,7 @@ import type { CheckLine } from '../../runtime/check/check-line.ts';
 import { checkSetup } from '../../runtime/check/check-setup.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { CLIENTS, DCOS_MASTER, type Facts, PLATFORMS } from '../../runtime/setup/choices.ts';
+import { assertFitsPackage } from '../../runtime/setup/dcos.ts';
 import { directoriesIn, isBucket } from '../../runtime/setup/directory-options.ts';
 import { copyLinesOf } from '../../runtime/setup/marathon.ts';
 import { assertUnused, createDirectory } from '../../runtime/setup/new-directory.ts';
@@ -78,6 +79,7 @@ async function init(command: Command): Promise<void> {
   const setup = await createDirectory(directory, { ...flags, given }, async (draft) => {
     if (flags.loopback === draft.options.port)
       command.error('error: --loopback names the scheduler’s own --port');
+    if (flags.runWith.startsWith('dcos')) await assertFitsPackage(draft);
     if (flags.check) await check(draft, flags);
   });
   for (const line of nextSteps(setup, flags)) printLine(line);

@@ -5,6 +5,11 @@ import { contradiction, type OptionProblem } from './option-reading.ts';
 export const PACKAGE_ZK_PATH = '/etcd-mesos';
 /** In this variable, the package's app names the default path of earlier releases. */
 export const FORMER_PATH_VARIABLE = 'FORMER_ZK_PATH';
+/**
+ * In this variable, `start` names the order key that a scheduler's options were written for. It lacks our prefix,
+ * because earlier releases refuse an unknown variable that has it.
+ */
+export const FINGERPRINT_VARIABLE = 'ORDER_KEY_FINGERPRINT';
 
 export const isPackageApp = (environment: Readonly<Record<string, string | undefined>>): boolean =>
   environment['MARATHON_APP_LABEL_DCOS_PACKAGE_NAME'] === 'etcd';

@@ -54,6 +54,16 @@ export const appSchema = z.object({
 });
 export type MarathonApp = z.infer<typeof appSchema>['app'];
 
+export const appsSchema = z.object({
+  apps: z.array(appSchema.shape.app.pick({ env: true, instances: true }).extend({ id: z.string() })),
+});
+export type ListedApp = z.infer<typeof appsSchema>['apps'][number];
+
+/** Lists the apps that the user may see. */
+export async function listApps(cluster: DcosCluster): Promise<readonly ListedApp[]> {
+  return (await ask(cluster, '', '', appsSchema)).apps;
+}
+
 export async function tasksOf(cluster: DcosCluster, app: string): Promise<readonly MarathonTask[]> {
   return (await ask(cluster, app, '/tasks', tasksSchema)).tasks;
 }
@@ -100,7 +110,7 @@ async function ask<T>(cluster: DcosCluster, app: string, part: string, schema: z
     cluster,
     {
       method: 'GET',
-      path: `/service/marathon/v2/apps/${id}${part}`,
+      path: `/service/marathon/v2/apps${id === '' ? '' : '/'}${id}${part}`,
       headers: { accept: 'application/json' },
       timeoutMs: TIMEOUT_MS,
     },

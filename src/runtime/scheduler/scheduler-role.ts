@@ -10,6 +10,7 @@ import { urlOf } from '../../protocol/launch.ts';
 import { type ResolvedOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { isPackageApp } from '../../protocol/options/package-app.ts';
+import type { OrderKey } from '../../protocol/signature.ts';
 import { initialSnapshotOf } from '../archive/initial-snapshot.ts';
 import { archiveAccessOf, removeArchivingFiles } from '../archive/scheduler-archive.ts';
 import type { EtcdProgram } from '../artifact/etcd-program.ts';
@@ -36,6 +37,7 @@ import { openApiSecurity } from './api-security.ts';
 import { API_CONNECTIONS_MAX, type ApiServer, startApiServer } from './api-server.ts';
 import { readConfigFile } from './config-file.ts';
 import { fenceCommandOf, powerCheckOf } from './host-commands.ts';
+import { assertOwnKey, assertOwnMembers, readOwnKey } from './identity.ts';
 import { type MasterAccess, openMasterAccess } from './master-access.ts';
 import { type FileWatch, watchNamedFiles } from './named-files.ts';
 import { probePort } from './port-probe.ts';
@@ -77,12 +79,13 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
   for (const warning of warnings) log.warn('option', { warning });
 
   try {
+    const ownKey = await readOwnKey(options.orderKeyFile, inputs.environment);
     const wrapPorts = inputs.wrapPorts ?? ((ports) => ports);
     const placed = await withFormerPath(options, inputs.environment, log, stop.signal);
     const sandbox = inputs.environment['MESOS_SANDBOX'];
     await runWith(
       { ...placed, isInSandbox: await isInSandbox(options.stateDir, sandbox) },
-      { log, recentLog, wrapPorts, sandbox, isPackaged: isPackageApp(inputs.environment) },
+      { log, recentLog, wrapPorts, ownKey, sandbox, isPackaged: isPackageApp(inputs.environment) },
       stop.signal,
     );
   } catch (error) {
@@ -106,7 +109,9 @@ async function runWith(
   {
     sandbox,
     ...given
-  }: Pick<Parts, 'log' | 'recentLog' | 'wrapPorts' | 'isPackaged'> & { readonly sandbox: string | undefined },
+  }: Pick<Parts, 'log' | 'recentLog' | 'wrapPorts' | 'isPackaged' | 'ownKey'> & {
+    readonly sandbox: string | undefined;
+  },
   signal: AbortSignal,
 ): Promise<void> {
   const { log } = given;
@@ -191,6 +196,8 @@ interface Parts {
   readonly log: Logger;
   readonly recentLog: RecentLines;
   readonly isPackaged: boolean;
+  /** The order key that the options were written for, if they say so. */
+  readonly ownKey: OrderKey | null;
   readonly wrapPorts: NonNullable<SchedulerInputs['wrapPorts']>;
   readonly access: MasterAccess;
   readonly givenCa: GivenAuthority | null;
@@ -212,7 +219,7 @@ async function serve(
   etcd: Parameters<typeof prepareMemberArtifact>[1],
   signal: AbortSignal,
 ): Promise<void> {
-  const { options, log, state, tls, clock } = parts;
+  const { options, log, state, tls, clock, ownKey } = parts;
   const security = await openApiSecurity(options, { identity: tls.apiIdentity, clock, log });
   const memberTransport = createHttpTransport();
   // Use a separate transport for the masters, because --master-ca-file must not apply to other connections.
@@ -255,7 +262,11 @@ async function serve(
     if (signal.aborted) return;
     const active = createActiveScheduler({
       config,
-      state: { ...state, orderKey: async () => tls.useOrderKey(await state.orderKey()) },
+      state: {
+        ...state,
+        orderKey: async () =>
+          tls.useOrderKey(assertOwnKey(await state.orderKey(), ownKey, options.orderKeyFile)),
+      },
       onRecord: (record) => {
         tls.follow(record);
         front.noteRecord(record);
@@ -268,6 +279,7 @@ async function serve(
     front.setSource({ config, artifacts: member.served, scheduler: active.current });
     monitoring.follow(() => active.current()?.snapshot().record?.seats ?? []);
     await state.connected(signal);
+    if (ownKey !== null) await assertOwnMembers(ownKey, state.store, clock, signal);
     const end =
       leadership === null
         ? await active.act({ over: signal, holds: () => !signal.aborted, leads: () => true })

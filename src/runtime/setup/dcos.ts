@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import path from 'node:path';
 import { contradiction } from '../../protocol/options/option-reading.ts';
 import { OptionsError } from '../../protocol/options/option-sources.ts';
 import { OPTION_KEYS, type OptionKey, optionSpec } from '../../protocol/options/options.ts';
@@ -6,7 +7,7 @@ import { withPackageKeys } from '../dcos/app-options.ts';
 import { merge } from '../dcos/package-template.ts';
 import { packagedFile } from '../machine/installation.ts';
 import { isBucket, isValues, type Values } from './directory-options.ts';
-import type { Setup } from './setup.ts';
+import { readValues, type Setup } from './setup.ts';
 
 export const DCOS_FILE = 'dcos.json';
 
@@ -64,6 +65,20 @@ export async function packageOptionsOf(setup: Setup, stored: Values): Promise<Va
     throw new OptionsError([contradiction(flag, `on DC/OS, ${flag} needs a default profile`, hint)]);
   }
   return result;
+}
+
+/** Rejects if this release's package would refuse the options of a new directory. */
+export async function assertFitsPackage({ directory }: Setup): Promise<void> {
+  // The validator takes long to load, and most commands do not need it.
+  const { describeViolations } = await import('../dcos/package-schema.ts');
+  const options = await readValues(path.join(directory, DCOS_FILE));
+  const schema: Values = JSON.parse(await readPackageFile('config.json'));
+  const violations = describeViolations(schema, options, await readPackageFile('marathon.json.mustache'));
+
+  const [first, ...others] = violations.map((message) =>
+    contradiction(DCOS_FILE, message, 'docs/reference/dcos-options.md lists what the package accepts.'),
+  );
+  if (first !== undefined) throw new OptionsError([first, ...others]);
 }
 
 export const dcosEtcd = ({ options }: Setup): readonly string[] => [

@@ -1,12 +1,13 @@
 import * as z from 'zod';
 import { describeError } from '../../base/errors.ts';
-import { responseExcerpt } from '../../base/printable-text.ts';
+import type { Clock } from '../../base/ports.ts';
 import { type NamedFiles, namedFilesSchema } from '../../protocol/api/named-files.ts';
 import { urlOf } from '../../protocol/launch.ts';
-import { failureOf, outdatedTasksOf } from '../dcos/absent-scheduler.ts';
+import { outdatedTasksOf } from '../dcos/absent-scheduler.ts';
 import { isRunning, type MarathonApp, type MarathonTask } from '../http/marathon.ts';
 import { createSchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
+import { followLaunches, type LaunchAdvice } from './app-launches.ts';
 import type { Answer, Platform, Sighting, Step } from './platform.ts';
 import { when } from './steps.ts';
 
@@ -15,14 +16,10 @@ import { when } from './steps.ts';
  * because a scheduler that keeps exiting passes both.
  */
 
-export interface AppAccess {
+export interface AppAccess extends LaunchAdvice {
   /** Resolves with `null` if there is no such app. */
   read(): Promise<MarathonApp | null>;
   ask(running: readonly MarathonTask[]): Promise<Sighting>;
-  /** Tells how to read a task's `stderr`. */
-  logAdvice(taskId: string): string;
-  /** Tells how to see why Marathon starts no task. */
-  readonly queueAdvice: string;
 }
 
 export interface AppWatch extends Pick<Platform, 'look'> {
@@ -30,47 +27,34 @@ export interface AppWatch extends Pick<Platform, 'look'> {
   restarting(step: Step): Step;
 }
 
-/** Marathon may find a better agent for the next task. */
-const FAILURES_MAX = 3;
-
 export const taskUrlOf = ({ host, ports: [port = 0] }: MarathonTask): string => urlOf({ host, port });
 
-export function watchApp(access: AppAccess): AppWatch {
-  const failedTasks = new Map<string, string | undefined>();
+export function watchApp(access: AppAccess, clock: Clock = createSystemClock()): AppWatch {
   const unreachable = new Map<string, string>();
+  const launches = followLaunches(access, clock);
   let known: readonly string[] = [];
   let doomed: readonly string[] = [];
 
   const lookAt = async (app: MarathonApp): Promise<Sighting> => {
     known = app.tasks.map(({ id }) => id);
     const running = app.tasks.filter(isRunning);
-    const [old] = [
+    const old = [
       ...outdatedTasksOf(app),
       ...running.filter(({ id }) => doomed.includes(id)),
       ...app.tasks.filter(({ state }) => state === 'TASK_KILLING'),
     ];
-    if (old !== undefined) return { state: 'silent', why: `Marathon has not ended the task on ${old.host}` };
-    const sighting: Sighting =
-      running.length > 0
-        ? await access.ask(running)
-        : { state: 'silent', why: `Marathon runs no task. ${access.queueAdvice}` };
-    const failure = failureOf(app, createSystemClock()) === null ? null : app.lastTaskFailure;
-    if (failure != null) failedTasks.set(failure.taskId, app.version);
+
+    let sighting: Sighting = { state: 'silent', why: `Marathon runs no task. ${access.queueAdvice}` };
+    if (old[0] !== undefined)
+      sighting = { state: 'silent', why: `Marathon has not ended the task on ${old[0].host}` };
+    else if (running.length > 0) sighting = await access.ask(running);
+
+    const failure = launches.failureIn(app, { old, answers: sighting.state === 'answers' });
+    if (sighting.state !== 'answers') return failure ?? sighting;
+
     // A scheduler answers for a moment before it exits over its state.
-    const isAtWork =
-      sighting.state === 'answers' && (sighting.view.counters.passes > 0 || sighting.view.blocked.length > 0);
-    if (failure == null || isAtWork)
-      return sighting.state === 'answers' ? await withTasks(sighting, app, unreachable) : sighting;
-    const [, code] = /exited with status (\d+)$/.exec(failure.message) ?? [];
-    const report = `Marathon says of the task on ${failure.host}: ${responseExcerpt(failure.message)}\n${access.logAdvice(failure.taskId)}`;
-    return {
-      state: 'failed',
-      exit: {
-        code: failure.message.startsWith('Failed to launch') || code === undefined ? null : Number(code),
-        report,
-      },
-      isFinal: [...failedTasks.values()].filter((version) => version === app.version).length >= FAILURES_MAX,
-    };
+    const isAtWork = sighting.view.counters.passes > 0 || sighting.view.blocked.length > 0;
+    return failure === null || isAtWork ? await withTasks(sighting, app, unreachable) : failure;
   };
   return {
     look: () =>

@@ -2,10 +2,10 @@ import { describeError } from '../../base/errors.ts';
 import { printable } from '../../base/printable-text.ts';
 import { SetupError } from '../setup/setup.ts';
 import { shownValue } from './changes.ts';
-import { type Plan, revertsAfter } from './plan.ts';
+import { type Plan, revertsAfter, withdrawsAfter } from './plan.ts';
 import type { Exit, Step } from './platform.ts';
 import { say } from './programs.ts';
-import { apply, when } from './steps.ts';
+import { apply } from './steps.ts';
 
 export function unlessRefused(plan: Plan | SetupError): Plan {
   if (plan instanceof SetupError) throw plan;
@@ -32,42 +32,94 @@ export const isExit = (result: object): result is Exit => 'report' in result;
 
 /**
  * Applies a plan, and resolves with the proof that the service works.
- * @param verify rejects if it can tell neither, and then nothing is taken back
- * @param advice is added if the process exits
+ * @param verify rejects with `files-differ` to refuse the new process. After any other rejection, it is not known
+ * whether the process works, and nothing is taken back.
+ * @param adviceFor is added if the process exits
  */
 export async function carryOut<Proof extends object>(
   plan: Plan,
   verify: (values: 'new' | 'former') => Promise<Proof | Exit>,
-  advice: readonly string[] = [],
+  adviceFor: (exit: Exit, isDown: boolean) => readonly string[] = () => [],
 ): Promise<Proof> {
   const { service } = plan;
   say(summaryOf(plan).join('\n'));
   await apply(plan.steps);
-  const formerValues = when(
-    service.changes.length > 0,
-    'The former values were:',
-    ...service.changes.map(({ name, before }) => `  ${name}: ${shownValue(name, before)}`),
-  );
-  const result = await verify('new').catch((error: unknown) => {
-    for (const line of formerValues) say(line);
+
+  const result = await verify('new').catch(async (error: unknown) => {
+    if (error instanceof SetupError && error.code === 'files-differ') throw await refuse(plan, error, verify);
+    for (const line of formerValuesOf(plan)) say(line);
     throw error;
   });
   if (!isExit(result)) {
     await apply(service.tidy);
     return result;
   }
-  const revert = async (): Promise<string> => {
+
+  let outcome: Outcome = { text: 'Nothing was put back.', isDown: true };
+  if (withdrawsAfter(plan, result)) outcome = await withdraw(plan);
+  else if (revertsAfter(plan, result)) outcome = await revert(plan, verify);
+
+  const hint = [
+    ...formerValuesOf(plan),
+    outcome.text,
+    ...adviceFor(result, outcome.isDown),
+    'Correct the cause, and repeat your command.',
+  ];
+  throw new SetupError('not-serving', `${service.name} ${describeEnd(result)}:\n${result.report}`, {
+    hint: hint.join('\n'),
+  });
+}
+
+type Verify = (values: 'former') => Promise<object>;
+
+/** What has become of a service whose new process does not work. */
+interface Outcome {
+  readonly text: string;
+  /** Whether the directory's service is known to have no working process now. */
+  readonly isDown: boolean;
+}
+
+function describeEnd({ code, unlaunched }: Exit): string {
+  if (unlaunched !== undefined) return 'was not launched';
+  return code === null ? 'has ended' : `has exited with ${code}`;
+}
+
+function formerValuesOf({ service: { changes } }: Plan): readonly string[] {
+  if (changes.length === 0) return [];
+  return [
+    'The former values were:',
+    ...changes.map(({ name, before }) => `  ${name}: ${shownValue(name, before)}`),
+  ];
+}
+
+/** Takes back a process that runs with the wrong files, and returns the error that says so. */
+async function refuse(plan: Plan, error: SetupError, verify: Verify): Promise<SetupError> {
+  if (plan.withdraw.length === 0 && !plan.mayRevert) return error;
+
+  const { text } = plan.withdraw.length > 0 ? await withdraw(plan) : await revert(plan, verify);
+  return new SetupError(error.code, error.message, {
+    hint: [...formerValuesOf(plan), text, error.hint].join('\n'),
+  });
+}
+
+async function withdraw({ service, withdraw: steps }: Plan): Promise<Outcome> {
+  try {
+    await apply(steps);
+  } catch (error) {
+    return { text: `It could not be taken back: ${describeError(error)}`, isDown: false };
+  }
+  const text = service.changes.length > 0 ? 'They were put back.' : 'It was removed again.';
+  return { text, isDown: false };
+}
+
+async function revert({ service }: Plan, verify: Verify): Promise<Outcome> {
+  try {
     await apply(service.revert);
     const again = await verify('former');
-    return isExit(again)
-      ? `They were put back, and it fails with them too:\n${again.report}`
-      : 'It runs with them again. The directory still has the new ones.';
-  };
-  const outcome = revertsAfter(plan, result)
-    ? await revert().catch((error: unknown) => `Going back to them has failed: ${describeError(error)}`)
-    : 'Nothing was put back.';
-  const how = result.code === null ? 'has ended' : `has exited with ${result.code}`;
-  throw new SetupError('not-serving', `${service.name} ${how}:\n${result.report}`, {
-    hint: [...formerValues, outcome, ...advice, 'Correct the cause, and repeat your command.'].join('\n'),
-  });
+    if (isExit(again))
+      return { text: `They were put back, and it fails with them too:\n${again.report}`, isDown: true };
+  } catch (error) {
+    return { text: `Going back to them has failed: ${describeError(error)}`, isDown: false };
+  }
+  return { text: 'It runs with them again. The directory still has the new ones.', isDown: false };
 }

@@ -2,13 +2,15 @@ import { hideCredentials } from '../../base/hide-credentials.ts';
 import type { Change, Settings } from './platform.ts';
 
 /** Names each value of a JSON document by its path, such as `node.mem`. */
-export function settingsOf(content: unknown, name = ''): Settings {
-  if (content == null) return {};
-  if (typeof content !== 'object') return { [name]: String(content) };
-  const parts = Object.entries(content).map(([key, value]) =>
-    settingsOf(value, name === '' ? key : `${name}.${key}`),
-  );
-  return Object.assign({}, ...parts);
+export function settingsOf(content: unknown): Settings {
+  const settings: [name: string, value: string][] = [];
+  const add = (part: unknown, name: string): void => {
+    if (part == null) return;
+    if (typeof part !== 'object') settings.push([name, String(part)]);
+    else for (const [key, value] of Object.entries(part)) add(value, name === '' ? key : `${name}.${key}`);
+  };
+  add(content, '');
+  return Object.fromEntries(settings);
 }
 
 export function changesBetween(before: Settings, after: Settings): readonly Change[] {
@@ -19,7 +21,7 @@ export function changesBetween(before: Settings, after: Settings): readonly Chan
 
 /** An app's command and its other variables are the user's, and may hold anything. */
 const SECRET_NAME =
-  /^(cmd|args\.|env\.(?!ETCD_MESOS_)|labels\..*(password|secret|token))|api.token$|access_key|\.(credential|parameters)\./i;
+  /^(cmd|args\.|env\.(?!ETCD_MESOS_|ORDER_KEY_FINGERPRINT$)|labels\..*(password|secret|token))|api.token$|access_key|\.(credential|parameters)\./i;
 
 export function shownValue(name: string, value: string | undefined): string {
   if (value === undefined || value === '') return '(not set)';

@@ -1,8 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
-import { isKeyOption } from '../../protocol/options/option-groups.ts';
+import { jsonOf } from '../../base/body.ts';
+import { isKeyOption, isProgramOption } from '../../protocol/options/option-groups.ts';
 import { optionSpec } from '../../protocol/options/options.ts';
 import { secretOf } from '../setup/dcos.ts';
+import { isValues } from '../setup/directory-options.ts';
 import { ownFileKeysOf, type Setup, SetupError } from '../setup/setup.ts';
 import type { Service, Step } from './platform.ts';
 import { attempt } from './programs.ts';
@@ -21,45 +23,78 @@ export async function inspectSecrets(
   for (const [name, option] of options) {
     const file = path.join(setup.directory, name);
     const secret = secretOf(setup, name);
-    const content = (await readFile(file, 'utf8')).trim();
-    const { value } = await readSecret(secret);
-    if (value === content) continue;
-    if (value === null) {
+    const local: SecretFile = { option, file, content: await readFile(file, 'utf8') };
+    const { readings } = await readSecret(secret, local);
+    if (readings.some((stored) => isSame(stored, local))) continue;
+
+    if (readings.length === 0) {
       // If the secret only could not be read, this fails with the cause, and replaces nothing.
-      prepare.push(storeStep('create', file, secret, content));
-    } else if (wouldLoseKey(option, value, content)) {
+      prepare.push(storeStep('create', secret, local));
+    } else if (wouldLoseKey(readings, local)) {
       problems.push(
         `the secret ${secret} holds another key than ${name}. If the new key is meant, give its file a new name`,
       );
     } else {
-      prepare.push(storeStep('update', file, secret, content));
+      prepare.push(storeStep('update', secret, local));
       outdated.push(`${name} has changed`);
     }
   }
   return { prepare, outdated, problems };
 }
 
-function wouldLoseKey(option: string, stored: string, content: string): boolean {
-  if (option !== 'tls-ca-certificate-file') return isKeyOption(option);
-  const [key = ''] = /PRIVATE KEY-----[^-]+/.exec(stored) ?? [];
-  return !content.includes(key);
+interface SecretFile {
+  readonly option: string;
+  readonly file: string;
+  readonly content: string;
 }
 
-/** For a command that it lacks, `dcos` prints its usage and exits with 0. */
+/** Line ends matter only in a program. */
+function isSame(stored: string, { option, content }: SecretFile): boolean {
+  if (isProgramOption(option)) return stored.trim() === content.trim();
+  return stored.replaceAll('\r\n', '\n').trim() === content.replaceAll('\r\n', '\n').trim();
+}
+
+const withoutSpace = (text: string): string => text.replaceAll(/\s/g, '');
+
+function wouldLoseKey(readings: readonly string[], { option, content }: SecretFile): boolean {
+  if (option !== 'tls-ca-certificate-file')
+    return isKeyOption(option) && !readings.map(withoutSpace).includes(withoutSpace(content));
+
+  const keys = readings.flatMap((stored) => /PRIVATE KEY-----[^-]+/.exec(stored) ?? []);
+  return keys.length > 0 && !keys.some((key) => withoutSpace(content).includes(withoutSpace(key)));
+}
+
+/** What `get` prints before a text secret. It may print a file secret in the same way, or bare. */
+const TEXT_PREFIX = 'value: ';
+
+/** Returns each content that the output of `get` may stand for, and none if the secret cannot be read. */
 async function readSecret(
   secret: string,
-): Promise<{ readonly value: string | null; readonly failure: string | null }> {
+  local: SecretFile,
+): Promise<{ readonly readings: readonly string[]; readonly failure: string | null }> {
   const { stdout, failure } = await attempt([...SECRETS, 'get', secret]);
-  if (/^Usage:/m.test(stdout)) throw notReturned(secret, 'dcos has no command security');
-  return { value: failure === null && stdout !== '' ? stdout.trim() : null, failure };
+  // For a command that it lacks, `dcos` prints its usage and exits with 0.
+  if (/^Usage:/m.test(stdout) && !/^Usage:/m.test(local.content))
+    throw notReturned(secret, 'dcos has no command security');
+  if (failure !== null || stdout === '') return { readings: [], failure };
+  if (!stdout.startsWith(TEXT_PREFIX)) return { readings: [stdout], failure };
+
+  const readings = [stdout, stdout.slice(TEXT_PREFIX.length)];
+  if (readings.some((stored) => isSame(stored, local))) return { readings, failure };
+
+  // The text may be quoted or folded, as in YAML.
+  const json = jsonOf((await attempt([...SECRETS, 'get', '--json', secret])).stdout);
+  if (isValues(json) && typeof json['value'] === 'string') readings.push(json['value']);
+  return { readings, failure };
 }
 
-function storeStep(verb: 'create' | 'update', file: string, secret: string, content: string): Step {
-  const step = commandStep(...SECRETS, verb, '--file', file, secret);
+function storeStep(verb: 'create' | 'update', secret: string, local: SecretFile): Step {
+  const step = commandStep(...SECRETS, verb, '--file', local.file, secret);
   const store = async (): Promise<void> => {
     await step.run();
-    const { value, failure } = await readSecret(secret);
-    if (value !== content) throw notReturned(secret, failure ?? 'the answer is not the file’s content');
+    const { readings, failure } = await readSecret(secret, local);
+    if (!readings.some((stored) => isSame(stored, local)))
+      throw notReturned(secret, failure ?? 'the answer is not the file’s content');
   };
   return { text: step.text, run: store };
 }

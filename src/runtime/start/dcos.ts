@@ -7,24 +7,26 @@ import { responseExcerpt } from '../../base/printable-text.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { type PublishedView, publishedViewSchema } from '../../protocol/api/view.ts';
 import { readPackageValues } from '../dcos/app-options.ts';
+import { describeViolations } from '../dcos/package-schema.ts';
 import { defaultsOf, merge } from '../dcos/package-template.ts';
 import { adminRouterRoute, type DcosCluster } from '../http/admin-router.ts';
 import { describeService } from '../http/cosmos.ts';
 import { configuredCluster } from '../http/dcos-settings.ts';
-import { appOf, type MarathonApp } from '../http/marathon.ts';
+import { appOf, listApps, type MarathonApp } from '../http/marathon.ts';
 import { createSchedulerClient } from '../http/scheduler-client.ts';
 import { DCOS_FILE, dcosEtcd, packageOptionsOf, readPackageFile } from '../setup/dcos.ts';
 import { isValues, type Values } from '../setup/directory-options.ts';
 import { copyLinesOf, partOf } from '../setup/marathon.ts';
-import { jsonText, readValues, type Setup, SetupError } from '../setup/setup.ts';
+import { jsonText, type Setup, SetupError } from '../setup/setup.ts';
 import { type AppWatch, watchApp } from './app-watch.ts';
 import { changesBetween, settingsOf } from './changes.ts';
 import { inspectSecrets } from './dcos-secrets.ts';
 import { acceptsAt } from './direct-scheduler.ts';
-import { inspectGenerated } from './generated-file.ts';
+import { inspectGenerated, readGenerated } from './generated-file.ts';
 import type { Platform, SchedulerService, Sighting, Step, Wanted } from './platform.ts';
 import { attempt } from './programs.ts';
 import { commandStep, when } from './steps.ts';
+import { findTwin } from './twin-app.ts';
 
 /* The `dcos` command makes every change. Its settings let us ask Marathon and Cosmos for what it does not show. */
 
@@ -90,8 +92,8 @@ async function askScheduler({ setup, cluster, appId }: Dcos): Promise<Sighting> 
 interface InstalledPackage {
   /** With the defaults. `null` if there is no such service. */
   readonly old: Values | null;
-  /** Those of the installed version, or else of the one that will be installed. */
-  readonly defaults: Values;
+  /** That of the installed version, or else of the one that will be installed. */
+  readonly schema: Values;
   readonly hasSubcommand: boolean;
   /** Marathon does not restart an app without instances. */
   readonly isSuspended: boolean;
@@ -108,11 +110,11 @@ async function readPackage(dcos: Dcos): Promise<InstalledPackage> {
   }
   const printed = jsonOf((await attempt([...dcosEtcd(setup), 'describe'])).stdout);
   const described = app && cluster && (await describeService({ cluster, name: setup.options.frameworkName }));
-  const defaults = defaultsOf(described?.package.config ?? JSON.parse(await readPackageFile('config.json')));
+  const schema: Values = described?.package.config ?? JSON.parse(await readPackageFile('config.json'));
   const stored = described === null ? printed : (described.resolvedOptions ?? {});
   return {
-    old: isValues(stored) ? merge(defaults, stored) : null,
-    defaults,
+    old: isValues(stored) ? merge(defaultsOf(schema), stored) : null,
+    schema,
     hasSubcommand: isValues(printed),
     isSuspended: app?.instances === 0,
   };
@@ -124,8 +126,9 @@ async function inspect(
   restarting: AppWatch['restarting'],
 ): Promise<SchedulerService> {
   const file = path.join(wanted.directory, DCOS_FILE);
-  const stored = await readValues(file);
-  const { old, defaults, hasSubcommand, isSuspended } = await readPackage(dcos);
+  const stored = await readGenerated(file);
+  const { old, schema, hasSubcommand, isSuspended } = await readPackage(dcos);
+  const defaults = defaultsOf(schema);
   // The package of release 0.6 would refuse the key.
   const fingerprint = FINGERPRINT in partOf(defaults, 'scheduler') ? wanted.fingerprint : null;
   const valuesFor = async (setup: Setup): Promise<Values> =>
@@ -144,6 +147,19 @@ async function inspect(
   const changes = old === null ? [] : changesBetween(settingsOf(old), settingsOf(complete));
   const agentFolder = settingsOf(values)['scheduler.secrets_directory'];
   const secrets = agentFolder ? { prepare: [], outdated: [], problems: [] } : await inspectSecrets(wanted);
+  const problems = [...secrets.problems, ...describeViolations(schema, values, template)];
+  if (after !== null && 'problems' in after) problems.push(after.problems);
+
+  const generated = await inspectGenerated(file, {
+    stored,
+    lasting: await valuesFor(dcos.setup),
+    installed: old && settingsOf(old),
+  });
+  const { cluster } = dcos;
+  const { twin, notes = [] } =
+    old === null && cluster !== null
+      ? await findTwin(wanted.options.frameworkName, () => listApps(cluster))
+      : {};
 
   const version = `--package-version=${JSON.parse(await readPackageFile('package.json')).version}`;
   const install = ['dcos', 'package', 'install', 'etcd'];
@@ -155,26 +171,34 @@ async function inspect(
     if (changes.length > 0 || isSuspended) return update(values);
     return restarting(commandStep('dcos', 'marathon', 'app', 'restart', '--force', dcos.appId));
   };
+  // An uninstall would destroy the members of whichever cluster has this name.
+  const takeBack =
+    old === null ? commandStep('dcos', 'marathon', 'app', 'remove', '--force', dcos.appId) : update(old);
+  const isSame = old !== null && changes.length === 0;
   return {
-    ...inspectGenerated(file, { stored, lasting: await valuesFor(dcos.setup), installed: settingsOf(old) }),
     name: `the DC/OS service ${dcos.appId}`,
     installed: old && {
       fingerprint: settingsOf(old)[`scheduler.${FINGERPRINT}`] || null,
       options: before !== null && 'options' in before ? before.options : null,
     },
+    twin,
     hasState: null,
     build: null,
     copyLines: agentFolder ? copyLinesOf(wanted, agentFolder) : null,
+    agentFolder,
     absentLocations: [],
     changes,
     outdated: secrets.outdated,
-    problems: [...secrets.problems, ...(after !== null && 'problems' in after ? [after.problems] : [])],
+    problems,
+    notes: [...generated.notes, ...notes],
     prepare: [
       ...when(old !== null && !hasSubcommand, commandStep(...install, '--cli', '--yes')),
       ...secrets.prepare,
     ],
-    restart: [restart()],
-    revert: old === null ? [] : [update(old)],
+    restart: isSame ? [restart()] : [restart(), ...generated.write],
+    tidy: isSame ? generated.write : [],
+    revert: [takeBack, ...generated.putBack],
+    withdraw: [takeBack],
   };
 }
 
@@ -193,13 +217,22 @@ function optionsStep(command: readonly string[], values: Values, flags: readonly
       throw new SetupError(
         'step-failed',
         `${lineOf(command)} failed: ${/^Error: .*/ms.exec(failure)?.[0] ?? failure}`,
-        {
-          hint: 'The attached cluster needs this release’s package: see “Build and publish” in docs/dcos.md. Correct the cause, and repeat your command.',
-        },
+        { hint: `${adviceFor(failure)}Correct the cause, and repeat your command.` },
       );
     } finally {
       await rm(folder, { recursive: true });
     }
   };
   return { text: lineOf(command), run: send };
+}
+
+/** The CLI drops the details of what Cosmos and Marathon refuse. */
+function adviceFor(failure: string): string {
+  if (/Package \[.*not found|Version \[.*not found/.test(failure))
+    return 'The attached cluster needs this release’s package: see “Build and publish” in docs/dcos.md. ';
+  if (failure.includes('Options JSON failed validation'))
+    return 'The cluster’s package has other options than this release’s. To list them, run dcos package describe etcd --config. ';
+  if (failure.includes('Object is not valid'))
+    return 'Marathon has refused the app. Open source DC/OS refuses any secret: there, use init --run-with dcos. ';
+  return '';
 }

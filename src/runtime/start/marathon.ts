@@ -1,30 +1,31 @@
-import { createHash } from 'node:crypto';
 import path from 'node:path';
 import { jsonOf } from '../../base/body.ts';
 import { hideCredentials } from '../../base/hide-credentials.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { lineOf } from '../../base/shell-quote.ts';
-import { appSchema } from '../http/marathon.ts';
+import { FINGERPRINT_VARIABLE } from '../../protocol/options/package-app.ts';
+import { appSchema, appsSchema } from '../http/marathon.ts';
 import { schedulerUrlOf } from '../setup/command-defaults.ts';
 import { isValues, type Values } from '../setup/directory-options.ts';
-import { copyLinesOf, MARATHON_FILE, marathonAppOf, partOf } from '../setup/marathon.ts';
-import { readValues, type Setup, SetupError } from '../setup/setup.ts';
+import { agentFolderOf, copyLinesOf, MARATHON_FILE, marathonAppOf, partOf } from '../setup/marathon.ts';
+import { type Setup, SetupError } from '../setup/setup.ts';
 import { taskUrlOf, watchApp } from './app-watch.ts';
-import { changesBetween, settingsOf } from './changes.ts';
+import { settingsOf } from './changes.ts';
 import { directScheduler } from './direct-scheduler.ts';
-import { inspectGenerated } from './generated-file.ts';
+import { inspectGenerated, readGenerated } from './generated-file.ts';
 import { installedOptionsOf } from './installed-options.ts';
-import type { Change, Platform, Step, Wanted } from './platform.ts';
+import { changesOf, definitionOf, withFieldsLabel } from './marathon-fields.ts';
+import type { Platform, Step, Wanted } from './platform.ts';
 import { attempt } from './programs.ts';
+import { apply } from './steps.ts';
+import { findTwin } from './twin-app.ts';
 
 const KEY_LABEL = 'ETCD_MESOS_ORDER_KEY';
-/** Marathon adds its defaults to an app, so only a hash of the fields' names shows that one was removed. */
-const FIELDS_LABEL = 'ETCD_MESOS_FIELDS';
 
 /** @param setup the directory without the options for one start */
 export async function openMarathon(setup: Setup, address: string): Promise<Platform> {
   const file = path.join(setup.directory, MARATHON_FILE);
-  const id = path.posix.join('/', String(marathonAppOf(setup, await readValues(file))['id']));
+  const id = path.posix.join('/', String(marathonAppOf(setup, await readGenerated(file))['id']));
   const base = address.replace(/\/+$/, '');
   const url = `${base}/v2/apps${id}`;
   const read = (): Promise<Values | null> => request('GET', url);
@@ -45,64 +46,75 @@ export async function openMarathon(setup: Setup, address: string): Promise<Platf
     queueAdvice: `To see why, run: ${lineOf(['curl', '--netrc-optional', `${hideCredentials(base)}/v2/queue`])}`,
   });
   const put = (app: Values): Step => requestStep('PUT', `${url}?force=true&partialUpdate=false`, app);
+  const restart = restarting(requestStep('POST', `${url}/restart?force=true`, {}));
+  const versionOf = (answer: Values | null): unknown => answer && partOf(answer, 'app')['version'];
+  const list = async () => appsSchema.nullable().parse(await request('GET', `${base}/v2/apps`))?.apps ?? [];
+
   const inspect: Platform['inspect'] = async (wanted) => {
-    const stored = await readValues(file);
-    const app = labelled({ ...marathonAppOf(wanted, stored), id }, wanted);
+    const stored = await readGenerated(file);
+    const app = withFieldsLabel(withIdentity({ ...marathonAppOf(wanted, stored), id }, wanted));
     const answer = await read();
     const old = answer && partOf(answer, 'app');
     const changes = old === null ? [] : changesOf(old, app);
     const isSame = old !== null && changes.length === 0;
+    const generated = await inspectGenerated(file, {
+      stored,
+      lasting: marathonAppOf(setup, stored),
+      installed: old && settingsOf(old),
+    });
+    const { twin, notes = [] } = old === null ? await findTwin(wanted.options.frameworkName, list) : {};
+
+    // If Marathon finds the app unchanged after all, it keeps the version and restarts nothing.
+    const replace: Step = {
+      text: put(app).text,
+      async run() {
+        await put(app).run();
+        if (old !== null && versionOf(await read()) === versionOf(answer)) await apply([restart]);
+      },
+    };
+    const takeBack = old === null ? requestStep('DELETE', `${url}?force=true`) : put(definitionOf(old));
     return {
-      ...inspectGenerated(file, {
-        stored,
-        lasting: marathonAppOf(setup, stored),
-        installed: settingsOf(old),
-      }),
       name: `the Marathon app ${id}`,
       installed: old && {
         fingerprint: settingsOf(old['labels'])[KEY_LABEL] ?? null,
         options: installedOptionsOf({ environment: settingsOf(old['env']) }),
       },
+      twin,
       hasState: null,
       build: null,
       copyLines: copyLinesOf(wanted),
+      agentFolder: agentFolderOf(wanted),
       absentLocations: [],
       changes,
       outdated: [],
-      problems: [],
+      problems: problemsOf(app),
+      notes: [...generated.notes, ...notes],
       prepare: [],
-      restart: [isSame ? restarting(requestStep('POST', `${url}/restart?force=true`, {})) : put(app)],
-      revert: old === null ? [] : [put(labelled(withFormerOptions(app, old), wanted))],
+      restart: isSame ? [restart] : [replace, ...generated.write],
+      tidy: isSame ? generated.write : [],
+      revert: [takeBack, ...generated.putBack],
+      withdraw: [takeBack],
     };
   };
   return { inspect, look, accepts, command };
 }
 
-/** Marathon adds nothing to these. */
-const isExact = (name: string): boolean => /^(env|labels)\./.test(name);
-
-function labelled(app: Values, { fingerprint }: Wanted): Values {
-  const names = Object.keys(settingsOf(app)).filter((name) => !isExact(name));
-  const fields = createHash('sha256').update(names.toSorted().join()).digest('hex').slice(0, 12);
+function withIdentity(app: Values, { fingerprint }: Wanted): Values {
   return {
     ...app,
-    labels: { ...partOf(app, 'labels'), [KEY_LABEL]: fingerprint ?? undefined, [FIELDS_LABEL]: fields },
+    env: { ...partOf(app, 'env'), [FINGERPRINT_VARIABLE]: fingerprint ?? undefined },
+    labels: { ...partOf(app, 'labels'), [KEY_LABEL]: fingerprint ?? undefined },
   };
 }
 
-function changesOf(old: Values, app: Values): readonly Change[] {
-  const isMarathonsChoice = ({ name, after }: Change): boolean =>
-    !isExact(name) && (after === undefined || (after === '0' && /port$/i.test(name)));
-  return changesBetween(settingsOf(old), settingsOf(app)).filter((change) => !isMarathonsChoice(change));
+function problemsOf({ instances }: Values): readonly string[] {
+  if (Number(instances ?? 1) >= 1) return [];
+  return [`instances in ${MARATHON_FILE} must be at least 1, or no scheduler would run`];
 }
 
-/** The user and the volumes follow from the options too. */
-function withFormerOptions(app: Values, old: Values): Values {
-  const container = { ...partOf(app, 'container'), volumes: partOf(old, 'container')['volumes'] };
-  return { ...app, user: old['user'], env: old['env'], ...('container' in app && { container }) };
-}
+type Method = 'GET' | 'PUT' | 'POST' | 'DELETE';
 
-function requestStep(method: 'PUT' | 'POST', url: string, body: Values): Step {
+function requestStep(method: Method, url: string, body?: Values): Step {
   return {
     text: `${method} ${hideCredentials(url)}`,
     run: async () => void (await request(method, url, body)),
@@ -110,7 +122,7 @@ function requestStep(method: 'PUT' | 'POST', url: string, body: Values): Step {
 }
 
 /** Uses curl, which knows the operator's login, CAs and proxy. Returns `null` if what is read does not exist. */
-async function request(method: 'GET' | 'PUT' | 'POST', url: string, body?: Values): Promise<Values | null> {
+async function request(method: Method, url: string, body?: Values): Promise<Values | null> {
   const content = body === undefined ? [] : ['-H', 'Content-Type: application/json', '--data-binary', '@-'];
   // Older curls cannot both fail on a refusal and show its reason, so the status follows the answer.
   const words = [

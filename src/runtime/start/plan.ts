@@ -4,6 +4,7 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import { forbiddenChanges, oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
 import { type OptionKey, optionSpec, type SchedulerOptions } from '../../protocol/options/options.ts';
+import { EXIT } from '../exit-code.ts';
 import { SetupError } from '../setup/setup.ts';
 import { describeChange } from './changes.ts';
 import type { Answer, Change, Exit, SchedulerService, Service, Sighting, Step, Wanted } from './platform.ts';
@@ -37,12 +38,18 @@ export interface Plan {
   readonly steps: readonly Step[];
   /** Whether the former values are put back if the new process exits over its options. */
   readonly mayRevert: boolean;
+  /** Whether the former values may have worked, so that they are put back if the new process is never launched. */
+  readonly replacesWorking: boolean;
+  /** Takes back a service that is new, or replaces another cluster's. Empty for any other. */
+  readonly withdraw: readonly Step[];
 }
 
 export function planScheduler(seen: Observation, consent: Consent): Plan | SetupError {
   const { wanted, service, sighting } = seen;
   const whyForeign = whyAnotherCluster(seen);
-  if (whyForeign !== null && !consent.replacesOther) return anotherCluster(service.name, whyForeign);
+  if (service.twin !== undefined && !consent.replacesOther) return twinError(service.name, service.twin);
+  if (whyForeign !== null && !consent.replacesOther && !isIntruder(seen))
+    return anotherCluster(service.name, whyForeign);
   const problems = [
     ...service.problems,
     ...(whyForeign === null ? [...harmfulChanges(seen), ...seen.originProblems] : []),
@@ -56,7 +63,11 @@ export function planScheduler(seen: Observation, consent: Consent): Plan | Setup
     (options) => options != null && oneStartFlagsOf(options).length > 0,
   );
   const isOrdinary = whyForeign === null && !consent.movesSite && !isOneStart;
-  return planOf(service, restartReasons(seen), isOrdinary && sighting.state === 'answers');
+  const plan = planOf(service, restartReasons(seen), isOrdinary && sighting.state === 'answers');
+  if (service.installed === null || whyForeign !== null) return { ...plan, withdraw: service.withdraw ?? [] };
+
+  const mayHaveWorked = sighting.state === 'answers' || sighting.state === 'silent';
+  return { ...plan, replacesWorking: mayHaveWorked && service.changes.length > 0 };
 }
 
 /** A restart ends the clients' connections (rule H1), so neither a new unit nor a new release is a reason for one. */
@@ -109,6 +120,8 @@ function planOf(service: Service, ofProcess: readonly string[], isOrdinary: bool
     reasons,
     steps: reasons.length === 0 ? prepare : [...prepare, ...restart],
     mayRevert: isOrdinary && changes.length > 0 && !changes.some(mustNotReturn),
+    replacesWorking: false,
+    withdraw: [],
   };
 }
 
@@ -123,8 +136,28 @@ const mustNotReturn = ({ name, before }: Change): boolean =>
 /** Bad options, a port, etcd, the tarball, a frozen option. A process finds each before it acts. */
 const OPTION_EXITS: readonly (number | null)[] = [2, 4, 7, 9, 10];
 
-export const revertsAfter = ({ mayRevert }: Plan, { code }: Exit): boolean =>
-  mayRevert && OPTION_EXITS.includes(code);
+/** With these too, a process says that it has no cluster to act for: its state, Mesos or its key is against it. */
+const REFUSING_EXITS = [...OPTION_EXITS, EXIT.state, EXIT.refused, EXIT.notFirstStart, EXIT.otherCluster];
+
+/** A release that was never launched has stored nothing, and no new credential has taken effect. */
+export function revertsAfter({ mayRevert, replacesWorking }: Plan, { code, unlaunched }: Exit): boolean {
+  return unlaunched === undefined ? mayRevert && OPTION_EXITS.includes(code) : replacesWorking;
+}
+
+export function withdrawsAfter({ withdraw }: Plan, { code, unlaunched }: Exit): boolean {
+  return withdraw.length > 0 && (unlaunched !== undefined || REFUSING_EXITS.includes(code));
+}
+
+/** Whether another directory's service has been installed over this directory's cluster, or has no cluster at all. */
+function isIntruder({ wanted, sighting }: Observation): boolean {
+  if (sighting.state === 'failed') return sighting.exit.code === EXIT.otherCluster;
+  if (sighting.state !== 'answers') return false;
+
+  // A scheduler of an earlier release runs with whichever key it finds.
+  const option = optionSpec('orderKeyFile').name;
+  const running = sighting.view.scheduler.files?.[option]?.atStart;
+  return running != null && running === wanted.digests[option]?.digest;
+}
 
 function whyAnotherCluster({ wanted, service: { installed }, acceptsToken }: Observation): string | null {
   if (installed === null) return null;
@@ -146,6 +179,14 @@ function anotherCluster(name: string, why: string): SetupError {
     hint:
       'Nothing was changed. Use that cluster’s directory, or run init with another --framework-name.\n' +
       'To give the service this directory all the same, add --replace-service. That may cost the other cluster its members.',
+  });
+}
+
+function twinError(name: string, twin: string): SetupError {
+  return new SetupError('other-cluster', `the app ${twin} already runs schedulers with this framework name`, {
+    hint:
+      `Nothing was changed. To let ${name} take its place, delete that app first. For a second cluster, run init with another --framework-name.\n` +
+      'If that app uses another Mesos, add --replace-service, which leaves it running.',
   });
 }
 

@@ -72,8 +72,17 @@ export interface SchedulerService extends Service {
   readonly build: string | null;
   /** How the operator copies the files to the agents, or `null` if the steps deliver them. */
   readonly copyLines: readonly string[] | null;
+  /** Where those lines put the files. */
+  readonly agentFolder?: string | undefined;
   /** The backup locations that are known to be out of reach. */
   readonly absentLocations: readonly string[];
+  /** The ID of an app that already runs schedulers of this name, if the service itself does not exist. */
+  readonly twin?: string | undefined;
+  /**
+   * Removes the service, or puts back the one that it has replaced. Absent if the platform does not start a scheduler
+   * again that has refused to act.
+   */
+  readonly withdraw?: readonly Step[];
 }
 
 export interface Exit {
@@ -81,6 +90,11 @@ export interface Exit {
   readonly code: number | null;
   /** What is known of the cause, and where to read more. */
   readonly report: string;
+  /** Set if the platform has launched no process with these values. */
+  readonly unlaunched?: {
+    /** The folder that an agent lacks, if that is the cause. */
+    readonly missingPath: string | null;
+  };
 }
 
 export interface Answer {

@@ -6,7 +6,7 @@ import { createOrderKey } from '../../protocol/signature.ts';
 import { zkStateBeside } from '../setup/choices.ts';
 import { proxyFolderOf } from '../setup/command-defaults.ts';
 import { OPTIONS_FILE, PROXY_FILE, valuesOf } from '../setup/directory-options.ts';
-import { type PlatformName, platformOf } from '../setup/platform-name.ts';
+import { assertKnownPlatform, type PlatformName, platformOf } from '../setup/platform-name.ts';
 import { readSetup, type Setup, SetupError } from '../setup/setup.ts';
 import { printPlan, unlessRefused } from './carry-out.ts';
 import { checkDirectory, checkNewCa } from './check-directory.ts';
@@ -49,6 +49,7 @@ async function startCluster(directory: string, request: StartRequest): Promise<v
   const siteFlags = Object.entries(site).map(([option, value]) => `--${option}=${value}`);
   const lasting = await readSetup(directory, siteFlags);
   const first = await readSetup(directory, [...siteFlags, ...request.flags]);
+  assertKnownPlatform(lasting);
   const platform = await openPlatform(name, lasting, request);
   if (!request.isDryRun) await apply(newKeySteps(first));
   await checkDirectory(first, name);

@@ -1,8 +1,12 @@
+import path from 'node:path';
 import { BUILD } from '../../base/build.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { lossOf } from '../dcos/update-check.ts';
+import { readTextFile } from '../machine/text-file.ts';
+import { ADMIN_TOKEN_FILE } from '../setup/directory-options.ts';
 import { SetupError } from '../setup/setup.ts';
 import { carryOut, unlessRefused } from './carry-out.ts';
+import { adviceAfter } from './exit-advice.ts';
 import { type Consent, differencesOf, type Observation, planScheduler, uncopiedFiles } from './plan.ts';
 import type { Answer, Platform, Step } from './platform.ts';
 import { say } from './programs.ts';
@@ -32,14 +36,17 @@ export async function startScheduler(
   if (restarts && sighting.state === 'answers') await confirmLoss(sighting.view, request);
   const pending = [...siteEdits];
   const onAnswer = async (answer: Answer): Promise<void> => {
-    if (answer.view.mesos.subscribed) await apply(pending.splice(0));
     const refusal = uncopiedFiles(wanted, service, answer);
     if (refusal !== null) throw refusal;
+    if (plan.withdraw.length > 0) await assertKnowsToken(platform, seen, answer);
+    if (answer.view.mesos.subscribed) await apply(pending.splice(0));
   };
-  const waiting = { isConfirmed: request.isConfirmed, needsMaster: restarts || request.movesSite, onAnswer };
-  const copyAdvice =
-    service.copyLines === null ? [] : ['The agents may lack the directory’s files.', ...service.copyLines];
-  const answer = await carryOut(plan, () => awaitServing(platform, waiting), copyAdvice);
+  const waiting = { isConfirmed: request.isConfirmed, needsMaster: restarts || request.movesSite };
+  const answer = await carryOut(
+    plan,
+    (values) => awaitServing(platform, values === 'new' ? { ...waiting, onAnswer } : waiting),
+    (exit, isDown) => adviceAfter(seen, exit, isDown),
+  );
   const differences = differencesOf(wanted, service, answer);
   if (differences.length > 0) {
     throw new SetupError('files-differ', `the running scheduler is out of date: ${differences.join(', ')}`, {
@@ -57,6 +64,25 @@ export async function startScheduler(
     say(service.copyLines.join('\n'));
   }
   return answer;
+}
+
+/** A scheduler of release 0.6 neither checks its order key nor shows its files. */
+async function assertKnowsToken(
+  platform: Platform,
+  { wanted, service }: Observation,
+  { view }: Answer,
+): Promise<void> {
+  if (view.scheduler.files !== undefined) return;
+
+  const token = await readTextFile(path.join(wanted.directory, ADMIN_TOKEN_FILE));
+  if ((await platform.accepts(token.trim())) !== false) return;
+  throw new SetupError(
+    'files-differ',
+    `the new scheduler does not accept the directory’s ${ADMIN_TOKEN_FILE}`,
+    {
+      hint: ['It may have found the files of another cluster.', ...(service.copyLines ?? [])].join('\n'),
+    },
+  );
 }
 
 async function confirmLoss(view: PublishedView, { mayGoOn }: SchedulerRequest): Promise<void> {
