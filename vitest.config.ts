@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { defineConfig } from 'vitest/config';
+import { savingResults } from './scripts/checks/saved-results.ts';
 import { filesOf, SUITES } from './test/suites.ts';
 
 // Without credentials, the AWS SDK would ask the metadata service of the machine that runs the tests.
@@ -13,6 +14,7 @@ const namesProjects = process.argv.some((argument) => argument.startsWith('--pro
 const suites = SUITES.filter(({ repeats }) => namesProjects || repeats === undefined);
 
 export default defineConfig({
+  plugins: [savingResults()],
   test: {
     maxWorkers: 2,
     globalSetup: ['test/built-program.ts', 'test/busy-host.ts'],

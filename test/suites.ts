@@ -1,5 +1,5 @@
 import { globSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
+import { availableParallelism, totalmem } from 'node:os';
 import path from 'node:path';
 
 /* Every suite is declared here and nowhere else. vitest.config.ts and scripts/check read this table. */
@@ -44,6 +44,16 @@ export interface Suite {
   /** How many `concurrent` tests of one file run at once. Default: 5. */
   readonly maxConcurrency?: number;
   readonly tools?: readonly Tool[];
+  /**
+   * What a file of a long scenario cannot share. `machine`: nothing runs beside it. `ports`: it listens on etcd's or the
+   * scheduler's default port, so only one such file runs at a time.
+   */
+  readonly exclusive?: 'machine' | 'ports';
+  /**
+   * For `--since`: the folders and files of src/ whose behaviour this long suite tests, without `.ts`. A source file that
+   * no suite names is covered where it is imported.
+   */
+  readonly covers?: readonly string[];
   /** Runs on the Apache Mesos in MESOS_DIR, with this isolation. */
   readonly mesos?: 'posix' | 'linux';
   readonly env?: Readonly<Record<string, string>>;
@@ -79,9 +89,24 @@ function onMesos(name: string, include: readonly string[], details: Details = {}
 /** The cores that tests use. Beyond six, memory and the disk are the limit. */
 export const CORES: number = Math.min(availableParallelism(), 6);
 
+const CLUSTER_BYTES = 3 * 2 ** 30;
+
+/** How many files of long scenarios a machine carries at once. A cluster waits for about a third of its time. */
+export function clustersFor(cores: number, memoryBytes: number): number {
+  return Math.max(1, Math.floor(Math.min(cores * 1.5, memoryBytes / CLUSTER_BYTES)));
+}
+
+export const CLUSTERS: number = clustersFor(CORES, totalmem());
+
 const END_TO_END = ['{e2e,production,operations}/*'];
 
-/** In the order in which they run. */
+/** @param names separated by spaces */
+const within = (folder: string, names: string): string[] =>
+  names.split(' ').map((name) => `${folder}/${name}`);
+const LOOP = within('framework', 'loop run-pass record-keeper take-over terms');
+const INSTALLER = within('runtime', 'check setup start');
+
+/** In the order in which they begin. */
 export const SUITES: readonly Suite[] = [
   modules('unit', 'first'),
   modules('package', 'first'),
@@ -103,29 +128,95 @@ export const SUITES: readonly Suite[] = [
   scenarios('compatibility', 'integration', { timeoutMin: 10 }),
   scenarios('real-mesos', 'integration', { mesos: 'posix' }),
 
-  modules('sim/mutants', 'long', { timeoutMin: 10, maxConcurrency: CORES }),
-  modules('sim/lives', 'long', { timeoutMin: 10 }),
-  modules('fuzz', 'long', { repeats: { include: ['**/*fuzz*'] }, env: { FUZZ_SCALE: '10' }, timeoutMin: 10 }),
-  scenarios('e2e/crash', 'long'),
-  scenarios('archive', 'long'),
-  // It fills every core itself, so no other file may run beside it.
-  scenarios('archive/busy-host', 'long'),
-  scenarios('recovery', 'long', { tools: ['networking'] }),
-  scenarios('production', 'long', { tools: ['networking'] }),
-  scenarios('operations', 'long'),
-  scenarios('proxy/cluster', 'long', { tools: ['strace'] }),
-  scenarios('clients', 'long', { tools: ['clients'] }),
-  scenarios('tls', 'long', { tools: ['kubernetes', 'ca-tools'] }),
-  scenarios('drills/cluster', 'long'),
-  scenarios('monitoring/cluster', 'long', { tools: ['prometheus', 'strace'] }),
-  scenarios('page', 'long'),
-  scenarios('package/start', 'long'),
-  scenarios('start', 'long', { timeoutMin: 30, tools: ['systemd'] }),
-  scenarios('manual', 'long', { timeoutMin: 30, tools: ['systemd'] }),
-  scenarios('kubernetes', 'long', { tools: ['kubernetes', 'networking'] }),
+  modules('sim/mutants', 'long', { timeoutMin: 10, maxConcurrency: CORES, covers: ['reconcile'] }),
+  modules('sim/lives', 'long', { timeoutMin: 10, covers: ['reconcile', ...LOOP] }),
+  modules('fuzz', 'long', {
+    repeats: { include: ['**/*fuzz*'] },
+    env: { FUZZ_SCALE: '10' },
+    timeoutMin: 10,
+    covers: within('backup', 'archiver bolt format log upkeep wal'),
+  }),
+  // It fills every core itself.
+  scenarios('archive/busy-host', 'long', { exclusive: 'machine', covers: ['runtime/archive'] }),
   // Beside another cluster, the pause of a move outlasts the 10 seconds that Kubernetes gives a leader.
-  scenarios('kubernetes/move-in', 'long', { tools: ['kubernetes'] }),
-  scenarios('docker', 'long', { tools: ['debootstrap'] }),
+  scenarios('kubernetes/move-in', 'long', {
+    exclusive: 'machine',
+    tools: ['kubernetes'],
+    covers: ['reconcile/recovery/move-in', 'framework/recovery/old-etcd', 'proxy/members/old-members'],
+  }),
+  // Beside another cluster, a defragmentation outlasts the 15 seconds for which the proxy keeps its streams.
+  scenarios('clients', 'long', {
+    exclusive: 'machine',
+    tools: ['clients'],
+    covers: within('proxy', 'gateway members'),
+  }),
+  // The longest files, and those that take turns, begin first. Otherwise the run would end with one file at a time.
+  scenarios('manual', 'long', {
+    exclusive: 'ports',
+    timeoutMin: 30,
+    tools: ['systemd'],
+    covers: ['cli', ...INSTALLER, ...within('runtime', 'direct log')],
+  }),
+  scenarios('package/start', 'long', {
+    exclusive: 'ports',
+    covers: ['protocol/options', 'runtime/artifact'],
+  }),
+  scenarios('start', 'long', { timeoutMin: 30, tools: ['systemd'], covers: ['cli/setup', ...INSTALLER] }),
+  scenarios('e2e/crash', 'long', { covers: [...LOOP, ...within('reconcile', 'cluster seats')] }),
+  scenarios('kubernetes', 'long', {
+    tools: ['kubernetes', 'networking'],
+    covers: [...within('backup', 'history undo'), 'cli/history', 'runtime/history', 'proxy/gateway'],
+  }),
+  scenarios('proxy/cluster', 'long', { tools: ['strace'], covers: ['proxy', 'cli/proxy', 'runtime/proxy'] }),
+  scenarios('operations', 'long', {
+    covers: [
+      ...within('reconcile', 'cluster commands members seats space updates versions'),
+      ...within('cli', 'dcos operations status'),
+      ...within('framework', 'api members'),
+      ...within('runtime', 'dcos member'),
+      'member',
+    ],
+  }),
+  scenarios('tls', 'long', {
+    tools: ['kubernetes', 'ca-tools'],
+    covers: [
+      ...['cli/tls', 'framework/tls', 'protocol/tls', 'reconcile/tls', 'proxy/certificate'],
+      ...within('runtime', 'http password tls'),
+    ],
+  }),
+  scenarios('recovery', 'long', {
+    tools: ['networking'],
+    covers: [
+      ...['cli/recovery', 'framework/recovery', 'member/recovery', 'protocol/recovery'],
+      ...within('backup', 'recovery restore wal'),
+      ...within('reconcile', 'places recovery'),
+      ...within('runtime', 'direct recovery restore'),
+    ],
+  }),
+  scenarios('production', 'long', {
+    tools: ['networking'],
+    covers: [
+      ...['local', 'mesos', 'zookeeper'],
+      ...within('framework', 'adoption mesos placement tasks'),
+      ...within('reconcile', 'cluster seats'),
+      ...within('runtime', 'machine scheduler state trial'),
+    ],
+  }),
+  scenarios('archive', 'long', {
+    covers: ['backup', 'cli/backup', 'framework/archiving', 'runtime/archive'],
+  }),
+  scenarios('drills/cluster', 'long', {
+    covers: ['drills', 'cli/drill', 'framework/drills', 'reconcile/drills', 'runtime/drills'],
+  }),
+  scenarios('monitoring/cluster', 'long', {
+    tools: ['prometheus', 'strace'],
+    covers: ['assessment', 'framework/view', 'runtime/diagnostics'],
+  }),
+  scenarios('page', 'long', { covers: ['assessment', ...within('framework', 'page timeline')] }),
+  scenarios('docker', 'long', {
+    tools: ['debootstrap'],
+    covers: ['protocol/image-layout', 'runtime/artifact'],
+  }),
   // The local Mesos has no quotas.
   scenarios('production/quota', 'long', { mesos: 'posix' }),
   onMesos('real-mesos-posix', END_TO_END),
@@ -134,8 +225,8 @@ export const SUITES: readonly Suite[] = [
   onMesos('proxy-real-mesos', ['proxy/cluster/*'], { tools: ['strace'] }),
   onMesos('kubernetes-real-mesos', ['kubernetes/*'], { tools: ['kubernetes'] }),
 
-  scenarios('conformance', 'named', { timeoutMin: 300 }),
-  scenarios('soak', 'named', { paths: ['../bench/soak'], timeoutMin: 60 }),
+  scenarios('conformance', 'named', { exclusive: 'machine', timeoutMin: 300 }),
+  scenarios('soak', 'named', { exclusive: 'machine', paths: ['../bench/soak'], timeoutMin: 60 }),
 ];
 
 /** The version that the README installs. Scenarios use it unless TEST_ETCD names another. */

@@ -46,9 +46,9 @@ export function roundOf(target: string, seed: number, { cores, versions }: Machi
     const projects = new Set(files.map((file) => `--project=${ownerOf(file)}`));
     return {
       ...round,
-      command: ['npx', 'vitest', 'run', '--reporter=default', ...projects, ...files],
+      command: ['npx', 'vitest', 'run', '--reporter=default', ...projects],
       environment: { SEED: String(seed), ...environment },
-      hasTests: true,
+      files,
     };
   };
   if (target === 'fuzzers')

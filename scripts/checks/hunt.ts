@@ -3,6 +3,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { countOf } from '../../src/base/quantities.ts';
 import type { HuntRequest } from './request.ts';
 import { logFileOf, runStage, type Surroundings } from './run-stage.ts';
+import { resultsFolder } from './saved-results.ts';
 import type { Stage } from './stages.ts';
 
 /** More would only show the same fault again. */
@@ -31,6 +32,7 @@ export async function hunt(
     share.rounds += 1;
     share.seconds += seconds;
     for (const line of skipped) print(`  skipped: ${line}\n`);
+    rmSync(resultsFolder(round, directory), { recursive: true, force: true });
     const logFile = logFileOf(round, directory);
     if (failed.length === 0) {
       rmSync(logFile);
@@ -48,6 +50,7 @@ export async function hunt(
   return finds.length;
 }
 
-function replayOf({ environment = {}, command }: Stage): string {
-  return [...Object.entries(environment).map(([name, value]) => `${name}=${value}`), ...command].join(' ');
+function replayOf({ environment = {}, command, files = [] }: Stage): string {
+  const variables = Object.entries(environment).map(([name, value]) => `${name}=${value}`);
+  return [...variables, ...command, ...files].join(' ');
 }

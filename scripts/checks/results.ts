@@ -1,48 +1,47 @@
-import { readFileSync } from 'node:fs';
-import path from 'node:path';
-import type { JsonTestResults } from 'vitest/node';
-import { z } from 'zod';
-import { describeError } from '../../src/base/errors.ts';
+import { countOf } from '../../src/base/quantities.ts';
 
-export const resultSchema = z.object({
-  name: z.string(),
-  seconds: z.number(),
-  passed: z.int(),
-  /** One line for each test, or the stage's name if it failed as a whole. */
-  failed: z.array(z.string()),
-  skipped: z.array(z.string()),
-  repeatedSetUps: z.int(),
-  files: z.array(z.object({ name: z.string(), seconds: z.number() })),
-});
+/** How a stage, a job or a single test file has ended. */
+export interface Result {
+  readonly name: string;
+  readonly seconds: number;
+  readonly passed: number;
+  /** One line for each test, or the job's name if it failed as a whole. */
+  readonly failed: readonly string[];
+  readonly skipped: readonly string[];
+  readonly repeatedSetUps: number;
+  readonly files: readonly { readonly name: string; readonly seconds: number }[];
+  /** How many files were left out, because they passed in an earlier run. */
+  readonly resumed: number;
+  /** How many jobs were not begun. */
+  readonly left: number;
+}
 
-/** How a stage ended. */
-export type Result = z.infer<typeof resultSchema> & { readonly isEarlier?: true };
-type Counts = Omit<Result, 'name' | 'seconds'>;
-
-export const NOTHING: Counts = { passed: 0, failed: [], skipped: [], repeatedSetUps: 0, files: [] };
+export const NOTHING: Omit<Result, 'name'> = {
+  seconds: 0,
+  passed: 0,
+  failed: [],
+  skipped: [],
+  repeatedSetUps: 0,
+  files: [],
+  resumed: 0,
+  left: 0,
+};
 const SLOWEST_SHOWN = 10;
 
-/** Reads what vitest's JSON reporter wrote. */
-export function readCounts(resultsFile: string, root: string): Counts {
-  let results: JsonTestResults;
-  try {
-    results = JSON.parse(readFileSync(resultsFile, 'utf8')) as JsonTestResults;
-  } catch (error) {
-    return { ...NOTHING, failed: [`vitest left no results: ${describeError(error)}`] };
-  }
-  const counts = structuredClone(NOTHING);
-  for (const file of results.testResults) {
-    const name = path.relative(root, file.name);
-    counts.files.push({ name, seconds: (file.endTime - file.startTime) / 1000 });
-    for (const { status, fullName, meta } of file.assertionResults) {
-      const reason = meta.unmetRequirement === undefined ? '' : ` (unmet: ${meta.unmetRequirement})`;
-      if (status === 'passed') counts.passed += 1;
-      else counts[status === 'failed' ? 'failed' : 'skipped'].push(`${name}: ${fullName}${reason}`);
-    }
-    if (file.status === 'failed' && file.assertionResults.every(({ status }) => status !== 'failed'))
-      counts.failed.push(name);
-  }
-  return counts;
+export function addResults(name: string, parts: readonly Result[]): Result {
+  const sum = (key: 'seconds' | 'passed' | 'repeatedSetUps' | 'resumed' | 'left'): number =>
+    parts.reduce((total, part) => total + part[key], 0);
+  return {
+    name,
+    seconds: sum('seconds'),
+    passed: sum('passed'),
+    failed: parts.flatMap(({ failed }) => failed),
+    skipped: parts.flatMap(({ skipped }) => skipped),
+    repeatedSetUps: sum('repeatedSetUps'),
+    files: parts.flatMap(({ files }) => files),
+    resumed: sum('resumed'),
+    left: sum('left'),
+  };
 }
 
 /** Turns each skip that contains none of the expected texts into a failure. `null` expects every skip. */
@@ -59,35 +58,31 @@ export function judgeSkips(result: Result, expected: readonly string[] | null): 
 /** The last line is `N passed, N failed, N skipped`. It counts tests, and a failed static check as one failure. */
 export function summaryOf(results: readonly Result[], remarks: readonly string[]): string {
   const time = (seconds: number): string => `${seconds.toFixed(1).padStart(7)} s`;
-  const sum = (key: 'passed' | 'repeatedSetUps'): number =>
-    results.reduce((total, one) => total + one[key], 0);
-  const skipped = results.flatMap((result) => result.skipped);
-  const failed = results.flatMap((result) => result.failed);
-  const slowest = results
-    .flatMap(({ files }) => files)
-    .toSorted((left, right) => right.seconds - left.seconds)
-    .slice(0, SLOWEST_SHOWN);
-  const repeats = sum('repeatedSetUps') === 0 ? '' : `, ${sum('repeatedSetUps')} set-ups repeated`;
+  const { passed, failed, skipped, repeatedSetUps, files } = addResults('all', results);
+  const slowest = files.toSorted((left, right) => right.seconds - left.seconds).slice(0, SLOWEST_SHOWN);
+  const repeats = repeatedSetUps === 0 ? '' : `, ${repeatedSetUps} set-ups repeated`;
   const lines = [
     ...(slowest.length > 0 ? ['', 'the slowest test files:'] : []),
     ...slowest.map(({ name, seconds }) => `${time(seconds)}   ${name}`),
     '',
-    ...results.map((result) => `${result.name.padEnd(26)}${time(result.seconds)}   ${describe(result)}`),
+    ...results.map(
+      (result) => `${result.name.padEnd(26)}${time(result.seconds)}   ${describeResult(result)}`,
+    ),
     '',
     ...remarks,
     ...skipped.map((line) => `skipped: ${line}`),
     ...failed.map((line) => `FAILED: ${line}`),
-    `${sum('passed')} passed, ${failed.length} failed, ${skipped.length} skipped${repeats}`,
+    `${passed} passed, ${failed.length} failed, ${skipped.length} skipped${repeats}`,
   ];
   return `${lines.join('\n')}\n`;
 }
 
-function describe({ passed, failed, skipped, isEarlier }: Result): string {
-  const parts = [
-    ...(passed > 0 ? [`${passed} passed`] : []),
-    ...(failed.length > 0 ? [`${failed.length} FAILED`] : []),
-    ...(skipped.length > 0 ? [`${skipped.length} skipped`] : []),
-    ...(isEarlier ? ['in an earlier run'] : []),
-  ];
+export function describeResult({ passed, failed, skipped, resumed, left }: Result): string {
+  const parts: string[] = [];
+  if (passed > 0) parts.push(`${passed} passed`);
+  if (failed.length > 0) parts.push(`${failed.length} FAILED`);
+  if (skipped.length > 0) parts.push(`${skipped.length} skipped`);
+  if (resumed > 0) parts.push(`${countOf(resumed, 'file')} from an earlier run`);
+  if (left > 0) parts.push(`${left} not begun`);
   return parts.join(', ') || 'ok';
 }

@@ -1,11 +1,13 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '../../src/base/errors.ts';
+import { countOf } from '../../src/base/quantities.ts';
 import { SET_UP_REPEATED } from '../../test/wait.ts';
-import { NOTHING, type Result, readCounts } from './results.ts';
+import { addResults, NOTHING, type Result } from './results.ts';
+import { forgetResults, RESULTS_VARIABLE, readResult, resultsFolder } from './saved-results.ts';
 import type { Stage } from './stages.ts';
 
 export const ROOT = path.resolve(import.meta.dirname, '../..');
@@ -22,41 +24,58 @@ export interface Surroundings {
   readonly signal: AbortSignal;
 }
 
-export const logFileOf = ({ name }: Stage, directory: string): string =>
-  path.join(directory, `${name.replaceAll('/', '-')}.log`);
+export function logFileOf({ name }: Stage, directory: string): string {
+  return path.join(directory, `${name.replaceAll(/[/ ]/g, '-')}.log`);
+}
 
 export async function runStage(stage: Stage, { directory, print, signal }: Surroundings): Promise<Result> {
-  const { name, obstacle, hasTests } = stage;
-  if (obstacle !== undefined) return { ...NOTHING, name, seconds: 0, skipped: [`${name}: ${obstacle}`] };
+  const { name, obstacle, files = [] } = stage;
+  if (obstacle !== undefined) return { ...NOTHING, name, skipped: [`${name}: ${obstacle}`] };
+
+  const folder = resultsFolder(stage, directory);
   const logFile = logFileOf(stage, directory);
-  const resultsFile = logFile.replace(/log$/, `${process.pid}.json`);
+  forgetResults(folder, files);
   mkdirSync(directory, { recursive: true });
   writeFileSync(logFile, '');
   const write = (text: string): void => {
     appendFileSync(logFile, text);
     print(text);
   };
+
   write(`\n== ${name}: ${stage.command.join(' ')}\n`);
   const startedMs = performance.now();
-  const reporting = hasTests ? ['--reporter=json', `--outputFile.json=${resultsFile}`] : [];
-  const succeeded = await run({ ...stage, command: [...stage.command, ...reporting] }, write, signal);
-  const counts = hasTests ? readCounts(resultsFile, ROOT) : NOTHING;
-  rmSync(resultsFile, { force: true });
+  const environment = { ...stage.environment, [RESULTS_VARIABLE]: folder };
+  const succeeded = await run({ ...stage, environment }, write, signal);
+
+  const results = files.flatMap((file) => readResult(folder, file) ?? []);
+  const total = addResults(name, results);
+  const failed = [...total.failed];
+  const missing = stage.isSelective === true ? 0 : files.length - results.length;
+  if (missing > 0) failed.push(`${name}: no result of ${countOf(missing, 'file')}`);
+  if (!succeeded && failed.length === 0) {
+    // Any of the files may be the cause.
+    forgetResults(folder, files);
+    failed.push(name);
+  }
+
   return {
-    ...counts,
-    name,
+    ...total,
     seconds: (performance.now() - startedMs) / 1000,
-    failed: succeeded || counts.failed.length > 0 ? counts.failed : [name],
+    failed,
     repeatedSetUps: readFileSync(logFile, 'utf8').split(`\n${SET_UP_REPEATED}`).length - 1,
   };
 }
 
+/**
+ * Runs its arguments, and kills their process group when its standard input closes. So no test outlives the runner, not
+ * even one that was killed with SIGKILL.
+ */
+const LIFELINE = 'exec 3<&0 </dev/null; (read -r _ <&3; kill -KILL 0) >/dev/null 2>&1 & exec "$@" 3<&-';
+
 /** Returns whether the command exited with code 0 within its time limit. */
 async function run(stage: Stage, write: (text: string) => void, signal: AbortSignal): Promise<boolean> {
-  const [program = '', ...args] = stage.command;
-  const child = spawn(program, args, {
+  const child = spawn('sh', ['-c', LIFELINE, 'sh', ...stage.command, ...(stage.files ?? [])], {
     cwd: ROOT,
-    stdio: ['ignore', 'pipe', 'pipe'],
     env: {
       ...process.env,
       ...stage.environment,
@@ -67,10 +86,7 @@ async function run(stage: Stage, write: (text: string) => void, signal: AbortSig
   });
   const outputs = [child.stdout, child.stderr];
   for (const output of outputs) output.setEncoding('utf8').on('data', write);
-  const kill = (): void => {
-    const isRunning = child.exitCode === null && child.signalCode === null;
-    if (child.pid !== undefined && isRunning) process.kill(-child.pid, 'SIGKILL');
-  };
+  const kill = (): void => void child.stdin.destroy();
   const timer = setTimeout(() => {
     write(`\n${stage.name} was stopped after its limit of ${stage.limitMin} minutes\n`);
     kill();

@@ -1,5 +1,5 @@
 import { hasControlGroups } from '../../test/real-mesos/agent-leftovers.ts';
-import { type Suite, type Tier, USUAL_ETCD } from '../../test/suites.ts';
+import { filesOf, ownerOf, SUITES, type Suite, type Tier, USUAL_ETCD } from '../../test/suites.ts';
 
 export interface Stage {
   readonly name: string;
@@ -7,8 +7,12 @@ export interface Stage {
   readonly environment?: Readonly<Record<string, string>>;
   /** Minutes after which the stage is stopped and counts as failed. */
   readonly limitMin: number;
-  /** Marks a run of vitest, whose results are counted. */
-  readonly hasTests?: true;
+  /** For a run of vitest: the test files, which are appended to the command. Each of them has to leave a result. */
+  readonly files?: readonly string[];
+  /** With this, vitest chooses among the files, so some of them may leave no result. */
+  readonly isSelective?: boolean;
+  /** With this, each file is a job of its own, and shares the machine as this function says. */
+  readonly exclusive?: ((file: string) => Suite['exclusive']) | undefined;
   /** The reason to skip the stage on this machine. */
   readonly obstacle?: string | undefined;
 }
@@ -23,13 +27,13 @@ export const STATIC_CHECKS: readonly Stage[] = [
 ];
 
 /**
- * The limits only end a suite that hangs. `verbose` reports each test at once, so that a long suite that is stopped has
+ * The limits only end a job that hangs. `verbose` reports each test at once, so that a long suite that is stopped has
  * told its errors.
  */
 const TIERS: Readonly<Record<Tier, { readonly limitMin: number; readonly reporter: string }>> = {
   first: { limitMin: 30, reporter: 'dot' },
   integration: { limitMin: 60, reporter: 'default' },
-  long: { limitMin: 360, reporter: 'verbose' },
+  long: { limitMin: 90, reporter: 'verbose' },
   named: { limitMin: 360, reporter: 'verbose' },
 };
 
@@ -41,24 +45,25 @@ export interface StageOptions {
   readonly versions: readonly string[];
 }
 
-export function stagesOf(suite: Suite, { cores, all, changed, versions }: StageOptions): readonly Stage[] {
+export function stagesOf(suite: Suite, options: StageOptions, files = filesOf(suite)): readonly Stage[] {
+  const { cores, all, changed, versions } = options;
   const isLong = suite.tier === 'long' || suite.tier === 'named';
-  // The clusters of the long suites are under load, and their tests have limits on pauses.
-  const coresPerFile = isLong && suite.runs === 'scenarios' ? 2 : 1;
-  const workers = Math.max(1, Math.floor(cores / coresPerFile));
+  const runsByFile = isLong && suite.runs === 'scenarios';
   // With one version, what a change must pass does not depend on what else the machine has installed.
   const hasOneEtcd = !isLong && !all && versions.length === 0;
   const { limitMin, reporter } = TIERS[suite.tier];
   const stage: Stage = {
     name: suite.name,
     command: [
-      ...['vitest', 'run', '--project', suite.name, `--maxWorkers=${workers}`],
+      ...['vitest', 'run', '--project', suite.name, `--maxWorkers=${cores}`],
       `--reporter=${reporter}`,
       ...(changed ? ['--changed', '--passWithNoTests'] : []),
     ],
     environment: hasOneEtcd ? { TEST_ETCD: process.env['TEST_ETCD'] || USUAL_ETCD } : {},
     limitMin,
-    hasTests: true,
+    files,
+    isSelective: changed,
+    exclusive: runsByFile ? exclusiveNeed : undefined,
     obstacle: obstacleOf(suite),
   };
   if (suite.runs !== 'scenarios' || versions.length === 0) return [stage];
@@ -67,6 +72,12 @@ export function stagesOf(suite: Suite, { cores, all, changed, versions }: StageO
     name: `${suite.name}-${etcd}`,
     environment: { TEST_ETCD: etcd },
   }));
+}
+
+/** A file has its own suite's needs, also where another suite repeats it. */
+function exclusiveNeed(file: string): Suite['exclusive'] {
+  const owner = ownerOf(file);
+  return SUITES.find(({ name }) => name === owner)?.exclusive;
 }
 
 function obstacleOf({ mesos }: Suite): string | undefined {

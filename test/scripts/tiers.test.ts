@@ -7,7 +7,7 @@ import { roundOf, USUAL_TARGETS } from '../../scripts/checks/hunt-rounds.ts';
 import { parseRequest } from '../../scripts/checks/request.ts';
 import { stagesOf } from '../../scripts/checks/stages.ts';
 import { parseSimArguments } from '../sim/arguments.ts';
-import { filesOf, ownerOf, SUITES, type Suite } from '../suites.ts';
+import { clustersFor, filesOf, ownerOf, SUITES, type Suite } from '../suites.ts';
 import { projectRoot } from '../tidy/project-files.ts';
 
 function suitesOf(...args: readonly string[]): readonly Suite[] {
@@ -47,18 +47,28 @@ test('a stage keeps the name that it had in an earlier release', () => {
 });
 
 test.for([
-  [1, 1],
-  [2, 1],
-  [6, 3],
-] as const)('%i cores carry %i clusters of a long suite', ([cores, clusters]) => {
-  const options = { cores, all: true, changed: false, versions: [] };
-  const [stage] = suitesOf('recovery').flatMap((suite) => stagesOf(suite, options));
-  expect(stage?.command).toContain(`--maxWorkers=${clusters}`);
+  [1, 24, 1],
+  [2, 24, 3],
+  [6, 32, 9],
+  [6, 8, 2],
+  [2, 1, 1],
+] as const)('%i cores and %i GiB carry %i clusters', ([cores, gibibytes, clusters]) => {
+  expect(clustersFor(cores, gibibytes * 2 ** 30)).toBe(clusters);
+});
+
+test('a file that needs the machine alone also gets it in a suite that repeats it', () => {
+  const options = { cores: 2, all: true, changed: false, versions: [] };
+  const [stage] = suitesOf('kubernetes-real-mesos').flatMap((suite) => stagesOf(suite, options));
+  const alone = stage?.files?.filter((file) => stage.exclusive?.(file) === 'machine');
+  expect(alone).toEqual(['test/kubernetes/move-in.test.ts']);
 });
 
 test.for([
   ['unti', 'unknown stage: unti'],
-  ['--minutes 3', '--minutes'],
+  ['--minutes 0', "not '0'"],
+  ['--jobs 1.5', "not '1.5'"],
+  ['--since HEAD --all', 'neither --all'],
+  ['--since HEAD unit', 'unknown long suite: unit'],
   ['--may-skip=', 'needs a text'],
   ['hunt --minutes soon', "not 'soon'"],
   ['hunt unit', 'unknown target: unit'],
@@ -67,10 +77,10 @@ test.for([
 });
 
 test.for(USUAL_TARGETS)('a round of %s passes its seed on', (target) => {
-  const { command, environment } = roundOf(target, 77, { cores: 2, versions: ['3.5'] });
+  const { command, environment, files } = roundOf(target, 77, { cores: 2, versions: ['3.5'] });
   if (command.includes('vitest')) {
     expect(environment).toMatchObject({ SEED: '77' });
-    expect(command.at(-1)).toMatch(/\.test\.ts$/);
+    expect(files?.at(-1)).toMatch(/\.test\.ts$/);
   } else expect(parseSimArguments(command.slice(4))).toMatchObject({ scenario: target, from: 77 });
 });
 

@@ -7,7 +7,7 @@ import { type ProjectFile, parse } from './project-files.ts';
 const RECONCILE = 'src/reconcile/';
 
 /** Type imports count: a reader has to follow them too. */
-function importsOf(file: ProjectFile): readonly string[] {
+export function importsOf(file: ProjectFile): readonly string[] {
   return ts
     .preProcessFile(file.text)
     .importedFiles.filter(({ fileName }) => fileName.startsWith('.'))
