@@ -44,8 +44,7 @@ export async function settle(
     // The operator may have switched hosts off for a recovery, which is over or was refused.
     if ((world.record()?.outage ?? null) === null) startAgents(world);
     operator.tidyUp();
-    if (world.blocked().some(({ message }) => /If they were never added/.test(message)))
-      world.takeBackScaleUp();
+    operator.attendAdoption();
     requestFittingSize(world);
     forceDefragmentation(world);
     world.forceUpdate();

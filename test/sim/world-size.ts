@@ -18,7 +18,7 @@ export interface SizeControls {
   repeatSizeRequest(size?: number): void;
   /** Restarts the scheduler with a new `--cluster-size`, at most once per run. Returns whether it was restarted. */
   startWithSize(size: number): boolean;
-  /** Restarts the scheduler with the earlier `--cluster-size`, if etcd's voters are too few for a quorum of the new one. */
+  /** Restarts the scheduler with the earlier `--cluster-size`, if the voters that are left are too few for the new one. */
   takeBackScaleUp(): void;
 }
 
@@ -93,9 +93,14 @@ export function createWorldSize(
         return true;
       },
       takeBackScaleUp: () => {
-        const [newest] = hosts.flatMap(dataOn).toSorted((one, other) => other.commit - one.commit);
-        const voters = [...(newest?.members.values() ?? [])].filter(({ isLearner }) => !isLearner).length;
-        if (voters > 0 && 2 * voters < sizeOption) restartWithSize(voters % 2 === 1 ? voters : voters - 1);
+        const disks = hosts.flatMap(dataOn);
+        const [newest] = disks.toSorted((one, other) => other.commit - one.commit);
+        const voters = [...(newest?.members ?? [])].filter(([, { isLearner }]) => !isLearner);
+        const left = voters.filter(([id]) => disks.some(({ memberId }) => memberId === id));
+        const count = voters.length;
+        if (count === 0 || count >= sizeOption || 2 * left.length > sizeOption) return;
+
+        restartWithSize(count % 2 === 1 ? count : count - 1);
       },
     },
     option: () => sizeOption,

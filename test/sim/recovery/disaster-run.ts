@@ -159,6 +159,7 @@ async function strike(run: DisasterRun, name: DisasterName): Promise<Ending> {
   const isOver = () => {
     const nowMs = world.clock.monotonicMs();
     operator.attend();
+    operator.attendAdoption();
     if (!isServing(world)) troubleAtMs = nowMs;
     return operator.hasGivenUp || nowMs - troubleAtMs >= STEADY_MS;
   };

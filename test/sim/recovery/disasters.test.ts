@@ -70,6 +70,26 @@ test('`recover` does not wait for the volume of a task that an update has just e
   ]);
 });
 
+// Stopped members tell no member list, and two disks from before a finished scale-up would form a second cluster.
+test('two members that are left of an unfinished scale-up serve again once the advice is followed', async () => {
+  const { story } = await expectSituation(
+    { scenario: 'disasters', disaster: 'unused-data-adopted', seed: 31_577_188 },
+    [
+      /resizing the cluster from 3 to 5 members/,
+      /the disks of \S+ \S+ \S+ are lost/,
+      /the record is lost while the survivor’s task is not running/,
+      /found 2 seats of cluster/,
+      /to restart it with --cluster-size 3/,
+      /starts \(resume\)/,
+      /cluster is healthy/,
+    ],
+  );
+  const adopted = story.slice(story.findIndex((line) => line.includes('found 2 seats')));
+  expect(adopted.find((line) => /starts \(resume\)|--cluster-size 3/.test(line))).toContain(
+    '--cluster-size 3',
+  );
+});
+
 test('a site that was only cut off gets its backups going again', async () => {
   await expectSituation({ scenario: 'second-site', seed: 4 }, [
     /a second site has restored from both places/,

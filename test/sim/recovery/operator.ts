@@ -8,6 +8,8 @@ import type { Stage } from './disaster.ts';
 export interface Operator {
   /** Follows the advice. Throws if the scheduler refuses its own advice, or keeps giving the same in vain. */
   attend(): void;
+  /** Follows the advice of an adoption that waits for members which were never added. */
+  attendAdoption(): void;
   /** Whether `status` says that there is nothing to recover from, although everything has been brought back. */
   readonly hasGivenUp: boolean;
   /** Discards the old disks that the scheduler keeps for an operator, and those that no longer exist. */
@@ -84,6 +86,10 @@ export function createOperator(stage: Stage, override: SourceChoice | null = nul
       actedAtMs = nowMs;
       const status = readStatus();
       if (status !== null) follow(status);
+    },
+    attendAdoption: () => {
+      if (world.blocked().some(({ message }) => message.includes('If they were never added')))
+        world.takeBackScaleUp();
     },
     get hasGivenUp() {
       return hasGivenUp;
