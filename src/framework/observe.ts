@@ -33,6 +33,7 @@ import { withNewAgents } from './placement/seats-with-new-agent.ts';
 import type { RecordKeeper } from './record-keeper.ts';
 import type { RecoveryWork } from './recovery/recovery-work.ts';
 import type { AuthorityKeeper } from './tls/authority-keeper.ts';
+import type { TlsArchiver } from './tls/tls-archiver.ts';
 
 /** The scheduler's inputs at the start of a pass. */
 export interface Observed {
@@ -71,6 +72,7 @@ export interface ObserverParts {
   readonly drills?: Pick<DrillKeeper, 'observe'>;
   readonly firstStartCheck: Pick<FirstStartCheck, 'isConfirmed'>;
   readonly authorityKeeper?: Pick<AuthorityKeeper, 'observe'>;
+  readonly tlsArchiver?: Pick<TlsArchiver, 'isSeeking'>;
 }
 
 export function createObserver(parts: ObserverParts): Observer {
@@ -129,6 +131,7 @@ export function createObserver(parts: ObserverParts): Observer {
         ...quorumHistory(record, members, atMs),
         recovery: parts.recoveryWork.observe(),
         authorities: parts.authorityKeeper?.observe(record),
+        isSeekingKeys: parts.tlsArchiver?.isSeeking(record.tls),
         drill: parts.drills?.observe(record),
       });
       return { before, record, view, offers, foreign: strays.foreign, seen, releases: state, runningMs };
@@ -202,6 +205,7 @@ export function observe(input: {
   readonly upToDateAgesMs: Observation['upToDateAgesMs'];
   readonly recovery: Observation['recovery'];
   readonly authorities?: Observation['authorities'];
+  readonly isSeekingKeys?: Observation['isSeekingKeys'];
   readonly scanning?: Observation['scanning'];
   readonly isAdding?: Observation['isAdding'];
   readonly data?: Observation['data'];
@@ -235,6 +239,7 @@ export function observe(input: {
     upToDateAgesMs: input.upToDateAgesMs,
     recovery: input.recovery,
     authorities: input.authorities,
+    isSeekingKeys: input.isSeekingKeys,
     drill: input.drill,
   };
 }

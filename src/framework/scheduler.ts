@@ -182,6 +182,7 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
   const archiving: Archiving =
     access === null ? NO_ARCHIVING : new ConfiguredArchiving({ ...common, access, report, spare: scans });
   const firstStartCheck = createFirstStartCheck({ config, ports, log }, onChange);
+  const tlsArchiver = createTlsArchiver({ ...common, authorities, commands, places: archiving.places });
   const parts: PassParts = {
     ...common,
     keeper,
@@ -200,8 +201,8 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     reports: createReportKeeper({ ...ports, archiving }),
     drills: createDrillKeeper({ ...ports, onChange }),
     firstStartCheck,
-    authorityKeeper: createAuthorityKeeper({ ...common, authorities }),
-    tlsArchiver: createTlsArchiver({ ...common, authorities, commands, places: archiving.places }),
+    authorityKeeper: createAuthorityKeeper({ ...common, authorities, isSeeking: tlsArchiver.isSeeking }),
+    tlsArchiver,
     passwordDelivery: createPasswordDelivery({ ...ports, orders }),
     deliveries: createDeliveries({ ...common, authorities, orders }),
   };

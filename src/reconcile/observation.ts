@@ -198,6 +198,8 @@ export interface Observation {
   readonly drill?: DrillContact | undefined;
   /** The certificate authorities whose keys the scheduler has, oldest first. Absent until they have been read. */
   readonly authorities?: readonly TrustedAuthority[] | undefined;
+  /** Whether a key that `authorities` lacks may still come from the archive, which has not answered yet. */
+  readonly isSeekingKeys?: boolean | undefined;
 }
 
 /** What this scheduler has heard from the command that runs a drill. */

@@ -1,4 +1,4 @@
-import { describeError, hasCode, hintOf } from '../../base/errors.ts';
+import { describeError, hintOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -6,7 +6,6 @@ import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { type Authorities, type Authority, AuthorityError } from '../../protocol/tls/authority.ts';
 import { withoutMarks } from '../../protocol/tls/member-tls.ts';
 import type { Observation } from '../../reconcile/observation.ts';
-import { isUnplacedRestore } from '../adoption/seats-found-in-offers.ts';
 import type { AfterPass, StoredPass } from '../after-pass.ts';
 
 type KeysPass = Pick<StoredPass, 'record' | 'wakeIn'> & { readonly seen: Pick<Observation, 'members'> };
@@ -24,6 +23,8 @@ export interface AuthorityKeeper extends AfterPass<KeysPass> {
 
 export interface AuthorityKeeperOptions {
   readonly authorities: Authorities | undefined;
+  /** Whether a key that is missing may still come from the archive. Until that is known, no key is called lost. */
+  readonly isSeeking: (tls: TlsRecord | undefined) => boolean;
   readonly clock: Clock;
   readonly log: Logger;
   readonly onChange: () => void;
@@ -39,24 +40,23 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
   let created: string | null = null;
   let problem: string | null = null;
   let isBusy = false;
-  /** A restore has yet to take the keys from the archive, and says so itself if it cannot. */
-  let isRestoring = false;
   /** `null` while the cluster has not used TLS in this term. */
   let settledFor: string | null = null;
   let dueMs = Number.POSITIVE_INFINITY;
 
+  /** Returns whether the keys are as the record wants them. */
   const settle = async (
     keys: Authorities,
     tls: TlsRecord | undefined,
     isComplete: boolean,
-  ): Promise<void> => {
+  ): Promise<boolean> => {
     const named = idsOf(tls);
     if (tls?.wantsAuthority !== true || named.some((id) => id === created)) created = null;
-    const lost: AuthorityError[] = [];
+    const lost = new Map<string, AuthorityError>();
     for (const id of named) {
       await keys.load(id).catch((error: unknown) => {
         if (!(error instanceof AuthorityError) || error.code !== 'ca-key-missing') throw error;
-        if (id === tls?.signer?.id || id === named.at(-1)) lost.push(error);
+        if (id === tls?.signer?.id || id === named.at(-1)) lost.set(id, error);
       });
       lookedFor.add(id);
     }
@@ -65,18 +65,20 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
       created = (await keys.create(tls.signer?.id ?? null)).id;
       log.info('certificate authority created', { id: created });
     }
-    if (lost[0] !== undefined) throw lost[0];
+    for (const [id, error] of lost) {
+      // The archive's copy may have arrived since the read.
+      if (!options.isSeeking(tls) && keys.held().every((one) => one.id !== id)) throw error;
+    }
+    if (lost.size > 0) return false;
+
     if (isComplete && created === null) await keys.keepOnly(named);
+    return true;
   };
-  const finish = (error: unknown): void => {
-    const next =
-      error === null ? null : `${describeError(error)}. ${hintOf(error, 'The scheduler keeps trying.')}`;
-    const isExpected = isRestoring && hasCode(error, 'ca-key-missing');
-    if (next !== null && next !== problem && !isExpected)
-      log.error('cannot sign certificates', { problem: next });
+  const finish = (isSettled: boolean, next: string | null): void => {
+    if (next !== null && next !== problem) log.error('cannot sign certificates', { problem: next });
     problem = next;
     isBusy = false;
-    dueMs = clock.monotonicMs() + (next === null ? CHECK_MS : RETRY_MS);
+    dueMs = clock.monotonicMs() + (isSettled ? CHECK_MS : RETRY_MS);
     options.onChange();
   };
 
@@ -98,14 +100,17 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
       if (basis === settledFor && clock.monotonicMs() < dueMs) return wakeIn(dueMs - clock.monotonicMs());
       settledFor = basis;
       isBusy = true;
-      isRestoring = isUnplacedRestore(record);
-      settle(authorities, record.tls, isComplete).then(() => finish(null), finish);
+      settle(authorities, record.tls, isComplete).then(
+        (isSettled) => finish(isSettled, null),
+        (error: unknown) =>
+          finish(false, `${describeError(error)}. ${hintOf(error, 'The scheduler keeps trying.')}`),
+      );
     },
     problem: () => problem,
   };
 }
 
-function idsOf(tls: TlsRecord | undefined): readonly string[] {
+export function idsOf(tls: TlsRecord | undefined): readonly string[] {
   return tls?.authorities.map(({ id }) => id) ?? [];
 }
 

@@ -6,7 +6,7 @@ import { DAY_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
-import { archivedTlsSchema } from '../../protocol/record/tls-record.ts';
+import { archivedTlsSchema, type TlsRecord } from '../../protocol/record/tls-record.ts';
 import type { Authorities, KeyPacking } from '../../protocol/tls/authority.ts';
 import { mayOverwriteKeys } from '../../reconcile/places/last-copies.ts';
 import { PLACE_WORDS } from '../../reconcile/places/sight.ts';
@@ -14,12 +14,14 @@ import type { SeenKeys } from '../../reconcile/places/without-record.ts';
 import type { AfterPass } from '../after-pass.ts';
 import type { Place } from '../archiving/places.ts';
 import type { CommandQueue } from '../command-queue.ts';
-import { namesAll } from './authority-keeper.ts';
+import { idsOf, namesAll } from './authority-keeper.ts';
 
 /** Keeps a copy of the CAs' keys and of the list of certificates in each place, and takes back what was lost. */
 export interface TlsArchiver extends AfterPass {
   /** Why no place has a current copy, or `null`. */
   problem(): string | null;
+  /** Whether a place that has not answered yet may still have one of the CAs' keys that the scheduler lacks (rule E7). */
+  isSeeking(tls: TlsRecord | undefined): boolean;
 }
 
 export interface TlsArchiverOptions {
@@ -35,6 +37,8 @@ const NO_COPY = 'with --archive, and an --order-key-file elsewhere, the archive 
 const CHECK_MS = 60_000;
 const RETRY_MS = 5_000;
 const ATTEMPT_MS_MAX = 60_000;
+/** After this long, a key counts as missing although a place cannot be read. */
+const SEEK_MS_MAX = 60_000;
 
 /** Looks at a place's keys, and takes those among `ids`. Rejects if the storage fails. */
 export async function lookAtKeys(
@@ -58,7 +62,7 @@ export function createTlsArchiver(options: TlsArchiverOptions): TlsArchiver {
   const { authorities, places } = options;
   const packing = authorities?.packing;
   if (authorities === undefined || packing === undefined || places.length === 0)
-    return { afterPass: () => undefined, problem: () => NO_COPY };
+    return { afterPass: () => undefined, problem: () => NO_COPY, isSeeking: () => false };
   const shared: Shared = { ...options, authorities, packing, packed: null };
   // Each place has its own keeper, so that none can hold up another.
   const keepers = places.map((place) => keeperOf(place, shared));
@@ -71,6 +75,7 @@ export function createTlsArchiver(options: TlsArchiverOptions): TlsArchiver {
       if (!packing.isKeyApart) return NO_COPY;
       return problems.includes(null) ? null : problems.join('; ');
     },
+    isSeeking: (tls) => keepers.some((one) => one.isSeeking(tls)),
   };
 }
 
@@ -89,6 +94,8 @@ function keeperOf(place: Place, shared: Shared): TlsArchiver {
   let dueMs = 0;
   /** A bucket gets the keys again every day, so that no lifecycle rule freezes or deletes them. */
   let renewalMs = 0;
+  /** Until when the place's answer is awaited, by the ID of each CA whose key it was asked for. */
+  const awaitedUntilMs = new Map<string, number>();
 
   const put = async (store: ArchiveStore, bytes: Uint8Array, signal: AbortSignal): Promise<true> => {
     await store.put(TLS_KEY, bytes, { ifAbsent: false, signal });
@@ -102,10 +109,16 @@ function keeperOf(place: Place, shared: Shared): TlsArchiver {
     isComplete: boolean,
     signal: AbortSignal,
   ): Promise<boolean> => {
+    const ids = idsOf(tls);
+    for (const id of ids)
+      if (!awaitedUntilMs.has(id)) awaitedUntilMs.set(id, clock.monotonicMs() + SEEK_MS_MAX);
+
     const store = (await place.open(signal))?.store;
-    if (store === undefined) return false;
-    const ids = tls?.authorities.map(({ id }) => id) ?? [];
-    const { seen, bytes } = await lookAtKeys(store, packing, ids, signal);
+    const found = store && (await lookAtKeys(store, packing, ids, signal));
+    for (const id of ids) awaitedUntilMs.set(id, Number.NEGATIVE_INFINITY);
+    if (store === undefined || found === undefined) return false;
+
+    const { seen, bytes } = found;
     const archived = seen.kind === 'holds' ? seen.tls : null;
     if (tls?.signer == null) {
       if (tls === undefined && archived !== null && isComplete && recovery === null)
@@ -161,5 +174,11 @@ function keeperOf(place: Place, shared: Shared): TlsArchiver {
       );
     },
     problem: () => problem,
+    isSeeking: (tls) =>
+      idsOf(tls).some(
+        (id) =>
+          clock.monotonicMs() < (awaitedUntilMs.get(id) ?? Number.POSITIVE_INFINITY) &&
+          authorities.held().every((one) => one.id !== id),
+      ),
   };
 }

@@ -3,6 +3,7 @@ import { type Epoch, newEpoch } from '../../protocol/record/cluster-record.ts';
 import { type Seat, unknownOldData } from '../../protocol/record/seat.ts';
 import { witnessesOf } from '../members/membership.ts';
 import { forgetData, noteData } from '../members/seat-data.ts';
+import { isLaunching } from '../members/timeouts.ts';
 import {
   BUSY_WAKE_MS,
   block,
@@ -74,8 +75,17 @@ function awaitLaterEpoch(pass: Pass, readings: readonly Reading[], found: number
     adoptLostEpoch(pass);
     return;
   }
+  if (awaitsSupervisor(pass, readings)) return;
+
   const message = `found only members of epoch ${found}, but the cluster has reached epoch ${pass.record.epoch.number}`;
   block(pass, 'adoption-incomplete', null, `${message}; waiting for the agents of its members. ${IF_LOST}`);
+}
+
+/** A supervisor that is starting is about to show its volume, so nobody is advised to give members up meanwhile. */
+function awaitsSupervisor(pass: Pass, readings: readonly Reading[]): boolean {
+  const starting = readings.filter(({ kind, seat }) => kind === 'unread' && isLaunching(pass, seat));
+  if (starting.length > 0) reportUnread(pass, starting);
+  return starting.length > 0;
 }
 
 /**
@@ -230,6 +240,8 @@ function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigi
   }
   if (!isMinority || held.some(({ seat, status }) => seat.data === null && status.phase === 'running'))
     return true;
+  if (awaitsSupervisor(pass, readings)) return false;
+
   if (unread.length > 0) reportUnread(pass, unread);
   else if (pass.spec.adoptsMinority === true) return true;
   else if (origin.number > 1 || slots + emptySlots(readings) >= all) startHeld(pass, held, origin);

@@ -7,7 +7,7 @@ import { trackAuthentication } from '../members/etcd-authentication.ts';
 import type { Membership } from '../members/membership.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import { block, type DraftSeat, freshStatus, type Pass, viewOf, wakeWithin } from '../pass.ts';
-import { canSign } from '../tls/authorities.ts';
+import { isKeyLost } from '../tls/authorities.ts';
 import { trustsEndedCertificate } from '../tls/renewal.ts';
 import { hasEnded, hasExpired } from '../tls/setups.ts';
 import {
@@ -217,9 +217,9 @@ export function excuseExpired(pass: Pass): void {
     if (outage !== null) outage.leaderlessMs = 0;
     const next = hasEnded(pass, tls?.signer?.id)
       ? 'so has the CA; restart the scheduler with a renewed --tls-ca-certificate-file. If that has a new key, then run etcd-mesos tls rotate-ca --force'
-      : canSign(pass, tls?.signer?.id)
-        ? 'are being renewed'
-        : 'cannot be renewed without the key of the certificate authority; run etcd-mesos tls rotate-ca --force';
+      : isKeyLost(pass, tls?.signer?.id)
+        ? 'cannot be renewed without the key of the certificate authority; run etcd-mesos tls rotate-ca --force'
+        : 'are being renewed';
     block(pass, 'certificate-expired', seat.slot, `the member’s certificates have expired, and ${next}`);
   }
 }

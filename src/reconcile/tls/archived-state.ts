@@ -2,7 +2,7 @@ import type { ArchivedTls, TlsRecord } from '../../protocol/record/tls-record.ts
 import type { Situation } from '../../protocol/recovery/outlook.ts';
 import { holdersOf, ISSUED_MAX, isBarred } from '../../protocol/tls/issued.ts';
 import type { Draft, Pass } from '../pass.ts';
-import { canSign } from './authorities.ts';
+import { canSign, isKeyLost, READING_KEY } from './authorities.ts';
 import { newTlsRecord } from './wanted-state.ts';
 
 /* What a scheduler that has lost its state takes from the archive, and what a recovery needs of the CA. */
@@ -64,17 +64,22 @@ export function lacksAuthority(pass: Pass): boolean {
 
 /** Whether only a new CA helps, and no operator has forced one yet. */
 export function needsNewAuthority(pass: Pass): boolean {
-  return lacksAuthority(pass) && pass.record.tls?.change?.locksOut !== true;
+  const { tls } = pass.record;
+  return lacksAuthority(pass) && isKeyLost(pass, tls?.signer?.id) && tls?.change?.locksOut !== true;
 }
 
 /** Says why a recovery must stop no member yet, or returns `null`. */
 export function tlsObstacle(pass: Pass): Situation | null {
   if (needsNewAuthority(pass)) {
     const message =
-      'a recovery needs the key of the CA, which is lost. Put it back, or run etcd-mesos tls rotate-ca --force';
+      'a recovery needs the key of the CA, which is neither in the scheduler’s state nor in a backup location that can ' +
+      'be read. Put it back, or run etcd-mesos tls rotate-ca --force';
     return { state: 'stuck', message };
   }
-  if (lacksAuthority(pass)) return { state: 'waiting', message: 'waiting for the new CA' };
+  if (lacksAuthority(pass)) {
+    const isReplaced = pass.record.tls?.change?.locksOut === true;
+    return { state: 'waiting', message: isReplaced ? 'waiting for the new CA' : READING_KEY };
+  }
   const atMs = pass.record.tls?.archivedAtMs;
   if (atMs === undefined) return null;
   const message =

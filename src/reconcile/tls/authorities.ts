@@ -23,6 +23,13 @@ export function canSign({ seen }: Pick<Facts, 'seen'>, id: string | undefined): 
   return seen.authorities?.some((held) => held.id === id) === true;
 }
 
+/** Whether the key of the authority was looked for everywhere, in vain. Only then may we advise a new one (rule E7). */
+export function isKeyLost({ seen }: Pick<Facts, 'seen'>, id: string | undefined): boolean {
+  return seen.authorities !== undefined && seen.isSeekingKeys !== true && !canSign({ seen }, id);
+}
+
+export const READING_KEY = 'reading the key of the CA';
+
 export function isRotating({ authorities, wantsAuthority }: TlsRecord): boolean {
   return authorities.length + (wantsAuthority ? 1 : 0) > 1;
 }
@@ -120,7 +127,9 @@ function awaitedSeats(facts: Facts, { change }: TlsRecord): readonly Seat[] {
 export function whatRotationAwaits(facts: Facts, tls: TlsRecord): string | null {
   if (tls.authorities.length < 2) return null;
   const newest = tls.authorities.at(-1)?.id;
-  if (!canSign(facts, newest)) return 'the key of the new authority is missing; run etcd-mesos tls rotate-ca';
+  if (isKeyLost(facts, newest))
+    return 'the key of the new authority is missing; run etcd-mesos tls rotate-ca';
+  if (!canSign(facts, newest)) return READING_KEY;
   if (tls.signer?.id === newest && !tls.dropsOld) return whoNeedsOld(facts, tls);
   const leaving = leavingMember(facts);
   return leaving === undefined

@@ -22,7 +22,15 @@ import {
 } from '../pass.ts';
 import { forgetPlan, isPaused } from '../paused-plans.ts';
 import type { Objection } from '../quorum.ts';
-import { canSign, faultOf, isRotating, isTurningBack, whatRotationAwaits } from '../tls/authorities.ts';
+import {
+  canSign,
+  faultOf,
+  isKeyLost,
+  isRotating,
+  isTurningBack,
+  READING_KEY,
+  whatRotationAwaits,
+} from '../tls/authorities.ts';
 import { isDelivered } from '../tls/certificates.ts';
 import { missedRenewalOf, trustsEndedCertificate } from '../tls/renewal.ts';
 import {
@@ -194,9 +202,10 @@ function objectionToSetup(pass: Pass, seat: DraftSeat, setup: TlsSetup): Objecti
   if (old.length > 0 && setup.stage !== 'open')
     return `the supervisors of ${old.join(', ')} are too old for TLS; run ${updateCommandOf(pass.record)}`;
   if (stageOf(seat) !== 'open' || canSign(pass, tls?.signer?.id)) return null;
-  return tls?.signer === null
-    ? 'the certificate authority is being created'
-    : 'the key of the certificate authority is missing; run etcd-mesos tls rotate-ca';
+  if (tls?.signer === null) return 'the certificate authority is being created';
+  return isKeyLost(pass, tls?.signer.id)
+    ? 'the key of the certificate authority is missing; run etcd-mesos tls rotate-ca'
+    : READING_KEY;
 }
 
 function objectionToRestart(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {

@@ -19,7 +19,13 @@ function recordOf(authorities: readonly Authority[], wantsAuthority = false): Cl
 function start() {
   const clock = createVirtualClock();
   const authorities = createMemoryAuthorities(clock);
-  const keeper = createAuthorityKeeper({ authorities, clock, log: silentLogger, onChange: () => undefined });
+  const keeper = createAuthorityKeeper({
+    authorities,
+    isSeeking: () => false,
+    clock,
+    log: silentLogger,
+    onChange: () => undefined,
+  });
   /** @param trusted what the member reports, or `null` if it is silent */
   const pass = async (stored: ClusterRecord, trusted: readonly Authority[] | null) => {
     const status = trusted && { tls: { stored: { setup: { trusted: trusted.map(({ id }) => id) } } } };
