@@ -29,7 +29,7 @@ import { recover } from './recovery/recover.ts';
 import { rulesOf } from './recovery-kinds.ts';
 import { recordEvidence } from './seats/evidence.ts';
 import { keepMembersRunning } from './seats/running-members.ts';
-import { continueUninstall, explainRequest, REASON } from './seats/uninstall.ts';
+import { continueUninstall, explainRequest, hasStoppedCluster, REASON } from './seats/uninstall.ts';
 import { compactExpired } from './space/compaction.ts';
 import { maintainSpace } from './space/space.ts';
 import { deliverStates, withoutEarlyStarts } from './tls/certificates.ts';
@@ -185,9 +185,11 @@ function decideUninstall(pass: Pass): Decision {
   const membership = membershipOf(pass);
   const { recovery } = pass.record;
   if (recovery !== null && rulesOf(recovery).hasOldCluster) cancelRecovery(pass, recovery, REASON);
+  // The evidence goes with the seats.
+  const lastRevisions = hasStoppedCluster(pass) ? pass.seen.revisions : undefined;
   const givenUp = continueUninstall(pass);
   updateNameTasks(pass, membership);
-  return decisionOf(pass, { actions: pass.actions, membership, givenUp });
+  return { ...decisionOf(pass, { actions: pass.actions, membership, givenUp }), lastRevisions };
 }
 
 function decisionOf(

@@ -5,6 +5,7 @@ import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import type { Seat } from '../protocol/record/seat.ts';
 import type { RecoveryOutlook } from '../protocol/recovery/outlook.ts';
 import type { MemberTls } from '../protocol/tls/member-tls.ts';
+import type { Observation } from './observation.ts';
 import type { VoterSet } from './quorum.ts';
 import type { RecoveryRequests } from './recovery/requests.ts';
 
@@ -99,6 +100,8 @@ export interface Decision {
   readonly outlook: RecoveryOutlook | null;
   /** Whether the uninstall has released all resources on reachable agents. If so, the framework can be torn down. */
   readonly givenUp: boolean;
+  /** The cluster's last known revisions, if this pass has proof that an uninstall has left no majority. */
+  readonly lastRevisions?: Observation['revisions'] | undefined;
   /** Maximum delay until the next pass. */
   readonly wakeMs: number;
 }

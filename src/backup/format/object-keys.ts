@@ -18,6 +18,7 @@ import { createHash } from 'node:crypto';
  *     thinned.json                                the backups that the rule for thinning keeps
  *     tls/keys                                    the CAs' keys and the list of certificates, encrypted
  *     tls/keys-<hash>                             an earlier version that may be the last copy of a CA
+ *     uninstall.json                              the last revisions of an uninstalled cluster, and when it stopped
  *
  * Numbers are zero-padded so that keys sort in numeric order.
  */
@@ -27,6 +28,7 @@ export const TESTS_KEY = 'tests.json';
 export const OLD_TESTS_KEY = 'old-tests.json';
 export const THINNED_LIST_KEY = 'thinned.json';
 export const TLS_KEY = 'tls/keys';
+export const UNINSTALL_KEY = 'uninstall.json';
 export const EPOCHS_PREFIX = 'epochs/';
 export const REPORTS_PREFIX = 'recoveries/';
 export const RETENTION_PREFIX = 'retention/';

@@ -21,6 +21,7 @@ import { lookAtKeys } from '../tls/tls-archiver.ts';
 import type { FirstStart, OnWait } from './first-start.ts';
 import { awaitNoWriter } from './living-writer.ts';
 import { isUnconfirmed } from './seats-found-in-offers.ts';
+import { outageAfterUninstall } from './uninstalled-outage.ts';
 
 /* To start a cluster with existing data, the scheduler adds a pending recovery to the first cluster record. */
 
@@ -129,7 +130,7 @@ export async function startFromArchive(
     recovery: { ...recovery, choice: 'archive' },
   };
   return {
-    record,
+    record: { ...record, outage: await outageAfterUninstall(record, looks, ports, signal) },
     text: `${rehearsed ? 'rehearsing the restore of' : 'restoring'} cluster ${owner} from epoch ${source.end.newestEpoch} in ${source.place}`,
   };
 }

@@ -1,4 +1,5 @@
 import { putSign } from '../../backup/log/sign-of-life.ts';
+import { putUninstallEnd } from '../../backup/log/uninstall-end.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
@@ -52,7 +53,7 @@ export class LifeKeeper {
   }
 
   async #round(record: ClusterRecord, signs: boolean, limitMs: number, signal: AbortSignal): Promise<void> {
-    const [{ place }, { clock, log, report }] = [this.#kept, this.#kept.shared];
+    const [{ place }, { clock, log, passes, report }] = [this.#kept, this.#kept.shared];
     const { number: epoch } = record.epoch;
     try {
       await withDeadline(clock, limitMs, signal, async (within) => {
@@ -71,6 +72,8 @@ export class LifeKeeper {
         const opened = await place.open(within);
         this.#looked = opened && { epoch, opened };
         if (opened === null) return;
+        if (hasEnded(record) && !this.#hasSaidEnded)
+          await putUninstallEnd(opened, passes.uninstallEnd, within);
         await putSign(opened, { epoch, atMs: clock.wallMs(), hasEnded: hasEnded(record) }, within);
         this.#hasSaidEnded = hasEnded(record);
       });

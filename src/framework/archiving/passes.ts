@@ -1,8 +1,13 @@
 import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
+import type { UninstallEnd } from '../../backup/log/uninstall-end.ts';
 import { orAborted } from '../../base/deadline.ts';
 import { highestUint64 } from '../../protocol/identifiers.ts';
 import { securestClientUrlOf } from '../../protocol/launch.ts';
-import type { ArchiveRecord, ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import {
+  type ArchiveRecord,
+  type ClusterRecord,
+  isUninstalling,
+} from '../../protocol/record/cluster-record.ts';
 import type { Decision } from '../../reconcile/decision.ts';
 import { hidesStatus } from '../../reconcile/members/etcd-authentication.ts';
 import type { Observation } from '../../reconcile/observation.ts';
@@ -11,7 +16,7 @@ import { votersToRead } from '../members/voters-to-read.ts';
 export interface ArchivePass {
   readonly record: ClusterRecord;
   readonly seen: Pick<Observation, 'archive' | 'wallMs' | 'members'>;
-  readonly decision: Pick<Decision, 'members' | 'fullWanted'>;
+  readonly decision: Pick<Decision, 'members' | 'fullWanted' | 'lastRevisions'>;
 }
 
 /** The values that must be stored in the cluster record before archiving can continue. */
@@ -31,6 +36,7 @@ export class Passes {
   #next = Promise.withResolvers<void>();
   #calm = new AbortController();
   #claim: ArchiveClaim | null = null;
+  #uninstallEnd: UninstallEnd | null = null;
   readonly #askForPass: () => void;
 
   constructor(askForPass: () => void) {
@@ -46,7 +52,14 @@ export class Passes {
     return this.#calm.signal;
   }
 
+  /** `null` unless this scheduler has seen an uninstall stop the cluster. */
+  get uninstallEnd(): UninstallEnd | null {
+    return this.#uninstallEnd;
+  }
+
   add(pass: ArchivePass): void {
+    this.#uninstallEnd = isUninstalling(pass.record) ? (this.#uninstallEnd ?? uninstallEndIn(pass)) : null;
+
     if (pass.record.outage !== null || pass.record.recovery !== null) this.#calm.abort();
     else if (this.calm.aborted) this.#calm = new AbortController();
     this.#newest = pass;
@@ -99,6 +112,16 @@ export class Passes {
   claimed(record: ClusterRecord): ClusterRecord {
     return this.#claim === null ? record : withClaim(record, this.#claim);
   }
+}
+
+function uninstallEndIn({ record: { epoch }, seen, decision }: ArchivePass): UninstallEnd | null {
+  if (decision.lastRevisions === undefined || epoch.clusterId === null) return null;
+  return {
+    epoch: epoch.number,
+    clusterId: epoch.clusterId,
+    stoppedAtMs: seen.wallMs,
+    revisions: decision.lastRevisions.map(({ revision, ageMs }) => ({ revision, atMs: seen.wallMs - ageMs })),
+  };
 }
 
 /** Sets `record.archive` and raises `record.generation` above `writtenBy`. Returns `record` if nothing changes. */

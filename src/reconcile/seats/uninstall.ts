@@ -1,5 +1,6 @@
 import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { areVotersKnown, mayHaveQuorumWithout } from '../cluster/voters.ts';
 import { excuseAbsence } from '../members/absence.ts';
 import type { Membership } from '../members/membership.ts';
 import { isNameTaskOver } from '../members/name-tasks.ts';
@@ -98,6 +99,12 @@ export function continueUninstall(pass: Pass): boolean {
   const left = pass.record.leaving.length + mesos.strays.length + tasks.length;
   if (left > 0) wakeWithin(pass, 1000);
   return mesos.subscribed && left === 0;
+}
+
+/** Whether the cluster can acknowledge no more writes. An agent that is only out of reach proves nothing (rule E1). */
+export function hasStoppedCluster(pass: Pass): boolean {
+  const ended = pass.record.seats.filter(({ taskEnd }) => taskEnd?.standing === 'ended').map(({ id }) => id);
+  return ended.length > 0 && areVotersKnown(pass) && !mayHaveQuorumWithout(pass, ended);
 }
 
 const LAST_WRITES_MS = 60_000;
