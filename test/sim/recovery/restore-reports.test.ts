@@ -23,13 +23,14 @@ async function archivedCluster(options: Partial<WorldOptions> = {}): Promise<Sce
   return scene;
 }
 
-/** Runs until the condition holds, and returns every obstacle and warning that `status` has had meanwhile. */
+/** Runs until the condition holds, and returns every obstacle, warning and outlook that `status` has had meanwhile. */
 async function shownUntil(world: World, what: string, holds: () => boolean): Promise<string> {
   const shown = new Set<string>();
   const watch = (): boolean => {
     const view = world.view();
     for (const { code, message } of [...(view?.blocked ?? []), ...(view?.warnings ?? [])])
       shown.add(`${code}: ${message}`);
+    shown.add(view?.recovery.outlook?.message ?? '');
     return holds();
   };
   await world.runUntil(what, watch, HEALTHY_WITHIN_MS);
