@@ -3,7 +3,6 @@ import type { Clock } from '../../base/ports.ts';
 import { HeaderRewriter } from './header-rewriter.ts';
 import { ResponseTracker } from './http1-responses.ts';
 import { FrameTracker, GO_AWAY } from './http2-frames.ts';
-import { flushReads, joinRead } from './joined-reads.ts';
 import { connectToMember, type Target } from './member-socket.ts';
 import { NO_ANSWER, OpenRequests } from './open-requests.ts';
 import { type OriginCheck, REFUSAL } from './origin-check.ts';
@@ -82,21 +81,13 @@ export class Link {
     const isUnixSocket = client.remoteAddress === undefined;
     this.#headers =
       target.tls?.protocol === 'h2' ? new HeaderRewriter({ replacesAuthority: isUnixSocket }) : null;
-    const receive = (bytes: Uint8Array): void => this.#fromMember(bytes);
-    const callback = (size: number): boolean => {
-      const bytes = readBuffer.subarray(0, size);
-      if (this.#isEncrypted) joinRead(receive, bytes);
-      else receive(bytes);
-      // `false` pauses reading from the member until the client has caught up.
-      return !client.writableNeedDrain;
-    };
+    const callback = (size: number): boolean => this.#fromMember(readBuffer.subarray(0, size));
     const onread = { buffer: readBuffer, callback };
     const member = connectToMember(target, ports.clock, onread, () =>
       client.destroyed ? this.close() : this.#start(),
     );
     this.#member = member;
-    member.on('end', flushReads).on('error', (error) => {
-      flushReads();
+    member.on('error', (error) => {
       if (this.#memberFrames.protocol === 'unknown') ports.onEarlyError(error);
     });
     member.on('close', (hasFailed) => {
@@ -205,7 +196,6 @@ export class Link {
 
   /** A client that is not yet connected to its member is handed back unused. */
   close(): void {
-    flushReads();
     this.#member.destroy();
     if (this.#owesResponse) this.#respond(NO_ANSWER);
     else if (this.#isConnected) this.#client.destroy();
@@ -261,12 +251,14 @@ export class Link {
     this.#ports.onEnd(this, 'handed-over');
   }
 
-  #fromMember(bytes: Uint8Array): void {
+  /** Returns `false` to pause reading from the member until the client has caught up. */
+  #fromMember(bytes: Uint8Array): boolean {
     this.#memberFrames.pass(bytes);
     if (this.#clientFrames.protocol === 'other') {
       this.#responses.noteMemberBytes(bytes);
       this.requests.noteResponseBytes();
     }
+    return !this.#client.writableNeedDrain;
   }
 
   /** Held requests stay in the socket, so holding needs no queue. */
