@@ -6,20 +6,31 @@ const LINE_FEED = 0x0a;
 const CRLF_BYTES = 2;
 const REQUEST_LINE_END = ' HTTP/1.';
 const REQUEST_START = /^[A-Z]+ \//;
+/** The start of a request's path, or the end of its first line. A path has no spaces. */
+const REQUEST_MARKS = /(?:HEAD)? \/| HTTP\/1\./g;
+/** A client that is further ahead of its responses stays with its member. */
+const UNANSWERED_MAX = 1_024;
 
 /** What the next line is. After a WebSocket's handshake, or anything unknown, the response counts as `endless`. */
 type Part = 'status' | 'header' | 'chunk-size' | 'trailer' | 'endless';
+type Method = 'HEAD' | 'other';
 
 /** Finds the moments at which a connection can change its member, because nothing is open on it. */
 export class ResponseTracker {
   #part: Part = 'status';
   #line = '';
-  /** What the headers have said about the body: its length, or how it ends. `continue` precedes the real response. */
-  #body: number | 'chunked' | 'continue' | 'endless' = 'endless';
+  /** What the headers have said about the body: its length, or how it ends. */
+  #body: number | 'chunked' | 'endless' = 'endless';
+  /** Whether the real response is still to come, as after 100 Continue. */
+  #isInterim = false;
+  /** Whether the response ends with its headers, whatever they say about a body (section 6.3). */
+  #isBodiless = false;
   #bodyLeft = 0;
-  /** A client may send requests ahead. A body that looks like one makes this too high, which only keeps it in place. */
-  #unanswered = 0;
-  /** The client's last bytes, in which the end of a request line may have begun. */
+  /** A client may send requests ahead. A body that looks like one makes this too long, which only keeps it in place. */
+  readonly #unanswered: Method[] = [];
+  /** The method of the request line that the client is sending. */
+  #method: Method = 'other';
+  /** The client's last bytes, in which a mark may have begun. */
   #tail = '';
   #isUpgraded = false;
 
@@ -31,16 +42,26 @@ export class ResponseTracker {
   /** Whether the client's next bytes begin a request, and all earlier ones are answered in full. */
   beginsAnew(bytes: Buffer): boolean {
     const isBetween =
-      this.#part === 'status' && this.#line === '' && this.#bodyLeft === 0 && this.#body !== 'continue';
+      this.#part === 'status' && this.#line === '' && this.#bodyLeft === 0 && !this.#isInterim;
     return (
-      isBetween && this.#unanswered <= 0 && REQUEST_START.test(bytes.toString('latin1', 0, LINE_BYTES_MAX))
+      isBetween &&
+      this.#unanswered.length === 0 &&
+      REQUEST_START.test(bytes.toString('latin1', 0, LINE_BYTES_MAX))
     );
   }
 
   noteClientBytes(bytes: Buffer): void {
+    if (this.#part === 'endless') return;
+
     const text = this.#tail + bytes.toString('latin1');
-    this.#unanswered += text.split(REQUEST_LINE_END).length - 1;
+    for (const { 0: mark, index } of text.matchAll(REQUEST_MARKS)) {
+      if (index + mark.length <= this.#tail.length) continue;
+      if (mark === REQUEST_LINE_END) this.#unanswered.push(this.#method);
+      this.#method = mark.startsWith('HEAD') ? 'HEAD' : 'other';
+    }
     this.#tail = text.slice(1 - REQUEST_LINE_END.length);
+
+    if (this.#unanswered.length > UNANSWERED_MAX) this.#part = 'endless';
   }
 
   noteMemberBytes(bytes: Uint8Array): void {
@@ -62,10 +83,7 @@ export class ResponseTracker {
   #readLine(line: string): Part {
     switch (this.#part) {
       case 'status':
-        this.#body = line.startsWith('http/1.1 100') ? 'continue' : 'endless';
-        this.#isUpgraded = line.startsWith('http/1.1 101');
-        if (this.#body !== 'continue') this.#unanswered -= 1;
-        return line.startsWith('http/1.') ? 'header' : 'endless';
+        return this.#readStatus(line);
       case 'header':
         return line === '' ? this.#beginBody() : this.#readHeader(line);
       case 'chunk-size':
@@ -80,6 +98,18 @@ export class ResponseTracker {
     }
   }
 
+  #readStatus(line: string): Part {
+    const status = /^http\/1\.\d (\d{3})/.exec(line)?.[1];
+    this.#isUpgraded = status === '101';
+    if (status === undefined || this.#isUpgraded) return 'endless';
+
+    this.#isInterim = status.startsWith('1');
+    const method = this.#isInterim ? undefined : this.#unanswered.shift();
+    this.#isBodiless = this.#isInterim || method === 'HEAD' || status === '204' || status === '304';
+    this.#body = 'endless';
+    return 'header';
+  }
+
   #readHeader(line: string): Part {
     const length = /^content-length: *(\d+)$/.exec(line)?.[1];
     if (length !== undefined) this.#body = Number(length);
@@ -88,9 +118,10 @@ export class ResponseTracker {
   }
 
   #beginBody(): Part {
+    if (this.#isBodiless) return 'status';
     if (this.#body === 'endless') return 'endless';
     if (this.#body === 'chunked') return 'chunk-size';
-    if (this.#body !== 'continue') this.#bodyLeft = this.#body;
+    this.#bodyLeft = this.#body;
     return 'status';
   }
 }
