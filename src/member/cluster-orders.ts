@@ -38,11 +38,12 @@ export async function changeCluster(
       await updatePeerUrl(client, args, signal);
       return null;
     case 'move-leader': {
-      const { leaderId, memberId } = await client.status(signal);
+      const status = await client.status(signal);
+      const { leaderId, memberId } = status;
       // Only the current leader can transfer leadership.
       if (leaderId === memberId && memberId !== args.memberId) {
-        await notice.during(() =>
-          ignoring('not-leader', async () => await client.moveLeader(args.memberId, signal)),
+        await ignoring('not-leader', () =>
+          notice.during(status, () => client.moveLeader(args.memberId, signal)),
         );
       }
       return null;

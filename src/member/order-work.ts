@@ -50,9 +50,19 @@ export class OrderWork {
     this.#options = options;
   }
 
-  status(): Pick<MemberStatus, 'busy' | 'space' | 'handover' | 'isPausing'> {
-    const { current: handover, isPausing } = this.#options.notice;
-    return { busy: this.#busy, space: this.#space, handover, ...(isPausing && { isPausing }) };
+  status(
+    probe: MemberStatus['probe'],
+  ): Pick<MemberStatus, 'busy' | 'space' | 'handover' | 'handedOverTerm' | 'isPausing'> {
+    const { notice } = this.#options;
+    const { current: handover, isPausing } = notice;
+    const handedOverTerm = notice.handedOverTerm(probe);
+    return {
+      busy: this.#busy,
+      space: this.#space,
+      handover,
+      handedOverTerm,
+      ...(isPausing && { isPausing }),
+    };
   }
 
   /** Stores the order's epoch and generation (`fence`), then executes the order. Never rejects. */

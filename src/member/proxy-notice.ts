@@ -1,5 +1,6 @@
 import { keepNewest } from '../base/newest-entries.ts';
 import type { Clock } from '../base/ports.ts';
+import type { Probe } from '../protocol/member-status.ts';
 
 /** How many proxies can long-poll one supervisor. Further proxies get an immediate response, and no notice. */
 export const PROXIES_MAX = 64;
@@ -10,6 +11,9 @@ const LISTENING_MS = 3_000;
 
 /** How long the proxies get to leave. That is how long they wait for the answer to a call. */
 export const LEAVING_MS_MAX = 7_000;
+
+/** Terms start again in each epoch, which has another cluster ID. */
+type Term = Pick<Probe, 'clusterId' | 'raftTerm'>;
 
 interface ProxyRequest {
   /** The sequence number of the status that the proxy has acted on. */
@@ -30,6 +34,8 @@ export class ProxyNotice {
   readonly #proxies = new Map<string, ProxyRequest>();
   #count = 0;
   #current: number | null = null;
+  /** The term that the latest transfer ends, unless that has failed. */
+  #handedOver: Term | null = null;
   #isPausing = false;
   #onRequest: (() => void) | null = null;
 
@@ -48,6 +54,12 @@ export class ProxyNotice {
     return this.#isPausing;
   }
 
+  /** A leader that froze in the middle of a transfer never shows that it has stepped down, and so counts as lost. */
+  handedOverTerm(probe: Probe | null): string | undefined {
+    if (probe === null || probe.leaderId === probe.memberId) return undefined;
+    return this.#handedOver?.clusterId === probe.clusterId ? this.#handedOver.raftTerm : undefined;
+  }
+
   noteRequest(proxy: string, after: number, isMoving = false): void {
     this.#proxies.delete(proxy);
     keepNewest(this.#proxies.set(proxy, { after, isMoving, atMs: this.#clock.monotonicMs() }), PROXIES_MAX);
@@ -58,12 +70,20 @@ export class ProxyNotice {
    * Starts `handOver` once the proxies hold new requests and have let the others finish, because etcd drops the writes
    * that reach the leader meanwhile. The notice stands until it has ended.
    */
-  during(handOver: () => Promise<void>): Promise<void> {
-    if (!this.#hasListeners()) return handOver();
+  during(term: Term, handOver: () => Promise<void>): Promise<void> {
+    const transfer = (): Promise<void> => {
+      this.#handedOver = term;
+      return handOver().catch((error: unknown) => {
+        this.#handedOver = null;
+        throw error;
+      });
+    };
+    if (!this.#hasListeners()) return transfer();
+
     this.#count += 1;
     this.#current = this.#count;
     return this.#announce(NOTICE_MS_MAX, () => true)
-      .then(handOver)
+      .then(transfer)
       .finally(() => {
         this.#current = null;
         this.#publish();

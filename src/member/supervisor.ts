@@ -166,6 +166,7 @@ function draftOf(
 ): StatusDraft {
   const { fence, identity, floor, isOutvoted, trouble, dataTrouble, writeTrouble } = volume.known;
   const worst = trouble ?? dataTrouble;
+  const etcdStatus = etcd.status();
   return {
     protocol: PROTOCOL_VERSION,
     build,
@@ -182,8 +183,8 @@ function draftOf(
     isOutvoted,
     warnings: [...warnings],
     freeBytes: freeBytes(),
-    ...etcd.status(),
-    ...work.status(),
+    ...etcdStatus,
+    ...work.status(etcdStatus.probe),
     ...(killSelf === undefined ? {} : { canCrash: true }),
     recovery: {
       ...volume.known.recovery,

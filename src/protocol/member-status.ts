@@ -188,6 +188,11 @@ export const memberStatusSchema = z.object({
    * the supervisor is too old to let proxies long-poll.
    */
   handover: z.number().int().nullable().optional(),
+  /**
+   * The last Raft term that this member has ended by a transfer of the leadership. Present from the moment at which etcd
+   * has stepped down, so it reaches a proxy that has missed `handover`. Absent while etcd leads or does not respond.
+   */
+  handedOverTerm: uint64Text.optional(),
   /** Set while proxies should send new requests elsewhere, because work is about to stall etcd, or is stalling it. */
   isPausing: z.literal(true).optional(),
   /** Why etcd runs without some of the operator's flags, or else `null`. Absent if the supervisor is too old for them. */

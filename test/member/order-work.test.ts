@@ -86,6 +86,30 @@ describe('orders', () => {
   });
 
   test.for([
+    { outcome: 'succeeds', refusal: null, expected: '7' },
+    { outcome: 'comes after an election', refusal: 'not-leader', expected: undefined },
+    { outcome: 'times out', refusal: 'timeout', expected: undefined },
+  ] as const)(
+    'if a leadership transfer $outcome, the term that was handed over is $expected once etcd has stepped down',
+    async ({ refusal, expected }) => {
+      const supervisor = await world.start();
+      await supervisor.bootstrap();
+      world.etcd.status = { ...world.etcd.status, raftTerm: '7' };
+      if (refusal !== null) world.etcd.refusal = new EtcdError(refusal, 'etcdserver: no');
+      await supervisor.give({ kind: 'move-leader', args: { memberId: 'f2' } });
+      expect(supervisor.status().handedOverTerm).toBeUndefined();
+
+      world.etcd.status = { ...world.etcd.status, leaderId: 'f2' };
+      await world.clock.advance(1_000);
+      expect(supervisor.status().handedOverTerm).toBe(expected);
+
+      world.etcd.status = { ...world.etcd.status, clusterId: 'c2' };
+      await world.clock.advance(1_000);
+      expect(supervisor.status().handedOverTerm).toBeUndefined();
+    },
+  );
+
+  test.for([
     ['unhealthy-cluster', 'unhealthy-cluster'],
     ['too-many-learners', 'too-many-learners'],
     ['learner-not-ready', 'learner-not-ready'],

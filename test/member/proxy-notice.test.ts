@@ -9,7 +9,7 @@ function world(...proxies: readonly string[]) {
   for (const proxy of proxies) notice.noteRequest(proxy, 7);
   const transfer = { hasBegun: false, ...Promise.withResolvers<void>() };
   const start = () =>
-    notice.during(async () => {
+    notice.during({ clusterId: 'c1', raftTerm: '2' }, async () => {
       transfer.hasBegun = true;
       await transfer.promise;
     });

@@ -153,6 +153,50 @@ test('a notice that arrives together with the new term makes no change planned',
   expect([held(), newLeaders]).toEqual(['', ['lost']]);
 });
 
+// etcd names its leader at once, but reports a new term only once it has applied an entry of that term.
+test('a handover is planned however long its first entry takes, and the old leader keeps its connections', () => {
+  const { report, fateOf, pass, newLeaders } = world();
+  report('a', 2, 'leader', { handover: 1 });
+  report('a', 2, 'leaderless', { handover: 1, handedOverTerm: 2n });
+  pass(2_500);
+  report('a', 2, 'follower', { handedOverTerm: 2n });
+  report('b', 3, 'leader');
+  pass(1_000);
+  expect([newLeaders, fateOf('a')]).toEqual([['planned'], ['serving', null]]);
+});
+
+test('an old leader that follows the new one keeps its connections while it applies the new term', () => {
+  const { report, fateOf, pass } = world();
+  report('a', 2, 'leader', { handover: 1 });
+  report('b', 3, 'leader');
+  report('a', 2, 'follower');
+  pass(1_000);
+  expect(fateOf('a')).toEqual(['serving', null]);
+});
+
+test('a handover is planned if the proxy has missed the notice, or if the old leader stops right after it', () => {
+  const [missed, stopped] = [world(), world()];
+  missed.report('a', 3, 'follower', { handedOverTerm: 2n });
+  stopped.report('a', 2, 'follower', { handedOverTerm: 2n });
+  stopped.check('a', DISCONNECTED);
+  stopped.report('b', 3, 'leader');
+  expect([missed.newLeaders, stopped.newLeaders]).toEqual([['planned'], ['planned']]);
+});
+
+test('a handover excuses neither the loss of the next leader, nor a term that was skipped', () => {
+  const [later, skipped] = [world(), world()];
+  later.report('a', 3, 'follower', { handedOverTerm: 2n });
+  later.report('b', 3, 'leader');
+  later.report('a', 4, 'follower', { handedOverTerm: 2n });
+  later.pass(SETTLE_MS);
+  skipped.report('a', 4, 'follower', { handedOverTerm: 2n });
+  expect([later.newLeaders, later.fateOf('b')]).toEqual([
+    ['planned', 'lost'],
+    ['deposed', 'leader-lost'],
+  ]);
+  expect(skipped.newLeaders).toEqual(['lost']);
+});
+
 test('a member of another cluster can neither hold requests nor end them', () => {
   const { report, held, newLeaders } = world();
   report('c', 9, 'leader', { cluster: 'theirs', clusterId: 'other', handover: 1 });

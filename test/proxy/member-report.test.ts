@@ -19,6 +19,7 @@ const corrupt = (memberId: string) => supervisorStatus('a', 1, { alarms: [{ memb
 test.for<readonly [string, MemberStatus, object]>([
   ['a quorum', HEALTHY, { health: 'quorum', epoch: 1, clusterId: 'c1' }],
   ['an unconfirmed leader', supervisorStatus('a', 1, { confirmedMembers: null }), { health: 'leader' }],
+  ['a handover', { ...HEALTHY, handedOverTerm: '7' }, { handedOverTerm: 7n }],
   ['a learner', supervisorStatus('a', 1, { isLearner: true }), { health: 'learner' }],
   ['a silent etcd', { ...HEALTHY, probe: null }, { health: 'down' }],
   ['a defragmentation', { ...HEALTHY, busy: 'defragmenting' }, { health: 'defragmenting' }],

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { expect, test } from 'vitest';
 import { Gateway } from '../../src/proxy/gateway/gateway.ts';
+import type { MemberReport } from '../../src/proxy/members/member-report.ts';
 import { MemberTable } from '../../src/proxy/members/member-table.ts';
 import { writeNow } from '../../src/runtime/proxy/write-now.ts';
 import { silentLogger as log } from '../silent-logger.ts';
@@ -14,9 +15,11 @@ const HTTP = 'POST /v3/kv/put HTTP/1.1\r\n\r\n';
 
 test.for([
   ['lost', 'answers', [2, 2]],
+  ['lost', 'has handed over', [0, 0]],
   ['unknown', 'answers', [1, 1]],
   ['unknown', 'is silent', [1, 2]],
   ['planned', 'answers', [0, 0]],
+  ['planned', 'follows, but is slow to apply the new term', [0, 0]],
   ['planned', 'is silent', [0, 2]],
 ] as const)(
   'how many of a plain and a TLS request are ended if the change is %s and the old leader %s',
@@ -41,10 +44,14 @@ test.for([
       name: string,
       term: bigint,
       role: 'leader' | 'follower',
-      handover: number | null = null,
+      changes: Partial<MemberReport> = {},
     ) => {
       const check = {
-        report: reportOf(name, { raft: { term, role }, sequence: change === 'unknown' ? null : 1, handover }),
+        report: reportOf(name, {
+          raft: { term, role },
+          sequence: change === 'unknown' ? null : 1,
+          ...changes,
+        }),
       };
       for (const member of table.routing().members)
         if (member.address.slot === name) table.noteCheck(member, check, clock.monotonicMs());
@@ -61,9 +68,11 @@ test.for([
         .write(request);
       await once((await once(etcd, 'connection'))[0], 'data');
     }
-    if (change === 'planned') report('a', 2n, 'leader', 1);
+    if (change === 'planned') report('a', 2n, 'leader', { handover: 1 });
     report('b', 3n, 'leader');
     if (old === 'answers') report('a', 3n, 'follower');
+    if (old === 'has handed over') report('a', 2n, 'leaderless', { handedOverTerm: 2n });
+    if (old === 'follows, but is slow to apply the new term') report('a', 2n, 'follower');
     await clock.advance(200);
     const early = gateway.counts().requestsEnded;
     await clock.advance(1_000);

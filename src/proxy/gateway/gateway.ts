@@ -181,14 +181,16 @@ export class Gateway {
    * etcd drops what it has forwarded to a lost leader, and lets the client wait for its timeout. So this ends the
    * requests that the new leader does not answer at once. A planned change has lost none, unless the old leader is gone.
    */
-  async followNewLeader(change: LeaderChange): Promise<void> {
+  async followNewLeader(firstSeenAs: LeaderChange): Promise<void> {
     const { clock, log } = this.#options;
     const sinceMs = clock.monotonicMs() - LONG_CALL_MS;
     for (const { requests } of this.#links()) requests.suspectUnanswered(sinceMs);
-    log.info('new leader', { change });
     // A timer can fire a little early.
     await clock.sleep(SETTLE_MS + 2);
     this.review();
+    // The old leader's report can arrive after that of the new one.
+    const change = this.#options.routing().leadership.wasHandedOver ? 'planned' : firstSeenAs;
+    log.info('new leader', { change });
     // TLS that passes through always looks unanswered, so it is closed only if the leader was certainly lost.
     for (const link of this.#links())
       if (change === 'lost' || (change === 'unknown' && !link.isOpaque)) link.endSuspects();

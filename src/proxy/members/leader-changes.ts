@@ -14,24 +14,34 @@ export type LeaderChange = 'lost' | 'planned' | 'unknown';
 
 /**
  * Follows the leadership of one etcd cluster through its members' reports. etcd reports the term of the last entry that
- * it has applied, so a higher term proves that a new leader has committed one.
+ * it has applied, so a higher term proves that a new leader has committed one. It names that leader earlier, by as
+ * long as the disks take.
  */
 export class LeaderChanges implements LeaderVerdicts {
   #term: bigint | null = null;
   #termAtMs = NEVER;
+  #previousTerm: bigint | null = null;
+  /** The latest term that its leader is known to have ended by a handover. */
+  #handedOverTerm = -1n;
   #leader: KnownMember | null = null;
   /** Since when the leader is known not to lead. */
   #lostAtMs: number | null = null;
-  /** The leader of the previous term, until it reports the new term. */
+  /** The leader of the previous term, until it follows another member or reports the new term. */
   #deposed: KnownMember | null = null;
   #goneAtMs = NEVER;
   /** The latest notice of a handover. `id` is `null` once the supervisor has withdrawn it. */
   #handover: { readonly member: KnownMember; id: number | null; readonly atMs: number } | null = null;
 
+  /** A transfer raises the term by exactly one. */
+  get wasHandedOver(): boolean {
+    return this.#previousTerm === this.#handedOverTerm && this.#term === this.#handedOverTerm + 1n;
+  }
+
   /** Call after each check of a member. Says whether the check has revealed a new leader, and of which kind. */
   note(member: KnownMember, nowMs: number): LeaderChange | null {
     const report = latestReport(member);
-    const { raft = null, handover: id = null } = report ?? {};
+    const { raft = null, handover: id = null, handedOverTerm = -1n } = report ?? {};
+    if (handedOverTerm > this.#handedOverTerm) this.#handedOverTerm = handedOverTerm;
     const change = raft !== null && raft.term > (this.#term ?? -1n) ? this.#begin(raft.term, nowMs) : null;
     const isLeader = raft?.role === 'leader' && raft.term === this.#term;
     if (isLeader) this.#leader ??= member;
@@ -41,8 +51,7 @@ export class LeaderChanges implements LeaderVerdicts {
     if (isLeader && id !== null && known?.id !== id) this.#handover = { member, id, atMs: nowMs };
     if (member === this.#leader)
       this.#lostAtMs = hasStoppedLeading(member) ? (this.#lostAtMs ?? nowMs) : null;
-    if (member === this.#deposed && (raft === null ? report?.health === 'quorum' : !this.#isBehind(report)))
-      this.#deposed = null;
+    if (member === this.#deposed && this.#knowsSuccessor(report)) this.#deposed = null;
     return change;
   }
 
@@ -58,7 +67,7 @@ export class LeaderChanges implements LeaderVerdicts {
   }
 
   isDeposed(member: KnownMember): boolean {
-    return member === this.#deposed;
+    return member === this.#deposed && !this.wasHandedOver;
   }
 
   isGone(member: KnownMember, nowMs: number): boolean {
@@ -66,10 +75,11 @@ export class LeaderChanges implements LeaderVerdicts {
   }
 
   #begin(term: bigint, nowMs: number): LeaderChange | null {
-    const change = this.#term === null ? null : this.#kindOfChange(nowMs);
+    this.#previousTerm = this.#term;
+    this.#term = term;
+    const change = this.#previousTerm === null ? null : this.#kindOfChange(nowMs);
     this.#deposed = this.#leader;
     this.#goneAtMs = nowMs + (change === 'lost' ? SETTLE_MS : PATIENT_SETTLE_MS);
-    this.#term = term;
     this.#leader = null;
     this.#lostAtMs = null;
     if (change !== null) this.#termAtMs = nowMs;
@@ -77,6 +87,7 @@ export class LeaderChanges implements LeaderVerdicts {
   }
 
   #kindOfChange(nowMs: number): LeaderChange {
+    if (this.wasHandedOver) return 'planned';
     const report = this.#leader && latestReport(this.#leader);
     if (report?.raft == null) return 'lost';
     if (this.#isAnnounced(nowMs)) return 'planned';
@@ -86,6 +97,11 @@ export class LeaderChanges implements LeaderVerdicts {
   #isAnnounced(nowMs: number): boolean {
     const atMs = this.#handover?.atMs ?? NEVER;
     return atMs > this.#termAtMs && nowMs - atMs < HANDOVER_MS_MAX;
+  }
+
+  #knowsSuccessor(report: MemberReport | null): boolean {
+    if (report?.raft == null) return report?.health === 'quorum';
+    return report.raft.role === 'follower' || !this.#isBehind(report);
   }
 
   #isBehind(report: MemberReport | null): boolean {

@@ -34,6 +34,8 @@ export interface MemberReport {
   readonly sequence: number | null;
   /** Set while the supervisor asks the proxies to hold their requests. */
   readonly handover: number | null;
+  /** The last term that this member has ended by handing its leadership over. */
+  readonly handedOverTerm?: bigint | undefined;
   /** Set while the supervisor asks the proxies to use other members. */
   readonly isPausing?: true | undefined;
   /** Set if a supervisor says so. A member that serves both schemes is published as `http`. */
@@ -170,6 +172,7 @@ function reportOf(status: MemberStatus): MemberReport {
     raft: probe && raftOf(probe),
     sequence: status.handover === undefined ? null : status.sequence,
     handover: status.handover ?? null,
+    handedOverTerm: status.handedOverTerm === undefined ? undefined : BigInt(status.handedOverTerm),
     isPausing: status.isPausing,
     servesTls: servesTls({ tls: status.tls?.running ?? undefined }),
   };

@@ -51,6 +51,8 @@ export const isHolding = ({ hold, nowMs }: Routing): boolean => hold !== undefin
 
 /** What follows from the changes of leader. */
 export interface LeaderVerdicts {
+  /** Whether the previous leader is known to have handed over. That can become known after the change itself. */
+  readonly wasHandedOver: boolean;
   /** Whether requests for this member must wait, because they could be lost. Each reason has a time limit. */
   holds(member: KnownMember, nowMs: number): boolean;
   /** Whether the others have replaced this member as their leader, and it has not noticed. */
