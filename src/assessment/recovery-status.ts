@@ -161,10 +161,18 @@ export function lastRecoveryLines({ recovery, move, atMs }: PublishedView): read
       ? []
       : [statusLine('notice', `a majority of dead hosts is never recovered automatically: ${why}`)];
   if (last === null) return notice;
+  const isRehearsal = last.kind === 'move-rehearsal';
   // A rehearsal that passes leaves no report, so the report of a failed one would stay the latest.
-  if (last.kind === 'move-rehearsal' && (move?.rehearsal != null || recovery.running !== null)) return notice;
+  if (isRehearsal && (move?.rehearsal != null || recovery.running !== null)) return notice;
   const when = ` (${formatAge(atMs - last.decidedAtMs)} ago); see etcd-mesos recovery show`;
-  return [statusLine('recovery', verdictOf(last.loss, last.isLossFound, last.hasCaveat), when), ...notice];
+  return [
+    statusLine(
+      isRehearsal ? 'rehearsal' : 'recovery',
+      verdictOf(last.loss, last.isLossFound, last.hasCaveat),
+      when,
+    ),
+    ...notice,
+  ];
 }
 
 export function runningRecoveryLines({ recovery: { running, last } }: PublishedView): readonly StatusLine[] {

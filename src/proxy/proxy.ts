@@ -23,7 +23,7 @@ import { Gateway, type GatewayOptions } from './gateway/gateway.ts';
 import { createMemberChecks } from './members/member-checks.ts';
 import { type AskPorts, askMember, isEtcdHealthy } from './members/member-report.ts';
 import { MemberTable, type MemberTableOptions, type SavedMembers } from './members/member-table.ts';
-import { askOldMember, moveReportOf } from './members/old-members.ts';
+import { askOldMember, holdWarningsOf, moveReportOf } from './members/old-members.ts';
 import { OriginGuard } from './members/origin-guard.ts';
 import {
   areClientPortsClosed,
@@ -192,6 +192,7 @@ function describeTable(table: MemberTable): Omit<ProxyStatus, 'listen' | 'source
     members,
     warnings: [
       ...(table.originWarning === null ? [] : [table.originWarning]),
+      ...holdWarningsOf(routing),
       ...warningsOf(table),
       ...(areClientPortsClosed(routing) ? [PORTS_CLOSED] : []),
     ],

@@ -5,6 +5,7 @@ import { renderReport } from '../../src/cli/recovery/report-table.ts';
 import { renderStatus } from '../../src/cli/status/status-table.ts';
 import { withoutDeletedFiles } from '../../src/protocol/api/recoveries.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
+import type { Hazard } from '../../src/protocol/record/move.ts';
 import type { RecoveryReport } from '../../src/protocol/record/recovery.ts';
 import type { OperatorCommand } from '../../src/reconcile/commands.ts';
 import { startApiServer } from '../../src/runtime/scheduler/api-server.ts';
@@ -226,8 +227,8 @@ test('status does not show the member of a lost host as running', () => {
   expect(renderStatus({ ...view, members }, plain)).toMatch(/gone_by_operator +no response/);
 });
 
-test('move-in cut-over --json prints the findings if a hazard refuses it', async () => {
-  const hazards = [{ name: 'v2-keys', message: 'the old cluster has keys of the v2 API' }];
+/** Runs a command against a scheduler whose rehearsal finds these hazards. */
+async function moveIn(args: string, hazards: readonly Hazard[], largestKey?: string) {
   const found = {
     setup: '',
     authRevision: null,
@@ -247,18 +248,27 @@ test('move-in cut-over --json prints the findings if a hazard refuses it', async
   const server = await startApiServer(
     () => {
       passes += 1;
-      return apiOf({ ...view, counters: { ...view.counters, passes } }, { submit });
+      return apiOf(
+        { ...view, counters: { ...view.counters, passes } },
+        { submit, largestKey: () => largestKey },
+      );
     },
     { listen: '127.0.0.1', port: 0 },
   );
   onTestFinished(() => server.close());
-  const result = await runCli([
-    'move-in',
-    'cut-over',
-    '--yes',
-    '--json',
-    `--scheduler=127.0.0.1:${server.port}`,
-  ]);
+  const result = await runCli(['move-in', ...args.split(' '), `--scheduler=127.0.0.1:${server.port}`]);
+  return { ...result, move };
+}
+
+test('move-in cut-over --json prints the findings if a hazard refuses it', async () => {
+  const hazards = [{ name: 'v2-keys', message: 'the old cluster has keys of the v2 API' }];
+  const result = await moveIn('cut-over --yes --json', hazards);
   expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('--accept v2-keys') });
-  expect(JSON.parse(result.stdout)).toEqual(move);
+  expect(JSON.parse(result.stdout)).toEqual(result.move);
+});
+
+test.for(['rehearse', 'cut-over'])('move-in %s names the key of a large value', async (verb) => {
+  const hazards = [{ name: 'large-values', message: 'a value is large' }];
+  const { stdout } = await moveIn(verb, hazards, '/registry/big');
+  expect(stdout).toMatch(/a value is large\n +key: \/registry\/big\n/);
 });

@@ -1,9 +1,11 @@
+import { createServer } from 'node:http';
 import { expect, test } from 'vitest';
 import type { MemberStatus } from '../../src/protocol/member-status.ts';
 import { bareAddress } from '../../src/proxy/members/address.ts';
-import { askMember } from '../../src/proxy/members/member-report.ts';
+import { askMember, isEtcdHealthy } from '../../src/proxy/members/member-report.ts';
+import { createHttpTransport } from '../../src/runtime/http/http-transport.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
-import { supervisorStatus } from './fake-member.ts';
+import { serve, supervisorStatus } from './fake-member.ts';
 import { viewMember } from './samples.ts';
 
 const clock = createVirtualClock();
@@ -71,3 +73,18 @@ test.for([
     expect(report).toMatchObject({ health, reads: { passAgeMs } });
   },
 );
+
+test.for([
+  ['NOSPACE', true],
+  ['CORRUPT', false],
+] as const)('an etcd with the alarm %s keeps its clients: %s', async ([alarm, expected], context) => {
+  const etcd = createServer((request, response) => {
+    const isExcluded = new URL(request.url ?? '', 'http://etcd').searchParams
+      .getAll('exclude')
+      .includes(alarm);
+    response.writeHead(isExcluded ? 200 : 503).end(JSON.stringify({ health: String(isExcluded) }));
+  });
+  const address = bareAddress((await serve(context, etcd)).url, null);
+  const ports = { etcdHttp: createHttpTransport(), keeper: null };
+  expect(await isEtcdHealthy(ports, address, context.signal)).toBe(expected);
+});

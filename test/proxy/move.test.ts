@@ -4,8 +4,13 @@ import { expect, type TestContext, test } from 'vitest';
 import type { EndpointView } from '../../src/protocol/api/endpoint-view.ts';
 import { Gateway } from '../../src/proxy/gateway/gateway.ts';
 import { directReportOf, type Health } from '../../src/proxy/members/member-report.ts';
-import { MemberTable } from '../../src/proxy/members/member-table.ts';
-import { accessToOld, moveReportOf, type OldMembers } from '../../src/proxy/members/old-members.ts';
+import { MemberTable, type SavedMembers, savedMembersSchema } from '../../src/proxy/members/member-table.ts';
+import {
+  accessToOld,
+  holdWarningsOf,
+  moveReportOf,
+  type OldMembers,
+} from '../../src/proxy/members/old-members.ts';
 import { pickMember } from '../../src/proxy/members/routing.ts';
 import { silentLogger as log } from '../silent-logger.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
@@ -17,10 +22,11 @@ import { reportOf, viewMember, viewOf } from './samples.ts';
 /* The proxy in a move from a running etcd (rules M4 and M5). */
 
 const HOLD = { id: '6d6f760000000001', forMs: 20_000 };
+const COMMITTED = { ...HOLD, isCommitted: true } as const;
 const unused = (): never => expect.unreachable('no member is asked');
 
 /** Each member answers whatever it gets with its name. */
-async function world(context: TestContext) {
+async function world(context: TestContext, saved: SavedMembers | null = null) {
   const memberOf = async (name: string): Promise<string> => {
     const server = createServer((socket) =>
       socket.on('data', () => socket.write(name)).on('error', () => {}),
@@ -30,7 +36,7 @@ async function world(context: TestContext) {
   const [oldUrl, newUrl] = [await memberOf('old'), await memberOf('new')];
   const clock = createVirtualClock();
   const ignore = (): void => undefined;
-  const place = { saved: null, localHosts: [], zone: null };
+  const place = { saved, localHosts: [], zone: null };
   const table = new MemberTable({ ...place, clock, log, onNewLeader: ignore, onChange: ignore });
   const old: OldMembers = {
     ...{ urls: [oldUrl], user: null, accessTo: () => ({ kind: 'plain' }) },
@@ -105,6 +111,52 @@ test('after the commit, no view brings a proxy back to the old cluster', async (
   offerOld(null);
   hear('quorum', true);
   expect(await ask()).toBe('new');
+});
+
+test('a proxy that has heard of the commit stays away from an old cluster whose alarm is disarmed', async (context) => {
+  const { clock, table, offer, offerOld, hear, ask } = await world(context);
+  offerOld(HOLD);
+  hear('fenced');
+  offerOld(COMMITTED);
+  await clock.advance(10 * HOLD.forMs);
+  hear('quorum');
+  offerOld(COMMITTED);
+  expect(pickMember(table.routing(), new Set())).toBeNull();
+  expect(holdWarningsOf(table.routing())).toEqual([expect.stringContaining('committed')]);
+
+  offer({});
+  hear('quorum', true);
+  expect(holdWarningsOf(table.routing())).toEqual([]);
+  expect(await ask()).toBe('new');
+});
+
+test('that outlasts a restart without a scheduler, and ends when the move is given up', async (context) => {
+  const before = await world(context);
+  before.offerOld(COMMITTED);
+  const { clock, table, offerOld, hear, ask } = await world(
+    context,
+    savedMembersSchema.parse(before.table.known),
+  );
+  table.noteSourcesTried();
+  await clock.advance(10 * HOLD.forMs);
+  hear('quorum');
+  expect(pickMember(table.routing(), new Set())).toBeNull();
+
+  offerOld(HOLD);
+  hear('quorum');
+  expect(await ask()).toBe('old');
+});
+
+test('late news of a commit takes no cluster from the clients that already use it again (rule H1)', async (context) => {
+  const { clock, offerOld, hear, ask } = await world(context);
+  offerOld(HOLD);
+  await clock.advance(HOLD.forMs);
+  hear('quorum');
+  offerOld(COMMITTED);
+  hear('no-leader');
+  offerOld(COMMITTED);
+  hear('quorum');
+  expect(await ask()).toBe('old');
 });
 
 test('a client that speaks TLS itself is reported as an obstacle', async (context) => {

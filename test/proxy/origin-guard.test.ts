@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import type { ClusterOrigin } from '../../src/protocol/cluster-origin.ts';
 import { newAlarmId } from '../../src/protocol/record/move.ts';
 import { MemberTable, type SavedMembers, savedMembersSchema } from '../../src/proxy/members/member-table.ts';
@@ -35,10 +35,10 @@ function proxyWith(named: readonly string[] | null, saved: SavedMembers | null =
     clock,
     offer: (origin: ClusterOrigin | undefined) =>
       table.offerView(viewOf([viewMember('a')], { origin }), 'scheduler'),
-    serves: (): boolean => {
+    serves: (revision = 2n): boolean => {
       table.noteSourcesTried();
       for (const member of table.routing().members)
-        table.noteCheck(member, { report: reportOf('a') }, clock.monotonicMs());
+        table.noteCheck(member, { report: reportOf('a', { revision }) }, clock.monotonicMs());
       return pickMember(table.routing(), new Set()) !== null;
     },
   };
@@ -86,6 +86,31 @@ test.for<[string, boolean, (typeof WRITABLE)[] | null]>([
     table.offerAddresses(source, [viewMember('a')]);
     expect(serves()).toBe(isServed);
   }
+});
+
+test('without a view, an empty cluster is not served while the old one is silent', () => {
+  const { table, guard, serves } = proxyWith([]);
+  table.offerAddresses('master', [viewMember('a')]);
+  expect(serves(1n)).toBe(false);
+  expect(table.originWarning).toContain('does not answer');
+  guard.noteNamed([{ ...WRITABLE, isFenced: true }]);
+  expect(serves(1n)).toBe(true);
+});
+
+test('an old cluster that is silent at first is asked again, until the proxy has found the new one', async () => {
+  const { table, guard, clock, serves } = proxyWith(null);
+  const old = createOldEtcd(clock, createChance(1).stream('old'), () => undefined);
+  let isSilent = true;
+  const openEtcd = async (url: string) => (isSilent ? Promise.reject(new Error('refused')) : old.member(url));
+  const ended = new AbortController();
+  onTestFinished(() => ended.abort());
+  void guard.run({ urls: OLD_URLS, openEtcd }, clock, ended.signal);
+  await clock.during(clock.sleep(5_000));
+  isSilent = false;
+  await clock.during(clock.sleep(5_000));
+  table.offerAddresses('master', [viewMember('a')]);
+  expect(serves()).toBe(false);
+  expect(table.originWarning).toContain('is not fenced');
 });
 
 test('a view without an origin, as of release 0.6, ends the refusal', () => {

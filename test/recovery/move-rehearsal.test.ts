@@ -163,8 +163,9 @@ test('an alarm, data above the quota, and large values are refused', async (cont
   await old.etcdctl('alarm disarm');
   await awaitReadyToMove(trial);
   expect(await refusalOf(...CUT_OVER)).toMatch(
-    /large-values: the largest value has 1\.\d+ ?MiB.*--accept large-values/,
+    /large-values: the largest value has 1\.\d+ ?MiB.* key: a .*--accept large-values/,
   );
+  expect((await trial.cli('status', '--json')).stdout).not.toContain('largestKey');
 
   await change(`--etcd-flags=--max-request-bytes=${2 * MIB}`);
   await trial.command(...REHEARSE);
@@ -177,6 +178,7 @@ test('an alarm, data above the quota, and large values are refused', async (cont
   expect(trial.record().move?.rehearsal).toBeNull();
   await trial.command(...CUT_OVER, '--accept=large-values');
   await etcdctlOf(from, `--endpoints=${proxy.url}`)('put after 1');
+  expect(trial.record().recoveries.at(-1)?.result?.file.origin).not.toHaveProperty('largestKey');
 });
 
 test('a cluster with a learner and a damaged member moves with the data of its majority', async (context) => {

@@ -12,6 +12,7 @@ import { serializeRecord } from '../../src/protocol/record/stored-record.ts';
 import { REVISION_BUMP } from '../../src/protocol/recovery/jobs.ts';
 import { RECOVERY_SPEC } from '../reconcile/recovery-spec.ts';
 import { alarmsOf, applyToStore } from './model-store.ts';
+import { startMoveProxy } from './move-proxy.ts';
 import { createOldEtcd, OLD_URLS } from './old-etcd.ts';
 import { createChance } from './prng.ts';
 import { HEALTHY_WITHIN_MS } from './settling.ts';
@@ -64,7 +65,7 @@ function sceneOf({ size = 3, isMoving = true } = {}, answers: Answers = () => ({
         ' ',
       ),
     /** Returns as soon as the command is sent. */
-    cutOver: async (accept?: CutOverRequest['accept']): Promise<void> => {
+    cutOver: async (accept?: CutOverRequest['accept'], maxPauseMs = 60_000): Promise<void> => {
       await world.run(20_000);
       world.send({ ...BY, verb: 'rehearse' });
       await until('the rehearsal', () => record().move?.rehearsal != null);
@@ -72,8 +73,8 @@ function sceneOf({ size = 3, isMoving = true } = {}, answers: Answers = () => ({
       world.send({
         ...BY,
         verb: 'cut-over',
-        proxies: [],
-        maxPauseMs: 60_000,
+        proxies: view().move?.proxies.map(({ id }) => id) ?? [],
+        maxPauseMs,
         allowDirectWrites: false,
         accept,
       });
@@ -219,6 +220,30 @@ test.for([
   },
 );
 
+test('a proxy does not return to an old cluster that loses its alarm after the commit, until an uninstall', async () => {
+  const { world, old, view, until, awaitCode, cutOver, lift } = sceneOf();
+  const proxy = startMoveProxy({
+    world,
+    old,
+    name: 'proxy',
+    isOlder: false,
+    write: async () => void old.put('key'),
+  });
+  onTestFinished(proxy.stop);
+  const maxPauseMs = 15_000;
+  await cutOver([], maxPauseMs);
+  world.planCrash({ kind: 'order start-draft', nth: 1, when: 'before', downMs: 5_000 });
+  await until('the crash', () => !world.schedulerRuns);
+  lift();
+  const { revision } = old.store;
+  await awaitCode('move-needs-approval');
+  await world.run(maxPauseMs);
+  expect([view().move?.state, old.store.revision]).toEqual(['committed', revision]);
+
+  world.uninstall('alice');
+  await until('a write through the proxy', () => old.store.revision > revision);
+});
+
 describe('without a quorum after the commit', () => {
   test('status names the closed ports, and opening them is the cure', async () => {
     const { world, record, awaitCode, awaitHealth, cutOver, status } = sceneOf();
@@ -275,11 +300,11 @@ describe('a rehearsal', () => {
     world.send({ ...BY, verb: 'rehearse' });
     world.send({ ...BY, verb: 'abort' });
     await world.run(10_000);
-    expect(status()).toContain('recovery cancelled');
+    expect(status()).toContain('rehearsal cancelled');
     world.send({ ...BY, verb: 'rehearse' });
     await until('the rehearsal', () => record().move?.rehearsal != null);
     await world.run(5_000);
-    expect(status()).not.toContain('recovery cancelled');
+    expect(status()).not.toContain('cancelled');
   });
 
   test.for(['status', 'hashKv'])('names --etcd-password-file if the old %s needs a user', async (call) => {

@@ -1,14 +1,13 @@
-import { printable } from '../../base/printable-text.ts';
 import type { Examination } from '../../protocol/recovery/jobs.ts';
 import { keyOf } from '../backend/key-value.ts';
 import { firstKeyOf } from '../backend/revision-key.ts';
 import type { ExaminePorts } from './build-ports.ts';
+import { keyText } from './key-text.ts';
 import { classifyErrors } from './unusable-source.ts';
 import { WorkingCopy } from './working-copy.ts';
 
-/** The limits of `Examination.keys`. */
+/** The limit of `Examination.keys`. */
 const KEYS_MAX = 10;
-const KEY_CHARACTERS_MAX = 120;
 
 /**
  * Salvages an old disk into a snapshot file, and lists the changes after `afterRevision`. Compacted changes cannot be
@@ -36,9 +35,4 @@ export async function examineDisk(
     await copy.seal();
     return { revision: String(copy.backend.revision), changes, keys: [...keys] };
   });
-}
-
-function keyText(key: Buffer): string {
-  const text = key.toString();
-  return printable(text.length <= KEY_CHARACTERS_MAX ? text : `${text.slice(0, KEY_CHARACTERS_MAX - 1)}…`);
 }

@@ -47,7 +47,7 @@ async function load(ports: BuildPorts, note: AddNote): Promise<SourceData> {
 
 /** Describes the snapshot of a move, so that the scheduler can compare it with the old cluster (rule M3). */
 async function originOf(copy: WorkingCopy): Promise<DataFile['origin']> {
-  const { hash, largestBytes, largestRevision } = await copy.measure();
+  const { hash, largestBytes, largestRevision, largestKey } = await copy.measure();
   const { backend } = copy;
   const counts = new Map<bigint, number>();
   for await (const { ttlSeconds } of backend.leases())
@@ -58,6 +58,7 @@ async function originOf(copy: WorkingCopy): Promise<DataFile['origin']> {
     hash,
     largestBytes,
     largestRevision: String(largestRevision),
+    largestKey,
     compactRevision: String(backend.compactRevision),
     authRevision: String(backend.authRevision),
     leases: leases.sort((one, other) => one.ttlSeconds - other.ttlSeconds).slice(0, LEASE_COUNTS_MAX),

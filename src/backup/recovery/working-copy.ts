@@ -3,6 +3,7 @@ import { BUCKETS, type EtcdBackend, openBackend, type ScannedBackend } from '../
 import { checkStructure } from '../backend/check-structure.ts';
 import { dropMembersAndAlarms } from '../backend/copy-buckets.ts';
 import { type HashKv, hashKv } from '../backend/hash-kv.ts';
+import { keyOf } from '../backend/key-value.ts';
 import { checkRevisionKey, revisionOf } from '../backend/revision-key.ts';
 import { sealSnapshot } from '../backend/snapshot-file.ts';
 import { appendChanges, raiseRevision, type SpliceBatch, type SpliceResult } from '../backend/splice.ts';
@@ -15,6 +16,7 @@ import { BoltWriter } from '../bolt/writer.ts';
 import type { Proof } from '../format/documents.ts';
 import { type AuthState, writeAuthState } from './auth-state.ts';
 import type { ExaminePorts } from './build-ports.ts';
+import { keyText } from './key-text.ts';
 
 type JobControl = Pick<ExaminePorts, 'onProgress' | 'signal'>;
 export type Appended = Pick<SpliceResult, 'events' | 'unknownLeases'>;
@@ -87,9 +89,11 @@ export class WorkingCopy {
     readonly hash: number;
     readonly largestBytes: number;
     readonly largestRevision: bigint;
+    readonly largestKey: string;
   }> {
     let largestBytes = 0;
     let largestRevision = 0n;
+    let largestKey = '';
     async function* measured(leaves: AsyncIterable<Leaf>): AsyncGenerator<Leaf, void, undefined> {
       for await (const leaf of leaves) {
         for (let index = 0; index < leaf.count && leaf.bytes.length > largestBytes; index += 1) {
@@ -98,6 +102,7 @@ export class WorkingCopy {
           checkRevisionKey(leaf.key(index));
           largestBytes = bytes;
           largestRevision = revisionOf(leaf.key(index));
+          largestKey = keyText(keyOf(leaf.value(index)));
         }
         yield leaf;
       }
@@ -106,7 +111,7 @@ export class WorkingCopy {
     const hash = await this.#checkedHash(backend, (scanned) =>
       hashKv({ ...scanned, keys: { scan: () => measured(scanned.keys.scan()) } }),
     );
-    return { hash, largestBytes, largestRevision };
+    return { hash, largestBytes, largestRevision, largestKey };
   }
 
   /** Computes the HashKV result that corresponds to `proof`. */

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { formatDuration, HOUR_MS, SECOND_MS } from '../../base/duration.ts';
-import { PAUSE_LIMITS_MS } from '../../protocol/api/move.ts';
+import { LARGEST_KEY_PATH, largestKeySchema, PAUSE_LIMITS_MS } from '../../protocol/api/move.ts';
 import { recoveryReceiptSchema } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { durationKind } from '../../protocol/options/option-kinds.ts';
@@ -45,11 +45,11 @@ export function register(command: Command): void {
     .description('Run the new cluster on the old one’s data, discard it, and show what a cut-over would cost')
     .option(...ACCEPT, parseHazards)
     .action(async (flags: RehearsalFlags) => {
-      const view = await rehearse(await connect(flags), flags);
+      const client = await connect(flags);
+      const view = await rehearse(client, flags);
       if (view === null) return;
-      printResult(flags, view.move ?? {}, (paint) =>
-        textOf(['', ...labelledLines(previewLines(view, flags.accept), paint)]),
-      );
+      const lines = previewLines(view, await readLargestKey(client), flags.accept);
+      printResult(flags, view.move ?? {}, (paint) => textOf(['', ...labelledLines(lines, paint)]));
       assertAccepted(view, flags);
     });
   addOperationOptions(command.command('cut-over'), { waits: true })
@@ -111,6 +111,14 @@ async function rehearse(client: SchedulerClient, flags: RehearsalFlags): Promise
   return process.exitCode === 0 ? await client.view() : null;
 }
 
+/** A scheduler of release 0.7 does not know the key. The hazard still names its revision. */
+function readLargestKey(client: SchedulerClient): Promise<string | null> {
+  return client.read(LARGEST_KEY_PATH, largestKeySchema).then(
+    ({ key }) => key,
+    () => null,
+  );
+}
+
 function openHazardsOf({ move }: PublishedView, { accept = [] }: RehearsalFlags): readonly string[] {
   const names = move?.rehearsal?.found?.hazards.map(({ name }) => name);
   return [...new Set(names)].filter((name) => !accept.includes(name));
@@ -142,7 +150,8 @@ async function cutOver(flags: CutOverFlags): Promise<void> {
   const usualMs = Math.min(Math.max(20, Math.ceil(rehearsal.pauseMs / 500)) * SECOND_MS, PAUSE_LIMITS_MS[1]);
   const { maxPause: maxPauseMs = usualMs, allowDirectWrites, accept } = flags;
   const stream = previewStream(flags);
-  stream.write(textOf(labelledLines(previewLines(view, accept), paintFor(stream, process.env))));
+  const lines = previewLines(view, await readLargestKey(client), accept);
+  stream.write(textOf(labelledLines(lines, paintFor(stream, process.env))));
   // With --json, the findings of a refusal are the result, as in `rehearse`.
   if (openHazardsOf(view, flags).length > 0) printResult(flags, view.move, () => '');
   assertAccepted(view, flags);

@@ -14,6 +14,7 @@ const LEASE_SHARE = 2 / 3;
 
 export function previewLines(
   { move, tls }: PublishedView,
+  largestKey: string | null,
   accepted: readonly string[] = [],
 ): readonly StatusLine[] {
   if (move?.rehearsal == null) return [];
@@ -41,10 +42,17 @@ export function previewLines(
       ...warnings,
       ...(opens ? ['the old cluster has TLS, but the new one is open to everyone'] : []),
     ]),
-    ...hazards.map(({ name, message }) =>
-      statusLine(accepted.includes(name) ? 'accepted' : 'hazard', `${name}: ${message}`),
+    ...hazards.flatMap(({ name, message }) =>
+      labelled(accepted.includes(name) ? 'accepted' : 'hazard', [
+        `${name}: ${message}`,
+        ...keyTexts(name, largestKey),
+      ]),
     ),
   ];
+}
+
+function keyTexts(hazard: string, largestKey: string | null): readonly string[] {
+  return hazard === 'large-values' && largestKey !== null ? [`key: ${largestKey}`] : [];
 }
 
 function limitsOf({ found, sizeBytes }: Rehearsal): readonly string[] {

@@ -1,9 +1,14 @@
-import { cutOverRequestSchema } from '../../protocol/api/move.ts';
+import { cutOverRequestSchema, LARGEST_KEY_PATH } from '../../protocol/api/move.ts';
 import { type CommandSource, operatorOf, submitAndRespond } from './api-commands.ts';
 import { bodyOf, validated } from './api-requests.ts';
-import { type ApiContext, type ApiRoute, change, restricted } from './api-routes.ts';
+import { type ApiContext, type ApiRoute, change, json, restricted } from './api-routes.ts';
 
-export function moveRoutes(source: CommandSource): readonly ApiRoute[] {
+export interface MoveSource extends CommandSource {
+  /** The key of the largest value that the latest rehearsal has found. Default: none. */
+  readonly largestKey?: () => string | undefined;
+}
+
+export function moveRoutes(source: MoveSource): readonly ApiRoute[] {
   const submit = (verb: 'rehearse' | 'abort' | 'continue') => (context: ApiContext) =>
     submitAndRespond(context, source, { kind: 'move-in', verb, by: operatorOf(context) });
   const example = '{"proxies": [], "maxPauseMs": 30000}, with the IDs from move.proxies in /v1/view';
@@ -12,6 +17,9 @@ export function moveRoutes(source: CommandSource): readonly ApiRoute[] {
       '/v1/move-in/rehearse',
       'run the new cluster on the old one’s data, and discard it',
       submit('rehearse'),
+    ),
+    restricted(`GET ${LARGEST_KEY_PATH}`, 'the key of the largest value in the latest rehearsal', (context) =>
+      json(context, { key: source.largestKey?.() ?? null }),
     ),
     restricted(
       'POST /v1/move-in/cut-over',

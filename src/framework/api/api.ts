@@ -17,7 +17,7 @@ import { type EndpointSource, endpointRoutes } from './api-endpoints.ts';
 import { type Gate, mayReadSecrets } from './api-guard.ts';
 import { healthRoutes, type Liveness, livenessRoute } from './api-health.ts';
 import { type MonitoringSource, monitoringRoutes } from './api-monitoring.ts';
-import { moveRoutes } from './api-move.ts';
+import { type MoveSource, moveRoutes } from './api-move.ts';
 import { planRoutes } from './api-plans.ts';
 import { podRoutes } from './api-pods.ts';
 import { type RecoverySource, recoveryRoutes } from './api-recovery.ts';
@@ -35,6 +35,7 @@ export interface ApiOptions
     DrillSource,
     EndpointSource,
     MonitoringSource,
+    MoveSource,
     PageSource,
     RecoverySource,
     TlsSource {

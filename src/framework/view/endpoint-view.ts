@@ -1,6 +1,6 @@
 import type { EndpointView, ViewMember } from '../../protocol/api/endpoint-view.ts';
 import { clientUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import { clusterOriginOf } from '../../protocol/record/origin.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { FrameworkConfig } from '../config.ts';
@@ -41,12 +41,19 @@ function servedOf({
   epoch,
   move,
   recovery,
+  uninstall,
 }: ClusterRecord): Pick<EndpointView, 'epoch' | 'clusterId' | 'old'> | null {
   const { number, phase, clusterId } = epoch;
   if (move === undefined || move.state === 'moved')
     return phase === 'formed' && clusterId !== null ? { epoch: number, clusterId } : null;
   if (move.clusterId === null || phase === 'adopting') return null;
-  const hold = move.cutOver && { id: move.cutOver.alarm, forMs: move.cutOver.pauseMsMax };
+  // An uninstall gives the move up, and lets the proxies return once the alarm is disarmed.
+  const isCommitted = move.state === 'committed' && !isUninstalling({ uninstall });
+  const hold = move.cutOver && {
+    id: move.cutOver.alarm,
+    forMs: move.cutOver.pauseMsMax,
+    ...(isCommitted && { isCommitted }),
+  };
   const trial = recovery?.step === 'start' && {
     trial: { id: recovery.id, hasUsers: recovery.file?.authentication === true },
   };

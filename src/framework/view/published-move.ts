@@ -1,7 +1,7 @@
 import type { Finding } from '../../assessment/problems.ts';
 import type { PublishedMove } from '../../protocol/api/move.ts';
 import { whyOtherOrigin } from '../../protocol/cluster-origin.ts';
-import { isMoveAlarm } from '../../protocol/record/move.ts';
+import { isMoveAlarm, type Rehearsal } from '../../protocol/record/move.ts';
 import { stageOf } from '../../protocol/record/move-stage.ts';
 import { clusterOriginOf } from '../../protocol/record/origin.ts';
 import { breachSinceCommit } from '../../reconcile/recovery/move-in.ts';
@@ -34,11 +34,16 @@ export function moveOf({ record, observation: seen }: Source): PublishedMove | u
       return { id, address, connections, obstacle: obstacleOf(proxy), ...long };
     }),
     rehearsal: rehearsal && {
-      ...rehearsal,
+      ...withoutKey(rehearsal),
       pauseMs: expectedPauseMs(rehearsal, proxies),
       ...(outdated ? { outdated } : {}),
     },
   };
+}
+
+/** The name of a key is user data, and the view is public. */
+function withoutKey({ largestKey: _, ...rehearsal }: Rehearsal): Omit<Rehearsal, 'largestKey'> {
+  return rehearsal;
 }
 
 /** What is wrong with the cluster at `--move-from`, once ours has data (rules M5 and M9). */

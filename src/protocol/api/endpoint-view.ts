@@ -54,7 +54,14 @@ export const endpointViewSchema = z.object({
     .object({
       clients: z.array(httpUrl).max(OLD_URLS_MAX),
       /** Asks the proxies to hold all requests, for at most `forMs` from when they first see it. */
-      hold: z.object({ id: etcdId, forMs: z.number().min(0) }).nullable(),
+      hold: z
+        .object({
+          id: etcdId,
+          forMs: z.number().min(0),
+          /** Set once the cut-over is committed. The hold then has no end. Absent up to release 0.7. */
+          isCommitted: z.literal(true).optional(),
+        })
+        .nullable(),
       /** Asks each proxy to read from the members, which run the cluster of a rehearsal. */
       trial: z.object({ id: z.string().regex(/^[\w-]{1,64}$/), hasUsers: z.boolean() }).optional(),
     })

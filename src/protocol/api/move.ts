@@ -22,9 +22,16 @@ export const moveViewSchema = z.object({
     }),
   ),
   /** `outdated` says why a cut-over needs another one. */
-  rehearsal: rehearsalSchema.extend({ outdated: z.string().optional() }).nullable(),
+  rehearsal: rehearsalSchema
+    .omit({ largestKey: true })
+    .extend({ outdated: z.string().optional() })
+    .nullable(),
 });
 export type PublishedMove = z.infer<typeof moveViewSchema>;
+
+export const LARGEST_KEY_PATH = '/v1/move-in/largest-key';
+/** `key` is `null` unless a rehearsal has found one. */
+export const largestKeySchema = z.object({ key: z.string().nullable() });
 
 export const PAUSE_LIMITS_MS = [SECOND_MS, HOUR_MS] as const;
 

@@ -22,6 +22,7 @@ export const USUAL_ACCESS = { GET: 'status', POST: 'operate' } as const;
 export const RESTRICTED_ROUTES = {
   'GET /v1/audit': { access: 'read', command: null },
   'GET /v1/diagnostics': { access: 'read', command: /^diagnostics\b/ },
+  'GET /v1/move-in/largest-key': { access: 'read', command: null },
   'GET /v1/recoveries/:id': { access: 'read', command: null },
   'GET /v1/restore': { access: 'read', command: null },
   'GET /v1/space': { access: 'read', command: /^space\b/ },

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { etcdId, uint64Text, wallMs } from '../identifiers.ts';
-import { leaseCountsSchema } from '../recovery/jobs.ts';
+import { keyTextSchema, leaseCountsSchema } from '../recovery/jobs.ts';
 
 /* A move from a running etcd, the "old cluster". The rules M1 to M9 are in docs/contributing/spec/move-in.md. */
 
@@ -92,6 +92,8 @@ export const rehearsalSchema = z.object({
   leases: leaseCountsSchema,
   /** Whether the data has the leases by which Kubernetes elects its controllers. */
   hasElections: z.boolean(),
+  /** The key of the largest value. The public status leaves it out. */
+  largestKey: keyTextSchema.optional(),
   /** Absent in a rehearsal of release 0.6, which started no etcd. */
   found: z
     .object({

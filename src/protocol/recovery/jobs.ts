@@ -96,6 +96,10 @@ export const logReadingSchema = z.object({
 });
 export type LogReading = z.infer<typeof logReadingSchema>;
 
+export const KEY_CHARACTERS_MAX = 120;
+/** The name of a key, shortened if it is long. It is user data, which the API shows only to the role `read`. */
+export const keyTextSchema = z.string().max(KEY_CHARACTERS_MAX);
+
 export const LEASE_COUNTS_MAX = 8;
 /** How many leases there are of the shortest TTLs. */
 export const leaseCountsSchema = z
@@ -115,6 +119,8 @@ const originSchema = z.object({
   largestBytes: z.number().int().optional(),
   /** The revision that wrote it. */
   largestRevision: uint64Text.optional(),
+  /** Its key. Absent up to release 0.7, and in reports. */
+  largestKey: keyTextSchema.optional(),
 });
 
 export const dataFileSchema = z.object({
@@ -150,7 +156,7 @@ export const examinationSchema = z.object({
   revision: uint64Text,
   /** The number of changes to keys after `afterRevision`, and the first few of those keys as printable text. */
   changes: z.number().int().min(0),
-  keys: z.array(z.string().max(120)).max(10),
+  keys: z.array(keyTextSchema).max(10),
   /** The path of the snapshot file, relative to the volume. */
   snapshot: z.string(),
 });

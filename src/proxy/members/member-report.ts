@@ -110,11 +110,12 @@ export async function isEtcdHealthy(
   signal: AbortSignal,
 ): Promise<boolean> {
   const url = keeper?.accessTo(client.startsWith('https:')).kind === 'tls' ? withTls(client) : client;
-  return (await readHealth(etcdHttp, `${url}/health`, signal)) === 'true';
+  return (await readHealth(etcdHttp, url, signal)) === 'true';
 }
 
-/** Returns `true`, or else etcd's whole answer. */
-export async function readHealth(http: HttpTransport, url: string, signal: AbortSignal): Promise<string> {
+/** Returns `true`, or else etcd's whole answer. NOSPACE does not count, because all members have it, and still serve reads. */
+export async function readHealth(http: HttpTransport, client: string, signal: AbortSignal): Promise<string> {
+  const url = `${client}/health?exclude=NOSPACE`;
   const { status, body } = await http.request({ method: 'GET', url, headers: {}, signal });
   const { text } = await readBody(body, HEALTH_BYTES_MAX);
   return text.includes('"health":"true"') && status === 200 ? 'true' : `${status} ${text}`;

@@ -15,11 +15,13 @@ import { isPaused, knowsLeader } from './member-report.ts';
 import type { OriginGuard } from './origin-guard.ts';
 import {
   type Hold,
+  isUsable,
   type KnownMember,
   LEADERLESS_MS_MAX,
   latestReport,
   PAUSE_MS_MAX,
   type Routing,
+  stateOf,
 } from './routing.ts';
 
 const addresses = z.array(memberAddressSchema).max(VIEW_MEMBERS_MAX).default([]);
@@ -214,12 +216,28 @@ export class MemberTable {
     this.#noteHold();
   }
 
-  /** A hold ends by the proxy's own clock, so that clients do not depend on the scheduler (rule M4). */
+  /**
+   * A hold ends by the proxy's own clock, so that clients do not depend on the scheduler (rule M4). The commit makes it
+   * final (M5), unless the old cluster already serves again because its alarm was disarmed by hand (H1).
+   */
   #noteHold(): void {
-    const [wanted, nowMs] = [this.#known.view?.old?.hold, this.#clock.monotonicMs()];
-    if (wanted == null) this.#hold &&= { ...this.#hold, untilMs: NEVER };
-    else if (wanted.id !== this.#hold?.id)
-      this.#hold = { id: wanted.id, untilMs: nowMs + wanted.forMs, patientUntilMs: nowMs + 2 * wanted.forMs };
+    const wanted = this.#known.view?.old?.hold;
+    const known = this.#hold;
+    if (wanted == null) {
+      this.#hold = known && { ...known, untilMs: NEVER, isFinal: undefined };
+      return;
+    }
+
+    const { id, forMs, isCommitted } = wanted;
+    const nowMs = this.#clock.monotonicMs();
+    const hold: Hold =
+      id === known?.id ? known : { id, untilMs: nowMs + forMs, patientUntilMs: nowMs + 2 * forMs };
+    this.#hold = { ...hold, isFinal: isCommitted && (hold.isFinal ?? !this.#hasUsableMember()) };
+  }
+
+  #hasUsableMember(): boolean {
+    const routing = this.routing();
+    return this.#members.some((member) => isUsable(stateOf(member, routing)));
   }
 
   #reconsider(): void {
@@ -235,7 +253,8 @@ export class MemberTable {
       this.#follow(withReports(this.#followed, reports, isGone && this.#known.view === null));
       this.#isOpen = this.#followed !== null;
     }
-    if (this.#isOpen && this.#followed !== null) this.#options.guard?.judge(this.#followed, this.#known.view);
+    if (this.#isOpen && this.#followed !== null)
+      this.#options.guard?.judge(this.#followed, this.#known.view, reports);
     this.#options.onChange();
   }
 

@@ -35,12 +35,20 @@ export async function askOldMember(
   } catch (error) {
     if (isUnlisted || !hasCode(error, 'needs-user', 'denied')) throw error;
     // Since etcd 3.5 the status needs a user with rights, which a proxy does not have.
-    const text = await readHealth(old.etcdHttp, `${client}/health?exclude=NOSPACE`, signal);
+    const text = await readHealth(old.etcdHttp, client, signal);
     const health = text === 'true' ? 'quorum' : text.includes('ALARM CORRUPT') ? 'fenced' : 'no-leader';
     return directReportOf(client, health, oldCluster ?? null);
   } finally {
     etcd.close();
   }
+}
+
+/** Explains a hold that has outlasted its time. */
+export function holdWarningsOf({ followed, hold, nowMs }: Routing): readonly string[] {
+  if (followed?.epoch !== 0 || hold?.isFinal !== true || nowMs < hold.untilMs) return [];
+  return [
+    'the cut-over is committed, so the proxy does not return to the old cluster, and waits for the new one; see etcd-mesos status',
+  ];
 }
 
 /** What the scheduler needs to know for a cut-over, or `null` unless the proxy follows an old cluster. */

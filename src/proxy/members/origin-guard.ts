@@ -4,13 +4,18 @@ import type { EndpointView } from '../../protocol/api/endpoint-view.ts';
 import { OTHER_ORIGIN_HINT, whyOtherOrigin } from '../../protocol/cluster-origin.ts';
 import { alarmsIn, isMoveAlarm } from '../../protocol/record/move.ts';
 import type { FollowedEpoch } from './followed-epoch.ts';
+import type { MemberReport } from './member-report.ts';
 import type { OldMembers } from './old-members.ts';
 
 const ANSWER_MS_MAX = 2_000;
 const ASK_EVERY_MS = 2_000;
-const NOT_MOVED =
-  'the proxy serves nobody: the old cluster at --move-from is not fenced, and no scheduler has said where this cluster’s ' +
-  'data came from. Let the proxy reach a scheduler. To serve this cluster as it is, remove --move-from.';
+const NO_ORIGIN =
+  'and no scheduler has said where this cluster’s data came from. Let the proxy reach a scheduler. To serve this cluster ' +
+  'as it is, remove --move-from.';
+const NOT_MOVED = `the proxy serves nobody: the old cluster at --move-from is not fenced, ${NO_ORIGIN}`;
+const EMPTY = `the proxy serves nobody: this cluster is empty, the old cluster at --move-from does not answer or has no leader, ${NO_ORIGIN}`;
+/** The revision of a cluster that has never taken a write. */
+const FIRST_REVISION = 1n;
 
 type Old = Pick<OldMembers, 'urls' | 'openEtcd'>;
 
@@ -42,8 +47,8 @@ export class OriginGuard {
   readonly #log: Logger;
   /** `null` until the old members have answered, or have had the time to. */
   #named: readonly string[] | null = null;
-  /** Only a fence takes this back, because silence proves no move. */
-  #isOldWritable = false;
+  /** Only a fence takes `writable` back, because silence proves no move. */
+  #old: 'unknown' | 'writable' | 'fenced' = 'unknown';
   /** The latest view that had an origin. A scheduler that loses its record publishes none. */
   #view: EndpointView | null = null;
   /** What a scheduler says later never takes this cluster from its clients (rule H1). */
@@ -62,23 +67,25 @@ export class OriginGuard {
     return this.#admitted?.cluster === cluster;
   }
 
-  /** Asks the members at `--move-from`, and asks again for as long as a fence could end a refusal. */
+  /** Asks the members at `--move-from`, and asks again for as long as their answer could decide whom the proxy serves. */
   async run(old: Old, clock: Clock, signal: AbortSignal): Promise<void> {
     do {
       this.noteNamed(await namedMembers(old, clock, signal));
       await clock.sleep(ASK_EVERY_MS, signal);
-    } while (!signal.aborted && this.#isOldWritable && this.#admitted === null && this.#view === null);
+    } while (!signal.aborted && this.#old !== 'fenced' && this.#admitted === null && this.#view === null);
   }
 
   noteNamed(members: readonly NamedMember[]): void {
-    this.#named ??= members.map(({ clusterId }) => clusterId);
-    if (members.some(({ isFenced }) => isFenced)) this.#isOldWritable = false;
-    else if (members.some(({ hasLeader }) => hasLeader)) this.#isOldWritable = true;
+    if (this.#named === null || this.#named.length === 0)
+      this.#named = members.map(({ clusterId }) => clusterId);
+    if (members.some(({ isFenced }) => isFenced)) this.#old = 'fenced';
+    else if (members.some(({ hasLeader }) => hasLeader)) this.#old = 'writable';
   }
 
   /** Call whenever the proxy would otherwise forward to this cluster. */
-  judge(followed: FollowedEpoch, view: EndpointView | null): void {
-    const warning = view === null ? this.#judgeByFence(followed) : this.#judgeByOrigin(followed, view);
+  judge(followed: FollowedEpoch, view: EndpointView | null, reports: readonly MemberReport[]): void {
+    const warning =
+      view === null ? this.#judgeByFence(followed, reports) : this.#judgeByOrigin(followed, view);
     if (warning !== null && warning !== this.#warning) this.#log.error(warning);
     this.#warning = warning;
   }
@@ -94,11 +101,22 @@ export class OriginGuard {
     return why && `${effect}: ${why}. ${OTHER_ORIGIN_HINT}`;
   }
 
-  /** The master and DNS tell no origin. But a cluster that has moved never takes writes again (rule M5). */
-  #judgeByFence({ cluster, clusterId }: FollowedEpoch): string | null {
-    if (this.#named === null || this.admits(cluster)) return null;
+  /**
+   * The master and DNS tell no origin. But a cluster that has moved never takes writes again (rule M5), and leaves its
+   * successor with data. Silence alone refuses nobody, because the old cluster is switched off after every move.
+   */
+  #judgeByFence({ cluster, clusterId }: FollowedEpoch, reports: readonly MemberReport[]): string | null {
+    if (this.#named === null || clusterId === null || this.admits(cluster)) return null;
+
     // One of our proxies may have taken over an old member's address.
-    if (this.#isOldWritable && this.#named.every((id) => id !== clusterId)) return NOT_MOVED;
+    if (this.#old === 'writable' && this.#named.every((id) => id !== clusterId)) return NOT_MOVED;
+
+    const revisions = reports
+      .filter((report) => report.clusterId === clusterId)
+      .map(({ revision }) => revision);
+    const isEmpty = revisions.includes(FIRST_REVISION) && revisions.every((one) => one <= FIRST_REVISION);
+    if (this.#old === 'unknown' && isEmpty) return EMPTY;
+
     this.#admitted = { cluster };
     return null;
   }

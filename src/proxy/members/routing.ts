@@ -45,9 +45,12 @@ export interface Hold {
   readonly untilMs: number;
   /** No waiting client is turned away before this. The new members may start long after the hold's limit. */
   readonly patientUntilMs: number;
+  /** Whether it outlasts `untilMs` (rule M5). Absent until the proxy hears that the cut-over is committed. */
+  readonly isFinal?: boolean | undefined;
 }
 
-export const isHolding = ({ hold, nowMs }: Routing): boolean => hold !== undefined && nowMs < hold.untilMs;
+export const isHolding = ({ hold, nowMs }: Routing): boolean =>
+  hold !== undefined && (hold.isFinal === true || nowMs < hold.untilMs);
 
 /** What follows from the changes of leader. */
 export interface LeaderVerdicts {

@@ -106,6 +106,8 @@ function commit(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): S
   const unaccepted = objectionToHazards(hazards, cutOver.accepted ?? []);
   if (unaccepted !== null) return outdated(move, unaccepted);
   if (hasMajority(survey)) file.provenRevision = file.revision;
+  // The report keeps this file, and is public.
+  delete file.origin?.largestKey;
   const outcome = writeDrafts(pass, recovery, fates);
   if (pass.record.epoch.phase !== 'formed') return outcome;
   move.state = 'committed';

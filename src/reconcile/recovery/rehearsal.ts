@@ -4,6 +4,7 @@ import { clientUrlOf, peerUrlOf } from '../../protocol/launch.ts';
 import type { OldSurvey, Rehearsal } from '../../protocol/record/move.ts';
 import { setupDigestOf } from '../../protocol/record/move-setup.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
+import type { Seat } from '../../protocol/record/seat.ts';
 import { type DataFile, TRIAL_SERVES } from '../../protocol/recovery/jobs.ts';
 import { ETCD_TIMEOUT_MS } from '../../protocol/serving.ts';
 import { type DraftSeat, type Facts, nameOf, type Pass } from '../pass.ts';
@@ -115,6 +116,7 @@ function resultOf(pass: Pass, trial: Trial): Rehearsal {
     sizeBytes,
     leases: origin?.leases ?? [],
     hasElections: survey.hasElections,
+    largestKey: origin?.largestKey,
     found: {
       setup: setupDigestOf(record),
       authRevision: file.authentication ? (origin?.authRevision ?? null) : null,
@@ -128,17 +130,22 @@ function resultOf(pass: Pass, trial: Trial): Rehearsal {
         ...hazardsOfUsers(weakerUsersOf(seen.recovery.proxies, recovery.id)),
       ],
       warnings: [...remarksOn(survey)],
-      untested: untestedOf(trial),
+      untested: untestedOf(trial, record.seats),
     },
   };
 }
 
-function untestedOf({ survey, older }: Trial): string[] {
+export function untestedOf(
+  { survey, older }: Pick<Trial, 'survey' | 'older'>,
+  seats: readonly Seat[],
+): string[] {
   const untested = [
     'the old members’ flags, such as --max-request-bytes, --max-txn-ops and --auto-compaction-retention. Compare them with --etcd-flags and our options',
   ];
   if (survey.v2 === 'none')
     untested.push('hidden keys of the v2 API, whose names begin with _. They are not moved');
+  if (seats.some(({ wal }) => wal !== null))
+    untested.push('the volumes of --wal-disk, because a rehearsal keeps the log on the data volume');
   if (older.length > 0)
     untested.push(
       `the new cluster itself, because the supervisor of ${older.map(nameOf).join(', ')} is of an earlier release`,

@@ -183,6 +183,7 @@ function activeApiOf(
     }),
     certificates: () => source?.scheduler()?.certificates ?? null,
     reports: async () => (await source?.scheduler()?.reports()) ?? [],
+    largestKey: () => source?.scheduler()?.snapshot().record?.move?.rehearsal?.largestKey,
     resolveRestore: async (query) => {
       const scheduler = source?.scheduler();
       if (scheduler != null) return await scheduler.resolveRestore(query);

@@ -51,6 +51,7 @@ const LEAST_ROLE: Readonly<Record<string, Role>> = {
   'GET /v1/space': 'read',
   'GET /v1/restore': 'read',
   'GET /v1/recoveries/:id': 'read',
+  'GET /v1/move-in/largest-key': 'read',
   'GET /v1/audit': 'read',
   'GET /v1/diagnostics': 'read',
   'POST /v1/recover': 'destroy',
