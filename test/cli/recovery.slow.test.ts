@@ -228,7 +228,7 @@ test('status does not show the member of a lost host as running', () => {
 });
 
 /** Runs a command against a scheduler whose rehearsal finds these hazards. */
-async function moveIn(args: string, hazards: readonly Hazard[], largestKey?: string) {
+async function moveIn(args: string, hazards: Hazard[], largestKey?: string) {
   const found = {
     setup: '',
     authRevision: null,

@@ -43,7 +43,7 @@ test.for([
     const report = (
       name: string,
       term: bigint,
-      role: 'leader' | 'follower',
+      role: 'leader' | 'follower' | 'leaderless',
       changes: Partial<MemberReport> = {},
     ) => {
       const check = {

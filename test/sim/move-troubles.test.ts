@@ -240,7 +240,7 @@ test('a proxy does not return to an old cluster that loses its alarm after the c
   await world.run(maxPauseMs);
   expect([view().move?.state, old.store.revision]).toEqual(['committed', revision]);
 
-  world.uninstall('alice');
+  world.uninstall('operator');
   await until('a write through the proxy', () => old.store.revision > revision);
 });
 
