@@ -93,6 +93,8 @@ test('without a view, an empty cluster is not served while the old one is silent
   table.offerAddresses('master', [viewMember('a')]);
   expect(serves(1n)).toBe(false);
   expect(table.originWarning).toContain('does not answer');
+  for (const member of table.routing().members) table.noteCheck(member, { problem: 'timed out' }, 0);
+  expect(serves(1n)).toBe(false);
   guard.noteNamed([{ ...WRITABLE, isFenced: true }]);
   expect(serves(1n)).toBe(true);
 });

@@ -4,7 +4,7 @@ import type { EndpointView } from '../../protocol/api/endpoint-view.ts';
 import { OTHER_ORIGIN_HINT, whyOtherOrigin } from '../../protocol/cluster-origin.ts';
 import { alarmsIn, isMoveAlarm } from '../../protocol/record/move.ts';
 import type { FollowedEpoch } from './followed-epoch.ts';
-import type { MemberReport } from './member-report.ts';
+import { knowsLeader, type MemberReport } from './member-report.ts';
 import type { OldMembers } from './old-members.ts';
 
 const ANSWER_MS_MAX = 2_000;
@@ -106,15 +106,15 @@ export class OriginGuard {
    * successor with data. Silence alone refuses nobody, because the old cluster is switched off after every move.
    */
   #judgeByFence({ cluster, clusterId }: FollowedEpoch, reports: readonly MemberReport[]): string | null {
-    if (this.#named === null || clusterId === null || this.admits(cluster)) return null;
+    if (this.#named === null || this.admits(cluster)) return null;
 
     // One of our proxies may have taken over an old member's address.
     if (this.#old === 'writable' && this.#named.every((id) => id !== clusterId)) return NOT_MOVED;
 
-    const revisions = reports
-      .filter((report) => report.clusterId === clusterId)
-      .map(({ revision }) => revision);
-    const isEmpty = revisions.includes(FIRST_REVISION) && revisions.every((one) => one <= FIRST_REVISION);
+    const serving = reports.filter((report) => report.clusterId === clusterId && knowsLeader(report));
+    if (serving.length === 0) return null;
+
+    const isEmpty = serving.every(({ revision }) => revision === FIRST_REVISION);
     if (this.#old === 'unknown' && isEmpty) return EMPTY;
 
     this.#admitted = { cluster };
