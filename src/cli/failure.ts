@@ -7,7 +7,6 @@ import { systemErrorHint } from '../runtime/machine/system-error.ts';
 import { paintFor } from './common/colours.ts';
 import { dcosMode, withOwnCommands } from './common/dcos-mode.ts';
 import { howToApply } from './common/how-to-apply.ts';
-import { type JsonFailure, noteFailure } from './common/json-failure.ts';
 
 /** The result of a command could not be written to stdout. */
 export class OutputError extends CodedError<'output-lost'> {
@@ -28,30 +27,18 @@ export async function reportFailure(
   program: string = dcosMode() === null ? 'etcd-mesos' : 'dcos etcd',
 ): Promise<number> {
   const head = paintFor(process.stderr, process.env)(`${program}:`, 'red');
-  const failures = expectedFailuresIn(error);
-  if (failures === null) {
-    const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    noteFailure({ error: describeError(error), hint: BUG });
-    await write(`${head} ${BUG}:\n${stack}\n`);
+  const systemHint = systemErrorHint(error);
+  if (error instanceof OptionsError) {
+    await write(error.problems.map(({ message, hint }) => `${head} ${formatError(message, hint)}`).join(''));
+  } else if (error instanceof CodedError) {
+    await write(`${head} ${formatError(error.message, error.hint)}`);
+  } else if (systemHint !== null) {
+    await write(`${head} ${formatError(describeError(error), systemHint)}`);
   } else {
-    noteFailure({
-      error: failures.map((failure) => failure.error).join('\n'),
-      hint: failures.flatMap(({ hint }) => hint ?? []).join('\n') || undefined,
-    });
-    await write(failures.map((failure) => `${head} ${formatError(failure.error, failure.hint)}`).join(''));
+    const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    await write(`${head} this is a bug in etcd-mesos, please report it:\n${stack}\n`);
   }
   return exitCodeOf(error);
-}
-
-const BUG = 'this is a bug in etcd-mesos, please report it';
-
-/** Returns `null` for a bug. */
-function expectedFailuresIn(error: unknown): readonly JsonFailure[] | null {
-  if (error instanceof OptionsError)
-    return error.problems.map(({ message, hint }) => ({ error: message, hint }));
-  if (error instanceof CodedError) return [{ error: error.message, hint: error.hint }];
-  const hint = systemErrorHint(error);
-  return hint === null ? null : [{ error: describeError(error), hint }];
 }
 
 /** Formats an error and its hint for the terminal. Replaces control characters, because the message is untrusted. */

@@ -7,7 +7,6 @@ import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 import { COMMANDS, DCOS_COMMANDS, groupOf } from './commands.ts';
 import { noteCircumstances } from './common/advised-options.ts';
 import { acceptDirectory, applyDirectory } from './common/directory-defaults.ts';
-import { noteFailure, printFailureAsJson } from './common/json-failure.ts';
 import { fail, surviveLostOutput } from './fatal-errors.ts';
 import { normalizeBooleanFlags } from './switches.ts';
 
@@ -62,16 +61,13 @@ async function main(args: readonly string[]): Promise<void> {
   // Making this call here would slow down a service's startup. Services that need the call make it later.
   if (!isService) keepNewSpaceSmall();
   try {
-    const argv = normalizeBooleanFlags(loaded?.normalize?.(words) ?? words, program);
-    // `drill run` has been released with the promise that it prints nothing if no drill could start.
-    const isDrillRun = typed === 'drill' && argv.includes('run');
-    if (argv.includes('--json') && !isDrillRun) printFailureAsJson();
-    await program.parseAsync(argv, { from: 'user' });
+    await program.parseAsync(normalizeBooleanFlags(loaded?.normalize?.(words) ?? words, program), {
+      from: 'user',
+    });
   } catch (error) {
-    if (!(error instanceof CommanderError)) return await fail(error);
     // Commander has already printed its error message or help text. After help, the error's exit code is 0.
-    noteFailure({ error: error.message.replace(/^error: /, '') });
-    process.exitCode = error.exitCode === 0 ? 0 : 2;
+    if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? 0 : 2;
+    else await fail(error);
   }
 }
 

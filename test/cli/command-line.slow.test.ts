@@ -86,8 +86,7 @@ describe('an invalid command line exits with code 2 and one message', () => {
   ] as const)('%s', async ([words, message]) => {
     const { code, stderr, stdout } = await runCli(words);
     expect(stderr).toContain(message);
-    const printed = stdout === '' ? null : JSON.parse(stdout);
-    expect([code, printed]).toEqual([2, words.join(' ').includes('--json') ? { error: message } : null]);
+    expect([code, stdout]).toEqual([2, '']);
     expect(stderr).not.toMatch(/\n\s+at /);
   });
 

@@ -1,5 +1,4 @@
 import { createInterface } from 'node:readline';
-import { noteFailure } from './json-failure.ts';
 
 /**
  * Asks a question on stderr and reads the answer from stdin, which may be a pipe. Unless the user agrees, sets the
@@ -18,7 +17,6 @@ export async function confirm(
   if (answer === null || !process.stdin.isTTY) process.stderr.write('\n');
   if (/^\s*y(es)?\s*$/i.test(answer ?? '')) return true;
   process.stderr.write(`Nothing was changed.${answer === null ? ' To skip the question, add --yes.' : ''}\n`);
-  noteFailure({ error: 'the command was not confirmed, and nothing was changed' });
   process.exitCode = 1;
   return false;
 }

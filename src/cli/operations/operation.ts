@@ -3,7 +3,6 @@ import { printable } from '../../base/printable-text.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { withOwnCommands } from '../common/dcos-mode.ts';
-import { noteFailure } from '../common/json-failure.ts';
 import { printLine } from '../common/output.ts';
 import { addConnectionOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { createObstacleWatch } from './obstacles.ts';
@@ -124,10 +123,8 @@ export async function waitFor(
     }
     const result = resultIn(view);
     if (result !== null) {
-      if (!result.isDone) {
-        noteFailure({ error: result.text });
-        process.stderr.write(`${printable(withOwnCommands(result.text))}\n`);
-      } else if (!isQuiet) for (const line of [result.text, ...(result.advice ?? [])]) printLine(line);
+      if (!result.isDone) process.stderr.write(`${printable(withOwnCommands(result.text))}\n`);
+      else if (!isQuiet) for (const line of [result.text, ...(result.advice ?? [])]) printLine(line);
       process.exitCode = result.isDone ? 0 : 1;
       return;
     }
