@@ -3,11 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { fullDataKey } from '../../src/backup/format/object-keys.ts';
-import { openArchiveToRead } from '../../src/runtime/archive/archive-place.ts';
+import { putSign } from '../../src/backup/log/sign-of-life.ts';
+import { allFulls } from '../../src/backup/restore/single-backup.ts';
+import { openArchiveToChange, openArchiveToRead } from '../../src/runtime/archive/archive-place.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { meaningOf, SampleHistory } from '../backup/copy/sample-history.ts';
 import { never } from '../backup/sample-log.ts';
 import { s3ServerProgram, startS3Server } from '../contract/archive-store/s3-server.ts';
+import { clock } from '../wait.ts';
 import { runCli } from './run-cli.ts';
 
 async function setUp() {
@@ -53,6 +56,48 @@ test('backup copy reports damage, and refuses to copy an archive to itself', asy
   await symlink(at('copy'), at('link'));
   expect((await copy(at('copy'), at('link'))).stderr).toContain('is the same archive');
   expect((await copy(at('copy'), at('copy/inner'))).stderr).toContain('is not apart from');
+});
+
+test('backup copy fails on an earlier copy that has been altered since, and its advice works', async () => {
+  const { at, history, expected } = await setUp();
+  await copy(at('first'), at('copy'));
+  const [oldest] = await allFulls(history.archive, never);
+  const key = fullDataKey(1, oldest?.name ?? '');
+  await writeFile(join(at('copy'), key), (await readFile(join(at('copy'), key))).fill('?', 100, 104));
+
+  const { code, stdout } = await copy(at('first'), at('copy'));
+  expect(code).toBe(1);
+  expect(stdout).toContain(`damaged in ${at('copy')}: ${key} has changed since it was stored`);
+  expect(stdout).toContain('Copy the archive to an empty location');
+  expect(stdout).not.toContain('can restore');
+
+  expect((await copy(at('first'), at('empty'))).code).toBe(0);
+  expect(await meaningOf(await openArchiveToRead({ archive: at('empty') }, never))).toEqual(expected);
+});
+
+test('backup copy writes nothing to a location whose sign of life changes', async () => {
+  const { at, history, expected } = await setUp();
+  await copy(at('first'), at('second'));
+  await history.full();
+  const second = await openArchiveToChange({ archive: at('second') }, { readOnly: false }, never);
+  const sign = async (atMs: number) => await putSign(second, { epoch: 2, atMs, hasEnded: false }, never);
+  await sign(0);
+  const stop = new AbortController();
+  const keepSigning = async (): Promise<void> => {
+    for (let atMs = 1; !stop.signal.aborted; atMs += 1) {
+      await sign(atMs);
+      await clock.sleep(500, stop.signal);
+    }
+  };
+
+  const signing = keepSigning();
+  const { code, stderr } = await copy(at('first'), at('second')).finally(() => stop.abort());
+  await signing;
+
+  expect(code).toBe(1);
+  expect(stderr).toContain(`watching ${at('second')} for 45s`);
+  expect(stderr).toContain(`a running scheduler writes to ${at('second')}`);
+  expect(await meaningOf(second)).toEqual(expected);
 });
 
 const program = s3ServerProgram();

@@ -5,6 +5,7 @@ import { fullDataKey, fullKey } from '../format/object-keys.ts';
 import { type Archive, type Epoch, lineageOf } from '../log/archive.ts';
 import { type Full, markThinned, readFull, verifyFull } from '../log/full.ts';
 import { putData } from '../log/full-data.ts';
+import { sizeOf } from '../log/log-segments.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 
 /**
@@ -35,8 +36,7 @@ export async function copyFull(
   let put: Pick<FullDocument, 'compressed'> | null = null;
   try {
     // An object is stored whole or not at all, so what an interrupted copier has left can be used.
-    if ((await to.store.head(key, signal)) === null)
-      put = await unlessExists(putData(to, key, data(), signal));
+    if ((await sizeOf(to, key, signal)) === null) put = await unlessExists(putData(to, key, data(), signal));
   } catch (error) {
     if (isDamage(error) || (error instanceof ArchiveError && error.code === 'missing')) return error.message;
     throw error;

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { withDeadline } from '../../base/deadline.ts';
 import { mapAhead } from '../../base/map-ahead.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -304,19 +305,49 @@ export async function verifyFull(archive: Archive, full: Full, signal: AbortSign
   for await (const _ of readFull(archive, full, signal));
 }
 
+/**
+ * Proves that a backup is still as it was stored. That is much quicker than {@link verifyFull}, because nothing is
+ * decompressed. Rejects like that function.
+ */
+export async function verifyStoredBytes(
+  archive: Archive,
+  full: Full,
+  onProgress: (doneBytes: number, totalBytes: number) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  const key = await assertStored(archive, full, signal);
+  const { sizeBytes, sha256 } = full.document.compressed ?? full.document;
+
+  const hash = createHash('sha256');
+  let doneBytes = 0;
+  for await (const part of archive.store.read(key, { signal })) {
+    hash.update(part);
+    doneBytes += part.byteLength;
+    onProgress(doneBytes, sizeBytes);
+  }
+  if (hash.digest('hex') !== sha256)
+    throw new ArchiveError('corrupt', `${key} has changed since it was stored`);
+}
+
+/** Rejects unless the backup's data exists and has its size. Returns its key. */
+async function assertStored(archive: Archive, full: Full, signal: AbortSignal): Promise<string> {
+  const key = fullDataKey(full.document.epoch, full.name);
+  const stored = await archive.store.head(key, signal);
+  if (stored === null) throw new ArchiveError('missing', `${key} no longer exists in ${archive.store.place}`);
+  const expectedBytes = storedBytesOf(full.document);
+  if (stored.sizeBytes !== expectedBytes)
+    throw new ArchiveError('corrupt', `${key} has ${stored.sizeBytes} bytes, expected ${expectedBytes}`);
+  return key;
+}
+
 /** Streams a full backup. The hashes are verified at the end, so do not trust the data until the stream finishes. */
 export async function* readFull(
   archive: Archive,
   full: Full,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const { epoch, sha256 } = full.document;
-  const key = fullDataKey(epoch, full.name);
-  const stored = await archive.store.head(key, signal);
-  if (stored === null) throw new ArchiveError('missing', `${key} no longer exists in ${archive.store.place}`);
-  const expectedBytes = storedBytesOf(full.document);
-  if (stored.sizeBytes !== expectedBytes)
-    throw new ArchiveError('corrupt', `${key} has ${stored.sizeBytes} bytes, expected ${expectedBytes}`);
+  const { sha256 } = full.document;
+  const key = await assertStored(archive, full, signal);
   const hashes = createHashCheck(key);
   for await (const part of readData(archive.store, key, full.document, signal)) {
     hashes.update(part);

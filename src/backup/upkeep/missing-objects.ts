@@ -1,8 +1,10 @@
+import { ArchiveError } from '../errors.ts';
 import { epochKey, epochPrefix, fullOf, packOf, segmentKey, sequenceOf } from '../format/object-keys.ts';
 import { type Archive, type Epoch, type Epochs, epochNumbers } from '../log/archive.ts';
 import { missingWithin } from '../log/log-listing.ts';
 import { isHole } from '../log/log-runs.ts';
 import { findBounds } from '../log/log-search.ts';
+import { segmentItems } from '../log/log-segments.ts';
 import { whyUnread } from '../store/unreadable-parts.ts';
 import type { Problem } from './survey.ts';
 
@@ -46,5 +48,36 @@ async function* holesOf(
     const which = first === last ? 'is' : `and all segments up to ${last} are`;
     const problem = `${which} missing, so a restore cannot reach segment ${last + 1} or any later one`;
     yield { object: segmentKey(epoch.document.epoch, first), problem };
+  }
+}
+
+/**
+ * Finds the epochs whose parent's log no longer has the frame at which they branch off. A copier that writes a lost
+ * segment again leaves an intact log, but with other hashes.
+ */
+export async function* findLostForks(
+  archive: Archive,
+  { sound }: Epochs,
+  signal: AbortSignal,
+): AsyncGenerator<Problem, void, undefined> {
+  for (const { document } of sound) {
+    const parent = sound.find((epoch) => epoch.document.epoch === document.parent?.epoch);
+    const end = document.parent?.logEnd;
+    if (parent === undefined || end == null || end.sequence === 0) continue;
+
+    const stops = new Set([BigInt(end.lastRevision)]);
+    let isFound = false;
+    try {
+      for await (const { hash } of segmentItems(archive, parent, end.sequence, signal, { stops }))
+        isFound ||= hash === end.hash;
+    } catch (error) {
+      // It was pruned, or the reader of the log reports the damage.
+      if (error instanceof ArchiveError) continue;
+      throw error;
+    }
+    if (isFound) continue;
+
+    const problem = `lacks the point at which epoch ${document.epoch} branches off, so that epoch cannot restore the revisions that it has inherited`;
+    yield { object: segmentKey(parent.document.epoch, end.sequence), problem };
   }
 }

@@ -20,7 +20,7 @@ import type { WorkDirectory } from '../restore/work-directory.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import { otherUnread } from '../store/unreadable-parts.ts';
 import { LogTally, type TalliedRun } from './log-tally.ts';
-import { findMissing } from './missing-objects.ts';
+import { findLostForks, findMissing } from './missing-objects.ts';
 import { checkRetention } from './pins.ts';
 import { damagedEpoch, type Problem } from './survey.ts';
 
@@ -64,6 +64,8 @@ export interface VerifyOptions {
   readonly work?: WorkDirectory;
   /** Waits long enough for a write in progress to finish. By default, an incomplete frame is read again at once. */
   readonly awaitWriter?: () => Promise<void>;
+  /** Rejects if a full backup is damaged. By default, the backup is decompressed, and all its hashes are compared. */
+  readonly checkFull?: (full: Full) => Promise<void>;
   readonly onProgress?: (progress: VerifyProgress) => void;
   /** Receives each result as soon as it is known, so that partial results survive if the verification fails later. */
   readonly onFinding?: (finding: Finding) => void;
@@ -91,6 +93,7 @@ export async function verifyArchive(archive: Archive, options: VerifyOptions): P
   verifier.addProblems([...epochs.damaged.map(damagedEpoch), ...rebuiltDocuments(archive, epochs)]);
   for (const epoch of epochs.sound) await verifier.verifyEpoch(epoch);
   verifier.addProblems(await Array.fromAsync(findMissing(archive, epochs, signal)));
+  verifier.addProblems(await Array.fromAsync(findLostForks(archive, epochs, signal)));
   verifier.addProblems((await readReports(archive, signal)).damaged);
   verifier.addProblems((await checkRetention(archive, verifier.fulls, signal)).problems);
   verifier.addProblems(otherUnread(archive.store, verifier.problems));
@@ -203,7 +206,12 @@ class Verifier {
   }
 
   async #readFull(full: Full): Promise<true> {
-    const { onProgress, signal } = this.#options;
+    const { checkFull, onProgress, signal } = this.#options;
+    if (checkFull !== undefined) {
+      await checkFull(full);
+      return true;
+    }
+
     const [step, total] = [`reading full backup ${full.name}`, full.document.sizeBytes];
     let done = 0;
     for await (const piece of readFull(this.#archive, full, signal)) {

@@ -20,7 +20,10 @@ export function registerCopy(command: Command): void {
     .argument('<from>', `Directory or ${URL_EXAMPLES} of the archive`, location)
     .argument('<to>', `Directory or ${URL_EXAMPLES} of the copy`, location)
     .addOption(new Option('--decrypt', 'Leave the copy unencrypted').conflicts('toKeyFile'))
-    .addHelpText('after', '\nExit code: 1 if damage was found, or if the copy can restore nothing.')
+    .addHelpText(
+      'after',
+      '\nExit code: 1 if the archive or the copy is damaged, or if the copy can restore nothing.',
+    )
     .action(copy);
 }
 
@@ -38,20 +41,37 @@ async function copy(from: string, to: string, flags: CopyFlags, command: Command
   const target = { ...placeValuesOf(flags, 'to', inherited), archive: to, optionPrefix: '--to-' };
   const progress = progressOn(process.stderr, { isWanted: flags.json !== true });
   const places = { from: { ...flags, archive: from }, to: target };
+  const onWait = (reason: string): void => void process.stderr.write(`${reason}\n`);
   const report = await interruptible(
-    async (signal) => await copyArchive(places, { onProgress: progress.step, signal }),
+    async (signal) => await copyArchive(places, { onProgress: progress.step, onWait, signal }),
   ).finally(() => progress.end());
   process.stdout.write(`${flags.json === true ? prettyJson(report) : renderCopy(report)}\n`);
-  process.exitCode = report.problems.length === 0 && report.restorable !== null ? 0 : 1;
+  const isIntact = report.problems.length === 0 && report.copyProblems.length === 0;
+  process.exitCode = isIntact && report.restorable !== null ? 0 : 1;
 }
 
-function renderCopy({ from, to, fullsCopied, restorable, problems }: CopyReport): string {
-  const time = restorable?.atMs == null ? '' : ` (${new Date(restorable.atMs).toISOString()})`;
-  return [
+function renderCopy(report: CopyReport): string {
+  const { from, to, fullsCopied, fullsPruned, restorable, problems, copyProblems } = report;
+  const lines = [
     ...problems.map((problem) => `damaged in ${from}: ${problem}`),
+    ...copyProblems.map((problem) => `damaged in ${to}: ${problem}`),
     `${countOf(fullsCopied, 'new full backup')} in ${to}`,
-    restorable === null
-      ? 'the copy can restore nothing yet'
-      : `the copy can restore up to revision ${restorable.revision}${time}`,
-  ].join('\n');
+  ];
+  if (fullsPruned > 0)
+    lines.push(
+      `the copy lacks ${countOf(fullsPruned, 'older full backup')}, which its retention does not keep`,
+    );
+
+  if (copyProblems.length > 0) {
+    lines.push(
+      'The copy is damaged or incomplete. Copy the archive to an empty location.',
+      'Keep this copy until then, or for as long as you need backups that the original no longer has.',
+    );
+  } else if (restorable === null) {
+    lines.push('the copy can restore nothing yet');
+  } else {
+    const time = restorable.atMs === null ? '' : ` (${new Date(restorable.atMs).toISOString()})`;
+    lines.push(`the copy can restore up to revision ${restorable.revision}${time}`);
+  }
+  return lines.join('\n');
 }

@@ -2,14 +2,16 @@ import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
 import { readSign, type SignOfLife } from '../../backup/log/sign-of-life.ts';
 import { orAborted, withDeadline } from '../../base/deadline.ts';
-import { formatAge } from '../../base/duration.ts';
+import { formatAge, MINUTE_MS } from '../../base/duration.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { runningClock } from '../../base/running-clock.ts';
 import { SIGN_MS } from '../archiving/life-keeper.ts';
 import type { OnWait } from './first-start.ts';
 
 /** Long enough for one sign of life to be late or lost. */
-const WATCH_MS = 2 * SIGN_MS + 5_000;
+export const WATCH_MS = 2 * SIGN_MS + 5_000;
+/** A command gives up after this long if the places do not answer. */
+export const WATCH_MS_MAX = 5 * MINUTE_MS;
 const LOOK_MS = 3_000;
 const LOOK_MS_MAX = 5_000;
 
@@ -27,19 +29,46 @@ export interface WatchOptions {
  * exit would lead to one restart after another, until one of them met a pause of the living scheduler.
  */
 export async function awaitNoWriter(options: WatchOptions, signal: AbortSignal): Promise<void> {
-  const { archives, epoch, onWait, log } = options;
+  const { archives, epoch, onWait, clock, log } = options;
+  const onWatch = (hasSigns: boolean): void => {
+    const places = archives.map(({ store }) => store.place).join(' and ');
+    const limit = hasSigns
+      ? ''
+      : '. Release 0.5 and earlier leave no signs of life, so their cluster goes unnoticed while it is idle';
+    const watching = `watching ${places} for ${formatAge(WATCH_MS)}, in case the cluster still lives${limit}`;
+    log.info('the restore waits', { reason: watching });
+    onWait({ code: 'archive-watched', message: watching });
+  };
+  const written = await findWriter({ archives, epoch, clock, onWatch }, signal);
+  if (written === null) return;
+
+  const message =
+    `nothing is restored, because a scheduler still writes to ${written.store.place}. ` +
+    'To rehearse, restart with --rehearse-into DIRECTORY, which only reads the backups. ' +
+    `To replace that cluster, stop it and restart. If it cannot be stopped, add --take-over-epoch ${epoch}, which ends its backups`;
+  log.error('the restore needs an answer', { reason: message });
+  onWait({ code: 'archive-in-use', message });
+  await orAborted(signal, new Promise<never>(() => undefined));
+}
+
+/**
+ * Returns the first archive that somebody is seen to write to, or `null` after {@link WATCH_MS} without a write.
+ * @param options.onWatch called when the watch begins. The archive of an uninstalled cluster needs none.
+ */
+export async function findWriter(
+  options: Pick<WatchOptions, 'archives' | 'epoch' | 'clock'> & {
+    readonly onWatch: (hasSigns: boolean) => void;
+  },
+  signal: AbortSignal,
+): Promise<Archive | null> {
+  const { archives, epoch, onWatch } = options;
   const clock = runningClock(options.clock);
   const look = async (): Promise<Traces[]> =>
     await Promise.all(archives.map((archive) => tracesIn(archive, clock, signal)));
   const first = await look();
-  if (first.some(({ sign }) => sign?.hasEnded === true && sign.epoch === epoch)) return;
-  const places = archives.map(({ store }) => store.place).join(' and ');
-  const limit = first.every(({ sign }) => sign == null)
-    ? '. Release 0.5 and earlier leave no signs of life, so their cluster goes unnoticed while it is idle'
-    : '';
-  const watching = `watching ${places} for ${formatAge(WATCH_MS)}, in case the cluster still lives${limit}`;
-  log.info('the restore waits', { reason: watching });
-  onWait({ code: 'archive-watched', message: watching });
+  if (first.some(({ sign }) => sign?.hasEnded === true && sign.epoch === epoch)) return null;
+
+  onWatch(first.some(({ sign }) => sign != null));
   // Time counts only from a look that has seen something, up to another (rule E7).
   let [sinceMs, untilMs] = [first.some(isSeen) ? clock.monotonicMs() : Number.POSITIVE_INFINITY, 0];
   while (untilMs - sinceMs < WATCH_MS) {
@@ -51,15 +80,9 @@ export async function awaitNoWriter(options: WatchOptions, signal: AbortSignal):
       first[at] = { ...traces[at], ...first[at] };
       return JSON.stringify({ ...first[at], ...traces[at] }) !== JSON.stringify(first[at]);
     });
-    if (written === undefined) continue;
-    const message =
-      `nothing is restored, because a scheduler still writes to ${written.store.place}. ` +
-      'To rehearse, restart with --rehearse-into DIRECTORY, which only reads the backups. ' +
-      `To replace that cluster, stop it and restart. If it cannot be stopped, add --take-over-epoch ${epoch}, which ends its backups`;
-    log.error('the restore needs an answer', { reason: message });
-    onWait({ code: 'archive-in-use', message });
-    await orAborted(signal, new Promise<never>(() => undefined));
+    if (written !== undefined) return written;
   }
+  return null;
 }
 
 /** What every writer changes, of any release. A field is absent if it could not be read. */

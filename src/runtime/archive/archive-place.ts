@@ -89,7 +89,7 @@ export const openArchiveStore: OpenStore = async (location, options, signal) => 
 };
 
 /** How long a scheduler may take to finish a frame of which a verification has seen the beginning. */
-const WRITE_MS_MAX = 2_000;
+export const WRITE_MS_MAX = 2_000;
 
 /**
  * Verifies the archive by reading all of it. If `restores` is set, also runs test restores. Temporary files are created

@@ -1,14 +1,11 @@
 import path from 'node:path';
-import { Copier } from '../../backup/copy/copier.ts';
+import { type CheckedCopy, copyAndCheck } from '../../backup/copy/checked-copy.ts';
 import type { CopierOptions } from '../../backup/copy/epoch-copier.ts';
 import { openCopy } from '../../backup/copy/open-copy.ts';
-import { ArchiveError, isDamage } from '../../backup/errors.ts';
+import { ArchiveError } from '../../backup/errors.ts';
 import type { ArchiveFormat } from '../../backup/format/documents.ts';
 import { ARCHIVE_KEY } from '../../backup/format/object-keys.ts';
-import { findAncestry } from '../../backup/restore/ancestry.ts';
-import { lastRestorable } from '../../backup/restore/restore-plan.ts';
 import { sealedStore } from '../../backup/store/sealed-store.ts';
-import { listThinned } from '../../backup/upkeep/thinned-list.ts';
 import { PLACE_OPTIONS } from '../../protocol/stores/place-options.ts';
 import { schemeOf } from '../../protocol/stores/store-kinds.ts';
 import { createSystemClock } from '../machine/clock.ts';
@@ -18,20 +15,20 @@ import {
   openArchiveStore,
   openArchiveToChange,
   readArchiveKey,
+  WRITE_MS_MAX,
 } from './archive-place.ts';
+import { refuseIfInUse } from './copy-target.ts';
 
-export interface CopyReport {
+export interface CopyReport extends CheckedCopy {
   readonly from: string;
   readonly to: string;
   readonly archiveId: string;
-  readonly fullsCopied: number;
-  /** The newest point that the copy can restore. */
-  readonly restorable: { readonly revision: string; readonly atMs: number | null } | null;
-  /** What was damaged in the original, and is therefore not in the copy unless an earlier run took it. */
-  readonly problems: readonly string[];
 }
 
-const PROBLEMS_MAX = 1000;
+export interface CopyControl extends Required<Pick<CopierOptions, 'onProgress'>> {
+  readonly onWait: (reason: string) => void;
+  readonly signal: AbortSignal;
+}
 
 /** Whether two places are the same, or one lies within the other, as far as their names tell. */
 export function overlap(one: ArchiveLocation, other: ArchiveLocation): boolean {
@@ -45,10 +42,13 @@ export function overlap(one: ArchiveLocation, other: ArchiveLocation): boolean {
   return nameOf(one).startsWith(nameOf(other)) || nameOf(other).startsWith(nameOf(one));
 }
 
-/** Brings a copy up to date, or creates it. Rejects with an `ArchiveError`, `ArchiveStoreError` or `StartError`. */
+/**
+ * Creates a copy or brings it up to date, and checks it. Rejects with an `ArchiveError`, `ArchiveStoreError` or
+ * `StartError`.
+ */
 export async function copyArchive(
   places: { readonly from: ArchiveLocation; readonly to: ArchiveLocation },
-  { onProgress, signal }: Required<Pick<CopierOptions, 'onProgress'>> & { readonly signal: AbortSignal },
+  { onProgress, onWait, signal }: CopyControl,
 ): Promise<CopyReport> {
   const { keyFile, archive: place } = places.to;
   // A gap in the copy would outlast whatever keeps us from reading a segment.
@@ -66,37 +66,13 @@ export async function copyArchive(
   const forNew = (): Promise<ArchiveFormat> =>
     Promise.resolve(from.format === 3 && store.capabilities.usesPacks ? 3 : 2);
   const to = await openCopy(from, { store: sealedStore(store, key), keyHint, forNew }, signal);
-  const problems = new Set<string>();
-  let fullsCopied = 0;
-  const copier = new Copier(
-    {
-      from,
-      to,
-      clock: createSystemClock(),
-      ids: createSystemIds(),
-      onProgress,
-      onDamage: (problem) => void (problems.size < PROBLEMS_MAX && problems.add(problem)),
-      onFull: () => {
-        fullsCopied += 1;
-      },
-    },
+  const clock = createSystemClock();
+  await refuseIfInUse(to, { clock, onWait }, signal);
+
+  const awaitWriter = async (): Promise<void> => await clock.sleep(WRITE_MS_MAX, signal);
+  const result = await copyAndCheck(
+    { from, to, clock, ids: createSystemIds(), awaitWriter, onProgress },
     signal,
   );
-  try {
-    await copier.copyAll();
-  } finally {
-    await copier.close();
-  }
-  await listThinned(to, { signal }).catch((error: unknown) =>
-    isDamage(error) ? problems.add(error.message) : Promise.reject(error),
-  );
-  const last = copier.current && (await lastRestorable(to, await findAncestry(to, null, signal), signal));
-  return {
-    from: from.store.place,
-    to: to.store.place,
-    archiveId: to.id,
-    fullsCopied,
-    restorable: last == null ? null : { revision: String(last.to), atMs: last.toMs },
-    problems: [...problems],
-  };
+  return { from: from.store.place, to: to.store.place, archiveId: to.id, ...result };
 }

@@ -4,6 +4,7 @@ import { beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../../src/backup/store/store-port.ts';
 import { awaitNoWriter } from '../../../src/framework/adoption/living-writer.ts';
 import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.ts';
+import { refuseIfInUse } from '../../../src/runtime/archive/copy-target.ts';
 import { never } from '../../backup/sample-log.ts';
 import { readBackOnly } from '../../backup/test-restores.ts';
 import { silentLogger } from '../../silent-logger.ts';
@@ -109,4 +110,32 @@ test('an idle cluster notices a takeover of its copy alone, and names only that 
   expect(archiving.view().state).toBe('following');
   expect(archiving.view().copy?.problem).toMatch(/started epoch 2 .* with --archive-copy \/mnt\/copy-2 \(/);
   expect(second.objects.get('life.json')).toBe(theirs.get('life.json'));
+});
+
+test('backup copy refuses both locations of an idle scheduler, and takes them once it has stopped', async () => {
+  const { begin, clock, store } = world();
+  const second = createMemoryArchiveStore();
+  const upkeep = { limits: {}, retain: null, verification: null, testRestore: readBackOnly };
+  const open = () => Promise.resolve(second);
+  const kept = begin(FORMED, { copy: { ...upkeep, open, location: '/mnt/copy' } }, 1_000);
+  await clock.runUntil(() => second.objects.has('life.json') && clock.monotonicMs() > 30_000, MINUTE_MS);
+  const outcomeFor = async (target: ArchiveStore): Promise<string> => {
+    const told: string[] = [];
+    let outcome = '';
+    refuseIfInUse(await opened(target), { clock, onWait: (reason) => told.push(reason) }, never).then(
+      () => (outcome = told.length > 0 ? 'taken after a watch' : 'taken at once'),
+      (error: unknown) => (outcome = String(error)),
+    );
+    await clock.runUntil(() => outcome !== '', MINUTE_MS);
+    return outcome;
+  };
+
+  for (const target of [store, second])
+    expect(await outcomeFor(target)).toContain('a running scheduler writes');
+
+  kept.stop.abort();
+  for (const target of [store, second]) expect(await outcomeFor(target)).toBe('taken after a watch');
+
+  second.objects.delete('life.json');
+  expect(await outcomeFor(second)).toBe('taken at once');
 });

@@ -75,7 +75,10 @@ function reopen(): void {
 const toRead = (archive = root): Promise<Archive> => openArchiveToRead({ archive }, never);
 const toChange = (): Promise<Archive> => openArchiveToChange({ archive: root }, { readOnly: false }, never);
 const copyTo = (archive: string): Promise<CopyReport> =>
-  copyArchive({ from: { archive: root }, to: { archive } }, { onProgress: () => undefined, signal: never });
+  copyArchive(
+    { from: { archive: root }, to: { archive } },
+    { onProgress: () => undefined, onWait: () => undefined, signal: never },
+  );
 const plan = async (target: string): Promise<bigint> =>
   (await planRestore(await toRead(), parseTarget(target), { nowMs: 1e15, signal: never })).revision;
 
@@ -162,7 +165,11 @@ test('an unreadable backup in the copy does not stop the copying', async () => {
   await copyTo(copy);
   close(folderOf(newData), copy);
   await synthesizeWithin(await toChange(), { epoch: null, within: directory, signal: never });
-  expect(await copyTo(copy)).toMatchObject({ fullsCopied: 1, restorable: { revision: '50' } });
+  expect(await copyTo(copy)).toMatchObject({
+    fullsCopied: 1,
+    restorable: { revision: '50' },
+    copyProblems: expect.arrayContaining([expect.stringContaining('EACCES')]),
+  });
 });
 
 test('a place that refuses every request is not taken for a damaged one', async () => {

@@ -1,0 +1,85 @@
+import { type ArchiveError, isDamage } from '../errors.ts';
+import { findAncestry } from '../restore/ancestry.ts';
+import { lastRestorable } from '../restore/restore-plan.ts';
+import { forReading } from '../store/unreadable-parts.ts';
+import { surveyArchive } from '../upkeep/survey.ts';
+import { listThinned } from '../upkeep/thinned-list.ts';
+import type { VerifyOptions } from '../upkeep/verify.ts';
+import { Copier } from './copier.ts';
+import { checkCopiedArchive } from './copy-check.ts';
+import type { CopierOptions } from './epoch-copier.ts';
+
+export interface CheckedCopy {
+  readonly fullsCopied: number;
+  /** The original’s older full backups that the copy lacks, because its own retention does not keep them. */
+  readonly fullsPruned: number;
+  /** The newest point that the copy lists as restorable. It is proven only if there are no `copyProblems`. */
+  readonly restorable: { readonly revision: string; readonly atMs: number | null } | null;
+  /** What was damaged in the original, and is therefore not in the copy unless an earlier run took it. */
+  readonly problems: readonly string[];
+  /** What is damaged or missing in the copy. */
+  readonly copyProblems: readonly string[];
+}
+
+export type CheckedCopyOptions = Pick<CopierOptions, 'from' | 'to' | 'clock' | 'ids' | 'onProgress'> &
+  Pick<VerifyOptions, 'awaitWriter'>;
+
+const PROBLEMS_MAX = 1000;
+
+/** One run of `backup copy`. Without any problem, the copy restores what the original did when the run began. */
+export async function copyAndCheck(options: CheckedCopyOptions, signal: AbortSignal): Promise<CheckedCopy> {
+  const { from, to, clock } = options;
+  const original = await surveyArchive(forReading(from), signal);
+  const { problems, fresh, hasEpoch, failure } = await runCopier(options, signal);
+  if (!hasEpoch && failure === null)
+    return { fullsCopied: 0, fullsPruned: 0, restorable: null, problems, copyProblems: [] };
+
+  const check = await checkCopiedArchive({ ...options, original, fresh, nowMs: clock.wallMs(), signal });
+  const copyProblems = [...check.copyProblems];
+  if (failure !== null) {
+    if (copyProblems.length === 0) throw failure;
+    copyProblems.unshift(failure.message);
+  }
+
+  const last =
+    failure === null ? await lastRestorable(to, await findAncestry(to, null, signal), signal) : undefined;
+  return {
+    fullsCopied: fresh.size,
+    fullsPruned: check.fullsPruned,
+    restorable: last === undefined ? null : { revision: String(last.to), atMs: last.toMs },
+    problems: problems.length > 0 ? problems : check.originalProblems.slice(0, PROBLEMS_MAX),
+    copyProblems: copyProblems.slice(0, PROBLEMS_MAX),
+  };
+}
+
+interface CopierRun {
+  readonly problems: readonly string[];
+  /** The names of the full backups that were copied. */
+  readonly fresh: ReadonlySet<string>;
+  readonly hasEpoch: boolean;
+  /** The damage that has ended the run early. It may be in either archive. */
+  readonly failure: ArchiveError | null;
+}
+
+async function runCopier(options: CheckedCopyOptions, signal: AbortSignal): Promise<CopierRun> {
+  const problems = new Set<string>();
+  const fresh = new Set<string>();
+  const copier = new Copier(
+    {
+      ...options,
+      onDamage: (problem) => void (problems.size < PROBLEMS_MAX && problems.add(problem)),
+      onFull: ({ name }) => void fresh.add(name),
+    },
+    signal,
+  );
+
+  let failure: ArchiveError | null = null;
+  try {
+    await copier.copyAll().finally(async () => await copier.close());
+    await listThinned(options.to, { signal });
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    failure = error;
+  }
+  return { problems: [...problems], fresh, hasEpoch: copier.current !== null, failure };
+}

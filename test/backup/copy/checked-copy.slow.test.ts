@@ -1,0 +1,171 @@
+import { expect, test } from 'vitest';
+import { type CheckedCopy, copyAndCheck } from '../../../src/backup/copy/checked-copy.ts';
+import { openCopy } from '../../../src/backup/copy/open-copy.ts';
+import { epochPrefix, segmentKey } from '../../../src/backup/format/object-keys.ts';
+import { type Archive, beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
+import { FINAL_FULL_REASON } from '../../../src/backup/log/full.ts';
+import { allFulls } from '../../../src/backup/restore/single-backup.ts';
+import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
+import { archiveKeyOf } from '../../../src/backup/store/sealing.ts';
+import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
+import { retain } from '../../../src/backup/upkeep/retention.ts';
+import { lengthenRule } from '../../../src/backup/upkeep/stored-rule.ts';
+import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
+import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
+import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
+import { clock } from '../../wait.ts';
+import { never } from '../sample-log.ts';
+import { yearArchive } from '../upkeep/year-archive.ts';
+import { meaningOf, SampleHistory } from './sample-history.ts';
+
+/* `backup copy` onto an earlier copy. What the copy really holds is found by reading both archives whole. */
+
+const INTACT = { problems: [], copyProblems: [] };
+
+async function lived() {
+  const store = createMemoryArchiveStore();
+  const history = await SampleHistory.begin(store);
+  for (const step of history.life()) await step();
+  return { store, history, from: history.archive };
+}
+
+async function copy(from: Archive, store: ArchiveStore): Promise<CheckedCopy> {
+  const to = await openCopy(from, { store, keyHint: '' }, never);
+  return await copyAndCheck({ from, to, clock, ids: createSystemIds() }, never);
+}
+
+const opened = (store: ArchiveStore): Promise<Archive> =>
+  openArchive(store, { archiveId: null, owner: null }, never);
+
+function altered(bytes: Buffer): Buffer {
+  const middle = Math.floor(bytes.length / 2);
+  return Buffer.from(bytes).fill(bytes.readUInt8(middle) ^ 1, middle, middle + 1);
+}
+
+const DAMAGE = {
+  deleted: () => null,
+  emptied: () => Buffer.alloc(0),
+  truncated: (bytes: Buffer) => bytes.subarray(0, Math.floor(bytes.length / 2)),
+  altered,
+};
+
+test.for([
+  { how: 'deleted', isEncrypted: false },
+  { how: 'truncated', isEncrypted: false },
+  { how: 'altered', isEncrypted: false },
+  { how: 'emptied', isEncrypted: true },
+  { how: 'altered', isEncrypted: true },
+] as const)(
+  'each backup or segment that is $how in the copy is named, unless it is written again (encrypted: $isEncrypted)',
+  async ({ how, isEncrypted }) => {
+    const { from } = await lived();
+    const expected = await meaningOf(from);
+    const sealed = (store: MemoryArchiveStore): ArchiveStore =>
+      sealedStore(store, isEncrypted ? archiveKeyOf('1'.repeat(64)) : null);
+    const earlier = createMemoryArchiveStore();
+    expect(await copy(from, sealed(earlier))).toMatchObject(INTACT);
+    const objects = [...earlier.objects].filter(([key]) => /\/(fulls|log)\//.test(key));
+    let failures = 0;
+
+    for (const [key, bytes] of objects) {
+      const store = createMemoryArchiveStore();
+      for (const [name, content] of earlier.objects) store.objects.set(name, content);
+      const damaged = DAMAGE[how](bytes);
+      if (damaged === null) store.objects.delete(key);
+      else store.objects.set(key, damaged);
+
+      const { problems, copyProblems } = await copy(from, sealed(store));
+      expect(problems, key).toEqual([]);
+      if (copyProblems.length > 0) {
+        failures += 1;
+        const name = key.includes('/fulls/') ? key.split('/').at(-2) : `${key}|revisions? \\d+`;
+        expect(copyProblems.join('\n'), key).toMatch(new RegExp(name ?? key));
+        continue;
+      }
+      const repaired = await opened(sealed(store));
+      expect((await verifyArchive(repaired, { signal: never })).problems, key).toEqual([]);
+      expect(await meaningOf(repaired), key).toEqual(expected);
+    }
+
+    expect(failures).toBeGreaterThan(objects.length / 2);
+  },
+);
+
+test.for(['full backup', 'epoch'])('the oldest %s is missed if it vanishes without a trace', async (part) => {
+  const { from } = await lived();
+  const [oldest] = await allFulls(from, never);
+  const store = createMemoryArchiveStore();
+  await copy(from, store);
+  const vanished = part === 'epoch' ? epochPrefix(1) : `/${oldest?.name}/`;
+  for (const key of [...store.objects.keys()]) if (key.includes(vanished)) store.objects.delete(key);
+
+  expect((await copy(from, store)).copyProblems).toEqual(
+    expect.arrayContaining([
+      `full backup ${oldest?.name} of epoch 1 is missing`,
+      'revisions 100 to 112 of epoch 1 cannot be restored',
+    ]),
+  );
+});
+
+test('what the copy’s own retention has pruned is counted, and is no damage', async () => {
+  const { from } = await lived();
+  const store = createMemoryArchiveStore();
+  await copy(from, store);
+  const policy = { keepFulls: 1, keepMs: 0 };
+  await lengthenRule(await opened(store), policy, never);
+  await retain(await opened(store), policy, { clock, signal: never });
+
+  expect(await copy(from, store)).toMatchObject({ ...INTACT, fullsPruned: 3 });
+});
+
+test('a thinned archive is copied whole', async () => {
+  const store = createMemoryArchiveStore();
+  const { archive: from } = await yearArchive(store, clock.wallMs());
+  const fresh = createMemoryArchiveStore();
+  const policy = { keepFulls: 2, keepMs: 0, thinning: { daily: 0, weekly: 0, monthly: 12 } };
+  await lengthenRule(from, policy, never);
+  await retain(from, policy, { clock, signal: never });
+
+  expect(await copy(from, fresh)).toMatchObject({ ...INTACT, fullsPruned: 0 });
+  expect(await copy(from, fresh)).toMatchObject({ ...INTACT, fullsCopied: 0 });
+});
+
+test('what the original gets during a run, or may still withdraw, is not missed', async () => {
+  const { from, history } = await lived();
+  await history.full(`${FINAL_FULL_REASON}r1`);
+  const store = createMemoryArchiveStore();
+  const put: ArchiveStore['put'] = async (key, ...rest) => {
+    // The reports are copied last.
+    if (key.startsWith('recoveries/')) await history.write(2).then(async () => await history.full());
+    return await store.put(key, ...rest);
+  };
+
+  const result = await copy(from, { ...store, put });
+
+  expect(result).toMatchObject({ ...INTACT, restorable: { revision: String(history.last - 2n) } });
+});
+
+test('a gap that damage in the original has left is blamed on the original, also by a later run', async () => {
+  const { store, from } = await lived();
+  const segment = segmentKey(1, 2);
+  store.objects.set(segment, altered(store.objects.get(segment) ?? expect.unreachable()));
+  const to = createMemoryArchiveStore();
+
+  for (const { problems, copyProblems } of [await copy(from, to), await copy(from, to)]) {
+    expect(problems.join('\n')).toContain(segment);
+    expect(copyProblems).toEqual([]);
+  }
+});
+
+test('an epoch that has got more revisions after the next one began is no damage', async () => {
+  const history = await SampleHistory.begin(createMemoryArchiveStore(), 2);
+  await history.write(5);
+  const { position } = history.log;
+  const logEnd = { ...position, lastRevision: String(position.lastRevision) };
+  const parent = { epoch: 1, forkRevision: logEnd.lastRevision, logEnd };
+  await beginEpoch(history.archive, { epoch: 2, clusterId: 'abd', parent, atMs: 1e6 }, never);
+  await history.write(5);
+
+  expect((await verifyArchive(history.archive, { signal: never })).problems).toEqual([]);
+  expect(await copy(history.archive, createMemoryArchiveStore())).toMatchObject(INTACT);
+});
