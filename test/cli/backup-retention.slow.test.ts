@@ -54,4 +54,9 @@ test('a year is thinned and pinned by commands, and no pruning without a confirm
   await command('backup unpin audit --yes');
   await command('backup prune --yes');
   expect(kept()).toEqual(expected.filter((name) => name !== pinned.name));
+
+  expect(await command('backup prune --keep-thinned none')).not.toContain('the stored period');
+  expect(await command('backup prune --keep 2d --keep-thinned none')).toContain(
+    'the stored period would change, with --yes, from 8w4d and 7 full backups to 2d and 7 full backups',
+  );
 });

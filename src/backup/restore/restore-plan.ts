@@ -259,7 +259,9 @@ async function refuseGap(
     'unreachable',
     `${timeText(atMs)} of epoch ${epoch} cannot be restored: it lies in a gap of the archive. ` +
       `The writes after revision ${gap.after} are missing, and some may have been made before that time${holeText(ancestry)}`,
-    { hint: `${nearestText(before, after, where)} Specify one of these revisions.` },
+    {
+      hint: `${nearestText(before, after, where)} Specify ${after ? 'one of these revisions' : 'that revision'}.`,
+    },
   );
 }
 
@@ -268,8 +270,11 @@ function holeText({ holes: [hole] }: Ancestry): string {
 }
 
 function nearestText(before: string, after: RestorableRange | undefined, where = ''): string {
-  const later = after === undefined ? 'none yet' : `revision ${pointText(after.from, after.fromMs)}${where}`;
-  return `The nearest point before the gap is revision ${before}. The nearest point after it is ${later}.`;
+  const later =
+    after === undefined
+      ? 'Nothing after the gap can be restored yet'
+      : `The nearest point after it is revision ${pointText(after.from, after.fromMs)}${where}`;
+  return `The nearest point before the gap is revision ${before}. ${later}.`;
 }
 
 /** Returns the full backups from which `revision` can be restored, newest first. */

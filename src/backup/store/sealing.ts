@@ -83,6 +83,9 @@ export function openSeal(key: ArchiveKey, name: string, header: Uint8Array, wher
     if (header.byteLength < SEAL_HEADER_BYTES && startsWithMagic(header)) {
       throw new ArchiveError('corrupt', `${where} ends after ${header.byteLength} bytes`);
     }
+    // No plain object begins like this, so leaving out the key would not help.
+    if (header.every((byte) => byte === 0))
+      throw new ArchiveError('corrupt', `${where} is damaged: it begins with zeros`);
     throw new ArchiveError('not-encrypted', `${where} is not encrypted, but key ${key.id} was given`, {
       hint: 'Omit the key, or check the archive location. Encryption cannot be enabled for an existing archive.',
     });

@@ -91,6 +91,7 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
   const thinning = longerOf(stored.thinning, configured.thinning);
   const storesRule = confirmed !== undefined || isLonger(thinning, stored.thinning);
   const plan = await planRemovals(archive, { ...window, thinning, confirmed, storesRule }, atMs, never);
+  const rule = confirmed === undefined ? { ...defaults, thinning } : { ...window, thinning: confirmed };
   const isJson = flags.json === true;
   if (!isJson) {
     for (const damaged of plan.damagedEpochs) process.stdout.write(`${describeDamagedEpoch(damaged)}\n`);
@@ -98,6 +99,8 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
       process.stdout.write(renderChange(stored.thinning, confirmed, configured.thinning, yes));
     else if (isThinning(thinning))
       process.stdout.write(`older backups are thinned: ${formatThinning(thinning)}\n`);
+    if (storesRule && stored.window !== null)
+      process.stdout.write(renderPeriodChange(stored.window, rule, yes));
     if (stored.pins.length > 0)
       process.stdout.write(`${countOf(stored.pins.length, 'pin')} will be obeyed\n`);
     if (flags.forgetMissing)
@@ -110,7 +113,6 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
   };
   let removedObjects = 0;
   if (yes) {
-    const rule = confirmed === undefined ? { ...defaults, thinning } : { ...window, thinning: confirmed };
     const store = async (): Promise<void> => {
       if (storesRule) await replaceRule(archive, rule, never);
     };
@@ -157,6 +159,15 @@ function renderChange(
   if (isLonger(stored, confirmed))
     lines.push('a copy keeps its longer rule until you prune it in the same way');
   return textOf(lines);
+}
+
+/** A new rule is stored together with the period, which later prunings obey. */
+function renderPeriodChange(stored: RetentionPolicy, next: RetentionPolicy, isConfirmed: boolean): string {
+  if (stored.keepMs === next.keepMs && stored.keepFulls === next.keepFulls) return '';
+  const describe = ({ keepMs, keepFulls }: RetentionPolicy): string =>
+    `${formatDuration(keepMs)} and ${countOf(keepFulls, 'full backup')}`;
+  const verb = isConfirmed ? 'changes' : 'would change, with --yes,';
+  return `the stored period ${verb} from ${describe(stored)} to ${describe(next)}\n`;
 }
 
 /** An earlier pruning may have kept less than this one would. */

@@ -44,6 +44,8 @@ export interface Unplaced {
   readonly slot: string;
   readonly capacity: ReadonlyMap<string, Capacity>;
   readonly failures: ReadonlyMap<string, LaunchFailures>;
+  /** The IDs of the agents that are off, unreachable or gone. `capacity` still has their last offers. */
+  readonly agentsDown: ReadonlySet<string>;
   /** Says where to look for the cause of a seat's failed launch. */
   readonly causeOf: (seat: Seat | undefined) => string;
   readonly need: SeatNeed;
@@ -75,7 +77,14 @@ export function explainUnplaced(unplaced: Unplaced): Blocked {
     return { code: 'offers-never-fit', slot, message: `no agent is large enough: ${lacking.join('; ')}` };
   }
   const held = new Set(record.seats.filter((seat) => seat.lost === null).map((seat) => seat.hostname));
-  const free = rules.isOnePerHost ? agents.filter((agent) => !held.has(agent.hostname)) : agents;
+  const vacant = rules.isOnePerHost ? agents.filter((agent) => !held.has(agent.hostname)) : agents;
+  const down = new Set([...unplaced.agentsDown].map((id) => capacity.get(id)));
+  const free = vacant.filter((agent) => !down.has(agent));
+  if (free.length === 0 && vacant.length > 0) {
+    const others = vacant.length < agents.length ? ', and each of the others has a member' : '';
+    const message = `no known host is free: ${namesOf(vacant)} cannot be reached${others}`;
+    return { code: 'no-free-host', slot, message };
+  }
   if (free.length === 0) {
     const hosts = new Set(agents.map(({ hostname }) => hostname)).size;
     return {

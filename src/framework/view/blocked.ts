@@ -1,8 +1,10 @@
 import type { OfferSummary } from '../../protocol/api/offer-report.ts';
+import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { withoutCredentials } from '../../protocol/uri-credentials.ts';
 import type { Blocked, Decision } from '../../reconcile/decision.ts';
 import { lacksArtifact } from '../../reconcile/members/failing-launches.ts';
+import type { Observation } from '../../reconcile/observation.ts';
 import type { SchedulerConfig } from '../config.ts';
 import type { OrderProblemView } from '../members/order-sender.ts';
 import type { Ownership } from '../mesos/labels.ts';
@@ -15,6 +17,7 @@ import { artifactOf } from '../tasks/member-task.ts';
 export interface BlockedInput extends Pick<Unplaced, 'capacity' | 'failures'> {
   readonly decision: Decision;
   readonly match: Match;
+  readonly seen: Observation;
   readonly quotas: QuotaView;
   /** The failed orders, keyed by seat ID. */
   readonly problems: ReadonlyMap<string, OrderProblemView>;
@@ -27,7 +30,7 @@ export interface BlockedInput extends Pick<Unplaced, 'capacity' | 'failures'> {
  * offers, failed orders and other clusters' reservations.
  */
 export function explainBlocked(
-  { decision, match, capacity, failures, quotas, problems, foreign }: BlockedInput,
+  { decision, match, seen, capacity, failures, quotas, problems, foreign }: BlockedInput,
   config: SchedulerConfig,
   summaries: readonly OfferSummary[],
 ): readonly Blocked[] {
@@ -48,6 +51,7 @@ export function explainBlocked(
       slot,
       capacity,
       failures,
+      agentsDown: findAgentsDown(match.record, seen),
       causeOf,
       need,
       record: match.record,
@@ -57,6 +61,16 @@ export function explainBlocked(
     return withQuotas(reason, quotas, { role: config.framework.role, need });
   });
   return [...byCore, ...byOffers, ...failedOrders(decision, problems), ...foreignReservations(foreign)];
+}
+
+function findAgentsDown(record: ClusterRecord, { mesos }: Observation): ReadonlySet<string> {
+  const { outage } = record;
+  const down = new Set(mesos.agentsGone);
+  for (const { id, task, agentId } of seatsOf(record)) {
+    const isOff = outage?.vouched.some((one) => one.task === task) || outage?.stopped?.[id]?.kind === 'off';
+    if (isOff || mesos.tasks.get(task)?.kind === 'unreachable') down.add(agentId);
+  }
+  return down;
 }
 
 /** Mesos names neither the address that it could not fetch nor the reason. */

@@ -12,7 +12,6 @@ import { isNameTaskId } from '../../protocol/identifiers.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Blocked } from '../../reconcile/decision.ts';
 import { needsDownload } from '../../reconcile/members/failing-launches.ts';
-import type { Observation } from '../../reconcile/observation.ts';
 import type { SchedulerConfig } from '../config.ts';
 import type { MesosDriver } from '../mesos/driver.ts';
 import type { Ownership } from '../mesos/labels.ts';
@@ -45,7 +44,6 @@ export interface Monitor {
 
 export interface PassReport extends BlockedInput {
   readonly before: ClusterRecord;
-  readonly seen: Observation;
   readonly tookMs: number;
 }
 

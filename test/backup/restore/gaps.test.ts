@@ -45,7 +45,12 @@ describe('a target inside a gap is refused with the nearest points', () => {
     const log = await sampleWriter(model, 9);
     await log.writeGap({ reason: 'compacted', from: '21', to: '30' });
     await log.close();
-    await expect(planned(model, time(25))).rejects.toMatchObject(refusal(20, 'none yet'));
+    await expect(planned(model, time(25))).rejects.toMatchObject({
+      code: 'unreachable',
+      hint: expect.stringMatching(
+        /is revision 20 \(.*Nothing after the gap can be restored yet\. Specify that revision\.$/,
+      ),
+    });
   });
 
   test('if the next epoch was recovered from a disk that had later revisions', async () => {

@@ -360,6 +360,18 @@ describe('a key mismatch', () => {
     await expect(openArchive(store, unknown, never)).rejects.toMatchObject({ code: 'corrupt' });
   });
 
+  test('a backup whose bytes were zeroed is called damaged, without the advice to omit the key', async () => {
+    const { inner, store } = setUp();
+    const key = 'epochs/00000001/fulls/one/data';
+    await store.put(key, Buffer.alloc(100, 'data'), { ifAbsent: true, signal: never });
+    inner.objects.get(key)?.fill(0);
+    await expect(store.head(key, never)).rejects.toMatchObject({
+      code: 'corrupt',
+      message: expect.stringContaining('is damaged'),
+      hint: undefined,
+    });
+  });
+
   test('a malformed key', () => {
     for (const text of ['', 'a'.repeat(63), 'a'.repeat(65), `${'a'.repeat(63)}g`]) {
       expect(archiveKeyOf(text)).toBeNull();

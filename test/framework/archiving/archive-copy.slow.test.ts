@@ -2,6 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { openArchive } from '../../../src/backup/log/archive.ts';
 import { createTurns, serialStore } from '../../../src/backup/store/serial-store.ts';
 import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
+import { testOldBackups } from '../../../src/backup/upkeep/old-tests.ts';
+import { pinBackup } from '../../../src/backup/upkeep/pins.ts';
 import type { PlaceAccess } from '../../../src/framework/archiving/archive-access.ts';
 import { archiveWarningsOf } from '../../../src/framework/view/archive-warnings.ts';
 import { scheduleOf } from '../../../src/protocol/options/schedule.ts';
@@ -227,6 +229,16 @@ test('a hole in the copy is reported, and a full backup mends it', async () => {
   expect(view().lastSurvey?.reachesPresent).toBe(false);
   await until(() => view().lastSurvey?.reachesPresent === true);
   expect(fullsIn(second)).toHaveLength(2);
+});
+
+test('a pinned backup that fails its scheduled test shows in the status', async () => {
+  const { second, copied, until, codes, view } = setUp();
+  await copied();
+  const archive = await openArchive(second, ANY, never);
+  await pinBackup(archive, { name: 'audit', full: null, atMs: 1 }, never);
+  await testOldBackups(archive, () => Promise.resolve('a byte has changed'), never);
+  await until(() => codes().includes('archive-copy-damaged'));
+  expect(view().lastSurvey?.damage).toEqual([expect.stringContaining('has failed its last scheduled test')]);
 });
 
 test('an archive that is only slow to open still gives a new copy its history', async () => {

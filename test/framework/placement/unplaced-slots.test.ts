@@ -11,6 +11,7 @@ describe('the reason why a slot has no seat', () => {
       slot: 'etcd-0',
       capacity: withCapacity(new Map(), agentOffersOf(list, ROLE)),
       failures: new Map(),
+      agentsDown: new Set(),
       causeOf: () => '',
       need: needOf(CONFIG),
       record: ours,

@@ -12,7 +12,7 @@ const failed = (reason: string): Seat =>
 const DOWNLOAD =
   /agent-1 must be able to download https:\/\/files\.example\/etcd\.tgz: .*stderr of the task etcd-0__one$/;
 
-function explain(seats: readonly Seat[], blocked: readonly object[], abandoned?: Seat) {
+function explain(seats: readonly Seat[], blocked: readonly object[], abandoned?: Seat, more: object = {}) {
   const wants = abandoned ? [{ kind: 'seat', slot: 'etcd-0' }] : [];
   const failure = {
     seat: abandoned,
@@ -28,6 +28,8 @@ function explain(seats: readonly Seat[], blocked: readonly object[], abandoned?:
     quotas: { kind: 'shown', roles: [] },
     problems: new Map(),
     foreign: [],
+    seen: { mesos: { tasks: new Map(), agentsGone: new Set() } },
+    ...more,
   };
   return explainBlocked(input as unknown as BlockedInput, config, []);
 }
@@ -44,4 +46,22 @@ test('another failure does not blame the download', () => {
   expect(explain([], [], failed('REASON_COMMAND_EXECUTOR_FAILED'))[0]?.message).toBe(
     'the task terminated 3 times; that agent is tried again in 9 s',
   );
+});
+
+test('a host that is off, unreachable or gone is not said to have room', () => {
+  const wants = [{ kind: 'seat', slot: 'etcd-0' }];
+  const old = seat();
+  const reasonWith = (changes: object, mesos: object = {}) =>
+    explain([], [], undefined, {
+      decision: { wants, blocked: [], actions: [] },
+      match: { unmatched: wants, record: { ...record(), oldDisks: [{ seat: old }], ...changes } },
+      seen: { mesos: { tasks: new Map(), agentsGone: new Set(), ...mesos } },
+    })[0];
+  const down = { code: 'no-free-host', message: 'no known host is free: agent-1 cannot be reached' };
+
+  expect(reasonWith({})?.message).toContain('may have room (agent-1)');
+  expect(reasonWith({ outage: { vouched: [{ task: old.task }] } })).toMatchObject(down);
+  expect(reasonWith({ outage: { vouched: [], stopped: { [old.id]: { kind: 'off' } } } })).toMatchObject(down);
+  expect(reasonWith({}, { tasks: new Map([[old.task, { kind: 'unreachable' }]]) })).toMatchObject(down);
+  expect(reasonWith({}, { agentsGone: new Set([old.agentId]) })).toMatchObject(down);
 });
