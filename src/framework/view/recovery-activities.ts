@@ -9,6 +9,7 @@ import {
 import type { Activity } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { RecoveryReport } from '../../protocol/record/recovery.ts';
+import { seatWithBadDisk } from '../../reconcile/recovery/bad-disks.ts';
 import { activity } from './activity-parts.ts';
 
 /** Compares two versions of the cluster record, and returns activity log entries for the recovery's progress. */
@@ -51,11 +52,12 @@ function stepChanges(before: ClusterRecord, { recovery, seats }: ClusterRecord):
   const parts: Activity[] = [];
   if (old === null)
     parts.push(activity(null, `the ${describeKind(kind)} has begun`, describeRequester(by), 'notice'));
-  for (const { source, problem } of rejected.slice(old?.rejected.length ?? 0)) {
-    const slot = seats.find((seat) => seat.id === source)?.slot ?? null;
-    parts.push(
-      activity(slot, `${slot === null ? `the ${source}` : 'its disk'} cannot be used`, problem, 'warning'),
-    );
+  for (const rejection of rejected.slice(old?.rejected.length ?? 0)) {
+    const { source, problem } = rejection;
+    const badSeat = seatWithBadDisk(rejection);
+    const slot = seats.find((seat) => seat.id === (badSeat ?? source))?.slot ?? null;
+    const unusable = `${slot === null ? `the ${source}` : 'its disk'} cannot be used`;
+    parts.push(activity(slot, badSeat === null ? unusable : 'a disk has failed', problem, 'warning'));
   }
   if (old?.step !== step || old.attempt !== attempt)
     parts.push(activity(null, describeStep(step), `${describeKind(kind)}, attempt ${attempt}`));

@@ -3,7 +3,7 @@ import { readAhead } from '../../backup/bolt/read-ahead.ts';
 import type { ReadBackCheck } from '../../backup/bolt/read-back-check.ts';
 import { hasCode } from '../../base/errors.ts';
 import { formatBytes } from '../../base/quantities.ts';
-import { JobError } from './job-runner.ts';
+import { DiskFaultError, JobError } from './job-runner.ts';
 import type { JobWatch, OpenDataFile, RecoveryDisk } from './recovery-disk.ts';
 
 /** The data file as this process has built or downloaded it. Both checksums were taken from the same bytes in memory. */
@@ -45,8 +45,15 @@ export async function verifyDataFile(
   const hash = createHash('sha256');
   for await (const chunk of readDataFile(disk, watch)) hash.update(chunk);
   const found = hash.digest('hex');
-  if (found !== sha256)
-    throw new JobError('unusable', `the data file has SHA-256 ${found} instead of ${sha256}`);
+  if (found === sha256) return;
+
+  // The disk is known to have altered the file only if this process has written the right bytes.
+  if (hashed?.sha256 === sha256)
+    throw new DiskFaultError(
+      'unusable',
+      `the stored data file now has SHA-256 ${found} instead of ${sha256}`,
+    );
+  throw new JobError('unusable', `the data file has SHA-256 ${found} instead of ${sha256}`);
 }
 
 const MAKE_ROOM = 'free up space on the agent’s disk';

@@ -25,6 +25,9 @@ export interface JobContext extends JobWatch {
 /** A job did not succeed. The error code becomes the job's state. Other error types count as `failed`. */
 export class JobError extends CodedError<'failed' | 'unusable'> {}
 
+/** A job did not succeed, because the member's own disk has altered a file or returned an error. */
+export class DiskFaultError extends JobError {}
+
 export interface JobRunnerOptions {
   readonly clock: Clock;
   readonly log: Logger;
@@ -125,12 +128,13 @@ export class JobRunner {
     const { clock, log, volume, onChange } = this.#options;
     const about = { job: current.job.kind, id: current.status.id };
     const startedAtMs = clock.monotonicMs();
-    let ending: Pick<JobStatus, 'state' | 'problem' | 'result'>;
+    let ending: Pick<JobStatus, 'state' | 'problem' | 'result' | 'isDiskFault'>;
     try {
       ending = { state: 'done', problem: null, result: await this.#work(current, access) };
     } catch (error) {
       const state = error instanceof JobError ? error.code : 'failed';
       ending = { state, problem: describeError(error), result: null };
+      if (error instanceof DiskFaultError) ending.isDiskFault = true;
       current.failures += 1;
       current.retryAtMs = clock.monotonicMs() + backoffMs(current.failures, RETRY_FIRST_MS, RETRY_MS_MAX);
     }
@@ -142,7 +146,7 @@ export class JobRunner {
     const { state, problem } = ending;
     const durationMs = Math.round(clock.monotonicMs() - startedAtMs);
     log[state === 'done' ? 'info' : 'warn']('job ended', { ...about, state, problem, durationMs });
-    current.status = { ...current.status, ...ending, progress: null };
+    current.status = { id: current.status.id, ...ending, progress: null };
     onChange();
   }
 

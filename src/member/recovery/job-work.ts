@@ -1,4 +1,4 @@
-import { fillWorkFile } from '../../backup/bolt/fill-work-file.ts';
+import { fillWorkFile, WorkFileError } from '../../backup/bolt/fill-work-file.ts';
 import { ReadBackCheck } from '../../backup/bolt/read-back-check.ts';
 import { buildDataFile } from '../../backup/recovery/build.ts';
 import type { BuildPorts } from '../../backup/recovery/build-ports.ts';
@@ -6,7 +6,7 @@ import { examineDisk } from '../../backup/recovery/examine.ts';
 import { SalvageError } from '../../backup/recovery/salvage-error.ts';
 import { UnusableSourceError } from '../../backup/recovery/unusable-source.ts';
 import { gatewayArchive, openGatewaySnapshot } from '../../backup/store/gateway-client.ts';
-import { describeError } from '../../base/errors.ts';
+import { describeError, hasCode } from '../../base/errors.ts';
 import type { Clock, HttpTransport } from '../../base/ports.ts';
 import { type Launch, peerUrlOf } from '../../protocol/launch.ts';
 import type { Members } from '../../protocol/members-port.ts';
@@ -24,7 +24,7 @@ import {
   requireRoom,
   verifyDataFile,
 } from './data-file.ts';
-import { type JobContext, JobError, type JobWork } from './job-runner.ts';
+import { DiskFaultError, type JobContext, JobError, type JobWork } from './job-runner.ts';
 import { readOwnLog } from './read-log.ts';
 import type { DraftJob, OpenDataFile, RecoveryDisk } from './recovery-disk.ts';
 import { withWriteBehind } from './write-behind.ts';
@@ -60,6 +60,8 @@ export function createJobWork(options: JobWorkOptions): JobWork {
           const advice = error.hint === undefined ? '' : `. ${error.hint}`;
           throw new JobError('unusable', describeError(error) + advice);
         }
+        if (error instanceof WorkFileError || hasCode(error, 'EIO', 'EROFS'))
+          throw new DiskFaultError('failed', describeError(error));
         throw explainFullDisk(error, 0);
       }
     },

@@ -184,6 +184,8 @@ const jobStatusSchema = z.object({
     .nullable(),
   /** The latest error. It stays set while a failed job runs again. */
   problem: z.string().nullable(),
+  /** Set if `problem` is that the member's own disk has altered a work file or failed. Absent up to release 0.7. */
+  isDiskFault: z.literal(true).optional(),
   result: resultSchema.nullable(),
 });
 export type JobStatus = z.infer<typeof jobStatusSchema>;

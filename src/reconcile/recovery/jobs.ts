@@ -1,6 +1,7 @@
 import type { Job, JobResult } from '../../protocol/recovery/jobs.ts';
 import { type DraftSeat, nameOf, order, type Pass } from '../pass.ts';
 import { isTooOldForRecovery, pinSupervisor, withCurrentSupervisor } from '../versions/older-supervisors.ts';
+import { noteBadDisk } from './bad-disks.ts';
 import { liveStatus } from './fates.ts';
 import { killTask } from './fencing.ts';
 
@@ -11,7 +12,8 @@ export type JobOutcome<J extends Job> =
   /**
    * `absent`: the supervisor is unresponsive. `stalled`: the job has not started, or is being retried after a failure.
    */
-  | { readonly state: 'absent' | 'stalled' | 'unusable'; readonly problem: string };
+  | { readonly state: 'absent' | 'stalled'; readonly problem: string }
+  | { readonly state: 'unusable'; readonly problem: string; readonly isDiskFault?: boolean };
 
 /** Returns the state of a job on a seat, and orders the job if necessary. */
 export function runJob<J extends Job>(pass: Pass, seat: DraftSeat, id: string, job: J): JobOutcome<J> {
@@ -34,7 +36,9 @@ export function runJob<J extends Job>(pass: Pass, seat: DraftSeat, id: string, j
     0,
     PROBLEM_LENGTH_MAX,
   );
-  if (known?.state === 'unusable') return { state: 'unusable', problem };
+  const isDiskFault = known?.isDiskFault === true;
+  if (isDiskFault && pass.record.recovery !== null) noteBadDisk(pass.record.recovery, seat.id, problem);
+  if (known?.state === 'unusable') return { state: 'unusable', problem, isDiskFault };
   if (known?.state === 'running')
     return known.progress === null ? { state: 'stalled', problem } : { state: 'running' };
   order(pass, seat, { kind: 'run-job', args: { id, job } }, REASONS[job.kind]);

@@ -9,6 +9,7 @@ import { seatlessVotersOf } from '../cluster/voters.ts';
 import { isLaunching } from '../members/timeouts.ts';
 import type { Pass } from '../pass.ts';
 import { rulesOf } from '../recovery-kinds.ts';
+import { withBadDisks } from './bad-disks.ts';
 import type { MemberFate } from './fates.ts';
 import { PROBLEM_LENGTH_MAX } from './jobs.ts';
 import { newRecovery } from './new-recovery.ts';
@@ -106,7 +107,7 @@ export function closeRecovery(
     state: result === null ? 'cancelled' : 'starting',
     openedAtMs,
     decidedAtMs: seen.wallMs,
-    reason,
+    reason: withBadDisks(reason, recovery),
     oldEpoch: clusterId === null ? null : { number, clusterId },
     members,
     times: timesOf(recovery, seen.wallMs),
@@ -124,10 +125,14 @@ const STALL_MS_MIN = 60_000;
  * launch of a member that the recovery cannot do without does not count, because `--launch-timeout` limits it.
  */
 export function countStall(pass: Pass, recovery: Recovery): boolean {
-  const { spec, record } = pass;
+  const { record } = pass;
   const hasSurvivor = recovery.members.some(({ missing }) => !missing);
   const needed = record.seats.filter(({ data }) => data?.started === true || !hasSurvivor);
   if (!needed.some((seat) => isLaunching(pass, seat))) recovery.stalledMs += countedMsOf(pass, recovery);
+  return hasStalled(pass, recovery);
+}
+
+export function hasStalled({ spec }: Pass, recovery: Recovery): boolean {
   return recovery.stalledMs >= Math.max(STALL_MS_MIN, spec.recovery.prepareTimeoutMs);
 }
 

@@ -2,13 +2,15 @@ import { assert } from '../../base/assert.ts';
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import { peerUrlOf, supervisorUrlOf } from '../../protocol/launch.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
-import type { DataFile } from '../../protocol/recovery/jobs.ts';
+import type { DataFile, Job } from '../../protocol/recovery/jobs.ts';
 import { isCorrupt } from '../losses.ts';
 import { type DraftSeat, everySeatOf, isSurplus, nameOf, type Pass, seatById } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { rulesOf, type StepOutcome, stalled } from '../recovery-kinds.ts';
+import { hasBadDisk, rejectedSources, withBadDisks } from './bad-disks.ts';
+import { chooseBuilder, FORGIVEN_ATTEMPTS, hasBetterBuilder, keepsAltering } from './builder.ts';
 import { liveStatus, type MemberFate } from './fates.ts';
-import { runJob } from './jobs.ts';
+import { type JobOutcome, runJob } from './jobs.ts';
 import { countedMsOf, countStall, jobIdOf, nextEpochOf, startNextAttempt } from './lifecycle.ts';
 import { type Founder, objectionToNewEpoch, startEpoch } from './new-epoch.ts';
 import { candidatesOf, mayAnotherFound, mayFound } from './new-seats.ts';
@@ -19,6 +21,8 @@ import { excessOf, knownRevisionOf, lossOfRecovery, revisionToExceed } from './w
 
 /* The later steps of a recovery: one member builds the data file, the others fetch it, and all write their drafts. */
 
+type BuildJob = Extract<Job, { kind: 'build' }>;
+
 export function buildFile(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepOutcome {
   const source = sourceOf(pass, recovery);
   if (recovery.builder?.earlierEpoch !== undefined && source?.builder?.earlierEpoch === undefined) {
@@ -26,7 +30,7 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
     return 'next';
   }
   if (source === null) {
-    const problems = recovery.rejected.map(({ problem }) => problem);
+    const problems = rejectedSources(recovery).map(({ problem }) => problem);
     const damage = recovery.members.flatMap((one) =>
       one.log?.damage == null ? [] : `${nameOf(one)}: ${one.log.damage}`,
     );
@@ -35,32 +39,32 @@ export function buildFile(pass: Pass, recovery: Recovery, fates: readonly Member
       message: ['there is no usable data to recover from', ...problems, ...damage].join('; '),
     };
   }
-  const candidates = candidatesOf(pass);
-  // Unless a disk is the source, each attempt picks a different builder, in case the previous builder caused the
-  // failure.
-  const anyone = candidates[(recovery.attempt - 1) % candidates.length];
-  recovery.builder ??= source.builder ?? (anyone === undefined ? null : { seat: anyone.id, fromDisk: false });
+  recovery.builder ??= source.builder ?? chooseBuilder(pass, recovery);
   if (recovery.builder === null) return stalled('waiting for a member to be launched');
   const seat = builderOf(pass, recovery);
   if (seat === undefined || liveStatus(pass, seat) === null) return awaitBuilder(pass, recovery, fates);
   const raiseAbove =
     lossOfRecovery(pass, recovery).kind === 'complete' ? null : revisionToExceed(pass, recovery);
-  const outcome = runJob(pass, seat, jobIdOf(recovery, 'build'), {
-    kind: 'build',
-    source: source.job,
-    raiseAbove,
-  });
+  const isDisk = source.builder !== null;
+  const outcome: JobOutcome<BuildJob> =
+    isDisk && keepsAltering(recovery, seat.id) && maySkipDisk(pass, recovery)
+      ? { state: 'unusable', problem: `${nameOf(seat)}: its disk keeps altering the data file` }
+      : runJob(pass, seat, jobIdOf(recovery, 'build'), { kind: 'build', source: source.job, raiseAbove });
   if (outcome.state === 'running') return recovering(`${nameOf(seat)} is building the data file`);
   if (outcome.state === 'done') {
     recovery.file = outcome.result.file;
     return 'done';
   }
-  const isDisk = source.builder !== null;
+  if (!isDisk && hasBetterBuilder(pass, recovery, seat)) {
+    startNextAttempt(pass, recovery);
+    return 'next';
+  }
   if (outcome.state !== 'unusable') {
     const message = `building the data file on ${outcome.problem}`;
     if (rulesOf(recovery).onStall === 'cancel') return stalled(message);
     if (!countStall(pass, recovery)) return recovering(message);
-    if (isDisk && !maySkipDisk(pass, recovery)) return { state: 'asking', message };
+    if (isDisk && !maySkipDisk(pass, recovery))
+      return { state: 'asking', message: withBadDisks(message, recovery) };
   }
   if (isDisk || (outcome.state === 'unusable' && !turnToOtherPlace(pass, recovery, '0')))
     recovery.rejected.push({ source: source.id, problem: outcome.problem });
@@ -121,9 +125,16 @@ export function fetchFile(pass: Pass, recovery: Recovery, fates: readonly Member
   recovery.waitedMs += countedMsOf(pass, recovery);
   const isWorthWaiting = isDownloading || recovery.waitedMs < pass.spec.recovery.prepareTimeoutMs;
   if (isWorthWaiting && mayAnotherFound(pass, ready)) return recovering(message);
-  const reliable = ready.filter(({ id }) => !recovery.failedSeats.includes(id));
-  recovery.founders = (reliable.length > 0 ? reliable : ready).map(({ id }) => id);
+  recovery.founders = chooseFounders(recovery, ready).map(({ id }) => id);
   return 'done';
+}
+
+function chooseFounders(recovery: Recovery, ready: readonly DraftSeat[]): readonly DraftSeat[] {
+  const reliable = ready.filter(({ id }) => !recovery.failedSeats.includes(id));
+  if (reliable.length > 0) return reliable;
+  if (!ready.some(({ id }) => hasBadDisk(recovery, id))) return ready;
+  // One bad disk spoils the attempt for all, so each seat gets a turn alone.
+  return ready.filter((_, at) => at === (recovery.attempt - 1) % ready.length);
 }
 
 /** If only surplus members of a scale-down are left and no other seat is found, the builder founds the epoch alone. */
@@ -144,8 +155,6 @@ function objectionToFile(pass: Pass, recovery: Recovery): Objection {
   return excessOf(lossOfRecovery(pass, recovery), recovery.maxLossMs);
 }
 
-const FORGIVEN_ATTEMPTS = 3;
-
 export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly MemberFate[]): StepOutcome {
   const { file, attempt, token } = recovery;
   assert(file !== null, 'the data file is built before the drafts are written');
@@ -163,14 +172,17 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
   const founders: Founder[] = [];
   let isSpoiled = seats.length < recovery.founders.length || !isRaisedEnough(pass, recovery, file);
   let problem: string | null = null;
+  const withBadDisk: string[] = [];
   for (const seat of isSpoiled ? [] : seats) {
     const draft = liveStatus(pass, seat)?.recovery?.draft;
     if (!mayFound(seat)) isSpoiled = true;
     else if (draft?.token === token) founders.push({ seat, draft });
     else {
       const outcome = runJob(pass, seat, jobIdOf(recovery, 'write-drafts'), job);
-      if (outcome.state === 'unusable') isSpoiled = true;
-      else if (outcome.state !== 'running')
+      if (outcome.state === 'unusable') {
+        isSpoiled = true;
+        if (outcome.isDiskFault) withBadDisk.push(seat.id);
+      } else if (outcome.state !== 'running')
         problem = 'problem' in outcome ? outcome.problem : `${nameOf(seat)} has no draft`;
     }
   }
@@ -186,8 +198,8 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
     const failed = recovery.founders.filter(
       (id) => !founders.some(({ seat, draft }) => seat.id === id && draft.sha256 === file.sha256),
     );
-    if (hasStalled || attempt >= FORGIVEN_ATTEMPTS)
-      recovery.failedSeats = [...recovery.failedSeats, ...failed].slice(-pass.record.size);
+    if (withBadDisk.length > 0) blame(pass, recovery, withBadDisk);
+    else if (hasStalled || attempt >= FORGIVEN_ATTEMPTS) blame(pass, recovery, failed);
     startNextAttempt(pass, recovery);
     return 'next';
   }
@@ -205,6 +217,11 @@ export function writeDrafts(pass: Pass, recovery: Recovery, fates: readonly Memb
       : recovering(objection);
   startEpoch(pass, recovery, file, founders);
   return recovering('starting the new epoch');
+}
+
+function blame({ record }: Pass, recovery: Recovery, seats: readonly string[]): void {
+  const others = recovery.failedSeats.filter((id) => !seats.includes(id));
+  recovery.failedSeats = [...others, ...seats].slice(-record.size);
 }
 
 /** More Raft entries than an epoch has: 10,000 a second for three years. */

@@ -8,6 +8,7 @@ import { isPaused } from '../paused-plans.ts';
 import { archiveProblemOf, isArchiveUnread, requestSurvey, surveyOf } from '../places/survey.ts';
 import { rulesOf, type StepOutcome, stalled } from '../recovery-kinds.ts';
 import { tlsObstacle } from '../tls/archived-state.ts';
+import { explainBadBuilder } from './builder.ts';
 import { fatesOf, type MemberFate } from './fates.ts';
 import { cancelRecovery, countStall, enterStep } from './lifecycle.ts';
 import { explainNoQuorum, raiseRevision } from './move-start.ts';
@@ -41,7 +42,8 @@ export function recover(pass: Pass, membership: Membership | null): void {
     const earlier = isSettled ? null : describeEarlierDisks(pass);
     publishSituation(pass, fates, { state, message: earlier === null ? message : `${message}. ${earlier}` });
   };
-  if (recovery !== null) publish(continueRecovery(pass, recovery, fates, membership));
+  if (recovery !== null)
+    publish(explainBadBuilder(pass, continueRecovery(pass, recovery, fates, membership)));
   else if (outage !== null) publish(considerRecovery(pass, outage, fates));
 }
 

@@ -5,6 +5,7 @@ import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import { describeSeatless, seatlessVotersOf } from '../cluster/voters.ts';
 import { mustRaiseRevision } from '../members/drafts.ts';
 import { nameOf, type Pass } from '../pass.ts';
+import { rejectedSources } from './bad-disks.ts';
 import { remarksOn } from './old-votes.ts';
 import { isSourceCorrupt, rankedDisks, sourceSeatOf } from './sources.ts';
 import { mayLoseOlderUsers } from './write-loss.ts';
@@ -15,7 +16,7 @@ const USERS =
 
 /** Explains which source a recovery used, and which sources it skipped. */
 export function describeChoice(pass: Pass, recovery: Recovery): string {
-  const skipped = recovery.rejected.map(({ problem }) => `Not usable: ${problem}`);
+  const skipped = rejectedSources(recovery).map(({ problem }) => `Not usable: ${problem}`);
   if (recovery.choice !== 'disks') skipped.push(...(recovery.read?.notes ?? []));
   if (isSourceCorrupt(pass, recovery)) skipped.push('The data on that disk was known to be corrupt');
   if (recovery.choice !== 'disks' && mayLoseOlderUsers(pass, recovery)) skipped.push(USERS);

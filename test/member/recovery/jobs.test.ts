@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { SalvageError } from '../../../src/backup/recovery/salvage-error.ts';
 import { READERS_MAX } from '../../../src/member/recovery/data-file-server.ts';
+import type { JobWork } from '../../../src/member/recovery/job-runner.ts';
 import { createJobWork } from '../../../src/member/recovery/job-work.ts';
 import type { Members } from '../../../src/protocol/members-port.ts';
 import { TRANSFER_STALL_MS } from '../../../src/protocol/recovery/download.ts';
@@ -44,6 +45,8 @@ let member: RunningSupervisor;
 let model: ModelData;
 let builder: Pick<Members, 'dataFile'>;
 let freeBytes: number;
+/** A supervisor loads it once. */
+let work: JobWork | undefined;
 
 beforeEach(async () => {
   freeBytes = 2 ** 30;
@@ -54,16 +57,18 @@ beforeEach(async () => {
     writeTrial: async () => expect.unreachable(),
   };
   builder = { dataFile: () => ReadableStream.from([content]) };
-  world = createModelWorld(async () =>
-    createJobWork({
+  work = undefined;
+  world = createModelWorld(async () => {
+    work ??= createJobWork({
       disk: { ...createMemoryRecoveryDisk(world.disk, model), freeBytes: async () => freeBytes },
       members: builder,
       http: { request: async () => expect.unreachable('these jobs need no scheduler') },
       clock: world.clock,
       launch,
       etcdVersion: '3.5.30',
-    }),
-  );
+    });
+    return work;
+  });
   member = await world.start();
 });
 
@@ -79,6 +84,7 @@ async function run(job: Job, ticket = ''): Promise<JobStatus | null> {
 async function restart(): Promise<void> {
   member.stop.abort();
   await world.clock.during(member.ended);
+  work = undefined;
   member = await world.start();
 }
 
@@ -197,8 +203,20 @@ describe('a job', () => {
     expect(await run(FETCH)).toMatchObject({
       state: 'failed',
       problem: expect.stringContaining('differs from'),
+      isDiskFault: true,
     });
     expect(recovery().hasWorkFiles).toBe(false);
+  });
+
+  test.for([
+    ['EIO', true],
+    ['ENOSPC', undefined],
+  ] as const)('blames the disk for %s: %s', async ([code, isDiskFault]) => {
+    await member.bootstrap();
+    await run(READ_LOG);
+    model.salvage = () => Promise.reject(Object.assign(new Error('the write has failed'), { code }));
+    const status = await run(BUILD);
+    expect([status?.state, status?.isDiskFault]).toEqual(['failed', isDiskFault]);
   });
 
   test('may download for longer than the stall timeout, if data keeps arriving', async () => {
@@ -241,6 +259,7 @@ describe('a draft', () => {
     expect(await run(DRAFT)).toMatchObject({
       state: 'unusable',
       problem: expect.stringContaining('SHA-256'),
+      isDiskFault: true,
     });
   });
 

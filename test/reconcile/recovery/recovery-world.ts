@@ -35,6 +35,8 @@ export class RecoveryWorld extends SmallWorld {
   readonly logDamage = new Map<string, string>();
   /** Jobs that do not succeed, keyed by `<kind> <slot>`. */
   readonly faults = new Map<string, 'failed' | 'unusable' | 'wrong-hash'>();
+  /** The jobs that the member's disk fails, as `<kind> <slot>`. A draft finds the file altered, and so do its fetchers. */
+  readonly diskFaults = new Set<string>();
   /** The agents in `agentsGone` that have returned with a new ID instead of being marked gone. */
   readonly reborn = new Set<string>();
   archiveEnd: ArchiveEnd | { readonly problem: string } = {
@@ -173,7 +175,17 @@ export class RecoveryWorld extends SmallWorld {
       const { id, job } = body.args;
       const name = `${job.kind} ${member.seat.slot}`;
       this.story.push(name);
-      const fault = this.faults.get(name);
+      if (this.diskFaults.has(name)) {
+        const state = job.kind === 'write-draft' ? 'unusable' : 'failed';
+        const problem = 'the work file has changed';
+        this.#change(member, {
+          job: { id, state, problem, isDiskFault: true, progress: null, result: null },
+        });
+        return;
+      }
+      const builder = this.members.get(this.record.recovery?.builder?.seat ?? '');
+      const isFileAltered = job.kind === 'fetch' && this.diskFaults.has(`write-draft ${builder?.seat.slot}`);
+      const fault = isFileAltered ? 'failed' : this.faults.get(name);
       const outcome =
         fault === 'failed' || fault === 'unusable'
           ? { state: fault, problem: 'broken by the test', result: null }
