@@ -62,6 +62,51 @@ describe('a restart', () => {
     expect(world.isWhole()).toBe(true);
   });
 
+  it.each(['TASK_RUNNING', 'TASK_KILLING'])('does not start etcd in the task that it kills: %s', (state) => {
+    const world = wholeWorld();
+    world.killsAreLost = true;
+    const { task, agentId } = open(world, 'etcd-1');
+    world.until(() => kills(world).length > 0);
+
+    // The supervisor has stopped etcd, and is about to exit.
+    world.member('etcd-1').phase = 'stopped';
+    world.tasks.set(task, { kind: 'alive', state, agentId, healthy: null });
+    // The kill is not repeated while another member is away.
+    world.member('etcd-2').up = state === 'TASK_RUNNING';
+    world.step();
+    expect(actionLog(world)).not.toContain('start etcd-1');
+  });
+
+  it('starts etcd again if the kill has not arrived, and the quorum needs the member', () => {
+    const world = wholeWorld();
+    world.killsAreLost = true;
+    open(world, 'etcd-1');
+    world.until(() => kills(world).length > 0);
+
+    world.member('etcd-1').phase = 'stopped';
+    world.member('etcd-2').up = false;
+    world.step();
+    expect(actionLog(world)).toContain('start etcd-1');
+  });
+
+  it.each([
+    { notServingMs: 500, state: 'degraded' },
+    { notServingMs: 10_000, state: 'quorum-lost' },
+  ])('members without a leader for $notServingMs ms are $state', ({ notServingMs, state }) => {
+    const world = wholeWorld();
+    open(world, 'etcd-0');
+    const seen = world.observe(0);
+    const members = new Map(seen.members);
+    for (const [id, view] of seen.members) {
+      if (view.status?.probe == null) throw new Error(`${id} does not run`);
+      const probe = { ...view.status.probe, leaderId: null, confirmedMembers: null };
+      members.set(id, { ...view, notServingMs, status: { ...view.status, probe } });
+    }
+
+    const { health } = decide(world.spec, world.record, { ...seen, members });
+    expect(health).toMatchObject({ state, healthyVoters: 0 });
+  });
+
   it('hands over leadership first if the member leads', () => {
     const world = wholeWorld();
     world.leader = world.member('etcd-2').memberId;

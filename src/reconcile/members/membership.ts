@@ -244,7 +244,9 @@ export function healthOf(
     pass.record.outage?.quorum === 'impossible' &&
     members.some(({ status }) => status?.etcd?.servesPeers === true && status.phase === 'running');
   if (witnesses.length === 0 && !isStranded) return { state: 'unknown', ...base };
-  return { state: leader === null ? 'quorum-lost' : 'degraded', ...base };
+  // No member names a leader during an election, not even a planned one. An outage begins only if it takes too long.
+  const isLost = leader === null && pass.record.outage !== null;
+  return { state: isLost ? 'quorum-lost' : 'degraded', ...base };
 }
 
 function mostRecent(witnesses: readonly Witness[]): Witness | null {

@@ -224,9 +224,16 @@ function startEtcd(pass: Pass, membership: Membership | null, seat: DraftSeat): 
     return;
   }
   if (status.phase === 'stopped' && status.identity.started) {
-    if (mayResume(pass, membership, seat) && !waitsForPeer(pass, seat))
+    if (!isBeingKilled(pass, seat) && mayResume(pass, membership, seat) && !waitsForPeer(pass, seat))
       order(pass, seat, resumptionOf(pass, seat), 'start etcd with its existing data');
   } else if (status.phase === 'prepared') startFounder(pass, seat);
+}
+
+/** A supervisor that is being killed reports a stopped etcd just before it exits. Only its successor can start etcd. */
+function isBeingKilled(pass: Pass, { task }: DraftSeat): boolean {
+  const evidence = evidenceOf(pass, task);
+  if (evidence?.kind === 'alive' && evidence.state === 'TASK_KILLING') return true;
+  return pass.actions.some((action) => action.kind === 'kill' && action.task === task);
 }
 
 /**
