@@ -7,7 +7,7 @@ import { outageLines } from './outage-status.ts';
 import { type Highlight, highlight, type Phrase, type StatusLine, statusLine, type Tone } from './phrase.ts';
 import { problemLine } from './problem-lines.ts';
 import { lastRecoveryLines, runningRecoveryLines } from './recovery-status.ts';
-import { tlsLines } from './tls-status.ts';
+import { tlsLines, urlForTokens } from './tls-status.ts';
 
 /* The text that `etcd-mesos status` and the status page share. The two differ only in layout. */
 
@@ -65,7 +65,7 @@ function subscriptionOf({ mesos }: PublishedView): string | Highlight {
 }
 
 export function summaryLines(view: PublishedView): readonly StatusLine[] {
-  const { framework, epoch, mesos, scheduler } = view;
+  const { framework, epoch, mesos } = view;
   const cluster =
     epoch === null
       ? 'not created yet'
@@ -74,7 +74,7 @@ export function summaryLines(view: PublishedView): readonly StatusLine[] {
   return [
     statusLine('cluster', cluster),
     statusLine('framework', `${framework.id ?? 'no ID yet'}, generation ${framework.generation}`),
-    statusLine('scheduler', `${scheduler.url}${scheduler.elected ? ' (active; standbys may exist)' : ''}`),
+    statusLine('scheduler', describeScheduler(view)),
     statusLine(
       'mesos',
       subscriptionOf(view),
@@ -84,6 +84,13 @@ export function summaryLines(view: PublishedView): readonly StatusLine[] {
     ...moveLines(view),
     ...lastRecoveryLines(view),
   ];
+}
+
+function describeScheduler(view: PublishedView): string {
+  const { url, elected } = view.scheduler;
+  const secureUrl = urlForTokens(view);
+  const text = elected ? `${secureUrl} (active; standbys may exist)` : secureUrl;
+  return secureUrl === url ? text : `${text}; without a token: ${url}`;
 }
 
 function moveLines({ move }: PublishedView): readonly StatusLine[] {

@@ -1,4 +1,6 @@
+import { withTls } from '../base/http-address.ts';
 import type { TlsView } from '../protocol/api/tls-view.ts';
+import type { PublishedView } from '../protocol/api/view.ts';
 import { noticesOf } from './assess.ts';
 import { highlight, type StatusLine, statusLine } from './phrase.ts';
 
@@ -10,6 +12,12 @@ export function tlsLines(tls: TlsView | undefined): readonly StatusLine[] {
   const isPlain = tls.wanted === 'off' && !tls.servesTls && !tls.isChanging;
   const phrases = isPlain ? notices : [[stateOf(tls)], ...notices];
   return phrases.map((phrase) => statusLine('tls', ...phrase));
+}
+
+/** The scheduler's address for requests with a token. Its port also serves HTTPS once the cluster has a CA. */
+export function urlForTokens({ scheduler, tls }: PublishedView): string {
+  const hasAuthority = tls !== undefined && tls.authorities.length > 0;
+  return hasAuthority && URL.canParse(scheduler.url) ? withTls(scheduler.url) : scheduler.url;
 }
 
 function stateOf({ wanted, isChanging, servesPlain, authorities }: TlsView): string {

@@ -1,4 +1,5 @@
 import type { NextStep } from '../../assessment/phrase.ts';
+import { urlForTokens } from '../../assessment/tls-status.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { needOf, tokenPlaceholder } from '../../protocol/api/command-needs.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -37,5 +38,6 @@ export function commandLinesOf(view: PageView, { advice, command }: NextStep): C
     return { advice: `${where} ${advice}`, plain: `${plain} --scheduler ${quote(url.origin)}`, dcos };
   }
   const token = needsToken ? TOKEN_FILE : '';
-  return { advice, plain: `${plain} --scheduler ${quote(view.scheduler.url)}${token}`, dcos: dcos + token };
+  const scheduler = needsToken ? urlForTokens(view) : view.scheduler.url;
+  return { advice, plain: `${plain} --scheduler ${quote(scheduler)}${token}`, dcos: dcos + token };
 }

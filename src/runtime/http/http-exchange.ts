@@ -61,7 +61,11 @@ function whenConnected(socket: Socket, onConnected: () => void): void {
     return;
   }
   const timer = setTimeout(() => {
-    const error = new Error(`timed out after ${CONNECT_TIMEOUT_MS} ms`);
+    const error = new Error(
+      socket.connecting
+        ? `timed out after ${CONNECT_TIMEOUT_MS} ms`
+        : `the port accepts connections, but did not answer the TLS handshake within ${CONNECT_TIMEOUT_MS / 1000} s, so its program hangs or is another one`,
+    );
     socket.destroy(Object.assign(error, { code: 'ETIMEDOUT' }));
   }, CONNECT_TIMEOUT_MS);
   socket.once('close', () => clearTimeout(timer));

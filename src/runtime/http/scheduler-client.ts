@@ -12,6 +12,7 @@ import { type PublishedView, publishedViewSchema } from '../../protocol/api/view
 import { secretProblem } from '../../text/secret-text.ts';
 import { readTextFile } from '../machine/text-file.ts';
 import { type ApiChannel, directChannel } from './api-channel.ts';
+import { TrustError } from './api-trust.ts';
 import { createHttpTransport, type HttpTransportOptions, reasonOf } from './http-transport.ts';
 
 /** The CLI's client for the scheduler's HTTP API. All methods reject with a {@link SchedulerClientError}. */
@@ -51,6 +52,8 @@ const RESPONSE_BYTES_MAX = 8 * 1024 * 1024;
 /** The number of connection retries. They span two seconds, which is enough for a scheduler to restart. */
 const RESTART_RETRIES = 8;
 const RETRY_DELAY_MS = 250;
+/** Shorter than the timeout of one connection, so that a silent host or port is tried only once. */
+const RETRYING_MS_MAX = 4_000;
 const VIEW_PATH = '/v1/view';
 
 /** How requests reach the scheduler: directly or through a proxy. Redirects are never followed. */
@@ -235,19 +238,24 @@ async function sendWithRetries(
   try {
     return await pRetry(async () => await sendOnce(await channel(), route, request), {
       retries,
+      maxRetryTime: RETRYING_MS_MAX,
       factor: 1,
       minTimeout: RETRY_DELAY_MS,
       shouldRetry: ({ error }) => error instanceof HttpTransportError && error.code === 'connect-failed',
     });
   } catch (cause) {
     if (cause instanceof HttpTransportError && cause.code === 'aborted') {
-      const message = `${base} did not respond within ${timeoutMsOf(request.path) / 1000} s`;
+      const message = `${base} did not respond within ${timeoutMsOf(request.path) / 1000} s, so it hangs or is not a scheduler`;
       throw new SchedulerClientError('unreachable', message, {
         cause,
         hint: 'Check the address and the scheduler’s log. The command may still be executed despite the timeout.',
       });
     }
     const reason = cause instanceof HttpTransportError ? cause.cause : cause;
+    if (reason instanceof TrustError) {
+      const hint = hintOf(reason, 'Check the address.');
+      throw new SchedulerClientError(TRUST_CODES[reason.code], reason.message, { cause, hint });
+    }
     const usualHint = isUntrusted(cause) ? (hints.untrusted ?? hints.unreachable) : hints.unreachable;
     throw new SchedulerClientError(
       'unreachable',
@@ -259,6 +267,14 @@ async function sendWithRetries(
     );
   }
 }
+
+/** The server has answered in all these cases, so none of them is `unreachable`. */
+const TRUST_CODES: Readonly<Record<TrustError['code'], SchedulerClientError['code']>> = {
+  'wrong-token': 'refused',
+  'not-ready': 'not-ready',
+  'not-offered': 'not-a-scheduler',
+  unproven: 'not-a-scheduler',
+};
 
 const isUntrusted = (error: unknown): boolean =>
   error instanceof HttpTransportError && error.code === 'untrusted';

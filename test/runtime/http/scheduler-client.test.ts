@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
+import { createServer as createListener, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { createSchedulerClient } from '../../../src/runtime/http/scheduler-client.ts';
 import { freePorts } from '../../wait.ts';
@@ -52,6 +53,27 @@ describe('the CLI’s scheduler client', () => {
     const patientMs = performance.now() - startedMs - atOnceMs;
     expect(patientMs).toBeGreaterThanOrEqual(1_990);
     expect(atOnceMs).toBeLessThan(patientMs);
+  });
+
+  test('tries a listener that never answers the handshake only once, and says what it did', async (context) => {
+    const { port } = await freeUrl();
+    const sockets: Socket[] = [];
+    const listener = createListener((socket) => sockets.push(socket)).listen(port, '127.0.0.1');
+    context.onTestFinished(() => {
+      for (const socket of sockets) socket.destroy();
+      listener.close();
+    });
+    await once(listener, 'listening');
+
+    const client = createSchedulerClient(`https://127.0.0.1:${port}`, {
+      retryDuringRestart: true,
+      token: 't',
+    });
+    const error = await client.view().catch((cause: unknown) => cause);
+    expect(sockets).toHaveLength(1);
+    expect(error).toMatchObject({
+      message: expect.stringContaining('accepts connections, but did not answer'),
+    });
   });
 
   test.for([

@@ -184,7 +184,8 @@ describe('HTTPS with the cluster’s CA', () => {
     const { farUrl, withToken } = await start(CLOSED, () => identity);
     await expect(move(farUrl, 'wrong')).rejects.toThrow('the API token is wrong');
     await expect(move(secure(farUrl), 'wrong')).rejects.toMatchObject({
-      message: expect.stringContaining('the API token is wrong'),
+      code: 'refused',
+      message: 'the API token is wrong',
       hint: expect.stringContaining('Use a token from'),
     });
     expect(await createSchedulerClient(farUrl, { token: 'wrong' }).view()).toMatchObject({ size: 3 });
