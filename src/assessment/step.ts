@@ -32,11 +32,21 @@ export function stepFor(
   step: Step,
 ): NextStep {
   const { packaged = false } = view.scheduler;
-  const texts = remedies.map((remedy) => remedyText(remedy, packaged));
+  const texts = remedies.map((remedy) => remedyText(withAwaitedUpdate(remedy, view), packaged));
   return {
     advice: [...texts, ...(packaged ? howToSet(remedies, view.framework.name) : []), step.advice].join(' '),
     command: commandText(step, slot, view.mesos.master),
   };
+}
+
+/** Only the plan knows whether the update needs `--force`, or must be resumed instead of started. */
+function withAwaitedUpdate(remedy: Remedy, { plans }: PublishedView): Remedy {
+  const awaited = plans.find(({ name }) => name === 'update')?.command;
+  if (awaited === undefined || typeof remedy === 'string') return remedy;
+  return remedy.map((part) => {
+    const startsUpdate = typeof part === 'object' && 'command' in part && part.command === 'update start';
+    return startsUpdate ? command(awaited) : part;
+  });
 }
 
 export function commandText({ command, argument }: Step, slot: string | null, master: string | null): string {

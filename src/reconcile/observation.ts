@@ -36,6 +36,8 @@ export interface Spec {
   readonly defragment?: { readonly freeShare: number; readonly window: DailyWindow | null };
   /** The tarball or image that members should run, encoded as in the cluster record. See `ArtifactPin`. */
   readonly artifact: string;
+  /** The version of etcd-mesos in {@link artifact}, if it is known. */
+  readonly release?: string | undefined;
   /** Set if {@link artifact} is an image and the scheduler has no tarball for agents that cannot run the image. */
   readonly isImageOnly?: boolean;
   /** Whether new clusters and updates may use an etcd minor version that is newer than the tested ones. */

@@ -5,6 +5,7 @@ import { CURRENT_PROPERTIES } from '../../scripts/package/properties.ts';
 import { assess } from '../../src/assessment/assess.ts';
 import { PACKAGE_KEYS } from '../../src/assessment/package-keys.ts';
 import { PROBLEMS } from '../../src/assessment/problems.ts';
+import { planOf } from '../../src/framework/view/plan-parts.ts';
 import { findOption } from '../../src/protocol/options/option-names.ts';
 import { optionSpec } from '../../src/protocol/options/options.ts';
 import { allCommands } from '../cli/all-commands.ts';
@@ -27,6 +28,14 @@ test('a step that was released keeps its text', () => {
   const codes = lines.map((line) => line.slice(0, line.indexOf(':')));
   expect(codes.map((code) => `${code}: ${stepOf(code)}`)).toEqual(lines);
 });
+
+test.for(['older-supervisor', 'flag-not-used'])(
+  'the remedy of %s has the --force that the update needs',
+  (code) => {
+    const plans = [{ ...planOf('update', 'serial', []), command: 'update start --force' }];
+    expect(stepOf(code, sampleView({ plans }))).toContain('`update start --force`');
+  },
+);
 
 test('every command that a remedy names exists, and has the options that it names', () => {
   const lines = PARTS.flatMap((part) =>

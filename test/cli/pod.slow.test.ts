@@ -201,14 +201,15 @@ test('scale --wait finishes even if a member is paused, and lists that member', 
 });
 
 test.for([
-  { build: BUILD, stderr: /^$/ },
-  { build: '0.5.0 (0123456789ab)', stderr: /the scheduler, which runs 0\.5\.0/ },
-])('an update with nothing to do warns only of another release: $build', async ({ build, stderr }) => {
+  { build: BUILD, wait: '--wait', stderr: /^$/ },
+  { build: '0.5.0 (0123456789ab)', wait: '--wait', stderr: /the scheduler, which runs 0\.5\.0/ },
+  { build: '0.5.0 (0123456789ab)', wait: '--no-wait', stderr: /the scheduler, which runs 0\.5\.0/ },
+])('update start $wait warns only of another release: $build', async ({ build, wait, stderr }) => {
   const plans = [{ ...planOf('update', 'serial', []), status: 'COMPLETE' as const }];
   const { url } = await schedulerOf([{ ...sampleView(), build, plans }], {
     '/v1/plans/update/start': { status: 208, body: { message: 'all members are up to date' } },
   });
-  expect(await runCli(['update', 'start', '--wait', '--scheduler', url])).toMatchObject({
+  expect(await runCli(['update', 'start', wait, '--scheduler', url])).toMatchObject({
     code: 0,
     stderr: expect.stringMatching(stderr),
   });

@@ -103,7 +103,7 @@ test('etcd is upgraded member by member after a confirmation, and a pause surviv
   });
   expect(waiting.status).toBe('WAITING');
   expect(waiting.phases[0]?.steps[0]?.message).toMatch(
-    /becomes etcd 3.*no full backup will be taken because no archive is configured; to start, run etcd-mesos update start/,
+    /becomes etcd-mesos \S+ with etcd 3.*no full backup will be taken because no archive is configured; to start, run etcd-mesos update start/,
   );
 
   const paused = await trial.observe(

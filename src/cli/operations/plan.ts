@@ -97,18 +97,23 @@ export async function commandPlan(
     ...(step === undefined ? {} : { step }),
     ...(flags.force === true ? { force: 'true' } : {}),
   }).toString();
-  await operate(flags, {
-    path: `/v1/plans/${encodeURIComponent(name)}/${PATHS[verb]}${query === '' ? '' : `?${query}`}`,
-    body: {},
-    parse: (text) => ({ message: messageIn(text), json: jsonOf(text) }),
-    follow: (before) => {
-      if (name === 'update' && resultIn(name, before)?.isDone === true) warnOfOtherRelease(before);
-      return { slots: null, resultIn: (view) => resultIn(name, view) };
+
+  const client = await connect(flags);
+  if (name === 'update' && (verb === 'start' || verb === 'resume')) warnOfOtherRelease(await client.view());
+
+  await operate(
+    flags,
+    {
+      path: `/v1/plans/${encodeURIComponent(name)}/${PATHS[verb]}${query === '' ? '' : `?${query}`}`,
+      body: {},
+      parse: (text) => ({ message: messageIn(text), json: jsonOf(text) }),
+      follow: () => ({ slots: null, resultIn: (view) => resultIn(name, view) }),
     },
-  });
+    client,
+  );
 }
 
-/** Between the install of a release and the scheduler's restart, the members look up to date. */
+/** Between the install of a release and the scheduler's restart, an update does not bring the members that release. */
 function warnOfOtherRelease({ build }: PublishedView): void {
   if (build.split(' ')[0] === VERSION) return;
   process.stderr.write(

@@ -2,8 +2,9 @@ import type { PlanStatus, PublishedPlan } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Target } from '../../protocol/record/open-changes.ts';
 import { cannotStart } from '../../reconcile/members/failing-launches.ts';
+import { membershipOf } from '../../reconcile/members/membership.ts';
 import type { Observation, Spec } from '../../reconcile/observation.ts';
-import { type Pass, slotsOf, startPass, updateCommandOf, updateNeedsForce } from '../../reconcile/pass.ts';
+import { type Pass, slotsOf, startPass, updateNeedsForce } from '../../reconcile/pass.ts';
 import { objectionToTarget } from '../../reconcile/updates/update-objections.ts';
 import {
   describeUpdate,
@@ -27,9 +28,9 @@ import { phaseOf, planOf, type Step, step } from './plan-parts.ts';
  */
 export function updatePlan(record: ClusterRecord, seen: Observation | null, spec: Spec): PublishedPlan {
   const target = targetOf(spec);
-  const waits = waitOf(record, spec, target);
   const pass = seen === null ? null : startPass(spec, record, seen);
-  const context = { pass, target, waits };
+  const wait = waitOf(record, spec, pass);
+  const context = { pass, target, waits: wait?.message ?? null };
   const steps = [
     ...backupStep(record, context),
     ...slotsOf(record.size).map((slot) => stepOf(record, slot, context)),
@@ -37,8 +38,9 @@ export function updatePlan(record: ClusterRecord, seen: Observation | null, spec
   const strategy = spec.updateStrategy === 'canary' ? 'serial-canary' : 'serial';
   const plan = planOf('update', strategy, [phaseOf('etcd', strategy, steps)]);
   const errors = errorsOf(record, pass, target);
-  const status = statusOf(plan.status, waits !== null, errors.length > 0);
-  return { ...plan, status, phases: plan.phases.map((phase) => ({ ...phase, status })), errors };
+  const status = statusOf(plan.status, wait !== null, errors.length > 0);
+  const published = { ...plan, status, phases: plan.phases.map((phase) => ({ ...phase, status })), errors };
+  return wait !== null && status === 'WAITING' ? { ...published, command: wait.command } : published;
 }
 
 function statusOf(status: PlanStatus, waits: boolean, failed: boolean): PlanStatus {
@@ -46,21 +48,45 @@ function statusOf(status: PlanStatus, waits: boolean, failed: boolean): PlanStat
   return waits && status !== 'COMPLETE' ? 'WAITING' : status;
 }
 
+interface Wait {
+  readonly message: string;
+  /** The command that ends the wait, without `etcd-mesos`. */
+  readonly command: string;
+}
+
 /** Explains why the plan is waiting for an operator. Returns `null` if no operator action is needed. */
-function waitOf(record: ClusterRecord, spec: Spec, target: Target): string | null {
+function waitOf(record: ClusterRecord, spec: Spec, pass: Pass | null): Wait | null {
   const { rollout, epoch } = record;
+  const target = targetOf(spec);
   if (epoch.phase !== 'formed' || seatsToUpdate(record, target, 'all').length === 0) return null;
+
   const pause = record.plans.paused.find(({ plan }) => plan === 'update');
-  if (pause !== undefined) return `paused by ${pause.by} since ${new Date(pause.atMs).toISOString()}`;
-  if (rollout?.canary === 'held') return 'to continue, run etcd-mesos plan continue update';
+  if (pause !== undefined) {
+    const message = `paused by ${pause.by} since ${new Date(pause.atMs).toISOString()}`;
+    return { message, command: 'update resume' };
+  }
+  if (rollout?.canary === 'held') {
+    const command = 'plan continue update';
+    return { message: `to continue, run etcd-mesos ${command}`, command };
+  }
+
   // Do not prompt the operator if the update is about to start automatically.
   const isDone = seatsToUpdate(record, target, rollout?.scope ?? 'options').length === 0;
   const autoStarts = spec.updateStrategy === 'serial' && epoch.source.kind !== 'adopted';
-  if (rollout === null ? isDone || !autoStarts : isDone && rollout.scope === 'options') {
-    const cost = updateNeedsForce(record) ? 'the cluster takes no writes while a member restarts; ' : '';
-    return `${cost}to start, run ${updateCommandOf(record)}`;
-  }
-  return null;
+  const needsStart = rollout === null ? isDone || !autoStarts : isDone && rollout.scope === 'options';
+  if (!needsStart && !lacksForce(record, pass)) return null;
+
+  const needsForce = updateNeedsForce(record);
+  const command = needsForce ? 'update start --force' : 'update start';
+  const cost = needsForce ? 'the cluster takes no writes while a member restarts; ' : '';
+  return { message: `${cost}to start, run etcd-mesos ${command}`, command };
+}
+
+/** Consent is needed only to interrupt a cluster that serves. A member that is down gets new options without it. */
+function lacksForce(record: ClusterRecord, pass: Pass | null): boolean {
+  const { rollout } = record;
+  if (!updateNeedsForce(record) || rollout?.forced === true || rollout?.step != null) return false;
+  return pass !== null && membershipOf(pass) !== null;
 }
 
 interface PlanContext {
@@ -124,7 +150,7 @@ function stepOf(record: ClusterRecord, slot: string, { pass, target, waits }: Pl
     return step(name, 'STARTED', 'the member has the update, but keeps crashing');
   if (behind === undefined)
     return step(name, rollout !== null && seats.length === 0 ? 'PENDING' : 'COMPLETE', slot);
-  const what = describeUpdate(behind, { target, scope: 'all' });
+  const what = describeUpdate(pass, behind, { target, scope: 'all' });
   const lacksArchive =
     pass !== null && pass.seen.archive === null && changesMemberMinor(pass, behind, target);
   const full = lacksArchive ? ['no full backup will be taken because no archive is configured'] : [];

@@ -184,6 +184,8 @@ export const publishedPlanSchema = z.object({
   errors: z.array(z.string()),
   /** Who paused the plan and when. Absent if the plan is not paused. */
   paused: z.object({ by: z.string(), atMs: wallMs }).optional(),
+  /** The command that the update waits for, without `etcd-mesos`. Absent up to release 0.7. */
+  command: z.string().optional(),
 });
 export type PublishedPlan = z.infer<typeof publishedPlanSchema>;
 

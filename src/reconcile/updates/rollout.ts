@@ -296,7 +296,7 @@ function updateUnstartable(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat)
 
 function openUpdate(pass: Pass, rollout: Draft<Rollout>, seat: DraftSeat): void {
   const { by, forced } = rollout;
-  openDisruption(pass, seat, { kind: 'update', by, forced, reason: describeUpdate(seat, rollout) });
+  openDisruption(pass, seat, { kind: 'update', by, forced, reason: describeUpdate(pass, seat, rollout) });
 }
 
 /** Returns the seats that still need the update, except those that an operator has skipped. */

@@ -3,7 +3,7 @@ import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Rollout, Target } from '../../protocol/record/open-changes.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { Spec } from '../observation.ts';
-import { slotsOf } from '../pass.ts';
+import { type Pass, slotsOf, viewOf } from '../pass.ts';
 import { isSameOptions } from '../versions/artifacts.ts';
 
 /* Compares seats with the configured tarball, etcd options and resources. */
@@ -71,14 +71,25 @@ export function isSameTarget(one: Target, other: Target): boolean {
 }
 
 /** Returns a human-readable summary of the changes that the update makes to this seat. */
-export function describeUpdate(seat: Seat, { target, scope }: Pick<Rollout, 'target' | 'scope'>): string {
+export function describeUpdate(
+  pass: Pass | null,
+  seat: Seat,
+  { target, scope }: Pick<Rollout, 'target' | 'scope'>,
+): string {
   const { artifact, options, share, disk } = differenceOf(seat, target);
-  const parts = [
-    ...(artifact && scope === 'all'
-      ? [`${describeArtifact(seat.pinned.artifact)} becomes ${describeArtifact(target.artifact)}`]
-      : []),
-    ...(options ? ['changed etcd options'] : []),
-    ...(share || disk ? ['changed resources'] : []),
-  ];
+  const parts: string[] = [];
+  if (artifact && scope === 'all') {
+    // A supervisor reports its build as `VERSION+ID`.
+    const release = pass === null ? undefined : viewOf(pass, seat)?.status?.build.split('+')[0];
+    const before = describeSoftware(seat.pinned.artifact, release);
+    parts.push(`${before} becomes ${describeSoftware(target.artifact, pass?.spec.release)}`);
+  }
+  if (options) parts.push('changed etcd options');
+  if (share || disk) parts.push('changed resources');
   return parts.length === 0 ? 'the update' : parts.join(', ');
+}
+
+function describeSoftware(artifact: string, release: string | undefined): string {
+  const software = describeArtifact(artifact);
+  return release === undefined ? software : `etcd-mesos ${release} with ${software}`;
 }

@@ -2,7 +2,7 @@ import { readPin } from '../../protocol/artifact-pin.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Rollout, Target } from '../../protocol/record/open-changes.ts';
 import { etcdVersionOf } from '../members/membership.ts';
-import { block, type Draft, type DraftSeat, type Pass } from '../pass.ts';
+import { block, type Draft, type DraftSeat, type Pass, updateCommandOf } from '../pass.ts';
 import { changesMinor, isMinorUpgrade } from './etcd-upgrades.ts';
 
 /*
@@ -85,7 +85,7 @@ export function objectionToSubstitute(pass: Pass, from: string | null, to: strin
     pass.fullWanted = `before the upgrade to etcd ${to}`;
     return (
       'a minor version upgrade requires a verified full backup first; to skip the backup, run ' +
-      `etcd-mesos update start, then etcd-mesos plan force-complete update etcd ${FULL_STEP}`
+      `${updateCommandOf(record)}, then etcd-mesos plan force-complete update etcd ${FULL_STEP}`
     );
   }
   // Record the rollback point only while no member has been upgraded. Later backups may come from the new etcd.

@@ -24,6 +24,8 @@ export interface ArtifactManifest {
 }
 
 export interface ManifestSummary {
+  /** The etcd-mesos version. */
+  readonly version: string | undefined;
   readonly etcdVersion: string | null;
   /** See `ArtifactPin.filesSha256`. */
   readonly filesSha256: string | undefined;
@@ -39,13 +41,14 @@ export async function readManifest(tarball: string): Promise<ManifestSummary> {
   try {
     const options = { timeout: MANIFEST_TIMEOUT_MS, maxBuffer: 4 * 1024 * 1024 };
     const { stdout } = await promisify(execFile)('tar', args, options);
-    const { etcd, runsFromVolume } = JSON.parse(stdout) as Partial<ArtifactManifest>;
+    const { version, etcd, runsFromVolume } = JSON.parse(stdout) as Partial<ArtifactManifest>;
     return {
+      version: typeof version === 'string' ? version : undefined,
       etcdVersion: typeof etcd === 'string' ? etcd : null,
       filesSha256: runsFromVolume === true ? filesSha256Of(stdout) : undefined,
     };
   } catch {
-    return { etcdVersion: null, filesSha256: undefined };
+    return { version: undefined, etcdVersion: null, filesSha256: undefined };
   }
 }
 

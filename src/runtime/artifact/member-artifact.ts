@@ -23,6 +23,8 @@ export interface MemberArtifact {
   readonly artifact: Artifact;
   /** The string that identifies this software in the cluster record (a serialized `ArtifactPin`). */
   readonly name: string;
+  /** The version of etcd-mesos in this software. The scheduler cannot look into an image, or a tarball at a URI. */
+  readonly release?: string | undefined;
   /** The tarballs that the scheduler serves: older ones, and the current one unless `--artifact-uri` is set. */
   readonly served: readonly ServedArtifact[];
   /** Maps the SHA-256 of each served tarball to its URI. */
@@ -60,7 +62,7 @@ export async function prepareMemberArtifact(
   );
   const stored = await keepPrivateUris(options.artifactUri, options.isInSandbox ? null : cacheDirectory);
   const withEarlier = (
-    current: Pick<MemberArtifact, 'artifact' | 'name'>,
+    current: Pick<MemberArtifact, 'artifact' | 'name' | 'release'>,
     own: readonly ServedArtifact[] = [],
     warnings: readonly string[] = [],
   ): MemberArtifact => {
@@ -74,6 +76,7 @@ export async function prepareMemberArtifact(
     return {
       ...current,
       name,
+      release: image === null ? current.release : undefined,
       served,
       kept,
       privateUris: stored.uris,
@@ -113,6 +116,7 @@ export async function prepareMemberArtifact(
   const current = {
     artifact: { kind: 'uri', uri: uriOf(own.name), sha256 },
     name: writePin(pin),
+    release: tarball.version,
   } as const;
   return withEarlier(current, [own], warnings);
 }
@@ -159,14 +163,14 @@ function servedFrom(name: string, { path: file, sizeBytes, sha256, open }: Tarba
   return { name, sizeBytes, sha256, open: open ?? (() => fileStream(file)) };
 }
 
-function checkoutArtifact(etcd: EtcdProgram | null): Pick<MemberArtifact, 'artifact' | 'name'> {
+function checkoutArtifact(etcd: EtcdProgram | null): Pick<MemberArtifact, 'artifact' | 'name' | 'release'> {
   const programs = { node: process.execPath, entry: programEntry(), etcdBinary: etcd?.path ?? 'etcd' };
   const name = writePin({
     id: `checkout:${VERSION}-${BUILD_ID}`,
     etcd: etcd?.version ?? null,
     source: { from: 'checkout', ...programs },
   });
-  return { artifact: { kind: 'checkout', ...programs }, name };
+  return { artifact: { kind: 'checkout', ...programs }, name, release: VERSION };
 }
 
 /** Returns the path of the etcd-mesos entry script. Works both in the source tree and in a build. */

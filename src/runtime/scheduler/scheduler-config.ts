@@ -60,6 +60,7 @@ export function schedulerConfigOf(
       compactKeepRevisions: options.compactKeepRevisions,
       defragment: { freeShare: options.defragmentThreshold / 100, window: options.defragmentWindow },
       artifact: member.name,
+      release: member.release,
       isImageOnly: member.artifact.kind === 'image',
       allowsUntestedEtcd: options.allowUntestedEtcd === 'true',
       kept: member.kept,

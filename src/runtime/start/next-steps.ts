@@ -13,16 +13,14 @@ export function nextSteps(
   const next = (...words: readonly string[]): string => `Next: ${platform.command(...words).typed}`;
   if (view.move?.state === 'waiting')
     return ['Move each client to a proxy, one at a time. See docs/migrate.md.', next('move-in', 'rehearse')];
-  const update = view.plans.find((plan) => plan.name === 'update')?.status ?? 'COMPLETE';
-  const behind = 'The members do not have the new options or release yet.';
-  // A pending update begins by itself, unless it would stop the writes.
-  if (view.size < 3 && (update === 'WAITING' || update === 'PENDING'))
-    return [
-      `${behind} Clients cannot write while the only member restarts.`,
-      next('update', 'start', '--force'),
-    ];
-  if (update === 'WAITING') return [behind, next('update', 'start')];
-  if (update !== 'COMPLETE') return [behind, next('update', 'status')];
+
+  const update = view.plans.find((plan) => plan.name === 'update');
+  if (update !== undefined && update.status !== 'COMPLETE') {
+    const words = (update.command ?? 'update status').split(' ');
+    const cost = words.includes('--force') ? ' Clients cannot write while a member restarts.' : '';
+    return [`The members do not have the new options or release yet.${cost}`, next(...words)];
+  }
+
   if (!assess(view).problems.some(({ code }) => code === 'drill-unproven')) return [];
   const needs = `A drill runs on this machine. It needs the members’ version of etcd in PATH, and reads ${view.archive?.place}.`;
   return [...when(name !== 'systemd', needs), next('drill', 'run', 'lose-majority')];

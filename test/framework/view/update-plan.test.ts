@@ -176,3 +176,63 @@ test('suggests the --force that a single member needs', () => {
   const single = cluster([], { size: 1, seats: cluster([]).seats.slice(0, 1) });
   expect(treeOf(single)).toContain('a member restarts; to start, run etcd-mesos update start --force');
 });
+
+test('names the command that it waits for', () => {
+  const paused = { paused: [{ plan: 'update' as const, by: 'bob', atMs: 0 }], forced: [] };
+  const records = [
+    cluster([]),
+    cluster([], { rollout: rollout(), plans: paused }),
+    cluster(['etcd-1'], { rollout: rollout({ canary: 'held' }) }),
+    cluster([], { rollout: rollout() }),
+  ];
+  expect(records.map((ours) => planOf(ours).command)).toEqual([
+    'update start',
+    'update resume',
+    'plan continue update',
+    undefined,
+  ]);
+});
+
+function planIn(world: SmallWorld): PublishedPlan {
+  return planOf(world.record, 'update', { spec: world.spec, observation: world.observe(0) });
+}
+
+function singleMemberWithMoreMemory(): SmallWorld {
+  const world = new SmallWorld(1);
+  world.until(() => world.isWhole());
+  world.spec = { ...world.spec, resources: { ...world.spec.resources, memMb: 1024 } };
+  return world;
+}
+
+test('new options wait for --force with one member, and no longer once it is given', () => {
+  const world = singleMemberWithMoreMemory();
+  const waiting = { status: 'WAITING', command: 'update start --force' };
+  expect(planIn(world)).toMatchObject(waiting);
+  world.step();
+  expect(planIn(world)).toMatchObject(waiting);
+
+  world.tell({ kind: 'plan', plan: 'update', verb: 'start', step: null, force: true, by: 'alice' });
+  expect(planIn(world).status).toBe('PENDING');
+  expect(planIn(world).command).toBeUndefined();
+});
+
+test('new options do not wait for --force while the only member is down', () => {
+  const world = singleMemberWithMoreMemory();
+  world.member('etcd-0').phase = 'backing-off';
+  expect(planIn(world).status).toBe('PENDING');
+});
+
+test('names both releases of etcd-mesos, also if etcd stays the same', () => {
+  const world = new SmallWorld();
+  world.spec = { ...world.spec, artifact: OLD };
+  world.until(() => world.isWhole());
+
+  world.spec = { ...world.spec, artifact: served('b', '3.5.30'), release: '0.8.0' };
+  const change =
+    'etcd-mesos test with etcd 3.5.30 (sha256:aaaaaaaaaaaa) becomes etcd-mesos 0.8.0 with etcd 3.5.30 (sha256:bbbbbbbbbbbb)';
+  expect(planTree(planIn(world))).toContain(change);
+
+  world.tell({ kind: 'plan', plan: 'update', verb: 'start', step: null, force: false, by: 'alice' });
+  world.until(() => world.record.disruption !== null, 60, 1000);
+  expect(world.record.disruption?.reason).toBe(change);
+});

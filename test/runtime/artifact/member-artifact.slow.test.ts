@@ -125,13 +125,15 @@ test('an earlier tarball is still served after its file was removed', async () =
   expect([...damaged.kept.keys()]).toEqual([sha256('other bytes')]);
 });
 
-test('the etcd version is read from the tarball’s manifest', async () => {
+test('the versions of etcd and etcd-mesos are read from the tarball’s manifest', async () => {
   await mkdir(path.join(directory, 'etcd-mesos'));
-  await writeFile(path.join(directory, 'etcd-mesos/MANIFEST.json'), '{"etcd":"3.6.12"}');
+  await writeFile(path.join(directory, 'etcd-mesos/MANIFEST.json'), '{"version":"0.6.0","etcd":"3.6.12"}');
   const packed = path.join(directory, 'packed.tar.gz');
   await promisify(execFile)('tar', ['-czf', packed, '-C', directory, 'etcd-mesos']);
-  const { name } = await prepareMemberArtifact(optionsOf('--artifact-file', packed), null, BASE);
-  expect(readPin(name).etcd).toBe('3.6.12');
+  const { name, release } = await prepareMemberArtifact(optionsOf('--artifact-file', packed), null, BASE);
+  expect([readPin(name).etcd, release]).toEqual(['3.6.12', '0.6.0']);
+  const withImage = optionsOf('--artifact-file', packed, '--artifact-image', 'registry.example/etcd-mesos:1');
+  expect((await prepareMemberArtifact(withImage, null, BASE)).release).toBeUndefined();
   const options = optionsOf('--artifact-file', tarball, '--artifact-etcd-version', '3.5.30');
   expect(readPin((await prepareMemberArtifact(options, null, BASE)).name).etcd).toBe('3.5.30');
 });

@@ -16,15 +16,20 @@ test('start suggests a drill only until one has passed', () => {
 
 test.for([
   [3, 'WAITING', 'update start'],
-  [3, 'PENDING', 'update status'],
-  [1, 'PENDING', 'update start --force'],
-  [1, 'IN_PROGRESS', 'update status'],
-] as const)('for %i members and an update that is %s, start suggests %s', ([size, status, command]) => {
-  const plans = [{ ...planOf('update', 'serial', []), status }];
-  expect(nextSteps({ ...provenPage().view, size, plans }, PLATFORM, 'systemd').at(-1)).toBe(
-    `Next: ${command}`,
-  );
-});
+  [3, 'WAITING', 'update resume'],
+  [1, 'WAITING', 'update start --force'],
+  [3, 'PENDING', undefined],
+  [1, 'PENDING', undefined],
+  [1, 'IN_PROGRESS', undefined],
+] as const)(
+  'for %i members and an update that is %s, start suggests what the plan waits for: %s',
+  ([size, status, command]) => {
+    const plans = [{ ...planOf('update', 'serial', []), status, command }];
+    expect(nextSteps({ ...provenPage().view, size, plans }, PLATFORM, 'systemd').at(-1)).toBe(
+      `Next: ${command ?? 'update status'}`,
+    );
+  },
+);
 
 test('on DC/OS, the advice for a silent scheduler names the subcommand', async ({ onTestFinished }) => {
   const directory = mkdtempSync(join(tmpdir(), 'next-steps-'));
