@@ -16,6 +16,7 @@ import {
   makePki,
   openssl,
   type PkiFiles,
+  RSA,
   textOf,
   withChain,
 } from '../tls/company-pki.ts';
@@ -92,7 +93,11 @@ describe.skipIf(lacks('openssl', 'etcd'))('the proof of the operator’s CA', ()
   });
 
   test.for([
-    ['any extended key usage', () => pki(having('extendedKeyUsage=anyExtendedKeyUsage'))],
+    ['RSA-PSS as Go knows it', () => chainOf({ key: RSA }, { pssSalt: 'digest' })],
+    [
+      'a policy that is required only further down',
+      () => chainOf({}, having('policyConstraints=requireExplicitPolicy:3')),
+    ],
     [
       'the exclusion of a foreign domain',
       () => pki(having('nameConstraints=critical,excluded;DNS:example.org')),
@@ -101,6 +106,22 @@ describe.skipIf(lacks('openssl', 'etcd'))('the proof of the operator’s CA', ()
     ['path lengths that just suffice', () => chainOf(limitedTo(2), limitedTo(1))],
   ] as const)('passes with %s', async ([, files]) => {
     expect(await check(files())).toMatch(/^passed: .*$/);
+  });
+
+  const ANY_USE = having('extendedKeyUsage=anyExtendedKeyUsage');
+  /** Go reads the whole root, although the cluster's own copy of the CA has none of its names. */
+  const BAD_ROOT = having('subjectAltName=URI:http://a..b/');
+
+  test.for([
+    ['RSA-PSS', () => chainOf({ key: RSA }, { pssSalt: 'max' })],
+    ['requires a certificate policy', () => chainOf({}, having('policyConstraints=requireExplicitPolicy:2'))],
+    ['OpenSSL says', () => chainOf({}, ANY_USE)],
+    ['OpenSSL says', () => pki(ANY_USE)],
+    ['Go says', () => chainOf(BAD_ROOT)],
+  ] as const)('is usable, but warns with “%s” that clients of the root refuse it', async ([cause, files]) => {
+    const [first, second] = (await check(files())).split('\n');
+    expect(first).toMatch(/^passed: /);
+    expect(second).toMatch(new RegExp(`^warning: clients that trust only the root .*${cause}`));
   });
 
   test('fails with what only etcd finds, in a root and in a chain, and is unknown without an etcd', async () => {

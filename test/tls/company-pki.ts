@@ -20,6 +20,8 @@ export interface PkiFiles {
 
 interface Wanted {
   readonly digest?: string;
+  /** Signs with RSA-PSS, and this length of the salt. */
+  readonly pssSalt?: 'digest' | 'max';
   /** Default: self-signed. */
   readonly by?: PkiFiles;
   readonly key?: string;
@@ -72,10 +74,13 @@ export function makePki(directory: string, name: string, wanted: Wanted = {}): P
   );
   const signer =
     by === undefined ? `-selfsign -keyfile ${key}` : `-cert ${by.certificate} -keyfile ${by.key}`;
+  const padding = wanted.pssSalt
+    ? ` -sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:${wanted.pssSalt}`
+    : '';
   const dates = `-startdate ${from}Z -enddate ${until}Z`;
   openssl(
     directory,
-    `ca -batch -config ${name}.cnf -extensions extensions ${signer} ${dates} -in ${name}.csr -out ${certificate}`,
+    `ca -batch -config ${name}.cnf -extensions extensions ${signer}${padding} ${dates} -in ${name}.csr -out ${certificate}`,
   );
   return filesOf(certificate, key);
 }

@@ -3,7 +3,7 @@ import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { AUTHORITY_NOTICE_MS, type Authority } from '../../protocol/tls/authority.ts';
 import { createSystemClock } from '../machine/clock.ts';
-import { proveAuthority } from '../tls/authority-proof.ts';
+import { proveAuthority, whyRootFails } from '../tls/authority-proof.ts';
 import { type GivenAuthority, readGivenAuthority, unusableError } from '../tls/given-authority.ts';
 import { isRoot } from '../tls/lineage.ts';
 import { type Judged, judged } from './check-line.ts';
@@ -17,11 +17,8 @@ export async function checkGivenCa(
   if (given === null) return [];
   const present = (await record.catch(() => null))?.tls?.authorities.find(({ id }) => id === given.id);
   const nowMs = createSystemClock().wallMs();
-  const { problem, whyUntried } = await proveAuthority(given, {
-    etcdBinary: options.etcdBinary,
-    nowMs,
-    present,
-  });
+  const circumstances = { etcdBinary: options.etcdBinary, nowMs, present };
+  const { problem, whyUntried } = await proveAuthority(given, circumstances);
   if (problem !== null) {
     if (!(await isInUse(given, present)) || given.notAfterMs <= nowMs)
       throw unusableError(given.file, problem);
@@ -44,6 +41,16 @@ export async function checkGivenCa(
         'warning',
         'the chain of your CA was not verified, because it reaches no root',
         `Add every issuer and the root to ${given.file}.`,
+      ),
+    );
+
+  const whyRefused = await whyRootFails(given, circumstances);
+  if (whyRefused !== null)
+    lines.push(
+      judged(
+        'warning',
+        `clients that trust only the root of your CA will refuse the members: ${whyRefused}`,
+        'Give them the cluster’s ca.pem, or have the chain corrected.',
       ),
     );
   return lines;

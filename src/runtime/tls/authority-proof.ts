@@ -16,9 +16,10 @@ import {
 import type { EtcdVerdict } from '../../protocol/tls/certificate-check.ts';
 import { findExecutable } from '../machine/executables.ts';
 import { newAuthorityText, parseAuthorityKey, signWith } from './authority-text.ts';
+import { fieldsOf } from './certificate-fields.ts';
 import { tryWithEtcd } from './etcd-trial.ts';
 import type { GivenAuthority } from './given-authority.ts';
-import { nameOf } from './lineage.ts';
+import { belowRoot, isRoot, type Lineage, nameOf, servesAsAnchor } from './lineage.ts';
 
 export interface ProvenAuthority extends GivenAuthority {
   /** Why no etcd has judged a CA that has no known problem, or `null`. */
@@ -55,6 +56,40 @@ export async function proveAuthority(
       whyUntried: null,
     };
   }
+}
+
+/**
+ * Says why a client that trusts only the operator's root would refuse the members, or returns `null`. That is no
+ * problem of the CA, because the cluster and the clients with `ca.pem` do not walk this chain.
+ */
+export async function whyRootFails(
+  given: GivenAuthority,
+  { etcdBinary, nowMs }: Circumstances,
+): Promise<string | null> {
+  const root = given.lineage.find(isRoot);
+  if (root === undefined || (root === given.lineage[0] && servesAsAnchor(root))) return null;
+
+  const identity = { ...(await testIdentityOf(given, nowMs)), ca: root.toString() };
+  const ofOpenSsl = await shakeHands(identity).then(() => null, describeError);
+  if (ofOpenSsl !== null) return `OpenSSL says: ${ofOpenSsl}`;
+
+  const known = goProblem(given.lineage);
+  if (known !== null) return known;
+
+  const verdict = await askEtcd(identity, etcdBinary);
+  return verdict.kind === 'refused' ? `Go says: ${verdict.why}` : null;
+}
+
+/** This host's etcd may be older than a client, or be missing. */
+function goProblem(lineage: Lineage): string | null {
+  for (const [depth, certificate] of belowRoot(lineage).entries()) {
+    const { hasUnusualPss, policyNeededFrom } = fieldsOf(certificate);
+    if (hasUnusualPss)
+      return `${nameOf(certificate)} is signed with RSA-PSS, where Go needs one SHA-2 hash, and a salt of its length (-sigopt rsa_pss_saltlen:digest)`;
+    if (policyNeededFrom <= depth + 1)
+      return `${nameOf(certificate)} requires a certificate policy, and the members’ certificates have none`;
+  }
+  return null;
 }
 
 function datesProblem({ lineage }: GivenAuthority, nowMs: number): string | null {

@@ -9,10 +9,14 @@ export interface CertificateFields {
   readonly hasCompressedPoint: boolean;
   /** Whether the issuer has signed with an algorithm that Go verifies. */
   readonly hasKnownSignature: boolean;
+  /** Whether it has signed with RSA-PSS, and with other parameters than the three sets that Go knows. */
+  readonly hasUnusualPss: boolean;
   readonly hasExtensions: boolean;
   readonly hasUnknownCriticalExtension: boolean;
   /** How many CAs may stand below this one. */
   readonly pathLength: number;
+  /** A chain with this many certificates below this one needs a policy (`requireExplicitPolicy`). */
+  readonly policyNeededFrom: number;
   readonly nameConstraints: readonly NameConstraint[];
 }
 
@@ -27,6 +31,8 @@ const INTEGER = 0x02;
 const VERSION = 0xa0;
 const EXTENSIONS = 0xa3;
 const EXCLUDED = 0xa1;
+const REQUIRE_POLICY = 0x80;
+const PSS_FIELDS = { hash: 0xa0, mask: 0xa1, saltLength: 0xa2 };
 const UNCOMPRESSED = 0x04;
 const NAME_TYPES: ReadonlyMap<number | undefined, NameConstraint['type']> = new Map([
   [0x81, 'email'],
@@ -59,6 +65,13 @@ const SIGNATURES = {
   ed25519: '2b6570',
 };
 
+/** The lengths of SHA-256, SHA-384 and SHA-512, by their encoded identifiers. */
+const HASH_BYTES: Readonly<Record<string, number>> = {
+  '608648016503040201': 32,
+  '608648016503040202': 48,
+  '608648016503040203': 64,
+};
+
 export function fieldsOf({ raw, publicKey }: X509Certificate): CertificateFields {
   const [body] = unwrapped({ content: raw });
   const fields = partsOf(body).filter(({ tag }) => tag !== VERSION);
@@ -72,6 +85,7 @@ export function fieldsOf({ raw, publicKey }: X509Certificate): CertificateFields
   });
   const contentOf = (id: string): Value[] => unwrapped(extensions.find((one) => one.id === id)?.value);
   const length = contentOf(KNOWN.basicConstraints).find(({ tag }) => tag === INTEGER);
+  const policy = contentOf(KNOWN.policyConstraints).find(({ tag }) => tag === REQUIRE_POLICY);
   return {
     hasNegativeSerial: (serial?.content[0] ?? 0) >= 0x80,
     hasExplicitCurve: publicKey.asymmetricKeyType === 'ec' && parameters?.tag === SEQUENCE,
@@ -79,13 +93,26 @@ export function fieldsOf({ raw, publicKey }: X509Certificate): CertificateFields
     hasKnownSignature: Object.values(SIGNATURES).includes(
       partsOf(signature)[0]?.content.toString('hex') ?? '',
     ),
+    hasUnusualPss: isUnusualPss(signature),
     hasExtensions: extensions.length > 0,
     hasUnknownCriticalExtension: extensions.some(
       ({ id, isCritical }) => isCritical && !Object.values(KNOWN).includes(id),
     ),
     pathLength: length === undefined ? Number.POSITIVE_INFINITY : numberOf(length.content),
+    policyNeededFrom: policy === undefined ? Number.POSITIVE_INFINITY : numberOf(policy.content),
     nameConstraints: contentOf(KNOWN.nameConstraints).flatMap(constraintsIn),
   };
+}
+
+function isUnusualPss(signature: Value | undefined): boolean {
+  const [algorithm, parameters] = partsOf(signature);
+  if (algorithm?.content.toString('hex') !== SIGNATURES.rsaPss) return false;
+
+  const field = (wanted: number): Value | undefined => partsOf(parameters).find(({ tag }) => tag === wanted);
+  const hash = unwrapped(field(PSS_FIELDS.hash))[0]?.content.toString('hex') ?? '';
+  const maskHash = partsOf(unwrapped(field(PSS_FIELDS.mask))[1])[0]?.content.toString('hex');
+  const [salt] = partsOf(field(PSS_FIELDS.saltLength));
+  return salt === undefined || numberOf(salt.content) !== HASH_BYTES[hash] || maskHash !== hash;
 }
 
 function constraintsIn(list: Value): NameConstraint[] {
