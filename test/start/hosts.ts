@@ -41,7 +41,23 @@ export async function holdMounts(
   return ['nsenter', `--target=${holder.pid}`, '--mount'];
 }
 
+export const UNITS = '/etc/systemd/system';
+
+/** Returns the commands that write a service's drop-in, as `systemctl edit` does, but without a reload. */
+export function dropIn(service: string, ...lines: readonly string[]): string {
+  const folder = `${UNITS}/${service}.service.d`;
+  const words = ['[Service]', ...lines].map((line) => `'${line}'`).join(' ');
+  return `mkdir -p ${folder}; printf '%s\\n' ${words} >${folder}/override.conf`;
+}
+
 export const DISKS: readonly string[] = ['archive', 'far-away'];
+
+/** An overlay stands in for a network file system, because the kernel shows no disk under either. */
+function mountDisk(name: string): string {
+  const layers = `$PWD/${name}.layers`;
+  return `mkdir ${name} ${layers}; mount -t tmpfs layers ${layers}; mkdir -m 755 ${layers}/lower ${layers}/upper ${layers}/work
+    mount -t overlay -o lowerdir=${layers}/lower,upperdir=${layers}/upper,workdir=${layers}/work ${name} ${name}`;
+}
 
 export interface SystemdHost {
   /** The words before a command that runs there. */
@@ -60,7 +76,7 @@ export async function bootSystemd(context: TestContext, directory: string): Prom
   skipUnless(context, cgroups !== undefined, 'a writable cgroup2');
   const cgroup = `${cgroups}/${basename(directory)}`;
   const root = join(directory, 'host');
-  const mounts = DISKS.map((name) => `mkdir ${name}; mount -t tmpfs -o mode=755 ${name} ${name}`);
+  const mounts = DISKS.map(mountDisk);
   const withDisks = await holdMounts(context, join(directory, 'disks'), mounts.join('\n'));
   let parent: ChildProcess | null = null;
   let pid = '';

@@ -36,11 +36,11 @@ export const SCHEDULER_PROBLEMS = {
   }),
   'backups-on-own-disk': row('warning', 'data', 'DataNotSafe', {
     meaning:
-      'All backups are on the file system of the scheduler’s state or operating system, and would be lost with its host.',
+      'All backups are in memory, or on the disk of the scheduler’s state or operating system, and would be lost with its host.',
     remedy: 'Keep the archive or its copy on a network file system, or in S3.',
   }),
   'backups-share-disk': row('warning', 'data', 'DataNotSafe', {
-    meaning: 'Both backup locations are on one file system, and would be lost together.',
+    meaning: 'Both backup locations are on one file system or disk, and would be lost together.',
     remedy: 'Keep the copy somewhere else.',
   }),
   'clock-differs': row('warning', 'service', 'Warning', {

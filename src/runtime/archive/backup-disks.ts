@@ -1,42 +1,49 @@
-import { realpath, stat } from 'node:fs/promises';
 import path from 'node:path';
 import type { Finding } from '../../assessment/problems.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { isPath } from '../../protocol/stores/store-kinds.ts';
+import { disksUnder, MEMORY } from '../machine/disks.ts';
 import { nearestExisting } from '../machine/make-directory.ts';
-import { missingMountOf } from '../machine/mounts.ts';
+import { followLinks, missingMountOf, readMounts } from '../machine/mounts.ts';
 import { isOnNetwork } from '../state/state-file-system.ts';
 
 /* Finds out whether the backups would outlive this host, and each other. */
 
 export interface BackupDisk {
   readonly location: string;
-  /** The file system, or `null` for a bucket. */
-  readonly device: bigint | null;
-  /** Whether it is a local one that also has the state or the operating system. */
+  /** The disks that hold its file system. A bucket has none. */
+  readonly disks: readonly string[];
+  /** Whether it is in memory, or on a local disk that also has the state or the operating system. */
   readonly isOwn: boolean;
   readonly missingMount: string | null;
 }
+
+const overlap = (one: readonly string[], other: readonly string[]): boolean =>
+  one.some((disk) => other.includes(disk));
 
 /** Hangs while a mount does. */
 export async function observeBackupDisks(options: SchedulerOptions): Promise<readonly BackupDisk[]> {
   const { archive, archiveCopy, stateDir, rehearseInto } = options;
   if (rehearseInto !== null) return [];
-  const deviceOf = async (name: string): Promise<bigint> => (await stat(name, { bigint: true })).dev;
-  const own = [await deviceOf('/'), await deviceOf(await nearestExisting(stateDir))];
-  const disks: BackupDisk[] = [];
+
+  const found: BackupDisk[] = [];
   for (const location of [archive, archiveCopy].filter((one) => one !== null)) {
-    if (!isPath(location)) {
-      disks.push({ location, device: null, isOwn: false, missingMount: null });
-      continue;
-    }
-    const existing = await nearestExisting(location);
-    const device = await deviceOf(existing);
-    const real = path.join(await realpath(existing), path.relative(existing, location));
-    const isOwn = own.includes(device) && !(await isOnNetwork(existing));
-    disks.push({ location, device, isOwn, missingMount: await missingMountOf(real) });
+    if (isPath(location)) found.push(await observeFolder(location, stateDir));
+    else found.push({ location, disks: [], isOwn: false, missingMount: null });
   }
-  return disks;
+  return found;
+}
+
+async function observeFolder(location: string, stateDir: string): Promise<BackupDisk> {
+  const real = await followLinks(path.resolve(location));
+  // This look sets off an automount, so it comes before the mounts are read.
+  const isLocal = !(await isOnNetwork(await nearestExisting(real)));
+
+  const storage = { mounts: await readMounts(), sysfs: '/sys' };
+  const disks = await disksUnder(real, storage);
+  const ofState = await disksUnder(await followLinks(path.resolve(stateDir)), storage);
+  const own = [MEMORY, ...ofState, ...(await disksUnder('/', storage))];
+  return { location, disks, isOwn: isLocal && overlap(disks, own), missingMount: await missingMountOf(real) };
 }
 
 export function diskWarningsOf(disks: readonly BackupDisk[]): readonly Finding[] {
@@ -49,12 +56,16 @@ export function diskWarningsOf(disks: readonly BackupDisk[]): readonly Finding[]
   }
   const [archive, copy] = disks;
   const names = disks.map(({ location }) => location).join(' and ');
-  if (archive?.device == null) return [];
-  if (disks.every(({ isOwn }) => isOwn))
-    return [
-      { code: 'backups-on-own-disk', message: `the backups in ${names} are on the scheduler’s own disk` },
-    ];
-  if (archive.device === copy?.device)
-    return [{ code: 'backups-share-disk', message: `${names} are on one file system, so they count as one` }];
+  if (archive === undefined) return [];
+  if (disks.every(({ isOwn }) => isOwn)) {
+    const where = disks.every((one) => one.disks.includes(MEMORY))
+      ? 'in the scheduler’s memory, and a reboot erases them'
+      : 'on the scheduler’s own disk';
+    return [{ code: 'backups-on-own-disk', message: `the backups in ${names} are ${where}` }];
+  }
+  if (copy !== undefined && overlap(archive.disks, copy.disks)) {
+    const message = `${names} are on one file system or disk, so they count as one`;
+    return [{ code: 'backups-share-disk', message }];
+  }
   return [];
 }

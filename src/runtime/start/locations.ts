@@ -2,6 +2,7 @@ import { ARCHIVE_KEY } from '../../backup/format/object-keys.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { missingMountOf } from '../machine/mounts.ts';
 import { attempt } from './programs.ts';
+import { whileWaiting } from './waiting.ts';
 
 /* The folders in which a service of systemd writes: its backup locations, and its state. */
 
@@ -19,10 +20,11 @@ const LOOK_MS_MAX = 15_000;
 export async function observeFolder(path: string): Promise<Folder> {
   const ask = (...words: readonly string[]) =>
     attempt(['env', 'LC_ALL=C', ...words], { timeoutMs: LOOK_MS_MAX });
-  const [real, listed] = await Promise.all([
+  const answers = Promise.all([
     ask('realpath', '-m', path),
     ask('find', '-H', path, '-maxdepth', '1', '-printf', '%U/%P\\0'),
   ]);
+  const [real, listed] = await whileWaiting(`for the file system of ${path}`, answers);
   const [own, ...entries] = listed.stdout.split('\0').slice(0, -1);
   const names = entries.map((entry) => entry.replace(/^\d+\//, '')).filter((name) => name !== 'lost+found');
   return {
@@ -73,6 +75,8 @@ export function planFolder({ path, content, uid, missingMount }: Folder, claim: 
   if (uid !== null && uid === claim.uid) return { action: 'keep' };
   if (typeof content === 'object') return miss(`it cannot be read: ${content.unreadable}`);
   if (content === 'absent') return { action: 'give', words: create };
+  // Root needs to own nothing.
+  if (claim.uid === 0) return { action: 'keep' };
   if (content === 'empty') return { action: 'give', words: chown };
   if (content === 'archive' && claim.mayTakeArchive) return { action: 'take', words: chown };
   return {

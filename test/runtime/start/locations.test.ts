@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { type BackupDisk, diskWarningsOf } from '../../../src/runtime/archive/backup-disks.ts';
-import { missingMountIn } from '../../../src/runtime/machine/mounts.ts';
+import { missingMountIn, parseMountInfo } from '../../../src/runtime/machine/mounts.ts';
 import { type Claim, type Folder, planFolder } from '../../../src/runtime/start/locations.ts';
 
 test.for<[string, string, Partial<Folder & Claim> & { owner?: number | null }]>([
@@ -14,6 +14,7 @@ test.for<[string, string, Partial<Folder & Claim> & { owner?: number | null }]>(
   ['was used, and is gone', 'miss', { expectsData: true, content: 'absent', owner: null }],
   ['hangs before the user exists', 'miss', { content: { unreadable: 'no end' }, owner: null, uid: null }],
   ['has another user’s archive', 'leave', { content: 'archive' }],
+  ['has another user’s archive, for a service of root', 'keep', { content: 'archive', owner: 900, uid: 0 }],
   ['has a lost scheduler’s archive', 'take', { content: 'archive', mayTakeArchive: true }],
   ['has other files', 'leave', { content: 'other', mayTakeArchive: true }],
 ])('a location that %s: %s', ([, action, { owner = 0, ...given }]) => {
@@ -29,7 +30,9 @@ const FSTAB = `# nas:/old /mnt/old nfs
 nas:/b /mnt/far\\040away nfs
 nas:/c /mnt/c nfs
 nas:/d /mnt/c/d nfs`;
-const MOUNTED = '/dev/sda1 / ext4 rw\nnas:/c /mnt/c nfs rw\nother:/e /mnt/a/e nfs rw';
+const MOUNTED = parseMountInfo(`20 1 8:1 / / rw - ext4 /dev/sda1 rw
+21 20 0:41 / /mnt/c rw - nfs nas:/c rw
+22 20 0:42 / /mnt/a/e rw - nfs other:/e rw`);
 
 test.for<[string, string | null]>([
   ['/mnt/a', '/mnt/a'],
@@ -40,13 +43,13 @@ test.for<[string, string | null]>([
   ['/mnt/far away/etcd', '/mnt/far away'],
   ['/mnt/c/etcd', null],
   ['/mnt/c/d/etcd', '/mnt/c/d'],
-])('%s lacks the mount %s', ([folder, missing]) => {
-  expect(missingMountIn(folder, FSTAB, MOUNTED)).toBe(missing);
+])('%s lacks the mount %s', async ([folder, missing]) => {
+  expect(await missingMountIn(folder, FSTAB, MOUNTED)).toBe(missing);
 });
 
-const NAS: BackupDisk = { location: '/mnt/a', device: 2n, isOwn: false, missingMount: null };
-const OWN: BackupDisk = { ...NAS, device: 1n, isOwn: true };
-const BUCKET: BackupDisk = { ...NAS, device: null };
+const NAS: BackupDisk = { location: '/mnt/a', disks: ['nas'], isOwn: false, missingMount: null };
+const OWN: BackupDisk = { ...NAS, disks: ['sda'], isOwn: true };
+const BUCKET: BackupDisk = { ...NAS, disks: [] };
 
 test.for<[string, readonly string[], readonly BackupDisk[]]>([
   ['nowhere', [], []],
@@ -54,8 +57,16 @@ test.for<[string, readonly string[], readonly BackupDisk[]]>([
   ['twice on the own disk', ['backups-on-own-disk'], [OWN, OWN]],
   ['on the own disk and in a bucket', [], [OWN, BUCKET]],
   ['in two buckets', [], [BUCKET, BUCKET]],
-  ['on two mounts', [], [NAS, { ...NAS, device: 3n }]],
+  ['on two mounts', [], [NAS, { ...NAS, disks: ['sdb'] }]],
   ['twice on one mount', ['backups-share-disk'], [NAS, NAS]],
+  [
+    'on two volumes of one array',
+    ['backups-share-disk'],
+    [
+      { ...NAS, disks: ['sdb', 'sdc'] },
+      { ...NAS, disks: ['sdc'] },
+    ],
+  ],
   ['on a bare mount point', ['backup-mount-missing'], [NAS, { ...OWN, missingMount: '/mnt' }]],
 ])('backups %s have the warnings %j', ([, codes, disks]) => {
   expect(diskWarningsOf(disks).map(({ code }) => code)).toEqual(codes);
