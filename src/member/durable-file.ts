@@ -1,5 +1,5 @@
 import { constants } from 'node:fs';
-import { open, rename } from 'node:fs/promises';
+import { open, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 /** The suffix of temporary files. A crash may leave a partially written temporary file behind. */
@@ -21,11 +21,11 @@ export async function replaceFile(path: string, content: Uint8Array | string): P
 export async function writeSynced(
   path: string,
   flags: 'w' | 'wx' | 'a' | 'r+',
-  content: Uint8Array | string,
+  content: Uint8Array | string | AsyncIterable<Uint8Array>,
 ): Promise<void> {
   const file = await open(path, flags, FILE_MODE);
   try {
-    await file.writeFile(content);
+    await writeFile(file, content);
     await file.sync();
   } finally {
     await file.close();

@@ -12,3 +12,15 @@ export class ProxyError extends CodedError<
   /** `etcd-mesos proxy status` cannot reach the proxy. */
   | 'unreachable'
 > {}
+
+/** The scheduler has refused a proxy's token. */
+export class RevokedError extends CodedError<
+  /** The token gets no certificate until `etcd-mesos tls readmit`. */
+  'revoked'
+> {
+  readonly tokenName: string;
+  constructor(tokenName: string) {
+    super('revoked', `the proxies of ${tokenName} were revoked`);
+    this.tokenName = tokenName;
+  }
+}

@@ -35,6 +35,12 @@ export const WITH_TTLS_FIRST: Release = {
 };
 /** The first release with `init` and `start`, pins and thinned backups. */
 export const WITH_START: Release = { name: '0.6', commit: 'dd117a49', optionTable: PREVIOUS.optionTable };
+/** The first release whose units restrict their services. */
+export const WITH_RESTRICTED_UNITS: Release = {
+  name: '0.7',
+  commit: '0cec35f0',
+  optionTable: PREVIOUS.optionTable,
+};
 export const RELEASES: readonly Release[] = [FIRST, PREVIOUS];
 
 /** Builds a release and returns its entry script. */

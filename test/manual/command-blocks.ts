@@ -80,10 +80,13 @@ function withoutVarying(text: string): string {
   return VARYING.reduce((result, [pattern, name]) => result.replaceAll(pattern, name), flat).trim();
 }
 
-/** Whether a command has printed what a page shows, apart from line breaks and varying values. */
+/** Whether a command has printed what a page shows, apart from line breaks, varying values and its waits. */
 export function isAsShown(printed: string, shown: string): boolean {
   const parts = shown
     .split('…')
     .map((part) => withoutVarying(part).replaceAll(/[^\w ]/g, (sign) => `\\${sign}`));
-  return new RegExp(`^${parts.join('.*')}$`).test(withoutVarying(printed));
+  const pattern = new RegExp(`^${parts.join('.*')}$`);
+  return [printed, printed.replaceAll(/^waiting: .*$/gm, '')].some((text) =>
+    pattern.test(withoutVarying(text)),
+  );
 }

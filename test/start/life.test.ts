@@ -1,6 +1,7 @@
 import { expect, type TestContext, test } from 'vitest';
-import { releasedProgram, WITH_START } from '../compatibility/released-program.ts';
+import { releasedProgram, WITH_RESTRICTED_UNITS, WITH_START } from '../compatibility/released-program.ts';
 import { clock, runUntilStopped, until } from '../wait.ts';
+import { dropIn } from './hosts.ts';
 import {
   failed,
   installBuild,
@@ -15,6 +16,9 @@ import {
 const ETCDCTL = `etcdctl --endpoints ${SOCKET} --command-timeout 20s`;
 const BOB = '0123456789abcdef'.repeat(4);
 const LOGIN = { credentials: { etcd: 'of-the-scheduler' } };
+const OPERATORS_EDITS = `echo ETCD_MESOS_ARCHIVE_KEEP_FULLS=17 >/etc/mine.env
+  ${dropIn('etcd-mesos-etcd', 'EnvironmentFile=/etc/mine.env')}
+  ${dropIn('etcd-proxy-etcd', 'User=root')}`;
 
 /** Writes one key after another through the proxy. */
 function startWriter(context: TestContext, { attempt, run }: Site) {
@@ -40,12 +44,18 @@ function startWriter(context: TestContext, { attempt, run }: Site) {
   return { stop, expectAll, expectProgress };
 }
 
-test('a cluster loses no write from its install by release 0.6 to its uninstall', async (context) => {
+test('a cluster loses no write from its install by release 0.6 to its uninstall, with an operator’s drop-ins', async (context) => {
   const release = await releasedProgram(context, WITH_START);
+  const nextRelease = await releasedProgram(context, WITH_RESTRICTED_UNITS);
   const site = await openSite(context, onSystemd, { size: 3, access: LOGIN });
   const { home, platform, attempt, run, start, edit, view } = site;
   const proxyProcess = (): Promise<string> =>
     run('systemctl show --property=MainPID --value etcd-proxy-etcd');
+  const expectEditsApply = async (): Promise<void> => {
+    const variables = await run(`tr '\\0' '\\n' </proc/${(await platform.processes()).trim()}/environ`);
+    expect(variables).toContain('ETCD_MESOS_ARCHIVE_KEEP_FULLS=17\n');
+    expect(await run(`stat -c %U /proc/${(await proxyProcess()).trim()}`)).toBe('root\n');
+  };
   const followAdvice = async (output: string): Promise<void> => {
     await run(/^Next: (.*update.*)/m.exec(output)?.[1] ?? expect.unreachable(output));
     await until('the update', 2 * WAIT_MS_MAX, async () =>
@@ -56,18 +66,31 @@ test('a cluster loses no write from its install by release 0.6 to its uninstall'
   // Release 0.6 leaves it to the operator to lead the proxy past the master's login.
   installBuild(home, release);
   await run(`echo ${LOGIN.credentials.etcd} >secret; echo 'far:/etcd /mnt/far-away nfs nofail' >/etc/fstab`);
+  await run(OPERATORS_EDITS);
   await site.init('etcd', '--principal etcd --secret-file secret --archive-copy /mnt/far-away');
-  edit({ artifact: undefined });
+  edit({ artifact: undefined, 'archive-keep-fulls': 18 });
   edit({ scheduler: `http://127.0.0.1:${platform.port}` }, 'etcd/proxy/proxy.json');
   await run(`echo ${BOB} >bob.token; echo ${BOB} bob destroy >>etcd/roles`);
   succeeded(await start());
   const writer = startWriter(context, site);
   await writer.expectProgress();
-  const firstProxy = await proxyProcess();
+
+  installBuild(home, nextRelease);
+  const first = succeeded(await start());
+  expect(first).toMatch(/etcd-proxy-etcd still runs an older release.*systemctl restart etcd-proxy-etcd/);
+  await followAdvice(first);
+  await writer.expectProgress();
+
+  // The unit of release 0.7 keeps root from reading the proxy's files.
+  await run('systemctl restart etcd-proxy-etcd');
+  await until('the proxy’s failure', WAIT_MS_MAX, () => run('systemctl is-failed etcd-proxy-etcd'));
 
   installBuild(home);
   const upgrade = succeeded(await start());
-  expect(upgrade).toMatch(/etcd-proxy-etcd still runs an older release.*systemctl restart etcd-proxy-etcd/);
+  expect(upgrade).toContain('The directory’s archive-keep-fulls has no effect');
+  await writer.expectProgress();
+  await expectEditsApply();
+  const firstProxy = await proxyProcess();
   await followAdvice(upgrade);
   await writer.expectProgress();
 
@@ -110,6 +133,7 @@ test('a cluster loses no write from its install by release 0.6 to its uninstall'
     async () => (await view()).archive?.archivedRevision === revision,
   );
   await site.loseSite();
+  await run(OPERATORS_EDITS);
   // The directory as init wrote it has no address for the proxy.
   edit({ scheduler: undefined }, 'etcd/proxy/proxy.json');
   expect(failed(await start(`--master ${site.master()}`, 'etcd/proxy'))).toContain(
@@ -119,6 +143,7 @@ test('a cluster loses no write from its install by release 0.6 to its uninstall'
     'Clients connect to',
   );
   await writer.expectAll();
+  await expectEditsApply();
 
   expect(await run('etcd-mesos uninstall --destroy-data --config etcd')).toContain(
     '/etc/etcd-mesos-etcd/archive.key',

@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
+import { lacksZooKeeper, skipUnless } from '../needs.ts';
 import { freePorts, until } from '../wait.ts';
+import { startZooKeeper } from '../zookeeper-server.ts';
+import { dropIn, UNITS } from './hosts.ts';
 import { failed, onSystemd, openSite, SOCKET, succeeded, WAIT_MS_MAX } from './site.ts';
 
 const PUT = `etcdctl --endpoints ${SOCKET} --command-timeout 30s put greeting hello`;
@@ -118,7 +121,108 @@ test('a proxy counts as started only once it works, or if its cluster is away', 
   await run(PUT);
 
   await run('etcd-mesos tls revoke client --config etcd; systemctl stop etcd-proxy-etcd');
-  expect(failed(await start('', 'etcd/proxy'))).toContain('the proxies of client were revoked');
+  expect(failed(await start('', 'etcd/proxy'))).toMatch(
+    /^waiting: .*the proxies of client were revoked.*leaked, replace it first.*tls readmit client\n.*cannot serve/ms,
+  );
+  const asProxy = 'etcd-mesos proxy status --config etcd';
+  expect(failed(await attempt(asProxy))).toContain('etcd-mesos tls readmit client');
+  expect(JSON.parse(failed(await attempt(`${asProxy} --json`))).tls.problem).toEqual({ revoked: 'client' });
+  await run('etcd-mesos tls readmit client --config etcd');
+  expect(succeeded(await start('', 'etcd/proxy'))).toContain('Clients connect to');
+});
+
+const SCHEDULER = 'etcd-mesos-etcd';
+const PROXY = 'etcd-proxy-etcd';
+
+test('services keep working with the edits of their operator', async (context) => {
+  const { init, run, start, edit, platform } = await openSite(context, onSystemd);
+  const expectBothRestart = async (): Promise<void> => {
+    await run(`systemctl restart ${SCHEDULER} ${PROXY}`);
+    await until('both services', WAIT_MS_MAX, () => run(`${PUT}; etcd-mesos backup now --config etcd`));
+  };
+  await init();
+  await run(`useradd other; install -d -o other /etc/sockets; ln -s /etc/sockets /var/sockets
+    ${dropIn(PROXY, 'User=other')}`);
+  edit({ 'listen-client-urls': `${SOCKET},unix:///var/sockets/etcd.sock` }, 'etcd/proxy/proxy.json');
+  succeeded(await start());
+  expect(await run(`stat -c %U /etc/sockets/etcd.sock /etc/${PROXY}/proxy.token`)).toBe('other\nother\n');
+
+  // The scheduler's data is closed to the other user, so the scheduler that works stays.
+  const before = await platform.processes();
+  await run(dropIn(SCHEDULER, 'User=other'));
+  expect(failed(await start())).toMatch(/other cannot use \/var\/lib.*chown -RH other \/mnt\/archive/s);
+  await run(dropIn(SCHEDULER, 'User=absent'));
+  expect(failed(await start())).toContain('there is no such user');
+  expect(await platform.processes()).toBe(before);
+
+  // Root needs no start after the edit. But it cannot read its files with the unit of release 0.7.
+  await run(`${dropIn(SCHEDULER, 'User=root')}; ${dropIn(PROXY, 'User=root')}; systemctl daemon-reload`);
+  await expectBothRestart();
+  await run(`sed -i 's/^CapabilityBoundingSet=.*/CapabilityBoundingSet=CAP_NET_BIND_SERVICE/' ${UNITS}/etcd-*.service
+    systemctl daemon-reload; systemctl restart ${SCHEDULER} ${PROXY}`);
+  await until('both failures', WAIT_MS_MAX, () =>
+    run(`systemctl is-failed ${SCHEDULER}; systemctl is-failed ${PROXY}`),
+  );
+  expect(succeeded(await start())).toContain('has User=root, so its unit restricts none of its rights');
+  await run(PUT);
+
+  // This drop-in works only with the installed unit, which no check can know.
+  await run(`sed -i 's/^RestartSec=5/&\\nEnvironment=MINE=1/' ${UNITS}/${SCHEDULER}.service
+    ${dropIn(SCHEDULER, 'User=root', 'ExecStartPre=/usr/bin/printenv MINE')}`);
+  expect(failed(await start())).toContain('It runs with its former unit again');
+  expect(await run(`systemctl show --property=SubState,Environment ${SCHEDULER}`)).toMatch(
+    /MINE=1.*running/s,
+  );
+
+  await run(
+    `${dropIn(SCHEDULER, 'User=root')}; mkdir a=b; cp -r dist a=b; ./a=b/dist/etcd-mesos start --config etcd`,
+  );
+  expect(await run(`systemctl cat ${SCHEDULER}`)).toContain('a=b/dist');
+  await expectBothRestart();
+});
+
+test('a plan names what systemd overrides and whose tokens change, and no file is too large for it', async (context) => {
+  const { init, attempt, run, start, edit } = await openSite(context, onSystemd);
+  const plan = async (): Promise<string> => succeeded(await start('--dry-run'));
+  await init();
+  await run(`mkdir /etc/${SCHEDULER}; cp etcd/* /etc/${SCHEDULER} || :`);
+
+  await run(`printf 'ETCD_MESOS_MEM="900"\\nETCD_MESOS_CPUS=1\\n' >/etc/mine.env; systemctl set-environment CLUSTER_SIZE=3
+    ${dropIn(SCHEDULER, 'EnvironmentFile=/etc/mine.env', 'UnsetEnvironment=ETCD_MESOS_CPUS')}`);
+  expect((await plan()).match(/\S+(?= has no effect)/g)?.toSorted()).toEqual(['cluster-size', 'mem']);
+  await run('rm /etc/mine.env; systemctl unset-environment CLUSTER_SIZE');
+  expect(failed(await start('--dry-run'))).toContain('EnvironmentFile /etc/mine.env does not exist');
+  await run(dropIn(SCHEDULER, 'EnvironmentFile='));
+  expect(failed(await start('--dry-run --bootstrap=new'))).toContain('BOOTSTRAP=new would not reach it');
+
+  await run(`sed -i 's/ admin destroy/ admin read/' etcd/roles`);
+  edit({ 'framework-name': ' etcd ' }, 'etcd/proxy/proxy.json');
+  const changed = await plan();
+  expect(changed).toMatch(
+    /token of admin with the role destroy is removed\n.*admin with the role read is added/,
+  );
+  expect(changed).not.toMatch(/[\da-f]{64}|token of client|another cluster/);
+
+  edit({ 'move-from': 'https://127.0.0.1:1', 'move-from-ca-file': '/var/large' }, 'etcd/proxy/proxy.json');
+  await run('truncate -s 3G /var/large');
+  expect(failed(await start('--dry-run', 'etcd/proxy'))).toContain('/var/large is larger than 1 MiB');
+  edit({ 'move-from': undefined, 'move-from-ca-file': undefined }, 'etcd/proxy/proxy.json');
+  for (const file of ['etcd/admin.token', `/etc/${SCHEDULER}/.start.json`]) {
+    await run(`[ ! -e ${file} ] || cp ${file} saved; truncate -s 3G ${file}`);
+    expect(failed(await start('--dry-run'))).toContain(`${file} is larger than 1 MiB`);
+    await run(`rm ${file}; [ ! -e saved ] || mv saved ${file}`);
+  }
+
+  await run('truncate -s 2100M etcd/etcd.db');
+  edit({ 'initial-snapshot': 'etcd.db' });
+  expect(await plan()).toContain(`would write /etc/${SCHEDULER}/etcd.db`);
+
+  await run(': >etcd/admin.token');
+  expect(failed(await start('--dry-run'))).toMatch(/admin.token .*is empty/);
+
+  await run('mkdir /mnt/memory; mount -t tmpfs memory /mnt/memory');
+  const { output } = await attempt('etcd-mesos check --config etcd --archive /mnt/memory');
+  expect(output).toMatch(/in\s+the\s+scheduler’s\s+memory/);
 });
 
 test('a restore takes nothing from a scheduler that lives, and does not outlive a reboot', async (context) => {
@@ -159,4 +263,18 @@ test('a restore takes nothing from a scheduler that lives, and does not outlive 
     run('etcd-mesos status --config etcd | grep start-option-left'),
   );
   expect(succeeded(await start())).not.toContain('start-option-left');
+});
+
+test('a disabled service belongs to no cluster once ZooKeeper shows that it has no state', async (context) => {
+  skipUnless(context, !lacksZooKeeper(), 'ZooKeeper');
+  const { init, run, start } = await openSite(context, onSystemd);
+  const zooKeeper = await startZooKeeper();
+  context.onTestFinished(zooKeeper.dispose);
+  for (const name of ['etcd', 'second'])
+    await init(name, `--zk-framework-persist zk://${zooKeeper.address}/etcd`);
+  await run(`cp -r etcd /etc/${SCHEDULER}; cp etcd/${SCHEDULER}.service ${UNITS}`);
+
+  expect(succeeded(await start('--dry-run', 'second'))).toContain('it does not run');
+  await zooKeeper.stop();
+  expect(failed(await start('--dry-run', 'second'))).toContain('another order key');
 });

@@ -3,9 +3,8 @@ import { DURATION_MS_MAX } from '../../base/duration.ts';
 import { isP256PublicKey, TLS_PATHS } from '../../protocol/api/tls.ts';
 import { AuthorityError, ROOT_USER } from '../../protocol/tls/authority.ts';
 import { CLIENT_LIFETIME_MS, clientNameProblem } from '../../protocol/tls/issued.ts';
-import type { CommandAnswer } from '../../reconcile/command-answers.ts';
 import { SchedulerError } from '../scheduler-error.ts';
-import type { ClientCertificates, ClientRequest } from '../tls/client-certificates.ts';
+import type { ClientCertificates, ClientRequest, Refusal } from '../tls/client-certificates.ts';
 import { type CommandSource, forceOf, operatorOf, submitAndRespond } from './api-commands.ts';
 import { withBody } from './api-requests.ts';
 import {
@@ -147,7 +146,7 @@ function issuingRoutes(source: TlsSource): readonly ApiRoute[] {
 async function respond<T extends object>(
   context: ApiContext,
   source: TlsSource,
-  work: (certificates: ClientCertificates) => Promise<T | CommandAnswer> | T | CommandAnswer,
+  work: (certificates: ClientCertificates) => Promise<T | Refusal> | T | Refusal,
 ): Promise<Response> {
   const certificates = source.certificates?.() ?? null;
   if (certificates === null || source.view()?.cluster == null) {
@@ -156,7 +155,8 @@ async function respond<T extends object>(
   try {
     const answer = await work(certificates);
     if (!('outcome' in answer)) return json(context, answer);
-    return problem(context, 409, answer.message, answer.hint ?? 'Nothing was changed.');
+    const { message, hint = 'Nothing was changed.', revoked } = answer;
+    return json(context, { error: message, hint, revoked }, 409);
   } catch (error) {
     if (!(error instanceof SchedulerError || error instanceof AuthorityError)) throw error;
     const code = error.code === 'ca-key-missing' ? 409 : 503;

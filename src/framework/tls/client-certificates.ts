@@ -8,7 +8,7 @@ import {
   serialOf,
   validityOf,
 } from '../../protocol/tls/authority.ts';
-import { CLIENT_LIFETIME_MS, type Issued } from '../../protocol/tls/issued.ts';
+import { CLIENT_LIFETIME_MS, type Issued, isBarred } from '../../protocol/tls/issued.ts';
 import type { Times } from '../../reconcile/clocks.ts';
 import { type CommandAnswer, refused } from '../../reconcile/command-answers.ts';
 import { NO_TLS } from '../../reconcile/commands/certificate-commands.ts';
@@ -23,7 +23,12 @@ export interface ClientCertificates {
    * Returns the reason if the request is refused. Rejects with an `AuthorityError`, or with a `SchedulerError` if the
    * certificate cannot be recorded.
    */
-  issue(request: ClientRequest): Promise<CertificateAnswer | CommandAnswer>;
+  issue(request: ClientRequest): Promise<CertificateAnswer | Refusal>;
+}
+
+export interface Refusal extends CommandAnswer {
+  /** The name of a proxy's token that has been revoked. */
+  readonly revoked?: string;
 }
 
 export interface ClientRequest extends Pick<Issued, 'name' | 'by'> {
@@ -75,8 +80,9 @@ export function createClientCertificates(options: ClientCertificatesOptions): Cl
         revokedAtMs: null,
       };
       const answer = await options.commands.submit({ kind: 'certificate', verb: 'issue', entry });
-      if (answer.outcome === 'refused') return answer;
       const shared = options.tls()?.issued.find((one) => one.kind === 'proxy' && one.name === name);
+      const isRevoked = kind === 'proxy' && shared !== undefined && isBarred(shared);
+      if (answer.outcome === 'refused') return isRevoked ? { ...answer, revoked: name } : answer;
       const serial = kind === 'proxy' ? shared?.serial : entry.serial;
       if (serial === undefined) return refused(`the proxies of ${name} were revoked just now`, 'Try again.');
       const request = {

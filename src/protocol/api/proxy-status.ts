@@ -14,8 +14,11 @@ export function defaultStatusPort(
   return clientPort === 0 ? 0 : clientPort + 2;
 }
 
-/** How the warning of a proxy begins whose last request for a certificate has failed. */
-export const NOT_CERTIFIED = 'cannot get or renew the certificate';
+const certificateProblemSchema = z.object({
+  /** The name of the proxy's token, if the scheduler refuses it because of `tls revoke`. */
+  revoked: z.string().nullable(),
+});
+export type CertificateProblem = z.infer<typeof certificateProblemSchema>;
 
 const count = z.number().int().min(0);
 
@@ -70,6 +73,8 @@ export const proxyStatusSchema = z.object({
       allowsPlain: z.boolean(),
       /** `name` is the etcd user, and `authority` is the ID of the CA. */
       certificate: z.object({ name: z.string(), authority: z.string(), notAfterMs: z.number() }).nullable(),
+      /** Present if the last request for a certificate has failed. Absent up to release 0.7. */
+      problem: certificateProblemSchema.optional(),
     })
     .optional(),
   members: z.array(proxyMemberSchema),
@@ -89,3 +94,23 @@ export const proxyStatusSchema = z.object({
   warnings: z.array(z.string()),
 });
 export type ProxyStatus = z.infer<typeof proxyStatusSchema>;
+
+/** Returns `null` unless the proxy's last request for a certificate has failed. */
+export function certificateProblemIn({
+  tls,
+  warnings,
+}: Pick<ProxyStatus, 'tls' | 'warnings'>): CertificateProblem | null {
+  if (tls?.problem?.revoked != null) return tls.problem;
+
+  // A proxy or a scheduler up to release 0.7 says this only in words, which therefore no longer change.
+  const warning = warnings.find((text) => text.startsWith('cannot get or renew the certificate'));
+  if (warning === undefined) return tls?.problem ?? null;
+  return { revoked: /the proxies of (\S+) were revoked/.exec(warning)?.[1] ?? null };
+}
+
+export function adviceForRevoked(name: string): readonly string[] {
+  return [
+    'If their token has leaked, replace it first. See docs/proxy.md#replace-the-token.',
+    `Otherwise run this with the cluster’s directory: etcd-mesos tls readmit ${name}`,
+  ];
+}

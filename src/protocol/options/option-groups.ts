@@ -36,7 +36,11 @@ export function forbiddenChanges(before: SchedulerOptions, after: SchedulerOptio
     (key) => old[key] !== null && wanted[key] === null,
   );
   return [
-    ...changed.map((key) => `--${optionSpec(key).name} cannot be changed from ${old[key]} to ${wanted[key]}`),
+    ...changed.map((key) =>
+      key === 'zkState' && old.zkState === null
+        ? `--${optionSpec(key).name} cannot be added while the cluster’s state is in ${old.stateDir}. See docs/high-availability.md#move-the-state-to-zookeeper`
+        : `--${optionSpec(key).name} cannot be changed from ${old[key]} to ${wanted[key]}`,
+    ),
     ...removed.map(
       (key) => `--${optionSpec(key).name} cannot be removed, because the cluster’s state needs it`,
     ),

@@ -5,9 +5,9 @@ import { withDeadline } from '../../base/deadline.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type Trust, trustSchema } from '../../protocol/api/api-trust.ts';
-import { NOT_CERTIFIED, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
 import type { Protocol } from '../gateway/member-socket.ts';
-import { ProxyError } from '../proxy-error.ts';
+import { ProxyError, RevokedError } from '../proxy-error.ts';
 
 const ownCertificateSchema = z.object({
   key: z.string(),
@@ -62,6 +62,9 @@ type Wanted = () => { readonly schedulers: readonly string[]; readonly framework
 /** Whether a member serves the holder of this identity, or with `null`, whether the members need none. */
 export type Accepts = (identity: Identity | null, signal: AbortSignal) => Promise<boolean>;
 
+/** `start` of release 0.7 looks for these words. */
+const NOT_CERTIFIED = 'cannot get or renew the certificate';
+
 const TICK_MS = 250;
 const ASK_EVERY_MS = 5_000;
 /** The interval while something is due, and after a first failure. */
@@ -85,6 +88,8 @@ export class CertificateKeeper {
   /** The token that this process got its certificate with. Another token may stand for another etcd user. */
   #certifiedWith: string | null = null;
   #problem: string | null = null;
+  /** The name of the token, if that problem is its revocation. */
+  #revoked: string | null = null;
   #refusal: { readonly message: string; readonly atMs: number } | null = null;
   #isHurried = false;
 
@@ -132,6 +137,7 @@ export class CertificateKeeper {
       tls: {
         allowsPlain,
         certificate: own && { name: own.name, authority: own.authority, notAfterMs: own.notAfterMs },
+        ...(problem !== null && { problem: { revoked: this.#revoked } }),
       },
       warnings: [problem, this.#recentRefusal()].filter((warning) => warning !== null),
     };
@@ -164,12 +170,14 @@ export class CertificateKeeper {
     signal: AbortSignal,
   ): Promise<void> {
     const problems: string[] = [];
+    let revoked: string | null = null;
     for (const url of new Set(schedulers)) {
       try {
         await this.#ask(url, framework ?? this.#held?.trust.framework ?? null, signal);
         this.#problem = null;
         return;
       } catch (error) {
+        if (error instanceof RevokedError) revoked = error.tokenName;
         problems.push(
           describeError(error) + (hasCode(error, 'wrong-token') ? ' (check --proxy-token-file)' : ''),
         );
@@ -179,6 +187,7 @@ export class CertificateKeeper {
     const problem = [...new Set(problems)].join('; ');
     if (this.#problem === null) this.#ports.log.warn(NOT_CERTIFIED, { problem });
     this.#problem = problem;
+    this.#revoked = revoked;
   }
 
   async #ask(url: string, framework: string | null, signal: AbortSignal): Promise<void> {

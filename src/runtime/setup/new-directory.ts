@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
+import { constants, mkdir, mkdtemp, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { hasCode } from '../../base/errors.ts';
 import { syncDirectory, writeSynced } from '../../member/durable-file.ts';
@@ -12,14 +12,17 @@ import {
   optionSpec,
 } from '../../protocol/options/options.ts';
 import { createOrderKey } from '../../protocol/signature.ts';
+import { fileChunks } from '../machine/file-hash.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { readSecretText } from '../machine/secret-file.ts';
+import { unlessAbsent } from '../machine/unless-absent.ts';
 import { listenUrlOf } from '../proxy/client-listeners.ts';
 import { type Facts, withChoices } from './choices.ts';
 import { DCOS_FILE, packageOptionsOf } from './dcos.ts';
 import {
   ADMIN_TOKEN_FILE,
   anchoredAt,
+  isLocalPath,
   OPTIONS_FILE,
   PROXY_FILE,
   PROXY_FOLDER,
@@ -31,6 +34,8 @@ import { assertHoldsNoData, jsonText, readSetup, type Setup, SetupError } from '
 import { proxyUnitOf, schedulerUnitOf, serviceOf, unitOf } from './systemd.ts';
 
 type Files = Readonly<Record<string, string>>;
+
+const SNAPSHOT_FILE = 'initial-snapshot';
 
 /** A copy would not be renewed with the original, or is too large. */
 const NOT_COPIED: readonly OptionKey[] = ['apiCertificateFile', 'apiKeyFile', 'artifactFile'];
@@ -75,7 +80,15 @@ export async function createDirectory(
   };
   try {
     await mkdir(path.join(draft, PROXY_FOLDER), { mode: 0o700 });
-    await write(await secretsAndOptions(chosen, request));
+    const snapshot = request.runWith === 'systemd' ? await privateSnapshotIn(chosen) : null;
+    if (snapshot !== null) await writeSynced(path.join(draft, SNAPSHOT_FILE), 'wx', fileChunks(snapshot));
+    await write(
+      await secretsAndOptions(
+        chosen,
+        request,
+        snapshot === null ? {} : { 'initial-snapshot': SNAPSHOT_FILE },
+      ),
+    );
     const setup = await readSetup(draft);
     await write({ ...(await schedulerFiles(setup, request)), ...(await proxyFiles(setup, request)) });
     await check(setup);
@@ -110,7 +123,29 @@ function assertSuitable(chosen: Partial<GivenOptions>, { runWith }: Facts): void
   if (first !== undefined) throw new OptionsError([first, ...others]);
 }
 
-async function secretsAndOptions(chosen: Partial<GivenOptions>, { client }: Facts): Promise<Files> {
+/** Returns the snapshot if the scheduler's user could not read it where it is, as after `etcdctl snapshot save`. */
+async function privateSnapshotIn({ initialSnapshot }: Partial<GivenOptions>): Promise<string | null> {
+  if (!isLocalPath('initialSnapshot', initialSnapshot)) return null;
+  const file = await unlessAbsent(realpath(initialSnapshot));
+  if (file === null) return null;
+
+  const found = await stat(file);
+  if (!found.isFile()) return null;
+  if ((found.mode & constants.S_IROTH) === 0) return file;
+
+  for (const name of [file, path.resolve(initialSnapshot)]) {
+    for (let folder = path.dirname(name); folder !== '/'; folder = path.dirname(folder))
+      if (((await stat(folder)).mode & constants.S_IXOTH) === 0) return file;
+  }
+  return null;
+}
+
+/** @param copied the options whose file is in the directory already */
+async function secretsAndOptions(
+  chosen: Partial<GivenOptions>,
+  { client }: Facts,
+  copied: Files,
+): Promise<Files> {
   const secret = (): string => randomBytes(32).toString('hex');
   const [admin, proxy] = [secret(), secret()];
   const made: Partial<Record<OptionKey, readonly [name: string, text: string]>> = {
@@ -123,7 +158,7 @@ async function secretsAndOptions(chosen: Partial<GivenOptions>, { client }: Fact
     [ADMIN_TOKEN_FILE]: `${admin}\n`,
     [`${PROXY_FOLDER}/proxy.token`]: `${proxy}\n`,
   };
-  const values = { ...anchoredAt(process.cwd(), valuesOf(chosen)) };
+  const values = { ...anchoredAt(process.cwd(), valuesOf(chosen)), ...copied };
   for (const key of OPTION_KEYS.filter(
     (one) => optionSpec(one).name.endsWith('-file') && !NOT_COPIED.includes(one),
   )) {
@@ -176,7 +211,7 @@ async function proxyFiles({ options, files }: Setup, access: ProxyAccess): Promi
   };
   return {
     [`${PROXY_FOLDER}/${PROXY_FILE}`]: jsonText(values),
-    [`${PROXY_FOLDER}/${service}.service`]: unitOf(proxyUnitOf(frameworkName, access.socketGroup)),
+    [`${PROXY_FOLDER}/${service}.service`]: unitOf(proxyUnitOf(frameworkName, access)),
     ...copies,
   };
 }

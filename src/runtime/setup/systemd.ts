@@ -18,6 +18,8 @@ export interface Unit {
   readonly searchPath: string;
   /** Further lines of the section [Service]. */
   readonly settings: readonly string[];
+  /** Lines that take rights away. They are left out if the service may need those rights. */
+  readonly restrictions: readonly string[];
 }
 
 export const serviceOf = (role: Role, frameworkName: string): string =>
@@ -47,7 +49,8 @@ const SYSTEM_FOLDERS = ['/usr/local/bin', '/usr/bin', '/bin'];
 /** Each of these would also keep sudo from working. */
 const FEWER_PRIVILEGES = [
   'NoNewPrivileges=yes',
-  'CapabilityBoundingSet=CAP_NET_BIND_SERVICE',
+  // Only a drop-in with User=root gets any of these, and it needs them for the files of the unit's own user.
+  'CapabilityBoundingSet=CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_NET_BIND_SERVICE',
   'LockPersonality=yes',
   'RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK',
   'RestrictNamespaces=yes',
@@ -58,12 +61,12 @@ const FEWER_PRIVILEGES = [
   'SystemCallErrorNumber=EPERM',
 ];
 /** Not for the scheduler, whose backups may lie anywhere and be mounted at any time. */
-const FEWER_PATHS = [
-  'ProtectSystem=full',
-  'ProtectControlGroups=yes',
-  'ProtectKernelModules=yes',
-  'ProtectKernelTunables=yes',
-];
+const FEWER_PATHS = ['ProtectControlGroups=yes', 'ProtectKernelModules=yes', 'ProtectKernelTunables=yes'];
+/** The folders that `ProtectSystem=full` makes read-only. */
+const SYSTEM_PATH = /^\/(boot|efi|etc|usr)(\/|$)/;
+
+/** Such a port may be opened with a capability of Node's file, which `NoNewPrivileges` ignores. */
+const isPrivileged = (port: number): boolean => port > 0 && port < 1024;
 
 export async function schedulerUnitOf(options: SchedulerOptions): Promise<Unit> {
   const service = serviceOf('scheduler', options.frameworkName);
@@ -74,26 +77,48 @@ export async function schedulerUnitOf(options: SchedulerOptions): Promise<Unit> 
     role: 'scheduler',
     service,
     searchPath: [...folders].join(':'),
-    settings: [`EnvironmentFile=-${oneStartFileOf(service)}`, ...(runsCommands ? [] : FEWER_PRIVILEGES)],
+    settings: [`EnvironmentFile=-${oneStartFileOf(service)}`],
+    restrictions: runsCommands || isPrivileged(options.port) ? [] : FEWER_PRIVILEGES,
   };
 }
 
-export function proxyUnitOf(frameworkName: string, socketGroup?: string): Unit {
-  const groups = socketGroup === undefined ? [] : [`SupplementaryGroups=${socketGroup}`];
+export interface ProxyNeeds {
+  readonly socketGroup?: string | undefined;
+  /** Its sockets and its data directory, after their links. */
+  readonly writtenPaths?: readonly string[];
+  readonly ports?: readonly number[];
+}
+
+export function proxyUnitOf(
+  frameworkName: string,
+  { socketGroup, writtenPaths = [], ports = [] }: ProxyNeeds,
+): Unit {
+  const restrictions = [...FEWER_PRIVILEGES];
+  if (!writtenPaths.some((written) => SYSTEM_PATH.test(written))) restrictions.push('ProtectSystem=full');
+  restrictions.push(...FEWER_PATHS);
+
   return {
     role: 'proxy',
     service: serviceOf('proxy', frameworkName),
     searchPath: SYSTEM_FOLDERS.join(':'),
-    settings: [...groups, ...FEWER_PRIVILEGES, ...FEWER_PATHS],
+    settings: socketGroup === undefined ? [] : [`SupplementaryGroups=${socketGroup}`],
+    restrictions: ports.some(isPrivileged) ? [] : restrictions,
   };
 }
 
+/** Returns arguments for `env`, which would take a program with `=` in its path for another variable. */
+export function withSearchPath(searchPath: string, words: readonly string[]): readonly string[] {
+  const shell = words[0]?.includes('=') === true ? ['/bin/sh', '-c', 'exec "$0" "$@"'] : [];
+  return [`PATH=${searchPath}`, ...shell, ...words];
+}
+
 export function unitOf(
-  { role, service, searchPath, settings }: Unit,
+  { role, service, searchPath, settings, restrictions }: Unit,
   user: string = userOf(service),
 ): string {
+  const command = [...programWords(), role, '--config', homeOf(service)];
   // The first word of ExecStart cannot be quoted like the others.
-  const start = ['/usr/bin/env', `PATH=${searchPath}`, ...programWords(), role, '--config', homeOf(service)];
+  const start = ['/usr/bin/env', ...withSearchPath(searchPath, command)];
   return `# etcd-mesos start writes this unit and ${homeOf(service)} anew. For changes of your own, use systemctl edit.
 [Unit]
 Description=etcd-mesos ${role}
@@ -110,7 +135,7 @@ Restart=always
 RestartSec=5
 # Errors that a restart does not fix: bad options, a framework that Mesos rejects, missing state.
 RestartPreventExitStatus=2 6 8 10
-${settings.join('\n')}
+${[...settings, ...restrictions].join('\n')}
 
 [Install]
 WantedBy=multi-user.target

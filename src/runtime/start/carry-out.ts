@@ -58,6 +58,7 @@ export async function carryOut<Proof extends object>(
   let outcome: Outcome = { text: 'Nothing was put back.', isDown: true };
   if (withdrawsAfter(plan, result)) outcome = await withdraw(plan);
   else if (revertsAfter(plan, result)) outcome = await revert(plan, verify);
+  if (outcome.isDown && plan.mayRevertUnit) outcome = await revertUnit(plan, result, outcome, verify);
 
   const hint = [
     ...formerValuesOf(plan),
@@ -70,7 +71,7 @@ export async function carryOut<Proof extends object>(
   });
 }
 
-type Verify = (values: 'former') => Promise<object>;
+type Verify = (values: 'new' | 'former') => Promise<object>;
 
 /** What has become of a service whose new process does not work. */
 interface Outcome {
@@ -122,4 +123,24 @@ async function revert({ service }: Plan, verify: Verify): Promise<Outcome> {
     return { text: `Going back to them has failed: ${describeError(error)}`, isDown: false };
   }
   return { text: 'It runs with them again. The directory still has the new ones.', isDown: false };
+}
+
+/** A unit holds no data and no credential, so it may go back after any exit. */
+async function revertUnit(plan: Plan, exit: Exit, ofValues: Outcome, verify: Verify): Promise<Outcome> {
+  const steps = plan.service.revertUnit?.(exit) ?? [];
+  if (steps.length === 0) return ofValues;
+
+  const hasFormerValues = revertsAfter(plan, exit);
+  const outcome = (text: string, isDown: boolean): Outcome => ({
+    text: hasFormerValues ? `${ofValues.text}\n${text}` : text,
+    isDown,
+  });
+  try {
+    await apply(steps);
+    const again = await verify(hasFormerValues ? 'former' : 'new');
+    if (isExit(again)) return outcome(`It fails with its former unit too:\n${again.report}`, true);
+  } catch (error) {
+    return outcome(`Going back to its former unit has failed: ${describeError(error)}`, false);
+  }
+  return outcome(`It runs with its former unit again. See systemctl cat ${plan.service.name}`, false);
 }

@@ -1,18 +1,20 @@
 import path from 'node:path';
 import { parseRolesFile } from '../../protocol/api/api-tokens.ts';
 import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
-import type { OptionKey } from '../../protocol/options/options.ts';
+import { OPTIONS, type OptionKey } from '../../protocol/options/options.ts';
 import { assertApart } from '../archive/scheduler-archive.ts';
 import { checkGivenCa } from '../check/check-authority.ts';
 import { checkFiles } from '../check/check-files.ts';
+import { readSecret } from '../machine/secret-file.ts';
 import { readTextFile } from '../machine/text-file.ts';
 import { proxyFolderOf, readSettings } from '../setup/command-defaults.ts';
-import { OPTIONS_FILE, PROXY_FILE } from '../setup/directory-options.ts';
+import { ADMIN_TOKEN_FILE, OPTIONS_FILE, PROXY_FILE } from '../setup/directory-options.ts';
 import type { PlatformName } from '../setup/platform-name.ts';
 import { assertComplete, assertHoldsNoData, gapsOf, ownFileKeysOf, type Setup } from '../setup/setup.ts';
 import { wouldNotWork } from './plan.ts';
 import { say } from './programs.ts';
 import { when } from './steps.ts';
+import { whileWaiting } from './waiting.ts';
 
 /** Rejects if no scheduler could start with the directory, whatever is installed. */
 export async function checkDirectory(setup: Setup, name: PlatformName): Promise<void> {
@@ -20,7 +22,11 @@ export async function checkDirectory(setup: Setup, name: PlatformName): Promise<
   assertComplete(setup);
   assertApart(setup.options);
   for (const gap of gapsOf(setup)) say(gap);
-  const lines = await checkFiles(setup.options, visibleKeysOf(setup, name));
+  await readSecret('the operator’s token', path.join(setup.directory, ADMIN_TOKEN_FILE), 'header');
+  const lines = await whileWaiting(
+    'for the files that the options name',
+    checkFiles(setup.options, visibleKeysOf(setup, name)),
+  );
   const { failed = [], warning = [] } = Object.groupBy(lines, ({ result }) => result);
   for (const { observed } of warning) say(`warning: ${observed}`);
   const refusal = wouldNotWork(
@@ -36,7 +42,9 @@ export async function checkDirectory(setup: Setup, name: PlatformName): Promise<
 async function proxyMismatchesIn({ directory, options, files }: Setup): Promise<readonly string[]> {
   const folder = proxyFolderOf(directory);
   const values = await readSettings(path.join(folder, PROXY_FILE));
-  const { 'framework-name': frameworkName = 'etcd', 'proxy-token-file': tokenFile } = values;
+  const { 'framework-name': nameText = 'etcd', 'proxy-token-file': tokenFile } = values;
+  const parsed = OPTIONS.frameworkName.kind.parse(nameText);
+  const frameworkName = parsed !== null && 'value' in parsed ? parsed.value : nameText;
   const ofName = when(
     frameworkName !== options.frameworkName,
     `${OPTIONS_FILE} names the cluster ${options.frameworkName}, but ${PROXY_FILE} names ${frameworkName}. A new name means another cluster.`,
@@ -55,7 +63,10 @@ async function proxyMismatchesIn({ directory, options, files }: Setup): Promise<
 /** Rejects if etcd could not use the operator's CA. */
 export async function checkNewCa(setup: Setup, name: PlatformName): Promise<void> {
   if (!visibleKeysOf(setup, name).includes('tlsCaCertificateFile')) return;
-  const lines = await checkGivenCa(setup.options, Promise.resolve(null));
+  const lines = await whileWaiting(
+    'for a trial of your CA',
+    checkGivenCa(setup.options, Promise.resolve(null)),
+  );
   for (const { result, observed } of lines) if (result !== 'passed') say(`warning: ${observed}`);
 }
 

@@ -12,6 +12,7 @@ import { createSystemClock } from '../machine/clock.ts';
 import { openStateToRead } from '../state/scheduler-state.ts';
 import type { SchedulerService, Sighting } from './platform.ts';
 import { when } from './steps.ts';
+import { whileWaiting } from './waiting.ts';
 
 /* Finds a `--move-from` that could not take effect. An origin that cannot be read refuses nobody (rule M9). */
 
@@ -39,7 +40,13 @@ export async function proxyOriginProblems(
 ): Promise<readonly string[]> {
   if (options.moveFrom === null) return [];
   const views = schedulers.map((url) => createSchedulerClient(url.replace(/^https:/, 'http:')).view());
-  return await problemsOf(options, await Promise.any(views).then(publishedIn, () => null));
+  return await problemsOf(
+    options,
+    await whileWaiting('for a scheduler to name its cluster’s origin', Promise.any(views)).then(
+      publishedIn,
+      () => null,
+    ),
+  );
 }
 
 function publishedIn({ uninstall, endpointView }: PublishedView): KnownCluster | null {
@@ -63,6 +70,7 @@ async function problemsOf(options: MoveOptions, cluster: KnownCluster | null): P
 async function askNamed(options: MoveOptions): Promise<readonly string[]> {
   const clock = createSystemClock();
   const old = await openOldEtcd(options, clock);
-  const members = await namedMembers(old, clock, new AbortController().signal).finally(old.close);
+  const asked = namedMembers(old, clock, new AbortController().signal).finally(old.close);
+  const members = await whileWaiting('for the cluster at --move-from', asked);
   return members.map(({ clusterId }) => clusterId);
 }

@@ -10,20 +10,23 @@ import { openOrderKey } from '../state/order-key-file.ts';
 import { schedulerOriginProblems } from './move-from-check.ts';
 import type { Observation } from './plan.ts';
 import type { Platform, Sighting, Wanted } from './platform.ts';
+import { createWaitReport, whileWaiting } from './waiting.ts';
 
 /** A scheduler that is just starting gets this long to say what it has. */
 const ANSWER_MS_MAX = 20_000;
 
 export async function observe(setup: Setup, platform: Platform): Promise<Observation> {
   const wanted = await wantedBy(setup);
-  const service = await platform.inspect(wanted);
+  const service = await whileWaiting('for the comparison with what is installed', platform.inspect(wanted));
   const sighting: Sighting = service.installed === null ? { state: 'stopped' } : await patientLook(platform);
   const needsProof = service.installed?.fingerprint === null && sighting.state === 'answers';
   return {
     wanted,
     service,
     sighting,
-    acceptsToken: needsProof ? await acceptsAnyToken(setup, platform) : null,
+    acceptsToken: needsProof
+      ? await whileWaiting('for the scheduler to confirm a token', acceptsAnyToken(setup, platform))
+      : null,
     originProblems: await schedulerOriginProblems(wanted.options, service, sighting),
     storedMasters: (await readSetup(setup.directory)).options.masterUrls,
   };
@@ -48,12 +51,14 @@ async function wantedBy(setup: Setup): Promise<Wanted> {
 
 async function patientLook(platform: Platform): Promise<Sighting> {
   const clock = createSystemClock();
+  const report = createWaitReport();
   const endMs = clock.monotonicMs() + ANSWER_MS_MAX;
   for (;;) {
     // The scheduler needs this long to notice a file that was replaced just before this command.
     await clock.sleep(2 * FILES_LOOK_MS);
-    const sighting = await platform.look();
+    const sighting = await whileWaiting('for the installed scheduler’s answer', platform.look());
     if (sighting.state !== 'silent' || clock.monotonicMs() >= endMs) return sighting;
+    report([`the installed scheduler does not answer: ${sighting.why}`]);
   }
 }
 

@@ -38,6 +38,8 @@ export interface Plan {
   readonly steps: readonly Step[];
   /** Whether the former values are put back if the new process exits over its options. */
   readonly mayRevert: boolean;
+  /** Whether the former unit is put back if the new process exits, whatever its code. */
+  readonly mayRevertUnit: boolean;
   /** Whether the former values may have worked, so that they are put back if the new process is never launched. */
   readonly replacesWorking: boolean;
   /** Takes back a service that is new, or replaces another cluster's. Empty for any other. */
@@ -120,6 +122,7 @@ function planOf(service: Service, ofProcess: readonly string[], isOrdinary: bool
     reasons,
     steps: reasons.length === 0 ? prepare : [...prepare, ...restart],
     mayRevert: isOrdinary && changes.length > 0 && !changes.some(mustNotReturn),
+    mayRevertUnit: isOrdinary,
     replacesWorking: false,
     withdraw: [],
   };

@@ -56,6 +56,8 @@ export interface Service {
   readonly tidy: readonly Step[];
   /** Restarts with the former values, and the present files. */
   readonly revert: readonly Step[];
+  /** Restarts with the former unit of systemd. Returns no step if the unit has not changed. */
+  readonly revertUnit?: (exit: Exit) => readonly Step[];
 }
 
 export interface SchedulerService extends Service {

@@ -12,6 +12,7 @@ import { openSources } from '../proxy/proxy-sources.ts';
 import { readProxyStatus } from '../proxy/read-proxy-status.ts';
 import { acceptsAt } from './direct-scheduler.ts';
 import { portsOf } from './systemd-host.ts';
+import { whileWaiting } from './waiting.ts';
 
 const REQUEST_MS_MAX = 5_000;
 
@@ -33,7 +34,12 @@ export async function tryWay(options: ProxyRoleOptions): Promise<Way> {
   let refusal: Way['refusal'] = null;
   try {
     if (sources.master !== null)
-      urls.push(await sources.master.findScheduler(AbortSignal.timeout(REQUEST_MS_MAX)));
+      urls.push(
+        await whileWaiting(
+          'for the Mesos master',
+          sources.master.findScheduler(AbortSignal.timeout(REQUEST_MS_MAX)),
+        ),
+      );
   } catch (error) {
     // The running proxy reports a master that is away.
     const isLogin = isAccessDenied(error) || hasCode(error, 'refused-login');
@@ -41,7 +47,8 @@ export async function tryWay(options: ProxyRoleOptions): Promise<Way> {
   } finally {
     await sources.close();
   }
-  const answers = token === null ? [] : await Promise.all(urls.map((base) => acceptsAt({ base }, token)));
+  const asked = token === null ? [] : urls.map((base) => acceptsAt({ base }, token));
+  const answers = await whileWaiting('for a scheduler to confirm the proxy’s token', Promise.all(asked));
   return {
     refusal,
     schedulers: urls,
@@ -53,7 +60,8 @@ export async function tryWay(options: ProxyRoleOptions): Promise<Way> {
 export async function statusOf(service: string): Promise<ProxyStatus | null> {
   const urls = await portsOf(service);
   // Its other ports are those of the clients.
-  return await Promise.any((urls ?? []).map(readProxyStatus)).catch(() => null);
+  const status = Promise.any((urls ?? []).map(readProxyStatus));
+  return await whileWaiting(`for the status of ${service}`, status).catch(() => null);
 }
 
 /** Passes a read on to etcd. Returns why that has failed, or `null`. */
@@ -74,14 +82,6 @@ export async function readThrough(service: string, { listen }: ProxyRoleOptions)
   } finally {
     client.close();
   }
-}
-
-export function troublesIn({ sources, members, warnings }: ProxyStatus): readonly string[] {
-  return [
-    ...sources.filter(({ state }) => state === 'failed').map(({ name, message }) => `${name}: ${message}`),
-    ...members.flatMap(({ client, problem }) => (problem === null ? [] : [`${client}: ${problem}`])),
-    ...warnings,
-  ];
 }
 
 export async function releaseNotesOf(service: string): Promise<readonly string[]> {

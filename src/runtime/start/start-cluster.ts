@@ -22,6 +22,7 @@ import { type SchedulerRequest, startScheduler } from './start-scheduler.ts';
 import { apply, editSteps, when, writeStep } from './steps.ts';
 import { openSystemd } from './systemd.ts';
 import { ensureBackup, showStatus } from './verify.ts';
+import { whileWaiting } from './waiting.ts';
 
 /* `start` observes, plans, applies and verifies: first for the scheduler, and then for the proxy (rule H9). */
 
@@ -50,7 +51,7 @@ async function startCluster(directory: string, request: StartRequest): Promise<v
   const lasting = await readSetup(directory, siteFlags);
   const first = await readSetup(directory, [...siteFlags, ...request.flags]);
   assertKnownPlatform(lasting);
-  const platform = await openPlatform(name, lasting, request);
+  const platform = await whileWaiting(`for ${name}`, openPlatform(name, lasting, request));
   if (!request.isDryRun) await apply(newKeySteps(first));
   await checkDirectory(first, name);
   for (const flag of oneStartFlagsOf(lasting.options))

@@ -1,28 +1,24 @@
-import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { MINUTE_MS } from '../../base/duration.ts';
-import { lineOf } from '../../base/shell-quote.ts';
-import { NOT_CERTIFIED, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
-import { createSystemClock } from '../machine/clock.ts';
+import { followLinks } from '../machine/mounts.ts';
 import { listenUrlOf } from '../proxy/client-listeners.ts';
 import type { ProxyRoleOptions } from '../proxy/proxy-role.ts';
 import { readSettings } from '../setup/command-defaults.ts';
 import { PROXY_FILE } from '../setup/directory-options.ts';
 import { describeAccess } from '../setup/proxy-access.ts';
-import { SetupError } from '../setup/setup.ts';
-import { homeOf, proxyUnitOf } from '../setup/systemd.ts';
+import { homeOf, type ProxyNeeds, proxyUnitOf } from '../setup/systemd.ts';
 import { carryOut, unlessRefused } from './carry-out.ts';
 import { observeFolder, planFolder } from './locations.ts';
 import { proxyOriginProblems } from './move-from-check.ts';
 import { type Consent, type Plan, planProxy } from './plan.ts';
-import type { Exit, Settings, Step } from './platform.ts';
+import type { Settings, Step } from './platform.ts';
 import { say } from './programs.ts';
-import { readThrough, releaseNotesOf, statusOf, troublesIn, tryWay, type Way } from './proxy-checks.ts';
+import { releaseNotesOf, statusOf, tryWay, type Way } from './proxy-checks.ts';
 import { apply, commandStep, editSteps, when } from './steps.ts';
+import { accountOf } from './systemd-account.ts';
 import { filesIn } from './systemd-files.ts';
-import { accountOf, assertRoot, idIn, journalOf, processOf } from './systemd-host.ts';
+import { assertRoot, processOf, readInstalledUnit } from './systemd-host.ts';
 import { inspectService, installedValuesOf } from './systemd-service.ts';
-import { POLL_MS } from './verify.ts';
+import { awaitRead } from './verify-proxy.ts';
 
 export interface ProxyRequest extends Consent {
   readonly folder: string;
@@ -40,10 +36,6 @@ export interface ProxyPlan {
   readonly optionsWith: (values: 'new' | 'former') => ProxyRoleOptions;
 }
 
-const READ_MS_MAX = 2 * MINUTE_MS;
-/** How long a proxy on a client's host waits for a cluster that may be away. */
-const AWAY_MS_MAX = 20_000;
-
 export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
   const { folder, master, parseProxy, scheduler } = request;
   const file = path.join(folder, PROXY_FILE);
@@ -51,31 +43,34 @@ export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
   const moved: Settings = master === undefined ? {} : { master: master.join() };
   const options = parseProxy(folder, { ...stored, ...moved });
   const frameworkName = options.frameworkName ?? 'etcd';
-  const unit = proxyUnitOf(frameworkName, options.socketGroup);
+  const unit = proxyUnitOf(frameworkName, await needsOf(options));
   assertRoot(unit.service);
   const edits = { ...moved, ...(await addressFor(options, request)) };
   const values = { ...stored, ...edits };
   const way = await tryWay(parseProxy(folder, values));
   const installed = await installedValuesOf(unit);
-  const account = await accountOf(unit.service);
-  const formerUnit = proxyUnitOf(frameworkName, installed?.['socket-group']);
-  const found = await inspectService({
-    unit,
-    formerUnit,
-    account,
-    source: folder,
-    values,
-    programs: {},
-    locations: [],
-  });
+  const formerOptions = (): ProxyRoleOptions => parseProxy(homeOf(unit.service), installed ?? {});
+  const installedUnit = await readInstalledUnit(unit.service);
+  const account = await accountOf(unit.service, installedUnit);
   const dataDir = `/var/lib/${unit.service}`;
   const ofData = planFolder(await observeFolder(dataDir), {
     ...account,
     expectsData: false,
     mayTakeArchive: false,
   });
+  const found = await inspectService({
+    unit,
+    formerUnit: async () => proxyUnitOf(frameworkName, await needsOf(formerOptions())),
+    installedUnit,
+    account,
+    source: folder,
+    values,
+    programs: {},
+    locations: [],
+    dataFolders: when(ofData.action === 'leave' && options.dataDir === dataDir, dataDir),
+  });
   const differs = found.changes.length + found.outdated.length > 0;
-  const hasOtherToken = found.outdated.includes(`${values['proxy-token-file']} has changed`);
+  const hasOtherToken = found.changedFiles.includes(values['proxy-token-file'] ?? '');
   const { socketGroup } = options;
   const service = {
     ...found,
@@ -84,10 +79,6 @@ export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
       ...Object.keys(filesIn(values).copies)
         .filter((name) => name.startsWith('../'))
         .map((name) => `${name} lies outside the proxy’s folder`),
-      ...when(
-        socketGroup !== undefined && (await idIn('group', socketGroup)) === null,
-        `there is no group ${socketGroup}`,
-      ),
       ...(scheduler === 'pending' ? [] : loginProblemsOf(way, parseProxy(folder, values), file)),
       ...(scheduler === 'pending' && request.replacesOther
         ? []
@@ -117,8 +108,23 @@ export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
   return {
     plan: unlessRefused(planProxy(service, { isRunning, servesOther }, request)),
     edits: await editSteps(file, edits),
-    optionsWith: (which) => (which === 'new' ? options : parseProxy(homeOf(unit.service), installed ?? {})),
+    optionsWith: (which) => (which === 'new' ? options : formerOptions()),
   };
+}
+
+async function needsOf({
+  listen,
+  statusAddress,
+  dataDir,
+  socketGroup,
+}: ProxyRoleOptions): Promise<ProxyNeeds> {
+  const writtenPaths = dataDir === null ? [] : [await followLinks(dataDir)];
+  const ports = statusAddress === null ? [] : [statusAddress.port];
+  for (const address of listen) {
+    if ('path' in address) writtenPaths.push(await followLinks(path.resolve('/', address.path)));
+    else ports.push(address.port);
+  }
+  return { socketGroup, writtenPaths, ports };
 }
 
 const hasLogin = ({ secretFile, serviceAccount }: ProxyRoleOptions): boolean =>
@@ -165,38 +171,4 @@ export async function startProxy(request: ProxyRequest): Promise<void> {
     say(`warning: ${name} listens at ${urls}, but the cluster is away. The proxy keeps trying.\n${absence}`);
   if (edits.length > 0 && !mayBeAway)
     say(`Copy ${request.folder} to each client’s host again, and run start there.`);
-}
-
-async function awaitRead(
-  service: string,
-  options: ProxyRoleOptions,
-  mayBeAway: boolean,
-): Promise<{ readonly absence: string | null } | Exit> {
-  const clock = createSystemClock();
-  const startMs = clock.monotonicMs();
-  for (; ; await clock.sleep(POLL_MS)) {
-    const failure = await readThrough(service, options);
-    const found = await processOf(service);
-    if (found === 'stopped') return { code: null, report: 'Something else has stopped it.' };
-    if (found !== 'running') return found;
-    if (failure === null) return { absence: null };
-    const waitedMs = clock.monotonicMs() - startMs;
-    const status = await statusOf(service);
-    const causes = [failure, ...(status === null ? [] : troublesIn(status))].join('\n');
-    const listens = status !== null || options.listen.every((one) => 'path' in one && existsSync(one.path));
-    if (mayBeAway && listens && waitedMs > AWAY_MS_MAX && !isTurnedAway(status)) return { absence: causes };
-    if (waitedMs > READ_MS_MAX) {
-      throw new SetupError('not-serving', `${service} runs, but passes no read on to etcd: ${causes}`, {
-        hint: `See ${lineOf(journalOf(service))}. Correct the cause, and repeat your command.`,
-      });
-    }
-  }
-}
-
-/** The scheduler answers, and gives the proxy no certificate, as with a token of another role or a revoked name. */
-function isTurnedAway(status: ProxyStatus | null): boolean {
-  if (status?.tls === undefined || status.tls.allowsPlain) return false;
-  const getsNone =
-    status.tls.certificate === null || status.warnings.some((warning) => warning.startsWith(NOT_CERTIFIED));
-  return getsNone && status.sources.some(({ name, state }) => name === 'scheduler' && state === 'ok');
 }

@@ -3,14 +3,16 @@ import path from 'node:path';
 import { lineOf } from '../../base/shell-quote.ts';
 import { DRAFT_SUFFIX, syncDirectory, writeSynced } from '../../member/durable-file.ts';
 import { withJsonValue } from '../../text/json-text.ts';
+import { fileChunks } from '../machine/file-hash.ts';
 import { readTextFile } from '../machine/text-file.ts';
 import type { Settings, Step } from './platform.ts';
 import { run, say } from './programs.ts';
+import { whileWaiting } from './waiting.ts';
 
 export async function apply(steps: readonly Step[]): Promise<void> {
   for (const step of steps) {
     say(`+ ${step.text}`);
-    await step.run();
+    await whileWaiting(`for this step: ${step.text}`, step.run());
   }
 }
 
@@ -29,12 +31,24 @@ export function removeStep(file: string): Step {
  * The file appears with its mode and owner, because a running service may read it at any moment.
  * @param user default: the owner of its folder, also under sudo
  */
-export function writeStep(file: string, content: Uint8Array | string, mode = 0o600, user?: string): Step {
+export function writeStep(
+  file: string,
+  content: Uint8Array | string | { readonly copyOf: string },
+  mode = 0o600,
+  user?: string,
+): Step {
   const write = async (): Promise<void> => {
     const draft = `${file}.etcd-mesos${DRAFT_SUFFIX}`;
     const folder = await stat(path.dirname(file));
     await rm(draft, { force: true });
-    await writeSynced(draft, 'wx', content);
+    const isCopy = typeof content === 'object' && 'copyOf' in content;
+    await writeSynced(draft, 'wx', isCopy ? fileChunks(content.copyOf) : content).catch(
+      async (error: unknown) => {
+        // A snapshot's draft must not keep the disk full.
+        await rm(draft, { force: true });
+        throw error;
+      },
+    );
     await chmod(draft, mode);
     if (user !== undefined) await run(['chown', `${user}:`, draft]);
     else if (process.getuid?.() === 0) await chown(draft, folder.uid, folder.gid);

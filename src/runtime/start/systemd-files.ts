@@ -1,14 +1,19 @@
 import { createHash } from 'node:crypto';
-import { readdir, readFile, stat } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { readdir, stat } from 'node:fs/promises';
 import path from 'node:path';
 import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import { isFileOption, isKeyOption, isProgramOption } from '../../protocol/options/option-groups.ts';
+import { fileChunks, fingerprint } from '../machine/file-hash.ts';
+import { readSmallFile, TextFileError } from '../machine/text-file.ts';
 import { unlessAbsent } from '../machine/unless-absent.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Settings, Step } from './platform.ts';
 import { commandStep, removeStep, when, writeStep } from './steps.ts';
-import type { Account } from './systemd-host.ts';
+import type { Account } from './systemd-account.ts';
+import { readSystemFile } from './systemd-drop-ins.ts';
+import { whileWaiting } from './waiting.ts';
 
 /* A service's folder in /etc. It stays root's, so that the service cannot plant a link where root writes. */
 
@@ -28,7 +33,7 @@ export type Receipt = z.infer<typeof receiptSchema>;
 /** Returns `null` before the first start, and after one of release 0.6. */
 export async function readReceipt(home: string): Promise<Receipt | null> {
   const file = path.join(home, RECEIPT_FILE);
-  const text = await unlessAbsent(readFile(file, 'utf8'));
+  const text = await unlessAbsent(readSystemFile(file));
   const receipt = text === null ? null : receiptSchema.safeParse(jsonOf(text)).data;
   if (receipt !== undefined) return receipt;
   throw new SetupError('step-failed', `${file} is damaged`, { hint: 'Delete it, and repeat your command.' });
@@ -55,28 +60,58 @@ export function filesIn(values: Settings): { readonly copies: Settings; readonly
 export interface Copy {
   readonly name: string;
   readonly option: string;
-  readonly content: Buffer;
+  /** A file that may be large is never held in memory. */
+  readonly content: Uint8Array | { readonly copyOf: string };
+  readonly hash: string;
 }
 
-/** Returns the steps that install a copy, and whether they replace another content. */
+const mayBeLarge = (option: string): boolean =>
+  isProgramOption(option) || option === 'artifact-file' || option === 'initial-snapshot';
+
+export async function readCopy(source: string, name: string, option: string): Promise<Copy> {
+  const file = path.join(source, name);
+  if (!existsSync(file)) throw new SetupError('directory-incomplete', `${source} lacks ${name}`);
+  if (mayBeLarge(option)) return { name, option, content: { copyOf: file }, hash: await hashLargeFile(file) };
+
+  const content = await readSmallFile(file);
+  return { name, option, content, hash: hashOf(content) };
+}
+
+async function hashLargeFile(file: string): Promise<string> {
+  if (!(await stat(file)).isFile())
+    throw new TextFileError('not-a-file', `${file} is not a regular file`, { hint: 'Use a file.' });
+  return (await whileWaiting(`for the checksum of ${file}`, fingerprint(fileChunks(file)))).sha256;
+}
+
+export interface InspectedCopy {
+  readonly name: string;
+  /** Whether the steps replace another content. */
+  readonly hasChanged: boolean;
+  readonly steps: readonly Step[];
+}
+
 export async function inspectCopy(
   home: string,
-  { name, option, content }: Copy,
+  { name, option, content, hash }: Copy,
   { user, uid }: Account,
-): Promise<{ readonly name: string; readonly hasChanged: boolean; readonly steps: readonly Step[] }> {
+): Promise<InspectedCopy> {
   const file = path.join(home, name);
   const mode = isProgramOption(option) ? 0o700 : 0o600;
   const write = writeStep(file, content, mode, user);
-  const old = await unlessAbsent(readFile(file));
-  if (old === null) {
+  const found = await unlessAbsent(stat(file));
+  if (found === null) {
     const folder = when(name.includes('/'), commandStep('install', '-d', '-m', '711', path.dirname(file)));
     return { name, hasChanged: false, steps: [...folder, write] };
   }
-  if (!old.equals(content)) {
-    const keepKey = when(isKeyOption(option), writeStep(`${file}.replaced-${hashOf(old).slice(0, 8)}`, old));
+
+  const old = await readCopy(home, name, option);
+  if (old.hash !== hash) {
+    const keepKey = when(
+      isKeyOption(option),
+      writeStep(`${file}.replaced-${old.hash.slice(0, 8)}`, old.content),
+    );
     return { name, hasChanged: true, steps: [...keepKey, write] };
   }
-  const found = await stat(file);
   return { name, hasChanged: false, steps: when(found.uid !== uid || (found.mode & 0o777) !== mode, write) };
 }
 

@@ -1,18 +1,16 @@
-import { existsSync } from 'node:fs';
 import { readFile, readlink } from 'node:fs/promises';
 import { hasCode } from '../../base/errors.ts';
 import { lineOf } from '../../base/shell-quote.ts';
-import { isProgramOption } from '../../protocol/options/option-groups.ts';
-import { programWords } from '../machine/installation.ts';
 import { listeningUrls } from '../machine/listening-urls.ts';
 import { unlessAbsent } from '../machine/unless-absent.ts';
 import { SetupError } from '../setup/setup.ts';
-import { type Unit, unitFileOf, userOf } from '../setup/systemd.ts';
-import type { Exit, Settings, Step } from './platform.ts';
+import { unitFileOf } from '../setup/systemd.ts';
+import type { Exit } from './platform.ts';
 import { attempt, run } from './programs.ts';
-import { commandStep, when } from './steps.ts';
+import { type Assignment, readDropIns, readSystemFile } from './systemd-drop-ins.ts';
+import type { EnvironmentSources } from './systemd-environment.ts';
 
-/* Asks this host about a service and its user. */
+/* Asks this host about a service. */
 
 export function assertRoot(service: string): void {
   if (process.getuid?.() === 0) return;
@@ -49,7 +47,8 @@ export async function processOf(service: string): Promise<'running' | 'stopped' 
   const code = hasExited ? Number(await propertyOf(service, 'ExecMainStatus')) : null;
   const invocation = `_SYSTEMD_INVOCATION_ID=${await propertyOf(service, 'InvocationID')}`;
   // The journal may not find out the unit of a process that has already ended, but it knows its ID.
-  const byPid = [`_PID=${await propertyOf(service, 'ExecMainPID')}`, `SYSLOG_IDENTIFIER=${service}`];
+  const pid = await propertyOf(service, 'ExecMainPID');
+  const byPid = [`_PID=${pid}`, `SYSLOG_IDENTIFIER=${service}`];
   const { stdout, failure } = await attempt([
     'journalctl',
     '--quiet',
@@ -60,93 +59,40 @@ export async function processOf(service: string): Promise<'running' | 'stopped' 
     ...byPid,
   ]);
   const message = failure ?? stdout.replaceAll(/^\{.*\n/gm, '').trim();
-  return { code, report: `${message}\nFor its log, run: ${lineOf(journalOf(service))}` };
+  const report = `${message}\nFor its log, run: ${lineOf(journalOf(service))}`;
+  // These are the codes of `env` and of systemd itself.
+  const hasNeverRun = pid === '0' || (code !== null && (code === 126 || code === 127 || code >= 200));
+  return hasNeverRun ? { code, report, unlaunched: { missingPath: null } } : { code, report };
 }
 
-export interface Account {
-  readonly user: string;
-  /** `null` if it will be chosen when the user is created. */
-  readonly uid: number | null;
-  /** Empty if the user exists. */
-  readonly create: readonly Step[];
+/** Returns `null` unless it runs. */
+export async function processUidOf(service: string): Promise<number | null> {
+  const pid = await propertyOf(service, 'MainPID');
+  const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
+  const uid = /^Uid:\s+(\d+)/m.exec(status)?.[1];
+  return uid === undefined ? null : Number(uid);
 }
 
-/**
- * An installed service keeps its user, who owns its files.
- * @param preferredUid the owner of the backups. With that ID, a new user takes nothing from a scheduler that still lives.
- */
-export async function accountOf(service: string, preferredUid?: number): Promise<Account> {
-  const unit = await unlessAbsent(readFile(unitFileOf(service), 'utf8'));
-  const user = /^User=(.+)$/m.exec(unit ?? '')?.[1] ?? userOf(service);
-  const present = await idIn('passwd', user);
-  if (present !== null) return { user, uid: present, create: [] };
-  const isFree = preferredUid !== undefined && (await idIn('passwd', `${preferredUid}`)) === null;
-  const flags = [
-    '--system',
-    '--no-create-home',
-    '--shell=/usr/sbin/nologin',
-    ...when(isFree, `--uid=${preferredUid}`),
-  ];
-  return { user, uid: isFree ? preferredUid : null, create: [commandStep('useradd', ...flags, user)] };
+/** What is on the disk, whether or not systemd has loaded it. */
+export interface InstalledUnit {
+  /** Empty before the first start. */
+  readonly text: string;
+  readonly dropIns: readonly Assignment[];
 }
 
-/** Returns `null` if there is no such user or group. */
-export async function idIn(database: 'passwd' | 'group', key: string): Promise<number | null> {
-  const { code, stdout, failure } = await attempt(['getent', database, key]);
-  if (code === 2) return null;
-  if (failure !== null) throw new SetupError('step-failed', `getent cannot look up ${key}: ${failure}`);
-  return Number(stdout.split(':')[2]);
+export async function readInstalledUnit(service: string): Promise<InstalledUnit> {
+  const unitPath = await run(['systemctl', 'show', '--property=UnitPath', '--value']);
+  return {
+    text: (await unlessAbsent(readSystemFile(unitFileOf(service)))) ?? '',
+    dropIns: await readDropIns(service, unitPath.trim().split(' ')),
+  };
 }
 
-const NOBODY = 65_534;
-
-/**
- * Opens what lies outside the service's own folder, as its user and with its PATH.
- * @param outside the files, by option
- */
-export async function checkAccess(
-  { service, searchPath }: Unit,
-  { user, uid, create }: Account,
-  outside: Settings,
-): Promise<{ readonly problems: readonly string[]; readonly notes: readonly string[] }> {
-  const groups =
-    create.length === 0
-      ? [`--regid=${(await run(['id', '-g', user])).trim()}`, '--init-groups']
-      : [`--regid=${NOBODY}`, '--clear-groups'];
-  const asUser = [
-    'setpriv',
-    `--reuid=${uid ?? NOBODY}`,
-    ...groups,
-    'env',
-    '-i',
-    '-C',
-    '/',
-    `PATH=${searchPath}`,
-  ];
-  const { failure: obstacle } = await attempt([...asUser, 'true']);
-  if (obstacle !== null)
-    return { problems: [], notes: [`The files were not opened as the user ${user}: ${obstacle}`] };
-  const findProgram =
-    'test -x "$(command -v "$0")" || { echo "it is no executable file, with PATH=$PATH" >&2; exit 1; }';
-  const trials = [
-    { what: 'run etcd-mesos', words: [...programWords(), '--version'] },
-    ...Object.entries(outside).map(([option, file]) =>
-      isProgramOption(option)
-        ? { what: `run ${file} (--${option})`, words: ['sh', '-c', findProgram, file] }
-        : { what: `read ${file} (--${option})`, words: ['head', '-c1', file] },
-    ),
-  ];
-  const failures: string[] = [];
-  for (const { what, words } of trials) {
-    const { failure } = await attempt([...asUser, ...words]);
-    if (failure !== null) failures.push(`the user ${user} cannot ${what}: ${failure}`);
-  }
-  // `systemctl edit` may have given the service other rights.
-  const isEdited = existsSync(`${unitFileOf(service)}.d`) && (await hasOtherRights(service, user));
-  return isEdited ? { problems: [], notes: failures } : { problems: failures, notes: [] };
-}
-
-async function hasOtherRights(service: string, user: string): Promise<boolean> {
-  const groups = (await propertyOf(service, 'Group')) + (await propertyOf(service, 'SupplementaryGroups'));
-  return groups !== '' || (await propertyOf(service, 'User')) !== user;
+export async function managerEnvironment(): Promise<Omit<EnvironmentSources, 'planned'>> {
+  const shown = await run(['systemctl', 'show-environment']);
+  // In a container, root may not inspect systemd's process.
+  const own = await readFile('/proc/1/environ', 'utf8').catch(() => '');
+  // A value with special characters is shown as $'…'.
+  const ofManager = shown.split('\n').map((line) => line.replace(/=\$'(.*)'$/, '=$1'));
+  return { ofManager, passable: own.split('\0') };
 }

@@ -5,20 +5,24 @@ import { hasCode } from '../../base/errors.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { findEtcdFor } from '../artifact/member-artifact.ts';
+import { SILENT } from '../check/check-master.ts';
 import { localUrlOf } from '../setup/command-defaults.ts';
 import { anchoredAt, directoriesIn, OPTIONS_FILE, valuesOf } from '../setup/directory-options.ts';
 import { fingerprintOf, movedTo, type Setup } from '../setup/setup.ts';
 import { homeOf, schedulerUnitOf, type Unit } from '../setup/systemd.ts';
 import { openOrderKey } from '../state/order-key-file.ts';
+import { openStateToRead } from '../state/scheduler-state.ts';
 import { directScheduler } from './direct-scheduler.ts';
 import { installedOptionsOf } from './installed-options.ts';
 import { observeFolder, planFolder } from './locations.ts';
 import type { Platform, SchedulerService, Wanted } from './platform.ts';
 import { commandStep, when } from './steps.ts';
+import { accountOf } from './systemd-account.ts';
 import { readReceipt } from './systemd-files.ts';
-import { accountOf, assertRoot, journalOf, portsOf, processOf, propertyOf } from './systemd-host.ts';
+import { assertRoot, journalOf, portsOf, processOf, propertyOf, readInstalledUnit } from './systemd-host.ts';
 import { inspectService, installedValuesOf } from './systemd-service.ts';
 import { tryChanges } from './try-changes.ts';
+import { whileWaiting } from './waiting.ts';
 import { watchStep } from './writer-watch.ts';
 
 export async function openSystemd(setup: Setup): Promise<Platform> {
@@ -59,9 +63,27 @@ async function readInstalled(unit: Unit): Promise<SchedulerService['installed']>
 const hasStateWith = ({ zkState, stateDir }: SchedulerOptions): boolean | null =>
   zkState === null ? existsSync(path.join(stateDir, 'record')) : null;
 
-/** An uninstall leaves the service like this. Without a state, it then belongs to no cluster. */
-const isRetired = async ({ service }: Unit): Promise<boolean> =>
-  (await propertyOf(service, 'UnitFileState')) === 'disabled' && (await processOf(service)) === 'stopped';
+/** An uninstall leaves the service disabled and without a state. It then belongs to no cluster. */
+async function isRetired(
+  { service }: Unit,
+  options: SchedulerOptions,
+  hasState: boolean | null,
+): Promise<boolean> {
+  const isOff =
+    (await propertyOf(service, 'UnitFileState')) === 'disabled' && (await processOf(service)) === 'stopped';
+  if (!isOff || hasState === true) return false;
+  if (hasState === false) return true;
+
+  const read = async (): Promise<Uint8Array | null> => {
+    const state = await openStateToRead(options, SILENT);
+    return await state.recordBytes().finally(state.close);
+  };
+  // A ZooKeeper that cannot be read may have a state (rule E7).
+  return await whileWaiting('for ZooKeeper', read()).then(
+    (record) => record === null,
+    () => false,
+  );
+}
 
 async function inspect(wanted: Wanted, unit: Unit): Promise<SchedulerService> {
   const { options } = wanted;
@@ -70,7 +92,12 @@ async function inspect(wanted: Wanted, unit: Unit): Promise<SchedulerService> {
   const hasState = hasStateWith(options) || hasStateWith(former ?? options);
   const used = (await readReceipt(homeOf(unit.service)))?.locations ?? directoriesIn(former ?? {});
   const locations = await Promise.all(directoriesIn(options).map(observeFolder));
-  const account = await accountOf(unit.service, locations.find(({ uid }) => uid)?.uid ?? undefined);
+  const installedUnit = await readInstalledUnit(unit.service);
+  const account = await accountOf(
+    unit.service,
+    installedUnit,
+    locations.find(({ uid }) => uid)?.uid ?? undefined,
+  );
   const ofState = planFolder(await observeFolder(options.stateDir), {
     ...account,
     expectsData: false,
@@ -86,20 +113,27 @@ async function inspect(wanted: Wanted, unit: Unit): Promise<SchedulerService> {
   }));
   const pathsTo = (...actions: readonly string[]): readonly string[] =>
     ofLocations.filter(({ action }) => actions.includes(action)).map((folder) => folder.path);
+  const isReadable = (name: string): boolean =>
+    locations.some((folder) => folder.path === name && typeof folder.content === 'string');
   const usesEtcdInPath = options.etcdBinary === null && (await findEtcdFor(options)) !== null;
   const service = await inspectService({
     unit,
-    formerUnit: await schedulerUnitOf(former ?? options),
+    formerUnit: () => schedulerUnitOf(former ?? options),
+    installedUnit,
     account,
     source: wanted.directory,
     values: valuesOf(movedTo('.', wanted)),
     programs: usesEtcdInPath ? { 'etcd-binary': 'etcd' } : {},
     locations: [...new Set([...used, ...pathsTo('keep', 'give', 'take', 'leave')])],
+    dataFolders: [
+      ...when(ofState.action === 'keep' || ofState.action === 'leave', options.stateDir),
+      ...pathsTo('keep', 'leave').filter((folder) => used.includes(folder) && isReadable(folder)),
+    ],
   });
   const folders = [ofState, ...ofLocations];
   return {
     ...service,
-    installed: hasState === false && (await isRetired(unit)) ? null : installed,
+    installed: (await isRetired(unit, former ?? options, hasState)) ? null : installed,
     hasState,
     build: BUILD,
     copyLines: null,

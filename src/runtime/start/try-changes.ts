@@ -8,8 +8,10 @@ import { placeOf } from '../archive/scheduler-places.ts';
 import { readMesos } from '../check/check-master.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { LOCATION_KEYS, wrongKeyProblem } from './plan.ts';
-import type { Service, Wanted } from './platform.ts';
+import type { Wanted } from './platform.ts';
 import { when } from './steps.ts';
+import type { SystemdService } from './systemd-service.ts';
+import { whileWaiting } from './waiting.ts';
 
 /* A scheduler with a wrong master or archive key keeps running, so nothing would be taken back. Its host can try both first. */
 
@@ -19,17 +21,19 @@ const TRY_MS_MAX = 15_000;
 export async function tryChanges(
   former: SchedulerOptions,
   { options, files }: Wanted,
-  { changes, outdated }: Service,
+  { changes, changedFiles }: SystemdService,
 ): Promise<readonly string[]> {
   const problems = [...(await tryMaster(former, options))];
   for (const { key, keyFile } of LOCATION_KEYS) {
     const location = options[key];
     const hasNewKey =
-      outdated.includes(`${files[keyFile]} has changed`) ||
+      changedFiles.includes(files[keyFile] ?? '') ||
       changes.some(({ name }) => name === optionSpec(keyFile).name);
     if (location === null || !hasNewKey) continue;
     // A location that is away must not keep the scheduler down (rule H5).
-    const error = await failureOf((signal) => openArchiveToRead(placeOf(location, options, key), signal));
+    const error = await failureOf(`for ${location}`, (signal) =>
+      openArchiveToRead(placeOf(location, options, key), signal),
+    );
     if (isKeyError(error)) problems.push(wrongKeyProblem(keyFile, location));
   }
   return problems;
@@ -39,15 +43,16 @@ async function tryMaster(former: SchedulerOptions, options: SchedulerOptions): P
   const masters = options.masterUrls.join();
   // A restore may begin before its site is up.
   if (masters === former.masterUrls.join() || options.bootstrap !== 'auto') return [];
-  const error = await failureOf((signal) => readMesos(options, signal));
+  const error = await failureOf('for the new Mesos master', (signal) => readMesos(options, signal));
   return when(
     error !== null && !isAccessDenied(error),
     `the new master does not answer: ${describeError(error)}`,
   );
 }
 
-async function failureOf(work: (signal: AbortSignal) => Promise<unknown>): Promise<unknown> {
-  return await withDeadline(createSystemClock(), TRY_MS_MAX, new AbortController().signal, work).then(
+async function failureOf(what: string, work: (signal: AbortSignal) => Promise<unknown>): Promise<unknown> {
+  const tried = withDeadline(createSystemClock(), TRY_MS_MAX, new AbortController().signal, work);
+  return await whileWaiting(what, tried).then(
     () => null,
     (error: unknown) => error,
   );

@@ -5,12 +5,14 @@ import { SetupError } from '../setup/setup.ts';
 import { livingWriterIn } from './plan.ts';
 import type { Answer, Exit, Platform } from './platform.ts';
 import { attempt, run, say } from './programs.ts';
-import { apply, when } from './steps.ts';
+import { when } from './steps.ts';
+import { createWaitReport, whileWaiting } from './waiting.ts';
 import { livingWriterError } from './writer-watch.ts';
 
 type Scheduler = Pick<Platform, 'look' | 'command'>;
 
 export const POLL_MS = 1_000;
+const FOR_ANSWER = 'for the scheduler’s answer';
 /** A cluster that lacks a member serves, and its clients must not wait for an agent. */
 const DEGRADED_MS_MAX = MINUTE_MS;
 const SERVING_MS_MAX = 30 * MINUTE_MS;
@@ -27,22 +29,20 @@ export interface Waiting {
 /** Shows what the scheduler waits for, and passes its questions on. Rejects after a timeout. */
 export async function awaitServing(scheduler: Scheduler, waiting: Waiting): Promise<Answer | Exit> {
   const clock = createSystemClock();
-  const shown = new Set<string>();
-  let last = 'the members are not healthy';
-  const show = (kind: string, message: string): void => {
-    if (!shown.has(kind)) say(`waiting: ${message}`);
-    shown.add(kind);
-    last = message;
+  const report = createWaitReport();
+  let last = '';
+  const show = (causes: readonly string[]): void => {
+    report(causes);
+    last = causes.at(-1) ?? last;
   };
   let degradedAtMs: number | null = null;
   let endMs = clock.monotonicMs() + SERVING_MS_MAX;
   for (; clock.monotonicMs() < endMs; await clock.sleep(POLL_MS)) {
-    const sighting = await scheduler.look();
+    const sighting = await whileWaiting(FOR_ANSWER, scheduler.look());
     if (sighting.state === 'stopped') return { code: null, report: 'Something else has stopped it.' };
     if (sighting.state === 'failed' && sighting.isFinal) return sighting.exit;
-    if (sighting.state === 'failed') show('failed', sighting.exit.report);
-    if (sighting.state === 'silent')
-      show(sighting.why.replaceAll(/\d+/g, ''), `no scheduler answers yet: ${sighting.why}`);
+    if (sighting.state === 'failed') show([sighting.exit.report]);
+    if (sighting.state === 'silent') show([`no scheduler answers yet: ${sighting.why}`]);
     if (sighting.state !== 'answers') continue;
     const { view } = sighting;
     await waiting.onAnswer?.(sighting);
@@ -50,9 +50,7 @@ export async function awaitServing(scheduler: Scheduler, waiting: Waiting): Prom
     if (view.health.state === 'degraded') degradedAtMs ??= clock.monotonicMs();
     const hasWaited = degradedAtMs !== null && clock.monotonicMs() - degradedAtMs > DEGRADED_MS_MAX;
     if (serves(view, hasWaited) && (view.mesos.subscribed || !waiting.needsMaster)) return sighting;
-    if (view.mesos.problem !== null)
-      show(view.mesos.problem.replaceAll(/\d+/g, ''), `Mesos: ${view.mesos.problem}`);
-    for (const { code, message } of view.blocked) show(code, message);
+    show(obstaclesIn(view));
     if (view.recovery.outlook?.state !== 'asking') continue;
     await runCommand(scheduler, 'recover', ...when(waiting.isConfirmed, '--yes'));
     // The question and the recovery may have used up the time.
@@ -61,6 +59,16 @@ export async function awaitServing(scheduler: Scheduler, waiting: Waiting): Prom
   throw new SetupError('not-serving', `the cluster does not serve yet: ${last}`, {
     hint: `The scheduler keeps trying. Repeat your command once this shows no obstacle: ${scheduler.command('status').typed}`,
   });
+}
+
+/** Never empty, so that no wait is silent. */
+function obstaclesIn({ mesos, blocked, health }: PublishedView): readonly string[] {
+  const obstacles = blocked.map(({ message }) => message);
+  if (mesos.problem !== null) obstacles.unshift(`Mesos: ${mesos.problem}`);
+  if (obstacles.length > 0) return obstacles;
+
+  if (!mesos.subscribed) return ['for a Mesos master to accept the scheduler'];
+  return [`for healthy members. The cluster’s state is ${health.state}`];
 }
 
 function assertMayServe(view: PublishedView): void {
@@ -80,9 +88,9 @@ function serves({ health, endpointView, members }: PublishedView, acceptsDegrade
 
 async function runCommand(scheduler: Scheduler, ...words: readonly string[]): Promise<void> {
   const command = scheduler.command(...words);
-  await apply([
-    { text: command.typed, run: async () => void (await run(command.run, { inTerminal: true })) },
-  ]);
+  // The command shows its own progress, and no line of ours may break into its question.
+  say(`+ ${command.typed}`);
+  await run(command.run, { inTerminal: true });
 }
 
 /**
@@ -91,17 +99,22 @@ async function runCommand(scheduler: Scheduler, ...words: readonly string[]): Pr
  */
 export async function ensureBackup(scheduler: Scheduler, mayBeAway: boolean): Promise<void> {
   const clock = createSystemClock();
+  const report = createWaitReport();
   for (
     const endMs = clock.monotonicMs() + ARCHIVE_MS_MAX;
     clock.monotonicMs() < endMs;
     await clock.sleep(POLL_MS)
   ) {
-    const sighting = await scheduler.look();
-    if (sighting.state !== 'answers') continue;
+    const sighting = await whileWaiting(FOR_ANSWER, scheduler.look());
+    if (sighting.state !== 'answers') {
+      report([FOR_ANSWER]);
+      continue;
+    }
     const { archive, move } = sighting.view;
     if (archive === null || archive.lastVerification !== null || move?.state === 'waiting') return;
     if (mayBeAway && ['away', 'refused'].includes(archive.state)) return;
     if (archive.state !== 'waiting' && archive.state !== 'starting') break;
+    report([`for the scheduler to open the backups in ${archive.place}`]);
   }
   await runCommand(scheduler, 'backup', 'now');
 }
@@ -109,7 +122,7 @@ export async function ensureBackup(scheduler: Scheduler, mayBeAway: boolean): Pr
 /** `status` also exits with 1 for a cluster that lacks a member, so only its silence is a failure. */
 export async function showStatus(scheduler: Scheduler): Promise<void> {
   const command = scheduler.command('status');
-  const { stdout, failure } = await attempt(command.run);
+  const { stdout, failure } = await whileWaiting('for the cluster’s status', attempt(command.run));
   if (stdout === '' && failure !== null)
     throw new SetupError('step-failed', `the cluster serves, but ${command.typed} failed: ${failure}`);
   process.stdout.write(stdout);

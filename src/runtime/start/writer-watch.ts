@@ -12,6 +12,7 @@ import { createSystemClock } from '../machine/clock.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Step } from './platform.ts';
 import { say } from './programs.ts';
+import { createWaitReport } from './waiting.ts';
 
 const OPEN_MS_MAX = MINUTE_MS / 2;
 const WATCH_MS_MAX = 5 * MINUTE_MS;
@@ -42,9 +43,10 @@ export function watchStep(options: SchedulerOptions, taken: readonly string[]): 
       });
     }
     if (options.takeOverEpoch === epoch) return;
+    const report = createWaitReport();
     const onWait: OnWait = (wait) => {
       if (wait?.code === 'archive-in-use') writerSeen.abort(livingWriterError(wait.message));
-      else if (wait !== null) say(`waiting: ${wait.message}`);
+      else if (wait !== null) report([wait.message]);
     };
     await withDeadline(clock, WATCH_MS_MAX, writerSeen.signal, (signal) =>
       awaitNoWriter({ archives, epoch, onWait, clock, log: SILENT }, signal),

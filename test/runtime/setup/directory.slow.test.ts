@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import {
+  chmodSync,
   cpSync,
   mkdirSync,
   mkdtempSync,
@@ -96,6 +97,21 @@ describe('a new directory', () => {
     ]);
     expect(options).toMatchObject({ memMb: 4096, archiveCopy: join(process.cwd(), 'copy') });
     expect(textOf('archive.key')).toBe('ab'.repeat(32));
+  });
+
+  test('has a copy of a snapshot that the scheduler’s user could not read, and of no other', async () => {
+    const snapshot = outside('etcd.db', 'data');
+    const withSnapshot = async (folderMode: number, fileMode: number): Promise<string | null> => {
+      rmSync(directory, { recursive: true, force: true });
+      chmodSync(parent, folderMode);
+      chmodSync(snapshot, fileMode);
+      return (await init([...NEEDED, `--initial-snapshot=${snapshot}`])).options.initialSnapshot;
+    };
+
+    expect(await withSnapshot(0o755, 0o644)).toBe(snapshot);
+    expect(await withSnapshot(0o700, 0o644)).toBe(join(directory, 'initial-snapshot'));
+    expect(await withSnapshot(0o755, 0o600)).toBe(join(directory, 'initial-snapshot'));
+    expect(textOf('initial-snapshot')).toBe('data');
   });
 
   test('is not written if the check fails, or an option is missing or must not last', async () => {

@@ -28,6 +28,7 @@ const PLAN: Plan = {
   reasons: ['it does not run'],
   steps: [step('restart')],
   mayRevert: false,
+  mayRevertUnit: false,
   replacesWorking: false,
   withdraw: [],
 };
@@ -62,4 +63,16 @@ test('a service that cannot be taken back is reported with both causes', async (
     message: 'other files',
     hint: 'It could not be taken back: forbidden\nCopy them.',
   });
+});
+
+test.for<[string, Partial<Plan>, number, readonly string[]]>([
+  ['after any exit', { mayRevertUnit: true }, 5, ['unit']],
+  ['if the former values fail too', { mayRevertUnit: true, mayRevert: true }, 2, ['revert', 'unit']],
+  ['only if the service has worked', {}, 5, []],
+])('a changed unit is taken back %s', async ([, plan, code, steps]) => {
+  const service = { ...PLAN.service, revertUnit: () => [step('unit')] };
+  const verify = async (): Promise<object> => (done.includes('unit') ? {} : exitWith(code));
+
+  await expect(carryOut({ ...PLAN, ...plan, service }, verify)).rejects.toBeInstanceOf(SetupError);
+  expect(done).toEqual(['restart', ...steps]);
 });

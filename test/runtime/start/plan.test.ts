@@ -140,7 +140,7 @@ describe('a scheduler', () => {
     ['--role cannot be changed', { values: { role: 'other' } }],
     ['--user cannot be changed', { values: { user: 'other' }, sighting: SILENT }],
     ['--storage cannot be changed', { values: { storage: 'sandbox' }, replacesOther: true }],
-    ['--zk-framework-persist cannot be changed', { values: { 'zk-framework-persist': 'zk://zk:2181/a' } }],
+    ['#move-the-state-to-zookeeper', { values: { 'zk-framework-persist': 'zk://zk:2181/a' } }],
     ['another key than the backups', { sighting: OTHER_KEY }],
     ['cannot read a file', { ...installed('theirs'), replacesOther: true, problems: ['cannot read a file'] }],
     ['roles on agent1', { ...ON_AGENTS, sighting: answer(roles('old', 'old')) }],
