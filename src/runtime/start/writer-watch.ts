@@ -3,7 +3,7 @@ import { withDeadline } from '../../base/deadline.ts';
 import { MINUTE_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
 import type { OnWait } from '../../framework/adoption/first-start.ts';
-import { awaitNoWriter } from '../../framework/adoption/living-writer.ts';
+import { awaitNoWriter, WATCH_MS_MAX } from '../../framework/adoption/living-writer.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { openArchiveToRead } from '../archive/archive-place.ts';
 import { placeOf } from '../archive/scheduler-places.ts';
@@ -15,7 +15,6 @@ import { say } from './programs.ts';
 import { createWaitReport } from './waiting.ts';
 
 const OPEN_MS_MAX = MINUTE_MS / 2;
-const WATCH_MS_MAX = 5 * MINUTE_MS;
 
 export const livingWriterError = (message: string): SetupError =>
   new SetupError('not-serving', `archive-in-use: ${message}`, {
