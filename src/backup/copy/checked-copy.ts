@@ -11,7 +11,7 @@ import type { CopierOptions } from './epoch-copier.ts';
 
 export interface CheckedCopy {
   readonly fullsCopied: number;
-  /** The original’s older full backups that the copy lacks, because its own retention does not keep them. */
+  /** The original’s older full backups that the copy lacks, as after a pruning of its own. */
   readonly fullsPruned: number;
   /** The newest point that the copy lists as restorable. It is proven only if there are no `copyProblems`. */
   readonly restorable: { readonly revision: string; readonly atMs: number | null } | null;

@@ -1,7 +1,8 @@
 import { isDamage } from '../errors.ts';
-import { EPOCHS_PREFIX } from '../format/object-keys.ts';
+import { EPOCHS_PREFIX, fullDataKey } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, verifyStoredBytes } from '../log/full.ts';
+import { sizeOf } from '../log/log-segments.ts';
 import { readRetention } from '../log/stored-retention.ts';
 import { forReading } from '../store/unreadable-parts.ts';
 import { type ArchiveSurvey, type Problem, surveyArchive } from '../upkeep/survey.ts';
@@ -37,7 +38,12 @@ export async function checkCopiedArchive(options: CopyCheckOptions): Promise<Cop
   const retention = await readRetention(to, signal).catch((error: unknown) =>
     isDamage(error) ? null : Promise.reject(error),
   );
-  const { lacks, fullsPruned } = findShortfall({ original, copy }, retention, nowMs);
+  const stored = new Set<string>();
+  for (const { name, document } of original.epochs.flatMap(({ fulls }) => fulls)) {
+    if ((await sizeOf(to, fullDataKey(document.epoch, name), signal)) !== null) stored.add(name);
+  }
+
+  const { lacks, fullsPruned } = findShortfall({ original, copy, stored, retention }, nowMs);
   if (problems.length > 0 || lacks.length === 0) {
     const copyProblems = [...problems.map(describeProblem), ...lacks.map(describeLack)];
     return { copyProblems, originalProblems: [], fullsPruned };

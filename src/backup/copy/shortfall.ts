@@ -2,7 +2,7 @@ import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { FINAL_FULL_REASON, type Full, revisionOf } from '../log/full.ts';
 import type { Retention } from '../log/stored-retention.ts';
 import { branchesOf } from '../restore/ancestry.ts';
-import { whatToKeep } from '../upkeep/retention-policy.ts';
+import { type RetentionDecision, takenMs, whatToKeep } from '../upkeep/retention-policy.ts';
 import type { ArchiveSurvey, EpochSurvey } from '../upkeep/survey.ts';
 
 /* Compares what two archives list as restorable. It reads neither of them. */
@@ -14,24 +14,23 @@ export type Lack =
 
 export interface Shortfall {
   readonly lacks: readonly Lack[];
-  /** How many more of the original's full backups the copy lacks, because its own retention does not keep them. */
+  /** How many more of the original's full backups the copy lacks, because it has been pruned by itself. */
   readonly fullsPruned: number;
 }
 
-/** @param retention what is stored in the copy, or `null` if that cannot be read */
-export function findShortfall(
-  { original, copy }: { readonly original: ArchiveSurvey; readonly copy: ArchiveSurvey },
-  retention: Retention | null,
-  nowMs: number,
-): Shortfall {
+export interface Listings {
+  readonly original: ArchiveSurvey;
+  readonly copy: ArchiveSurvey;
+  /** The names of the original's full backups whose data is in the copy, with or without their `full.json`. */
+  readonly stored: ReadonlySet<string>;
+  /** What is stored in the copy, or `null` if that cannot be read. */
+  readonly retention: Retention | null;
+}
+
+export function findShortfall(listings: Listings, nowMs: number): Shortfall {
+  const { original, copy } = listings;
   const copied = new Map(copy.epochs.flatMap(({ fulls }) => fulls).map((full) => [full.name, full]));
-  const holdings = original.epochs.map(({ document, fulls, log }) => ({
-    document,
-    fulls: fulls.map((full) => ({ full, isStored: true })),
-    base: log && BigInt(log.base),
-  }));
-  const kept =
-    retention?.window == null ? null : whatToKeep(holdings, { ...retention, ...retention.window }, nowMs);
+  const kept = inferPruning(listings, copied, nowMs);
 
   const lacks: Lack[] = [];
   const keptWithLog = new Set<Full>();
@@ -64,6 +63,33 @@ export function findShortfall(
     }
   }
   return { lacks, fullsPruned };
+}
+
+/**
+ * A copy may be pruned with any period, and that leaves no record. So it must have what a pruning back to its own oldest
+ * backup would keep.
+ */
+function inferPruning(
+  { original, stored, retention }: Listings,
+  copied: ReadonlyMap<string, Full>,
+  nowMs: number,
+): RetentionDecision | null {
+  const holdings = original.epochs.map(({ document, fulls, log }) => ({
+    document,
+    fulls: fulls.map((full) => ({ full, isStored: true })),
+    base: log && BigInt(log.base),
+  }));
+  const keep = (keepMs: number): RetentionDecision | null =>
+    whatToKeep(holdings, { ...retention, keepFulls: 1, keepMs }, nowMs);
+
+  // Thinned backups, and the one for rolling etcd back, outlast every period.
+  const wayBack = keep(0)?.wayBack;
+  const ordinary = lastingFulls(original).filter(
+    (full) => stored.has(full.name) && full !== wayBack && !(copied.get(full.name) ?? full).isThinned,
+  );
+  if (ordinary.length === 0) return null;
+
+  return keep(Math.max(0, nowMs - Math.min(...ordinary.map(takenMs))));
 }
 
 /** Leaves out the backup of a restore that may still be cancelled. It is not copied yet. */

@@ -59,7 +59,7 @@ function renderCopy(report: CopyReport): string {
   ];
   if (fullsPruned > 0)
     lines.push(
-      `the copy lacks ${countOf(fullsPruned, 'older full backup')}, which its retention does not keep`,
+      `the copy lacks ${countOf(fullsPruned, 'older full backup')}, as after a pruning. To get everything, copy to an empty location`,
     );
 
   if (copyProblems.length > 0) {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type CheckedCopy, copyAndCheck } from '../../../src/backup/copy/checked-copy.ts';
 import { openCopy } from '../../../src/backup/copy/open-copy.ts';
-import { epochPrefix, segmentKey } from '../../../src/backup/format/object-keys.ts';
+import { segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { type Archive, beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
 import { FINAL_FULL_REASON } from '../../../src/backup/log/full.ts';
 import { allFulls } from '../../../src/backup/restore/single-backup.ts';
@@ -91,32 +91,34 @@ test.for([
   },
 );
 
-test.for(['full backup', 'epoch'])('the oldest %s is missed if it vanishes without a trace', async (part) => {
+test('a full backup after the copy’s oldest is missed if it vanishes without a trace', async () => {
   const { from } = await lived();
-  const [oldest] = await allFulls(from, never);
+  const [, second] = await allFulls(from, never);
   const store = createMemoryArchiveStore();
   await copy(from, store);
-  const vanished = part === 'epoch' ? epochPrefix(1) : `/${oldest?.name}/`;
-  for (const key of [...store.objects.keys()]) if (key.includes(vanished)) store.objects.delete(key);
+  for (const key of [...store.objects.keys()])
+    if (key.includes(`/${second?.name}/`)) store.objects.delete(key);
 
-  expect((await copy(from, store)).copyProblems).toEqual(
-    expect.arrayContaining([
-      `full backup ${oldest?.name} of epoch 1 is missing`,
-      'revisions 100 to 112 of epoch 1 cannot be restored',
-    ]),
+  expect((await copy(from, store)).copyProblems).toContain(
+    `full backup ${second?.name} of epoch 1 is missing`,
   );
 });
 
-test('what the copy’s own retention has pruned is counted, and is no damage', async () => {
-  const { from } = await lived();
-  const store = createMemoryArchiveStore();
-  await copy(from, store);
-  const policy = { keepFulls: 1, keepMs: 0 };
-  await lengthenRule(await opened(store), policy, never);
-  await retain(await opened(store), policy, { clock, signal: never });
+test.for([
+  { keepFulls: 1, fullsPruned: 3 },
+  { keepFulls: 3, fullsPruned: 1 },
+])(
+  'a copy that was pruned to $keepFulls by a period that it does not store is not damaged',
+  async ({ keepFulls, fullsPruned }) => {
+    const { from } = await lived();
+    await lengthenRule(from, { keepFulls: 10, keepMs: 0 }, never);
+    const store = createMemoryArchiveStore();
+    await copy(from, store);
+    await retain(await opened(store), { keepFulls, keepMs: 0 }, { clock, signal: never });
 
-  expect(await copy(from, store)).toMatchObject({ ...INTACT, fullsPruned: 3 });
-});
+    expect(await copy(from, store)).toMatchObject({ ...INTACT, fullsPruned });
+  },
+);
 
 test('a thinned archive is copied whole', async () => {
   const store = createMemoryArchiveStore();
