@@ -99,6 +99,18 @@ export type LogKind = (typeof LOG_KINDS)[number];
 export const LOG_ENTRIES_MAX = 200;
 export const LOG_ENTRY_BYTES_MAX = 64 * 1024;
 
+/** What an uninstall leaves beside the state. `StateStore.clear` keeps it. All methods reject with a `StateStoreError`. */
+export interface UninstallNote {
+  /** The file or node, for messages. */
+  readonly place: string;
+  /** Returns `null` if there is no note. */
+  load(): Promise<Uint8Array | null>;
+  /** Replaces the note atomically, and resolves once it is durable. */
+  save(bytes: Uint8Array): Promise<void>;
+  /** This call is idempotent. */
+  remove(): Promise<void>;
+}
+
 /** Elects the active scheduler. */
 export interface Leadership {
   /**

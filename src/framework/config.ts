@@ -1,3 +1,4 @@
+import type { Deployment } from '../protocol/options/package-app.ts';
 import type { FrameworkInfo } from '../mesos/wire.ts';
 import type { DrillSettings } from '../protocol/api/drill-routes.ts';
 import { API_LABEL } from '../protocol/api/endpoint-view.ts';
@@ -25,6 +26,7 @@ export interface SchedulerConfig {
   readonly drillSettings?: DrillSettings;
   /** The uninstall options, or `null` if no uninstall was requested. */
   readonly uninstall: { readonly destroyData: boolean } | null;
+  readonly deployment?: Deployment;
 }
 
 /** The placement constraints and defaults that determine where members may run. */

@@ -9,6 +9,7 @@ import {
   type Random,
   type StateStore,
   StateStoreError,
+  type UninstallNote,
 } from '../base/ports.ts';
 import type { MasterHeaders } from '../mesos/credentials.ts';
 import type { MasterSource } from '../mesos/master-source.ts';
@@ -53,6 +54,7 @@ import { createAuthorityKeeper } from './tls/authority-keeper.ts';
 import { type ClientCertificates, createClientCertificates } from './tls/client-certificates.ts';
 import { createDeliveries } from './tls/deliveries.ts';
 import { createTlsArchiver } from './tls/tls-archiver.ts';
+import { UninstallMemory } from './uninstall-memory.ts';
 import { createMonitor, type Monitor } from './view/monitor.ts';
 import type { SchedulerSnapshot } from './view/snapshot.ts';
 
@@ -115,6 +117,7 @@ export interface SchedulerPorts extends OldClusterPorts {
   readonly ids: Ids;
   readonly log: Logger;
   readonly store: StateStore;
+  readonly uninstallNote: UninstallNote;
   readonly members: Members;
   readonly orderKey: OrderKey;
   /** Without them, the cluster cannot use TLS. */
@@ -207,7 +210,8 @@ export function createScheduler(options: SchedulerOptions): Scheduler {
     deliveries: createDeliveries({ ...common, authorities, orders }),
   };
   const onPassEnd = options.onChange ?? (() => undefined);
-  return schedulerOf({ ...parts, ports, wake, pass: createPass(parts), onPassEnd }, tickets);
+  const uninstallMemory = new UninstallMemory(config, ports);
+  return schedulerOf({ ...parts, ports, wake, uninstallMemory, pass: createPass(parts), onPassEnd }, tickets);
 }
 
 function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
@@ -248,6 +252,7 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
         copyProblem: authorities?.hasCopies === true ? null : parts.tlsArchiver.problem(),
       },
       uninstalled: end === 'uninstalled',
+      notReleased: parts.uninstallMemory.skipped,
     }),
   };
 }
@@ -255,6 +260,7 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
 interface RunParts extends PassParts, Omit<LoopParts, 'pass'> {
   readonly pass: ReturnType<typeof createPass>;
   readonly ports: SchedulerPorts;
+  readonly uninstallMemory: UninstallMemory;
 }
 
 async function run(parts: RunParts, signal: AbortSignal): Promise<SchedulerEnd> {
@@ -262,7 +268,7 @@ async function run(parts: RunParts, signal: AbortSignal): Promise<SchedulerEnd> 
   const ended = new AbortController();
   const inner = AbortSignal.any([signal, ended.signal]);
   const begun = await takeOver(parts, signal);
-  if (begun === 'uninstalled') return await removeState(parts, signal);
+  if (begun === 'uninstalled') return await removeState(parts, null, signal);
   const spec = { ...parts.config.spec, tlsOfLostEpoch: await tlsOfLostEpoch(keeper.current, parts, signal) };
   const loop: LoopParts = { ...parts, pass: (ending) => parts.pass(spec, ending) };
   monitor.begin(keeper.current);
@@ -272,7 +278,7 @@ async function run(parts: RunParts, signal: AbortSignal): Promise<SchedulerEnd> 
     if (!mesos.isRemoved) return 'stopped';
     for (const text of archiveEndsOf(archiving.view()))
       monitor.report({ slot: null, text, reason: 'the backups are kept' });
-    return await removeState(parts, signal);
+    return await removeState(parts, keeper.current, signal);
   } finally {
     ended.abort();
     await Promise.allSettled(work);
@@ -292,9 +298,13 @@ function hasReleasedAll(record: ClusterRecord): boolean {
 
 const CLEAR_RETRY_MS = 1_000;
 
-/** Deletes the stored state as the last step of an uninstall. Retries until it succeeds or `signal` aborts. */
+/**
+ * Deletes the stored state as the last step of an uninstall. Retries until it succeeds or `signal` aborts.
+ * @param record `null` if it was already gone when this scheduler started
+ */
 async function removeState(
-  { ports, monitor, commands, reports }: RunParts,
+  { ports, monitor, commands, reports, uninstallMemory }: RunParts,
+  record: ClusterRecord | null,
   signal: AbortSignal,
 ): Promise<SchedulerEnd> {
   commands.close('the service is uninstalled');
@@ -302,6 +312,7 @@ async function removeState(
   const { store, clock, log } = ports;
   while (!signal.aborted) {
     try {
+      await uninstallMemory.remember(record);
       await store.clear();
       const text = 'the service is uninstalled: its Mesos resources and stored state have been removed';
       monitor.report({ slot: null, text, reason: 'an uninstall was requested' });

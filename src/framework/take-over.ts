@@ -1,4 +1,5 @@
 import type { Logger, StateStore } from '../base/ports.ts';
+import { isUninstalling } from '../protocol/record/cluster-record.ts';
 import { withOptions } from '../reconcile/commands/uninstall-commands.ts';
 import { withArchivedEpoch } from './adoption/archived-epoch.ts';
 import { type FirstStart, type FirstStartPorts, firstStart } from './adoption/first-start.ts';
@@ -10,6 +11,7 @@ import type { Archiving } from './archiving/archiving.ts';
 import type { SchedulerConfig } from './config.ts';
 import type { RecordKeeper } from './record-keeper.ts';
 import { SchedulerError } from './scheduler-error.ts';
+import type { UninstallMemory } from './uninstall-memory.ts';
 import type { Monitor } from './view/monitor.ts';
 
 export interface TakeOverInput {
@@ -17,6 +19,7 @@ export interface TakeOverInput {
   readonly ports: FirstStartPorts & InitialDataPorts & { readonly store: StateStore };
   readonly log: Logger;
   readonly keeper: RecordKeeper;
+  readonly uninstallMemory: Pick<UninstallMemory, 'isRestart' | 'forget'>;
   readonly firstStartCheck: FirstStartCheck;
   readonly monitor: Pick<Monitor, 'report' | 'onStartWait'>;
   readonly archiving: Pick<Archiving, 'assertNoArchive'>;
@@ -33,6 +36,8 @@ export async function takeOver(input: TakeOverInput, signal: AbortSignal): Promi
   const { record, text, reason } = start;
   const { config, ports, keeper, firstStartCheck, monitor } = input;
   await keeper.keep(withOptions(record, config.uninstall, ports.clock.wallMs()));
+  // A note that outlived this start would make a later loss of the record look like an uninstall.
+  if (!isUninstalling(keeper.current)) await input.uninstallMemory.forget();
   firstStartCheck.begin(record);
   monitor.report({ slot: null, text, reason, level: 'notice' });
   return 'ready';
@@ -52,7 +57,7 @@ async function startOf(
     );
   if (stored === null) {
     // If an uninstall was requested and the cluster record is gone, the uninstall has already finished.
-    if (config.uninstall !== null) return null;
+    if (config.uninstall !== null || (await input.uninstallMemory.isRestart())) return null;
     const found = await firstStart(input, signal);
     const { onStartWait } = input.monitor;
     onStartWait(null);

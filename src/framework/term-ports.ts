@@ -37,7 +37,7 @@ export interface TermPorts {
  */
 export function portsWithin(ports: SchedulerPorts, time: ActingTime): TermPorts {
   const { over } = time;
-  const { transport, members, store, archive, authorities } = ports;
+  const { transport, members, store, uninstallNote, archive, authorities } = ports;
   const { fence } = ports.recovery;
   const inFlight = new Set<Promise<unknown>>();
   const begin: Begin = async (error, work) => {
@@ -88,6 +88,12 @@ export function portsWithin(ports: SchedulerPorts, time: ActingTime): TermPorts 
         save: async (bytes, version) => await begin(notStored, async () => await store.save(bytes, version)),
         append: async (kind, entry) => await begin(notStored, async () => await store.append(kind, entry)),
         clear: async () => await begin(notStored, async () => await store.clear()),
+      },
+      uninstallNote: {
+        place: uninstallNote.place,
+        load: async () => await begin(notStored, async () => await uninstallNote.load()),
+        save: async (bytes) => await begin(notStored, async () => await uninstallNote.save(bytes)),
+        remove: async () => await begin(notStored, async () => await uninstallNote.remove()),
       },
       authorities: authorities === undefined ? undefined : authoritiesWithin(authorities, begin),
       archive: archive && {

@@ -13,6 +13,8 @@ export interface FrameworkNodes {
   readonly election: string;
   /** The node in which the cluster's client and peer URLs are published for service discovery. */
   readonly endpoints: string;
+  /** The note that an uninstall leaves. */
+  readonly uninstalled: string;
   /** Whether the scheduler has ZooKeeper credentials. If so, other users may read `endpoints` and nothing else. */
   readonly isProtected: boolean;
   readonly acl: readonly Permission[];
@@ -32,6 +34,7 @@ export function frameworkNodes(path: string, flatName: string, isProtected = fal
     orderKey: below('order-key'),
     election: below('election'),
     endpoints: below('endpoints'),
+    uninstalled: below('uninstalled'),
     isProtected,
     acl: isProtected ? CREATOR_ACL : OPEN_ACL,
   };

@@ -55,8 +55,8 @@ export async function removeTree(session: ZooKeeperSession, path: string): Promi
 }
 
 /**
- * Removes a framework's nodes, except for the cluster record and the logs. The framework's base node is kept if it
- * still has children, such as a standby scheduler's new election node. Safe to call repeatedly.
+ * Removes a framework's nodes, except for the cluster record, the logs and the note of an uninstall. The base node is
+ * kept if it still has children, such as a standby scheduler's new election node. Safe to call repeatedly.
  */
 export async function forgetFramework(session: ZooKeeperSession, nodes: FrameworkNodes): Promise<void> {
   for (const path of [nodes.endpoints, nodes.orderKey, nodes.election]) await removeTree(session, path);

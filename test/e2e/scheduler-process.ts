@@ -80,7 +80,7 @@ export function watchScheduler(
   let stderr = '';
   createInterface({ input: child.stdout }).on('line', (line) => {
     log.write(`${line}\n`);
-    url ??= urlIn(line);
+    url = urlIn(line) ?? url;
   });
   child.stderr.on('data', (chunk: Buffer) => {
     stderr += chunk.toString();

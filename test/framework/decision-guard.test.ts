@@ -5,6 +5,7 @@ import { createFixedMasterSource } from '../../src/mesos/master-source.ts';
 import { serializeRecord } from '../../src/protocol/record/stored-record.ts';
 import { createOrderKey } from '../../src/protocol/signature.ts';
 import { silentLogger } from '../silent-logger.ts';
+import { createMemoryNote } from '../sim/memory-note.ts';
 import { createMemoryStore } from '../sim/memory-store.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 import { createFakeMaster, createFakeMembers, RECOVERY_PORTS } from './fake-master.ts';
@@ -48,6 +49,7 @@ it('a decision that breaks an invariant is neither stored nor executed, and the 
       ids: { uuid: () => 'id' },
       log,
       store,
+      uninstallNote: createMemoryNote(),
       members: createFakeMembers(clock.sleep),
       orderKey: createOrderKey().key,
       archive: null,

@@ -14,11 +14,13 @@ import { LAUNCH_VARIABLE, type Launch, supervisorUrlOf } from '../../src/protoco
 import type { Order } from '../../src/protocol/orders.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import { parseRecord, serializeRecord } from '../../src/protocol/record/stored-record.ts';
+import { readDeployment } from '../../src/protocol/options/package-app.ts';
 import { createOrderKey } from '../../src/protocol/signature.ts';
 import { sampleBackup } from '../backup/sample-backup.ts';
 import { readBackOnly } from '../backup/test-restores.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
+import { createMemoryNote } from '../sim/memory-note.ts';
 import { createMemoryStore, type MemoryStore } from '../sim/memory-store.ts';
 import { PUBLISHER } from '../sim/sim-config.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
@@ -46,6 +48,7 @@ function world(store: MemoryStore = createMemoryStore()) {
   const clock = createVirtualClock({ settleTurns: 3 });
   const master = createFakeMaster();
   const members = createFakeMembers(clock.sleep);
+  const uninstallNote = createMemoryNote();
   let ids = 0;
   const start = (
     changes: Partial<SchedulerConfig> = {},
@@ -69,6 +72,7 @@ function world(store: MemoryStore = createMemoryStore()) {
         },
         log: silentLogger,
         store,
+        uninstallNote,
         members,
         orderKey: key,
         recovery: { ...RECOVERY_PORTS, initialSnapshot },
@@ -87,7 +91,7 @@ function world(store: MemoryStore = createMemoryStore()) {
     );
     return { scheduler, stop, run };
   };
-  return { clock, master, members, store, start };
+  return { clock, master, members, store, uninstallNote, start };
 }
 
 const stored = (store: MemoryStore): ClusterRecord => parseRecord(store.history.at(-1) ?? new Uint8Array());
@@ -584,6 +588,99 @@ it('a scheduler that starts after the uninstall has finished rejects commands im
   await clock.runUntil(() => run.ended, 1_000);
   const response = scheduler.submit({ kind: 'scale', size: 5, by: 'alice' });
   await expect(clock.during(response, 0)).rejects.toThrow('the service is uninstalled');
+});
+
+describe('a scheduler that starts after an uninstall', () => {
+  const SKIPPED = ['seat-1 on agent-1 (S1): the agent and its volumes are gone'];
+
+  /** Lets a scheduler with these options finish an uninstall. `isRestart` tries the next start. */
+  async function uninstalledWith(options: Partial<SchedulerConfig>) {
+    const uninstall = { askedAtMs: 0, by: 'operator' as const, confirmed: true, skipped: SKIPPED };
+    const framework = { name: CONFIG.framework.name, id: FRAMEWORK_ID };
+    const ended = world(await storeOf(record({ framework, uninstall })));
+    const { clock, master, store, start } = ended;
+    const { scheduler, run } = start(options);
+    await clock.runUntil(isSubscribed(scheduler), 1_000);
+    master.remove(FRAMEWORK_ID);
+    await clock.runUntil(() => run.ended, 5_000);
+
+    const isRestart = async (next: Partial<SchedulerConfig>): Promise<boolean> => {
+      const started = start(next);
+      await clock.runUntil(() => started.run.ended || store.stored() !== null, 5_000);
+      await clock.advance(100);
+      expect(started.run.error).toBeNull();
+      return store.stored() === null && started.scheduler.snapshot().uninstalled;
+    };
+    return { ...ended, isRestart };
+  }
+
+  it('creates no cluster, and still lists what was not released', async () => {
+    const { clock, master, store, start } = await uninstalledWith({});
+    const { scheduler, run } = start();
+    await clock.runUntil(() => run.ended || store.stored() !== null, 5_000);
+    expect(store.stored()).toBeNull();
+    expect(master.subscriptions).toEqual([FRAMEWORK_ID]);
+    expect(scheduler.snapshot()).toMatchObject({ uninstalled: true, notReleased: SKIPPED });
+  });
+
+  it('creates one with a new --bootstrap, and then forgets the uninstall', async () => {
+    const { uninstallNote, isRestart } = await uninstalledWith({ bootstrap: 'adopt' });
+    expect(await isRestart({ bootstrap: 'new' })).toBe(false);
+    expect(await uninstallNote.load()).toBeNull();
+  });
+
+  it('takes a --bootstrap that the uninstalled cluster’s scheduler had for no request', async () => {
+    const { isRestart } = await uninstalledWith({ bootstrap: 'new' });
+    expect(await isRestart({ bootstrap: 'new' })).toBe(true);
+    expect(await isRestart({})).toBe(true);
+    expect(await isRestart({ bootstrap: 'new' })).toBe(true);
+  });
+
+  it('still remembers the uninstall after a --bootstrap that has failed', async () => {
+    const { clock, start, isRestart } = await uninstalledWith({});
+    const { run } = start({ bootstrap: 'restore' });
+    await clock.runUntil(() => run.ended, 5_000);
+    expect(run.error).toMatchObject({ code: 'nothing-to-adopt' });
+    expect(await isRestart({})).toBe(true);
+  });
+
+  it('tells a new install of the package from a relaunch, even if Marathon’s clock is ahead', async () => {
+    const deployedAt = (version: string, name = 'etcd'): Partial<SchedulerConfig> => ({
+      deployment: readDeployment({
+        MARATHON_APP_VERSION: version,
+        MARATHON_APP_LABEL_DCOS_PACKAGE_NAME: name,
+      }),
+    });
+    const { isRestart } = await uninstalledWith(deployedAt('2100-01-01T00:00:00.000Z'));
+    expect(await isRestart(deployedAt('2100-01-01T00:00:00.000Z'))).toBe(true);
+    expect(await isRestart(deployedAt('2100-01-01T00:00:01.000Z', 'no package'))).toBe(true);
+    expect(await isRestart(deployedAt('2100-01-01T00:00:01.000Z'))).toBe(false);
+  });
+
+  it('leaves no note once DC/OS removes the service, but keeps it for --uninstall', async () => {
+    const { uninstallNote, isRestart } = await uninstalledWith({ uninstall: { destroyData: true } });
+    expect(await isRestart({})).toBe(true);
+    const deployment = readDeployment({ SDK_UNINSTALL: 'true' });
+    expect(await isRestart({ uninstall: { destroyData: true }, deployment })).toBe(true);
+    expect(await uninstallNote.load()).toBeNull();
+  });
+
+  it('manages the cluster that an earlier release has created beside the note, and removes the note', async () => {
+    const { clock, store, uninstallNote, start } = await uninstalledWith({});
+    await store.save(serializeRecord(record()), null);
+    const { scheduler } = start();
+    await clock.runUntil(isSubscribed(scheduler), 5_000);
+    expect(await uninstallNote.load()).toBeNull();
+  });
+
+  it('creates no cluster if the note is malformed', async () => {
+    const { clock, store, uninstallNote, start } = world();
+    await uninstallNote.save(new TextEncoder().encode('{}'));
+    const { run } = start();
+    await clock.runUntil(() => run.ended, 5_000);
+    expect(run.error).toMatchObject({ code: 'corrupt' });
+    expect(store.stored()).toBeNull();
+  });
 });
 
 describe('a status update', () => {

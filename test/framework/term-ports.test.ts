@@ -8,6 +8,7 @@ import { createOrderKey } from '../../src/protocol/signature.ts';
 import { readBackOnly } from '../backup/test-restores.ts';
 import { silentLogger } from '../silent-logger.ts';
 import { createMemoryArchiveStore } from '../sim/memory-archive-store.ts';
+import { createMemoryNote } from '../sim/memory-note.ts';
 import { createMemoryStore } from '../sim/memory-store.ts';
 import { createVirtualClock } from '../sim/virtual-clock.ts';
 import { createFakeMembers, RECOVERY_PORTS } from './fake-master.ts';
@@ -34,6 +35,7 @@ function world() {
     ids: { uuid: () => 'id' },
     log: silentLogger,
     store,
+    uninstallNote: createMemoryNote(),
     members: {
       ...createFakeMembers(() => Promise.resolve()),
       status: (url) => Promise.reject(new Error(url)),

@@ -279,13 +279,13 @@ describe.skipIf(lacks('etcd', 'setpriv') || lacksZooKeeper())('a cluster with se
       });
     }
     const session = await world.client.session();
-    expect(await session.stat(world.nodes.base)).toBeNull();
+    expect(await session.children(world.nodes.base)).toEqual(['uninstalled']);
     expect(await tasksOfMaster(world.cluster, world.transport)).toEqual(new Map());
     // An executor exits shortly after its task.
     await until('no process is left', 10_000, () => taskProcesses(record.cluster).size === 0);
     expect(await reservationsOfMaster(world.cluster, world.transport)).toEqual(new Map());
     for (const instance of schedulers) expect(await instance.stop()).toBe(0);
-    expect(await session.stat(world.nodes.base)).toBeNull();
+    expect(await session.children(world.nodes.base)).toEqual(['uninstalled']);
   });
 
   /**

@@ -194,7 +194,29 @@ test('the command uninstalls the service through a standby, even if an agent nev
   );
   expect(await isRegistered(mesos)).toBe(false);
   await Promise.all([leader.stop(), standby.stop()]);
-  expect(await nodesIn(zk)).toEqual(['/services', '/zookeeper']);
+  const base = '/services/prod__k8s-a__etcd';
+  expect(await nodesIn(zk)).toEqual(['/services', base, `${base}/uninstalled`, '/zookeeper']);
+
+  // Restarted schedulers remember the uninstall. Once one has forgotten it, the other is the new cluster's standby.
+  const first = start(mesos, 'one', [...state, '--cluster-size=1']);
+  const second = start(mesos, 'two', [...state, '--cluster-size=1']);
+  expect((await awaitUninstalled(first)).uninstall?.skipped).toEqual(end.uninstall?.skipped);
+  await until('both have seen the uninstall', UNINSTALLED_MS_MAX, async () => {
+    const views = await Promise.all([first.view(), second.view()]);
+    return (
+      views.every(({ uninstall }) => uninstall?.done) && views[0].scheduler.url !== views[1].scheduler.url
+    );
+  });
+  expect((await fetch(`${first.apiUrl()}/v1/health`)).status).toBe(200);
+  expect(await isRegistered(mesos)).toBe(false);
+
+  expect(await first.cli('uninstall', '--forget')).toMatchObject({ code: 0, stderr: '' });
+  const next = await until('the standby shows a new cluster', HEALTHY_MS_MAX, async () => {
+    const shown = await second.view();
+    return shown.health.state === 'healthy' ? shown : null;
+  });
+  expect(next.cluster).not.toBe(view.cluster);
+  expect(await nodesIn(zk)).not.toContain(`${base}/uninstalled`);
 });
 
 /** Lists the paths of all nodes except ZooKeeper's internal nodes. */

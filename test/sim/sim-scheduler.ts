@@ -118,6 +118,7 @@ export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
       ports: world,
       state: {
         store: ports.store,
+        uninstallNote: ports.uninstallNote,
         orderKey: () => Promise.resolve(orderKey),
         findOldNodes: () => Promise.resolve([]),
         rememberOrderKey: () => Promise.resolve(),
@@ -134,7 +135,8 @@ export function startSimScheduler(options: SimSchedulerOptions): SimScheduler {
     const opened = await options.state.open({ host, clock, ids, log });
     state = opened;
     const store = killable.port(crash.store(opened.store));
-    const ports = { ...world, store, orderKey };
+    const uninstallNote = killable.port(opened.uninstallNote);
+    const ports = { ...world, store, uninstallNote, orderKey };
     return opened.leadership === null
       ? await actAlone(ports)
       : await actWhenElected(ports, opened.leadership);

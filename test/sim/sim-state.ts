@@ -1,10 +1,11 @@
-import type { Clock, Ids, Leadership, Logger, StateStore } from '../../src/base/ports.ts';
+import type { Clock, Ids, Leadership, Logger, StateStore, UninstallNote } from '../../src/base/ports.ts';
 import type { ClusterRecord } from '../../src/protocol/record/cluster-record.ts';
 import { parseRecord } from '../../src/protocol/record/stored-record.ts';
 import { decodeStateFile } from '../../src/runtime/state/state-header.ts';
 import { openZooKeeperStateStore } from '../../src/runtime/state/zookeeper-state-store.ts';
 import { createElection } from '../../src/zookeeper/election.ts';
 import { frameworkNodes } from '../../src/zookeeper/nodes.ts';
+import { createMemoryNote } from './memory-note.ts';
 import { createMemoryStore } from './memory-store.ts';
 import { createMemoryZooKeeper, type TreeCopy } from './memory-zookeeper.ts';
 import type { Network } from './network.ts';
@@ -31,6 +32,7 @@ export interface StateUser {
 
 export interface OpenState {
   readonly store: StateStore;
+  readonly uninstallNote: UninstallNote;
   /** `null` if there is only one scheduler. */
   readonly leadership: Leadership | null;
   /** Called when the process is paused or killed. */
@@ -45,6 +47,7 @@ const SAVE_MS = 0.5;
 /** A state directory on the scheduler's own disk. */
 export function createStateInFile(clock: Clock): SimState {
   const store = createMemoryStore();
+  const uninstallNote = createMemoryNote();
   let read: { readonly bytes: Uint8Array; readonly record: ClusterRecord } | null = null;
   return {
     record: () => {
@@ -65,12 +68,16 @@ export function createStateInFile(clock: Clock): SimState {
           await store.clear();
         },
       },
+      uninstallNote,
       leadership: null,
       freeze: () => {},
       thaw: () => {},
       expire: () => {},
     }),
-    wipe: () => void store.clear(),
+    wipe: () => {
+      void store.clear();
+      void uninstallNote.remove();
+    },
     rollBack: (saves) => void store.rollBack(saves),
   };
 }
@@ -84,6 +91,7 @@ const COPIES_MAX = 60;
 export function createStateInZooKeeper(clock: Clock, network: Network): SimState {
   const zooKeeper = createMemoryZooKeeper(clock);
   const nodes = frameworkNodes('/etcd-mesos', 'etcd');
+  const uninstallNote = createMemoryNote();
   const copies: { readonly content: Uint8Array; readonly tree: TreeCopy }[] = [];
   let read: { readonly content: Uint8Array; readonly record: ClusterRecord } | null = null;
 
@@ -117,13 +125,17 @@ export function createStateInZooKeeper(clock: Clock, network: Network): SimState
       const shared = { zooKeeper: client.zooKeeper, nodes, clock: own, ids, log };
       return {
         store: await openZooKeeperStateStore(shared),
+        uninstallNote,
         leadership: createElection({ ...shared, url: `http://${host}:8080` }),
         freeze: client.freeze,
         thaw: client.thaw,
         expire: client.expire,
       };
     },
-    wipe: zooKeeper.wipe,
+    wipe: () => {
+      zooKeeper.wipe();
+      void uninstallNote.remove();
+    },
     rollBack: (saves) => {
       record();
       const copy = copies.at(-1 - saves) ?? copies[0];

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { describeCrash } from './crash-point.ts';
 import { createChance } from './prng.ts';
 import { createWorld, type World } from './world.ts';
@@ -35,7 +35,7 @@ async function uninstallAtRandom(
     const isFormed = world.record()?.epoch.phase === 'formed';
     if (isFormed) expect(world.leftovers().length).toBeGreaterThan(size);
     const lost = await disturb(world, disturbance, say);
-    if (random.chance(0.7)) planCrash(world, by, random, say);
+    if (random.chance(0.7)) planCrash(world, random, say);
     say(`uninstalling by ${by}`);
     // Retry the request, because it is lost if the scheduler is killed before storing it.
     const requestUninstall = () => {
@@ -52,7 +52,9 @@ async function uninstallAtRandom(
       },
       WITHIN_MS,
     );
-    await world.run(30_000);
+    await world.run(15_000);
+    world.killScheduler('with its host', 1_000, 'all');
+    await world.run(15_000);
     const left = world
       .leftovers()
       .filter((text) => lost === null || lost.returns || !text.startsWith(lost.host));
@@ -87,7 +89,6 @@ async function disturb(
 
 function planCrash(
   world: World,
-  by: 'environment' | 'operator',
   random: {
     integer(min: number, max: number): number;
     pick<T>(items: readonly T[]): T;
@@ -95,15 +96,7 @@ function planCrash(
   },
   say: (text: string) => void,
 ): void {
-  // An uninstall command is stored only in the cluster record. Do not crash in the final steps in that case, because a
-  // scheduler that restarts after the record is deleted would bootstrap a new cluster.
-  const kinds = [
-    'save',
-    'call ACCEPT',
-    'call KILL',
-    'any',
-    ...(by === 'environment' ? ['clear', 'call TEARDOWN'] : []),
-  ];
+  const kinds = ['save', 'call ACCEPT', 'call KILL', 'any', 'clear', 'call TEARDOWN'];
   const plan = {
     kind: random.pick(kinds),
     nth: random.integer(1, 3),
@@ -129,13 +122,14 @@ async function cancelUninstall(seed: number): Promise<'kept' | 'uninstalled'> {
     await world.run(random.between(0, 10_000));
     const before = seats();
     const by = random.pick(['environment', 'operator'] as const);
-    if (random.chance(0.7)) planCrash(world, by, random, () => {});
+    if (random.chance(0.7)) planCrash(world, random, () => {});
     const requestUninstall = () => {
       if (!isRequested()) world.uninstall(by);
       return isRequested();
     };
     await world.runUntil('the uninstall is requested', requestUninstall, WITHIN_MS);
-    await world.run(random.between(0, 4_000));
+    // The first volume may be destroyed within a second, so half of the runs cancel much sooner.
+    await world.run(random.between(0, seed % 2 === 1 ? 20 : 4_000));
     const cancel = () => {
       world.send({ kind: 'cancel-uninstall', by: 'alice' });
       return world.uninstalled || !isRequested();
@@ -167,6 +161,38 @@ describe('an uninstall', () => {
     }
     expect(new Set(reached)).toEqual(new Set(['formed', 'forming', 'crash', ...DISTURBANCES]));
   });
+
+  test.for([
+    { isElected: false, when: 'before' },
+    { isElected: false, when: 'after' },
+    { isElected: true, when: 'before' },
+    { isElected: true, when: 'after' },
+  ] as const)(
+    'outlasts a crash $when the record is deleted, a restart and an old --bootstrap (standby: $isElected)',
+    async ({ isElected, when }) => {
+      const world = createWorld({ seed: 1, size: 1, hosts: 1, latencyMs: 1, isElected, debug: false });
+      onTestFinished(world.end);
+      world.startScheduler();
+      await world.runUntil('the cluster is healthy', () => world.problems().length === 0, WITHIN_MS);
+      world.site.bootstrap = 'restore';
+      world.killScheduler('to restart it with a flag that stays', 100, 'all');
+      await world.run(15_000);
+      await world.runUntil('the cluster is healthy again', () => world.problems().length === 0, WITHIN_MS);
+
+      world.planCrash({ kind: 'clear', nth: 1, when, downMs: 1_000 });
+      world.uninstall('operator');
+      await world.runUntil('uninstalled', () => world.uninstalled, 60_000);
+      expect(world.crashes).toContainEqual(expect.stringContaining('clear'));
+
+      for (const bootstrap of ['restore', 'auto'] as const) {
+        world.site.bootstrap = bootstrap;
+        world.killScheduler('with its host', 1_000, 'all');
+        await world.run(20_000);
+        expect(world.view()?.uninstall).toMatchObject({ done: true });
+        expect(world.leftovers()).toEqual([]);
+      }
+    },
+  );
 
   test('brings every member back with its data if it is cancelled in time', async () => {
     const outcomes: string[] = [];

@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest';
+import { until } from '../wait.ts';
 import { PLATFORMS } from './platforms.ts';
 import { failed, openSite, type Site, succeeded } from './site.ts';
 
 const BOB = '0123456789abcdef'.repeat(4);
+const RESTART_MS_MAX = 60_000;
 
 test.for(PLATFORMS)(
   'start looks first and proves its result, under $name',
@@ -15,9 +17,11 @@ test.for(PLATFORMS)(
     await changesAnOption(site);
     await removesToken(site, hasAgents);
     await goesBack(site, hasAgents);
-    if (!hasAgents) return;
-    await goesBackWithoutLaunch(site);
-    await keepsSecondDirectoryOut(site);
+    if (hasAgents) {
+      await goesBackWithoutLaunch(site);
+      await keepsSecondDirectoryOut(site);
+    }
+    await followsUninstall(site, name);
   },
 );
 
@@ -151,4 +155,21 @@ async function keepsSecondDirectoryOut({ run, start, edit, view, platform }: Sit
   succeeded(await start());
   const { framework, size, health } = await view();
   expect([framework.id, size, health.state]).toEqual([before.framework.id, 1, 'healthy']);
+}
+
+/** The backups are deleted, so that nothing but the note of the uninstall keeps a restart from creating a cluster. */
+async function followsUninstall({ run, start, view, platform }: Site, name: string): Promise<void> {
+  const before = await view();
+  const output = await run(`${platform.program} uninstall --destroy-data --config etcd`);
+  if (name === 'Marathon') expect(output).toContain('delete its Marathon app');
+  await run(`find ${before.archive?.place} -mindepth 1 -delete`);
+  if (name === 'systemd') {
+    await run('systemctl start etcd-mesos-etcd');
+    await until('the scheduler to remember', RESTART_MS_MAX, async () => (await view()).uninstall?.done);
+  }
+
+  expect(succeeded(await start('--dry-run'))).toContain('its cluster is uninstalled');
+  succeeded(await start());
+  const { cluster, health, uninstall } = await view();
+  expect([cluster === before.cluster, health.state, uninstall]).toEqual([false, 'healthy', null]);
 }

@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { archiveEndsOf } from '../../assessment/archive-status.ts';
+import { REMOVE_SCHEDULER } from '../../assessment/cluster-status.ts';
 import type { PublishedPlan } from '../../protocol/api/view.ts';
 import { dcosMode, howToRemoveService } from '../common/dcos-mode.ts';
 import { printLine } from '../common/output.ts';
@@ -11,19 +12,19 @@ interface Flags extends ConnectionFlags {
   readonly wait?: boolean;
   readonly destroyData?: true;
   readonly cancel?: true;
+  readonly forget?: true;
 }
 
 const POLL_MS = 500;
 
 const HELP = `
-Stop the scheduler after this command finishes. With no state left, a restarted
-scheduler would create a new cluster. As root on the scheduler's host, the
-command itself stops and disables the services that start has installed.`;
+Afterwards, the scheduler only reports that the cluster is uninstalled, also
+after a restart. As root on the scheduler's host, the command stops and disables
+the services that start has installed. Under Marathon, delete the app.`;
 
 const DCOS_HELP = `
 To remove the whole service and its data, run dcos package uninstall etcd
-instead. This command leaves the scheduler installed, so it creates a new, empty
-cluster the next time Marathon restarts it.`;
+instead. This command leaves the scheduler installed.`;
 
 export function register(command: Command): void {
   command
@@ -32,6 +33,12 @@ export function register(command: Command): void {
       new Option('--cancel', 'Cancel the uninstall; only possible before any data is destroyed').conflicts(
         'destroyData',
       ),
+    )
+    .addOption(
+      new Option('--forget', 'After an uninstall, let the scheduler create a cluster again').conflicts([
+        'destroyData',
+        'cancel',
+      ]),
     );
   addConnectionOptions(addWaitOptions(command, { waits: true }))
     .addHelpText('after', dcosMode() === null ? HELP : DCOS_HELP)
@@ -41,10 +48,11 @@ export function register(command: Command): void {
 async function uninstall(flags: Flags): Promise<void> {
   const client = await connect(flags);
   const destroyData = flags.destroyData === true;
-  const response =
-    flags.cancel === true
-      ? await client.post('/v1/uninstall/cancel', {})
-      : await client.post('/v1/uninstall', { destroyData });
+  let response: string;
+  if (flags.cancel === true) response = await client.post('/v1/uninstall/cancel', {});
+  else if (flags.forget === true) response = await client.post('/v1/uninstall/forget', {});
+  else response = await client.post('/v1/uninstall', { destroyData });
+
   const { message, hint } = JSON.parse(response) as { readonly message: string; readonly hint?: string };
   printLine(message);
   if (hint !== undefined) printLine(hint);
@@ -77,7 +85,7 @@ async function uninstall(flags: Flags): Promise<void> {
 async function afterUninstall(frameworkName: string): Promise<readonly string[]> {
   if (dcosMode() !== null) return [howToRemoveService(frameworkName)];
   const { retireServices } = await import('../../runtime/start/retire.ts');
-  return (await retireServices(frameworkName)) ?? ['stop the scheduler now'];
+  return (await retireServices(frameworkName)) ?? [REMOVE_SCHEDULER];
 }
 
 function openStepsOf(plan: PublishedPlan): readonly string[] {

@@ -13,6 +13,8 @@ export type SubmitCommand = (command: OperatorCommand) => Promise<CommandAnswer>
 export interface CommandSource {
   readonly view: () => PublishedView | null;
   readonly submit: SubmitCommand;
+  /** The only command that a scheduler takes after an uninstall. Rejects like `submit`. */
+  readonly forgetUninstall?: (() => Promise<CommandAnswer>) | undefined;
 }
 
 /** Submits a command and returns its result, or an error response if the command was rejected. */
@@ -21,8 +23,16 @@ export async function submitOrExplain(
   { submit }: CommandSource,
   command: OperatorCommand,
 ): Promise<CommandAnswer | Response> {
+  return await answerOrExplain(context, () => submit(command));
+}
+
+/** Like {@link submitOrExplain}, for a command that does not go through the cluster record. */
+export async function answerOrExplain(
+  context: ApiContext,
+  run: () => Promise<CommandAnswer>,
+): Promise<CommandAnswer | Response> {
   try {
-    const answer = await submit(command);
+    const answer = await run();
     if (answer.outcome !== 'refused') return answer;
     return problem(
       context,

@@ -1,8 +1,9 @@
-import type { PublishedPlan } from '../../protocol/api/view.ts';
+import type { PublishedPlan, PublishedView } from '../../protocol/api/view.ts';
 import { PLAN_NAMES } from '../../protocol/record/cluster-record.ts';
 import { already } from '../../reconcile/command-answers.ts';
 import type { PlanVerb } from '../../reconcile/commands/plan-commands.ts';
 import {
+  answerOrExplain,
   type CommandSource,
   forceOf,
   operatorOf,
@@ -18,9 +19,10 @@ import {
   restricted,
   status,
   validNamesHint,
+  withView,
 } from './api-routes.ts';
 
-/** Serves the DC/OS-compatible `/v1/plans` routes, and the routes that start or cancel an uninstall. */
+/** Serves the DC/OS-compatible `/v1/plans` routes, and the routes that start, cancel or forget an uninstall. */
 export function planRoutes(source: CommandSource): readonly ApiRoute[] {
   const { view } = source;
   const plans = () => view()?.plans ?? [];
@@ -57,6 +59,11 @@ export function planRoutes(source: CommandSource): readonly ApiRoute[] {
       '/v1/uninstall/cancel',
       'cancel the uninstall; only possible before any data is destroyed',
       cancelUninstall(source),
+    ),
+    change(
+      '/v1/uninstall/forget',
+      'after an uninstall, let the scheduler create a cluster again',
+      withView(view, (context, { uninstall }) => forgetUninstall(context, source, uninstall)),
     ),
   ];
 }
@@ -180,6 +187,24 @@ function cancelUninstall(source: CommandSource): (context: ApiContext) => Promis
     }
     return await submitAndRespond(context, source, { kind: 'cancel-uninstall', by: operatorOf(context) });
   };
+}
+
+async function forgetUninstall(
+  context: ApiContext,
+  { forgetUninstall: forget }: CommandSource,
+  uninstall: PublishedView['uninstall'],
+): Promise<Response> {
+  if (uninstall === null) return json(context, already('there is no uninstall to forget'));
+  if (!uninstall.done || forget === undefined)
+    return problem(
+      context,
+      409,
+      'the uninstall has not finished',
+      'Run etcd-mesos status to see what it waits for.',
+    );
+
+  const answer = await answerOrExplain(context, forget);
+  return answer instanceof Response ? answer : json(context, answer);
 }
 
 const unknownPlan = (context: ApiContext, plans: readonly PublishedPlan[]): Response =>

@@ -81,8 +81,13 @@ export function publishedViewOf(
   });
 }
 
-function uninstallOf({ record, uninstalled }: SchedulerSnapshot): PublishedView['uninstall'] {
-  if (uninstalled) return { confirmed: true, done: true, skipped: record?.uninstall?.skipped ?? [] };
+function uninstallOf({
+  record,
+  uninstalled,
+  notReleased = [],
+}: SchedulerSnapshot): PublishedView['uninstall'] {
+  if (uninstalled)
+    return { confirmed: true, done: true, skipped: record?.uninstall?.skipped ?? [...notReleased] };
   if (record?.uninstall == null) return null;
   return { confirmed: record.uninstall.confirmed, done: false, skipped: record.uninstall.skipped };
 }

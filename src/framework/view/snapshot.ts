@@ -9,6 +9,8 @@ import type { Observation } from '../../reconcile/observation.ts';
 
 export interface SchedulerSnapshot {
   readonly uninstalled: boolean;
+  /** The reservations that an uninstall has skipped, according to its note. */
+  readonly notReleased?: readonly string[];
   readonly atMs: number;
   /** The cluster record, or `null` until it has been read or created. */
   readonly record: ClusterRecord | null;

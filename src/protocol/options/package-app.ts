@@ -14,6 +14,22 @@ export const FINGERPRINT_VARIABLE = 'ORDER_KEY_FINGERPRINT';
 export const isPackageApp = (environment: Readonly<Record<string, string | undefined>>): boolean =>
   environment['MARATHON_APP_LABEL_DCOS_PACKAGE_NAME'] === 'etcd';
 
+/** What DC/OS has done to the scheduler's app. The scheduler needs it to tell a new install from a relaunch. */
+export interface Deployment {
+  /** When Marathon got this version of the package's app. A relaunch of its task keeps the version. */
+  readonly atMs: number | null;
+  /** Whether DC/OS removes the app once the cluster is uninstalled. */
+  readonly isBeingRemoved: boolean;
+}
+
+export function readDeployment(environment: Readonly<Record<string, string | undefined>>): Deployment {
+  const atMs = Date.parse(environment['MARATHON_APP_VERSION'] ?? '');
+  return {
+    atMs: isPackageApp(environment) && !Number.isNaN(atMs) ? atMs : null,
+    isBeingRemoved: environment['SDK_UNINSTALL'] === 'true',
+  };
+}
+
 /**
  * Checks that the DC/OS package's Marathon app has the same name as its service. `dcos package install --app-id`
  * renames only the app. Two apps with the same service name would then share one cluster, and uninstalling either would

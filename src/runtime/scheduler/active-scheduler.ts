@@ -22,8 +22,11 @@ export interface ActiveScheduler
 
 export interface ActiveSchedulerOptions {
   readonly config: SchedulerConfig;
-  readonly ports: Omit<SchedulerPorts, 'store' | 'orderKey'>;
-  readonly state: Pick<SchedulerState, 'store' | 'orderKey' | 'rememberOrderKey' | 'findOldNodes'>;
+  readonly ports: Omit<SchedulerPorts, 'store' | 'uninstallNote' | 'orderKey'>;
+  readonly state: Pick<
+    SchedulerState,
+    'store' | 'uninstallNote' | 'orderKey' | 'rememberOrderKey' | 'findOldNodes'
+  >;
   /** The ZooKeeper node that lists the cluster's endpoints. If `null`, only the API lists them. */
   readonly endpointsNode: EndpointsNode | null;
   /** Called with each newer cluster record, also while this process is a standby. */
@@ -45,7 +48,7 @@ const never = new AbortController().signal;
 
 export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveScheduler {
   const { state, endpointsNode: node } = options;
-  const { store, findOldNodes } = state;
+  const { store, uninstallNote, findOldNodes } = state;
   const { clock, log } = options.ports;
   let current: ReturnType<ActiveScheduler['current']> = null;
   let generation = 0;
@@ -60,7 +63,9 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
 
   const configForTerm = async (): Promise<SchedulerConfig> => {
     const { config } = options;
-    if (!wasUninstalling || (await store.load()) !== null) return config;
+    // A process that has known the cluster was not started to create the next one, whatever its options say.
+    const wasEnding = wasUninstalling || (generation > 0 && (await uninstallNote.load()) !== null);
+    if (!wasEnding || (await store.load()) !== null) return config;
     return { ...config, uninstall: { destroyData: false } };
   };
 
@@ -77,7 +82,10 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
     act: async (time) => {
       const orderKey = await state.orderKey();
       const config = await configForTerm();
-      const term = portsWithin(options.wrapPorts({ ...options.ports, store, orderKey, findOldNodes }), time);
+      const term = portsWithin(
+        options.wrapPorts({ ...options.ports, store, uninstallNote, orderKey, findOldNodes }),
+        time,
+      );
       const publisher =
         node === null ? null : createEndpointPublisher({ node, isActive: () => time.holds(), clock, log });
       // The end of a term waits for everything that uses `term.ports`, and must not wait for the timeline.

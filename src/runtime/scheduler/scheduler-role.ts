@@ -9,7 +9,7 @@ import { EtcdBinaryError, objectionToUsing } from '../../protocol/etcd-versions.
 import { urlOf } from '../../protocol/launch.ts';
 import { type ResolvedOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
-import { isPackageApp } from '../../protocol/options/package-app.ts';
+import { type Deployment, isPackageApp, readDeployment } from '../../protocol/options/package-app.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
 import { initialSnapshotOf } from '../archive/initial-snapshot.ts';
 import { archiveAccessOf, removeArchivingFiles } from '../archive/scheduler-archive.ts';
@@ -32,6 +32,7 @@ import { openSchedulerState, type SchedulerState } from '../state/scheduler-stat
 import { type GivenAuthority, readGivenAuthority } from '../tls/given-authority.ts';
 import { type ActiveSchedulerOptions, createActiveScheduler } from './active-scheduler.ts';
 import { serverAddressOf } from './advertised-host.ts';
+import { createAfterUninstall, type ProcessEnd } from './after-uninstall.ts';
 import { createApiFront } from './api-front.ts';
 import { openApiSecurity } from './api-security.ts';
 import { API_CONNECTIONS_MAX, type ApiServer, startApiServer } from './api-server.ts';
@@ -83,11 +84,12 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
     const wrapPorts = inputs.wrapPorts ?? ((ports) => ports);
     const placed = await withFormerPath(options, inputs.environment, log, stop.signal);
     const sandbox = inputs.environment['MESOS_SANDBOX'];
-    await runWith(
-      { ...placed, isInSandbox: await isInSandbox(options.stateDir, sandbox) },
-      { log, recentLog, wrapPorts, ownKey, sandbox, isPackaged: isPackageApp(inputs.environment) },
-      stop.signal,
-    );
+    const hosted = { ...placed, isInSandbox: await isInSandbox(options.stateDir, sandbox) };
+    const isPackaged = isPackageApp(inputs.environment);
+    const deployment = readDeployment(inputs.environment);
+    const given = { log, recentLog, wrapPorts, ownKey, sandbox, isPackaged, deployment };
+    while ((await runWith(hosted, given, stop.signal)) === 'again')
+      log.info('scheduler starts again after the uninstall');
   } catch (error) {
     if (!isCausedByStop(error, stop.signal)) {
       log.error('scheduler failed', { error });
@@ -109,11 +111,11 @@ async function runWith(
   {
     sandbox,
     ...given
-  }: Pick<Parts, 'log' | 'recentLog' | 'wrapPorts' | 'isPackaged' | 'ownKey'> & {
+  }: Pick<Parts, 'log' | 'recentLog' | 'wrapPorts' | 'isPackaged' | 'deployment' | 'ownKey'> & {
     readonly sandbox: string | undefined;
   },
   signal: AbortSignal,
-): Promise<void> {
+): Promise<ProcessEnd> {
   const { log } = given;
   const connectionsMax = fitConnections(API_CONNECTIONS_MAX, readOpenFilesLimit(), log);
   const clock = createSystemClock();
@@ -151,7 +153,7 @@ async function runWith(
     const givenCa = caFiles && (await admitAuthority(caFiles, options, { store: state.store, clock, log }));
     // Load the key that signs orders now, to detect an invalid key early. With an election, the key is loaded later.
     if (state.election === null) await state.orderKey();
-    await serve(
+    return await serve(
       {
         options,
         ...given,
@@ -181,11 +183,11 @@ async function runWith(
 async function assertFitForNewCluster(
   { bootstrap, uninstall, allowUntestedEtcd }: SchedulerOptions,
   { path, version }: EtcdProgram,
-  { store }: Pick<SchedulerState, 'store'>,
+  { store, uninstallNote }: Pick<SchedulerState, 'store' | 'uninstallNote'>,
 ): Promise<void> {
   const refusal = objectionToUsing(version, allowUntestedEtcd === 'true');
   if (refusal === null || bootstrap === 'adopt' || uninstall === 'true') return;
-  if ((await store.load()) !== null) return;
+  if ((await store.load()) !== null || (await uninstallNote.load()) !== null) return;
   throw new EtcdBinaryError('refused', `${path} cannot be used for a new cluster: ${refusal}`, {
     hint: 'Set --etcd-binary to another etcd version. If a running cluster has lost its record, add --bootstrap=adopt.',
   });
@@ -196,6 +198,7 @@ interface Parts {
   readonly log: Logger;
   readonly recentLog: RecentLines;
   readonly isPackaged: boolean;
+  readonly deployment: Deployment;
   /** The order key that the options were written for, if they say so. */
   readonly ownKey: OrderKey | null;
   readonly wrapPorts: NonNullable<SchedulerInputs['wrapPorts']>;
@@ -218,7 +221,7 @@ async function serve(
   parts: Parts,
   etcd: Parameters<typeof prepareMemberArtifact>[1],
   signal: AbortSignal,
-): Promise<void> {
+): Promise<ProcessEnd> {
   const { options, log, state, tls, clock, ownKey } = parts;
   const security = await openApiSecurity(options, { identity: tls.apiIdentity, clock, log });
   const memberTransport = createHttpTransport();
@@ -259,9 +262,9 @@ async function serve(
       principal,
       givenCa: parts.givenCa,
     });
-    if (signal.aborted) return;
+    if (signal.aborted) return 'stopped';
     const active = createActiveScheduler({
-      config,
+      config: { ...config, deployment: parts.deployment },
       state: {
         ...state,
         orderKey: async () =>
@@ -276,7 +279,14 @@ async function serve(
       wrapPorts: parts.wrapPorts,
       ports: { ...portsOf(parts, baseUrl, { memberTransport, masterTransport }), authorities },
     });
-    front.setSource({ config, artifacts: member.served, scheduler: active.current });
+    const removeSpool = (): Promise<void> => removeArchivingFiles(options);
+    const afterUninstall = createAfterUninstall({ options, state, removeSpool, clock, log });
+    front.setSource({
+      config,
+      artifacts: member.served,
+      scheduler: active.current,
+      forgetUninstall: afterUninstall.forget,
+    });
     monitoring.follow(() => active.current()?.snapshot().record?.seats ?? []);
     await state.connected(signal);
     if (ownKey !== null) await assertOwnMembers(ownKey, state.store, clock, signal);
@@ -284,30 +294,15 @@ async function serve(
       leadership === null
         ? await active.act({ over: signal, holds: () => !signal.aborted, leads: () => true })
         : await actInTerms({ ...active, leadership, clock, log, onTerm: front.setTerm }, signal);
-    if (end === 'uninstalled') {
-      front.endElection();
-      const removals = await Promise.allSettled([state.removeRest(), removeArchivingFiles(options)]);
-      for (const removal of removals) {
-        if (removal.status === 'rejected')
-          log.warn('failed to remove scheduler state after the uninstall', { error: removal.reason });
-      }
-      await keepServing(log, signal);
-    }
+    if (end === 'stopped') return end;
+
+    front.endElection();
+    return await afterUninstall.run(signal);
   } finally {
     monitoring.stop();
     await closeQuietly(server, log);
     await Promise.all([memberTransport.close(), masterTransport.close(), security.close()]);
   }
-}
-
-/**
- * Keeps the API up after an uninstall. DC/OS polls the API to learn that the uninstall is complete, and then stops the
- * scheduler. A scheduler that exited on its own would be restarted and would create a new cluster.
- */
-async function keepServing(log: Logger, signal: AbortSignal): Promise<void> {
-  log.info('uninstalled; the api remains available until the scheduler is stopped');
-  if (signal.aborted) return;
-  await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }));
 }
 
 function portsOf(

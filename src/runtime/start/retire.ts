@@ -9,8 +9,8 @@ import { openSystemd } from './systemd.ts';
 import { filesBelow } from './systemd-files.ts';
 
 /**
- * Disables this host's services of an uninstalled cluster, because the next boot would create a new one. Returns what
- * the operator has to know, or `null` if its scheduler is no service of this host.
+ * Disables this host's services of an uninstalled cluster. Returns what the operator has to know, or
+ * `null` if its scheduler is no service of this host.
  */
 export async function retireServices(frameworkName: string): Promise<readonly string[] | null> {
   const own = serviceOf('scheduler', frameworkName);
@@ -20,7 +20,7 @@ export async function retireServices(frameworkName: string): Promise<readonly st
   if (!services.includes(own) || !existsSync(path.join(homeOf(own), OPTIONS_FILE))) return null;
   if (process.getuid?.() !== 0) {
     return [
-      `stop the scheduler now. If it is this host’s, run: ${lineOf(['sudo', 'systemctl', 'disable', '--now', ...services])}`,
+      `disable the scheduler’s service. If it is this host’s, run: ${lineOf(['sudo', 'systemctl', 'disable', '--now', ...services])}`,
       `Its keys and tokens remain in ${services.map(homeOf).join(' and ')}.`,
     ];
   }

@@ -8,6 +8,7 @@ import {
   type LogKind,
   type StateStore,
   StateStoreError,
+  type UninstallNote,
 } from '../../base/ports.ts';
 import { createWorkQueue, type WorkQueue } from '../../base/work-queue.ts';
 import { DRAFT_SUFFIX, replaceFile, syncDirectory, writeSynced } from '../../member/durable-file.ts';
@@ -15,7 +16,7 @@ import { RECORD_BYTES_MAX } from '../../protocol/record/stored-record.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { createDiskReserve, isDiskFull } from './disk-reserve.ts';
 import { checkFileSystem } from './state-file-system.ts';
-import { decodeStateFile, encodeStateFile, type StateFile } from './state-header.ts';
+import { decodeStateFile, decodeUninstallNote, encodeStateFile, type StateFile } from './state-header.ts';
 import { takeStateLock } from './state-lock.ts';
 
 /**
@@ -25,10 +26,12 @@ import { takeStateLock } from './state-lock.ts';
  *     <kind>.jsonl    a log with one entry per line
  *     lock            the lock file, which identifies the scheduler that holds it
  *     reserve         space set aside for writing the record when the disk is full
+ *     uninstalled     the note that an uninstall leaves
  */
 export interface FileStateStore extends StateStore {
   /** A warning if the file system may lose the cluster record or ignore the lock, otherwise `null`. */
   readonly warning: string | null;
+  readonly uninstallNote: UninstallNote;
   /** Releases the lock on the state directory. */
   close(): Promise<void>;
 }
@@ -52,6 +55,7 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
     return await reserve.spend(() => takeStateLock(join(directory, 'lock')));
   });
   const recordPath = join(directory, 'record');
+  const notePath = join(directory, 'uninstalled');
   /** Serializes operations, so that the version check and the save form one atomic step. */
   const queue = createWorkQueue();
   /** The logs have their own queue, so that a slow log never delays a save, and with it a decision. */
@@ -98,6 +102,21 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
         await reserve.remove();
         await syncDirectory(directory);
       }, bothQueues),
+    uninstallNote: {
+      place: notePath,
+      load: () =>
+        inOrder(async () => {
+          const content = await readIfExists(notePath);
+          return content === null ? null : decodeUninstallNote(content, notePath);
+        }),
+      save: (bytes) =>
+        inOrder(() => reserve.spend(() => replaceFile(notePath, encodeStateFile({ version: 1, bytes })))),
+      remove: () =>
+        inOrder(async () => {
+          await rm(notePath, { force: true });
+          await syncDirectory(directory);
+        }),
+    },
     close: () =>
       bothQueues(async () => {
         if (isClosed) return;

@@ -41,14 +41,14 @@ export async function withFormerPath(
 
 /**
  * Returns the first path that holds the framework's record. Without a record, the order key decides, because an adoption
- * needs it. Returns `null` if no path has either.
+ * needs it, and then the note of an uninstall. Returns `null` if no path has any of them.
  */
 export async function pathWithState(
   session: ZooKeeperSession,
   paths: readonly string[],
   frameworkName: string,
 ): Promise<string | null> {
-  for (const node of ['record', 'orderKey'] as const) {
+  for (const node of ['record', 'orderKey', 'uninstalled'] as const) {
     for (const path of paths) {
       if (await exists(session, frameworkNodes(path, flattenFrameworkName(frameworkName))[node])) return path;
     }

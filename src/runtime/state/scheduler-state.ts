@@ -1,5 +1,5 @@
 import { mkdtemp, rmdir } from 'node:fs/promises';
-import type { Leadership, Logger, StateStore } from '../../base/ports.ts';
+import type { Leadership, Logger, StateStore, UninstallNote } from '../../base/ports.ts';
 import { parseZooKeeperUrl, type ZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import type { OldNode } from '../../framework/adoption/old-cluster.ts';
 import type { MasterSource } from '../../mesos/master-source.ts';
@@ -24,11 +24,12 @@ import { createOrderKeyNode } from './order-key-node.ts';
 import type { PlacedOptions } from './sandbox.ts';
 import { readSecretNode } from './secret-node.ts';
 import { readZooKeeperCredentials } from './zookeeper-credentials.ts';
-import { openZooKeeperStateStore } from './zookeeper-state-store.ts';
+import { openZooKeeperStateStore, uninstallNoteInZooKeeper } from './zookeeper-state-store.ts';
 
 /** Finds the Mesos masters, and stores the scheduler's persistent state in files or in ZooKeeper. */
 export interface SchedulerState {
   readonly store: StateStore;
+  readonly uninstallNote: UninstallNote;
   /**
    * Joins the election for the active scheduler. `url` is the base URL of this scheduler's API. `election` is `null` if
    * the state is stored in files, because the file lock allows only one scheduler.
@@ -167,6 +168,7 @@ async function openStateInFiles(
   const authorityKeys = authorityKeysIn({ ...keyFilesIn(stateDir, orderKeyFile), isInSandbox }, [], log);
   return {
     store,
+    uninstallNote: store.uninstallNote,
     authorityKeys,
     election: null,
     endpointsNode: null,
@@ -201,6 +203,7 @@ async function openStateInZooKeeper(
   );
   return {
     authorityKeys,
+    uninstallNote: uninstallNoteInZooKeeper(shared),
     store: {
       ...store,
       save: async (bytes, expectedVersion) => {

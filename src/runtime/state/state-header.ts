@@ -35,6 +35,22 @@ export function decodeStateFile(content: Uint8Array, path: string): StateFile {
   return { version: Number(version), bytes };
 }
 
+/** Like {@link decodeStateFile}, with the advice that suits the note of an uninstall. */
+export function decodeUninstallNote(content: Uint8Array, path: string): Uint8Array {
+  try {
+    return decodeStateFile(content, path).bytes;
+  } catch (cause) {
+    throw new StateStoreError(
+      'corrupt',
+      `the cluster was uninstalled, and ${path}, which says so, is damaged`,
+      {
+        cause,
+        hint: 'To allow a new cluster, delete it.',
+      },
+    );
+  }
+}
+
 function corrupt(path: string, problem: string): StateStoreError {
   return new StateStoreError('corrupt', `the state file ${path} is damaged: ${problem}`, {
     hint:

@@ -11,13 +11,14 @@ import {
   type LogKind,
   type StateStore,
   StateStoreError,
+  type UninstallNote,
 } from '../../base/ports.ts';
 import { RECORD_BYTES_MAX } from '../../protocol/record/stored-record.ts';
 import { isCode, isTransient, ZooKeeperError } from '../../zookeeper/errors.ts';
 import { childPath, type FrameworkNodes, sequenceOf } from '../../zookeeper/nodes.ts';
 import type { ZooKeeper, ZooKeeperSession } from '../../zookeeper/port.ts';
 import { createNode, ensureNode, removeTree, restrictTree } from '../../zookeeper/tree.ts';
-import { decodeStateFile, encodeStateFile } from './state-header.ts';
+import { decodeStateFile, decodeUninstallNote, encodeStateFile } from './state-header.ts';
 
 export interface ZooKeeperStateStoreOptions {
   readonly zooKeeper: ZooKeeper;
@@ -89,6 +90,35 @@ export async function openZooKeeperStateStore(options: ZooKeeperStateStoreOption
         await removeTree(session, nodes.logs);
         await removeRecord(session, nodes.record);
       }),
+  };
+}
+
+/** Keeps the note in the node `<base>/uninstalled`. Every operation is safe to repeat. */
+export function uninstallNoteInZooKeeper(options: ZooKeeperStateStoreOptions): UninstallNote {
+  const { nodes } = options;
+  const path = nodes.uninstalled;
+  return {
+    place: path,
+    load: () =>
+      inSession(options, isTransient, async (session) => {
+        try {
+          return decodeUninstallNote((await session.get(path)).data, path);
+        } catch (error) {
+          if (isCode(error, 'no-node')) return null;
+          throw error;
+        }
+      }),
+    save: (bytes) =>
+      inSession(options, isTransient, async (session) => {
+        const data = encodeStateFile({ version: 1, bytes });
+        try {
+          await createNode(session, path, nodes, { data });
+        } catch (error) {
+          if (!isCode(error, 'node-exists')) throw error;
+          await session.set(path, data, null);
+        }
+      }),
+    remove: () => inSession(options, isTransient, (session) => removeTree(session, path)),
   };
 }
 
