@@ -36,5 +36,5 @@ export const RESTRICTED_ROUTES = {
   'POST /v1/tls/proxy': { access: 'proxy', command: null },
   'POST /v1/tls/readmit': { access: 'destroy', command: /^tls readmit\b/ },
   'POST /v1/undo': { access: 'destroy', command: /^backup undo\b/ },
-  'POST /v1/uninstall': { access: 'destroy', command: /^uninstall\b(?! --cancel\b)/ },
+  'POST /v1/uninstall': { access: 'destroy', command: /^uninstall\b(?! --(cancel|forget)\b)/ },
 } as const satisfies Record<string, { access: Access; command: RegExp | null }>;

@@ -51,6 +51,7 @@ export interface ApiSource {
   readonly artifacts: readonly ServedArtifact[];
   /** `null` if no scheduler is active in this process. */
   readonly scheduler: ActiveScheduler['current'];
+  readonly forgetUninstall?: ApiOptions['forgetUninstall'];
 }
 
 export interface ApiFrontOptions {
@@ -168,6 +169,7 @@ function activeApiOf(
         hint: 'Try again in a moment.',
       });
     },
+    forgetUninstall: source?.forgetUninstall,
     measure: async () =>
       (await source?.scheduler()?.measure()) ?? {
         slot: null,

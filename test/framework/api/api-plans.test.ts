@@ -124,6 +124,22 @@ describe('plans', () => {
     expect([late.status, submitted.length]).toEqual([409, 1]);
   });
 
+  test('only an uninstall that has finished is forgotten', async () => {
+    let calls = 0;
+    const forgetUninstall = () => {
+      calls += 1;
+      return Promise.resolve({ outcome: 'done', message: 'forgotten' } as const);
+    };
+    const forget = async (uninstall: PublishedView['uninstall']) => {
+      const api = apiOf(sampleView({ uninstall }), { forgetUninstall });
+      const response = await api.request('http://127.0.0.1/v1/uninstall/forget', { method: 'POST' }, NEAR);
+      return [response.status, calls];
+    };
+    expect(await forget(null)).toEqual([200, 0]);
+    expect(await forget({ confirmed: true, done: false, skipped: [] })).toEqual([409, 0]);
+    expect(await forget({ confirmed: true, done: true, skipped: [] })).toEqual([200, 1]);
+  });
+
   test('a service that is uninstalled counts as healthy', async () => {
     const view = sampleView({
       uninstall: { confirmed: true, done: true, skipped: [] },
