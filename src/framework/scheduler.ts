@@ -50,7 +50,7 @@ import { createReportKeeper } from './recovery/report-keeper.ts';
 import { createTickets, type Tickets } from './recovery/tickets.ts';
 import { createPass, type PassParts } from './run-pass.ts';
 import { takeOver } from './take-over.ts';
-import { createAuthorityKeeper } from './tls/authority-keeper.ts';
+import { createAuthorityKeeper, whileSeeking } from './tls/authority-keeper.ts';
 import { type ClientCertificates, createClientCertificates } from './tls/client-certificates.ts';
 import { createDeliveries } from './tls/deliveries.ts';
 import { createTlsArchiver } from './tls/tls-archiver.ts';
@@ -236,7 +236,8 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
     serveSource: createGateway({ ...ports, archiving, tickets, record: () => monitor.snapshot().record }),
     certificates: createClientCertificates({
       ...parts,
-      authorities,
+      authorities:
+        authorities && whileSeeking(authorities, () => parts.tlsArchiver.isSeeking(keeper.current.tls)),
       // `/v1/trust` must answer while a start waits for its first record.
       tls: () => (monitor.snapshot().record === null ? undefined : keeper.current.tls),
       times: () => timesOf({ wallMs: ports.clock.wallMs(), members: parts.watch.views() }),

@@ -1,4 +1,4 @@
-import { describeError, hintOf } from '../../base/errors.ts';
+import { describeError, hasCode, hintOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -108,6 +108,26 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
     },
     problem: () => problem,
   };
+}
+
+/** For requests. A caller is told to try again, and not that the key is lost, while the archive may still have it. */
+export function whileSeeking(authorities: Authorities, isSeeking: () => boolean): Authorities {
+  const load = async (id: string): Promise<void> => {
+    try {
+      await authorities.load(id);
+    } catch (cause) {
+      if (!hasCode(cause, 'ca-key-missing') || !isSeeking()) throw cause;
+      throw new AuthorityError(
+        'ca-store-unavailable',
+        'the key of the CA is still being read from the backups',
+        {
+          cause,
+          hint: 'Try again in a moment.',
+        },
+      );
+    }
+  };
+  return { ...authorities, load };
 }
 
 export function idsOf(tls: TlsRecord | undefined): readonly string[] {

@@ -10,6 +10,13 @@ import { awaitCopied, loseSite, placesOf, restoreSite } from './place-disasters.
 /* What a scheduler without a record tells the operator about the backups. */
 
 const TLS = { hasTls: true, spec: { tls: { isRequired: true, lifetimeMs: YEAR_MS } } };
+const REQUEST = {
+  name: 'alice',
+  by: 'operator',
+  kind: 'client',
+  publicKey: 'alice',
+  lifetimeMs: null,
+} as const;
 
 async function archivedCluster(options: Partial<WorldOptions> = {}): Promise<Scene> {
   const usual = { seed: 1, size: 3, hosts: 3, latencyMs: 1, isArchived: true, hasCopy: true, debug: false };
@@ -39,14 +46,7 @@ async function shownUntil(world: World, what: string, holds: () => boolean): Pro
 
 async function clusterWithClient(): Promise<Scene> {
   const scene = await archivedCluster({ ...TLS, size: 1 });
-  const request = {
-    name: 'alice',
-    by: 'operator',
-    kind: 'client',
-    publicKey: 'alice',
-    lifetimeMs: null,
-  } as const;
-  void scene.world.scheduler()?.certificates.issue(request);
+  void scene.world.scheduler()?.certificates.issue(REQUEST);
   await scene.world.run(10_000);
   return scene;
 }
@@ -70,6 +70,10 @@ test('a restore advises no new CA while it reads the archived key', async () => 
   const { world } = scene;
   await loseSite(scene, () => delayKeys(world, 10_000));
   await restoreSite(scene);
+  await world.run(1_000);
+  await expect(world.scheduler()?.certificates.issue(REQUEST)).rejects.toMatchObject({
+    code: 'ca-store-unavailable',
+  });
 
   const shown = await shownUntil(world, 'the restore asks', () => world.outlook()?.state === 'asking');
   expect(shown).not.toMatch(/rotate-ca --force|ca-cannot-sign/);
