@@ -12,7 +12,9 @@ import { tlsLines, urlForTokens } from './tls-status.ts';
 /* The text that `etcd-mesos status` and the status page share. The two differ only in layout. */
 
 export const NO_ENDPOINTS = 'none until the cluster has formed';
-export const AFTER_UNINSTALL = 'Stop the scheduler now.';
+/** Marathon would restart a scheduler that was only stopped. */
+export const REMOVE_SCHEDULER = 'disable the scheduler’s service, or delete its Marathon app';
+export const AFTER_UNINSTALL: string = `Now ${REMOVE_SCHEDULER}. For a new cluster, run etcd-mesos uninstall --forget.`;
 
 export const HEALTH_TONES: Readonly<Record<PublishedView['health']['state'], Tone>> = {
   healthy: 'good',

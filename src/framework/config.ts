@@ -1,7 +1,7 @@
-import type { Deployment } from '../protocol/options/package-app.ts';
 import type { FrameworkInfo } from '../mesos/wire.ts';
 import type { DrillSettings } from '../protocol/api/drill-routes.ts';
 import { API_LABEL } from '../protocol/api/endpoint-view.ts';
+import type { Deployment } from '../protocol/options/package-app.ts';
 import type { PlacementConstraint } from '../protocol/options/placement-constraint.ts';
 import type { Spec } from '../reconcile/observation.ts';
 

@@ -315,6 +315,8 @@ function restartReasons({ wanted, service, sighting }: Observation): readonly st
   if (sighting.state === 'stopped') return [NOT_RUNNING];
   if (sighting.state === 'failed') return ['it has failed'];
   if (sighting.state === 'silent') return [];
+  if (sighting.view.uninstall?.done === true)
+    return ['its cluster is uninstalled, and another one is created'];
   const waitsForever = livingWriterIn(sighting.view) !== undefined;
   return [
     ...differencesOf(wanted, service, sighting),

@@ -35,6 +35,7 @@ export async function awaitServing(scheduler: Scheduler, waiting: Waiting): Prom
     report(causes);
     last = causes.at(-1) ?? last;
   };
+  let hasForgotten = false;
   let degradedAtMs: number | null = null;
   let endMs = clock.monotonicMs() + SERVING_MS_MAX;
   for (; clock.monotonicMs() < endMs; await clock.sleep(POLL_MS)) {
@@ -46,6 +47,12 @@ export async function awaitServing(scheduler: Scheduler, waiting: Waiting): Prom
     if (sighting.state !== 'answers') continue;
     const { view } = sighting;
     await waiting.onAnswer?.(sighting);
+    if (view.uninstall?.done === true) {
+      if (!hasForgotten) await runCommand(scheduler, 'uninstall', '--forget');
+      hasForgotten = true;
+      show(['for the scheduler to begin again after the uninstall']);
+      continue;
+    }
     assertMayServe(view);
     if (view.health.state === 'degraded') degradedAtMs ??= clock.monotonicMs();
     const hasWaited = degradedAtMs !== null && clock.monotonicMs() - degradedAtMs > DEGRADED_MS_MAX;
@@ -75,8 +82,8 @@ function assertMayServe(view: PublishedView): void {
   const writer = livingWriterIn(view);
   if (writer !== undefined) throw livingWriterError(writer);
   if (view.uninstall?.confirmed === true)
-    throw new SetupError('not-serving', 'the cluster is uninstalled, or on its way there', {
-      hint: 'See docs/uninstall.md.',
+    throw new SetupError('not-serving', 'the cluster is being uninstalled', {
+      hint: 'Repeat your command once that has finished, or see docs/uninstall.md.',
     });
 }
 
