@@ -133,8 +133,8 @@ SyslogIdentifier=${service}
 MemoryHigh=2G
 Restart=always
 RestartSec=5
-# Errors that a restart does not fix: bad options, a framework that Mesos rejects, missing state.
-RestartPreventExitStatus=2 6 8 10
+# Errors that a restart does not fix: bad options, a framework that Mesos rejects, missing state, another cluster.
+RestartPreventExitStatus=2 6 8 10 14
 ${[...settings, ...restrictions].join('\n')}
 
 [Install]

@@ -4,6 +4,7 @@ import { BUILD } from '../../base/build.ts';
 import { hasCode } from '../../base/errors.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { FINGERPRINT_VARIABLE } from '../../protocol/options/package-app.ts';
 import { findEtcdFor } from '../artifact/member-artifact.ts';
 import { SILENT } from '../check/check-master.ts';
 import { localUrlOf } from '../setup/command-defaults.ts';
@@ -57,7 +58,20 @@ async function readInstalled(unit: Unit): Promise<SchedulerService['installed']>
     fingerprintOf,
     (error: unknown) => (hasCode(error, 'order-key-missing', 'malformed') ? null : Promise.reject(error)),
   );
-  return { options, fingerprint };
+  // If the copy of the key is lost, the directory may have a new one.
+  if (fingerprint === null) return { options, fingerprint };
+
+  // The copy may have been replaced by hand, but the unit tells which key the options were written for.
+  const { text } = await readInstalledUnit(unit.service);
+  const setting = text.split('\n').find((line) => line.startsWith(FINGERPRINT_SETTING));
+  return { options, fingerprint: setting?.slice(FINGERPRINT_SETTING.length) ?? fingerprint };
+}
+
+const FINGERPRINT_SETTING = `Environment=${FINGERPRINT_VARIABLE}=`;
+
+function withFingerprint(unit: Unit, { fingerprint }: Wanted): Unit {
+  if (fingerprint === null) return unit;
+  return { ...unit, settings: [...unit.settings, FINGERPRINT_SETTING + fingerprint] };
 }
 
 const hasStateWith = ({ zkState, stateDir }: SchedulerOptions): boolean | null =>
@@ -117,8 +131,8 @@ async function inspect(wanted: Wanted, unit: Unit): Promise<SchedulerService> {
     locations.some((folder) => folder.path === name && typeof folder.content === 'string');
   const usesEtcdInPath = options.etcdBinary === null && (await findEtcdFor(options)) !== null;
   const service = await inspectService({
-    unit,
-    formerUnit: () => schedulerUnitOf(former ?? options),
+    unit: withFingerprint(unit, wanted),
+    formerUnit: async () => withFingerprint(await schedulerUnitOf(former ?? options), wanted),
     installedUnit,
     account,
     source: wanted.directory,

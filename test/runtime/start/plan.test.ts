@@ -62,6 +62,9 @@ const SERVICE: SchedulerService = {
 const NO_CONSENT: Consent = { movesSite: false, replacesOther: false };
 const SILENT: Sighting = { state: 'silent', why: 'timeout' };
 const FAILED: Sighting = { state: 'failed', exit: { code: 10, report: '' }, isFinal: true };
+const NOT_ITS_CLUSTER: Sighting = { state: 'failed', exit: { code: 14, report: '' }, isFinal: true };
+const withOrderKey = (digest: string): Answer =>
+  answer({ 'order-key-file': { name: 'order-key.pem', atStart: digest, now: digest } });
 const ON_AGENTS = { copyLines: ['the loop'] };
 const NEW_SITE = { master: 'http://new:5050', bootstrap: 'restore' };
 const OTHER_KEY = answer({ 'archive-key-file': { name: 'archive.key', atStart: 'old', now: 'old' } });
@@ -77,6 +80,7 @@ function planFor({ values, sighting = answer(), acceptsToken, ...rest }: Case): 
   const digests = {
     'api-roles-file': { name: 'roles', digest: 'new' },
     'archive-key-file': { name: 'archive.key', digest: 'new' },
+    'order-key-file': { name: 'order-key.pem', digest: 'ours' },
   };
   const wanted = {
     directory: '/etcd',
@@ -133,6 +137,9 @@ describe('a scheduler', () => {
 
   test.for<[string, Case]>([
     ['another order key', { ...installed('theirs'), acceptsToken: true }],
+    ['another order key', { ...installed('theirs'), sighting: withOrderKey('theirs') }],
+    ['another order key', { ...installed('theirs'), sighting: FAILED }],
+    ['the app /other already runs', { installed: null, twin: '/other', sighting: { state: 'stopped' } }],
     ['accepts none of the directory’s tokens', { ...installed(null), acceptsToken: false }],
     ['it has size 3', { ...installed(null), sighting: SILENT, values: { 'cluster-size': 1 } }],
     ['backups in /mnt/theirs', { ...installed(null, { archive: '/mnt/theirs' }), sighting: FAILED }],
@@ -165,6 +172,11 @@ describe('a scheduler', () => {
       'the operator replaces another cluster’s',
       { ...installed('theirs', { role: 'theirs' }), replacesOther: true },
     ],
+    ['another directory’s has refused to act', { ...installed('theirs'), sighting: NOT_ITS_CLUSTER }],
+    [
+      'another directory’s runs with our key',
+      { ...installed('theirs', { role: 'theirs' }), sighting: withOrderKey('ours') },
+    ],
     ['a wrong role is taken back', { ...installed('ours', { role: 'wrong' }), sighting: FAILED }],
     [
       'there is no cluster yet',
@@ -196,6 +208,26 @@ describe('a scheduler', () => {
     ['--replace-service', false, { ...change('mem'), ...installed('theirs'), replacesOther: true }, 2],
   ])('gets its former values back after %s: %s', ([, reverts, given, code]) => {
     expect(revertsAfter(accepted(planFor(given)), { code, report: '' })).toBe(reverts);
+  });
+
+  test.for<[string, boolean, Case]>([
+    ['a new image', true, change('scheduler.image')],
+    ['a new secret', true, change('service.api_roles_secret')],
+    ['a change while it was silent', true, { ...change('mem'), sighting: SILENT }],
+    ['an earlier failure', false, { ...change('mem'), sighting: FAILED }],
+    ['no change of a value', false, { outdated: ['roles has changed'] }],
+  ])('that is never launched gets its former values back after %s: %s', ([, reverts, given]) => {
+    const exit = { code: null, report: '', unlaunched: { missingPath: null } };
+    expect(revertsAfter(accepted(planFor(given)), exit)).toBe(reverts);
+  });
+
+  test.for<[string, boolean, Case]>([
+    ['new', true, { installed: null, sighting: { state: 'stopped' } }],
+    ['in place of another cluster’s', true, { ...installed('theirs'), replacesOther: true }],
+    ['the directory’s own', false, change('mem')],
+  ])('that is %s may be withdrawn: %s', ([, withdraws, given]) => {
+    const plan = accepted(planFor({ ...given, withdraw: [step('withdraw')] }));
+    expect(plan.withdraw.length > 0).toBe(withdraws);
   });
 });
 
