@@ -20,6 +20,8 @@ test.for(PLATFORMS)(
     if (hasAgents) {
       await goesBackWithoutLaunch(site);
       await keepsSecondDirectoryOut(site);
+    } else {
+      await keepsItsUnitsIdentity(site);
     }
     await followsUninstall(site, name);
   },
@@ -172,4 +174,21 @@ async function followsUninstall({ run, start, view, platform }: Site, name: stri
   succeeded(await start());
   const { cluster, health, uninstall } = await view();
   expect([cluster === before.cluster, health.state, uninstall]).toEqual([false, 'healthy', null]);
+}
+
+async function keepsItsUnitsIdentity({ run, start, view }: Site): Promise<void> {
+  const before = await view();
+  await run('cat second/order-key.pem >/etc/etcd-mesos-etcd/order-key.pem');
+  expect(failed(await start('', 'second'))).toContain('another order key');
+  await run('systemctl restart etcd-mesos-etcd');
+  await until('the scheduler’s exit', RESTART_MS_MAX, async () => {
+    const shown = await run('systemctl show --property=ExecMainStatus,ActiveState etcd-mesos-etcd');
+    return shown.includes('ExecMainStatus=14') && shown.includes('ActiveState=failed');
+  });
+
+  // Only the state is left of the first directory's service.
+  await run('rm -r /etc/etcd-mesos-etcd');
+  expect(failed(await start('', 'second'))).toMatch(/has exited with 14.*rejected this scheduler’s/s);
+  succeeded(await start());
+  expect((await view()).framework.id).toBe(before.framework.id);
 }
