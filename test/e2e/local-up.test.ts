@@ -140,7 +140,14 @@ describe('etcd-mesos local up', () => {
       view.members.map(({ slot, task, memberId }) => [slot, task, memberId]);
     expect(identities(after)).toEqual(identities(before));
 
+    expect(
+      (await runCli(['uninstall', '--destroy-data', '--scheduler', api], {}, null, HEALTHY_MS_MAX)).code,
+    ).toBe(0);
     expect(await stop(trial.child)).toBe(0);
+    const next = startLocalUp();
+    await waitFor('a new cluster after the uninstall', next, () => clientUrls(next.output()).length === 3);
+
+    expect(await stop(next.child)).toBe(0);
     expect(processesIn(directory)).toEqual([]);
     expect(existsSync(path.join(directory, 'scheduler.log'))).toBe(true);
   });

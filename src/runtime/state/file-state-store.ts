@@ -55,7 +55,7 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
     return await reserve.spend(() => takeStateLock(join(directory, 'lock')));
   });
   const recordPath = join(directory, 'record');
-  const notePath = join(directory, 'uninstalled');
+  const notePath = uninstallNoteIn(directory);
   /** Serializes operations, so that the version check and the save form one atomic step. */
   const queue = createWorkQueue();
   /** The logs have their own queue, so that a slow log never delays a save, and with it a decision. */
@@ -125,6 +125,8 @@ export async function openFileStateStore(directory: string): Promise<FileStateSt
       }),
   };
 }
+
+export const uninstallNoteIn = (directory: string): string => join(directory, 'uninstalled');
 
 /** Reads the cluster record without the lock. This is safe because the file is only ever replaced atomically. */
 export async function readRecordIn(directory: string): Promise<StateFile | null> {

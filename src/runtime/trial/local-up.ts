@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { LocalCluster, LocalClusterOptions } from '../../local/cluster/local-cluster.ts';
 import { claimPorts, isPortFree } from '../../local/cluster/port-range.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { createSchedulerClient, type SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
+import { uninstallNoteIn } from '../state/file-state-store.ts';
 import { startLocalCluster } from './start-local-cluster.ts';
 import { openTrialDirectory, type TrialDirectory } from './trial-directory.ts';
 import { startTrialScheduler, type TrialScheduler } from './trial-scheduler.ts';
@@ -103,6 +104,8 @@ export async function startLocalTrial(
     await directory.release();
   };
   try {
+    // Like `start`, this command asks for a cluster, also after an uninstall.
+    await rm(uninstallNoteIn(stateDirIn(directory)), { force: true });
     const port = await startScheduler(options.port ?? ((await isPortFree(DEFAULT_PORT)) ? DEFAULT_PORT : 0));
     const apiUrl = `http://127.0.0.1:${port}`;
     const api = createSchedulerClient(apiUrl);
@@ -140,6 +143,8 @@ export async function startLocalTrial(
   }
 }
 
+const stateDirIn = (directory: TrialDirectory): string => path.join(directory.path, 'state');
+
 /** Writes the defaults to a config file, so that the user's command-line options can override them. */
 async function writeConfig(
   directory: TrialDirectory,
@@ -150,7 +155,7 @@ async function writeConfig(
     listen: '127.0.0.1',
     hostname: '127.0.0.1',
     artifact: 'checkout',
-    'state-dir': path.join(directory.path, 'state'),
+    'state-dir': stateDirIn(directory),
   };
   await writeFile(directory.configFile, `${JSON.stringify(settings, null, 2)}\n`);
 }
