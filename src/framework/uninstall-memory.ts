@@ -15,7 +15,7 @@ import type { RecoveryPorts } from './recovery/recovery-ports.ts';
 const noteSchema = z.object({
   /** No earlier than the deployment of the scheduler that has finished the uninstall. */
   atMs: z.number(),
-  /** The {@link startOptionsOf} of the cluster's schedulers. They may have stayed in a unit or an app. */
+  /** The start options of the cluster's schedulers. They may have stayed in a unit or an app. */
   startOptions: z.array(z.string()).readonly(),
   /** The reservations that were not released. */
   skipped: z.array(z.string()).readonly(),
@@ -46,8 +46,8 @@ export class UninstallMemory {
 
   /** Whether a scheduler without a record was only restarted after an uninstall. */
   async isRestart(): Promise<boolean> {
-    // A rehearsal needs an empty directory, which a mere restart does not have.
-    if (this.#ports.archive?.rehearsed !== undefined) return false;
+    // `--bootstrap` is given for one start. A rehearsal needs an empty directory, which a mere restart does not have.
+    if (this.#config.bootstrap !== 'auto' || this.#ports.archive?.rehearsed !== undefined) return false;
 
     const note = await this.#read();
     if (note === null) return false;
@@ -92,12 +92,10 @@ export class UninstallMemory {
     });
   }
 
-  /** The options that say how a cluster is to begin. Addresses are left out, because they may hold credentials. */
+  /** The lasting options that say how a cluster is to begin. Addresses are left out, because they may hold credentials. */
   #startOptions(): readonly string[] {
-    const { bootstrap, spec } = this.#config;
     const options: string[] = [];
-    if (bootstrap !== 'auto') options.push(`--bootstrap=${bootstrap}`);
-    if (spec.moveFrom !== undefined) options.push('--move-from');
+    if (this.#config.spec.moveFrom !== undefined) options.push('--move-from');
     if (this.#ports.recovery.initialSnapshot !== null) options.push('--initial-snapshot');
     return options;
   }

@@ -623,17 +623,11 @@ describe('a scheduler that starts after an uninstall', () => {
     expect(scheduler.snapshot()).toMatchObject({ uninstalled: true, notReleased: SKIPPED });
   });
 
-  it('creates one with a new --bootstrap, and then forgets the uninstall', async () => {
-    const { uninstallNote, isRestart } = await uninstalledWith({ bootstrap: 'adopt' });
+  it('creates one with --bootstrap, and then forgets the uninstall', async () => {
+    const { uninstallNote, isRestart } = await uninstalledWith({ bootstrap: 'new' });
+    expect(await isRestart({})).toBe(true);
     expect(await isRestart({ bootstrap: 'new' })).toBe(false);
     expect(await uninstallNote.load()).toBeNull();
-  });
-
-  it('takes a --bootstrap that the uninstalled cluster’s scheduler had for no request', async () => {
-    const { isRestart } = await uninstalledWith({ bootstrap: 'new' });
-    expect(await isRestart({ bootstrap: 'new' })).toBe(true);
-    expect(await isRestart({})).toBe(true);
-    expect(await isRestart({ bootstrap: 'new' })).toBe(true);
   });
 
   it('still remembers the uninstall after a --bootstrap that has failed', async () => {

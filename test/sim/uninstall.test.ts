@@ -168,29 +168,22 @@ describe('an uninstall', () => {
     { isElected: true, when: 'before' },
     { isElected: true, when: 'after' },
   ] as const)(
-    'outlasts a crash $when the record is deleted, a restart and an old --bootstrap (standby: $isElected)',
+    'outlasts a crash $when the record is deleted, and a restart (standby: $isElected)',
     async ({ isElected, when }) => {
       const world = createWorld({ seed: 1, size: 1, hosts: 1, latencyMs: 1, isElected, debug: false });
       onTestFinished(world.end);
       world.startScheduler();
       await world.runUntil('the cluster is healthy', () => world.problems().length === 0, WITHIN_MS);
-      world.site.bootstrap = 'restore';
-      world.killScheduler('to restart it with a flag that stays', 100, 'all');
-      await world.run(15_000);
-      await world.runUntil('the cluster is healthy again', () => world.problems().length === 0, WITHIN_MS);
 
       world.planCrash({ kind: 'clear', nth: 1, when, downMs: 1_000 });
       world.uninstall('operator');
       await world.runUntil('uninstalled', () => world.uninstalled, 60_000);
       expect(world.crashes).toContainEqual(expect.stringContaining('clear'));
 
-      for (const bootstrap of ['restore', 'auto'] as const) {
-        world.site.bootstrap = bootstrap;
-        world.killScheduler('with its host', 1_000, 'all');
-        await world.run(20_000);
-        expect(world.view()?.uninstall).toMatchObject({ done: true });
-        expect(world.leftovers()).toEqual([]);
-      }
+      world.killScheduler('with its host', 1_000, 'all');
+      await world.run(20_000);
+      expect(world.view()?.uninstall).toMatchObject({ done: true });
+      expect(world.leftovers()).toEqual([]);
     },
   );
 

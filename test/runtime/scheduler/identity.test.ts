@@ -4,7 +4,12 @@ import { checkOrder, receiptOf } from '../../../src/member/order-check.ts';
 import type { Supervisor } from '../../../src/member/supervisor.ts';
 import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { serializeRecord } from '../../../src/protocol/record/stored-record.ts';
-import { createOrderKey, type OrderKey, openOrder, parsePublicOrderKey } from '../../../src/protocol/signature.ts';
+import {
+  createOrderKey,
+  type OrderKey,
+  openOrder,
+  parsePublicOrderKey,
+} from '../../../src/protocol/signature.ts';
 import { createSystemClock } from '../../../src/runtime/machine/clock.ts';
 import { assertOwnKey, assertOwnMembers } from '../../../src/runtime/scheduler/identity.ts';
 import { status } from '../../framework/fake-master.ts';
@@ -27,10 +32,21 @@ interface Member {
 async function startMember({ key, task }: Member, index: number): Promise<Seat> {
   const [port = 0] = await freePorts(1);
   const name = `etcd-${index}`;
-  const own = seat({ id: name, slot: name, host: '127.0.0.1', ports: { peer: 1, client: 2, supervisor: port } });
+  const own = seat({
+    id: name,
+    slot: name,
+    host: '127.0.0.1',
+    ports: { peer: 1, client: 2, supervisor: port },
+  });
   if (key === null) return own;
 
-  const state = { cluster: record().cluster, task: task ?? own.task, fence: null, counter: 0, remembered: new Map() };
+  const state = {
+    cluster: record().cluster,
+    task: task ?? own.task,
+    fence: null,
+    counter: 0,
+    remembered: new Map(),
+  };
   const supervisor: Supervisor = {
     dataFile: async () => expect.unreachable(),
     run: async () => {},
