@@ -2,12 +2,14 @@ import { type ArchiveError, isDamage } from '../errors.ts';
 import { findAncestry } from '../restore/ancestry.ts';
 import { lastRestorable } from '../restore/restore-plan.ts';
 import { forReading } from '../store/unreadable-parts.ts';
-import { surveyArchive } from '../upkeep/survey.ts';
+import { type ArchiveSurvey, surveyArchive } from '../upkeep/survey.ts';
 import { listThinned } from '../upkeep/thinned-list.ts';
 import type { VerifyOptions } from '../upkeep/verify.ts';
 import { Copier } from './copier.ts';
 import { checkCopiedArchive } from './copy-check.ts';
-import type { CopierOptions } from './epoch-copier.ts';
+import { type CopierOptions, copyAndReport } from './epoch-copier.ts';
+import { lastingFulls } from './shortfall.ts';
+import { findUnpruned } from './unpruned-fulls.ts';
 
 export interface CheckedCopy {
   readonly fullsCopied: number;
@@ -30,7 +32,7 @@ const PROBLEMS_MAX = 1000;
 export async function copyAndCheck(options: CheckedCopyOptions, signal: AbortSignal): Promise<CheckedCopy> {
   const { from, to, clock } = options;
   const original = await surveyArchive(forReading(from), signal);
-  const { problems, fresh, hasEpoch, failure } = await runCopier(options, signal);
+  const { problems, fresh, hasEpoch, failure } = await runCopier(options, original, signal);
   if (!hasEpoch && failure === null)
     return { fullsCopied: 0, fullsPruned: 0, restorable: null, problems, copyProblems: [] };
 
@@ -48,7 +50,7 @@ export async function copyAndCheck(options: CheckedCopyOptions, signal: AbortSig
     fullsPruned: check.fullsPruned,
     restorable: last === undefined ? null : { revision: String(last.to), atMs: last.toMs },
     problems: problems.length > 0 ? problems : check.originalProblems.slice(0, PROBLEMS_MAX),
-    copyProblems: copyProblems.slice(0, PROBLEMS_MAX),
+    copyProblems: [...new Set(copyProblems)].slice(0, PROBLEMS_MAX),
   };
 }
 
@@ -61,25 +63,41 @@ interface CopierRun {
   readonly failure: ArchiveError | null;
 }
 
-async function runCopier(options: CheckedCopyOptions, signal: AbortSignal): Promise<CopierRun> {
+async function runCopier(
+  options: CheckedCopyOptions,
+  original: ArchiveSurvey,
+  signal: AbortSignal,
+): Promise<CopierRun> {
   const problems = new Set<string>();
   const fresh = new Set<string>();
-  const copier = new Copier(
-    {
-      ...options,
-      onDamage: (problem) => void (problems.size < PROBLEMS_MAX && problems.add(problem)),
-      onFull: ({ name }) => void fresh.add(name),
-    },
-    signal,
-  );
+  const reporting: CopierOptions = {
+    ...options,
+    onDamage: (problem) => void (problems.size < PROBLEMS_MAX && problems.add(problem)),
+    // The check of the copy names it.
+    onCopyDamage: () => undefined,
+    onFull: ({ name }) => void fresh.add(name),
+  };
+  const copier = new Copier(reporting, signal);
 
   let failure: ArchiveError | null = null;
   try {
     await copier.copyAll().finally(async () => await copier.close());
+    await copyMissingFulls(reporting, original, signal);
     await listThinned(options.to, { signal });
   } catch (error) {
     if (!isDamage(error)) throw error;
     failure = error;
   }
   return { problems: [...problems], fresh, hasEpoch: copier.current !== null, failure };
+}
+
+/** A copier leaves out the backups before the copy's newest. One of them may have been lost, or skipped as damaged. */
+async function copyMissingFulls(
+  options: CopierOptions,
+  original: ArchiveSurvey,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { full, epoch, hasData } of await findUnpruned(lastingFulls(original), options.to, signal)) {
+    if (!hasData) await copyAndReport(full, epoch, options, signal);
+  }
 }

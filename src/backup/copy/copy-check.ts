@@ -1,13 +1,13 @@
 import { isDamage } from '../errors.ts';
-import { EPOCHS_PREFIX, fullDataKey } from '../format/object-keys.ts';
+import { EPOCHS_PREFIX } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, verifyStoredBytes } from '../log/full.ts';
-import { sizeOf } from '../log/log-segments.ts';
 import { readRetention } from '../log/stored-retention.ts';
 import { forReading } from '../store/unreadable-parts.ts';
 import { type ArchiveSurvey, type Problem, surveyArchive } from '../upkeep/survey.ts';
 import { type Verification, type VerifyOptions, verifyArchive } from '../upkeep/verify.ts';
-import { describeLack, findShortfall, type Lack } from './shortfall.ts';
+import { describeLack, findShortfall, type Lack, lastingFulls } from './shortfall.ts';
+import { findUnpruned } from './unpruned-fulls.ts';
 
 /* A copier looks only at the end of the copy. This check covers the rest, which may have been damaged since. */
 
@@ -38,12 +38,10 @@ export async function checkCopiedArchive(options: CopyCheckOptions): Promise<Cop
   const retention = await readRetention(to, signal).catch((error: unknown) =>
     isDamage(error) ? null : Promise.reject(error),
   );
-  const stored = new Set<string>();
-  for (const { name, document } of original.epochs.flatMap(({ fulls }) => fulls)) {
-    if ((await sizeOf(to, fullDataKey(document.epoch, name), signal)) !== null) stored.add(name);
-  }
+  const found = await findUnpruned(lastingFulls(original), to, signal);
+  const unpruned = new Set(found.map(({ full }) => full.name));
 
-  const { lacks, fullsPruned } = findShortfall({ original, copy, stored, retention }, nowMs);
+  const { lacks, fullsPruned } = findShortfall({ original, copy, unpruned, retention }, nowMs);
   if (problems.length > 0 || lacks.length === 0) {
     const copyProblems = [...problems.map(describeProblem), ...lacks.map(describeLack)];
     return { copyProblems, originalProblems: [], fullsPruned };

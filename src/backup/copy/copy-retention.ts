@@ -11,23 +11,25 @@ import {
   readRetention,
   withoutPins,
 } from '../log/stored-retention.ts';
-import { copyFull } from './copy-full.ts';
-import { beginCopiedEpoch, type CopierOptions } from './epoch-copier.ts';
+import { beginCopiedEpoch, type CopierOptions, copyAndReport } from './epoch-copier.ts';
 
 /** Makes the copy keep at least what the original keeps, and returns the pins that came from there. */
 export async function copyRetention(
-  { from, to, onDamage, policy }: CopierOptions,
+  { from, to, onDamage, onCopyDamage = onDamage, policy }: CopierOptions,
   signal: AbortSignal,
 ): Promise<readonly Pin[]> {
+  let report = onDamage;
   try {
     const theirs = await readRetention(from, signal);
     if (theirs.version === 0) return [];
+
+    report = onCopyDamage;
     const { pins } = await changeRetention(to, (ours) => merged(ours, theirs, policy), signal);
     return pins.filter((pin) => hasPin(theirs.pins, pin));
   } catch (error) {
     // The backups must be copied all the same.
     if (!isDamage(error)) throw error;
-    onDamage(error.message);
+    report(error.message);
     return [];
   }
 }
@@ -52,13 +54,11 @@ export async function copyPinned(
   original: Epoch,
   signal: AbortSignal,
 ): Promise<void> {
-  const { from, to, onDamage, onFull } = options;
+  const { from, to, onDamage } = options;
   const has = async (key: string): Promise<boolean> => (await to.store.head(key, signal)) !== null;
   if ((await has(fullKey(pin.epoch, pin.full))) && (await has(fullDataKey(pin.epoch, pin.full)))) return;
   const full = (await scanFulls(from, original, signal)).sound.find(({ name }) => name === pin.full);
   if (full === undefined) return onDamage(`full backup ${pin.full} of pin ${pin.name} is missing`);
   const epoch = await beginCopiedEpoch(to, original, signal);
-  const problem = await copyFull(full, { from, to, epoch, onProgress: () => undefined }, signal);
-  if (problem === null) onFull?.(full);
-  else onDamage(problem);
+  await copyAndReport(full, epoch, options, signal);
 }

@@ -22,6 +22,8 @@ export interface CopierOptions {
   readonly ids: Ids;
   /** Called for each part of `from` that is damaged, possibly more than once. */
   readonly onDamage: (problem: string) => void;
+  /** Called if the copy's retention is damaged. Default: `onDamage`. */
+  readonly onCopyDamage?: (problem: string) => void;
   readonly onProgress?: (progress: VerifyProgress) => void;
   readonly onFull?: (full: Full) => void;
   /** Paces the full backups of an epoch, except while the log waits for them. */
@@ -160,8 +162,8 @@ export class EpochCopier {
 
   /** Older backups than the copy's newest are left out, because the copy may have pruned them. */
   async #copyFulls(hasEnded: boolean, rest: Rest | undefined, signal: AbortSignal): Promise<void> {
-    const { from, to, onDamage, onProgress, onFull } = this.#options;
-    const places = { from: paced(from, rest), to: paced(to, rest) };
+    const { from, to, onDamage } = this.#options;
+    const options = { ...this.#options, from: paced(from, rest), to: paced(to, rest) };
     let listed = String(hasEnded);
     for await (const { key } of from.store.list(fullsPrefix(this.epoch.document.epoch), { signal }))
       listed += key;
@@ -174,16 +176,30 @@ export class EpochCopier {
       if (this.#newestFull !== undefined && byRevision(full, this.#newestFull) <= 0) continue;
       if (this.#unread.includes(full.name)) continue;
       if (!hasEnded && full.document.reason.startsWith(FINAL_FULL_REASON)) continue;
-      const [step, total] = [`copying full backup ${full.name}`, full.document.sizeBytes];
-      const onBytes = (done: number): void => onProgress?.({ step, done, total, unit: 'bytes' });
-      const problem = await copyFull(full, { ...places, epoch: this.epoch, onProgress: onBytes }, signal);
-      if (problem === null) {
+      const onFull = (): void => {
         this.#newestFull = full;
-        onFull?.(full);
-      } else onDamage(problem);
+        options.onFull?.(full);
+      };
+      await copyAndReport(full, this.epoch, { ...options, onFull }, signal);
     }
     this.#listed = listed;
   }
+}
+
+/** @param epoch the backup's epoch in the copy */
+export async function copyAndReport(
+  full: Full,
+  epoch: Epoch,
+  { from, to, onDamage, onFull, onProgress }: CopierOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const step = `copying full backup ${full.name}`;
+  const total = full.document.sizeBytes;
+  const onBytes = (done: number): void => onProgress?.({ step, done, total, unit: 'bytes' });
+
+  const problem = await copyFull(full, { from, to, epoch, onProgress: onBytes }, signal);
+  if (problem === null) onFull?.(full);
+  else onDamage(problem);
 }
 
 export async function beginCopiedEpoch(

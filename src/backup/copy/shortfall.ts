@@ -21,8 +21,8 @@ export interface Shortfall {
 export interface Listings {
   readonly original: ArchiveSurvey;
   readonly copy: ArchiveSurvey;
-  /** The names of the original's full backups whose data is in the copy, with or without their `full.json`. */
-  readonly stored: ReadonlySet<string>;
+  /** The names of the original's full backups that no pruning of the copy has removed. */
+  readonly unpruned: ReadonlySet<string>;
   /** What is stored in the copy, or `null` if that cannot be read. */
   readonly retention: Retention | null;
 }
@@ -66,11 +66,10 @@ export function findShortfall(listings: Listings, nowMs: number): Shortfall {
 }
 
 /**
- * A copy may be pruned with any period, and that leaves no record. So it must have what a pruning back to its own oldest
- * backup would keep.
+ * A copy may be pruned with any period. So it must have what a pruning back to its oldest unpruned backup would keep.
  */
 function inferPruning(
-  { original, stored, retention }: Listings,
+  { original, unpruned, retention }: Listings,
   copied: ReadonlyMap<string, Full>,
   nowMs: number,
 ): RetentionDecision | null {
@@ -85,7 +84,7 @@ function inferPruning(
   // Thinned backups, and the one for rolling etcd back, outlast every period.
   const wayBack = keep(0)?.wayBack;
   const ordinary = lastingFulls(original).filter(
-    (full) => stored.has(full.name) && full !== wayBack && !(copied.get(full.name) ?? full).isThinned,
+    (full) => unpruned.has(full.name) && full !== wayBack && !(copied.get(full.name) ?? full).isThinned,
   );
   if (ordinary.length === 0) return null;
 
@@ -93,7 +92,7 @@ function inferPruning(
 }
 
 /** Leaves out the backup of a restore that may still be cancelled. It is not copied yet. */
-function lastingFulls({ epochs }: ArchiveSurvey): readonly Full[] {
+export function lastingFulls({ epochs }: ArchiveSurvey): readonly Full[] {
   const newest = epochs.at(-1)?.document.epoch;
   return epochs
     .flatMap(({ fulls }) => fulls)

@@ -246,9 +246,10 @@ async function sendWithRetries(
   } catch (cause) {
     if (cause instanceof HttpTransportError && cause.code === 'aborted') {
       const message = `${base} did not respond within ${timeoutMsOf(request.path) / 1000} s, so it hangs or is not a scheduler`;
+      const risk = request.method === 'GET' ? '' : ' The command may still be executed despite the timeout.';
       throw new SchedulerClientError('unreachable', message, {
         cause,
-        hint: 'Check the address and the scheduler’s log. The command may still be executed despite the timeout.',
+        hint: `Check the address and the scheduler’s log.${risk}`,
       });
     }
     const reason = cause instanceof HttpTransportError ? cause.cause : cause;

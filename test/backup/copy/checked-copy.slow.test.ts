@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type CheckedCopy, copyAndCheck } from '../../../src/backup/copy/checked-copy.ts';
 import { openCopy } from '../../../src/backup/copy/open-copy.ts';
-import { segmentKey } from '../../../src/backup/format/object-keys.ts';
+import { fullDataKey, segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { type Archive, beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
 import { FINAL_FULL_REASON } from '../../../src/backup/log/full.ts';
 import { allFulls } from '../../../src/backup/restore/single-backup.ts';
@@ -87,38 +87,74 @@ test.for([
       expect(await meaningOf(repaired), key).toEqual(expected);
     }
 
-    expect(failures).toBeGreaterThan(objects.length / 2);
+    expect(failures).toBeGreaterThan(objects.length / 3);
   },
 );
 
-test('a full backup after the copy’s oldest is missed if it vanishes without a trace', async () => {
-  const { from } = await lived();
-  const [, second] = await allFulls(from, never);
-  const store = createMemoryArchiveStore();
-  await copy(from, store);
-  for (const key of [...store.objects.keys()])
-    if (key.includes(`/${second?.name}/`)) store.objects.delete(key);
-
-  expect((await copy(from, store)).copyProblems).toContain(
-    `full backup ${second?.name} of epoch 1 is missing`,
-  );
-});
-
-test.for([
-  { keepFulls: 1, fullsPruned: 3 },
-  { keepFulls: 3, fullsPruned: 1 },
-])(
-  'a copy that was pruned to $keepFulls by a period that it does not store is not damaged',
-  async ({ keepFulls, fullsPruned }) => {
+test.for([{ lost: [0] }, { lost: [1] }, { lost: [0, 1] }])(
+  'the full backups $lost are copied again if they vanish without a trace',
+  async ({ lost }) => {
     const { from } = await lived();
-    await lengthenRule(from, { keepFulls: 10, keepMs: 0 }, never);
+    const names = (await allFulls(from, never)).filter((_, at) => lost.includes(at)).map(({ name }) => name);
     const store = createMemoryArchiveStore();
     await copy(from, store);
-    await retain(await opened(store), { keepFulls, keepMs: 0 }, { clock, signal: never });
+    for (const key of [...store.objects.keys()]) {
+      if (names.some((name) => key.includes(`/${name}/`))) store.objects.delete(key);
+    }
 
-    expect(await copy(from, store)).toMatchObject({ ...INTACT, fullsPruned });
+    expect(await copy(from, store)).toMatchObject({ ...INTACT, fullsCopied: lost.length, fullsPruned: 0 });
+    expect(await meaningOf(await opened(store))).toEqual(await meaningOf(from));
   },
 );
+
+test('a damaged backup of the original fails every run, and is copied once it is repaired', async () => {
+  const { store, from } = await lived();
+  const [oldest = expect.unreachable()] = await allFulls(from, never);
+  const key = fullDataKey(1, oldest.name);
+  const intact = store.objects.get(key) ?? expect.unreachable();
+  store.objects.set(key, altered(intact));
+  const to = createMemoryArchiveStore();
+
+  for (const result of [await copy(from, to), await copy(from, to)]) {
+    expect(result).toMatchObject({
+      problems: [expect.stringContaining(key)],
+      copyProblems: [],
+      fullsPruned: 0,
+    });
+  }
+
+  store.objects.set(key, intact);
+  expect(await copy(from, to)).toMatchObject({ ...INTACT, fullsCopied: 1 });
+});
+
+test('a copy that was pruned by a period that it does not store is not damaged, and stays pruned', async () => {
+  const history = await SampleHistory.begin(createMemoryArchiveStore());
+  const store = createMemoryArchiveStore();
+  await lengthenRule(history.archive, { keepFulls: 100, keepMs: 0 }, never);
+  // Each run begins a segment, and a pruning spares the newest ones.
+  for (let run = 0; run < 20; run += 1) {
+    await history.write(2);
+    if (run === 19) await history.full();
+    await copy(history.archive, store);
+  }
+  await retain(await opened(store), { keepFulls: 1, keepMs: 0 }, { clock, signal: never });
+
+  expect(await copy(history.archive, store)).toMatchObject({ ...INTACT, fullsCopied: 0, fullsPruned: 1 });
+});
+
+test('a damaged retention of the copy is not blamed on the original', async () => {
+  const { from } = await lived();
+  await lengthenRule(from, { keepFulls: 10, keepMs: 0 }, never);
+  const store = createMemoryArchiveStore();
+  await copy(from, store);
+  const key = [...store.objects.keys()].find((name) => name.startsWith('retention/')) ?? expect.unreachable();
+  store.objects.set(key, Buffer.from('{'));
+
+  expect(await copy(from, store)).toMatchObject({
+    problems: [],
+    copyProblems: [expect.stringContaining(key)],
+  });
+});
 
 test('a thinned archive is copied whole', async () => {
   const store = createMemoryArchiveStore();

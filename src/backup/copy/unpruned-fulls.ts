@@ -1,0 +1,52 @@
+import { isDamage } from '../errors.ts';
+import { fullDataKey } from '../format/object-keys.ts';
+import { type Archive, type Epoch, scanEpochs } from '../log/archive.ts';
+import { type Full, revisionOf } from '../log/full.ts';
+import { findBounds } from '../log/log-search.ts';
+import { headerOf, sizeOf } from '../log/log-segments.ts';
+
+export interface UnprunedFull {
+  readonly full: Full;
+  /** Its epoch in the copy. */
+  readonly epoch: Epoch;
+  readonly hasData: boolean;
+}
+
+/**
+ * Returns those of the original's full backups that no pruning of the copy has removed. A pruning leaves no record, but
+ * it takes a backup's data together with the log after it.
+ */
+export async function findUnpruned(
+  fulls: readonly Full[],
+  copy: Archive,
+  signal: AbortSignal,
+): Promise<readonly UnprunedFull[]> {
+  const found: UnprunedFull[] = [];
+  for (const epoch of (await scanEpochs(copy, signal)).sound) {
+    const number = epoch.document.epoch;
+    const logStart = await firstLoggedRevision(copy, epoch, signal);
+
+    for (const full of fulls.filter(({ document }) => document.epoch === number)) {
+      const hasData = (await sizeOf(copy, fullDataKey(number, full.name), signal)) !== null;
+      const hasLog = logStart !== null && logStart <= revisionOf(full) + 1n;
+      if (hasData || hasLog) found.push({ full, epoch, hasData });
+    }
+  }
+  return found;
+}
+
+/** Returns `null` if there is no log, or if its beginning is damaged. */
+async function firstLoggedRevision(
+  archive: Archive,
+  epoch: Epoch,
+  signal: AbortSignal,
+): Promise<bigint | null> {
+  try {
+    const bounds = await findBounds(archive, epoch, signal);
+    const header = bounds && (await headerOf(archive, epoch, bounds.first, signal));
+    return header && BigInt(header.firstRevision);
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    return null;
+  }
+}
