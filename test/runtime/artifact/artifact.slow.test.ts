@@ -92,6 +92,7 @@ describe('buildArtifact', () => {
     await run('cmp', [cache('etcd-mesos/lib/chunks/main.js'), path.join(parts.code, 'chunks/main.js')]);
     for (const tarball of [plain, small]) {
       expect(await readManifest(tarball.path)).toEqual({
+        version: '1.2.3',
         etcdVersion: '3.6.12',
         filesSha256: plain.filesSha256,
       });
