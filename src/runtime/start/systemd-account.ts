@@ -34,9 +34,6 @@ export async function accountOf(
   const effective = (lastValue(dropIns, 'User') ?? unitUser) || 'root';
   const present = await lookUp('passwd', effective);
   if (present !== null) return { unitUser, user: present.name, uid: present.id, create: [] };
-  // systemd makes up such a user at each start.
-  if (effective !== unitUser && lastValue(dropIns, 'DynamicUser'))
-    return await accountOf(service, { text, dropIns: [] });
   if (effective !== unitUser) {
     throw new SetupError(
       'check-failed',
