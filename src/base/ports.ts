@@ -94,7 +94,15 @@ export interface StoredState {
   readonly bytes: Uint8Array;
   readonly version: string;
 }
-export const LOG_KINDS = ['recoveries', 'plans', 'audit', 'drills', 'timeline', 'comparisons'] as const;
+export const LOG_KINDS = [
+  'recoveries',
+  'plans',
+  'audit',
+  'drills',
+  'timeline',
+  'comparisons',
+  'owners',
+] as const;
 export type LogKind = (typeof LOG_KINDS)[number];
 export const LOG_ENTRIES_MAX = 200;
 export const LOG_ENTRY_BYTES_MAX = 64 * 1024;

@@ -29,6 +29,8 @@ export interface ActiveSchedulerOptions {
   >;
   /** The ZooKeeper node that lists the cluster's endpoints. If `null`, only the API lists them. */
   readonly endpointsNode: EndpointsNode | null;
+  /** Called with each cluster record of this process's own terms. */
+  readonly onOwnRecord?: ((record: ClusterRecord) => Promise<void>) | undefined;
   /** Called with each newer cluster record, also while this process is a standby. */
   readonly onRecord?: (record: ClusterRecord) => void;
   /** The cluster's status. Without it, the timeline is not stored. */
@@ -96,7 +98,9 @@ export function createActiveScheduler(options: ActiveSchedulerOptions): ActiveSc
         onChange: () => {
           const snapshot = scheduler.snapshot();
           publisher?.update(publishedEndpointsOf(snapshot));
-          if (snapshot.record !== null) options.onRecord?.(snapshot.record);
+          if (snapshot.record === null) return;
+          options.onRecord?.(snapshot.record);
+          void options.onOwnRecord?.(snapshot.record);
         },
         onActivity: ({ slot, text, reason, level }) => {
           log.info('story', { slot, text, reason });

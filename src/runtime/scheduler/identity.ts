@@ -13,6 +13,7 @@ import { readSecretText } from '../machine/secret-file.ts';
 import { fingerprintOf } from '../setup/setup.ts';
 import { StartError } from '../start-error.ts';
 import { openOrderKey } from '../state/order-key-file.ts';
+import { readOwner } from '../state/state-owner.ts';
 
 /* A scheduler that `start` has installed acts only for the cluster that its options were written for (rule H9). */
 
@@ -52,12 +53,12 @@ function anotherKey(file: string | null): StartError {
 }
 
 /**
- * Rejects if the stored record belongs to a cluster with another order key. The record does not name its key, so the
- * members are asked. If none can tell, the scheduler goes on, because it may have to bring them back.
+ * Rejects if the stored record belongs to a cluster with another order key. Unless the state names this key, the members
+ * are asked. If neither can tell, the scheduler goes on, because it may have to bring the members back.
  */
-export async function assertOwnMembers(
+export async function assertOwnState(
   key: OrderKey,
-  store: Pick<StateStore, 'load'>,
+  store: Pick<StateStore, 'load' | 'read'>,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
@@ -67,6 +68,9 @@ export async function assertOwnMembers(
     .then((stored) => stored && parseRecord(stored.bytes))
     .catch(() => null);
   if (record === null) return;
+
+  const owner = await readOwner(store, record.cluster).catch(() => null);
+  if (owner === fingerprintOf(key)) return;
 
   const connector = createConnector({ orderKey: () => key });
   const accepted = new AbortController();
@@ -84,10 +88,12 @@ export async function assertOwnMembers(
   await Promise.all(record.seats.map(ask));
   await connector.close();
 
-  if (accepted.signal.aborted || rejecting.length === 0) return;
+  if (accepted.signal.aborted || (owner === null && rejecting.length === 0)) return;
+
+  const evidence = rejecting.length > 0 ? `: ${rejecting.join(', ')} rejected this scheduler’s` : '';
   throw new StartError(
     'other-cluster',
-    `the stored state belongs to a cluster with another order key: ${rejecting.join(', ')} rejected this scheduler’s`,
+    `the stored state belongs to a cluster with another order key${evidence}`,
     {
       hint:
         'Nothing was changed. Run etcd-mesos start with that cluster’s directory, or use another --framework-name. ' +

@@ -26,9 +26,11 @@ import { createSystemIds } from '../machine/ids.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { createSystemRandom } from '../machine/random.ts';
 import { openPasswordFile } from '../password/password-file.ts';
+import { fingerprintOf } from '../setup/setup.ts';
 import { withFormerPath } from '../state/former-path.ts';
 import { isInSandbox, type PlacedOptions, spoolKeyOf } from '../state/sandbox.ts';
 import { openSchedulerState, type SchedulerState } from '../state/scheduler-state.ts';
+import { createOwnerNote } from '../state/state-owner.ts';
 import { type GivenAuthority, readGivenAuthority } from '../tls/given-authority.ts';
 import { type ActiveSchedulerOptions, createActiveScheduler } from './active-scheduler.ts';
 import { serverAddressOf } from './advertised-host.ts';
@@ -38,7 +40,7 @@ import { openApiSecurity } from './api-security.ts';
 import { API_CONNECTIONS_MAX, type ApiServer, startApiServer } from './api-server.ts';
 import { readConfigFile } from './config-file.ts';
 import { fenceCommandOf, powerCheckOf } from './host-commands.ts';
-import { assertOwnKey, assertOwnMembers, readOwnKey } from './identity.ts';
+import { assertOwnKey, assertOwnState, readOwnKey } from './identity.ts';
 import { type MasterAccess, openMasterAccess } from './master-access.ts';
 import { type FileWatch, watchNamedFiles } from './named-files.ts';
 import { probePort } from './port-probe.ts';
@@ -270,6 +272,7 @@ async function serve(
         orderKey: async () =>
           tls.useOrderKey(assertOwnKey(await state.orderKey(), ownKey, options.orderKeyFile)),
       },
+      onOwnRecord: ownKey === null ? undefined : createOwnerNote(state.store, fingerprintOf(ownKey), log),
       onRecord: (record) => {
         tls.follow(record);
         front.noteRecord(record);
@@ -289,7 +292,7 @@ async function serve(
     });
     monitoring.follow(() => active.current()?.snapshot().record?.seats ?? []);
     await state.connected(signal);
-    if (ownKey !== null) await assertOwnMembers(ownKey, state.store, clock, signal);
+    if (ownKey !== null) await assertOwnState(ownKey, state.store, clock, signal);
     const end =
       leadership === null
         ? await active.act({ over: signal, holds: () => !signal.aborted, leads: () => true })

@@ -18,6 +18,12 @@ export function adviceAfter(seen: Observation, exit: Exit, isDown: boolean): rea
       'It has found the order key or the members of another cluster with this name, and has changed nothing.',
       'Use that cluster’s directory, or run init with another --framework-name.',
     );
+    if (copyLines !== null && agentFolder !== undefined) {
+      lines.push(
+        `If this is the cluster’s directory, the agents have another one’s files. Move ${agentFolder} aside on them.`,
+        ...copyLines,
+      );
+    }
   } else if (missingPath !== null && path.resolve(missingPath) !== path.resolve(agentFolder ?? '/')) {
     lines.push(`${missingPath} must exist on each agent that may run the scheduler. Mount it there.`);
   } else if (copyLines !== null && (missingPath !== null || mayLackFiles(seen, exit))) {

@@ -11,10 +11,13 @@ import {
   parsePublicOrderKey,
 } from '../../../src/protocol/signature.ts';
 import { createSystemClock } from '../../../src/runtime/machine/clock.ts';
-import { assertOwnKey, assertOwnMembers } from '../../../src/runtime/scheduler/identity.ts';
+import { assertOwnKey, assertOwnState } from '../../../src/runtime/scheduler/identity.ts';
+import { fingerprintOf } from '../../../src/runtime/setup/setup.ts';
+import { createOwnerNote } from '../../../src/runtime/state/state-owner.ts';
 import { status } from '../../framework/fake-master.ts';
 import { record, seat } from '../../framework/fixtures.ts';
 import { silentLogger } from '../../silent-logger.ts';
+import { createMemoryStore } from '../../sim/memory-store.ts';
 import { freePorts } from '../../wait.ts';
 
 /* The members here have no TLS. test/start/contract.test.ts has closed ones. */
@@ -66,11 +69,21 @@ async function startMember({ key, task }: Member, index: number): Promise<Seat> 
   return own;
 }
 
-async function check(members: readonly Member[]): Promise<void> {
+/** @param ranWith the keys of the schedulers that have run with this state, oldest first */
+async function check(
+  members: readonly Member[],
+  ranWith: readonly OrderKey[] = [],
+  cluster = record().cluster,
+): Promise<void> {
   const seats: Seat[] = [];
   for (const [index, member] of members.entries()) seats.push(await startMember(member, index));
-  const store = { load: async () => ({ bytes: serializeRecord(record({ seats })), version: '1' }) };
-  await assertOwnMembers(OURS, store, createSystemClock(), new AbortController().signal);
+
+  const store = createMemoryStore();
+  await store.save(serializeRecord(record({ seats })), null);
+  for (const key of ranWith)
+    await createOwnerNote(store, fingerprintOf(key), silentLogger)(record({ cluster }));
+
+  await assertOwnState(OURS, store, createSystemClock(), new AbortController().signal);
 }
 
 test('a scheduler does not act on a record whose members have another order key', async () => {
@@ -86,6 +99,17 @@ test.for<[string, readonly Member[]]>([
   ['another cluster’s member has taken the port', [{ key: THEIRS, task: 'etcd-0__other' }]],
 ])('it acts if %s', async ([, members]) => {
   await expect(check(members)).resolves.toBeUndefined();
+});
+
+test('while every member is down, the state itself tells whose it is', async () => {
+  const down = [{ key: null }];
+  await expect(check(down, [THEIRS])).rejects.toMatchObject({ code: 'other-cluster' });
+  await expect(check(down, [THEIRS, OURS])).resolves.toBeUndefined();
+  await expect(check(down, [THEIRS], 'an-earlier-cluster')).resolves.toBeUndefined();
+});
+
+test('a member that has the key outweighs the state, which an earlier release does not update', async () => {
+  await expect(check([{ key: OURS }], [THEIRS])).resolves.toBeUndefined();
 });
 
 test('a standby does not take over with a key that has replaced its own', () => {
