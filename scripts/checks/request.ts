@@ -2,7 +2,7 @@ import { parseArgs } from 'node:util';
 import { describeError } from '../../src/base/errors.ts';
 import { CLUSTERS, SUITES, type Suite, type Tier } from '../../test/suites.ts';
 import type { Covering } from './covering.ts';
-import { HUNT_TARGETS, OVERLOADED_SUITES, USUAL_TARGETS } from './hunt-rounds.ts';
+import { HUNT_TARGETS, suitesToHunt, USUAL_TARGETS } from './hunt-rounds.ts';
 import { BUILD, STATIC_CHECKS, type Stage } from './stages.ts';
 
 export interface CheckRequest {
@@ -65,7 +65,7 @@ first tier:    ${FIRST.join(' ')}
 integration:   ${namesIn('integration').join(' ')}
 long suites:   ${namesIn('long').join(' ')}
 only by name:  ${namesIn('named').join(' ')}
-hunt targets:  ${USUAL_TARGETS.join(' ')}, or another scenario of the simulation
+hunt targets:  ${USUAL_TARGETS.join(' ')}; by name also accidents, or another scenario of the simulation
 
 To run one file: npx vitest run FILE
 Exit codes: 0 if nothing failed, 1 if something failed or no test ran, 2 for wrong arguments,
@@ -175,7 +175,7 @@ function parseHunt(args: readonly string[]): HuntRequest {
   const minutes = parseMinutes(values.minutes);
   assertKnown('target', positionals, HUNT_TARGETS);
   const targets = positionals.length > 0 ? positionals : USUAL_TARGETS;
-  return { kind: 'hunt', minutes, targets, suites: targets.includes('overload') ? OVERLOADED_SUITES : [] };
+  return { kind: 'hunt', minutes, targets, suites: suitesToHunt(targets) };
 }
 
 function assertKnown(kind: string, names: readonly string[], known: readonly string[]): void {

@@ -34,7 +34,7 @@ export function createUndoClient(endpoints: readonly EtcdEndpoint[], clock: Cloc
   return {
     revision: async (signal) => await call(revisionMethod, null, signal),
     keys: async (from, to, countMax, signal) => await call(keysMethod, { from, to, countMax }, signal),
-    get: async (keys, signal) => await call(getMethod, keys, signal),
+    get: async (keys, signal, revision = 0n) => await call(getMethod, { keys, revision }, signal),
     writeIf: async (writes, signal) => await call(writeMethod(writes.length > 1), writes, signal),
     hasLease: async (id, signal) => (await call(leaseTtlMethod, id, signal)).grantedSeconds !== null,
     close: () => {
@@ -70,9 +70,12 @@ const keysMethod: UnaryMethod<
   decode: (bytes) => bytesOf(decodeFields(bytes), 2).map(decodeKeyValue),
 };
 
-const getMethod: UnaryMethod<readonly Uint8Array[], readonly KeyValueFields[]> = {
+const getMethod: UnaryMethod<
+  { readonly keys: readonly Uint8Array[]; readonly revision: bigint },
+  readonly KeyValueFields[]
+> = {
   path: TXN,
-  encode: (keys) => encodeFields(keys.map((key) => [2, getOperation(key)] as const)),
+  encode: ({ keys, revision }) => encodeFields(keys.map((key) => [2, getOperation(key, revision)] as const)),
   decode: (bytes) => foundIn(decodeFields(bytes)),
 };
 
@@ -111,7 +114,13 @@ function transactionOf({ key, ifModRevision, put }: ConditionalWrite): Buffer {
   ]);
 }
 
-const getOperation = (key: Uint8Array): Buffer => encodeFields([[1, encodeFields([[1, key]])]]);
+function getOperation(key: Uint8Array, revision = 0n): Buffer {
+  const range = encodeFields([
+    [1, key],
+    [4, revision],
+  ]);
+  return encodeFields([[1, range]]);
+}
 
 /** Returns the responses of one kind in a TxnResponse: 1 for ranges, and 4 for transactions. */
 const responsesIn = (transaction: ProtoFields, kind: 1 | 4): ProtoFields[] =>

@@ -10,8 +10,12 @@ export interface UndoClient {
     countMax: number,
     signal: AbortSignal,
   ): Promise<readonly KeyValueFields[]>;
-  /** Returns those of the keys that exist, with their values. */
-  get(keys: readonly Uint8Array[], signal: AbortSignal): Promise<readonly KeyValueFields[]>;
+  /** Returns those of the keys that exist now or at `revision`, with their values. */
+  get(
+    keys: readonly Uint8Array[],
+    signal: AbortSignal,
+    revision?: bigint,
+  ): Promise<readonly KeyValueFields[]>;
   /** Sends one transaction in which each write has a condition of its own. */
   writeIf(writes: readonly ConditionalWrite[], signal: AbortSignal): Promise<WriteOutcomes>;
   hasLease(id: bigint, signal: AbortSignal): Promise<boolean>;

@@ -83,7 +83,7 @@ export interface Scheduler {
    * Checks that the archive can restore the requested point. Rejects with a `RestoreError` if that point cannot be
    * restored. Rejects with an `ArchiveError`, `ArchiveStoreError` or `DeadlineError` if there is no readable archive.
    */
-  resolveRestore(request: RestoreQuery): Promise<RestorePreview>;
+  resolveRestore(request: RestoreQuery, isPreview?: boolean): Promise<RestorePreview>;
   /** Lists the recovery reports, oldest first. Never rejects. */
   reports(): Promise<readonly RecoveryReport[]>;
   /** The same, without waiting for the state store. */
@@ -227,7 +227,7 @@ function schedulerOf(parts: RunParts, tickets: Tickets): Scheduler {
     submit: commands.submit,
     measure: async () => await measureSpace(orders, monitor.snapshot()),
     fullNow: async (reason) => await archiving.fullNow(reason),
-    resolveRestore: async (request) => await resolveRestore(parts, request),
+    resolveRestore: async (request, isPreview) => await resolveRestore(parts, request, isPreview),
     reports: parts.reports.list,
     knownReports: parts.reports.known,
     archiveWindow: archiving.window,

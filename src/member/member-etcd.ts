@@ -77,7 +77,7 @@ export class MemberEtcd {
   constructor(options: MemberEtcdOptions, volume: VolumeState, onChange: () => void) {
     this.#options = options;
     this.#volume = volume;
-    this.#flags = operatorFlagsOf(options.launch.etcd.flags);
+    this.#flags = operatorFlagsOf(options.launch.etcd.flags, options.etcdVersion);
     this.#onChange = onChange;
     this.process = new EtcdProcess({
       clock: runningClock(options.clock),

@@ -1,4 +1,5 @@
 import { reportsBadFlag } from '../etcd/log-line.ts';
+import type { EtcdVersion } from '../protocol/etcd-versions.ts';
 
 /** The flags of `--etcd-flags` that etcd is started with. A member without a flag is better than no member. */
 export interface OperatorFlags {
@@ -7,8 +8,16 @@ export interface OperatorFlags {
   readonly problem: string | null;
 }
 
-export function operatorFlagsOf(flags: string | undefined): OperatorFlags {
-  return { used: flags?.split(' ') ?? [], problem: null };
+/** `init` sets this flag, so it has to work with every version. etcd 3.6 has dropped its prefix. */
+const PROGRESS_FLAG = /^--(?:experimental-)?(?=watch-progress-notify-interval=)/;
+
+export function operatorFlagsOf(
+  flags: string | undefined,
+  { minor }: Pick<EtcdVersion, 'minor'>,
+): OperatorFlags {
+  const prefix = minor <= 5 ? '--experimental-' : '--';
+  const used = flags?.split(' ').map((flag) => flag.replace(PROGRESS_FLAG, prefix));
+  return { used: used ?? [], problem: null };
 }
 
 /**

@@ -50,6 +50,7 @@ export function makeSecretsFor(trial: Trial, name: string): string {
 
 export interface ControlPlane {
   readonly api: KubeClient;
+  readonly apiUrl: string;
   /** The address of the main proxy’s status. */
   readonly proxyUrl: string;
   /** The processes of the task whose command line contains `text`. */
@@ -116,5 +117,5 @@ export async function startControlPlane(
     return task.exitCode;
   };
   const proxyUrl = `http://127.0.0.1:${ports[app.portDefinitions.findIndex(({ name }) => name === 'proxy')]}`;
-  return { api, proxyUrl, pids, kill, stop };
+  return { api, apiUrl: `https://127.0.0.1:${ports[0]}`, proxyUrl, pids, kill, stop };
 }

@@ -26,6 +26,8 @@ export interface KubeObject {
     readonly resourceVersion: string;
     readonly deletionTimestamp?: string;
   };
+  readonly data?: object;
+  readonly spec?: object;
   readonly status?: { readonly phase?: string };
 }
 
@@ -103,13 +105,54 @@ export interface Volume {
   readonly isRetained: boolean;
 }
 
-const CLAIM = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
-const POD = { containers: [{ name: 'c', image: 'none' }], terminationGracePeriodSeconds: 0 };
+export const CLAIM = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
+export const POD = { containers: [{ name: 'c', image: 'none' }], terminationGracePeriodSeconds: 0 };
+
+/**
+ * Makes a volume with data, which is reserved for a claim.
+ * @param directory the controller manager erases only what lies below /tmp
+ */
+export async function makeVolume(
+  api: KubeClient,
+  directory: string,
+  {
+    namespace,
+    claim,
+    isRetained,
+  }: { readonly namespace: string; readonly claim: string; readonly isRetained: boolean },
+): Promise<Volume> {
+  const path = join(directory, `${namespace}-${claim}`);
+  mkdirSync(path);
+  writeFileSync(join(path, 'data'), 'the only copy');
+
+  const spec = {
+    capacity: { storage: '1Gi' },
+    accessModes: CLAIM.accessModes,
+    hostPath: { path },
+    claimRef: { namespace, name: claim },
+    persistentVolumeReclaimPolicy: isRetained ? 'Retain' : 'Delete',
+  };
+  return {
+    object: await make(api, 'PersistentVolume', `${namespace}-${claim}`, { spec }),
+    file: join(path, 'data'),
+    claimPath: `/api/v1/namespaces/${namespace}/persistentvolumeclaims/${claim}`,
+    claimKey: `persistentvolumeclaims/${namespace}/${claim}`,
+    isRetained,
+  };
+}
+
+/** The body of a definition whose objects may have any fields. */
+export function definitionOf(group: string, kind: string, plural: string, scope = 'Namespaced'): Body {
+  const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
+  const versions = [{ name: 'v1', served: true, storage: true, schema }];
+  const annotations = { 'api-approved.kubernetes.io': 'unapproved, for a test' };
+  return { spec: { group, scope, names: { plural, kind }, versions }, metadata: { annotations } };
+}
 
 /**
  * Fills a cluster with objects that refer to each other. The first namespace has an owner, and a volume whose policy
  * is `Delete`.
- * @param directory for the volumes. The controller manager erases only what lies below /tmp.
+ * @param directory for the volumes
  */
 export async function buildCluster(api: KubeClient, random: RandomStream, directory: string) {
   const [made, volumes]: [Made[], Volume[]] = [[], []];
@@ -119,31 +162,15 @@ export async function buildCluster(api: KubeClient, random: RandomStream, direct
     return object;
   };
   const addVolume = async (namespace: string, claim: string, isRetained: boolean): Promise<void> => {
-    const path = join(directory, `${namespace}-${claim}`);
-    mkdirSync(path);
-    writeFileSync(join(path, 'data'), 'the only copy');
-    const spec = {
-      ...{ capacity: { storage: '1Gi' }, accessModes: CLAIM.accessModes, hostPath: { path } },
-      ...{
-        claimRef: { namespace, name: claim },
-        persistentVolumeReclaimPolicy: isRetained ? 'Retain' : 'Delete',
-      },
-    };
-    const object = await add('PersistentVolume', `${namespace}-${claim}`, { spec });
-    const claimPath = `/api/v1/namespaces/${namespace}/persistentvolumeclaims/${claim}`;
-    const claimKey = `persistentvolumeclaims/${namespace}/${claim}`;
-    volumes.push({ object, file: join(path, 'data'), claimPath, claimKey, isRetained });
+    const volume = await makeVolume(api, directory, { namespace, claim, isRetained });
+    made.push(volume.object);
+    volumes.push(volume);
   };
   for (const kind of ['Widget', 'VolumeSnapshot', 'VolumeSnapshotContent'] as const) {
     const [apiVersion, plural] = KINDS[kind];
-    const [group] = apiVersion.split('/');
-    const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } };
-    const spec = {
-      ...{ group, scope: kind.endsWith('Content') ? 'Cluster' : 'Namespaced', names: { plural, kind } },
-      versions: [{ name: 'v1', served: true, storage: true, schema }],
-    };
-    const annotations = { 'api-approved.kubernetes.io': 'unapproved, for a test' };
-    await add('CustomResourceDefinition', `${plural}.${group}`, { spec, metadata: { annotations } });
+    const [group = ''] = apiVersion.split('/');
+    const scope = kind.endsWith('Content') ? 'Cluster' : 'Namespaced';
+    await add('CustomResourceDefinition', `${plural}.${group}`, definitionOf(group, kind, plural, scope));
   }
   await add('Node', 'worker');
   const tenant = await add('ClusterRole', 'tenant');

@@ -1,20 +1,13 @@
-import { randomBytes } from 'node:crypto';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { Etcd3 } from 'etcd3';
-import { expect, type TestContext, test } from 'vitest';
-import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
+import { existsSync } from 'node:fs';
+import { expect, test } from 'vitest';
 import { runCli } from '../cli/run-cli.ts';
-import { releaseFrom } from '../operations/releases.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
-import { startMesosNames } from '../proxy/cluster/mesos-names.ts';
-import { startRecoveryTrial } from '../recovery/trial.ts';
 import { SEED } from '../seed.ts';
 import { createChance, type RandomStream } from '../sim/prng.ts';
 import { clock, runUntilStopped, until } from '../wait.ts';
-import { makeSecretsFor, skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
 import type { KubeClient } from './kube-client.ts';
 import { buildCluster, type Made, make, read } from './random-cluster.ts';
+import { startUndoTrial } from './undo-trial.ts';
 
 /**
  * Keys that are deleted with etcdctl, or objects that are deleted with kubectl, each by the start of its key. Without
@@ -46,13 +39,12 @@ const accident = ACCIDENTS[SEED % ACCIDENTS.length] ?? ACCIDENTS[0];
 test(`SEED=${SEED}: the proposed undo of ${JSON.stringify(accident)} does no damage`, async (context) => {
   const random = createChance(SEED).stream('undo');
   const encrypted = random.pick(ENCRYPTED);
-  const { trial, api, etcd3, directory } = await startKubernetes(context, encrypted);
+  const { api, etcd3, directory, environment, archived } = await startUndoTrial(context, {
+    encrypted,
+    mediaType,
+    hasRoles: 'hasRoles' in accident,
+  });
   const { made, volumes } = await buildCluster(api, random, directory);
-  const archived = async (): Promise<string> => {
-    const { revision } = (await etcd3.kv.range({ key: Buffer.of(0) })).header;
-    await trial.awaitArchived(BigInt(revision));
-    return revision;
-  };
   const livingOf = async (objects: readonly Made[]): Promise<Made[]> => {
     const found = await Promise.all(objects.map(({ path }) => read(api, path)));
     return objects.filter(({ uid }, at) => found[at]?.metadata.uid === uid);
@@ -88,11 +80,6 @@ test(`SEED=${SEED}: the proposed undo of ${JSON.stringify(accident)} does no dam
   const before = await versions();
 
   await archived();
-  const environment = {
-    ETCD_MESOS_ARCHIVE: trial.archive,
-    ETCD_MESOS_SCHEDULER: trial.apiUrl,
-    ETCD_MESOS_TOKEN_FILE: trial.tokenFile,
-  };
   const summary = await runCli(['backup', 'log', '--summary', '--from', from], environment);
   const commands = [...summary.stdout.matchAll(/^ {2}etcd-mesos (backup undo .*)$/gm)].map(
     ([, line = '']) => line,
@@ -157,49 +144,6 @@ test(`SEED=${SEED}: the proposed undo of ${JSON.stringify(accident)} does no dam
   expect(erasedFiles()).toEqual([]);
   expect(await livingOf(theirs)).toEqual(theirs);
 });
-
-async function startKubernetes(context: TestContext, encrypted: readonly string[]) {
-  skipWithoutKubernetes(context);
-  const trial = await startRecoveryTrial(context, { agents: 1 });
-  trial.start(
-    '--etcd-binary',
-    releaseFrom(context, 5).path,
-    '--archive',
-    trial.archive,
-    '--cluster-size',
-    '1',
-  );
-  await trial.settled('one member');
-  const encryption = join(trial.directory, 'encryption.json');
-  const providers = [{ aescbc: { keys: [{ name: 'one', secret: randomBytes(32).toString('base64') }] } }];
-  const kind = { apiVersion: 'apiserver.config.k8s.io/v1', kind: 'EncryptionConfiguration' };
-  writeFileSync(encryption, JSON.stringify({ ...kind, resources: [{ resources: encrypted, providers }] }));
-  const [apiserver, controllers] =
-    'hasRoles' in accident
-      ? ['', '']
-      : ['--authorization-mode=AlwaysAllow', '--use-service-account-credentials=false --leader-elect=false'];
-  const app = renderKubernetes({
-    kubernetes: {
-      'etcd-mesos-framework-name': 'etcd',
-      'etcd-tls': true,
-      'apiserver-args': `--bind-address=127.0.0.1 --encryption-provider-config=${encryption} --storage-media-type=application/${mediaType} ${apiserver}`,
-      'controller-manager-args': `--pvclaimbinder-sync-period=2s ${controllers}`,
-    },
-    mesos: { master: trial.mesos.masterAddress },
-  });
-  const { api } = await startControlPlane(context, app, {
-    directory: trial.directory,
-    secrets: makeSecretsFor(trial, 'secrets'),
-    dnsServer: (await startMesosNames(context, trial.mesos)).address,
-  });
-  const etcd3 = new Etcd3({ hosts: (await trial.startProxy()).url });
-  const directory = mkdtempSync('/tmp/etcd-mesos-volumes-');
-  context.onTestFinished(() => {
-    etcd3.close();
-    rmSync(directory, { recursive: true });
-  });
-  return { trial, api, etcd3, directory };
-}
 
 /** Keeps changing a ConfigMap. It is refused while its namespace is missing. */
 async function keepWorking(api: KubeClient, signal: AbortSignal): Promise<void> {

@@ -72,7 +72,7 @@ test('a deleted namespace comes back with one command, while another keeps worki
   );
   await archived();
   const early = await trial.cli('backup', 'undo', '--namespace', 'shop', '--to', 'head', '--yes', ...archive);
-  expect(early).toMatchObject({ code: 1, stderr: expect.stringContaining('still terminating') as string });
+  expect(early).toMatchObject({ code: 1, stderr: expect.stringContaining('Do not wait') as string });
   const stored = await api.json<{ metadata: object }>('GET', held);
   await api.json('PUT', held, { ...stored, metadata: { ...stored.metadata, finalizers: [] } });
   await until(

@@ -13,7 +13,7 @@ test.for([
 ] as const)('after %s, etcd starts with %j', ([line, used]) => {
   const reason = createExitReasonTracker();
   for (const one of [line, 'Usage:', '  etcd [flags]']) reason.add(one);
-  expect(withoutRejected(operatorFlagsOf(`${OPS} ${PPROF}`), reason.text())).toEqual({
+  expect(withoutRejected(operatorFlagsOf(`${OPS} ${PPROF}`, { minor: 6 }), reason.text())).toEqual({
     used,
     problem: used.length === 2 ? null : expect.stringContaining('etcd runs without --'),
   });

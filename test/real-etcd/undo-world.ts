@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Etcd3, IKeyValue, IRequestOp } from 'etcd3';
-import { onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import { createUndoClient } from '../../src/etcd/undo-client.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { withHistory } from '../../src/runtime/history/history.ts';
@@ -83,11 +83,13 @@ export async function startUndoWorld(binary: EtcdBinary, more: readonly string[]
         prune: false,
         expired: false,
         cascade: false,
+        beforeDeletion: false,
+        isDryRun: false,
         encryptionKeys: [],
         ...given,
       };
       const ignore = () => undefined;
-      const { plan, done } = await withHistory({ archive }, ignore, (history) =>
+      const report = await withHistory({ archive }, ignore, (history) =>
         runUndo(request, {
           ...{ history, client: writer, clock, preview: ignore, remark: ignore, onProgress: ignore },
           view: async () => ({
@@ -95,12 +97,17 @@ export async function startUndoWorld(binary: EtcdBinary, more: readonly string[]
             members: [{ dbSizeBytes: 0, dbSizeInUseBytes: 0, quotaBytes: 2 ** 30 }],
           }),
           audit: async () => undefined,
+          protect: ignore,
+          previewStop: ignore,
+          confirmStop: async () => true,
+          onStopped: ignore,
           confirm: async () => {
             await afterPreview?.();
             return true;
           },
         }),
       );
+      const { plan, done } = report ?? expect.unreachable('the stop was declined');
       if (done?.failure != null) throw done.failure.cause;
       return { preview: numbers(plan.treatments), result: numbers(done?.outcomes ?? new Map()) };
     },

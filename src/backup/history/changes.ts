@@ -30,15 +30,20 @@ export interface Reading {
   readonly signal: AbortSignal;
 }
 
-export interface KeyChange extends Pick<Entry, 'key' | 'value' | 'lease'>, Pick<EtcdEvent, 'keyValue'> {
+export interface KeyChange
+  extends Pick<Entry, 'key' | 'value' | 'lease' | 'version'>,
+    Pick<EtcdEvent, 'keyValue'> {
   readonly change: Change;
 }
 
-/** What happened to the selected keys in one revision. */
-export interface RevisionChanges {
-  readonly kind: 'changes';
+export interface Moment {
   readonly revision: bigint;
   readonly atMs: number;
+}
+
+/** What happened to the selected keys in one revision. */
+export interface RevisionChanges extends Moment {
+  readonly kind: 'changes';
   /** Can be read once. Each is decoded only then, because one revision can delete a million keys. */
   readonly events: Iterable<KeyChange>;
 }
@@ -210,13 +215,13 @@ function* changesIn(events: Iterable<Uint8Array>, selection: Pick<Selection, 'ha
     const { type, key: bytes, value, version, lease, keyValue } = readEvent(event);
     const key = bufferOf(bytes);
     const put = version === 1n ? 'created' : 'changed';
-    if (selection.has(key))
-      yield { change: type === 'put' ? put : 'deleted', key, value: bufferOf(value), lease, keyValue };
+    const change = type === 'put' ? put : 'deleted';
+    if (selection.has(key)) yield { change, key, value: bufferOf(value), lease, version, keyValue };
   }
 }
 
 /** A control plane renews a lease at least every ten seconds, so even a busy one shows within this many revisions. */
-const RECENT_REVISIONS = 10_000n;
+export const RECENT_REVISIONS = 10_000n;
 
 /** Yields the history of the revisions that lead up to `revision`. */
 export async function* historyUpTo(

@@ -29,23 +29,38 @@ export interface PastKeys extends AsyncIterable<Entry> {
 
 /** Remembers the latest record of a key, or with `null` that the key was deleted. */
 type Note = (key: Buffer, record: Uint8Array | null) => Promise<void>;
+/** Notes every version of the keys, oldest first. */
+type Fill = (note: Note) => Promise<void>;
 
 /**
  * Reads the selected keys at the plan's revision, from a full backup and the log. Iteration is in key order. Only the
  * keys are kept in memory. Rejects with a `RestoreError` (`unreachable`) if the archive is too damaged.
  */
 export async function keysAt(selection: Selection, options: KeysAtOptions): Promise<PastKeys> {
-  const { plan, work, signal } = options;
+  const { work, signal } = options;
+  const collect = async (fill: Fill): Promise<PastKeys> =>
+    await spool(await work.newFile('result'), signal, fill);
+  const { result, skipped } = await readKeysAt(selection, options, collect);
+  return { ...result, skipped };
+}
+
+/** Like {@link keysAt}, but `collect` decides what is kept. It is called again if a full backup proves unusable. */
+export async function readKeysAt<T>(
+  selection: Selection,
+  options: KeysAtOptions,
+  collect: (fill: Fill) => Promise<T>,
+): Promise<{ readonly result: T; readonly skipped: readonly SkippedFull[] }> {
+  const { plan } = options;
   const skipped = [...plan.skipped];
   for await (const full of fullsToTry(plan)) {
     try {
-      const keys = await spool(await work.newFile('result'), signal, async (note) => {
+      const result = await collect(async (note) => {
         const span = { after: await readFullKeys(full, selection, note, options), last: plan.revision };
         for await (const { events } of revisionsIn(span, plan.ancestry, selection, options))
           for (const { key, change, keyValue } of events)
             await note(key, change === 'deleted' ? null : keyValue);
       });
-      return { ...keys, skipped };
+      return { result, skipped };
     } catch (error) {
       if (!isUnusableFull(error)) throw error;
       skipped.push({ full: full.name, why: describeError(error) });
@@ -69,11 +84,7 @@ export async function keysIn(
 }
 
 /** Stores in `file` every version that `fill` notes, and returns the latest ones. */
-async function spool(
-  file: WorkFile,
-  signal: AbortSignal,
-  fill: (note: Note) => Promise<void>,
-): Promise<PastKeys> {
+export async function spool(file: WorkFile, signal: AbortSignal, fill: Fill): Promise<PastKeys> {
   const [records, positions] = [new RecordSpool(file), new KeyPositions()];
   try {
     await fill(async (key, record) =>

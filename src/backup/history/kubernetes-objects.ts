@@ -4,7 +4,7 @@ import { EtcdError } from '../../etcd/port.ts';
 import { decodeFields } from '../../etcd/protobuf.ts';
 import { bufferOf } from './entry.ts';
 import type { ObjectKey } from './kubernetes-keys.ts';
-import { type Fields, type Reference, relationsOf } from './kubernetes-types.ts';
+import { type Fields, helmReleaseOf, type Reference, relationsOf } from './kubernetes-types.ts';
 
 /** What a stored Kubernetes object says about its place in the cluster. */
 export interface KubeObject extends ObjectKey {
@@ -15,6 +15,8 @@ export interface KubeObject extends ObjectKey {
   /** Such as `aescbc:v1:key1`, or `identity` for a plain object. `null` if Kubernetes did not write the value. */
   readonly encryptionKey: string | null;
   readonly isTerminating: boolean;
+  /** Helm marks a release in its own way before it deletes anything. */
+  readonly helmStatus: (typeof HELM_MARKS)[number] | null;
   readonly references: readonly Reference[];
   /** What a reference can ask for: the UID, and a definition's versions. */
   readonly marks: readonly string[];
@@ -25,7 +27,13 @@ export interface KubeObject extends ObjectKey {
 export const hasOwner = ({ references }: KubeObject): boolean =>
   references.some(({ role }) => role === 'owner');
 
-const PROTOBUF = 'k8s\0';
+/** Whether the object shows that its deletion has begun. */
+export const isMarked = ({ isTerminating, helmStatus }: KubeObject): boolean =>
+  isTerminating || helmStatus !== null;
+
+const HELM_MARKS = ['uninstalling', 'uninstalled'] as const;
+
+export const PROTOBUF = 'k8s\0';
 const CBOR_OR_YAML = /^(?:\xd9\xd9\xf7|apiVersion: )/;
 const ENCRYPTED = /^k8s:enc:(\w+:v\d+:[^:]+):/;
 const HEADER_BYTES_MAX = 300;
@@ -47,15 +55,29 @@ export function objectOf(key: ObjectKey, value: Buffer): KubeObject {
       const isTerminating = metadata.each('deletionTimestamp:9').length > 0;
       const { versions, ...relations } = relationsOf(key, stored);
       const plain = { uid: uid ?? '', digest: null, encryptionKey: 'identity' };
-      return { ...key, ...plain, isTerminating, ...relations, marks: [plain.uid, ...versions] };
+      const helmStatus = helmReleaseOf(key) === null ? null : readHelmStatus(metadata);
+      return { ...key, ...plain, isTerminating, helmStatus, ...relations, marks: [plain.uid, ...versions] };
     }
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
   }
-  const encryptionKey = CBOR_OR_YAML.test(header) ? 'identity' : (ENCRYPTED.exec(header)?.[1] ?? null);
+  const encryptionKey = CBOR_OR_YAML.test(header) ? 'identity' : encryptionKeyOf(value);
   const { references } = relationsOf(key, fieldsOf(null));
   const unread = { uid: null, digest: hash('sha256', value), isTerminating: false, marks: [], holds: [] };
-  return { ...key, ...unread, encryptionKey, references };
+  return { ...key, ...unread, helmStatus: null, encryptionKey, references };
+}
+
+/** Returns the provider and the name of the key, such as `aescbc:v1:key1`, if kube-apiserver has encrypted the value. */
+export function encryptionKeyOf(value: Buffer): string | null {
+  return ENCRYPTED.exec(value.toString('latin1', 0, HEADER_BYTES_MAX))?.[1] ?? null;
+}
+
+function readHelmStatus(metadata: Fields): KubeObject['helmStatus'] {
+  // Labels are an object in JSON, and a list of pairs in protobuf.
+  const [status] = metadata
+    .each('labels:11')
+    .flatMap((label) => label.texts(label.texts('key:1').includes('status') ? 'value:2' : 'status'));
+  return HELM_MARKS.find((mark) => mark === status) ?? null;
 }
 
 /** @param message the bytes of a protobuf message, or parsed JSON */

@@ -46,6 +46,21 @@ export const API_SERVICES = 'apiregistration.k8s.io/apiservices';
 const SERVICES = 'services/specs';
 const NODES = 'minions';
 
+/** Whether Kubernetes deletes all that this object contains before it deletes the object. */
+export const isContainer = ({ isNamespace, resource }: ObjectKey): boolean =>
+  isNamespace || resource === DEFINITIONS;
+
+/** People edit these all the time, and they rarely have a finalizer. */
+export const isConfiguration = ({ resource }: ObjectKey): boolean =>
+  resource === 'secrets' || resource === 'configmaps';
+
+const HELM_VERSION = /^(.*\/sh\.helm\.release\.v1\.[^/]+)\.v\d+$/;
+
+/** For the object in which Helm stores one version of a release, returns the start that all their keys share. */
+export function helmReleaseOf(object: ObjectKey): string | null {
+  return isConfiguration(object) ? (HELM_VERSION.exec(object.key)?.[1] ?? null) : null;
+}
+
 /** The resources that stand for data, each with the resource without which Kubernetes erases it. */
 export const KEPT_BY: ReadonlyMap<string, string> = new Map([
   [VOLUMES, CLAIMS],

@@ -1,9 +1,13 @@
 import { isDataError } from '../recovery/unusable-source.ts';
+import { CauseFinder, type Visitor } from './causes.ts';
 import type { HistoryItem, RevisionChanges } from './changes.ts';
-import { type Deletion, DeletionFinder } from './deletions.ts';
+import { type Deletion, DeletionList } from './deletions.ts';
 import type { Change } from './entry.ts';
-import { type Group, joined, type Placed, place, together } from './key-groups.ts';
-import type { ObjectKey } from './kubernetes-keys.ts';
+import { commonGroup, type Group, type GroupedKeys } from './key-groups.ts';
+import type { KubeObject } from './kubernetes-objects.ts';
+import type { Mark } from './marks.ts';
+import { RecentMap } from './recent-map.ts';
+import { findVolumesAtStake, isClaimOrVolume, type VolumesAtStake } from './volumes-at-stake.ts';
 
 export interface Tally extends Record<Change, number> {
   group: Group;
@@ -15,88 +19,121 @@ export interface Interval {
   readonly tallies: readonly Tally[];
 }
 
-export interface Summary {
-  /** Learns leases, owners and terminating objects from what came before the period, as far as that can be read. */
-  recall(earlier: AsyncIterable<HistoryItem> | Iterable<HistoryItem>): Promise<void>;
-  /** Returns the interval that has ended with this revision, if any. */
-  add(changes: RevisionChanges): Interval | null;
-  /** Returns the last interval. Call this before a gap too, because nothing is known to have continued through it. */
-  cut(): Interval | null;
-  /** The deletions that are most likely accidents, and the number of the others. */
-  deletions(): { readonly listed: readonly Deletion[]; readonly unlisted: number };
+export interface ListedDeletion extends Deletion {
+  readonly volumes: VolumesAtStake;
 }
 
 /** More groups than this in one interval are counted together. */
 const GROUPS_MAX = 10_000;
 
 /** Groups changes by time and by prefix, in bounded memory. */
-export function createSummary(intervalMs: number, etcdPrefixes: readonly string[]): Summary {
-  let fromMs = 0;
-  const tallies = new Map<string, Tally>();
-  const finder = new DeletionFinder();
+export class Summary {
+  readonly #intervalMs: number;
+  readonly #causes: CauseFinder;
+  readonly #deletions = new DeletionList();
+  readonly #tallies = new Map<string, Tally>();
+  /** The claims and volumes that the log has shown. */
+  readonly #storage = new RecentMap<KubeObject>();
+  /** The log has shown every claim of these namespaces, because it has shown their creation. */
+  readonly #newNamespaces = new RecentMap<true>();
+  #fromMs = 0;
+  #lastMs = 0;
 
-  const endInterval = (): Interval | null => {
+  constructor(intervalMs: number, etcdPrefixes: readonly string[]) {
+    this.#intervalMs = intervalMs;
+    this.#causes = new CauseFinder(etcdPrefixes);
+  }
+
+  /** Learns leases, owners, ages and marks from what came before the period, as far as that can be read. */
+  async recall(earlier: AsyncIterable<HistoryItem> | Iterable<HistoryItem>): Promise<void> {
+    try {
+      for await (const item of earlier) {
+        if (item.kind === 'changes') this.#read(item, this.#noteStorage);
+        else this.cut();
+      }
+    } catch (error) {
+      if (!isDataError(error)) throw error;
+      this.cut();
+    }
+  }
+
+  /** Returns the interval that has ended with this revision, if any. */
+  add(changes: RevisionChanges): Interval | null {
+    const startMs = changes.atMs - (changes.atMs % this.#intervalMs);
+    const ended = startMs === this.#fromMs ? null : this.endInterval();
+    this.#fromMs = startMs;
+
+    const { marked, deleted } = this.#read(changes, (event, keys, object) => {
+      if (event.change !== 'deleted') this.#count(keys, event.change, 1);
+      this.#noteStorage(event, keys, object);
+    });
+
+    for (const mark of marked) this.#deletions.noteMarked(mark);
+    if (deleted !== null) {
+      this.#count(deleted.keys, 'deleted', deleted.count);
+      this.#deletions.noteDeleted(deleted, changes);
+    }
+    return ended;
+  }
+
+  /** Call this before a gap, because nothing is known to have continued through it. */
+  cut(): void {
+    this.#causes.cut();
+    this.#deletions.cut();
+    this.#newNamespaces.clear();
+  }
+
+  /** Returns the changes since the last interval that was returned. */
+  endInterval(): Interval | null {
     const total = ({ created, changed, deleted }: Tally): number => created + changed + deleted;
-    const sorted = [...tallies.values()].sort((a, b) => b.deleted - a.deleted || total(b) - total(a));
-    tallies.clear();
-    return sorted.length === 0 ? null : { fromMs, tallies: sorted };
+    const tallies = [...this.#tallies.values()].sort((a, b) => b.deleted - a.deleted || total(b) - total(a));
+
+    this.#tallies.clear();
+    return tallies.length === 0 ? null : { fromMs: this.#fromMs, tallies };
+  }
+
+  /**
+   * The deletions that are under way or most likely accidents, and the number of the others. Call it only once.
+   * @param hasSeenClaims whether the selection of keys has included the claims of its namespaces
+   */
+  finish(hasSeenClaims = true): { readonly listed: readonly ListedDeletion[]; readonly unlisted: number } {
+    const underWay = this.#causes.marks.standing({ atMs: this.#lastMs }).filter(canBeStopped);
+    const { listed, unlisted } = this.#deletions.finish(underWay);
+
+    const storage = this.#storage.values();
+    const isKnown = (name: string | null): boolean =>
+      hasSeenClaims && name !== null && this.#newNamespaces.get(name) === true;
+    const withVolumes = listed.map((deletion) => {
+      const marked = deletion.underWay.map(({ object }) => object);
+      return { ...deletion, volumes: findVolumesAtStake(marked, storage, isKnown) };
+    });
+    return { listed: withVolumes, unlisted };
+  }
+
+  #read(changes: RevisionChanges, visit: Visitor): ReturnType<CauseFinder['read']> {
+    this.#lastMs = changes.atMs;
+    return this.#causes.read(changes, visit);
+  }
+
+  readonly #noteStorage: Visitor = ({ change }, { object: key }, object) => {
+    if (key === null) return;
+    if (key.isNamespace && change === 'created') this.#newNamespaces.set(key.name, true);
+    if (!isClaimOrVolume(key)) return;
+
+    if (object === null) this.#storage.delete(key.key);
+    else this.#storage.set(key.key, object);
   };
-  const count = (placed: Placed, change: Change, keys: number): void => {
-    const id = tallies.size < GROUPS_MAX || tallies.has(placed.id) ? placed.id : '';
-    const tally = tallies.get(id) ?? { group: placed.group, created: 0, changed: 0, deleted: 0 };
-    tally.group = joined(tally.group, placed.group);
+
+  #count({ groupId, group }: GroupedKeys, change: Change, keys: number): void {
+    const id = this.#tallies.size < GROUPS_MAX || this.#tallies.has(groupId) ? groupId : '';
+    const tally = this.#tallies.get(id) ?? { group, created: 0, changed: 0, deleted: 0 };
+    tally.group = commonGroup(tally.group, group);
     tally[change] += keys;
-    tallies.set(id, tally);
-  };
+    this.#tallies.set(id, tally);
+  }
+}
 
-  const recallOne = (item: HistoryItem): void => {
-    if (item.kind !== 'changes') {
-      finder.cut();
-      return;
-    }
-    for (const event of item.events) {
-      const placed = place(event.key, etcdPrefixes);
-      if (event.change === 'deleted') finder.forget(event.key, placed);
-      else finder.noteWrite(event, placed, item);
-    }
-  };
-
-  return {
-    async recall(earlier) {
-      try {
-        for await (const item of earlier) recallOne(item);
-      } catch (error) {
-        if (!isDataError(error)) throw error;
-        finder.cut();
-      }
-      finder.endGroups();
-    },
-    add(changes) {
-      const startMs = changes.atMs - (changes.atMs % intervalMs);
-      const ended = startMs === fromMs ? null : endInterval();
-      fromMs = startMs;
-      let [all, deleted, expired]: [Placed | null, number, number] = [null, 0, 0];
-      const objects: ObjectKey[] = [];
-      for (const event of changes.events) {
-        const placed = place(event.key, etcdPrefixes);
-        if (event.change !== 'deleted') {
-          count(placed, event.change, 1);
-          finder.noteWrite(event, placed, changes);
-          continue;
-        }
-        [all, deleted] = [all === null ? placed : together(all, placed), deleted + 1];
-        if (finder.forgetLease(event.key, placed)) expired += 1;
-        else if (placed.object !== null && objects.length < GROUPS_MAX) objects.push(placed.object);
-      }
-      if (all === null) return ended;
-      count(all, 'deleted', deleted);
-      finder.noteDeleted(all, { keys: deleted, hasExpired: expired === deleted, objects }, changes);
-      return ended;
-    },
-    cut() {
-      finder.cut();
-      return endInterval();
-    },
-    deletions: () => finder.list(),
-  };
+/** A kubelet stops a marked pod whatever becomes of the mark. Helm keeps a finished release on request. */
+function canBeStopped({ object }: Mark): boolean {
+  return object.resource !== 'pods' && object.helmStatus !== 'uninstalled';
 }

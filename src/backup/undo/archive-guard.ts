@@ -48,12 +48,19 @@ export async function coveredPoint(
   });
 }
 
-/** Resolves once the archive can restore the values that the cluster had at revision `known`. */
-export async function awaitArchived(known: bigint, guard: ArchiveGuard): Promise<void> {
-  const lost = 'so what --overwrite and --prune remove could be lost for good';
+/** Resolves once the log has a revision of the cluster. Another cluster's archive is taken as it is. */
+export async function awaitRevision(known: bigint, guard: ArchiveGuard): Promise<void> {
+  if (guard.isOwnArchive) await coveredPoint({ moment: String(known), epoch: undefined }, known, guard);
+}
+
+/**
+ * Resolves once the archive can restore the values that the cluster had at revision `known`.
+ * @param lost ends the message of a refusal
+ */
+export async function awaitArchived(known: bigint, guard: ArchiveGuard, lost: string): Promise<void> {
   if (!guard.isOwnArchive) {
     throw new UndoError('not-archived', `the cluster does not write to this archive, ${lost}`, {
-      hint: 'Nothing was changed. Without these options, the missing keys still come back.',
+      hint: 'Nothing was changed. Only missing keys can come back from this archive.',
     });
   }
   await awaitArchive(known, guard, async () => {

@@ -40,9 +40,11 @@ export async function checkPresentNamespace(
   if (entry === undefined || storedObjectOf(asEntry(entry), [etcdPrefix])?.isTerminating !== true) return;
   throw new UndoError(
     'namespace-terminating',
-    `namespace ${name} is still terminating, so Kubernetes would delete its objects again`,
+    `namespace ${name} is still terminating, and the archive does not show that this began after --to`,
     {
-      hint: `Wait until it is gone: kubectl wait --for=delete namespace/${name}. If it stays, kubectl describe namespace ${name} says what holds it.`,
+      hint:
+        'Do not wait: Kubernetes erases its volumes, unless their policy is Retain. To find the command that stops ' +
+        `the deletion, run etcd-mesos backup log --namespace ${name} --summary.`,
     },
   );
 }

@@ -4,7 +4,7 @@ import { CodedError } from '../../base/errors.ts';
 export class UndoError extends CodedError<
   /** The namespace did not exist at the chosen moment, or was already being deleted. */
   | 'no-namespace'
-  /** Kubernetes is still deleting the namespace, and would delete its objects again. */
+  /** Kubernetes is still deleting the namespace, and that did not begin in the chosen period. */
   | 'namespace-terminating'
   /** The archive does not hold the chosen moment yet, or the values that would be overwritten or deleted. */
   | 'not-archived'

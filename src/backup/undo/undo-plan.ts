@@ -2,6 +2,7 @@ import { bytesOf, decodeFields, encodeFields, uint64Of } from '../../etcd/protob
 import type { ConditionalWrite, UndoClient } from '../../etcd/undo-port.ts';
 import type { ChangedKeys } from '../history/changed-keys.ts';
 import { changeOf, type Entry, type Pair, pairsOf } from '../history/entry.ts';
+import { isMarked } from '../history/kubernetes-objects.ts';
 import { CLAIMS, VOLUMES } from '../history/kubernetes-types.ts';
 import { ObjectIndex } from '../history/object-index.ts';
 import { RecordSpool } from '../history/record-spool.ts';
@@ -11,6 +12,7 @@ import type { FitCheck } from './fit-check.ts';
 import { type Cause, keeperOf, type Step } from './misfits.ts';
 import { presentKeys } from './present-keys.ts';
 import { storedObjectOf } from './stored-objects.ts';
+import type { TracedKeys } from './traced-keys.ts';
 import { type Stage, stagesOf } from './write-order.ts';
 
 export const WRITES = ['bringBack', 'revert', 'prune'] as const;
@@ -30,6 +32,10 @@ export type Treatment =
   | 'leaseEnded'
   /** Kubernetes was already deleting the object at the chosen moment. */
   | 'terminating'
+  /** Kubernetes is deleting the object now, and neither `overwrite` nor `deletions` is set. */
+  | 'marked'
+  /** Kubernetes is deleting the pod now. Its kubelet would stop it even without the mark. */
+  | 'markedPod'
   /** The key was changed after the last change that is to be taken back. */
   | 'changedLater'
   /** The write would do harm, or Kubernetes would delete the object again. */
@@ -40,7 +46,7 @@ export interface KeyCount {
   count: number;
   readonly keys: Buffer[];
 }
-const EXAMPLES_MAX = 10;
+const EXAMPLES_MAX = 100;
 
 export function countKey<K>(counts: Map<K, KeyCount>, kind: K, key: Uint8Array | string): void {
   const known = counts.get(kind) ?? { count: 0, keys: [] };
@@ -58,6 +64,10 @@ export interface UndoChoices {
   readonly encryptionKeys: readonly string[];
   /** Limits the undo to the keys that changed up to a revision, and have not changed since. */
   readonly until: { readonly revision: bigint; readonly existed: ChangedKeys } | null;
+  /** Set if the past values are those that the keys had when their deletion began. */
+  readonly deletions: Pick<TracedKeys, 'find'> | null;
+  /** The keys whose mark this undo has removed already. */
+  readonly stopped: ReadonlySet<string>;
 }
 
 /** Objects that come back, but not whole or not in a known order, and keys that come back without their lease. */
@@ -89,6 +99,8 @@ export interface UndoPlanOptions {
   readonly choices: UndoChoices;
   /** Where Kubernetes keeps its objects. */
   readonly etcdPrefixes: readonly string[];
+  /** Is called for each missing key that is to come back. */
+  readonly onMissing: (key: Buffer) => void;
   /** An empty file, which holds the writes for as long as the plan is used. */
   readonly file: WorkFile;
   readonly signal: AbortSignal;
@@ -107,11 +119,7 @@ export async function planUndo(options: UndoPlanOptions): Promise<UndoPlan> {
     if (choices.until?.existed(key) === null) continue;
     const hasEnded = before !== null && before.lease !== after?.lease && !(await isAlive(before.lease));
     const put = hasEnded ? { ...before, lease: 0n } : before;
-    let treatment = treatmentOf({ key, before: put, after }, choices);
-    if (treatment === 'recreated') {
-      const [then, now] = [put, after].map((entry) => storedObjectOf(entry, etcdPrefixes)?.uid);
-      if (then && then === now) treatment = 'changed';
-    }
+    let treatment = treatmentOf({ key, before: put, after }, choices, etcdPrefixes);
     const wanted = isWrite(treatment) ? storedObjectOf(put, etcdPrefixes) : null;
     if (wanted?.isTerminating === true) treatment = 'terminating';
     else if (isWrite(treatment) && hasEnded && !choices.expired) treatment = 'leaseEnded';
@@ -121,6 +129,7 @@ export async function planUndo(options: UndoPlanOptions): Promise<UndoPlan> {
     }
     const write = await writes.add(encodeWrite(key, after?.modRevision ?? 0n, put));
     if (hasEnded) countKey(remarks, 'withoutLease', key);
+    if (after === null) options.onMissing(key);
     const found = storedObjectOf(after, etcdPrefixes);
     if ((wanted?.encryptionKey ?? found?.encryptionKey ?? null) !== null) {
       steps.push({ key: key.toString(), write, wanted, found });
@@ -157,13 +166,36 @@ export async function planUndo(options: UndoPlanOptions): Promise<UndoPlan> {
 
 const isWrite = (treatment: Treatment): boolean => WRITES.some((kind) => kind === treatment);
 
-function treatmentOf({ key, before, after }: Pair, { overwrite, prune, until }: UndoChoices): Treatment {
-  if (changeOf({ before, after }) === null) return 'same';
+function treatmentOf(pair: Pair, choices: UndoChoices, etcdPrefixes: readonly string[]): Treatment {
+  const { key, before, after } = pair;
+  const { overwrite, prune, until, deletions, stopped } = choices;
+  if (changeOf(pair) === null) return 'same';
   if (after === null) return until?.existed(key) === true ? 'changedLater' : 'bringBack';
-  if (until !== null && after.modRevision > until.revision) return 'changedLater';
-  if (before === null) return prune ? 'prune' : 'newer';
-  if (overwrite) return 'revert';
-  return after.createRevision === before.createRevision ? 'changed' : 'recreated';
+
+  const isLater = until !== null && after.modRevision > until.revision;
+  if (before === null) {
+    if (isLater) return 'changedLater';
+    return prune ? 'prune' : 'newer';
+  }
+
+  const then = storedObjectOf(before, etcdPrefixes);
+  const now = storedObjectOf(after, etcdPrefixes);
+  const hasStayed = after.createRevision === before.createRevision;
+  const wasStopped = hasStayed && stopped.has(key.toString());
+  const isGuessed = hasStayed && now?.uid === null && deletions?.find(key)?.doubtfulWrite != null;
+  const isBeingDeleted = hasStayed && then !== null && now !== null && !isMarked(then) && isMarked(now);
+
+  if (!wasStopped && (isGuessed || isBeingDeleted)) {
+    if (now?.resource === 'pods') return 'markedPod';
+    if (deletions !== null) return 'revert';
+    if (!isLater && !overwrite) return 'marked';
+  }
+
+  if (overwrite && !isLater) return 'revert';
+  if (wasStopped) return 'same';
+  if (isLater) return 'changedLater';
+  // An object that an earlier undo has put back is the same one.
+  return hasStayed || (then?.uid && then.uid === now?.uid) ? 'changed' : 'recreated';
 }
 
 const LEASES_REMEMBERED = 100_000;

@@ -2,6 +2,7 @@ import type { Clock } from '../../base/ports.ts';
 import { EtcdError } from '../../etcd/port.ts';
 import type { UndoClient, WriteOutcomes } from '../../etcd/undo-port.ts';
 import { bufferOf } from '../history/entry.ts';
+import { isMarked } from '../history/kubernetes-objects.ts';
 import type { FitCheck, Verdict } from './fit-check.ts';
 import type { Cause, Step } from './misfits.ts';
 import { REQUEST_BYTES } from './undo-checks.ts';
@@ -17,6 +18,8 @@ export type Outcome =
   | 'tooLarge'
   /** The cluster has changed since the preview, so that the write would do harm or would not last. */
   | 'unsafe'
+  /** The object's mark for deletion was not removed, and it is counted as `changedSince` too. */
+  | 'stillMarked'
   /** The object was written, and is counted as such too. */
   | 'deletedAgain';
 
@@ -87,6 +90,12 @@ export async function writeUndo(
         if (step !== undefined && unwritten.delete(step.key)) fit.noteWritten(step, revision);
       },
     );
+    const { overtaken } = verdict;
+    for (const step of steps) {
+      const isSkipped = unwritten.has(step.key) || overtaken.has(step);
+      if (isSkipped && step.wanted && step.found && isMarked(step.found))
+        countKey(result.outcomes, 'stillMarked', step.key);
+    }
     if (unwritten.size > 0) verdict = null;
   }
   if (!plan.stages.some(({ steps }) => steps.some(({ wanted }) => wanted !== null))) return;

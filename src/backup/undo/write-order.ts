@@ -26,13 +26,17 @@ const DISCOVERY_MS = 40_000;
 
 /** The owners of an encrypted object are unknown, so it follows the readable ones, and the resources that usually own it. */
 const UNREAD_ORDER = [
-  ...[['deployments', 'statefulsets', 'daemonsets', 'cronjobs'], ['replicasets', 'jobs'], ['pods']],
+  ['deployments', 'statefulsets', 'daemonsets', 'cronjobs'],
+  ['replicasets', 'jobs'],
+  ['pods'],
   [CLAIMS],
 ];
 /** The lowest level of an object. Chains of references are far shorter than the distances. */
 const LEVELS = { unread: 100, data: 200, namespace: 300 } as const;
 /** Ends a cycle of owners. */
 const DEPTH_MAX = 16;
+/** Keeps a whole chain of dependents between its owner and the next object by age. */
+const RANK_STEP = 1 / (2 * DEPTH_MAX);
 
 /**
  * Orders the steps so that no controller destroys anything, whenever the undo stops.
@@ -43,69 +47,58 @@ const DEPTH_MAX = 16;
  * create an object in the place of an old one.
  */
 export function stagesOf(steps: readonly Step[]): Stage[] {
-  const prunes = placed(
-    steps.flatMap((step) => (step.wanted === null && step.found ? [{ ...step.found, step }] : [])),
-  );
-  const puts = placed(steps.flatMap((step) => (step.wanted ? [{ ...step.wanted, step }] : [])));
-  const { true: data = [], false: others = [] } = Object.groupBy(
-    prunes.toReversed(),
-    (each) => `${KEPT_BY.has(each.resource)}`,
-  );
-  const stages = [data, others].map((all) => ({ pauseMs: 0, all }));
-  for (const [at, all] of [...Map.groupBy(puts, ({ level }) => level).values()].entries())
-    stages.push({ pauseMs: at === 0 ? 0 : all.some(({ isSlow }) => isSlow) ? DISCOVERY_MS : PAUSE_MS, all });
-  return stages.flatMap(({ pauseMs, all }) =>
-    all.length === 0 ? [] : [{ pauseMs, steps: all.map(({ step }) => step) }],
-  );
+  const pruned: Item[] = [];
+  const written: Item[] = [];
+  for (const step of steps) {
+    if (step.wanted !== null) written.push({ ...step.wanted, step });
+    else if (step.found !== null) pruned.push({ ...step.found, step });
+  }
+
+  const prunes = sortByDependency(pruned).reverse();
+  const stages = [
+    toStage(
+      0,
+      prunes.filter(({ resource }) => KEPT_BY.has(resource)),
+    ),
+    toStage(
+      0,
+      prunes.filter(({ resource }) => !KEPT_BY.has(resource)),
+    ),
+  ];
+
+  const levels = Map.groupBy(sortByDependency(written), ({ level }) => level);
+  for (const [index, objects] of [...levels.values()].entries())
+    stages.push(toStage(pauseBefore(index, objects), objects));
+
+  return stages.filter((stage) => stage.steps.length > 0);
 }
 
 type Item = StoredObject & { readonly step: Step };
+
 interface Position {
+  /** The objects of one level are written without a pause between them. */
   readonly level: number;
   /** The order within a level. */
   readonly rank: number;
-  readonly isSlow: boolean;
+  /** Whether the garbage collector must have discovered a new kind before the object is written. */
+  readonly needsDiscovery: boolean;
 }
 
-function placed(items: readonly Item[]): (Item & Position)[] {
-  const index = new ObjectIndex(items);
+function toStage(pauseMs: number, objects: readonly Item[]): Stage {
+  return { pauseMs, steps: objects.map(({ step }) => step) };
+}
+
+function pauseBefore(index: number, objects: readonly Position[]): number {
+  if (index === 0) return 0;
+  return objects.some((object) => object.needsDiscovery) ? DISCOVERY_MS : PAUSE_MS;
+}
+
+function sortByDependency(items: readonly Item[]): (Item & Position)[] {
   const byAge = items.toSorted((left, right) => Number(left.createRevision - right.createRevision));
-  const ages = new Map(byAge.map((item, at) => [item, at]));
-  const newGroups = new Set(items.filter(isNewDefinition).map(apiGroupOf));
-  const positions = new Map<Item, Position>();
-  const positionOf = (item: Item, depth: number): Position => {
-    const known = positions.get(item);
-    if (known !== undefined) return known;
-    let position: Position = {
-      level: lowestLevelOf(item, newGroups),
-      rank: ages.get(item) ?? 0,
-      isSlow: false,
-    };
-    positions.set(item, position);
-    let isSlow = false;
-    for (const reference of depth > DEPTH_MAX ? [] : item.references) {
-      const target = ['namespace', 'volume'].includes(reference.role)
-        ? undefined
-        : index.find(item, reference);
-      if (target === undefined) continue;
-      const { level, rank } = positionOf(target, depth + 1);
-      const isUnserved = target.references.some(
-        (each) => each.role === 'definition' && isNewDefinition(index.find(target, each)),
-      );
-      let next = { level: level + 1, rank: 0 };
-      if (reference.role === 'definition' && isNewDefinition(target)) next = { level, rank: 0 };
-      else if (goesWith(item, reference, target) && !(isUnserved && reference.role === 'owner'))
-        next = { level, rank: rank + 1 / (2 * DEPTH_MAX) };
-      if (next.level > position.level || (next.level === position.level && next.rank > position.rank))
-        position = { ...position, level: next.level, rank: next.rank || (ages.get(item) ?? 0) };
-      // The collector takes an owner that it does not watch yet for unseen, and looks at the owner's own owner.
-      isSlow ||= reference.role === 'owner' && hasOwner(target) && isUnserved;
-    }
-    positions.set(item, { ...position, isSlow });
-    return { ...position, isSlow };
-  };
+  const positions = new Positions(byAge);
+
   return byAge
-    .map((item) => ({ ...item, ...positionOf(item, 0) }))
+    .map((item) => ({ ...item, ...positions.find(item, 0) }))
     .sort(
       (left, right) =>
         left.level - right.level ||
@@ -114,8 +107,75 @@ function placed(items: readonly Item[]): (Item & Position)[] {
     );
 }
 
-const isNewDefinition = (item: Item | undefined): boolean =>
-  item?.resource === DEFINITIONS && item.step.found === null;
+/** Gives each object the earliest position that lies after everything that it refers to. */
+class Positions {
+  readonly #index: ObjectIndex<Item>;
+  /** Unless it follows another object directly, an object is ranked by its age. */
+  readonly #ages: ReadonlyMap<Item, number>;
+  /** The API groups of the definitions that come back. */
+  readonly #newGroups: ReadonlySet<string>;
+  readonly #known = new Map<Item, Position>();
+
+  constructor(byAge: readonly Item[]) {
+    this.#index = new ObjectIndex(byAge);
+    this.#ages = new Map(byAge.map((item, age) => [item, age]));
+    this.#newGroups = new Set(byAge.filter(isNewDefinition).map(apiGroupOf));
+  }
+
+  find(item: Item, depth: number): Position {
+    const known = this.#known.get(item);
+    if (known !== undefined) return known;
+
+    const age = this.#ages.get(item) ?? 0;
+    let level = lowestLevelOf(item, this.#newGroups);
+    let rank = age;
+    let needsDiscovery = false;
+    // A cycle of owners ends at this provisional position.
+    this.#known.set(item, { level, rank, needsDiscovery });
+
+    for (const reference of depth > DEPTH_MAX ? [] : item.references) {
+      // A Namespace and a volume are written after the objects that refer to them.
+      if (reference.role === 'namespace' || reference.role === 'volume') continue;
+      const target = this.#index.find(item, reference);
+      if (target === undefined) continue;
+
+      const next = this.#after(item, reference, target, depth);
+      if (next.level > level || (next.level === level && next.rank > rank)) {
+        level = next.level;
+        rank = next.rank || age;
+      }
+      needsDiscovery ||= next.needsDiscovery;
+    }
+
+    const position = { level, rank, needsDiscovery };
+    this.#known.set(item, position);
+    return position;
+  }
+
+  /** The earliest position that one reference allows. The rank 0 allows any within the level. */
+  #after(item: Item, reference: Reference, target: Item, depth: number): Position {
+    const { level, rank } = this.find(target, depth + 1);
+    if (reference.role === 'definition' && isNewDefinition(target))
+      return { level, rank: 0, needsDiscovery: false };
+
+    // Until the garbage collector watches a new kind, it treats owners of that kind as absent, and checks their
+    // owners instead.
+    const isOwnerOfNewKind = reference.role === 'owner' && this.#isOfNewKind(target);
+    if (isOwnerOfNewKind) return { level: level + 1, rank: 0, needsDiscovery: hasOwner(target) };
+
+    if (goesWith(item, reference, target)) return { level, rank: rank + RANK_STEP, needsDiscovery: false };
+    return { level: level + 1, rank: 0, needsDiscovery: false };
+  }
+
+  #isOfNewKind(item: Item): boolean {
+    const definition = item.references.find(({ role }) => role === 'definition');
+    return definition !== undefined && isNewDefinition(this.#index.find(item, definition));
+  }
+}
+
+function isNewDefinition(item: Item | undefined): boolean {
+  return item?.resource === DEFINITIONS && item.step.found === null;
+}
 
 /** @param newGroups the API groups of the definitions that come back */
 function lowestLevelOf(object: StoredObject, newGroups: ReadonlySet<string>): number {
@@ -125,10 +185,9 @@ function lowestLevelOf(object: StoredObject, newGroups: ReadonlySet<string>): nu
   if (object.resource === VOLUMES) return LEVELS.data;
   if (object.uid !== null || object.resource === DEFINITIONS) return 0;
   if (object.resource === CONTENTS) return LEVELS.data;
-  return (
-    LEVELS.unread +
-    DEPTH_MAX * (1 + UNREAD_ORDER.findIndex((resources) => resources.includes(object.resource)))
-  );
+
+  const tier = 1 + UNREAD_ORDER.findIndex((resources) => resources.includes(object.resource));
+  return LEVELS.unread + DEPTH_MAX * tier;
 }
 
 /**
@@ -140,6 +199,7 @@ function lowestLevelOf(object: StoredObject, newGroups: ReadonlySet<string>): nu
  */
 function goesWith(object: StoredObject, { role }: Reference, target: StoredObject): boolean {
   if (role !== 'owner') return role === 'snapshot';
+
   const comesLate = target.isNamespace || target.resource === DEFINITIONS;
   return target.uid !== null && !hasOwner(target) && !comesLate && target.namespace === object.namespace;
 }

@@ -1,32 +1,60 @@
-import { createInterface } from 'node:readline';
+import { createInterface, type Interface } from 'node:readline';
 
-/**
- * Asks a question on stderr and reads the answer from stdin, which may be a pipe. Unless the user agrees, sets the
- * exit code to 1.
- * @param signal ends the wait, for a command that handles SIGINT itself
- */
+/** Asks questions on stderr and reads the answers from stdin, which may be a pipe. */
+export class Questions {
+  readonly #isAgreed: boolean;
+  readonly #signal: AbortSignal | undefined;
+  #input: { readonly reader: Interface; readonly lines: AsyncIterator<string> } | null = null;
+
+  /** @param signal ends the wait, for a command that handles SIGINT itself */
+  constructor({ yes }: { readonly yes?: true }, signal?: AbortSignal) {
+    this.#isAgreed = yes === true;
+    this.#signal = signal;
+  }
+
+  /** Unless the user agrees, prints `refusal` and sets the exit code to 1. */
+  async ask(question: string, refusal = 'Nothing was changed.'): Promise<boolean> {
+    if (this.#isAgreed) return true;
+    process.stderr.write(`${question} [y/N] `);
+    const answer = await this.#readLine();
+
+    // End the prompt's line, unless a terminal has already echoed the user's line break.
+    if (answer === null || !process.stdin.isTTY) process.stderr.write('\n');
+    if (/^\s*y(es)?\s*$/i.test(answer ?? '')) return true;
+
+    process.stderr.write(`${refusal}${answer === null ? ' To skip the question, add --yes.' : ''}\n`);
+    process.exitCode = 1;
+    return false;
+  }
+
+  /** Call this after the last question. An open pipe would keep the process alive. */
+  close(): void {
+    if (this.#input === null) return;
+    this.#input.reader.close();
+    process.stdin.destroy();
+  }
+
+  async #readLine(): Promise<string | null> {
+    if (this.#input === null) {
+      const reader = createInterface({ input: process.stdin, signal: this.#signal });
+      this.#input = { reader, lines: reader[Symbol.asyncIterator]() };
+    }
+
+    const { done, value } = await this.#input.lines.next();
+    return done === true ? null : value;
+  }
+}
+
+/** Asks a command's only question. */
 export async function confirm(
   question: string,
   flags: { readonly yes?: true },
   signal?: AbortSignal,
 ): Promise<boolean> {
-  if (flags.yes === true) return true;
-  process.stderr.write(`${question} [y/N] `);
-  const answer = await readLine(signal);
-  // End the prompt's line, unless a terminal has already echoed the user's line break.
-  if (answer === null || !process.stdin.isTTY) process.stderr.write('\n');
-  if (/^\s*y(es)?\s*$/i.test(answer ?? '')) return true;
-  process.stderr.write(`Nothing was changed.${answer === null ? ' To skip the question, add --yes.' : ''}\n`);
-  process.exitCode = 1;
-  return false;
-}
-
-async function readLine(signal: AbortSignal | undefined): Promise<string | null> {
+  const questions = new Questions(flags, signal);
   try {
-    for await (const line of createInterface({ input: process.stdin, signal })) return line;
-    return null;
+    return await questions.ask(question);
   } finally {
-    // An open pipe would keep the process alive.
-    process.stdin.destroy();
+    questions.close();
   }
 }

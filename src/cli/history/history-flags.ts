@@ -26,6 +26,7 @@ export interface GetFlags extends HistoryFlags, FormatFlags {
 export interface UndoFlags extends HistoryFlags, ConnectionFlags {
   readonly to: string;
   readonly until?: string;
+  readonly beforeDeletion?: true;
   readonly cascade?: true;
   readonly apiserverHasKey?: readonly string[];
   readonly overwrite?: true;

@@ -76,7 +76,7 @@ export function addKeyFormats(command: Command): Command {
 
 function registerUndo(undo: Command): void {
   undo
-    .description('Put deleted keys back into the running cluster, after a preview')
+    .description('Stop a deletion, and put deleted keys back into the running cluster, after a preview')
     .requiredOption(
       '--to <moment>',
       'The revision or time, such as "10m ago", whose keys come back',
@@ -90,6 +90,12 @@ function registerUndo(undo: Command): void {
       'Also put back keys whose lease has expired or was revoked. They get no lease',
     )
     .option('--until <moment>', 'Undo only the changes up to this moment', parseMoment)
+    .addOption(
+      new Option(
+        '--before-deletion',
+        'Select only the keys whose deletion began between --to and --until, each as it was at that moment',
+      ).conflicts('prune'),
+    )
     .option(
       '--apiserver-has-key <names>',
       'Encryption keys that kube-apiserver can read although no object uses them, such as aescbc:v1:key1',
@@ -101,7 +107,7 @@ function registerUndo(undo: Command): void {
     .addOption(etcdPasswordOption())
     .addHelpText(
       'after',
-      '\nExit code: 0 on success, 1 if the undo is refused, declined or unfinished, or if an object is left out as harmful or is deleted again, 2 for invalid input.',
+      '\nExit code: 0 on success, 1 if the undo is refused, declined or unfinished, or if an object is left out as harmful, stays marked for deletion or is deleted again, 2 for invalid input.',
     )
     .action(async (key: Buffer | undefined, flags: UndoFlags) => {
       const scope = scopeOf(undo, key, flags) ?? undo.error('error: specify a key, --prefix or --namespace');

@@ -1,11 +1,11 @@
 import { printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
-import { quote } from '../../base/shell-quote.ts';
 import type { Cause, PreparedUndo, UndoPlan } from '../../runtime/history/undo.ts';
 import { withOwnCommands } from '../common/dcos-mode.ts';
 import { paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { commandForKey, commandWith } from './undo-commands.ts';
+import { retainCommand } from './volume-patches.ts';
 
 /** Keys that an undo leaves out for one reason. */
 export interface LeftOut {
@@ -33,6 +33,11 @@ const ROLES: Readonly<Record<Role, readonly [name: string, harm: string]>> = {
   ],
 };
 const STATES = { gone: 'is gone', terminating: 'is being deleted', different: 'is not the same any more' };
+const REMEDIES = {
+  gone: { advice: 'Bring it back', options: { cascade: true } },
+  terminating: { advice: 'Stop its deletion now', options: { cascade: true, 'before-deletion': true } },
+  different: { advice: 'Revert it', options: { overwrite: true } },
+} as const;
 
 export function leftOutOf(causes: UndoPlan['leftOut'], undo: PreparedUndo, flags: UndoFlags): LeftOut[] {
   const explained = [...causes].map(([{ key }, cause]) => ({ key, ...explain(cause, undo, flags) }));
@@ -62,33 +67,23 @@ function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftO
         const reason = `${why} The chosen moment is too late for it. Find an earlier one with backup log --summary.`;
         return { reason, command: null };
       }
-      const advice = {
-        gone: 'Bring it back',
-        terminating: 'When it is gone, bring it back',
-        different: 'Revert it',
-      };
+      const { advice, options } = REMEDIES[state];
       return {
-        reason: `${why} ${advice[state]}, and then repeat this undo:`,
-        command: commandForKey(
-          undoFirst,
-          undo,
-          flags,
-          state === 'different' ? { overwrite: true } : { cascade: true },
-        ),
+        reason: `${why} ${advice}, and then repeat this undo:`,
+        command: commandForKey(undoFirst, undo, flags, options),
       };
     }
     case 'needed': {
       const why = `${cause.by} stays, and without ${ROLES[cause.role][0]}, ${ROLES[cause.role][1]}.`;
       if (cause.role === 'claim') {
-        const patch = quote('{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}');
-        const name = quote(cause.by.slice(cause.by.lastIndexOf('/') + 1));
         return {
           reason: `${why} Protect the volume, and then repeat this undo:`,
-          command: `kubectl patch persistentvolume ${name} --patch ${patch}`,
+          command: retainCommand(cause.by.slice(cause.by.lastIndexOf('/') + 1)),
         };
       }
       // With --until, a cascade would not reach what was written later.
-      const canReachMore = flags.until === undefined && !(flags.cascade && flags.prune);
+      const canReachMore =
+        flags.until === undefined && !flags.beforeDeletion && !(flags.cascade && flags.prune);
       if (!canReachMore || cause.role === 'unread' || cause.role === 'volume')
         return { reason: `${why} If it may go, delete it first.`, command: null };
       return {

@@ -2,16 +2,16 @@ import { DAY_MS, formatDuration, MINUTE_MS } from '../../base/duration.ts';
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import {
-  createSummary,
-  type Deletion,
   type FoundScope,
   type Group,
   type History,
   type HistoryItem,
   historyUpTo,
   type Interval,
+  type ListedDeletion,
   type Period,
   prefixOf,
+  Summary,
   timeOfRevision,
 } from '../../runtime/history/history.ts';
 import { timeText } from '../../runtime/history/moments.ts';
@@ -19,6 +19,7 @@ import { withOwnCommands } from '../common/dcos-mode.ts';
 import type { LogFlags } from './history-flags.ts';
 import { type Break, breakJson, breakText, undoCommand } from './history-text.ts';
 import { bytesField, jsonArray } from './stream-output.ts';
+import { PROTECT_FIRST, retainCommands } from './volume-patches.ts';
 
 interface Context
   extends Pick<History, 'archive' | 'signal'>,
@@ -27,12 +28,18 @@ interface Context
   readonly flags: LogFlags;
 }
 
+interface DeletionRow extends ListedDeletion {
+  readonly kind: 'deletion';
+  readonly command: string | null;
+}
+
 type Row =
   | Break
   | (Interval & { readonly kind: 'interval' })
-  | (Deletion & { readonly kind: 'deletion'; readonly command: string | null })
+  | DeletionRow
   | { readonly kind: 'unlisted'; readonly deletions: number };
 
+const UNDER_WAY = 'Deletions that are UNDER WAY at the end of this period, and can be stopped:';
 const INTERVALS_MS = [1, 5, 15, 60, 360].map((minutes) => minutes * MINUTE_MS);
 /** The shortest interval is used that gives no more intervals than this. */
 const INTERVALS_MAX = 30;
@@ -65,44 +72,56 @@ async function* rowsOf(
   intervalMs: number,
   context: Context,
 ): AsyncGenerator<Row> {
-  const { period, selection, etcdPrefixes } = context;
-  const summary = createSummary(intervalMs, etcdPrefixes);
+  const { period, selection, etcdPrefixes, flags } = context;
+  const summary = new Summary(intervalMs, etcdPrefixes);
   await summary.recall(historyUpTo({ ...period, revision: period.after }, selection, context));
   for await (const item of items) {
-    const ended = item.kind === 'changes' ? summary.add(item) : summary.cut();
+    const ended = item.kind === 'changes' ? summary.add(item) : summary.endInterval();
     if (ended !== null) yield { kind: 'interval', ...ended };
-    if (item.kind !== 'changes') yield item;
+    if (item.kind === 'changes') continue;
+
+    summary.cut();
+    yield item;
   }
-  const last = summary.cut();
+
+  const last = summary.endInterval();
   if (last !== null) yield { kind: 'interval', ...last };
-  const { listed, unlisted } = summary.deletions();
+  const { listed, unlisted } = summary.finish(flags.prefix === undefined);
   for (const deletion of listed)
     yield { kind: 'deletion', ...deletion, command: commandFor(deletion, context) };
   if (unlisted > 0) yield { kind: 'unlisted', deletions: unlisted };
 }
 
 /** Returns `null` if no prefix that can be typed selects the keys. */
-function commandFor(
-  { group, before, last, origin, hasDependents }: Deletion,
-  { flags, period, etcdPrefixes }: Context,
-): string | null {
-  // A revision alone means the newest epoch, but a time in `--to` may have selected another.
-  const epoch = flags.epoch ?? (flags.to === 'head' ? undefined : period.ancestry.epoch.document.epoch);
+function commandFor(deletion: ListedDeletion, { flags, period, etcdPrefixes }: Context): string | null {
+  const { group, origin, isRoutine, underWay } = deletion;
+  const options = {
+    cascade: deletion.hasDependents || undefined,
+    to: deletion.before,
+    // A deletion that is under way may reach more keys before the undo begins.
+    until: underWay.length > 0 ? undefined : deletion.last,
+    'before-deletion': !isRoutine || undefined,
+    // A revision alone means the newest epoch, but a time in `--to` may have selected another.
+    epoch: flags.epoch ?? (flags.to === 'head' ? undefined : period.ancestry.epoch.document.epoch),
+  };
+
+  const typedPrefix = flags.etcdPrefix === '' ? '/' : flags.etcdPrefix;
   if (group.kind === 'namespace') {
-    const etcdPrefix = etcdPrefixes.length > 1 ? group.etcdPrefix || '/' : flags.etcdPrefix;
+    const etcdPrefix = etcdPrefixes.length > 1 ? group.etcdPrefix || '/' : typedPrefix;
     return undoCommand(
       flags,
       { kind: 'namespace', text: group.name },
-      { 'etcd-prefix': etcdPrefix, cascade: hasDependents || undefined, to: before, epoch },
+      { 'etcd-prefix': etcdPrefix, ...options },
     );
   }
-  const etcdPrefix = flags.etcdPrefix === '' ? '/' : flags.etcdPrefix;
-  const options = { 'etcd-prefix': etcdPrefix, cascade: hasDependents || undefined, to: before };
-  if (origin !== null) return undoCommand(flags, { kind: 'key', text: origin }, { ...options, epoch });
+
+  const keyOptions = { 'etcd-prefix': typedPrefix, ...options };
+  if (origin !== null) return undoCommand(flags, { kind: 'key', text: origin }, keyOptions);
+
   const prefix = prefixOf(group);
   // No argument can contain a zero byte.
   if (prefix.length === 0 || prefix.includes(0)) return null;
-  return undoCommand(flags, { kind: 'prefix', text: prefix }, { ...options, until: last, epoch });
+  return undoCommand(flags, { kind: 'prefix', text: prefix }, keyOptions);
 }
 
 async function* jsonOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGenerator<object> {
@@ -126,6 +145,8 @@ async function* jsonOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGener
         deleted: keys,
         ...revisions,
         routine: row.isRoutine,
+        marked: row.underWay.map(({ object }) => object.key),
+        protect: retainCommands(row.volumes),
         command,
       };
     } else if (row.kind !== 'unlisted') yield breakJson(row);
@@ -137,7 +158,7 @@ async function* linesOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGene
     `${time.padEnd(17)}${counts.map((count) => String(count).padStart(9)).join('')}  ${keys}\n`;
   yield line(`${formatDuration(intervalMs)} from`, ['created', 'changed', 'deleted'], 'keys');
   let hasAccident = false;
-  let heading = '\nThe largest deletions:\n';
+  let heading: string | null = null;
   for await (const row of rows) {
     if (row.kind === 'interval') {
       const shown = row.tallies.length > LINES_MAX + 1 ? LINES_MAX : row.tallies.length;
@@ -150,18 +171,39 @@ async function* linesOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGene
       );
       if (rest.length > 0) yield line('', sums, `in ${rest.length} other places`);
     } else if (row.kind === 'deletion') {
-      const keys = row.origin === null ? groupText(row.group) : `${printable(row.origin)} and its dependents`;
-      yield `${heading}\n  ${countOf(row.keys, 'key')}: ${keys}${row.isRoutine ? ' (routine)' : ''}\n`;
-      yield `  at ${timeText(row.fromMs)}, just after revision ${row.before}\n`;
+      const section = row.underWay.length > 0 ? UNDER_WAY : 'The largest deletions:';
+      if (section !== heading) yield `\n${section}\n`;
+      heading = section;
+
       hasAccident ||= !row.isRoutine;
-      if (row.command !== null && !(row.isRoutine && hasAccident))
-        yield `  ${printable(withOwnCommands(row.command))}\n`;
-      heading = '';
+      yield deletionText(row, row.isRoutine && hasAccident ? null : row.command);
     } else if (row.kind === 'unlisted')
       yield `\nTo see ${countOf(row.deletions, 'more deletion')}, select fewer keys or a shorter time.\n`;
     else yield breakText(row);
   }
-  if (heading !== '') yield '\nThe archive shows no deletion of these keys in this period.\n';
+  if (heading === null) yield '\nThe archive shows no deletion of these keys in this period.\n';
+}
+
+function deletionText(deletion: ListedDeletion, command: string | null): string {
+  const { group, origin, keys, underWay } = deletion;
+  const what = origin === null ? groupText(group) : `${printable(origin)} and its dependents`;
+  const lines: string[] = [];
+
+  if (underWay.length === 0)
+    lines.push(`${countOf(keys, 'key')}: ${what}${deletion.isRoutine ? ' (routine)' : ''}`);
+  else
+    lines.push(`${countOf(underWay.length, 'key')} marked for deletion, and ${keys} deleted so far: ${what}`);
+  lines.push(`at ${timeText(deletion.fromMs)}, just after revision ${deletion.before}`);
+
+  const isGuess = underWay.length > 0 && underWay.every(({ evidence }) => evidence !== 'read');
+  if (isGuess)
+    lines.push('This is a GUESS, because the value is encrypted. Ask kubectl whether it is terminating.');
+
+  const patches = retainCommands(deletion.volumes);
+  if (patches.length > 0) lines.push(PROTECT_FIRST, ...patches);
+  if (command !== null) lines.push(printable(withOwnCommands(command)));
+
+  return `\n${lines.map((line) => `  ${line}\n`).join('')}`;
 }
 
 function groupText(group: Group): string {

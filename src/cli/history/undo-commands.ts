@@ -19,7 +19,12 @@ export const commandWith = ({ scope, point }: PreparedUndo, flags: UndoFlags, mo
   commandOf(scope, flags, { ...choicesOf(flags), ...momentOf(point), ...more });
 
 /** The undo of one key, to the same moment. */
-export function commandForKey(key: string, { point }: PreparedUndo, flags: UndoFlags, more: Options): string {
+export function commandForKey(
+  key: string | Buffer,
+  { point }: Pick<PreparedUndo, 'point'>,
+  flags: UndoFlags,
+  more: Options,
+): string {
   const { 'etcd-prefix': etcdPrefix, 'apiserver-has-key': keys } = choicesOf(flags);
   const options = { 'etcd-prefix': etcdPrefix, ...momentOf(point), ...more, 'apiserver-has-key': keys };
   return commandOf({ kind: 'key', text: key }, flags, options);
@@ -38,10 +43,15 @@ export function inverseOf({ scope, done }: UndoReport, flags: UndoFlags): string
 }
 
 function choicesOf(flags: UndoFlags): Options {
-  const { etcdPrefix, cascade, until, overwrite, prune, includeExpired, apiserverHasKey } = flags;
   return {
-    ...{ 'etcd-prefix': etcdPrefix === '' ? '/' : etcdPrefix, cascade, until, overwrite, prune },
-    ...{ 'include-expired': includeExpired, 'apiserver-has-key': apiserverHasKey?.join(',') },
+    'etcd-prefix': flags.etcdPrefix === '' ? '/' : flags.etcdPrefix,
+    cascade: flags.cascade,
+    until: flags.until,
+    'before-deletion': flags.beforeDeletion,
+    overwrite: flags.overwrite,
+    prune: flags.prune,
+    'include-expired': flags.includeExpired,
+    'apiserver-has-key': flags.apiserverHasKey?.join(','),
   };
 }
 

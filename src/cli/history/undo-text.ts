@@ -7,14 +7,18 @@ import { labelledLines, paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
 import { leftOutLines, leftOutOf } from './left-out.ts';
+import { otherValueLines } from './other-values.ts';
 
 const PLANNED: Readonly<Record<Treatment, string>> = {
   bringBack: 'missing now, and will be put back',
-  revert: 'changed since, and will be REVERTED',
+  revert: 'changed or marked since, and will be REVERTED',
   prune: 'created since, and will be DELETED',
   recreated: 'created again since, and left as they are (see --overwrite)',
   changed: 'changed since, and left as they are (see --overwrite)',
   newer: 'created since, and left as they are (see --prune)',
+  marked: 'STILL BEING DELETED (see --before-deletion)',
+  markedPod:
+    'pods that stay marked for deletion. Repeat the command when they are gone, unless a controller replaces them',
   changedLater: 'changed after --until, and left as they are',
   leaseEnded: 'left out, because their lease has ended (see --include-expired)',
   terminating: 'left out, because Kubernetes was already deleting them (choose an earlier --to)',
@@ -30,9 +34,23 @@ const DONE: Readonly<Record<Outcome, string>> = {
   leaseEnded: 'left out, because their lease ended after the preview',
   tooLarge: 'NOT written, because they exceed etcd’s --max-request-bytes',
   unsafe: 'LEFT OUT, because the cluster has changed since the preview (see below)',
+  stillMarked: 'were being deleted, and their mark was NOT removed. Run this command again',
   deletedAgain: 'written, but Kubernetes has DELETED them AGAIN',
 };
 
+/** A deleted key that does not come back is named, so these lists are longer than the others. */
+const NOT_BACK: readonly Treatment[] = [
+  'recreated',
+  'changed',
+  'changedLater',
+  'markedPod',
+  'leaseEnded',
+  'terminating',
+];
+const SHORT_LIST = 10;
+
+const NOTHING_DELETED =
+  'No deletion of a key that existed at --to began in this period, apart from routine ones.';
 const FOREIGN_ARCHIVE =
   'WARNING: the cluster does not write to this archive. The keys may be another cluster’s, and this archive cannot ' +
   'take the undo back.';
@@ -60,15 +78,21 @@ export function previewLines(undo: PreparedUndo, framework: string, flags: UndoF
       [
         statusLine('cluster', framework),
         statusLine('keys', flags.cascade === true ? `${keys}, and all dependents` : keys),
-        statusLine('back to', pointText(point)),
+        statusLine(
+          'back to',
+          flags.beforeDeletion
+            ? `each key’s deletion, if that began after ${pointText(point)}`
+            : pointText(point),
+        ),
       ],
       plain,
     ),
     ...(isOwnArchive ? [] : ['', ...paragraph(FOREIGN_ARCHIVE)]),
     '',
     ...(plan.treatments.size === 0
-      ? ['No such keys existed then, and none exist now.']
-      : countLines(PLANNED, plan.treatments, ['same', 'unsafe'])),
+      ? [flags.beforeDeletion ? NOTHING_DELETED : 'No such keys existed then, and none exist now.']
+      : countLines(PLANNED, plan.treatments, ['same', 'unsafe'], flags.beforeDeletion ? NOT_BACK : [])),
+    ...otherValueLines(undo, flags),
     ...remarked(
       'withoutLease',
       (count) => `${countOf(count, 'key')} will have no lease, and will never expire:`,
@@ -114,23 +138,28 @@ export function resultLines(
   ];
 }
 
-/** @param unlisted the kinds whose keys are only counted */
+/**
+ * @param unlisted the kinds whose keys are only counted
+ * @param whole the kinds of which all known keys are listed
+ */
 function countLines<K extends string>(
   texts: Readonly<Record<K, string>>,
   counts: ReadonlyMap<K, KeyCount>,
   unlisted: readonly K[],
+  whole: readonly K[] = [],
 ): readonly string[] {
   return (Object.keys(texts) as K[]).flatMap((kind) => {
     const found = counts.get(kind);
     if (found === undefined) return [];
     return [
       `${countOf(found.count, 'key')}: ${texts[kind]}`,
-      ...(unlisted.includes(kind) ? [] : keyLines(found)),
+      ...(unlisted.includes(kind) ? [] : keyLines(found, whole.includes(kind))),
     ];
   });
 }
 
-function keyLines({ count, keys }: KeyCount): readonly string[] {
+function keyLines({ count, keys: known }: KeyCount, isWhole = false): readonly string[] {
+  const keys = isWhole ? known : known.slice(0, SHORT_LIST);
   const rest = count > keys.length ? [`and ${count - keys.length} more`] : [];
   return [...keys.map(bytesText), ...rest].map((line) => `    ${line}`);
 }

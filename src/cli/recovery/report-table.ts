@@ -18,6 +18,7 @@ import type { DataFile } from '../../protocol/recovery/jobs.ts';
 import type { Paint } from '../common/colours.ts';
 import { alignColumns } from '../common/output.ts';
 import { labelledLines, labelledSection, paragraph, textOf } from '../common/text-layout.ts';
+import { AFTER_LOSS } from './kubernetes-advice.ts';
 
 /** Everything except `reports` is optional, because an archive contains only the reports. */
 export type Recoveries = Partial<Omit<RecoveriesAnswer, 'reports'>> & {
@@ -106,12 +107,15 @@ export function renderReport(report: RecoveryReport, paint: Paint): string {
 
 const durationText = (ms: number): string => (ms < 60_000 ? `${(ms / 1000).toFixed(2)}s` : formatAge(ms));
 
-/** Tells the operator which period to check in the clients' logs. */
+/** Tells the operator which period to check in the clients' logs, and which clients to restart. */
 function riskLines({ result }: RecoveryReport): readonly StatusLine[] {
-  if (result?.loss.kind !== 'possible' || result.loss.boundMs === null) return [];
+  if (result?.loss.kind !== 'possible') return [];
+  const clients = statusLine('clients', AFTER_LOSS);
+  if (result.loss.boundMs === null) return [clients];
+
   const from = timeOf(result.servedUntilMs - result.loss.boundMs);
   const until = timeOf(Math.ceil(result.servedUntilMs / 1000) * 1000);
-  return [statusLine('at risk', `writes from ${from} to ${until}`)];
+  return [statusLine('at risk', `writes from ${from} to ${until}`), clients];
 }
 
 function epochLines(report: RecoveryReport): readonly StatusLine[] {

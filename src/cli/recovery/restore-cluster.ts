@@ -5,8 +5,9 @@ import { distanceText, parseTarget, timeText } from '../../runtime/restore/run-r
 import { paintFor } from '../common/colours.ts';
 import { confirm } from '../common/confirm.ts';
 import { connect } from '../common/scheduler-flags.ts';
-import { labelledLines, textOf } from '../common/text-layout.ts';
+import { labelledLines, paragraph, textOf } from '../common/text-layout.ts';
 import { type ApprovalFlags, approve, assertHostsOff, previewStream, printConsequences } from './approval.ts';
+import { AFTER_RESTORE, restoreWarnings } from './kubernetes-advice.ts';
 import { RecoveryCommandError } from './recovery-error.ts';
 
 const CONSEQUENCE =
@@ -43,10 +44,16 @@ export async function restoreIntoCluster(
     view.recovery.outlook?.authentication ??
     view.authentication ??
     view.blocked.some(({ code }) => code === 'needs-user');
-  printConsequences(flags, hasAuthentication ? [CONSEQUENCE, AUTHENTICATION] : [CONSEQUENCE]);
+  const consequences = [CONSEQUENCE];
+  if (hasAuthentication) consequences.push(AUTHENTICATION);
+  if (preview.kubernetes !== undefined) consequences.push(...restoreWarnings(preview.kubernetes));
+  printConsequences(flags, consequences);
   if (!(await confirm('Restore now?', flags))) return;
   const { target, full: to = target, epoch } = preview.point;
   await approve(client, flags, { path: '/v1/restore', body: { to, epoch, replaces } });
+
+  const hasSucceeded = flags.wait === true && (process.exitCode ?? 0) === 0;
+  if (hasSucceeded && preview.kubernetes?.isCertain) stream.write(textOf(['', ...paragraph(AFTER_RESTORE)]));
 }
 
 function previewLines(

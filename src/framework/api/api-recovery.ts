@@ -19,7 +19,7 @@ export interface RecoverySource extends CommandSource {
   /** The stored reports, oldest first. */
   readonly reports: () => Promise<readonly RecoveryReport[]>;
   /** Finds a restore target in the archive. Rejects with a `CodedError` if the target cannot be restored. */
-  readonly resolveRestore: (query: RestoreQuery) => Promise<RestorePreview>;
+  readonly resolveRestore: (query: RestoreQuery, isPreview?: boolean) => Promise<RestorePreview>;
 }
 
 export function recoveryRoutes(source: RecoverySource): readonly ApiRoute[] {
@@ -99,7 +99,7 @@ async function previewRestore(context: ApiContext, source: RecoverySource): Prom
   const given = { ...rest, epoch: /^\d+$/.test(epoch ?? '') ? Number(epoch) : epoch };
   const query = validated(context, restoreQuerySchema, given, '?to=2026-03-01T09:30:00Z');
   if (query instanceof Response) return query;
-  const preview = await resolveOrExplain(context, source, query);
+  const preview = await resolveOrExplain(context, source, query, true);
   return preview instanceof Response ? preview : json(context, preview);
 }
 
@@ -123,9 +123,10 @@ async function resolveOrExplain(
   context: ApiContext,
   { resolveRestore }: RecoverySource,
   query: RestoreQuery,
+  isPreview = false,
 ): Promise<RestorePreview | Response> {
   try {
-    return await resolveRestore(query);
+    return await resolveRestore(query, isPreview);
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
     const hint = hintOf(error, 'See etcd-mesos backup status. Nothing was changed.');

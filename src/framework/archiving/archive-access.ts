@@ -3,6 +3,7 @@ import type { ArchiverLimits } from '../../backup/archiver/archiver-limits.ts';
 import type { SpoolStorage } from '../../backup/archiver/spool.ts';
 import type { ArchiveFormat } from '../../backup/format/documents.ts';
 import type { Archive } from '../../backup/log/archive.ts';
+import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import type { Rest } from '../../backup/upkeep/pace.ts';
 import type { RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
@@ -33,6 +34,8 @@ export interface PlaceAccess {
   readonly policy?: RetentionPolicy;
   /** Verifies a new full backup. */
   readonly testRestore: ArchiverOptions['testRestore'];
+  /** Lends a work directory with room for one file of this size, or rejects if the disk lacks it. */
+  readonly withScratch?: <T>(sizeBytes: number, use: (work: WorkDirectory) => Promise<T>) => Promise<T>;
   /** Test-restores the archive and checks the data against the recorded hashes. `null` disables verification. */
   readonly verification: {
     /** If `null`, verification runs only on request. */

@@ -11,6 +11,7 @@ import type { Observation } from '../../reconcile/observation.ts';
 import type { Survey } from '../../reconcile/places/sight.ts';
 import type { Archiving } from '../archiving/archiving.ts';
 import { placeWith, type RestorePlaces } from '../archiving/restore-place.ts';
+import { previewForKubernetes } from './kubernetes-preview.ts';
 
 const RESOLVE_MS = 25_000;
 
@@ -61,18 +62,30 @@ export function surveyFor(
   };
 }
 
+/** @param isPreview whether a person will read the answer, so that it is worth some seconds to look at the data */
 export async function resolveRestore(
-  { archiving, clock }: { readonly archiving: RestorePlaces; readonly clock: Clock },
+  parts: { readonly archiving: RestorePlaces; readonly clock: Clock },
   { to: given, epoch }: RestoreQuery,
+  isPreview = false,
 ): Promise<RestorePreview> {
+  const { archiving, clock } = parts;
+  const startMs = clock.monotonicMs();
   const to = withAbsoluteTime(given, clock.wallMs());
   const target = parseTarget(to);
-  return await withDeadline(clock, RESOLVE_MS, new AbortController().signal, async (signal) => {
+  const found = await withDeadline(clock, RESOLVE_MS, new AbortController().signal, async (signal) => {
     const options = { epoch, nowMs: clock.wallMs(), signal };
-    const plan = await planRestore(await placeWith(archiving, target, options), target, options);
-    // Do not replace a target time with a revision, because the time also decides which users and roles are restored.
-    const chosen = plan.only ? { target: String(plan.revision), full: plan.only.name } : { target: to };
-    const point = { epoch: plan.ancestry.epoch.document.epoch, ...chosen };
-    return { point, revision: String(plan.revision), atMs: plan.atMs };
+    const archive = await placeWith(archiving, target, options);
+    return { archive, plan: await planRestore(archive, target, options) };
   });
+
+  const { plan } = found;
+  // Do not replace a target time with a revision, because the time also decides which users and roles are restored.
+  const chosen = plan.only ? { target: String(plan.revision), full: plan.only.name } : { target: to };
+  const point = { epoch: plan.ancestry.epoch.document.epoch, ...chosen };
+  const resolved = { point, revision: String(plan.revision), atMs: plan.atMs };
+  if (!isPreview) return resolved;
+
+  const leftMs = Math.max(1, Math.round(RESOLVE_MS - (clock.monotonicMs() - startMs)));
+  const kubernetes = await previewForKubernetes(parts, found, leftMs);
+  return kubernetes === undefined ? resolved : { ...resolved, kubernetes };
 }

@@ -35,7 +35,7 @@ export function trialRunner(options: MemberEtcdOptions): RunTrial {
     const reason = createExitReasonTracker();
     const etcd = await options.processes.start({
       ...command,
-      args: [...command.args, ...operatorFlagsOf(options.launch.etcd.flags).used],
+      args: [...command.args, ...operatorFlagsOf(options.launch.etcd.flags, options.etcdVersion).used],
       onLine: (line) => {
         if (!reportsRejectedConnection(line)) reason.add(line);
         if (!reportsPortCheck(line)) options.etcdLog(line);

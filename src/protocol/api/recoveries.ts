@@ -145,11 +145,23 @@ export const restoreRequestSchema = restoreQuerySchema.extend({
   ...approval,
 });
 
+const kubernetesPreviewSchema = z.object({
+  /** `false` if it could not be found out whether the data is Kubernetes'. */
+  isCertain: z.boolean(),
+  /** The encryption keys that restored values use, and the present values of their kind do not. */
+  retiredKeys: z.array(z.string()),
+  /** Why `retiredKeys` says nothing, or `null`. */
+  notCompared: z.string().nullable(),
+});
+export type KubernetesPreview = z.infer<typeof kubernetesPreviewSchema>;
+
 /** The response to `GET /v1/restore`. `atMs` is when the revision was archived, or `null` if that is unknown. */
 export const restorePreviewSchema = z.object({
   point: archivePointSchema,
   revision: uint64Text,
   atMs: z.number().nullable(),
+  /** Absent for other data, and up to release 0.7. */
+  kubernetes: kubernetesPreviewSchema.optional(),
 });
 export type RestorePreview = z.infer<typeof restorePreviewSchema>;
 

@@ -37,6 +37,8 @@ const TEST_DIRECTORIES = {
   archive: ['verification', 'test-restore'],
   copy: ['copy-verification', 'copy-test-restore'],
 } as const;
+/** For the preview of a restore. */
+const PREVIEW_DIRECTORY = 'restore-preview';
 /** The copy is tested this long after the archive, so that the two tests do not need the disk at once. */
 const TEST_LATER_MS = 30.5 * 60_000;
 /** The copy may be in S3 although the archive is not. */
@@ -78,6 +80,8 @@ export async function archiveAccessOf(
             ...(await openerOf(second, 'archiveCopy', clock)),
             ...upkeepOf('copy', options, clock),
           },
+    withScratch: async (sizeBytes, use) =>
+      await workWithRoom(path.join(options.stateDir, PREVIEW_DIRECTORY), 'reading a backup', sizeBytes, use),
     restoresWithNewCa: options.restoreWithNewCa === 'true',
     takesOverEpoch: options.takeOverEpoch,
     givenUp: options.archiveGivenUp,
@@ -147,7 +151,7 @@ function upkeepOf(
 
 /** Removes the spool and verification files from the state directory. This is idempotent. */
 export async function removeArchivingFiles({ stateDir }: Pick<SchedulerOptions, 'stateDir'>): Promise<void> {
-  for (const name of [SPOOL_DIRECTORY, ...Object.values(TEST_DIRECTORIES).flat()]) {
+  for (const name of [SPOOL_DIRECTORY, PREVIEW_DIRECTORY, ...Object.values(TEST_DIRECTORIES).flat()]) {
     await rm(path.join(stateDir, name), { recursive: true, force: true });
   }
 }
@@ -182,6 +186,23 @@ async function workIn<T>(
   );
 }
 
+/** Like {@link workIn}, but rejects with a {@link RestoreError} unless the disk can spare `sizeBytes`. */
+async function workWithRoom<T>(
+  directory: string,
+  purpose: string,
+  sizeBytes: number,
+  use: (work: WorkDirectory) => Promise<T>,
+): Promise<T> {
+  return await workIn(directory, async (work) => {
+    const freeBytes = await freeBytesAt(directory);
+    const neededBytes = sizeBytes + SPARE_BYTES;
+    if (freeBytes >= neededBytes) return await use(work);
+
+    const message = `${purpose} needs ${sizeText(neededBytes)} in --state-dir, but only ${sizeText(freeBytes)} are free`;
+    throw new RestoreError('no-room', message);
+  });
+}
+
 /** Like {@link testRestore}, but a scheduler's disk that is unusable or too small is a result too. */
 async function testRestoreIn(
   directory: string,
@@ -190,11 +211,9 @@ async function testRestoreIn(
   control: Pick<RestoreOptions, 'signal' | 'onProgress'>,
 ): Promise<string | null> {
   try {
-    return await workIn(directory, async (work) => {
-      const [freeBytes, neededBytes] = [await freeBytesAt(directory), full.document.sizeBytes + SPARE_BYTES];
-      if (freeBytes >= neededBytes) return await testRestore(archive, full, { work, ...control });
-      return `a test restore needs ${sizeText(neededBytes)} in --state-dir, but only ${sizeText(freeBytes)} are free`;
-    });
+    const test = async (work: WorkDirectory): Promise<string | null> =>
+      await testRestore(archive, full, { work, ...control });
+    return await workWithRoom(directory, 'a test restore', full.document.sizeBytes, test);
   } catch (error) {
     if (!(error instanceof RestoreError || error instanceof WorkFileError)) throw error;
     return describeError(error);

@@ -19,7 +19,6 @@ export {
   type Period,
   periodOf,
 } from '../../backup/history/changes.ts';
-export type { Deletion } from '../../backup/history/deletions.ts';
 export { type Change, changeOf, type Entry, pairsOf } from '../../backup/history/entry.ts';
 export {
   type FoundScope,
@@ -30,7 +29,8 @@ export {
 } from '../../backup/history/history.ts';
 export { type Group, prefixOf } from '../../backup/history/key-groups.ts';
 export type { PastKeys } from '../../backup/history/keys-at.ts';
-export { createSummary, type Interval } from '../../backup/history/summary.ts';
+export { type Interval, type ListedDeletion, Summary } from '../../backup/history/summary.ts';
+export type { VolumeSearch, VolumesAtStake } from '../../backup/history/volumes-at-stake.ts';
 export { timeOfRevision } from '../../backup/restore/ancestry.ts';
 export type { RestorePlan } from '../../backup/restore/restore-plan.ts';
 export { encodeFields } from '../../etcd/protobuf.ts';

@@ -10,14 +10,17 @@ import { createSystemClock } from '../machine/clock.ts';
 export type { Cause } from '../../backup/undo/misfits.ts';
 export {
   fallsShort,
+  type PlannedStop,
   type PreparedUndo,
   runUndo,
+  type UndoPorts,
   type UndoReport,
   type UndoRequest,
 } from '../../backup/undo/undo.ts';
 export { UndoError } from '../../backup/undo/undo-error.ts';
 export type { KeyCount, Treatment, UndoPlan } from '../../backup/undo/undo-plan.ts';
 export type { Outcome } from '../../backup/undo/undo-writes.ts';
+export type { OtherValue } from '../../backup/undo/wanted-keys.ts';
 
 /** Connects to the voters as etcd's user root. */
 export async function reachCluster(

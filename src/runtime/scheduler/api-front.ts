@@ -186,9 +186,9 @@ function activeApiOf(
     certificates: () => source?.scheduler()?.certificates ?? null,
     reports: async () => (await source?.scheduler()?.reports()) ?? [],
     largestKey: () => source?.scheduler()?.snapshot().record?.move?.rehearsal?.largestKey,
-    resolveRestore: async (query) => {
+    resolveRestore: async (query, isPreview) => {
       const scheduler = source?.scheduler();
-      if (scheduler != null) return await scheduler.resolveRestore(query);
+      if (scheduler != null) return await scheduler.resolveRestore(query, isPreview);
       throw new ArchiveError('missing', 'the scheduler is starting');
     },
     drills: () => {

@@ -57,5 +57,15 @@ export function withChoices(
     autoCompactionRetentionMs: client === 'kubernetes' ? 0 : 8 * HOUR_MS,
     defragmentThreshold: size >= 3 ? 50 : 0,
     ...given,
+    ...(client === 'kubernetes' && { etcdFlags: withProgressInterval(given.etcdFlags ?? null) }),
   };
+}
+
+/** As kubeadm sets it. Without frequent notifications, kube-apiserver lists everything again when a member restarts. */
+function withProgressInterval(flags: string | null): string {
+  const name = 'watch-progress-notify-interval';
+  if (flags?.includes(`${name}=`)) return flags;
+
+  const flag = `--${name}=5s`;
+  return flags ? `${flags} ${flag}` : flag;
 }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Change } from '../../../src/backup/history/entry.ts';
 import { prefixOf } from '../../../src/backup/history/key-groups.ts';
-import { createSummary } from '../../../src/backup/history/summary.ts';
+import { Summary } from '../../../src/backup/history/summary.ts';
 import { RestoreError } from '../../../src/backup/restore/restore-error.ts';
 import { at, boundTo, encrypted, object, terminating } from '../undo/kube-values.ts';
 
@@ -23,14 +23,14 @@ async function deletionsIn(steps: readonly Step[], from = 0): Promise<string[]> 
       key: Buffer.from(key),
       value: Buffer.from(typeof value === 'string' ? value : JSON.stringify(value)),
       lease,
+      version: 3n,
     }));
     return { kind: 'changes', revision, atMs: second * 1000, events } as const;
   });
-  const summary = createSummary(60_000, ['/registry']);
+  const summary = new Summary(60_000, ['/registry']);
   await summary.recall(log.slice(0, from));
   for (const changes of log.slice(from)) summary.add(changes);
-  summary.cut();
-  return summary.deletions().listed.map(({ group, keys, before, origin, hasDependents, isRoutine }) => {
+  return summary.finish().listed.map(({ group, keys, before, origin, hasDependents, isRoutine }) => {
     const what = origin ?? (group.kind === 'namespace' ? group.name : String(prefixOf(group)));
     return `${keys} of ${what} after ${before}${hasDependents ? ', cascade' : ''}${isRoutine ? ', routine' : ''}`;
   });
@@ -206,5 +206,5 @@ test('a damaged log before the period does not prevent a summary', async () => {
       next: () => Promise.reject(new RestoreError('unreachable', 'damaged')),
     }),
   };
-  await expect(createSummary(60_000, []).recall(damaged)).resolves.toBeUndefined();
+  await expect(new Summary(60_000, []).recall(damaged)).resolves.toBeUndefined();
 });

@@ -87,8 +87,16 @@ export class MemoryCluster {
       await this.onPause();
       await this.#archive();
     };
-    return await runUndo(
-      { scope, cascade: false, encryptionKeys: [], ...defaults, ...request },
+    const report = await runUndo(
+      {
+        scope,
+        cascade: false,
+        beforeDeletion: false,
+        isDryRun: false,
+        encryptionKeys: [],
+        ...defaults,
+        ...request,
+      },
       {
         ...{
           history: this.history,
@@ -100,10 +108,16 @@ export class MemoryCluster {
         clock: { wallMs: () => 1e6, monotonicMs: () => this.#elapsedMs, sleep },
         view: async () => this.view,
         audit: async ({ stage }) => void this.story.push(stage),
+        protect: ignore,
+        previewStop: ignore,
+        confirmStop: async () => true,
+        onStopped: ignore,
         confirm: async () => true,
         ...ports,
       },
     );
+    if (report === null) throw new Error('the stop was declined');
+    return report;
   }
 
   get view(): Awaited<ReturnType<UndoPorts['view']>> {
