@@ -103,7 +103,8 @@ async function runAccident(
       for (const object of objects) expected.set(object, await stateOf(api, object));
     };
     // Nothing shows that an encrypted claim or object is marked, so only its deletion can be proposed.
-    const isHidden = encrypted.length > 1 && ['claim', 'finalizer', 'definition'].includes(accident);
+    const isHidden =
+      encrypted.some((each) => each !== 'secrets') && ['claim', 'finalizer', 'definition'].includes(accident);
     const isLate = isHidden || random.chance(0.4);
     await HAPPEN[accident]({ trial, tenant, random, release, isLate, stopPod, remember });
 

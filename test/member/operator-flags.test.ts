@@ -18,3 +18,11 @@ test.for([
     problem: used.length === 2 ? null : expect.stringContaining('etcd runs without --'),
   });
 });
+
+test.for([
+  [5, '--watch-progress-notify-interval=5s', '--experimental-watch-progress-notify-interval=5s'],
+  [6, '--watch-progress-notify-interval=5s', '--watch-progress-notify-interval=5s'],
+  [7, '--experimental-watch-progress-notify-interval=5s', '--watch-progress-notify-interval=5s'],
+] as const)('etcd 3.%i gets %s under the name that it knows', ([minor, given, used]) => {
+  expect(operatorFlagsOf(`${OPS} ${given}`, { minor }).used).toEqual([OPS, used]);
+});

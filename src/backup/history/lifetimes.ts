@@ -14,6 +14,7 @@ import { RecentMap } from './recent-map.ts';
 interface Turnover {
   /** How often a key was deleted that is younger than the deletion counted before it. */
   generations: number;
+  readonly firstRevision: bigint;
   countedRevision: bigint;
   lastDeletedMs: number;
 }
@@ -33,7 +34,11 @@ const IDLE_MS = 60_000;
 const LOCK_MS_MAX = 7_000;
 
 export function isSteady(lifetime: Lifetime | null): boolean {
-  return lifetime?.turnovers.some(({ generations }) => generations >= STEADY_GENERATIONS) === true;
+  return lifetime?.turnovers.some(isSteadyTurnover) === true;
+}
+
+function isSteadyTurnover({ generations }: Turnover): boolean {
+  return generations >= STEADY_GENERATIONS;
 }
 
 export interface Birth extends Moment {
@@ -68,7 +73,12 @@ export class Lifetimes {
     const ageClass = Math.floor(Math.log2(1 + ageMs / 1000));
     const kind = `${groupId} ${object?.resource ?? ''}`;
     const turnovers = [ageClass, ageClass + 1].map((each) => this.#turnoverAt(`${kind} ${each}`, now));
-    return { ageClass, turnovers };
+
+    // However young it is, a key that has outlived all their generations is not one of them.
+    const hasOutlived = turnovers.some(
+      (each) => isSteadyTurnover(each) && birth.revision < each.firstRevision,
+    );
+    return hasOutlived ? null : { ageClass, turnovers };
   }
 
   /** Like {@link measure}, for a key that is deleted by itself. Only that is evidence of a steady deleter. */
@@ -90,7 +100,12 @@ export class Lifetimes {
     const goesOn = known !== undefined && now.atMs - known.lastDeletedMs <= IDLE_MS;
     const turnover = goesOn
       ? known
-      : { generations: 0, countedRevision: now.revision, lastDeletedMs: now.atMs };
+      : {
+          generations: 0,
+          firstRevision: now.revision,
+          countedRevision: now.revision,
+          lastDeletedMs: now.atMs,
+        };
 
     this.#turnovers.set(id, turnover);
     return turnover;

@@ -25,9 +25,9 @@ export interface Start extends Moment {
 export interface Mark {
   object: KubeObject;
   readonly start: Start;
-  readonly atMs: number;
-  /** When the object was deleted, or its deletion was stopped. */
-  endedAtMs: number | null;
+  state: 'marked' | 'deleted' | 'stopped';
+  /** When the state began. For `stopped`, when the deletion last reached an object. */
+  atMs: number;
   /**
    * Any change of an encrypted Namespace or definition may be its mark. That is `suspected` at first, and `likely` once
    * something has happened that follows from a mark.
@@ -37,6 +37,8 @@ export interface Mark {
 
 /** Kubernetes deletes a dependent within this time. The pods of a node take the longest. */
 export const CASCADE_MS = 120_000;
+/** A pass of the namespace controller goes on after its mark is removed. It has ended after this long without an effect. */
+export const PASS_PAUSE_MS = 10_000;
 /** The namespace controller begins 5 seconds after the mark, and writes the Namespace's status when it has to wait. */
 const STATUS_MS = { min: 3_000, max: 15_000 } as const;
 /** kube-apiserver admits new objects until its cache shows the mark. */
@@ -49,7 +51,7 @@ export class Marks {
 
   add(object: KubeObject, start: Start, now: Moment): Mark {
     const evidence = object.uid === null ? 'suspected' : 'read';
-    return this.#put({ object, start, atMs: now.atMs, endedAtMs: null, evidence });
+    return this.#put({ object, start, state: 'marked', atMs: now.atMs, evidence });
   }
 
   /** Notes a write that shows a mark. Returns whether the object had it before. */
@@ -63,7 +65,12 @@ export class Marks {
   continueGuess(object: KubeObject, now: Moment): boolean {
     const mark = this.#ownMark(object);
     if (mark === undefined) return false;
-    if (mark.evidence !== 'suspected') return true;
+
+    // kube-apiserver never writes the same bytes twice. An undo does, to show that it has removed the mark.
+    const isRepeated = mark.object.digest === object.digest;
+    mark.object = object;
+    if (isRepeated) stop(mark, now);
+    if (isRepeated || mark.evidence !== 'suspected') return true;
 
     const afterMs = now.atMs - mark.atMs;
     if (afterMs > STATUS_MS.max) return false;
@@ -73,7 +80,7 @@ export class Marks {
 
   noteUnmarked(object: KubeObject, now: Moment): void {
     const mark = this.#ownMark(object);
-    if (mark !== undefined) mark.endedAtMs = now.atMs;
+    if (mark !== undefined) stop(mark, now);
   }
 
   /** Nothing can be created in a terminating Namespace or under a terminating definition, so that refutes a guess. */
@@ -83,12 +90,12 @@ export class Marks {
     for (const mark of this.#targetsOf(object)) {
       if (mark.evidence === 'read' || now.atMs - mark.atMs <= ADMITTED_MS) continue;
       if (mark.evidence === 'suspected') this.#forget(mark.object);
-      else mark.endedAtMs ??= now.atMs;
+      else if (mark.state === 'marked') stop(mark, now);
     }
   }
 
   noteDeleted(object: KubeObject, start: Start, now: Moment): void {
-    this.#put({ object, start, atMs: now.atMs, endedAtMs: now.atMs, evidence: 'read' });
+    this.#put({ object, start, state: 'deleted', atMs: now.atMs, evidence: 'read' });
   }
 
   /** The start of the deletion for which this object itself is marked. */
@@ -105,12 +112,15 @@ export class Marks {
 
   /**
    * Counts the object's mark or deletion as the result of its cause, if it has one.
-   * @param isRoutine whether it would have happened anyway, so that it cannot confirm a suspicion
+   * @param isRoutine whether it would have happened anyway, so that only a certain cause counts
    */
   attribute(object: KubeObject, now: Moment, isRoutine = false): Start | null {
     const cause = this.findCause(object, now);
-    if (cause === undefined || (isRoutine && cause.evidence === 'suspected')) return null;
+    if (cause === undefined) return null;
+    if (isRoutine && (cause.evidence === 'suspected' || cause.state === 'stopped')) return null;
+
     if (cause.evidence === 'suspected') cause.evidence = 'likely';
+    if (cause.state === 'stopped') cause.atMs = now.atMs;
 
     const { group } = cause.start.keys;
     const isOutside = group.kind === 'prefix' || (group.name !== object.namespace && hasOwner(object));
@@ -123,7 +133,7 @@ export class Marks {
     return this.#marks
       .values()
       .flatMap((byResource) => [...byResource.values()])
-      .filter((mark) => mark.endedAtMs === null && isRecent(mark, now))
+      .filter((mark) => mark.state === 'marked' && isRecent(mark, now))
       .filter(({ object, evidence }) => evidence !== 'suspected' || object.isNamespace);
   }
 
@@ -147,7 +157,7 @@ export class Marks {
 
   #ownMark(object: ObjectKey): Mark | undefined {
     const mark = this.#marks.get(fullNameOf(object))?.get(object.resource);
-    return mark?.endedAtMs === null ? mark : undefined;
+    return mark?.state === 'marked' ? mark : undefined;
   }
 
   #put(mark: Mark): Mark {
@@ -162,8 +172,15 @@ export class Marks {
   }
 }
 
+function stop(mark: Mark, now: Moment): void {
+  mark.state = 'stopped';
+  mark.atMs = now.atMs;
+}
+
 /** Whether a mark can still cause deletions. */
-function isRecent({ atMs, endedAtMs, evidence }: Mark, now: Pick<Moment, 'atMs'>): boolean {
-  if (endedAtMs !== null) return now.atMs - endedAtMs <= CASCADE_MS;
-  return evidence !== 'suspected' || now.atMs - atMs <= JUST_BEFORE_MS;
+function isRecent({ state, atMs, evidence }: Mark, now: Pick<Moment, 'atMs'>): boolean {
+  const ageMs = now.atMs - atMs;
+  if (state === 'deleted') return ageMs <= CASCADE_MS;
+  if (state === 'stopped') return ageMs <= PASS_PAUSE_MS;
+  return evidence !== 'suspected' || ageMs <= JUST_BEFORE_MS;
 }

@@ -27,7 +27,9 @@ export function checkSize(snapshotBytes: number, quotaBytes: number): void {
     'unsuitable',
     `the snapshot is at least ${formatBytes(snapshotBytes)}, which exceeds the quota of ${formatBytes(quotaBytes)}`,
     {
-      hint: 'Raise --quota-backend-bytes, or compact and defragment the original cluster and take a new snapshot.',
+      hint:
+        'Raise --quota-backend-bytes. If most of the file is free space, you can instead shrink it with ' +
+        '`etcdutl snapshot restore FILE --data-dir DIR` and `etcdutl defrag --data-dir DIR`, and use DIR/member/snap/db.',
     },
   );
 }

@@ -25,6 +25,8 @@ const OTHER_FORMATS: readonly (readonly [problem: string, offset: number, magic:
   ['is compressed with xz; decompress it first', 0, 'fd377a585a'],
   ['is compressed with bzip2; decompress it first', 0, '425a68'],
   ['is compressed twice; decompress it first', 0, '1f8b'],
+  ['is compressed with zlib; decompress it first, for example with pigz -dz', 0, '789c'],
+  ['is encrypted with age; decrypt it first', 0, Buffer.from('age-encryption.org/').toString('hex')],
   ['is a tar file; extract the snapshot first', 257, '7573746172'],
 ];
 

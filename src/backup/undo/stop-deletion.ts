@@ -1,8 +1,9 @@
 import { EtcdError } from '../../etcd/port.ts';
-import type { ConditionalWrite, UndoClient } from '../../etcd/undo-port.ts';
+import type { UndoClient } from '../../etcd/undo-port.ts';
 import { laterOf } from '../backend/revision-key.ts';
 import { asEntry, bufferOf, type Entry } from '../history/entry.ts';
 import { CLAIMS, DEFINITIONS, isContainer, VOLUMES } from '../history/kubernetes-types.ts';
+import { PASS_PAUSE_MS } from '../history/marks.ts';
 import { selectionOf } from '../history/selection.ts';
 import { findVolumesAtStake, isClaimOrVolume, type VolumesAtStake } from '../history/volumes-at-stake.ts';
 import { type ArchiveGuard, awaitArchived, awaitRevision } from './archive-guard.ts';
@@ -43,7 +44,6 @@ interface Suspect {
 /** In this order: a volume is erased with its claim, and a claim is deleted with its Namespace. */
 const STOPPED_RESOURCES = ['namespaces', DEFINITIONS, VOLUMES, CLAIMS];
 const POLL_MS = 250;
-const QUIET_MS = 10_000;
 const STOP_MS_MAX = 180_000;
 
 export class DeletionStop {
@@ -78,7 +78,7 @@ export class DeletionStop {
 
     while (clock.monotonicMs() - startMs < STOP_MS_MAX) {
       if (await this.removeMarks()) quietFromMs = clock.monotonicMs();
-      else if (clock.monotonicMs() - quietFromMs >= QUIET_MS) {
+      else if (clock.monotonicMs() - quietFromMs >= PASS_PAUSE_MS) {
         const revision = await client.revision(history.signal);
         if (!(await this.#hasGoneOn(quietFromRevision, revision))) return true;
         quietFromMs = clock.monotonicMs();
@@ -93,25 +93,29 @@ export class DeletionStop {
 
   /** Looks once, and removes the marks that it finds. Returns whether there were any. */
   async removeMarks(): Promise<boolean> {
-    const { client, guard, history } = this.#options;
+    const { guard } = this.#options;
     const unmarkings = await this.#examine(await this.#findSuspects());
     if (unmarkings.length === 0) return false;
 
     await awaitArchived(lastWriteOf(unmarkings), guard, 'so a mark cannot be removed without a backup of it');
-    for (const { object, value } of unmarkings) {
-      const put = { value, lease: object.lease };
-      const write: ConditionalWrite = {
-        key: Buffer.from(object.key),
-        ifModRevision: object.modRevision,
-        put,
-      };
-      const { outcomes } = await client.writeIf([write], history.signal);
-
-      // The value is also there if an earlier attempt was applied, but its answer was lost.
-      const [found] = outcomes;
-      if (found === 'written' || (found && value.equals(found.value))) this.stopped.add(object.key);
-    }
+    for (const unmarking of unmarkings) await this.#write(unmarking);
     return true;
+  }
+
+  async #write({ object, value }: Unmarking): Promise<void> {
+    const { client, history } = this.#options;
+    const write = { key: Buffer.from(object.key), put: { value, lease: object.lease } };
+    const answer = await client.writeIf([{ ...write, ifModRevision: object.modRevision }], history.signal);
+
+    // The value is also there if an earlier attempt was applied, but its answer was lost.
+    const [found] = answer.outcomes;
+    if (found !== 'written' && !(found && value.equals(found.value))) return;
+    this.stopped.add(object.key);
+
+    // Nothing else would tell a later reader of the log that an encrypted object is no longer marked.
+    const ifModRevision = found === 'written' ? answer.revision : found.modRevision;
+    if (object.uid === null && isContainer(object))
+      await client.writeIf([{ ...write, ifModRevision }], history.signal);
   }
 
   async #findSuspects(): Promise<Suspect[]> {

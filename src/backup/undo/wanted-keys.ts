@@ -27,6 +27,8 @@ export interface OtherValue {
 /** The first keys for each reason, and how many there are. */
 export type OtherValues = Map<OtherValue['why'], { count: number; readonly first: OtherValue[] }>;
 const NAMED_MAX = 100;
+/** Nobody misses the short-lived keys that came and went within the period. */
+const EXAMPLES_MAX = 5;
 
 /** An undo to one moment reads the later log only to warn. This many revisions take about half a minute. */
 const COMPARED_REVISIONS_MAX = 1_000_000n;
@@ -148,7 +150,8 @@ function nameNewKeys(keys: TracedKeys, others: OtherValues): void {
 
     const why = deletion.isSteady || deletion.start.isLeased ? 'routine' : 'created';
     // A key that was created after its Namespace was marked has no value from before that.
-    nameKey(others, { why, key, revision: deletion.isChanged ? deletion.before : revision });
+    const other = { why, key, revision: deletion.isChanged ? deletion.before : revision } as const;
+    nameKey(others, other, why === 'routine' ? EXAMPLES_MAX : NAMED_MAX);
   }
 }
 
@@ -158,9 +161,9 @@ function guessAbout(key: Buffer, before: bigint, write: bigint): OtherValue {
   return { why: 'guessedEdit', key, revision: write - 1n };
 }
 
-function nameKey(all: OtherValues, { why, key, revision }: OtherValue): void {
+function nameKey(all: OtherValues, { why, key, revision }: OtherValue, namedMax = NAMED_MAX): void {
   const named = all.get(why) ?? { count: 0, first: [] };
   named.count += 1;
-  if (named.first.length < NAMED_MAX) named.first.push({ why, key: Buffer.from(key), revision });
+  if (named.first.length < namedMax) named.first.push({ why, key: Buffer.from(key), revision });
   all.set(why, named);
 }

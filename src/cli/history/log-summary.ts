@@ -8,6 +8,7 @@ import {
   type HistoryItem,
   historyUpTo,
   type Interval,
+  isContainer,
   type ListedDeletion,
   type Period,
   prefixOf,
@@ -98,8 +99,8 @@ function commandFor(deletion: ListedDeletion, { flags, period, etcdPrefixes }: C
   const options = {
     cascade: deletion.hasDependents || undefined,
     to: deletion.before,
-    // A deletion that is under way may reach more keys before the undo begins.
-    until: underWay.length > 0 ? undefined : deletion.last,
+    // A Namespace or a definition that is terminating goes on to delete more.
+    until: underWay.some(({ object }) => isContainer(object)) ? undefined : deletion.last,
     'before-deletion': !isRoutine || undefined,
     // A revision alone means the newest epoch, but a time in `--to` may have selected another.
     epoch: flags.epoch ?? (flags.to === 'head' ? undefined : period.ancestry.epoch.document.epoch),

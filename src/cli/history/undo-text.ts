@@ -17,8 +17,7 @@ const PLANNED: Readonly<Record<Treatment, string>> = {
   changed: 'changed since, and left as they are (see --overwrite)',
   newer: 'created since, and left as they are (see --prune)',
   marked: 'STILL BEING DELETED (see --before-deletion)',
-  markedPod:
-    'pods that stay marked for deletion. Repeat the command when they are gone, unless a controller replaces them',
+  markedPod: 'pods that stay marked. If nothing replaces one, repeat this undo later',
   changedLater: 'changed after --until, and left as they are',
   leaseEnded: 'left out, because their lease has ended (see --include-expired)',
   terminating: 'left out, because Kubernetes was already deleting them (choose an earlier --to)',

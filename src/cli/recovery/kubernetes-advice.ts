@@ -7,7 +7,7 @@ const COLLECTOR =
 const OTHERS = 'restart kube-scheduler, the kubelets and your operators';
 
 export const AFTER_RESTORE = `Now start or restart kube-controller-manager. Then ${OTHERS}.`;
-export const AFTER_LOSS = `if Kubernetes uses this cluster, restart kube-controller-manager now: ${COLLECTOR}. Then ${OTHERS}`;
+export const AFTER_LOSS = `if Kubernetes uses this cluster, restart kube-controller-manager afterwards: ${COLLECTOR}. Then ${OTHERS}`;
 
 /** The paragraphs that a restore's preview has about Kubernetes. */
 export function restoreWarnings({ isCertain, retiredKeys, notCompared }: KubernetesPreview): string[] {

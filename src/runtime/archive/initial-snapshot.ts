@@ -24,6 +24,7 @@ import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { isHttpUrl } from '../../protocol/options/recovery-options.ts';
 import { isPath } from '../../protocol/stores/store-kinds.ts';
 import { openArchiveStore, readArchiveKey } from './archive-place.ts';
+import { findSnapshotIn } from './foreign-backups.ts';
 import { placeOf } from './scheduler-places.ts';
 
 const STALL_MS = 60_000;
@@ -81,16 +82,19 @@ export function initialSnapshotOf(
     place,
     open,
     check: async (signal) =>
-      await check(signal).catch((error: unknown) => {
+      await check(signal).catch(async (error: unknown) => {
         signal.throwIfAborted();
-        throw unusable(place, error);
+        const isNoArchive = error instanceof ArchiveError && error.code === 'missing' && isPath(location);
+        throw unusable(place, error, isNoArchive ? await findSnapshotIn(location) : null);
       }),
   };
 }
 
-function unusable(place: string, error: unknown): OptionsError {
+/** @param snapshot a file in the directory that was given */
+function unusable(place: string, error: unknown, snapshot: string | null): OptionsError {
   const message = `--initial-snapshot ${place} cannot be used: ${describeError(error)}`;
-  const ownHint = error instanceof UnusableSourceError ? error.hint : undefined;
+  let ownHint = error instanceof UnusableSourceError ? error.hint : undefined;
+  if (snapshot !== null) ownHint = `Specify the snapshot in it, such as ${snapshot}.`;
   const hint =
     error instanceof ArchiveError && KEY_CODES.has(error.code)
       ? `Set ${KEY_OPTION} to that archive’s key file. If the archive is not encrypted, remove the option.`

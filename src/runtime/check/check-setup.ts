@@ -1,5 +1,6 @@
 import { access, constants } from 'node:fs/promises';
 import { withDeadline } from '../../base/deadline.ts';
+import { countOf } from '../../base/quantities.ts';
 import { memorySharesOf } from '../../framework/tasks/member-task.ts';
 import { type EtcdVersion, judgeVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
@@ -8,6 +9,7 @@ import { mistakesOf } from '../../protocol/options/option-mistakes.ts';
 import { warningsOf } from '../../protocol/options/option-warnings.ts';
 import type { OptionKey, SchedulerOptions } from '../../protocol/options/options.ts';
 import { diskWarningsOf, observeBackupDisks } from '../archive/backup-disks.ts';
+import { countLaterDeltas } from '../archive/foreign-backups.ts';
 import { readManifest } from '../artifact/manifest.ts';
 import { findEtcdFor } from '../artifact/member-artifact.ts';
 import { createSystemClock } from '../machine/clock.ts';
@@ -77,6 +79,11 @@ export async function checkSetup(
     ),
     about(
       'options',
+      '--initial-snapshot',
+      bounded(() => checkDeltas(options)),
+    ),
+    about(
+      'options',
       'the files',
       bounded(() => checkFiles(options, fileKeys.filter(hasNoTopic))),
     ),
@@ -95,6 +102,20 @@ async function checkDisks(options: SchedulerOptions): Promise<readonly Judged[]>
   return diskWarningsOf(await observeBackupDisks(options)).map(({ message }) =>
     judged('warning', message, advice),
   );
+}
+
+async function checkDeltas({ initialSnapshot }: SchedulerOptions): Promise<readonly Judged[]> {
+  const count = initialSnapshot === null ? 0 : await countLaterDeltas(initialSnapshot);
+  if (count === 0) return [];
+
+  const message = `--initial-snapshot lacks the later writes in ${countOf(count, 'delta file')} of Gardener’s beside it`;
+  return [
+    judged(
+      'warning',
+      message,
+      'To keep them, run `etcdbrctl restore`, and use the member/snap/db that it writes.',
+    ),
+  ];
 }
 
 /** Sizes with which etcd cannot run are refused when the options are read. */

@@ -29,6 +29,7 @@ export {
 } from '../../backup/history/history.ts';
 export { type Group, prefixOf } from '../../backup/history/key-groups.ts';
 export type { PastKeys } from '../../backup/history/keys-at.ts';
+export { isContainer } from '../../backup/history/kubernetes-types.ts';
 export { type Interval, type ListedDeletion, Summary } from '../../backup/history/summary.ts';
 export type { VolumeSearch, VolumesAtStake } from '../../backup/history/volumes-at-stake.ts';
 export { timeOfRevision } from '../../backup/restore/ancestry.ts';

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import type { Change } from '../../../src/backup/history/entry.ts';
 import { prefixOf } from '../../../src/backup/history/key-groups.ts';
-import { Summary } from '../../../src/backup/history/summary.ts';
+import { type ListedDeletion, Summary } from '../../../src/backup/history/summary.ts';
 import { RestoreError } from '../../../src/backup/restore/restore-error.ts';
-import { at, boundTo, encrypted, object, terminating } from '../undo/kube-values.ts';
+import { at, boundTo, encrypted, helmRelease, object, terminating } from '../undo/kube-values.ts';
 
 type Step = readonly [
   second: number,
@@ -14,7 +14,7 @@ type Step = readonly [
 ];
 
 /** The first step is revision 2. The period begins with the step at index `from`. */
-async function deletionsIn(steps: readonly Step[], from = 0): Promise<string[]> {
+async function summarise(steps: readonly Step[], from = 0): Promise<readonly ListedDeletion[]> {
   const log = steps.map(([second, change, keys, value = {}, lease = 0n], index) => {
     const revision = BigInt(index + 2);
     const events = keys.map((key) => ({
@@ -30,7 +30,11 @@ async function deletionsIn(steps: readonly Step[], from = 0): Promise<string[]> 
   const summary = new Summary(60_000, ['/registry']);
   await summary.recall(log.slice(0, from));
   for (const changes of log.slice(from)) summary.add(changes);
-  return summary.finish().listed.map(({ group, keys, before, origin, hasDependents, isRoutine }) => {
+  return summary.finish().listed;
+}
+
+async function deletionsIn(steps: readonly Step[], from = 0): Promise<string[]> {
+  return (await summarise(steps, from)).map(({ group, keys, before, origin, hasDependents, isRoutine }) => {
     const what = origin ?? (group.kind === 'namespace' ? group.name : String(prefixOf(group)));
     return `${keys} of ${what} after ${before}${hasDependents ? ', cascade' : ''}${isRoutine ? ', routine' : ''}`;
   });
@@ -207,4 +211,114 @@ test('a damaged log before the period does not prevent a summary', async () => {
     }),
   };
   await expect(new Summary(60_000, []).recall(damaged)).resolves.toBeUndefined();
+});
+
+const create = (second: number, path: string, value: string): Step => [second, 'created', [at(path)], value];
+
+/** A short-lived object every two seconds. */
+const churn = (kind: string, fromSecond: number, count: number): Step[] =>
+  many(count, String).flatMap((n): Step[] => {
+    const second = fromSecond + 2 * Number(n);
+    const path = `${kind}/shop/short-${second}`;
+    return [create(second, path, object(n)), gone(second + 0.5, path)];
+  });
+
+test.for(['example.com/scans', 'secrets'])(
+  'steady deletions of %s neither join an accident nor move it',
+  async (kind) => {
+    const listed = await deletionsIn([
+      ...churn(kind, 0, 5),
+      create(10, 'secrets/shop/recent', object('recent')),
+      ...churn(kind, 10, 15),
+      gone(40, 'secrets/shop/old'),
+      gone(40, 'secrets/shop/recent'),
+      ...churn(kind, 42, 5),
+    ]);
+    expect(listed).toEqual(['2 of shop after 42', '25 of shop after 2, routine']);
+  },
+);
+
+test('a lock without a lease is routine, but an undo that is practised again and again is not', async () => {
+  const cycles = (lifeSeconds: number): Step[] =>
+    many(6, String).flatMap((n): Step[] => [
+      [2 * lifeSeconds * Number(n), 'created', ['/app/a']],
+      [2 * lifeSeconds * Number(n) + lifeSeconds, 'deleted', ['/app/a']],
+    ]);
+  expect(await deletionsIn(cycles(1))).toEqual(['6 of /app/ after 2, routine']);
+  expect((await deletionsIn(cycles(20))).join()).not.toContain('routine');
+});
+
+test('old keys that have been deleted for a long time do not move an accident of another kind', async () => {
+  const expiring = many(20, String).map((n) => gone(3 * Number(n), `example.com/workflows/shop/w${n}`));
+  expect(await deletionsIn([...expiring, gone(58, 'secrets/shop/a')])).toContain('1 of shop after 21');
+});
+
+test('the deletion of a Helm release begins when Helm marks it', async () => {
+  const release = 'secrets/shop/sh.helm.release.v1.web.v1';
+  const uninstall = (deployed: string, marked: string): Step[] => [
+    put(0, release, deployed),
+    put(100, release, marked),
+    gone(100, 'deployments/shop/web'),
+    gone(220, release),
+  ];
+  expect(await deletionsIn(uninstall(helmRelease('deployed'), helmRelease('uninstalling')))).toEqual([
+    '2 of shop after 2',
+  ]);
+  expect(await deletionsIn(uninstall(encrypted('deployed'), encrypted('marked')))).toEqual([
+    '2 of shop after 2',
+  ]);
+});
+
+test.for([
+  ['example.com/widgets/shop/w', 5, 1],
+  ['example.com/widgets/shop/w', 500, 2],
+  ['secrets/shop/s', 5, 2],
+] as const)(
+  'the encrypted %s, changed %i s before its deletion, is proposed from revision %i',
+  async ([path, seconds, before]) => {
+    expect(await deletionsIn([put(0, path, encrypted('a')), gone(seconds, path)])).toEqual([
+      `1 of shop after ${before}`,
+    ]);
+  },
+);
+
+test('a deletion that is under way is listed first, with the volumes that would be erased', async () => {
+  const [first] = await summarise([
+    create(0, 'namespaces/shop', object('shop')),
+    create(0, 'persistentvolumes/disk', object('disk', [], boundTo('data'))),
+    create(0, 'persistentvolumes/kept', object('kept', [], boundTo('logs', 'logs', 'Retain'))),
+    [1, 'deleted', many(50, (n) => `/app/${n}`)],
+    put(60, 'namespaces/shop', terminating('shop')),
+  ]);
+  expect(first).toMatchObject({ before: 5n, keys: 0, volumes: { names: ['disk'], searches: [] } });
+});
+
+test('the volumes of a namespace that is older than the log are left to kubectl', async () => {
+  const [first] = await summarise([put(0, 'namespaces/shop', terminating('shop'))]);
+  expect(first?.volumes).toEqual({ names: [], searches: [{ namespace: 'shop' }] });
+});
+
+test.for([
+  ['a readable', terminating('shop'), [object('shop')]],
+  ['an encrypted', encrypted('marked'), [encrypted('old'), encrypted('old')]],
+] as const)(
+  'after %s Namespace was stopped, a later deletion in it is one of its own',
+  async ([, mark, unmarks]) => {
+    const listed = await summarise([
+      put(0, 'namespaces/shop', mark),
+      gone(5, 'secrets/shop/a'),
+      ...unmarks.map((value) => put(20, 'namespaces/shop', value)),
+      gone(22, 'secrets/shop/b'),
+      gone(50, 'secrets/shop/c'),
+    ]);
+    expect(listed.map(({ keys, underWay }) => [keys, underWay.length])).toEqual([
+      [2, 0],
+      [1, 0],
+    ]);
+  },
+);
+
+test('an edit of an encrypted Namespace is no deletion if something is then created in it', async () => {
+  const steps = [put(0, 'namespaces/shop', encrypted('label')), create(5, 'secrets/shop/a', encrypted('a'))];
+  expect(await summarise(steps)).toEqual([]);
 });

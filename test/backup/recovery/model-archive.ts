@@ -40,6 +40,8 @@ export const hashOf = async (snapshot: Buffer): Promise<number> =>
 
 /** One epoch of an archive in memory. Each revision is archived at the time that equals its number. */
 export class ModelArchive {
+  /** When a revision is archived. */
+  timeOf: (revision: bigint) => number = Number;
   readonly store: MemoryArchiveStore;
   readonly archive: Archive;
   readonly epoch: Epoch;
@@ -100,7 +102,7 @@ export class ModelArchive {
           from: String(from),
           to: String(to),
         });
-      await writer.write({ atMs: Number(last), leases: [], revisions });
+      await writer.write({ atMs: this.timeOf(last), leases: [], revisions });
       this.#lastRevision = last;
     }
     const proof = { revision: String(this.#lastRevision), compactRevision: '0', etcdVersion: '3.6.17' };

@@ -25,3 +25,6 @@ export const boundTo = (claim: string, uid = claim, policy = 'Delete'): object =
 });
 
 export const encrypted = (text: string, key = 'one'): string => `k8s:enc:aescbc:v1:${key}:${text}`;
+
+export const helmRelease = (status: string): string =>
+  object('release', [], {}, { labels: { owner: 'helm', status } });

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { fallsShort, type UndoReport } from '../../../src/backup/undo/undo.ts';
 import { at, boundTo, encrypted, object, terminating } from './kube-values.ts';
-import { type Changes, MemoryCluster } from './memory-cluster.ts';
+import type { Changes } from './memory-cluster.ts';
+import { ALL, below, shopWith, short, storyOf } from './shop.ts';
 
-const ALL = '/registry/';
 const CLAIM = 'persistentvolumeclaims/shop/data';
 const VOLUME = 'persistentvolumes/disk';
 const SNAPSHOT = 'snapshot.storage.k8s.io/volumesnapshots/shop/s';
@@ -15,15 +15,6 @@ const DATABASE = {
   [CLAIM]: object('data', ['StatefulSet/db'], { spec: { volumeName: 'disk' } }),
 };
 const ENCRYPTED = { [VOLUME]: encrypted('disk'), [CLAIM]: encrypted('data'), [SET]: object('db') };
-
-const below = (objects: Changes): Changes =>
-  Object.fromEntries(Object.entries(objects).map(([path, value]) => [at(path), value]));
-const shopWith = (objects: Changes) =>
-  MemoryCluster.with(below({ 'namespaces/shop': object('shop'), ...objects }));
-const short = (text: string): string => text.replaceAll(ALL, '');
-/** The transactions and pauses of the undos. */
-const storyOf = ({ story }: MemoryCluster): string[] =>
-  story.filter((step) => /^[-+\d]/.test(step)).map(short);
 
 function leftOutOf({ plan, done }: UndoReport): Record<string, string> {
   const causes = [...plan.leftOut, ...(done?.leftOut ?? [])];

@@ -15,7 +15,7 @@ import { never } from '../sample-log.ts';
 /** The new values of keys. `null` deletes a key. */
 export type Changes = Readonly<Record<string, string | Buffer | null>>;
 
-/** A store in memory with a real archive. Each revision is archived at the time that equals its number. */
+/** A store in memory with a real archive. Each revision is archived at the time that equals its number, plus the waits. */
 export class MemoryCluster {
   readonly entries = new Map<string, Entry>();
   /** What undos have done: each transaction, such as `+/a -/b`, each pause, and each notice for the audit log. */
@@ -28,9 +28,16 @@ export class MemoryCluster {
   readonly #unarchived: ModelRecord[] = [];
   #archiving: Promise<unknown> = Promise.resolve();
   #elapsedMs = 0;
+  /** The keys after each revision, and how long the test had waited by then. */
+  readonly #past = new Map<
+    bigint,
+    { readonly entries: ReadonlyMap<string, Entry>; readonly waitedMs: number }
+  >();
+  #waitedMs = 0;
 
   private constructor(model: ModelArchive) {
     this.#model = model;
+    model.timeOf = (revision) => Number(revision) + (this.#past.get(revision)?.waitedMs ?? 0);
   }
 
   /** The keys are written one by one, in their order. */
@@ -39,7 +46,7 @@ export class MemoryCluster {
     cluster.change({ '/first': '' });
     await cluster.#model.full(await snapshotOf(cluster.#unarchived));
     for (const [key, value] of Object.entries(keys)) cluster.change({ [key]: value });
-    await cluster.#archive();
+    await cluster.archive();
     return cluster;
   }
 
@@ -59,7 +66,12 @@ export class MemoryCluster {
       const record = given === null ? tombstoneOf(Buffer.from(key)) : encodeFields(fields);
       this.#unarchived.push({ revision, subRevision, key, isDelete: given === null, record });
     }
+    this.#past.set(revision, { entries: new Map(this.entries), waitedMs: this.#waitedMs });
     return String(revision - 1n);
+  }
+
+  wait(seconds: number): void {
+    this.#waitedMs += seconds * 1000;
   }
 
   /** Deletes the keys that contain one of the texts, and returns the revision before. */
@@ -77,7 +89,7 @@ export class MemoryCluster {
     request: Partial<UndoRequest> & Pick<UndoRequest, 'to'>,
     ports: Partial<UndoPorts> = {},
   ): Promise<UndoReport> {
-    await this.#archive();
+    await this.archive();
     const scope = { kind: 'prefix', text: prefix, etcdPrefix: undefined } as const;
     const defaults = { until: undefined, epoch: undefined, overwrite: false, prune: false, expired: false };
     const ignore = (): void => undefined;
@@ -85,7 +97,7 @@ export class MemoryCluster {
       this.#elapsedMs += durationMs;
       this.story.push(`${durationMs / 1000} s`);
       await this.onPause();
-      await this.#archive();
+      await this.archive();
     };
     const report = await runUndo(
       {
@@ -151,7 +163,8 @@ export class MemoryCluster {
           .sort((left, right) => left.key.compare(right.key))
           .slice(0, countMax)
           .map((entry) => ({ ...entry, value: Buffer.of() })),
-      get: async (keys) => keys.flatMap((key) => entryAt(key) ?? []),
+      get: async (keys, _signal, revision = this.revision) =>
+        keys.flatMap((key) => this.#past.get(revision)?.entries.get(Buffer.from(key).toString()) ?? []),
       writeIf: async (writes) => {
         const made = writes.filter(
           ({ key, ifModRevision }) => (entryAt(key)?.modRevision ?? 0n) === ifModRevision,
@@ -173,7 +186,7 @@ export class MemoryCluster {
     };
   }
 
-  async #archive(): Promise<void> {
+  async archive(): Promise<void> {
     const records = this.isArchiving ? this.#unarchived.splice(0) : [];
     if (records.length > 0) this.#archiving = this.#archiving.then(() => this.#model.log(records));
     await this.#archiving;

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { crc32, deflateRawSync, gzipSync, zstdCompressSync } from 'node:zlib';
+import { crc32, deflateRawSync, deflateSync, gzipSync, zstdCompressSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
 import { compressSnapshot } from '../../../src/backup/format/compact-snapshot.ts';
 import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
@@ -12,6 +12,7 @@ import { describeError, hintOf } from '../../../src/base/errors.ts';
 import type { InitialSnapshot } from '../../../src/framework/recovery/recovery-ports.ts';
 import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
 import { openDirectoryArchiveStore } from '../../../src/runtime/archive/directory-archive-store.ts';
+import { countLaterDeltas } from '../../../src/runtime/archive/foreign-backups.ts';
 import { initialSnapshotOf } from '../../../src/runtime/archive/initial-snapshot.ts';
 import { createHttpTransport } from '../../../src/runtime/http/http-transport.ts';
 import { recordedSnapshot } from '../../backup/fixtures.ts';
@@ -132,6 +133,8 @@ test.for([
 
 test.for<[string, Buffer | string]>([
   ['is empty', ''],
+  ['is compressed with zlib', deflateSync(SNAPSHOT)],
+  ['is encrypted with age', 'age-encryption.org/v1\n-> X25519'],
   ['is not an etcd snapshot', '<html>Please log in</html>'],
   ['the zstd file is damaged or truncated', zstdCompressSync(DB_FILE).subarray(0, -4)],
   ['is compressed twice', gzipSync(gzipSync(SNAPSHOT))],
@@ -208,4 +211,15 @@ test('needs the key of an encrypted archive', async () => {
   await sampleBackup(sealedStore(await openDirectoryArchiveStore(directory), keyOf('ab'.repeat(32))));
   expect(await check(directory)).toContain('Set --initial-snapshot-key-file');
   expect(await check(directory, '--initial-snapshot-key-file', keyFile)).toBe('usable');
+});
+
+test('the directory of another tool is refused with the name of its snapshot, and later deltas are counted', async () => {
+  const directory = dirname(await fileWith(''));
+  const full = join(directory, 'Full-00000000-00000200-1700000200.gz');
+  const deltas = ['Incr-00000101-00000200-1700000100.gz', 'Incr-00000201-00000300-1700000300.gz'];
+  for (const file of [full, ...deltas.map((name) => join(directory, name))])
+    writeFileSync(file, gzipSync(SNAPSHOT));
+
+  expect(await check(directory)).toContain(`such as ${full}`);
+  expect([await check(full), await countLaterDeltas(full)]).toEqual(['usable', 1]);
 });

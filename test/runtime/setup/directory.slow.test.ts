@@ -83,6 +83,7 @@ describe('a new directory', () => {
       ...sizes,
       tls: 'required',
       autoCompactionRetentionMs: 0,
+      etcdFlags: '--watch-progress-notify-interval=5s',
       defragmentThreshold: 50,
     });
   });

@@ -1,0 +1,65 @@
+import { expect, test } from 'vitest';
+import { restoreWarnings } from '../../../src/cli/recovery/kubernetes-advice.ts';
+import type { Place } from '../../../src/framework/archiving/places.ts';
+import { resolveRestore } from '../../../src/framework/recovery/archive-queries.ts';
+import type { KubernetesPreview } from '../../../src/protocol/api/recoveries.ts';
+import { createMemoryWorkDirectory } from '../../backup/memory-work-directory.ts';
+import { encrypted, object } from '../../backup/undo/kube-values.ts';
+import { type Changes, MemoryCluster } from '../../backup/undo/memory-cluster.ts';
+import { below } from '../../backup/undo/shop.ts';
+import { clock } from '../../wait.ts';
+
+const HEARTBEAT = { 'masterleases/10.0.0.1': '' };
+const SECRET = 'secrets/shop/a';
+
+type Lend = NonNullable<Place['access']['withScratch']>;
+const lend: Lend = (_sizeBytes, use) => use(createMemoryWorkDirectory());
+
+/** Previews the restore to the moment between `past` and `later`. */
+async function preview(
+  past: Changes,
+  later: Changes,
+  withScratch = lend,
+): Promise<KubernetesPreview | undefined> {
+  const cluster = await MemoryCluster.with(below(past));
+  const to = cluster.change(below(later));
+  await cluster.archive();
+
+  const places = [{ name: 'archive', access: { withScratch } } as Place];
+  const archiving = { open: async () => cluster.history.archive, places };
+  return (await resolveRestore({ archiving, clock }, { to, epoch: null }, true)).kubernetes;
+}
+
+test.for<readonly [string, Changes, Changes, readonly string[]]>([
+  ['a rotation', { [SECRET]: encrypted('a', 'old') }, { [SECRET]: encrypted('a', 'new') }, ['aescbc:v1:old']],
+  [
+    'a rotation that is under way',
+    { [SECRET]: encrypted('a', 'old') },
+    { 'secrets/shop/b': encrypted('b', 'new') },
+    [],
+  ],
+  ['the first encryption', { [SECRET]: object('a') }, { [SECRET]: encrypted('a') }, ['identity']],
+  ['the deletion of the last plain object', { [SECRET]: object('a') }, { [SECRET]: null }, []],
+])(
+  'a restore to before %s names the keys that are no longer in use',
+  async ([, past, later, retiredKeys]) => {
+    expect(await preview({ ...HEARTBEAT, ...past }, later)).toEqual({
+      isCertain: true,
+      retiredKeys,
+      notCompared: null,
+    });
+  },
+);
+
+test('other data gets no advice about Kubernetes', async () => {
+  expect(await preview({ [SECRET]: 'old' }, { [SECRET]: 'new' })).toBeUndefined();
+});
+
+test('backups that cannot be read only warn, and the controllers are still named', async () => {
+  const found = await preview(HEARTBEAT, { [SECRET]: 'new' }, () =>
+    Promise.reject(new Error('the disk is full')),
+  );
+  expect(restoreWarnings(found ?? expect.unreachable()).join()).toMatch(
+    /Stop kube-controller-manager.*not compared: the disk is full/,
+  );
+});
