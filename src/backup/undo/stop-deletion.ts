@@ -5,7 +5,7 @@ import { asEntry, bufferOf, type Entry } from '../history/entry.ts';
 import { CLAIMS, DEFINITIONS, isContainer, VOLUMES } from '../history/kubernetes-types.ts';
 import { PASS_PAUSE_MS } from '../history/marks.ts';
 import { selectionOf } from '../history/selection.ts';
-import { findVolumesAtStake, isClaimOrVolume, type VolumesAtStake } from '../history/volumes-at-stake.ts';
+import { findVolumesAtStake, type VolumesAtStake } from '../history/volumes-at-stake.ts';
 import { type ArchiveGuard, awaitArchived, awaitRevision } from './archive-guard.ts';
 import { presentKeys } from './present-keys.ts';
 import { LivingObjects, type StoredObject, storedObjectOf } from './stored-objects.ts';
@@ -60,11 +60,15 @@ export class DeletionStop {
   /** Finds the objects whose deletion began in the period, and has not ended. Changes nothing. */
   async plan(): Promise<Unmarking[]> {
     const suspects = await this.#findSuspects();
-    const marked = suspects.flatMap(({ object }) => (object.isTerminating ? object : []));
-    await this.#protect(marked);
+    const isCertain = ({ key, isTerminating }: StoredObject): boolean =>
+      isTerminating && this.#options.selection.has(Buffer.from(key));
+    await protectVolumes(suspects.map(({ object }) => object).filter(isCertain), this.#options);
 
     const unmarkings = await this.#examine(suspects);
-    await this.#protect(unmarkings.flatMap(({ object }) => (object.uid === null ? object : [])));
+    await protectVolumes(
+      unmarkings.map(({ object }) => object).filter((object) => !isCertain(object)),
+      this.#options,
+    );
     return unmarkings;
   }
 
@@ -211,19 +215,26 @@ export class DeletionStop {
     const selection = selectionOf({ kind: 'prefix', text: '' });
     return (await tracePeriod({ ...this.#options, selection })).keys;
   }
+}
 
-  async #protect(marked: readonly StoredObject[]): Promise<void> {
-    if (marked.length === 0) return;
-    const { client, history, etcdPrefixes, protect } = this.#options;
-    const living = new LivingObjects(client, etcdPrefixes, history.signal);
+/** Reports the volumes that Kubernetes may erase if the deletion of these objects goes on. */
+export async function protectVolumes(
+  marked: readonly StoredObject[],
+  {
+    client,
+    history,
+    etcdPrefixes,
+    protect,
+  }: Pick<StopOptions, 'client' | 'history' | 'etcdPrefixes' | 'protect'>,
+): Promise<void> {
+  if (marked.length === 0) return;
+  const living = new LivingObjects(client, etcdPrefixes, history.signal);
 
-    const storage: StoredObject[] = [];
-    for (const path of etcdPrefixes.flatMap((each) => [`${each}/${CLAIMS}`, `${each}/${VOLUMES}`])) {
-      for await (const object of living.below(path, () => true))
-        if (isClaimOrVolume(object)) storage.push(object);
-    }
-    protect(findVolumesAtStake(marked, storage, () => true));
+  const storage: StoredObject[] = [];
+  for (const path of etcdPrefixes.flatMap((each) => [`${each}/${CLAIMS}`, `${each}/${VOLUMES}`])) {
+    for await (const object of living.below(path, () => true)) storage.push(object);
   }
+  protect(findVolumesAtStake(marked, storage, () => true));
 }
 
 /** A client that shows the cluster as it would be after these writes. */

@@ -1,12 +1,19 @@
 import { hashOf, KeyPositions } from '../backend/key-positions.ts';
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { CauseFinder, type Deleted, type Visitor } from '../history/causes.ts';
-import { historyOf, RECENT_REVISIONS, type Reading, type RevisionChanges } from '../history/changes.ts';
-import type { Entry } from '../history/entry.ts';
+import {
+  historyOf,
+  type Moment,
+  RECENT_REVISIONS,
+  type Reading,
+  type RevisionChanges,
+} from '../history/changes.ts';
+import type { Change, Entry } from '../history/entry.ts';
 import type { LastWrite } from '../history/hidden-marks.ts';
 import type { History } from '../history/history.ts';
+import type { GroupedKeys } from '../history/key-groups.ts';
 import type { KubeObject } from '../history/kubernetes-objects.ts';
-import { isConfiguration } from '../history/kubernetes-types.ts';
+import { helmReleaseOf, isConfiguration } from '../history/kubernetes-types.ts';
 import { isSteady, type Lifetime } from '../history/lifetimes.ts';
 import type { Mark, Start } from '../history/marks.ts';
 import { type Selection, selectionOf } from '../history/selection.ts';
@@ -48,6 +55,8 @@ interface Trace {
 }
 
 const NEW_KEYS_MAX = 10_000;
+/** Helm deletes the first object of a release within this time after it has marked the release. */
+const HELM_START_MS = 5_000;
 
 export interface TraceOptions {
   readonly history: History;
@@ -104,6 +113,10 @@ export class TracedKeys {
   readonly #positions = new KeyPositions();
   readonly #traces: Trace[] = [];
   readonly #lastEffects = new WeakMap<Start, bigint>();
+  /** For the encrypted Secrets and ConfigMaps that may have been marked, the revision before that write. */
+  readonly #beforeMarks = new Map<string, bigint>();
+  /** By namespace, the latest change of an encrypted Helm release. */
+  readonly #helmWrites = new Map<string, Moment & { readonly key: string }>();
   #standing = new Set<Mark>();
 
   constructor(selection: Pick<Selection, 'has'>, period: LogRun, etcdPrefixes: readonly string[]) {
@@ -156,6 +169,11 @@ export class TracedKeys {
     };
   }
 
+  /** Such a write is not taken for a mark while its key exists, because people edit these all the time. */
+  beforePossibleMark(key: Buffer): bigint | null {
+    return this.#beforeMarks.get(key.toString()) ?? null;
+  }
+
   /** Returns the time of the span's last revision, or `null` if it has none. */
   async #readSpan(span: LogRun, ancestry: Ancestry, reading: Reading): Promise<number | null> {
     if (span.after >= span.last) return null;
@@ -173,7 +191,8 @@ export class TracedKeys {
         if (item.kind !== 'changes') continue;
 
         if (item.revision > this.#period.after) this.#add(item);
-        else this.#causes.read(item);
+        else
+          this.#causes.read(item, ({ change }, keys, object) => this.#noteHelm(change, keys, object, item));
         lastMs = item.atMs;
       }
     } catch (error) {
@@ -188,7 +207,8 @@ export class TracedKeys {
     const untouched: Trace = { firstWrite: null, isNew: false, end: null };
     const ending = new Set<Trace>();
 
-    const visit: Visitor = ({ key, change }, _keys, object) => {
+    const visit: Visitor = ({ key, change }, keys, object) => {
+      this.#noteHelm(change, keys, object, changes);
       if (!this.#selection.has(key)) return;
       const known = this.#traceOf(key);
       if (change === 'deleted') {
@@ -208,8 +228,27 @@ export class TracedKeys {
 
   /** What is written while its Namespace or definition terminates is probably being marked. */
   #suspect(trace: Trace, object: KubeObject, now: RevisionChanges): void {
-    const mark = isConfiguration(object) ? undefined : this.#causes.marks.findCause(object, now);
-    if (mark !== undefined) guessAgain(trace, { revision: now.revision, mark });
+    const mark = this.#causes.marks.findCause(object, now);
+    if (mark === undefined) return;
+
+    if (!isConfiguration(object)) guessAgain(trace, { revision: now.revision, mark });
+    else if (mark.start.revision <= this.#period.last) this.#noteBeforeMark(object.key, now.revision);
+  }
+
+  /** `helm uninstall --keep-history` marks a release and then deletes its objects, but keeps the release. */
+  #noteHelm(change: Change, { groupId }: GroupedKeys, object: KubeObject | null, now: Moment): void {
+    const { revision, atMs } = now;
+    if (change === 'changed' && object?.uid === null && helmReleaseOf(object) !== null)
+      this.#helmWrites.set(groupId, { key: object.key, revision, atMs });
+
+    const isInPeriod = this.#period.after < revision && revision <= this.#period.last;
+    const write = change === 'deleted' && isInPeriod ? this.#helmWrites.get(groupId) : undefined;
+    if (write !== undefined && atMs - write.atMs <= HELM_START_MS)
+      this.#noteBeforeMark(write.key, write.revision);
+  }
+
+  #noteBeforeMark(key: string, write: bigint): void {
+    if (!this.#beforeMarks.has(key)) this.#beforeMarks.set(key, write - 1n);
   }
 
   #noteMark(mark: Mark, revision: bigint): void {

@@ -71,7 +71,7 @@ export interface UndoChoices {
 }
 
 /** Objects that come back, but not whole or not in a known order, and keys that come back without their lease. */
-export type Remark = 'volumeClaim' | 'ownerWasGone' | 'nodePort' | 'encrypted' | 'withoutLease';
+export type Remark = 'unmarked' | 'volumeClaim' | 'ownerWasGone' | 'nodePort' | 'encrypted' | 'withoutLease';
 
 export interface UndoPlan {
   readonly treatments: ReadonlyMap<Treatment, KeyCount>;
@@ -99,8 +99,8 @@ export interface UndoPlanOptions {
   readonly choices: UndoChoices;
   /** Where Kubernetes keeps its objects. */
   readonly etcdPrefixes: readonly string[];
-  /** Is called for each missing key that is to come back. */
-  readonly onMissing: (key: Buffer) => void;
+  /** Is called for each key that is to be written. */
+  readonly onWrite: (key: Buffer, isMissing: boolean) => void;
   /** An empty file, which holds the writes for as long as the plan is used. */
   readonly file: WorkFile;
   readonly signal: AbortSignal;
@@ -129,7 +129,7 @@ export async function planUndo(options: UndoPlanOptions): Promise<UndoPlan> {
     }
     const write = await writes.add(encodeWrite(key, after?.modRevision ?? 0n, put));
     if (hasEnded) countKey(remarks, 'withoutLease', key);
-    if (after === null) options.onMissing(key);
+    options.onWrite(key, after === null);
     const found = storedObjectOf(after, etcdPrefixes);
     if ((wanted?.encryptionKey ?? found?.encryptionKey ?? null) !== null) {
       steps.push({ key: key.toString(), write, wanted, found });
@@ -149,6 +149,7 @@ export async function planUndo(options: UndoPlanOptions): Promise<UndoPlan> {
     if (claim?.references.some((each) => each.role === 'owner' && returning.find(claim, each)))
       countKey(remarks, 'ownerWasGone', key);
     countKey(treatments, wanted === null ? 'prune' : found === null ? 'bringBack' : 'revert', key);
+    if (wanted !== null && found?.isTerminating) countKey(remarks, 'unmarked', key);
     if (wanted?.uid === null) countKey(remarks, 'encrypted', key);
     if (wanted?.resource === CLAIMS) countKey(remarks, 'volumeClaim', key);
     const volume = wanted?.references.find(({ role }) => role === 'volume');
@@ -181,9 +182,11 @@ function treatmentOf(pair: Pair, choices: UndoChoices, etcdPrefixes: readonly st
   const then = storedObjectOf(before, etcdPrefixes);
   const now = storedObjectOf(after, etcdPrefixes);
   const hasStayed = after.createRevision === before.createRevision;
+  // An object that an earlier undo has put back is the same one.
+  const isSame = hasStayed || (Boolean(then?.uid) && then?.uid === now?.uid);
   const wasStopped = hasStayed && stopped.has(key.toString());
   const isGuessed = hasStayed && now?.uid === null && deletions?.find(key)?.doubtfulWrite != null;
-  const isBeingDeleted = hasStayed && then !== null && now !== null && !isMarked(then) && isMarked(now);
+  const isBeingDeleted = isSame && then !== null && now !== null && !isMarked(then) && isMarked(now);
 
   if (!wasStopped && (isGuessed || isBeingDeleted)) {
     if (now?.resource === 'pods') return 'markedPod';
@@ -192,10 +195,10 @@ function treatmentOf(pair: Pair, choices: UndoChoices, etcdPrefixes: readonly st
   }
 
   if (overwrite && !isLater) return 'revert';
-  if (wasStopped) return 'same';
+  // Of a key that was only marked, nothing but the mark is to be undone.
+  if (wasStopped || (hasStayed && deletions !== null)) return 'same';
   if (isLater) return 'changedLater';
-  // An object that an earlier undo has put back is the same one.
-  return hasStayed || (then?.uid && then.uid === now?.uid) ? 'changed' : 'recreated';
+  return isSame ? 'changed' : 'recreated';
 }
 
 const LEASES_REMEMBERED = 100_000;

@@ -16,7 +16,7 @@ import {
   coveredPoint,
 } from './archive-guard.ts';
 import { FitCheck } from './fit-check.ts';
-import { asIfUnmarked, DeletionStop, type Unmarking } from './stop-deletion.ts';
+import { asIfUnmarked, DeletionStop, protectVolumes, type Unmarking } from './stop-deletion.ts';
 import type { TraceOptions } from './traced-keys.ts';
 import { checkPastNamespace, checkPresentNamespace, checkQuota, type MemberSpace } from './undo-checks.ts';
 import { UndoError } from './undo-error.ts';
@@ -215,6 +215,12 @@ async function putBack(
     const plan = await planUndo({ ...wanted, client, fit, choices, etcdPrefixes, file, signal });
     const { others, notCompared } = wanted;
     const prepared = { scope, point, plan, others, notCompared, isOwnArchive: guard.isOwnArchive };
+
+    const found = plan.stages.flatMap(({ steps }) => steps.flatMap((step) => step.found ?? []));
+    await protectVolumes(
+      found.filter(({ isTerminating }) => isTerminating),
+      { ...undo, client, protect: ports.protect },
+    );
     ports.preview(prepared);
 
     // A write is made only if its key has not changed since the plan, so no later value can be lost.

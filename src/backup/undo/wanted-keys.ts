@@ -3,38 +3,21 @@ import { revisionsIn } from '../history/changes.ts';
 import { type Entry, pairsOf } from '../history/entry.ts';
 import { type PastKeys, spool } from '../history/keys-at.ts';
 import { RestoreError } from '../restore/restore-error.ts';
+import { nameKey, type OtherValue, type OtherValues } from './other-values.ts';
+import { digestOf, findSecondLives } from './second-lives.ts';
 import { type KeyDeletion, type TracedKeys, type TraceOptions, tracePeriod } from './traced-keys.ts';
 import type { UndoChoices, UndoPlanOptions } from './undo-plan.ts';
 
 /* Decides which value each key is to get, and names the keys for which the operator may have meant another (rule H10). */
 
-/** Why an undo names a key, and the revision at which the key has the value that it does not get. */
-export interface OtherValue {
-  readonly why: /** The key was created after the chosen moment, and deleted again. */
-    | 'created'
-    /** It was changed between the chosen moment and its deletion. */
-    | 'changed'
-    /** Keys like it are created and deleted all the time, or it had a lease. */
-    | 'routine'
-    /** Its last write cannot be read, and is taken for a mark. */
-    | 'guessedMark'
-    /** Its last write cannot be read, and is taken for an edit. */
-    | 'guessedEdit';
-  readonly key: Buffer;
-  readonly revision: bigint;
-}
-
-/** The first keys for each reason, and how many there are. */
-export type OtherValues = Map<OtherValue['why'], { count: number; readonly first: OtherValue[] }>;
-const NAMED_MAX = 100;
 /** Nobody misses the short-lived keys that came and went within the period. */
 const EXAMPLES_MAX = 5;
 
-/** An undo to one moment reads the later log only to warn. This many revisions take about half a minute. */
+/** How far the log is read beyond what an undo needs, to name keys. This takes about half a minute. */
 const COMPARED_REVISIONS_MAX = 1_000_000n;
 
 export interface WantedKeys
-  extends Pick<UndoPlanOptions, 'past' | 'selection' | 'onMissing'>,
+  extends Pick<UndoPlanOptions, 'past' | 'selection' | 'onWrite'>,
     Pick<UndoChoices, 'until' | 'deletions'> {
   /** Complete once the undo is planned. */
   readonly others: OtherValues;
@@ -65,8 +48,8 @@ async function keysAtPoint(options: TraceOptions, past: PastKeys, request: Reque
   if (!request.prune) nameNewKeys(keys, others);
   others.delete('routine');
 
-  const onMissing = (key: Buffer): void => {
-    const deletion = keys.find(key);
+  const onWrite = (key: Buffer, isMissing: boolean): void => {
+    const deletion = isMissing ? keys.find(key) : null;
     if (deletion?.isChanged) nameKey(others, { why: 'changed', key, revision: deletion.before });
   };
 
@@ -78,7 +61,7 @@ async function keysAtPoint(options: TraceOptions, past: PastKeys, request: Reque
     };
 
   const close = async (): Promise<void> => undefined;
-  return { past, selection, until, deletions: null, others, notCompared: keys.problem, onMissing, close };
+  return { past, selection, until, deletions: null, others, notCompared: keys.problem, onWrite, close };
 }
 
 /** Selects the keys whose deletion began in the period, each with the value that it had then. */
@@ -101,17 +84,19 @@ async function keysBeforeDeletion(
     return deletion === null || deletion.isNew || isLeftAsRoutine(deletion, request) ? null : deletion;
   };
 
+  const wanted = { ...selection, has: (key: Buffer) => findWanted(key) !== null };
+
   const others: OtherValues = new Map();
   for await (const { key } of past) {
     const deletion = keys.find(key);
-    if (deletion === null) continue;
-
-    const { before, doubtfulWrite } = deletion;
-    if (findWanted(key) === null) nameKey(others, { why: 'routine', key, revision: before });
-    else if (doubtfulWrite !== null) nameKey(others, guessAbout(key, before, doubtfulWrite));
+    const beforeMark = deletion === null ? keys.beforePossibleMark(key) : null;
+    if (beforeMark !== null) nameKey(others, { why: 'mayBeMarked', key, revision: beforeMark });
+    if (deletion !== null && !wanted.has(key))
+      nameKey(others, { why: 'routine', key, revision: deletion.before });
   }
   nameNewKeys(keys, others);
 
+  const secondLives = await findSecondLives(options, period, wanted, COMPARED_REVISIONS_MAX);
   const changed = await spool(await history.work.newFile('result'), history.signal, async (note) => {
     for await (const changes of revisionsIn(period, period.ancestry, selection, history)) {
       for (const { key, keyValue } of changes.events) {
@@ -121,19 +106,38 @@ async function keysBeforeDeletion(
     }
   });
 
+  /** The revision at which a key got another value in a second life. Each is known before its key is planned. */
+  const newer = new Map<string, bigint>();
   async function* values(): AsyncGenerator<Entry> {
-    for await (const { key, before, after } of pairsOf(past, changed))
-      if (before !== null && findWanted(key) !== null) yield after ?? before;
+    for await (const { key, before, after } of pairsOf(past, changed)) {
+      if (before === null || !wanted.has(key)) continue;
+
+      const entry = after ?? before;
+      const name = key.toString('latin1');
+      const life = secondLives.get(name);
+      if (life !== undefined && life.digest !== digestOf(entry.value)) newer.set(name, life.revision);
+      yield entry;
+    }
   }
+
+  const onWrite = (key: Buffer, isMissing: boolean): void => {
+    const deletion = keys.find(key);
+    if (deletion?.doubtfulWrite != null)
+      nameKey(others, guessAbout(key, deletion.before, deletion.doubtfulWrite));
+
+    const written = newer.get(key.toString('latin1'));
+    if (isMissing && written !== undefined) nameKey(others, { why: 'deletedTwice', key, revision: written });
+  };
+  const existed = (key: Buffer): boolean => (newer.get(key.toString('latin1')) ?? 0n) > period.last;
 
   return {
     past: values(),
-    selection: { ...selection, has: (key) => findWanted(key) !== null },
-    until: revision === null ? null : { revision, existed: () => false },
+    selection: wanted,
+    until: revision === null ? null : { revision, existed },
     deletions: keys,
     others,
     notCompared: null,
-    onMissing: () => undefined,
+    onWrite,
     close: changed.close,
   };
 }
@@ -151,7 +155,7 @@ function nameNewKeys(keys: TracedKeys, others: OtherValues): void {
     const why = deletion.isSteady || deletion.start.isLeased ? 'routine' : 'created';
     // A key that was created after its Namespace was marked has no value from before that.
     const other = { why, key, revision: deletion.isChanged ? deletion.before : revision } as const;
-    nameKey(others, other, why === 'routine' ? EXAMPLES_MAX : NAMED_MAX);
+    nameKey(others, other, why === 'routine' ? EXAMPLES_MAX : undefined);
   }
 }
 
@@ -159,11 +163,4 @@ function nameNewKeys(keys: TracedKeys, others: OtherValues): void {
 function guessAbout(key: Buffer, before: bigint, write: bigint): OtherValue {
   if (write > before) return { why: 'guessedMark', key, revision: write };
   return { why: 'guessedEdit', key, revision: write - 1n };
-}
-
-function nameKey(all: OtherValues, { why, key, revision }: OtherValue, namedMax = NAMED_MAX): void {
-  const named = all.get(why) ?? { count: 0, first: [] };
-  named.count += 1;
-  if (named.first.length < namedMax) named.first.push({ why, key: Buffer.from(key), revision });
-  all.set(why, named);
 }

@@ -12,6 +12,11 @@ import { commandForKey, commandWith } from './undo-commands.ts';
 const REASONS: Readonly<Record<OtherValue['why'], string>> = {
   changed: 'CHANGED between --to and the deletion. They come back with the OLDER value',
   created: 'created after --to and then deleted, and NOT put back. To get one of them',
+  deletedTwice:
+    'deleted again after they had got another value. They come back with the FIRST. For the later one',
+  mayBeMarked:
+    'a GUESS. They cannot be read and are left alone, but were written during the deletion. If one is marked for ' +
+    'deletion, or is a Helm release that says "uninstalled"',
   guessedMark:
     'a GUESS. They cannot be read, and their last write is taken for the mark for deletion, so they get the value ' +
     'before it. If it was an edit',

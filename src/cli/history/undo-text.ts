@@ -17,7 +17,7 @@ const PLANNED: Readonly<Record<Treatment, string>> = {
   changed: 'changed since, and left as they are (see --overwrite)',
   newer: 'created since, and left as they are (see --prune)',
   marked: 'STILL BEING DELETED (see --before-deletion)',
-  markedPod: 'pods that stay marked. If nothing replaces one, repeat this undo later',
+  markedPod: 'pods that stay marked. If nothing replaces one, undo its key once it is gone',
   changedLater: 'changed after --until, and left as they are',
   leaseEnded: 'left out, because their lease has ended (see --include-expired)',
   terminating: 'left out, because Kubernetes was already deleting them (choose an earlier --to)',
@@ -95,6 +95,12 @@ export function previewLines(undo: PreparedUndo, framework: string, flags: UndoF
     ...remarked(
       'withoutLease',
       (count) => `${countOf(count, 'key')} will have no lease, and will never expire:`,
+    ),
+    ...remarked(
+      'unmarked',
+      () =>
+        'These lose their mark for deletion, but a controller may remember it and delete what they own. Afterwards, ' +
+        'RESTART kube-controller-manager, and any operator that has a finalizer on them:',
     ),
     ...remarked(
       'encrypted',

@@ -101,11 +101,13 @@ function dialogue(
 ): Pick<UndoPorts, 'protect' | 'previewStop' | 'confirmStop' | 'onStopped' | 'preview' | 'confirm'> {
   const stream = flags.json === true ? process.stderr : process.stdout;
   const print = (lines: readonly string[]): void => void stream.write(textOf(lines));
+  const printed = new Set<string>();
   let refusal: string | undefined;
 
   return {
     protect: (volumes) => {
-      const commands = retainCommands(volumes);
+      const commands = retainCommands(volumes).filter((command) => !printed.has(command));
+      for (const command of commands) printed.add(command);
       if (commands.length > 0) print([PROTECT_FIRST, ...commands.map((command) => `  ${command}`), '']);
     },
     previewStop: (planned) => print(stopPreviewLines(planned, flags)),

@@ -20,7 +20,7 @@ export function restoreWarnings({ isCertain, retiredKeys, notCompared }: Kuberne
   if (retiredKeys.length > 0) {
     warnings.push(
       `WARNING: restored values are stored with ${retiredKeys.join(', ')}, and no present value of their kind is. ` +
-        'Put that back into the encryption configuration of every kube-apiserver first. Otherwise nobody can list ' +
+        'Make sure first that the encryption configuration of every kube-apiserver has that. Otherwise nobody can list ' +
         'their kind, and kube-apiserver may not start.',
     );
   }

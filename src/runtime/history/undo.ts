@@ -8,6 +8,7 @@ import type { SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
 
 export type { Cause } from '../../backup/undo/misfits.ts';
+export type { OtherValue } from '../../backup/undo/other-values.ts';
 export {
   fallsShort,
   type PlannedStop,
@@ -20,7 +21,6 @@ export {
 export { UndoError } from '../../backup/undo/undo-error.ts';
 export type { KeyCount, Treatment, UndoPlan } from '../../backup/undo/undo-plan.ts';
 export type { Outcome } from '../../backup/undo/undo-writes.ts';
-export type { OtherValue } from '../../backup/undo/wanted-keys.ts';
 
 /** Connects to the voters as etcd's user root. */
 export async function reachCluster(

@@ -143,3 +143,59 @@ test('a mark that is written again after the preview fails the undo', async () =
 
   expect(fallsShort(await cluster.undo(ALL, { to, beforeDeletion }, { confirm }))).toBe(true);
 });
+
+test('the command for a first accident brings no old value back over a second one', async () => {
+  const cluster = await MemoryCluster.with({ '/app/edited': 'old', '/app/same': 'old' });
+  const to = cluster.delete('/app/');
+  const first = { to, until: String(cluster.revision), beforeDeletion };
+  await cluster.undo('/app/', first);
+  cluster.change({ '/app/edited': 'new' });
+  const second = cluster.delete('/app/');
+
+  const open = await cluster.undo('/app/', { to, beforeDeletion, isDryRun: true });
+  expect(namedIn(open)).toEqual([`deletedTwice /app/edited ${second}`]);
+
+  await cluster.undo('/app/', first);
+  await cluster.undo('/app/', { to: second, beforeDeletion });
+  expect(valuesOf(cluster, '/app/')).toEqual({ '/app/edited': 'new', '/app/same': 'old' });
+});
+
+test('an encrypted Secret that was written while its namespace terminated is named, and left alone', async () => {
+  const secret = 'secrets/shop/held';
+  const cluster = await shopWith({ [secret]: encrypted('alive') });
+  const to = cluster.change(below({ 'namespaces/shop': terminating('shop') }));
+  const before = cluster.change(below({ [secret]: encrypted('marked') }));
+
+  expect(namedIn(await cluster.undo(ALL, { to, beforeDeletion }))).toEqual([
+    `mayBeMarked ${secret} ${before}`,
+  ]);
+  expect(cluster.valueAt(at(secret))).toBe(encrypted('marked'));
+});
+
+test('an encrypted release that Helm has kept in its history is named with the value before its mark', async () => {
+  const cluster = await shopWith({
+    [`${RELEASE}1`]: encrypted('deployed'),
+    'services/specs/shop/web': object('web'),
+  });
+  const before = cluster.change(below({ [`${RELEASE}1`]: encrypted('uninstalling') }));
+  const to = cluster.delete('services');
+  const until = cluster.change(below({ [`${RELEASE}1`]: encrypted('uninstalled') }));
+
+  const report = await cluster.undo(ALL, { to, until, beforeDeletion });
+  expect(namedIn(report)).toEqual([`mayBeMarked ${RELEASE}1 ${before}`]);
+});
+
+test('the owner of a claim loses its mark only after its volume was named, and with advice for its controller', async () => {
+  const set = 'statefulsets/shop/db';
+  const claim = object('data', ['StatefulSet/db'], { spec: { volumeName: 'disk' } });
+  const cluster = await shopWith({ [set]: object('db'), 'persistentvolumeclaims/shop/data': claim });
+  const to = cluster.change(below({ [set]: terminating('db') }));
+
+  const volumes: string[] = [];
+  const { plan } = await cluster.undo(
+    ALL,
+    { to, beforeDeletion },
+    { protect: ({ names }) => volumes.push(...names) },
+  );
+  expect([volumes, plan.remarks.get('unmarked')?.keys.join()]).toEqual([['disk'], at(set)]);
+});
