@@ -157,13 +157,14 @@ function isRoutine({ first }: Run): boolean {
   return first.isExpected || isSteady(first.lifetime);
 }
 
-/** The deletion of a Namespace is one of its own, whatever else is deleted in it. */
 function isOfNamespace({ first }: Run): boolean {
   return first.keys.object?.isNamespace === true;
 }
 
 function continues(earlier: Run, later: Run): boolean {
-  if (isOfNamespace(earlier) || isOfNamespace(later)) return false;
+  // The deletion of a Namespace is one of its own, unless another must be stopped together with it.
+  const areUnderWay = earlier.underWay.length > 0 && later.underWay.length > 0;
+  if ((isOfNamespace(earlier) || isOfNamespace(later)) && !areUnderWay) return false;
 
   const growth = later.startKeys / later.starts / (earlier.startKeys / earlier.starts);
   const isAlike = growth <= JUMP && growth >= 1 / JUMP;
@@ -212,9 +213,11 @@ function isBackground(run: Run, other: Run): boolean {
   return !isRoutine(run) && Math.min(run.lastStartMs, other.fromMs) - run.fromMs > LONG_RUN_MS;
 }
 
+/** Nothing in a Namespace can be saved before the Namespace is. */
 function urgency(run: Run): number {
-  if (run.underWay.length > 0) return 0;
-  return isRoutine(run) ? 2 : 1;
+  if (run.underWay.some(({ object }) => object.isNamespace)) return 0;
+  if (run.underWay.length > 0) return 1;
+  return isRoutine(run) ? 3 : 2;
 }
 
 /** By urgency, and then the largest deletion of each group before the second of any. */

@@ -2,6 +2,7 @@ import { EtcdError } from '../../etcd/port.ts';
 import type { UndoClient } from '../../etcd/undo-port.ts';
 import { laterOf } from '../backend/revision-key.ts';
 import { asEntry, bufferOf, type Entry } from '../history/entry.ts';
+import { namespaceKeyOf } from '../history/kubernetes-keys.ts';
 import { CLAIMS, DEFINITIONS, isContainer, VOLUMES } from '../history/kubernetes-types.ts';
 import { PASS_PAUSE_MS } from '../history/marks.ts';
 import { selectionOf } from '../history/selection.ts';
@@ -161,6 +162,7 @@ export class DeletionStop {
     for (const { object, entry } of recent) {
       const deletion = traced.find(entry.key);
       const isOurs = deletion !== null && this.#isPartOfAccident(object, deletion);
+      if (isOurs && (await this.#isInTerminatingNamespace(object, unmarkings))) continue;
       const value = isOurs ? await this.#valueWithoutMark({ object, entry }, deletion) : null;
 
       if (value !== null) unmarkings.push({ object, value, doubtfulWrite: deletion?.doubtfulWrite ?? null });
@@ -179,6 +181,18 @@ export class DeletionStop {
     // The log does not show every owner. So a cascade leaves out only what is known to have begun elsewhere.
     if (first === null) return true;
     return selection.has(Buffer.from(first.key)) || !STOPPED_RESOURCES.includes(first.resource);
+  }
+
+  /** Unless its Namespace is stopped too, a claim would only be marked again, perhaps after the undo has ended. */
+  async #isInTerminatingNamespace(claim: StoredObject, unmarkings: readonly Unmarking[]): Promise<boolean> {
+    const { client, history, etcdPrefixes } = this.#options;
+    if (claim.resource !== CLAIMS || claim.namespace === null) return false;
+
+    const key = namespaceKeyOf(claim.etcdPrefix, claim.namespace);
+    if (unmarkings.some(({ object }) => object.key === key.toString())) return false;
+
+    const [entry = null] = (await client.get([key], history.signal)).map(asEntry);
+    return storedObjectOf(entry, etcdPrefixes)?.isTerminating === true;
   }
 
   /** Returns `null` if the value is right as it is. */

@@ -322,3 +322,17 @@ test('an edit of an encrypted Namespace is no deletion if something is then crea
   const steps = [put(0, 'namespaces/shop', encrypted('label')), create(5, 'secrets/shop/a', encrypted('a'))];
   expect(await summarise(steps)).toEqual([]);
 });
+
+test.for([
+  [2, [1n]],
+  [60, [2n, 1n]],
+] as const)(
+  'a namespace that is deleted %i s after its claim is stopped with it, or first',
+  async ([seconds, starts]) => {
+    const listed = await summarise([
+      put(0, CLAIM, terminating('c')),
+      put(seconds, 'namespaces/shop', terminating('shop')),
+    ]);
+    expect(listed.map(({ before }) => before)).toEqual(starts);
+  },
+);

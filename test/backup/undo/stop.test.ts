@@ -154,3 +154,9 @@ test('a definition loses its condition and its finalizer, and keeps every digit 
     `{"metadata":{"uid":"d"},${spec},"status":{"conditions":[{"type":"Established"}]}}\n`,
   );
 });
+
+test('a claim is not called stopped while its namespace goes on terminating', async () => {
+  const { cluster, to } = await terminatingShop();
+  const report = await cluster.undo(at(CLAIM), { to, beforeDeletion: true });
+  expect([fallsShort(report), writesOf(cluster)]).toEqual([true, []]);
+});
