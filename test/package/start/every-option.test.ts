@@ -4,6 +4,7 @@ import { expect, type TestContext, test } from 'vitest';
 import { merge } from '../../../scripts/package/render.ts';
 import { createOrderKey } from '../../../src/protocol/signature.ts';
 import { buildArtifact } from '../../../src/runtime/artifact/artifact.ts';
+import { fingerprintOf } from '../../../src/runtime/setup/setup.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { s3ServerProgram, startS3Server } from '../../contract/archive-store/s3-server.ts';
 import { isRealMesos } from '../../mesos-under-test.ts';
@@ -61,18 +62,21 @@ test('every option, with plain credentials and an external tarball', async (cont
 
 /** Starts both schedulers. A backup through the standby shows that the token and the archive settings have arrived. */
 async function expectWorking(dcos: TestDcos, options: Parameters<typeof merge>[0]): Promise<void> {
+  const orderKey = createOrderKey();
   await dcos.addSecrets({
     'api-token': API_TOKEN,
     'archive-key': '0123456789abcdef'.repeat(4),
-    'order-key': createOrderKey().pem,
+    'order-key': orderKey.pem,
     'zk-auth': 'etcd:password',
     password: 'password',
   });
   // A rehearsal would need an archive to restore.
-  const app = { ...renderApp(merge(options, { archive: { rehearse_into: '' } })), instances: 2 };
+  const archive = { rehearse_into: '' };
+  const scheduler = { order_key_fingerprint: fingerprintOf(orderKey) };
+  const app = { ...renderApp(merge(options, { archive, scheduler })), instances: 2 };
   await awaitMembers(await dcos.deploy(app));
-  for (const { scheduler } of dcos.marathon.running(app.id)) {
-    const args = ['backup', 'now', `--scheduler=${scheduler.apiUrl()}`];
+  for (const task of dcos.marathon.running(app.id)) {
+    const args = ['backup', 'now', `--scheduler=${task.scheduler.apiUrl()}`];
     await until('a backup succeeds', WAIT_MS_MAX, async () => {
       const { code, stderr } = await runCli(args, { ETCD_MESOS_API_TOKEN: API_TOKEN }, null, WAIT_MS_MAX);
       expect(code, stderr).toBe(0);
