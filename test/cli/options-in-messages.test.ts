@@ -9,6 +9,7 @@ import { parse, readProject } from '../tidy/project-files.ts';
 /** Flags that our messages mention but that belong to etcd, etcdctl, kube-apiserver, kubectl, dcos, tar, zstd or Mesos. */
 const OTHER_OPTIONS = [
   '--agent_ping_timeout',
+  '--all-namespaces',
   '--app-id',
   '--bump-revision',
   '--cacert',
@@ -17,7 +18,6 @@ const OTHER_OPTIONS = [
   '--endpoints',
   '--etcd-servers',
   '--executor_registration_timeout',
-  '--for',
   '--force-new-cluster',
   '--key',
   '--long',
@@ -27,6 +27,7 @@ const OTHER_OPTIONS = [
   '--max_agent_ping_timeouts',
   '--no-same-owner',
   '--no-same-permissions',
+  '--output',
   '--wipe',
 ];
 

@@ -47,7 +47,7 @@ export const RECOVERY_PROBLEMS = {
     meaning:
       'There is no usable data, no member’s disk can build the data file, or the cluster record is older than the cluster. If only the end of the archive is damaged, [restore an earlier revision](recovery.md#take-the-cluster-back-in-time).',
     remedy:
-      'Bring back a disk, the archive or the current state. Repair a source or a disk that the message calls damaged.',
+      'Bring back a disk, the archive or the current state. Repair a source that the message calls damaged.',
     isPartOfOutage: true,
   }),
   'recovery-needs-approval': row('grave', 'data', 'RecoveryNeedsOperator', {

@@ -4,6 +4,7 @@ import { type Archive, type Epoch, scanEpochs } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
 import { findBounds } from '../log/log-search.ts';
 import { headerOf, sizeOf } from '../log/log-segments.ts';
+import { forReading } from '../store/unreadable-parts.ts';
 
 export interface UnprunedFull {
   readonly full: Full;
@@ -27,12 +28,22 @@ export async function findUnpruned(
     const logStart = await firstLoggedRevision(copy, epoch, signal);
 
     for (const full of fulls.filter(({ document }) => document.epoch === number)) {
-      const hasData = (await sizeOf(copy, fullDataKey(number, full.name), signal)) !== null;
+      const hasData = await isPresent(copy, fullDataKey(number, full.name), signal);
       const hasLog = logStart !== null && logStart <= revisionOf(full) + 1n;
       if (hasData || hasLog) found.push({ full, epoch, hasData });
     }
   }
   return found;
+}
+
+/** An object that cannot be read counts as present. The check of the copy names it. */
+async function isPresent(archive: Archive, key: string, signal: AbortSignal): Promise<boolean> {
+  try {
+    return (await sizeOf(forReading(archive), key, signal)) !== null;
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    return true;
+  }
 }
 
 /** Returns `null` if there is no log, or if its beginning is damaged. */

@@ -91,10 +91,9 @@ export class CauseFinder {
   #noteWrite({ key, value, lease, change }: KeyChange, keys: GroupedKeys, now: Moment): KubeObject | null {
     if (expires(keys)) return null;
 
-    const text = key.toString('latin1');
-    if (change === 'created') this.#lifetimes.noteCreated(text, now);
-    if (lease !== 0n) this.#leased.set(text, true);
-    else if (!this.#leased.isEmpty) this.#leased.delete(text);
+    if (change === 'created') this.#lifetimes.noteCreated(key.toString('latin1'), now);
+    if (lease !== 0n) this.#leased.set(key.toString('latin1'), true);
+    else if (!this.#leased.isEmpty) this.#leased.delete(key.toString('latin1'));
 
     if (keys.object === null || keys.object.resource === 'leases') return null;
     const object = objectOf(keys.object, value);
@@ -105,11 +104,11 @@ export class CauseFinder {
   /** Returns the mark that this write has set, or may have set. */
   #findMark(event: KeyChange, object: KubeObject, keys: GroupedKeys, now: Moment): Mark | null {
     if (event.change === 'created') this.marks.noteCreated(object, now);
-    const birth = this.#lifetimes.birthOf(event.key.toString('latin1'));
+    const findBirth = (): Birth | null => this.#lifetimes.birthOf(event.key.toString('latin1'));
 
     if (object.uid === null && event.change === 'changed') {
       if (!isContainer(object)) {
-        this.#hiddenMarks.noteChanged(object, birth, event.version, now);
+        this.#hiddenMarks.noteChanged(object, findBirth(), event.version, now);
         return null;
       }
       if (this.marks.continueGuess(object, now)) return null;
@@ -125,7 +124,7 @@ export class CauseFinder {
     const start = this.marks.attribute(object, now) ?? {
       ...newStart(keys, now),
       isExpected: this.owners.isReplaceable(object, now),
-      lifetime: this.#lifetimes.count(birth, keys, now),
+      lifetime: this.#lifetimes.count(findBirth(), keys, now),
     };
     return this.marks.add(object, start, now);
   }

@@ -72,7 +72,7 @@ async function expectWorking(dcos: TestDcos, options: Parameters<typeof merge>[0
   });
   // A rehearsal would need an archive to restore.
   const archive = { rehearse_into: '' };
-  const scheduler = { order_key_fingerprint: fingerprintOf(orderKey) };
+  const scheduler = { order_key_fingerprint: fingerprintOf(orderKey.key) };
   const app = { ...renderApp(merge(options, { archive, scheduler })), instances: 2 };
   await awaitMembers(await dcos.deploy(app));
   for (const task of dcos.marathon.running(app.id)) {
