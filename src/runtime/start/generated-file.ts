@@ -56,7 +56,8 @@ export async function inspectGenerated(
 ): Promise<Generated> {
   const source = path.join(path.dirname(file), OPTIONS_FILE);
   const changes = changesBetween(settingsOf(stored), settingsOf(lasting));
-  const isOlder = (await stat(file)).mtimeMs <= (await stat(source)).mtimeMs;
+  // Two edits can get the same time, and then neither may be dropped in silence.
+  const isOlder = (await stat(file)).mtimeMs < (await stat(source)).mtimeMs;
 
   const notes: string[] = [];
   for (const { name, before, after } of changes) {
