@@ -104,7 +104,6 @@ const END_TO_END = ['{e2e,production,operations}/*'];
 const within = (folder: string, names: string): string[] =>
   names.split(' ').map((name) => `${folder}/${name}`);
 const LOOP = within('framework', 'loop run-pass record-keeper take-over terms');
-const INSTALLER = within('runtime', 'check setup start');
 
 /** In the order in which they begin. */
 export const SUITES: readonly Suite[] = [
@@ -155,13 +154,13 @@ export const SUITES: readonly Suite[] = [
     exclusive: 'ports',
     timeoutMin: 30,
     tools: ['systemd'],
-    covers: ['cli', ...INSTALLER, ...within('runtime', 'direct log')],
+    covers: ['cli', 'install', ...within('runtime', 'direct log')],
   }),
   scenarios('package/start', 'long', {
     exclusive: 'ports',
     covers: ['protocol/options', 'runtime/artifact'],
   }),
-  scenarios('start', 'long', { timeoutMin: 30, tools: ['systemd'], covers: ['cli/setup', ...INSTALLER] }),
+  scenarios('start', 'long', { timeoutMin: 30, tools: ['systemd'], covers: ['cli/setup', 'install'] }),
   scenarios('e2e/crash', 'long', { covers: [...LOOP, ...within('reconcile', 'cluster seats')] }),
   scenarios('kubernetes', 'long', {
     tools: ['kubernetes', 'networking'],

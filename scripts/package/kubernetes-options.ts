@@ -1,8 +1,8 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import * as z from 'zod';
+import { DCOS_FILE } from '../../src/install/setup/dcos.ts';
 import { type JsonObject, merge } from '../../src/runtime/dcos/package-template.ts';
-import { DCOS_FILE } from '../../src/runtime/setup/dcos.ts';
 import { renderKubernetes, renderKubernetesNode } from './kubernetes-app.ts';
 import { makeSecrets } from './kubernetes-inputs.ts';
 import { parseOptionsFile } from './options-file.ts';

@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import path from 'node:path';
 import { HOUR_MS } from '../../src/base/duration.ts';
 import { quote } from '../../src/base/shell-quote.ts';
-import { agentCopyLines } from '../../src/runtime/setup/agent-copy.ts';
+import { agentCopyLines } from '../../src/install/setup/agent-copy.ts';
 import type { Addresses } from './addresses.ts';
 import { RUNTIME_PROGRAMS, TUNNEL_PROGRAMS } from './kubernetes-files.ts';
 import { DEFAULT_SECRETS, type KubernetesInputs } from './kubernetes-inputs.ts';

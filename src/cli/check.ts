@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { highlight, statusLine } from '../assessment/phrase.ts';
-import type { SetupCheck } from '../runtime/check/check-line.ts';
+import type { SetupCheck } from '../install/check/check-line.ts';
 import { endDespiteHungFiles } from '../runtime/machine/hung-files.ts';
 import type { Paint } from './common/colours.ts';
 import { printResult } from './common/output.ts';
@@ -16,7 +16,7 @@ export function register(command: Command): void {
     .allowExcessArguments()
     .addHelpText('after', '\nIt changes nothing on Mesos, and exits with 1 if a check has failed.')
     .action(async ({ json }: { readonly json?: true }) => {
-      const { checkSetup } = await import('../runtime/check/check-setup.ts');
+      const { checkSetup } = await import('../install/check/check-setup.ts');
       const { readOptions } = await import('../runtime/scheduler/scheduler-role.ts');
       const { signal } = new AbortController();
       const { options } = await readOptions({ argv: command.args, environment: process.env }, signal);

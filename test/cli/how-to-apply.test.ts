@@ -4,7 +4,7 @@ import { howToApply } from '../../src/cli/common/how-to-apply.ts';
 import { reportFailure } from '../../src/cli/failure.ts';
 import { renderStatus } from '../../src/cli/status/status-table.ts';
 import { nextHtml } from '../../src/framework/page/page-parts.ts';
-import { SetupError } from '../../src/runtime/setup/setup.ts';
+import { SetupError } from '../../src/install/setup/setup.ts';
 import { sampleView } from '../framework/sample-view.ts';
 
 const START = "  etcd-mesos start --config 'my etcd'";

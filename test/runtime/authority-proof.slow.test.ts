@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { DAY_MS } from '../../src/base/duration.ts';
+import { checkGivenCa } from '../../src/install/check/check-authority.ts';
 import { authorityOf } from '../../src/protocol/tls/authority.ts';
 import { newTlsRecord } from '../../src/reconcile/tls/wanted-state.ts';
-import { checkGivenCa } from '../../src/runtime/check/check-authority.ts';
 import { lacks } from '../needs.ts';
 import {
   CA,

@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { formatDuration, HOUR_MS, parseDurationMs } from '../../base/duration.ts';
 import { hasCode } from '../../base/errors.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
+import type { ConfiguredRetention } from '../../install/setup/command-defaults.ts';
 import {
   formatThinning,
   isLonger,
@@ -13,7 +14,6 @@ import {
 } from '../../protocol/options/thinning.ts';
 import type { RemovalPlan, RetentionPolicy } from '../../runtime/archive/archive-place.ts';
 import { timeText } from '../../runtime/history/moments.ts';
-import type { ConfiguredRetention } from '../../runtime/setup/command-defaults.ts';
 import { integerParser, parserOf } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import { textOf } from '../common/text-layout.ts';
@@ -132,7 +132,7 @@ async function prune({ keepFulls, keep, keepThinned, yes = false, ...flags }: Pr
 }
 
 async function configuredFor(flags: PruneFlags, isPeriodTyped: boolean): Promise<ConfiguredRetention> {
-  const { configuredRetention } = await import('../../runtime/setup/command-defaults.ts');
+  const { configuredRetention } = await import('../../install/setup/command-defaults.ts');
   try {
     return await configuredRetention(flags.config, flags);
   } catch (error) {

@@ -24,7 +24,7 @@ function isDirectory(name: unknown): name is string {
 const optionOf = (command: Command, name: string): Option | undefined =>
   command.options.find((option) => option.attributeName() === name);
 
-const loadDefaults = () => import('../../runtime/setup/command-defaults.ts');
+const loadDefaults = () => import('../../install/setup/command-defaults.ts');
 
 /** Adds `--config` to the command and its subcommands. */
 export function acceptDirectory(command: Command): void {
@@ -94,7 +94,7 @@ const unrooted = (service: string): string => service.replace(/^\//, '');
 async function takeArchive(command: Command, directory: string): Promise<void> {
   offer(command, await (await loadDefaults()).archiveDefaults(directory, command.opts()));
   if (command.getOptionValue('archive') !== undefined) return;
-  const { SetupError } = await import('../../runtime/setup/setup.ts');
+  const { SetupError } = await import('../../install/setup/setup.ts');
   throw new SetupError('directory-incomplete', `the options in ${directory} name no archive`);
 }
 

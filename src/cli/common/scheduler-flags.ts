@@ -92,7 +92,7 @@ export async function connect({ scheduler, tokenFile }: ConnectionFlags): Promis
   const target = (await dcosMode()?.route()) ?? scheduler;
   const directory = knownCircumstances()?.directory;
   const absenceAdvice =
-    directory && (await (await import('../../runtime/setup/platform-name.ts')).absenceAdviceOf(directory));
+    directory && (await (await import('../../install/setup/platform-name.ts')).absenceAdviceOf(directory));
   return createSchedulerClient(target, {
     retryDuringRestart: true,
     absenceAdvice,

@@ -84,7 +84,7 @@ async function uninstall(flags: Flags): Promise<void> {
 
 async function afterUninstall(frameworkName: string): Promise<readonly string[]> {
   if (dcosMode() !== null) return [howToRemoveService(frameworkName)];
-  const { retireServices } = await import('../../runtime/start/retire.ts');
+  const { retireServices } = await import('../../install/start/retire.ts');
   return (await retireServices(frameworkName)) ?? [REMOVE_SCHEDULER];
 }
 

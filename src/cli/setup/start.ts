@@ -1,13 +1,13 @@
 import path from 'node:path';
 import { type Command, Option } from 'commander';
+import { anchoredProxyValues } from '../../install/setup/command-defaults.ts';
+import { PROXY_FILE } from '../../install/setup/directory-options.ts';
+import type { Settings } from '../../install/start/platform.ts';
+import type { StartRequest } from '../../install/start/start-cluster.ts';
 import { ONE_START_KEYS } from '../../protocol/options/option-groups.ts';
 import { urlKind } from '../../protocol/options/option-kinds.ts';
 import { OPTIONS, optionSpec } from '../../protocol/options/options.ts';
 import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
-import { anchoredProxyValues } from '../../runtime/setup/command-defaults.ts';
-import { PROXY_FILE } from '../../runtime/setup/directory-options.ts';
-import type { Settings } from '../../runtime/start/platform.ts';
-import type { StartRequest } from '../../runtime/start/start-cluster.ts';
 import { confirm } from '../common/confirm.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { parserOf } from '../common/option-values.ts';
@@ -76,8 +76,8 @@ export function register(command: Command): void {
         'error: --yes needs --bootstrap=restore or --rehearse-into. In an outage, use etcd-mesos recover.',
       );
     if (given.rehearseInto === undefined)
-      await (await import('../../runtime/start/start-cluster.ts')).start(request);
-    else await (await import('../../runtime/start/rehearse.ts')).rehearse(request);
+      await (await import('../../install/start/start-cluster.ts')).start(request);
+    else await (await import('../../install/start/rehearse.ts')).rehearse(request);
   });
 }
 

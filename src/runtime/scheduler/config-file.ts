@@ -1,11 +1,16 @@
 import { stat } from 'node:fs/promises';
 import path from 'node:path';
 import { describeError, hintOf } from '../../base/errors.ts';
+import {
+  anchoredAt,
+  isValues,
+  OPTIONS_FILE,
+  unlessRehearsed,
+} from '../../install/setup/directory-options.ts';
 import type { OptionFile } from '../../protocol/options/option-file.ts';
 import { configFileOf, type OptionInputs } from '../../protocol/options/option-sources.ts';
 import { parseLenientJson } from '../../text/json-text.ts';
 import { readTextFile } from '../machine/text-file.ts';
-import { anchoredAt, isValues, OPTIONS_FILE, unlessRehearsed } from '../setup/directory-options.ts';
 import { StartError } from '../start-error.ts';
 
 /** Reads the file or the cluster's directory that `--config` names. Returns `null` if the option is not set. */

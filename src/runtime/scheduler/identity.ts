@@ -1,6 +1,7 @@
 import { withDeadline } from '../../base/deadline.ts';
 import { hasCode } from '../../base/errors.ts';
 import type { Clock, StateStore } from '../../base/ports.ts';
+import { fingerprintOf } from '../../install/setup/setup.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
 import { type Members, pinOf } from '../../protocol/members-port.ts';
 import { FINGERPRINT_VARIABLE } from '../../protocol/options/package-app.ts';
@@ -10,7 +11,6 @@ import { parseRecord } from '../../protocol/record/stored-record.ts';
 import { type OrderKey, signOrder } from '../../protocol/signature.ts';
 import { createConnector } from '../http/connector.ts';
 import { readSecretText } from '../machine/secret-file.ts';
-import { fingerprintOf } from '../setup/setup.ts';
 import { StartError } from '../start-error.ts';
 import { openOrderKey } from '../state/order-key-file.ts';
 import { readOwner } from '../state/state-owner.ts';

@@ -4,6 +4,7 @@ import type { ArchiveAccess } from '../../framework/archiving/archive-access.ts'
 import type { RecoveryPorts } from '../../framework/recovery/recovery-ports.ts';
 import type { SchedulerPorts } from '../../framework/scheduler.ts';
 import { actInTerms } from '../../framework/terms.ts';
+import { fingerprintOf } from '../../install/setup/setup.ts';
 import { MesosError } from '../../mesos/errors.ts';
 import { EtcdBinaryError, objectionToUsing } from '../../protocol/etcd-versions.ts';
 import { urlOf } from '../../protocol/launch.ts';
@@ -26,7 +27,6 @@ import { createSystemIds } from '../machine/ids.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { createSystemRandom } from '../machine/random.ts';
 import { openPasswordFile } from '../password/password-file.ts';
-import { fingerprintOf } from '../setup/setup.ts';
 import { withFormerPath } from '../state/former-path.ts';
 import { isInSandbox, type PlacedOptions, spoolKeyOf } from '../state/sandbox.ts';
 import { openSchedulerState, type SchedulerState } from '../state/scheduler-state.ts';

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { fingerprintOf } from '../../../src/install/setup/setup.ts';
 import { listenForSchedulers } from '../../../src/member/http-server.ts';
 import { checkOrder, receiptOf } from '../../../src/member/order-check.ts';
 import type { Supervisor } from '../../../src/member/supervisor.ts';
@@ -12,7 +13,6 @@ import {
 } from '../../../src/protocol/signature.ts';
 import { createSystemClock } from '../../../src/runtime/machine/clock.ts';
 import { assertOwnKey, assertOwnState } from '../../../src/runtime/scheduler/identity.ts';
-import { fingerprintOf } from '../../../src/runtime/setup/setup.ts';
 import { createOwnerNote } from '../../../src/runtime/state/state-owner.ts';
 import { status } from '../../framework/fake-master.ts';
 import { record, seat } from '../../framework/fixtures.ts';

@@ -1,0 +1,176 @@
+import { access, constants } from 'node:fs/promises';
+import { withDeadline } from '../../base/deadline.ts';
+import { countOf } from '../../base/quantities.ts';
+import { memorySharesOf } from '../../framework/tasks/member-task.ts';
+import { type EtcdVersion, judgeVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
+import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
+import { formatSize } from '../../protocol/options/option-kinds.ts';
+import { mistakesOf } from '../../protocol/options/option-mistakes.ts';
+import { warningsOf } from '../../protocol/options/option-warnings.ts';
+import type { OptionKey, SchedulerOptions } from '../../protocol/options/options.ts';
+import { diskWarningsOf, observeBackupDisks } from '../../runtime/archive/backup-disks.ts';
+import { countLaterDeltas } from '../../runtime/archive/foreign-backups.ts';
+import { readManifest } from '../../runtime/artifact/manifest.ts';
+import { findEtcdFor } from '../../runtime/artifact/member-artifact.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { checkGivenCa } from './check-authority.ts';
+import { checkFiles } from './check-files.ts';
+import { type CheckLine, failureOf, type Judged, judged, type SetupCheck } from './check-line.ts';
+import { judgeMaster, judgePermissions, readMesos } from './check-master.ts';
+import { checkOldCluster } from './check-old-cluster.ts';
+import { judgeRoom } from './check-room.ts';
+import { checkPlace, judgeState, readRecord } from './check-storage.ts';
+
+/** For each topic, and they are observed at once. Single requests have shorter limits, with clearer errors. */
+const TOPIC_MS_MAX = 40_000;
+/** The places wait for the record, and need some of their time for themselves. */
+const STATE_MS_MAX = 20_000;
+
+/**
+ * Observes whether a scheduler with these options could run a cluster. It ends within a bounded time, changes nothing on
+ * Mesos, and leaves nothing behind. A problem is a line, not a rejection.
+ * @param fileKeys the options whose files the scheduler sees as this machine does
+ */
+export async function checkSetup(
+  options: SchedulerOptions,
+  signal: AbortSignal,
+  fileKeys: readonly OptionKey[] = FILE_KEYS,
+): Promise<SetupCheck> {
+  const bounded = <T>(work: (signal: AbortSignal) => Promise<T>, limitMs = TOPIC_MS_MAX): Promise<T> =>
+    withDeadline(createSystemClock(), limitMs, signal, work);
+  const about = async (topic: CheckLine['topic'], option: string, found: Promise<readonly Judged[]>) =>
+    (await found.catch((error) => [failureOf(error, option)])).map((one) => ({ topic, ...one }));
+  const mesos = bounded((within) => readMesos(options, within));
+  const record = bounded(() => readRecord(options), STATE_MS_MAX);
+  const place = (name: 'archive' | 'copy') =>
+    bounded((within) => checkPlace(name, options, { mesos, record }, within));
+  const unseen = () => [judged('unknown', 'not observed, because the master could not be asked')];
+  const state = record.then((stored) => [judgeState(options, stored)]);
+  const stateOptions = options.zkState === null ? '--state-dir' : '--zk-framework-persist and --zk-auth-file';
+  const etcd = bounded(() => findMembersEtcd(options));
+  const version = etcd.then(
+    (found) => found.version,
+    () => null,
+  );
+  const topics = await Promise.all([
+    about('options', 'the options', Promise.resolve(judgeOptions(options))),
+    about(
+      'options',
+      '--tls-ca-certificate-file',
+      bounded(() => checkGivenCa(options, record)),
+    ),
+    about('etcd', '--etcd-binary or --artifact-file', etcd.then(judgeEtcd)),
+    about(
+      'options',
+      '--move-from and its files',
+      bounded(async (within) => checkOldCluster(options, { version: await version, fileKeys }, within)),
+    ),
+    about('master', '--master, and that the masters run', mesos.then(judgeMaster)),
+    about('permissions', '--principal', mesos.then(judgePermissions, unseen)),
+    about('agents', '--placement', mesos.then(judgeRoom, unseen)),
+    about('state', stateOptions, state),
+    about('archive', '--archive', place('archive')),
+    about('copy', '--archive-copy', place('copy')),
+    // A location that cannot be read has its own line.
+    about(
+      'archive',
+      '--archive',
+      bounded(() => checkDisks(options)).catch(() => []),
+    ),
+    about(
+      'options',
+      '--initial-snapshot',
+      bounded(() => checkDeltas(options)),
+    ),
+    about(
+      'options',
+      'the files',
+      bounded(() => checkFiles(options, fileKeys.filter(hasNoTopic))),
+    ),
+  ]);
+  signal.throwIfAborted();
+  const lines = topics.flat();
+  return { ok: lines.every(({ result }) => result !== 'failed'), lines };
+}
+
+/** The other files are opened for their topics, and a pipe can be read only once. */
+const hasNoTopic = (key: OptionKey): boolean =>
+  /^(api|orderKey|etcdPassword|etcdctl|initialSnapshot)|Command$/.test(key);
+
+async function checkDisks(options: SchedulerOptions): Promise<readonly Judged[]> {
+  const advice = 'Check the paths and the mounts. Until then, status does not call the data safe.';
+  return diskWarningsOf(await observeBackupDisks(options)).map(({ message }) =>
+    judged('warning', message, advice),
+  );
+}
+
+async function checkDeltas({ initialSnapshot }: SchedulerOptions): Promise<readonly Judged[]> {
+  const count = initialSnapshot === null ? 0 : await countLaterDeltas(initialSnapshot);
+  if (count === 0) return [];
+
+  const message = `--initial-snapshot lacks the later writes in ${countOf(count, 'delta file')} of Gardener’s beside it`;
+  return [
+    judged(
+      'warning',
+      message,
+      'To keep them, run `etcdbrctl restore`, and use the member/snap/db that it writes.',
+    ),
+  ];
+}
+
+/** Sizes with which etcd cannot run are refused when the options are read. */
+function judgeOptions(options: SchedulerOptions): readonly Judged[] {
+  const { memMb, diskMb, quotaBytes } = options;
+  const { etcdMb } = memorySharesOf(memMb);
+  const sizes = `--disk ${diskMb} and --mem ${memMb} hold a database of ${formatSize(quotaBytes)}`;
+  const mistakes = mistakesOf(options);
+  const warnings = warningsOf(options).filter(
+    (text) => !mistakes.some(({ message }) => text.startsWith(message)),
+  );
+  return [
+    etcdMb * 1024 ** 2 >= quotaBytes
+      ? judged('passed', sizes)
+      : judged(
+          'warning',
+          `${sizes}, but cache at most ${etcdMb}MiB`,
+          'Raise --mem, or lower --quota-backend-bytes.',
+        ),
+    ...mistakes.map(({ message, hint }) => judged('failed', message, hint)),
+    ...warnings.map((text) => judged('warning', text)),
+  ];
+}
+
+interface MembersEtcd {
+  readonly name: string;
+  readonly version: EtcdVersion | null;
+}
+
+async function findMembersEtcd(options: SchedulerOptions): Promise<MembersEtcd> {
+  const { artifactEtcdVersion, artifactFile, artifactImage, etcdBinary } = options;
+  // An image has the scheduler's etcd, and the scheduler usually runs from that image and not on this machine.
+  const local = artifactImage !== null && etcdBinary === null ? null : await findEtcdFor(options);
+  if (artifactFile !== null) await access(artifactFile, constants.R_OK);
+  const packed = artifactFile === null ? null : (await readManifest(artifactFile)).etcdVersion;
+  return {
+    name: local?.path ?? 'etcd',
+    version: readEtcdVersion(packed ?? local?.version ?? artifactEtcdVersion),
+  };
+}
+
+function judgeEtcd({ name, version }: MembersEtcd): readonly Judged[] {
+  if (version === null)
+    return [
+      judged(
+        'unknown',
+        'the etcd version in the tarball or image was not read',
+        'Set --artifact-etcd-version.',
+      ),
+    ];
+  const { refusal, warnings } = judgeVersion(version);
+  const [objection] = refusal === null ? warnings : [refusal];
+  if (objection === undefined) return [judged('passed', `${name} ${version.text} has no known defect`)];
+  const more = refusal === null && warnings.length > 1 ? `; and ${warnings.length - 1} more` : '';
+  return [
+    judged('failed', objection + more, 'Use a release without defects: docs/reference/etcd-versions.md.'),
+  ];
+}

@@ -1,0 +1,227 @@
+import { existsSync } from 'node:fs';
+import { realpath } from 'node:fs/promises';
+import path from 'node:path';
+import { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
+import { withTls } from '../../base/http-address.ts';
+import { urlOf } from '../../protocol/launch.ts';
+import { givenOptions, type OptionInputs } from '../../protocol/options/option-sources.ts';
+import {
+  type GivenOptions,
+  type OptionKey,
+  optionSpec,
+  type SchedulerOptions,
+} from '../../protocol/options/options.ts';
+import {
+  PLACE_OPTIONS,
+  type PlacePrefix,
+  type PlaceValues,
+  placeValuesOf,
+  prefixed,
+} from '../../protocol/stores/place-options.ts';
+import { isPath, schemeOf } from '../../protocol/stores/store-kinds.ts';
+import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
+import { placeOf, policyOf } from '../../runtime/archive/scheduler-places.ts';
+import { createLogger } from '../../runtime/log/logger.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { isDirectory, readConfigFile, readJson } from '../../runtime/scheduler/config-file.ts';
+import {
+  ADMIN_TOKEN_FILE,
+  isValues,
+  PROXY_FILE,
+  PROXY_FOLDER,
+  type Values,
+  valuesOf,
+} from './directory-options.ts';
+import { readSetup, readValues, SetupError } from './setup.ts';
+
+const MASTER_TIMEOUT_MS = 5_000;
+
+interface ConnectionDefaults extends Pick<SchedulerOptions, 'frameworkName' | 'etcdPasswordFile'> {
+  readonly scheduler: string;
+  readonly tokenFile: string;
+}
+
+/** @param mayAskMaster whether to look for a scheduler that runs on another host */
+export async function connectionDefaults(
+  directory: string,
+  mayAskMaster: boolean,
+): Promise<ConnectionDefaults> {
+  const { options } = await readSetup(directory);
+  return {
+    frameworkName: options.frameworkName,
+    etcdPasswordFile: options.etcdPasswordFile,
+    scheduler: mayAskMaster ? await schedulerUrlOf(options) : localUrlOf(options),
+    tokenFile: path.resolve(directory, ADMIN_TOKEN_FILE),
+  };
+}
+
+/** Returns the directory's archive, and the key and credentials for the location that the command will open. */
+export async function archiveDefaults(directory: string, given: Partial<ArchiveLocation>): Promise<Values> {
+  const { options } = await readSetup(directory);
+  const archive = given.archive ?? options.archive;
+  if (archive === null) return {};
+  return { ...(await accessTo({ ...given, archive }, options)), archive: options.archive };
+}
+
+/** Returns the flags of `backup copy`, by their names in code. */
+export async function copyDefaults(
+  directory: string,
+  { from, to }: { readonly from: string; readonly to: string },
+  given: PlaceValues & { readonly decrypt?: true },
+): Promise<Values> {
+  const { options } = await readSetup(directory);
+  const target = await accessTo({ ...placeValuesOf(given, 'to'), archive: to }, options);
+  return {
+    ...(await accessTo({ ...given, archive: from }, options)),
+    ...Object.fromEntries(PLACE_OPTIONS.map(({ key }) => [prefixed('to', key), target[key]])),
+    ...(given.decrypt && { toKeyFile: undefined }),
+  };
+}
+
+/** Only the cluster's own locations get its keys and credentials. */
+async function accessTo(location: ArchiveLocation, options: SchedulerOptions): Promise<PlaceValues> {
+  const [own] = await ownPlacesAt(location, options);
+  return own === undefined ? {} : placeOf(location.archive, options, own);
+}
+
+const OWN_PLACES: readonly PlacePrefix[] = ['archive', 'archiveCopy'];
+
+/** Returns both if their buckets have one name, and the location names no server. */
+async function ownPlacesAt(
+  location: ArchiveLocation,
+  options: SchedulerOptions,
+): Promise<readonly PlacePrefix[]> {
+  const { archive } = placeOf(location.archive, options);
+  // The links of the cluster's own paths are not followed, because one of those mounts may hang.
+  const names = isPath(archive) ? [archive, await realpath(archive).catch(() => archive)] : [archive];
+  const servers = PLACE_OPTIONS.filter(
+    ({ key, scheme, namesServer }) =>
+      namesServer && scheme === schemeOf(archive) && location[key] !== undefined,
+  );
+  return OWN_PLACES.filter((place) => {
+    if (options[place] === null) return false;
+    const own = placeOf(options[place], options, place);
+    return (
+      names.some((name) => isSame(name, own.archive)) &&
+      servers.every(({ key }) => isSame(location[key], own[key]))
+    );
+  });
+}
+
+const isSame = (one: unknown, other: unknown): boolean =>
+  String(one).replace(/\/+$/, '') === String(other).replace(/\/+$/, '');
+
+/** An option that is not set here may be set elsewhere, so its default does not count. */
+function policyIn(given: Partial<GivenOptions>, place: PlacePrefix): RetentionPolicy {
+  const options = {
+    archiveKeepFulls: given.archiveKeepFulls ?? 1,
+    archiveKeepMs: given.archiveKeepMs ?? 0,
+    archiveCopyKeepMs: given.archiveCopyKeepMs ?? null,
+    archiveKeepThinned: given.archiveKeepThinned ?? null,
+  };
+  return policyOf(options, place);
+}
+
+/** What a scheduler's options say to keep at a location. */
+export interface ConfiguredRetention extends Required<RetentionPolicy> {
+  /** Whether a directory names the location, so that no option of its scheduler is unknown. */
+  readonly isComplete: boolean;
+}
+
+/**
+ * Returns the longest retention that `config` or the environment sets. Rejects if `config` cannot be read (rule E7).
+ * @param config a cluster's directory, or a scheduler's options file
+ */
+export async function configuredRetention(
+  config: string | undefined,
+  location: ArchiveLocation,
+): Promise<ConfiguredRetention> {
+  const variables = Object.entries(process.env).filter(([name]) =>
+    /^ETCD_MESOS_ARCHIVE_(COPY_KEEP|KEEP(_FULLS|_THINNED)?)$/.test(name),
+  );
+  const sources: Partial<GivenOptions>[] = [
+    givenOptions({ argv: [], environment: Object.fromEntries(variables), file: null }),
+  ];
+  let own: readonly PlacePrefix[] = [];
+  if (config && (await isDirectory(config))) {
+    const { options } = await readSetup(config);
+    sources.push(options);
+    own = await ownPlacesAt(location, options);
+  } else if (config) {
+    sources.push(
+      givenOptions({ argv: [], environment: {}, file: { name: config, content: await readJson(config) } }),
+    );
+  }
+  // Another name may lead to either of the cluster's own locations, through a second mount.
+  const places = own.length > 0 ? own : OWN_PLACES;
+  const policies = sources.flatMap((given) => places.map((place) => policyIn(given, place)));
+  return { ...longestOf(policies), isComplete: own.length > 0 };
+}
+
+const NAMING: readonly OptionKey[] = ['frameworkName', 'masterUrls', 'zkState', 'stateDir', ...OWN_PLACES];
+
+/** Returns the scheduler's flags, with their values, by which the environment names another cluster than `--config`. */
+export async function overriddenOptions(inputs: Omit<OptionInputs, 'file'>): Promise<readonly string[]> {
+  const file = await readConfigFile(inputs);
+  const used = valuesOf(givenOptions({ ...inputs, file }));
+  const configured = valuesOf(givenOptions({ ...inputs, environment: {}, file }));
+  return NAMING.map((key) => optionSpec(key).name)
+    .filter((name) => used[name] !== configured[name])
+    .map((name) => `--${name} ${used[name]}`);
+}
+
+export function localUrlOf({ listen, port, tls }: SchedulerOptions): string {
+  const host = ['0.0.0.0', '::'].includes(listen) ? '127.0.0.1' : listen;
+  return urlOf({ scheme: tls === 'required' ? 'https' : 'http', host, port });
+}
+
+/** A forged answer of the master gains nothing, because over HTTPS the token vouches for the scheduler. */
+export async function schedulerUrlOf(options: SchedulerOptions): Promise<string> {
+  if (existsSync(options.stateDir) || options.tls !== 'required') return localUrlOf(options);
+  const { openSources } = await import('../../runtime/proxy/proxy-sources.ts');
+  const only = { schedulers: [], discoverySrv: null, dnsServers: [], sandbox: undefined };
+  const sources = await openSources(
+    { ...options, ...only },
+    createSystemClock(),
+    createLogger({ level: 'silent' }),
+  );
+  const found = await sources.master
+    ?.findScheduler(AbortSignal.timeout(MASTER_TIMEOUT_MS))
+    .catch(() => undefined);
+  await sources.close();
+  return found === undefined ? localUrlOf(options) : withTls(found);
+}
+
+/** On a proxy's host, the directory is only that folder. */
+export const proxyFolderOf = (directory: string): string =>
+  path.resolve(directory, existsSync(path.join(directory, PROXY_FILE)) ? '' : PROXY_FOLDER);
+
+/** Returns the flags of the proxy, as they are typed. */
+export async function proxyDefaults(directory: string): Promise<Readonly<Record<string, string>>> {
+  const folder = proxyFolderOf(directory);
+  return anchoredProxyValues(folder, await readSettings(path.join(folder, PROXY_FILE)));
+}
+
+/** Reads an options file. A value that is `null` or empty is not set. */
+export async function readSettings(file: string): Promise<Readonly<Record<string, string>>> {
+  const values = Object.entries(await readValues(file)).filter(([, value]) => String(value ?? '') !== '');
+  const [nested] = values.find(([, value]) => [value].flat().some(isValues)) ?? [];
+  if (nested !== undefined)
+    throw new SetupError(
+      'directory-incomplete',
+      `${nested} in ${file} must be text, a number or a list of these`,
+    );
+  return Object.fromEntries(values.map(([name, value]) => [name, String(value)]));
+}
+
+export function anchoredProxyValues(
+  folder: string,
+  values: Readonly<Record<string, string>>,
+): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    Object.entries(values).map(([name, value]) => [
+      name,
+      /-(file|dir)$/.test(name) ? path.resolve(folder, value) : value,
+    ]),
+  );
+}

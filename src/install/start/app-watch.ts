@@ -1,0 +1,115 @@
+import * as z from 'zod';
+import { describeError } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+import { type NamedFiles, namedFilesSchema } from '../../protocol/api/named-files.ts';
+import { urlOf } from '../../protocol/launch.ts';
+import { outdatedTasksOf } from '../../runtime/dcos/absent-scheduler.ts';
+import { isRunning, type MarathonApp, type MarathonTask } from '../../runtime/http/marathon.ts';
+import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { followLaunches, type LaunchAdvice } from './app-launches.ts';
+import type { Answer, Platform, Sighting, Step } from './platform.ts';
+import { when } from './steps.ts';
+
+/*
+ * Follows the schedulers of a Marathon app, also on DC/OS. Neither a finished deployment nor a health check counts,
+ * because a scheduler that keeps exiting passes both.
+ */
+
+export interface AppAccess extends LaunchAdvice {
+  /** Resolves with `null` if there is no such app. */
+  read(): Promise<MarathonApp | null>;
+  ask(running: readonly MarathonTask[]): Promise<Sighting>;
+}
+
+export interface AppWatch extends Pick<Platform, 'look'> {
+  /** Marks a step that restarts an unchanged app, whose old tasks cannot be told by their version. */
+  restarting(step: Step): Step;
+}
+
+export const taskUrlOf = ({ host, ports: [port = 0] }: MarathonTask): string => urlOf({ host, port });
+
+export function watchApp(access: AppAccess, clock: Clock = createSystemClock()): AppWatch {
+  const unreachable = new Map<string, string>();
+  const launches = followLaunches(access, clock);
+  let known: readonly string[] = [];
+  let doomed: readonly string[] = [];
+
+  const lookAt = async (app: MarathonApp): Promise<Sighting> => {
+    known = app.tasks.map(({ id }) => id);
+    const running = app.tasks.filter(isRunning);
+    const old = [
+      ...outdatedTasksOf(app),
+      ...running.filter(({ id }) => doomed.includes(id)),
+      ...app.tasks.filter(({ state }) => state === 'TASK_KILLING'),
+    ];
+
+    let sighting: Sighting = { state: 'silent', why: `Marathon runs no task. ${access.queueAdvice}` };
+    if (old[0] !== undefined)
+      sighting = { state: 'silent', why: `Marathon has not ended the task on ${old[0].host}` };
+    else if (running.length > 0) sighting = await access.ask(running);
+
+    const failure = launches.failureIn(app, { old, answers: sighting.state === 'answers' });
+    if (sighting.state !== 'answers') return failure ?? sighting;
+
+    // A scheduler answers for a moment before it exits over its state.
+    const isAtWork = sighting.view.counters.passes > 0 || sighting.view.blocked.length > 0;
+    return failure === null || isAtWork ? await withTasks(sighting, app, unreachable) : failure;
+  };
+  return {
+    look: () =>
+      access.read().then(
+        (app): Promise<Sighting> | Sighting =>
+          app === null || app.instances === 0 ? { state: 'stopped' } : lookAt(app),
+        (error: unknown) => ({ state: 'silent', why: describeError(error) }),
+      ),
+    restarting: (step) => ({
+      text: step.text,
+      run: async () => {
+        doomed = known;
+        await step.run();
+      },
+    }),
+  };
+}
+
+const livenessSchema = z.object({ files: namedFilesSchema.optional() });
+
+/** @param unreachable the hosts that have timed out, with the cause. From outside the cluster's network, all do. */
+async function withTasks(
+  answer: Answer,
+  app: MarathonApp,
+  unreachable: Map<string, string>,
+): Promise<Answer> {
+  const running = app.tasks.filter(isRunning);
+  // The active scheduler may call its host by another name than Marathon does.
+  const atActivePort = running.filter(
+    ({ ports }) => `${ports[0]}` === URL.parse(answer.view.scheduler.url)?.port,
+  );
+  const standbys = running.filter((task) => atActivePort.length > 1 || task !== atActivePort[0]);
+  const tasks = new Map<string, NamedFiles>();
+  const notes = [
+    ...when(
+      running.length < app.instances,
+      `Marathon runs ${running.length} of ${app.instances} schedulers.`,
+    ),
+  ];
+  for (const task of standbys) {
+    let cause = unreachable.get(task.host);
+    try {
+      if (cause === undefined) {
+        const { files = {} } = await createSchedulerClient(taskUrlOf(task)).read(
+          '/v1/liveness',
+          livenessSchema,
+        );
+        tasks.set(task.host, files);
+      }
+    } catch (error) {
+      cause = describeError(error);
+      if (!cause.includes('ECONNREFUSED')) unreachable.set(task.host, cause);
+    }
+    if (cause !== undefined)
+      notes.push(`The files of the standby on ${task.host} were not compared: ${cause}`);
+  }
+  return { ...answer, tasks, notes };
+}

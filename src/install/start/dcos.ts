@@ -1,0 +1,238 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { jsonOf } from '../../base/body.ts';
+import { describeError, hasCode } from '../../base/errors.ts';
+import { responseExcerpt } from '../../base/printable-text.ts';
+import { lineOf } from '../../base/shell-quote.ts';
+import { type PublishedView, publishedViewSchema } from '../../protocol/api/view.ts';
+import { readPackageValues } from '../../runtime/dcos/app-options.ts';
+import { describeViolations } from '../../runtime/dcos/package-schema.ts';
+import { defaultsOf, merge } from '../../runtime/dcos/package-template.ts';
+import { adminRouterRoute, type DcosCluster } from '../../runtime/http/admin-router.ts';
+import { describeService } from '../../runtime/http/cosmos.ts';
+import { configuredCluster } from '../../runtime/http/dcos-settings.ts';
+import { appOf, listApps, type MarathonApp } from '../../runtime/http/marathon.ts';
+import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { DCOS_FILE, dcosEtcd, packageOptionsOf, readPackageFile } from '../setup/dcos.ts';
+import { isValues, type Values } from '../setup/directory-options.ts';
+import { copyLinesOf, partOf } from '../setup/marathon.ts';
+import { jsonText, type Setup, SetupError } from '../setup/setup.ts';
+import { type AppWatch, watchApp } from './app-watch.ts';
+import { changesBetween, settingsOf } from './changes.ts';
+import { inspectSecrets } from './dcos-secrets.ts';
+import { acceptsAt } from './direct-scheduler.ts';
+import { inspectGenerated, readGenerated } from './generated-file.ts';
+import type { Platform, SchedulerService, Sighting, Step, Wanted } from './platform.ts';
+import { attempt } from './programs.ts';
+import { commandStep, when } from './steps.ts';
+import { findTwin } from './twin-app.ts';
+
+/* The `dcos` command makes every change. Its settings let us ask Marathon and Cosmos for what it does not show. */
+
+const FINGERPRINT = 'order_key_fingerprint';
+
+interface Dcos {
+  /** The directory without the options for one start. */
+  readonly setup: Setup;
+  /** `null` if `dcos` does not show its settings. */
+  readonly cluster: DcosCluster | null;
+  readonly appId: string;
+}
+
+export async function openDcos(setup: Setup): Promise<Platform> {
+  const cluster = await configuredCluster(process.env).catch((error: unknown) =>
+    hasCode(error, 'no-cluster') ? null : Promise.reject(error),
+  );
+  const dcos: Dcos = { setup, cluster, appId: path.posix.join('/', setup.options.frameworkName) };
+  const { look, restarting } = watchApp({
+    read: () => readApp(dcos),
+    ask: () => askScheduler(dcos),
+    logAdvice: (task) =>
+      `For the reason, run: ${lineOf(['dcos', 'task', 'log', '--completed', task, 'stderr'])}`,
+    queueAdvice: `To see why, run: ${lineOf(['dcos', 'marathon', 'debug', 'details', dcos.appId])}`,
+  });
+  return {
+    inspect: (wanted) => inspect(wanted, dcos, restarting),
+    look: cluster === null ? () => askScheduler(dcos) : look,
+    accepts: async (token) => cluster && (await acceptsAt(adminRouterRoute(cluster, dcos.appId), token)),
+    command(...words) {
+      const run = [...dcosEtcd(setup), ...words, '--config', setup.directory];
+      return { run, typed: lineOf(run) };
+    },
+  };
+}
+
+async function readApp({ cluster, appId }: Dcos): Promise<MarathonApp | null> {
+  if (cluster === null) return null;
+  return await appOf(cluster, appId).catch((error: unknown) =>
+    hasCode(error, 'no-app') ? null : Promise.reject(error),
+  );
+}
+
+/** The subcommand may be missing, or be of a release that drops newer fields, so it is only the second choice. */
+async function askScheduler({ setup, cluster, appId }: Dcos): Promise<Sighting> {
+  const bySubcommand = async (): Promise<PublishedView> => {
+    const { stdout, failure } = await attempt([...dcosEtcd(setup), 'status', '--json']);
+    const { data } = publishedViewSchema.safeParse(jsonOf(stdout));
+    if (data === undefined)
+      throw new Error(failure ?? `dcos etcd status prints "${responseExcerpt(stdout)}"`);
+    return data;
+  };
+  try {
+    const view = await (cluster === null
+      ? bySubcommand()
+      : createSchedulerClient(adminRouterRoute(cluster, appId)).view());
+    return { state: 'answers', view, tasks: new Map(), notes: [] };
+  } catch (error) {
+    return { state: 'silent', why: describeError(error) };
+  }
+}
+
+interface InstalledPackage {
+  /** With the defaults. `null` if there is no such service. */
+  readonly old: Values | null;
+  /** That of the installed version, or else of the one that will be installed. */
+  readonly schema: Values;
+  readonly hasSubcommand: boolean;
+  /** Marathon does not restart an app without instances. */
+  readonly isSuspended: boolean;
+}
+
+/** A service that goes unnoticed comes to no harm, because an install replaces none. */
+async function readPackage(dcos: Dcos): Promise<InstalledPackage> {
+  const { setup, cluster, appId } = dcos;
+  const app = await readApp(dcos);
+  if (app?.env?.['SDK_UNINSTALL'] === 'true') {
+    throw new SetupError('check-failed', `DC/OS is uninstalling ${appId}`, {
+      hint: 'Wait until dcos package list no longer shows it.',
+    });
+  }
+  const printed = jsonOf((await attempt([...dcosEtcd(setup), 'describe'])).stdout);
+  const described = app && cluster && (await describeService({ cluster, name: setup.options.frameworkName }));
+  const schema: Values = described?.package.config ?? JSON.parse(await readPackageFile('config.json'));
+  const stored = described === null ? printed : (described.resolvedOptions ?? {});
+  return {
+    old: isValues(stored) ? merge(defaultsOf(schema), stored) : null,
+    schema,
+    hasSubcommand: isValues(printed),
+    isSuspended: app?.instances === 0,
+  };
+}
+
+async function inspect(
+  wanted: Wanted,
+  dcos: Dcos,
+  restarting: AppWatch['restarting'],
+): Promise<SchedulerService> {
+  const file = path.join(wanted.directory, DCOS_FILE);
+  const stored = await readGenerated(file);
+  const { old, schema, hasSubcommand, isSuspended } = await readPackage(dcos);
+  const defaults = defaultsOf(schema);
+  // The package of release 0.6 would refuse the key.
+  const fingerprint = FINGERPRINT in partOf(defaults, 'scheduler') ? wanted.fingerprint : null;
+  const valuesFor = async (setup: Setup): Promise<Values> =>
+    JSON.parse(
+      jsonText(
+        merge(await packageOptionsOf(setup, stored), {
+          scheduler: { [FINGERPRINT]: fingerprint ?? undefined },
+        }),
+      ),
+    );
+  const values = await valuesFor(wanted);
+  const complete = merge(defaults, values);
+  const template = await readPackageFile('marathon.json.mustache');
+  const before = old && readPackageValues(old, template);
+  const after = readPackageValues(complete, template);
+  const changes = old === null ? [] : changesBetween(settingsOf(old), settingsOf(complete));
+  const agentFolder = settingsOf(values)['scheduler.secrets_directory'];
+  const secrets = agentFolder ? { prepare: [], outdated: [], problems: [] } : await inspectSecrets(wanted);
+  const problems = [...secrets.problems, ...describeViolations(schema, values, template)];
+  if (after !== null && 'problems' in after) problems.push(after.problems);
+
+  const generated = await inspectGenerated(file, {
+    stored,
+    lasting: await valuesFor(dcos.setup),
+    installed: old && settingsOf(old),
+  });
+  const { cluster } = dcos;
+  const { twin, notes = [] } =
+    old === null && cluster !== null
+      ? await findTwin(wanted.options.frameworkName, () => listApps(cluster))
+      : {};
+
+  const version = `--package-version=${JSON.parse(await readPackageFile('package.json')).version}`;
+  const install = ['dcos', 'package', 'install', 'etcd'];
+  // The plan has made the same check.
+  const update = (to: Values): Step =>
+    optionsStep([...dcosEtcd(wanted), 'update', 'start', '--replace'], to, ['--no-check']);
+  const restart = (): Step => {
+    if (old === null) return optionsStep(install, values, ['--yes', version]);
+    if (changes.length > 0 || isSuspended) return update(values);
+    return restarting(commandStep('dcos', 'marathon', 'app', 'restart', '--force', dcos.appId));
+  };
+  // An uninstall would destroy the members of whichever cluster has this name.
+  const takeBack =
+    old === null ? commandStep('dcos', 'marathon', 'app', 'remove', '--force', dcos.appId) : update(old);
+  const isSame = old !== null && changes.length === 0;
+  return {
+    name: `the DC/OS service ${dcos.appId}`,
+    installed: old && {
+      fingerprint: settingsOf(old)[`scheduler.${FINGERPRINT}`] || null,
+      options: before !== null && 'options' in before ? before.options : null,
+    },
+    twin,
+    hasState: null,
+    build: null,
+    copyLines: agentFolder ? copyLinesOf(wanted, agentFolder) : null,
+    agentFolder,
+    absentLocations: [],
+    changes,
+    outdated: secrets.outdated,
+    problems,
+    notes: [...generated.notes, ...notes],
+    prepare: [
+      ...when(old !== null && !hasSubcommand, commandStep(...install, '--cli', '--yes')),
+      ...secrets.prepare,
+    ],
+    restart: isSame ? [restart()] : [restart(), ...generated.write],
+    tidy: isSame ? generated.write : [],
+    revert: [takeBack, ...generated.putBack],
+    withdraw: [takeBack],
+  };
+}
+
+/**
+ * The options go in a file of their own, so that `dcos.json` never has one that is meant for one start. The package's
+ * notes are not shown, because they advise what `init` has already set.
+ */
+function optionsStep(command: readonly string[], values: Values, flags: readonly string[]): Step {
+  const send = async (): Promise<void> => {
+    const folder = await mkdtemp(path.join(tmpdir(), 'etcd-mesos-start-'));
+    try {
+      const file = path.join(folder, DCOS_FILE);
+      await writeFile(file, jsonText(values));
+      const { failure } = await attempt([...command, `--options=${file}`, ...flags]);
+      if (failure === null) return;
+      throw new SetupError(
+        'step-failed',
+        `${lineOf(command)} failed: ${/^Error: .*/ms.exec(failure)?.[0] ?? failure}`,
+        { hint: `${adviceFor(failure)}Correct the cause, and repeat your command.` },
+      );
+    } finally {
+      await rm(folder, { recursive: true });
+    }
+  };
+  return { text: lineOf(command), run: send };
+}
+
+/** The CLI drops the details of what Cosmos and Marathon refuse. */
+function adviceFor(failure: string): string {
+  if (/Package \[.*not found|Version \[.*not found/.test(failure))
+    return 'The attached cluster needs this release’s package: see “Build and publish” in docs/dcos.md. ';
+  if (failure.includes('Options JSON failed validation'))
+    return 'The cluster’s package has other options than this release’s. To list them, run dcos package describe etcd --config. ';
+  if (failure.includes('Object is not valid'))
+    return 'Marathon has refused the app. Open source DC/OS refuses any secret: there, use init --run-with dcos. ';
+  return '';
+}

@@ -1,0 +1,155 @@
+import path from 'node:path';
+import { jsonOf } from '../../base/body.ts';
+import { hideCredentials } from '../../base/hide-credentials.ts';
+import { responseExcerpt } from '../../base/printable-text.ts';
+import { lineOf } from '../../base/shell-quote.ts';
+import { FINGERPRINT_VARIABLE } from '../../protocol/options/package-app.ts';
+import { appSchema, appsSchema } from '../../runtime/http/marathon.ts';
+import { schedulerUrlOf } from '../setup/command-defaults.ts';
+import { isValues, type Values } from '../setup/directory-options.ts';
+import { agentFolderOf, copyLinesOf, MARATHON_FILE, marathonAppOf, partOf } from '../setup/marathon.ts';
+import { type Setup, SetupError } from '../setup/setup.ts';
+import { taskUrlOf, watchApp } from './app-watch.ts';
+import { settingsOf } from './changes.ts';
+import { directScheduler } from './direct-scheduler.ts';
+import { inspectGenerated, readGenerated } from './generated-file.ts';
+import { installedOptionsOf } from './installed-options.ts';
+import { changesOf, definitionOf, withFieldsLabel } from './marathon-fields.ts';
+import type { Platform, Step, Wanted } from './platform.ts';
+import { attempt } from './programs.ts';
+import { apply } from './steps.ts';
+import { findTwin } from './twin-app.ts';
+
+const KEY_LABEL = 'ETCD_MESOS_ORDER_KEY';
+
+/** @param setup the directory without the options for one start */
+export async function openMarathon(setup: Setup, address: string): Promise<Platform> {
+  const file = path.join(setup.directory, MARATHON_FILE);
+  const id = path.posix.join('/', String(marathonAppOf(setup, await readGenerated(file))['id']));
+  const base = address.replace(/\/+$/, '');
+  const url = `${base}/v2/apps${id}`;
+  const read = (): Promise<Values | null> => request('GET', url);
+  const { ask, accepts, command } = directScheduler(setup);
+  const { look, restarting } = watchApp({
+    read: async () => appSchema.nullable().parse(await read())?.app ?? null,
+    async ask(running) {
+      const sighting = await ask(running.map(taskUrlOf));
+      if (sighting.state !== 'silent' || !/ENOTFOUND|EAI_AGAIN/.test(sighting.why)) return sighting;
+      // This machine may not know the agents' names. The master has the address that the scheduler advertises.
+      const advertised = await schedulerUrlOf(setup.options);
+      return running.some(({ ports }) => advertised.endsWith(`:${ports[0]}`))
+        ? await ask([advertised])
+        : sighting;
+    },
+    logAdvice: (task) =>
+      `The reason is in the file stderr of its sandbox. The Mesos master’s page lists it as ${task}.`,
+    queueAdvice: `To see why, run: ${lineOf(['curl', '--netrc-optional', `${hideCredentials(base)}/v2/queue`])}`,
+  });
+  const put = (app: Values): Step => requestStep('PUT', `${url}?force=true&partialUpdate=false`, app);
+  const restart = restarting(requestStep('POST', `${url}/restart?force=true`, {}));
+  const versionOf = (answer: Values | null): unknown => answer && partOf(answer, 'app')['version'];
+  const list = async () => appsSchema.nullable().parse(await request('GET', `${base}/v2/apps`))?.apps ?? [];
+
+  const inspect: Platform['inspect'] = async (wanted) => {
+    const stored = await readGenerated(file);
+    const app = withFieldsLabel(withIdentity({ ...marathonAppOf(wanted, stored), id }, wanted));
+    const answer = await read();
+    const old = answer && partOf(answer, 'app');
+    const changes = old === null ? [] : changesOf(old, app);
+    const isSame = old !== null && changes.length === 0;
+    const generated = await inspectGenerated(file, {
+      stored,
+      lasting: marathonAppOf(setup, stored),
+      installed: old && settingsOf(old),
+    });
+    const { twin, notes = [] } = old === null ? await findTwin(wanted.options.frameworkName, list) : {};
+
+    // If Marathon finds the app unchanged after all, it keeps the version and restarts nothing.
+    const replace: Step = {
+      text: put(app).text,
+      async run() {
+        await put(app).run();
+        if (old !== null && versionOf(await read()) === versionOf(answer)) await apply([restart]);
+      },
+    };
+    const takeBack = old === null ? requestStep('DELETE', `${url}?force=true`) : put(definitionOf(old));
+    return {
+      name: `the Marathon app ${id}`,
+      installed: old && {
+        fingerprint: settingsOf(old['labels'])[KEY_LABEL] ?? null,
+        options: installedOptionsOf({ environment: settingsOf(old['env']) }),
+      },
+      twin,
+      hasState: null,
+      build: null,
+      copyLines: copyLinesOf(wanted),
+      agentFolder: agentFolderOf(wanted),
+      absentLocations: [],
+      changes,
+      outdated: [],
+      problems: problemsOf(app),
+      notes: [...generated.notes, ...notes],
+      prepare: [],
+      restart: isSame ? [restart] : [replace, ...generated.write],
+      tidy: isSame ? generated.write : [],
+      revert: [takeBack, ...generated.putBack],
+      withdraw: [takeBack],
+    };
+  };
+  return { inspect, look, accepts, command };
+}
+
+function withIdentity(app: Values, { fingerprint }: Wanted): Values {
+  return {
+    ...app,
+    env: { ...partOf(app, 'env'), [FINGERPRINT_VARIABLE]: fingerprint ?? undefined },
+    labels: { ...partOf(app, 'labels'), [KEY_LABEL]: fingerprint ?? undefined },
+  };
+}
+
+function problemsOf({ instances }: Values): readonly string[] {
+  if (Number(instances ?? 1) >= 1) return [];
+  return [`instances in ${MARATHON_FILE} must be at least 1, or no scheduler would run`];
+}
+
+type Method = 'GET' | 'PUT' | 'POST' | 'DELETE';
+
+function requestStep(method: Method, url: string, body?: Values): Step {
+  return {
+    text: `${method} ${hideCredentials(url)}`,
+    run: async () => void (await request(method, url, body)),
+  };
+}
+
+/** Uses curl, which knows the operator's login, CAs and proxy. Returns `null` if what is read does not exist. */
+async function request(method: Method, url: string, body?: Values): Promise<Values | null> {
+  const content = body === undefined ? [] : ['-H', 'Content-Type: application/json', '--data-binary', '@-'];
+  // Older curls cannot both fail on a refusal and show its reason, so the status follows the answer.
+  const words = [
+    'curl',
+    '-sS',
+    '--netrc-optional',
+    '--max-time',
+    '60',
+    '-w',
+    '%{http_code}',
+    '-X',
+    method,
+    ...content,
+    url,
+  ];
+  const { stdout, failure } = await attempt(words, { input: JSON.stringify(body ?? {}) });
+  const status = stdout.slice(-3);
+  const text = stdout.slice(0, -3);
+  const answer = jsonOf(text);
+  if (failure === null && status.startsWith('2') && isValues(answer)) return answer;
+  if (failure === null && status === '404' && method === 'GET') return null;
+  const cause = failure ?? `status ${status}: ${responseExcerpt(text)}`;
+  throw new SetupError(
+    'step-failed',
+    `Marathon has not accepted ${method} ${hideCredentials(url)}: ${cause}`,
+    {
+      hint: 'Check --marathon, marathon.json, and your login in ~/.netrc. Then repeat your command.',
+    },
+  );
+}

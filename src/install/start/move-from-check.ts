@@ -1,0 +1,76 @@
+import type { PublishedView } from '../../protocol/api/view.ts';
+import { type KnownCluster, OTHER_ORIGIN_HINT, whyOtherOrigin } from '../../protocol/cluster-origin.ts';
+import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import { isUninstalling } from '../../protocol/record/cluster-record.ts';
+import { clusterOriginOf } from '../../protocol/record/origin.ts';
+import { parseRecord } from '../../protocol/record/stored-record.ts';
+import { namedMembers } from '../../proxy/members/origin-guard.ts';
+import { type MoveOptions, openOldEtcd } from '../../runtime/http/old-etcd.ts';
+import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { openStateToRead } from '../../runtime/state/scheduler-state.ts';
+import { SILENT } from '../check/check-master.ts';
+import type { SchedulerService, Sighting } from './platform.ts';
+import { when } from './steps.ts';
+import { whileWaiting } from './waiting.ts';
+
+/* Finds a `--move-from` that could not take effect. An origin that cannot be read refuses nobody (rule M9). */
+
+export async function schedulerOriginProblems(
+  options: SchedulerOptions,
+  { hasState }: Pick<SchedulerService, 'hasState'>,
+  sighting: Sighting,
+): Promise<readonly string[]> {
+  const view = sighting.state === 'answers' ? sighting.view : null;
+  if (options.moveFrom === null) {
+    return when(
+      view?.uninstall?.confirmed !== true && (view?.move?.state ?? 'moved') !== 'moved',
+      '--move-from was removed before the end of the move. Set it again. To give the move up, uninstall this cluster.',
+    );
+  }
+  const published = view && publishedIn(view);
+  // Release 0.6 publishes no origin.
+  const needsRecord = published?.origin === undefined && hasState === true;
+  return await problemsOf(options, needsRecord ? await readStored(options).catch(() => null) : published);
+}
+
+export async function proxyOriginProblems(
+  options: MoveOptions,
+  schedulers: readonly string[],
+): Promise<readonly string[]> {
+  if (options.moveFrom === null) return [];
+  const views = schedulers.map((url) => createSchedulerClient(url.replace(/^https:/, 'http:')).view());
+  return await problemsOf(
+    options,
+    await whileWaiting('for a scheduler to name its cluster’s origin', Promise.any(views)).then(
+      publishedIn,
+      () => null,
+    ),
+  );
+}
+
+function publishedIn({ uninstall, endpointView }: PublishedView): KnownCluster | null {
+  return uninstall?.confirmed === true ? null : endpointView;
+}
+
+async function readStored(options: SchedulerOptions): Promise<KnownCluster | null> {
+  const state = await openStateToRead(options, SILENT);
+  const bytes = await state.recordBytes().finally(state.close);
+  const record = bytes && parseRecord(bytes);
+  if (record === null || isUninstalling(record)) return null;
+  return { origin: clusterOriginOf(record), clusterId: record.epoch.clusterId };
+}
+
+async function problemsOf(options: MoveOptions, cluster: KnownCluster | null): Promise<readonly string[]> {
+  if (cluster?.origin === undefined) return [];
+  const why = whyOtherOrigin(cluster, cluster.origin.movedFrom === null ? [] : await askNamed(options));
+  return when(why !== null, `${why}. ${OTHER_ORIGIN_HINT}`);
+}
+
+async function askNamed(options: MoveOptions): Promise<readonly string[]> {
+  const clock = createSystemClock();
+  const old = await openOldEtcd(options, clock);
+  const asked = namedMembers(old, clock, new AbortController().signal).finally(old.close);
+  const members = await whileWaiting('for the cluster at --move-from', asked);
+  return members.map(({ clusterId }) => clusterId);
+}

@@ -1,0 +1,325 @@
+import path from 'node:path';
+import type { NamedFiles } from '../../protocol/api/named-files.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
+import { forbiddenChanges, oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
+import { type OptionKey, optionSpec, type SchedulerOptions } from '../../protocol/options/options.ts';
+import { EXIT } from '../../runtime/exit-code.ts';
+import { SetupError } from '../setup/setup.ts';
+import { describeChange } from './changes.ts';
+import type { Answer, Change, Exit, SchedulerService, Service, Sighting, Step, Wanted } from './platform.ts';
+
+/* Decides what `start` does (rule H9). Everything here is pure. */
+
+/** What the operator has asked for beyond the directory. */
+export interface Consent {
+  /** `--master` */
+  readonly movesSite: boolean;
+  /** `--replace-service` */
+  readonly replacesOther: boolean;
+}
+
+export interface Observation {
+  readonly wanted: Wanted;
+  readonly service: SchedulerService;
+  readonly sighting: Sighting;
+  /** Whether the scheduler accepts one of the directory's tokens, or `null` if none has told. */
+  readonly acceptsToken: boolean | null;
+  /** Why the directory's `--move-from`, or its absence, does not fit the cluster. */
+  readonly originProblems: readonly string[];
+  /** The masters that the directory names, which `--master` has not changed yet. */
+  readonly storedMasters: readonly string[];
+}
+
+export interface Plan {
+  readonly service: Service;
+  /** Why the process is started or replaced. Without a reason, it is left running. */
+  readonly reasons: readonly string[];
+  readonly steps: readonly Step[];
+  /** Whether the former values are put back if the new process exits over its options. */
+  readonly mayRevert: boolean;
+  /** Whether the former unit is put back if the new process exits, whatever its code. */
+  readonly mayRevertUnit: boolean;
+  /** Whether the former values may have worked, so that they are put back if the new process is never launched. */
+  readonly replacesWorking: boolean;
+  /** Takes back a service that is new, or replaces another cluster's. Empty for any other. */
+  readonly withdraw: readonly Step[];
+}
+
+export function planScheduler(seen: Observation, consent: Consent): Plan | SetupError {
+  const { wanted, service, sighting } = seen;
+  const whyForeign = whyAnotherCluster(seen);
+  if (service.twin !== undefined && !consent.replacesOther) return twinError(service.name, service.twin);
+  if (whyForeign !== null && !consent.replacesOther && !isIntruder(seen))
+    return anotherCluster(service.name, whyForeign);
+  const problems = [
+    ...service.problems,
+    ...(whyForeign === null ? [...harmfulChanges(seen), ...seen.originProblems] : []),
+  ];
+  const refusal =
+    wrongSite(seen, consent) ??
+    wouldNotWork(service.name, problems) ??
+    (sighting.state === 'answers' ? uncopiedFiles(wanted, service, sighting) : null);
+  if (refusal !== null) return refusal;
+  const isOneStart = [wanted.options, service.installed?.options].some(
+    (options) => options != null && oneStartFlagsOf(options).length > 0,
+  );
+  const isOrdinary = whyForeign === null && !consent.movesSite && !isOneStart;
+  const plan = planOf(service, restartReasons(seen), isOrdinary && sighting.state === 'answers');
+  if (service.installed === null || whyForeign !== null) return { ...plan, withdraw: service.withdraw ?? [] };
+
+  const mayHaveWorked = sighting.state === 'answers' || sighting.state === 'silent';
+  return { ...plan, replacesWorking: mayHaveWorked && service.changes.length > 0 };
+}
+
+/** A restart ends the clients' connections (rule H1), so neither a new unit nor a new release is a reason for one. */
+export function planProxy(
+  service: Service,
+  { isRunning, servesOther }: { readonly isRunning: boolean; readonly servesOther: boolean },
+  consent: Consent,
+): Plan | SetupError {
+  if (servesOther && !consent.movesSite && !consent.replacesOther)
+    return anotherCluster(service.name, 'it serves clients with another token and another master');
+  const isOrdinary = isRunning && !servesOther && !consent.movesSite;
+  return (
+    wouldNotWork(service.name, service.problems) ??
+    planOf(service, isRunning ? [] : [NOT_RUNNING], isOrdinary)
+  );
+}
+
+/** Whether the options for one start have nothing left to do, as when a restore is repeated. */
+export function isEstablished({ wanted, service, sighting }: Observation): boolean {
+  if (sighting.state !== 'answers' || service.installed?.fingerprint !== wanted.fingerprint) return false;
+  const { health, archive } = sighting.view;
+  const isSameSite = (['masterUrls', 'zkState', 'archive', 'archiveCopy'] as const).every(
+    (key) => `${service.installed?.options?.[key]}` === `${wanted.options[key]}`,
+  );
+  const hasBackups =
+    archive?.lastVerification != null &&
+    [archive, archive.copy ?? archive].every(({ state }) => state === 'following');
+  const keepsState = !service.changes.some(({ name }) => name === 'state-dir');
+  return isSameSite && keepsState && hasBackups && health.state === 'healthy';
+}
+
+/** Only a new CA has to pass today's checks. One that the cluster already uses must not keep its scheduler down. */
+export function bringsNewCa({ wanted, service }: Observation, { reasons }: Plan): boolean {
+  const file = wanted.files['tlsCaCertificateFile'];
+  if (file === undefined) return false;
+  if (service.installed === null) return wanted.options.bootstrap === 'auto';
+  return (
+    reasons.includes(`${file} has changed`) ||
+    service.changes.some(({ name }) => /tls.ca.certificate/i.test(name))
+  );
+}
+
+const NOT_RUNNING = 'it does not run';
+
+function planOf(service: Service, ofProcess: readonly string[], isOrdinary: boolean): Plan {
+  const { changes, outdated, prepare, restart } = service;
+  const reasons = [...new Set([...changes.map(describeChange), ...outdated, ...ofProcess])];
+  return {
+    service,
+    reasons,
+    steps: reasons.length === 0 ? prepare : [...prepare, ...restart],
+    mayRevert: isOrdinary && changes.length > 0 && !changes.some(mustNotReturn),
+    mayRevertUnit: isOrdinary,
+    replacesWorking: false,
+    withdraw: [],
+  };
+}
+
+/** Matches the names of all platforms, such as `api-roles-file`, `env.ETCD_MESOS_API_ROLES_FILE` or `archive.key_secret`. */
+const CREDENTIAL = /token|roles|key|secret|password|credential|auth|account|certificate/i;
+const RELEASE = /artifact|image|binary|^cmd$|^fetch\./i;
+
+/** A former credential may have been revoked, and a former release may not read what the new one has stored. */
+const mustNotReturn = ({ name, before }: Change): boolean =>
+  RELEASE.test(name) || (CREDENTIAL.test(name) && Boolean(before));
+
+/** Bad options, a port, etcd, the tarball, a frozen option. A process finds each before it acts. */
+const OPTION_EXITS: readonly (number | null)[] = [2, 4, 7, 9, 10];
+
+/** With these too, a process says that it has no cluster to act for: its state, Mesos or its key is against it. */
+const REFUSING_EXITS = [...OPTION_EXITS, EXIT.state, EXIT.refused, EXIT.notFirstStart, EXIT.otherCluster];
+
+/** A release that was never launched has stored nothing, and no new credential has taken effect. */
+export function revertsAfter({ mayRevert, replacesWorking }: Plan, { code, unlaunched }: Exit): boolean {
+  return unlaunched === undefined ? mayRevert && OPTION_EXITS.includes(code) : replacesWorking;
+}
+
+export function withdrawsAfter({ withdraw }: Plan, { code, unlaunched }: Exit): boolean {
+  return withdraw.length > 0 && (unlaunched !== undefined || REFUSING_EXITS.includes(code));
+}
+
+/** Whether another directory's service has been installed over this directory's cluster, or has no cluster at all. */
+function isIntruder({ wanted, sighting }: Observation): boolean {
+  if (sighting.state === 'failed') return sighting.exit.code === EXIT.otherCluster;
+  if (sighting.state !== 'answers') return false;
+
+  // A scheduler of an earlier release runs with whichever key it finds.
+  const option = optionSpec('orderKeyFile').name;
+  const running = sighting.view.scheduler.files?.[option]?.atStart;
+  return running != null && running === wanted.digests[option]?.digest;
+}
+
+function whyAnotherCluster({ wanted, service: { installed }, acceptsToken }: Observation): string | null {
+  if (installed === null) return null;
+  if (installed.fingerprint !== null)
+    return installed.fingerprint === wanted.fingerprint ? null : 'it has another order key';
+  if (acceptsToken !== null)
+    return acceptsToken ? null : 'its scheduler accepts none of the directory’s tokens';
+  if (installed.options === null) return 'no scheduler answers, and its options cannot be read';
+  if (installed.options.orderKeyFile === null && wanted.fingerprint !== null)
+    return 'it has another order key';
+  const shapeOf = ({ size, archive, archiveCopy }: SchedulerOptions): string =>
+    `size ${size ?? DEFAULT_CLUSTER_SIZE} and backups in ${[archive, archiveCopy].filter(Boolean).join(' and ')}`;
+  const shape = shapeOf(installed.options);
+  return shape === shapeOf(wanted.options) ? null : `no scheduler answers, and it has ${shape}`;
+}
+
+function anotherCluster(name: string, why: string): SetupError {
+  return new SetupError('other-cluster', `${name} seems to belong to another cluster: ${why}`, {
+    hint:
+      'Nothing was changed. Use that cluster’s directory, or run init with another --framework-name.\n' +
+      'To give the service this directory all the same, add --replace-service. That may cost the other cluster its members.',
+  });
+}
+
+function twinError(name: string, twin: string): SetupError {
+  return new SetupError('other-cluster', `the app ${twin} already runs schedulers with this framework name`, {
+    hint:
+      `Nothing was changed. To let ${name} take its place, delete that app first. For a second cluster, run init with another --framework-name.\n` +
+      'If that app uses another Mesos, add --replace-service, which leaves it running.',
+  });
+}
+
+function wrongSite(
+  { wanted, service, sighting, storedMasters }: Observation,
+  consent: Consent,
+): SetupError | null {
+  const { bootstrap, masterUrls, stateDir } = wanted.options;
+  const installed = service.installed?.options;
+  const present = (installed?.masterUrls ?? storedMasters).join();
+  if (present === masterUrls.join()) return null;
+  // With its record, a scheduler ignores `--bootstrap`, and it may be the one that a living cluster depends on.
+  if (consent.movesSite && bootstrap !== 'auto' && service.hasState === true) {
+    return new SetupError(
+      'other-cluster',
+      `${stateDir} still has the state of the cluster at the old master`,
+      {
+        hint: 'If that cluster is lost, stop its scheduler and move this directory aside. To rehearse, add --rehearse-into.',
+      },
+    );
+  }
+  const hasMoved =
+    installed?.bootstrap === 'restore' && sighting.state === 'answers' && sighting.view.mesos.subscribed;
+  if (consent.movesSite || !hasMoved) return null;
+  return new SetupError(
+    'check-failed',
+    `an unfinished restore runs at ${present}, but the directory names another master`,
+    {
+      hint: `To finish it, add --master ${present}`,
+    },
+  );
+}
+
+export function wouldNotWork(name: string, problems: readonly string[]): SetupError | null {
+  if (problems.length === 0) return null;
+  return new SetupError('check-failed', `${name} would not work:\n${[...new Set(problems)].join('\n')}`, {
+    hint: 'It was left as it is. Correct this, and repeat your command.',
+  });
+}
+
+function harmfulChanges({ wanted, service, sighting }: Observation): readonly string[] {
+  const before = service.installed?.options;
+  // The values of a scheduler that fails may be the mistake that this start takes back.
+  if (before == null || sighting.state === 'failed' || service.hasState === false) return [];
+  if (sighting.state !== 'answers') return forbiddenChanges(before, wanted.options);
+  const { members, counters, archive, scheduler } = sighting.view;
+  if (counters.passes > 0 && members.every(({ seat }) => seat === null)) return [];
+  const states = { archive: archive?.state, archiveCopy: archive?.copy?.state };
+  const differing = differingIn(wanted, scheduler.files ?? {}, 'atStart');
+  const lockedOut = LOCATION_KEYS.filter(
+    ({ key }) => states[key] === 'following' && before[key] === wanted.options[key],
+  ).filter(({ keyFile }) => differing.includes(optionSpec(keyFile).name));
+  return [
+    ...forbiddenChanges(before, wanted.options),
+    ...lockedOut.map(({ key, keyFile }) => wrongKeyProblem(keyFile, before[key])),
+  ];
+}
+
+export const LOCATION_KEYS = [
+  { key: 'archive', keyFile: 'archiveKeyFile' },
+  { key: 'archiveCopy', keyFile: 'archiveCopyKeyFile' },
+] as const;
+
+export const wrongKeyProblem = (keyFile: OptionKey, location: string | null): string =>
+  `--${optionSpec(keyFile).name} has another key than the backups in ${location}`;
+
+/** Returns the options whose file the scheduler has with another content than the directory. */
+function differingIn({ digests }: Wanted, files: NamedFiles, when: 'atStart' | 'now'): readonly string[] {
+  return Object.entries(files)
+    .filter(([option, file]) => option in digests && digests[option]?.digest !== file[when])
+    .map(([option]) => option);
+}
+
+function filesByHost({ view: { scheduler }, tasks }: Answer): readonly (readonly [string, NamedFiles])[] {
+  return [[URL.parse(scheduler.url)?.hostname ?? '', scheduler.files ?? {}], ...tasks];
+}
+
+/** No restart helps against these, because only the operator can reach the agents. */
+export function uncopiedFiles(
+  wanted: Wanted,
+  { copyLines }: SchedulerService,
+  answer: Answer,
+): SetupError | null {
+  if (copyLines === null) return null;
+  const differences = filesByHost(answer).flatMap(([host, files]) => {
+    const names = differingIn(wanted, files, 'now').flatMap((option) => {
+      const name = wanted.digests[option]?.name ?? '';
+      // Of a file that the option names only from now on, the scheduler knows nothing.
+      return path.basename(name) === files[option]?.name ? [name] : [];
+    });
+    return names.length === 0 ? [] : [`${names.join(', ')} on ${host}`];
+  });
+  if (differences.length === 0) return null;
+  return new SetupError(
+    'files-differ',
+    `these files differ from the directory’s, and still apply: ${differences.join('; ')}`,
+    {
+      hint: [...copyLines, 'Then repeat your command.'].join('\n'),
+    },
+  );
+}
+
+/** Says how the running scheduler differs from one that would be started now. */
+export function differencesOf(
+  wanted: Wanted,
+  { build }: SchedulerService,
+  answer: Answer,
+): readonly string[] {
+  const changed = filesByHost(answer).flatMap(([, files]) =>
+    Object.entries(files)
+      .filter(([option, { atStart, now }]) => atStart !== (wanted.digests[option]?.digest ?? now))
+      .map(([option, { name }]) => `${wanted.digests[option]?.name ?? name} has changed`),
+  );
+  const isOtherBuild = build !== null && build !== answer.view.build;
+  return [...(isOtherBuild ? [`etcd-mesos: ${answer.view.build} → ${build}`] : []), ...new Set(changed)];
+}
+
+/** Release 0.6 has this code also while it only watches. */
+export const livingWriterIn = ({ blocked }: PublishedView): string | undefined =>
+  blocked.find(({ code, message }) => code === 'archive-in-use' && !message.startsWith('watching'))?.message;
+
+function restartReasons({ wanted, service, sighting }: Observation): readonly string[] {
+  if (sighting.state === 'stopped') return [NOT_RUNNING];
+  if (sighting.state === 'failed') return ['it has failed'];
+  if (sighting.state === 'silent') return [];
+  if (sighting.view.uninstall?.done === true)
+    return ['its cluster is uninstalled, and another one is created'];
+  const waitsForever = livingWriterIn(sighting.view) !== undefined;
+  return [
+    ...differencesOf(wanted, service, sighting),
+    ...(waitsForever ? ['it has seen a living writer'] : []),
+  ];
+}

@@ -1,0 +1,94 @@
+import { BUILD } from '../../base/build.ts';
+import { describeError, hasCode } from '../../base/errors.ts';
+import { createEtcdClient } from '../../etcd/client.ts';
+import { isAccessDenied } from '../../mesos/errors.ts';
+import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { readSecret } from '../../runtime/machine/secret-file.ts';
+import { listenUrlOf } from '../../runtime/proxy/client-listeners.ts';
+import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
+import { openSources } from '../../runtime/proxy/proxy-sources.ts';
+import { readProxyStatus } from '../../runtime/proxy/read-proxy-status.ts';
+import { SILENT } from '../check/check-master.ts';
+import { acceptsAt } from './direct-scheduler.ts';
+import { portsOf } from './systemd-host.ts';
+import { whileWaiting } from './waiting.ts';
+
+const REQUEST_MS_MAX = 5_000;
+
+/** What a proxy would meet on its way to the scheduler. */
+export interface Way {
+  /** Why the master does not tell this proxy where the scheduler is, although it answers. */
+  readonly refusal: { readonly isLogin: boolean; readonly message: string } | null;
+  /** `null` if no scheduler has answered. */
+  readonly acceptsToken: boolean | null;
+  /** The addresses at which the proxy would ask for its view. */
+  readonly schedulers: readonly string[];
+}
+
+/** Rejects if one of the proxy's files is unusable. */
+export async function tryWay(options: ProxyRoleOptions): Promise<Way> {
+  const token = options.tokenFile && (await readSecret('--proxy-token-file', options.tokenFile, 'header'));
+  const sources = await openSources(options, createSystemClock(), SILENT);
+  const urls = [...options.schedulers];
+  let refusal: Way['refusal'] = null;
+  try {
+    if (sources.master !== null)
+      urls.push(
+        await whileWaiting(
+          'for the Mesos master',
+          sources.master.findScheduler(AbortSignal.timeout(REQUEST_MS_MAX)),
+        ),
+      );
+  } catch (error) {
+    // The running proxy reports a master that is away.
+    const isLogin = isAccessDenied(error) || hasCode(error, 'refused-login');
+    if (isLogin || hasCode(error, 'not-found')) refusal = { isLogin, message: describeError(error) };
+  } finally {
+    await sources.close();
+  }
+  const asked = token === null ? [] : urls.map((base) => acceptsAt({ base }, token));
+  const answers = await whileWaiting('for a scheduler to confirm the proxy’s token', Promise.all(asked));
+  return {
+    refusal,
+    schedulers: urls,
+    acceptsToken: answers.includes(true) || (answers.includes(false) ? false : null),
+  };
+}
+
+/** Asks the service's own process, because another proxy may have the usual port. */
+export async function statusOf(service: string): Promise<ProxyStatus | null> {
+  const urls = await portsOf(service);
+  // Its other ports are those of the clients.
+  const status = Promise.any((urls ?? []).map(readProxyStatus));
+  return await whileWaiting(`for the status of ${service}`, status).catch(() => null);
+}
+
+/** Passes a read on to etcd. Returns why that has failed, or `null`. */
+export async function readThrough(service: string, { listen }: ProxyRoleOptions): Promise<string | null> {
+  if ((await portsOf(service))?.length === 0) return 'it does not listen yet';
+  const status = await statusOf(service);
+  const url = (status?.listen ?? listen.map(listenUrlOf)).find((one) => !one.startsWith('https:'));
+  // At an https address a client needs a certificate of its own, so the proxy's own reads have to do.
+  if (url === undefined) return status?.ready === true ? null : 'it has no usable member';
+  const client = createEtcdClient({ url }, createSystemClock());
+  try {
+    await client.confirmQuorum(AbortSignal.timeout(REQUEST_MS_MAX));
+    return null;
+  } catch (error) {
+    return hasCode(error, 'aborted')
+      ? `a read got no answer within ${REQUEST_MS_MAX / 1000} s`
+      : describeError(error);
+  } finally {
+    client.close();
+  }
+}
+
+export async function releaseNotesOf(service: string): Promise<readonly string[]> {
+  const status = await statusOf(service);
+  if (status === null || status.build === BUILD) return [];
+  return [
+    `${service} still runs ${status.build ?? 'an older release'}, and not ${BUILD}. ` +
+      `A restart makes its clients reconnect. When that suits you, run: systemctl restart ${service}`,
+  ];
+}

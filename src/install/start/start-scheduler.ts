@@ -1,0 +1,94 @@
+import path from 'node:path';
+import { BUILD } from '../../base/build.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import { lossOf } from '../../runtime/dcos/update-check.ts';
+import { readTextFile } from '../../runtime/machine/text-file.ts';
+import { ADMIN_TOKEN_FILE } from '../setup/directory-options.ts';
+import { SetupError } from '../setup/setup.ts';
+import { carryOut, unlessRefused } from './carry-out.ts';
+import { adviceAfter } from './exit-advice.ts';
+import { type Consent, differencesOf, type Observation, planScheduler, uncopiedFiles } from './plan.ts';
+import type { Answer, Platform, Step } from './platform.ts';
+import { say } from './programs.ts';
+import { apply } from './steps.ts';
+import { awaitServing } from './verify.ts';
+
+export interface SchedulerRequest extends Consent {
+  /** `--yes` */
+  readonly isConfirmed: boolean;
+  /** Asks in a terminal, and otherwise resolves with `true`. */
+  readonly mayGoOn: (question: string) => Promise<boolean>;
+}
+
+/**
+ * Resolves once a scheduler with the directory's values and files has a cluster that serves.
+ * @param siteEdits are made as soon as the new master has accepted the scheduler, so that no later start leaves it again
+ */
+export async function startScheduler(
+  platform: Platform,
+  seen: Observation,
+  request: SchedulerRequest,
+  siteEdits: readonly Step[],
+): Promise<Answer> {
+  const { wanted, service, sighting } = seen;
+  const plan = unlessRefused(planScheduler(seen, request));
+  const restarts = plan.reasons.length > 0;
+  if (restarts && sighting.state === 'answers') await confirmLoss(sighting.view, request);
+  const pending = [...siteEdits];
+  const onAnswer = async (answer: Answer): Promise<void> => {
+    const refusal = uncopiedFiles(wanted, service, answer);
+    if (refusal !== null) throw refusal;
+    if (plan.withdraw.length > 0) await assertKnowsToken(platform, seen, answer);
+    if (answer.view.mesos.subscribed) await apply(pending.splice(0));
+  };
+  const waiting = { isConfirmed: request.isConfirmed, needsMaster: restarts || request.movesSite };
+  const answer = await carryOut(
+    plan,
+    (values) => awaitServing(platform, values === 'new' ? { ...waiting, onAnswer } : waiting),
+    (exit, isDown) => adviceAfter(seen, exit, isDown),
+  );
+  const differences = differencesOf(wanted, service, answer);
+  if (differences.length > 0) {
+    throw new SetupError('files-differ', `the running scheduler is out of date: ${differences.join(', ')}`, {
+      hint: 'Repeat your command, which restarts it.',
+    });
+  }
+  for (const note of answer.notes) say(`warning: ${note}`);
+  if (answer.view.build !== BUILD)
+    say(
+      `warning: the scheduler runs ${answer.view.build}, and this program is ${BUILD}. See docs/update.md.`,
+    );
+  if (answer.view.scheduler.files === undefined && service.copyLines !== null) {
+    const names = Object.values(wanted.files).join(', ');
+    say(`warning: the scheduler does not tell whether it has the directory’s ${names}.`);
+    say(service.copyLines.join('\n'));
+  }
+  return answer;
+}
+
+/** A scheduler of release 0.6 neither checks its order key nor shows its files. */
+async function assertKnowsToken(
+  platform: Platform,
+  { wanted, service }: Observation,
+  { view }: Answer,
+): Promise<void> {
+  if (view.scheduler.files !== undefined) return;
+
+  const token = await readTextFile(path.join(wanted.directory, ADMIN_TOKEN_FILE));
+  if ((await platform.accepts(token.trim())) !== false) return;
+  throw new SetupError(
+    'files-differ',
+    `the new scheduler does not accept the directory’s ${ADMIN_TOKEN_FILE}`,
+    {
+      hint: ['It may have found the files of another cluster.', ...(service.copyLines ?? [])].join('\n'),
+    },
+  );
+}
+
+async function confirmLoss(view: PublishedView, { mayGoOn }: SchedulerRequest): Promise<void> {
+  const loss = view.archive?.isSpoolInSandbox === true ? lossOf(view) : null;
+  if (loss === null) return;
+  say(`warning: ${loss}`);
+  if (!(await mayGoOn('Restart the scheduler now?')))
+    throw new SetupError('step-failed', 'the scheduler was not restarted');
+}

@@ -1,0 +1,136 @@
+import { MINUTE_MS } from '../../base/duration.ts';
+import type { PublishedView } from '../../protocol/api/view.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { SetupError } from '../setup/setup.ts';
+import { livingWriterIn } from './plan.ts';
+import type { Answer, Exit, Platform } from './platform.ts';
+import { attempt, run, say } from './programs.ts';
+import { when } from './steps.ts';
+import { createWaitReport, whileWaiting } from './waiting.ts';
+import { livingWriterError } from './writer-watch.ts';
+
+type Scheduler = Pick<Platform, 'look' | 'command'>;
+
+export const POLL_MS = 1_000;
+const FOR_ANSWER = 'for the scheduler’s answer';
+/** A cluster that lacks a member serves, and its clients must not wait for an agent. */
+const DEGRADED_MS_MAX = MINUTE_MS;
+const SERVING_MS_MAX = 30 * MINUTE_MS;
+const ARCHIVE_MS_MAX = 2 * MINUTE_MS;
+
+export interface Waiting {
+  /** Whether a recovery's question is answered with yes. */
+  readonly isConfirmed: boolean;
+  /** A new scheduler exits unless a master accepts it. */
+  readonly needsMaster: boolean;
+  readonly onAnswer?: (answer: Answer) => Promise<void>;
+}
+
+/** Shows what the scheduler waits for, and passes its questions on. Rejects after a timeout. */
+export async function awaitServing(scheduler: Scheduler, waiting: Waiting): Promise<Answer | Exit> {
+  const clock = createSystemClock();
+  const report = createWaitReport();
+  let last = '';
+  const show = (causes: readonly string[]): void => {
+    report(causes);
+    last = causes.at(-1) ?? last;
+  };
+  let hasForgotten = false;
+  let degradedAtMs: number | null = null;
+  let endMs = clock.monotonicMs() + SERVING_MS_MAX;
+  for (; clock.monotonicMs() < endMs; await clock.sleep(POLL_MS)) {
+    const sighting = await whileWaiting(FOR_ANSWER, scheduler.look());
+    if (sighting.state === 'stopped') return { code: null, report: 'Something else has stopped it.' };
+    if (sighting.state === 'failed' && sighting.isFinal) return sighting.exit;
+    if (sighting.state === 'failed') show([sighting.exit.report]);
+    if (sighting.state === 'silent') show([`no scheduler answers yet: ${sighting.why}`]);
+    if (sighting.state !== 'answers') continue;
+    const { view } = sighting;
+    await waiting.onAnswer?.(sighting);
+    if (view.uninstall?.done === true) {
+      if (!hasForgotten) await runCommand(scheduler, 'uninstall', '--forget');
+      hasForgotten = true;
+      show(['for the scheduler to begin again after the uninstall']);
+      continue;
+    }
+    assertMayServe(view);
+    if (view.health.state === 'degraded') degradedAtMs ??= clock.monotonicMs();
+    const hasWaited = degradedAtMs !== null && clock.monotonicMs() - degradedAtMs > DEGRADED_MS_MAX;
+    if (serves(view, hasWaited) && (view.mesos.subscribed || !waiting.needsMaster)) return sighting;
+    show(obstaclesIn(view));
+    if (view.recovery.outlook?.state !== 'asking') continue;
+    await runCommand(scheduler, 'recover', ...when(waiting.isConfirmed, '--yes'));
+    // The question and the recovery may have used up the time.
+    endMs = Math.max(endMs, clock.monotonicMs() + 2 * DEGRADED_MS_MAX);
+  }
+  throw new SetupError('not-serving', `the cluster does not serve yet: ${last}`, {
+    hint: `The scheduler keeps trying. Repeat your command once this shows no obstacle: ${scheduler.command('status').typed}`,
+  });
+}
+
+/** Never empty, so that no wait is silent. */
+function obstaclesIn({ mesos, blocked, health }: PublishedView): readonly string[] {
+  const obstacles = blocked.map(({ message }) => message);
+  if (mesos.problem !== null) obstacles.unshift(`Mesos: ${mesos.problem}`);
+  if (obstacles.length > 0) return obstacles;
+
+  if (!mesos.subscribed) return ['for a Mesos master to accept the scheduler'];
+  return [`for healthy members. The cluster’s state is ${health.state}`];
+}
+
+function assertMayServe(view: PublishedView): void {
+  const writer = livingWriterIn(view);
+  if (writer !== undefined) throw livingWriterError(writer);
+  if (view.uninstall?.confirmed === true)
+    throw new SetupError('not-serving', 'the cluster is being uninstalled', {
+      hint: 'Repeat your command once that has finished, or see docs/uninstall.md.',
+    });
+}
+
+function serves({ health, endpointView, members }: PublishedView, acceptsDegraded: boolean): boolean {
+  if (health.state === 'healthy' || (health.state === 'degraded' && acceptsDegraded)) return true;
+  // The old cluster of a move serves, and the members wait for an operator.
+  return endpointView?.old !== undefined && members.every(({ phase }) => phase === 'idle');
+}
+
+async function runCommand(scheduler: Scheduler, ...words: readonly string[]): Promise<void> {
+  const command = scheduler.command(...words);
+  // The command shows its own progress, and no line of ours may break into its question.
+  say(`+ ${command.typed}`);
+  await run(command.run, { inTerminal: true });
+}
+
+/**
+ * Takes a backup unless one has been tested. Until the archive is open, that is not known.
+ * @param mayBeAway whether the operator has been warned that the archive is out of reach
+ */
+export async function ensureBackup(scheduler: Scheduler, mayBeAway: boolean): Promise<void> {
+  const clock = createSystemClock();
+  const report = createWaitReport();
+  for (
+    const endMs = clock.monotonicMs() + ARCHIVE_MS_MAX;
+    clock.monotonicMs() < endMs;
+    await clock.sleep(POLL_MS)
+  ) {
+    const sighting = await whileWaiting(FOR_ANSWER, scheduler.look());
+    if (sighting.state !== 'answers') {
+      report([FOR_ANSWER]);
+      continue;
+    }
+    const { archive, move } = sighting.view;
+    if (archive === null || archive.lastVerification !== null || move?.state === 'waiting') return;
+    if (mayBeAway && ['away', 'refused'].includes(archive.state)) return;
+    if (archive.state !== 'waiting' && archive.state !== 'starting') break;
+    report([`for the scheduler to open the backups in ${archive.place}`]);
+  }
+  await runCommand(scheduler, 'backup', 'now');
+}
+
+/** `status` also exits with 1 for a cluster that lacks a member, so only its silence is a failure. */
+export async function showStatus(scheduler: Scheduler): Promise<void> {
+  const command = scheduler.command('status');
+  const { stdout, failure } = await whileWaiting('for the cluster’s status', attempt(command.run));
+  if (stdout === '' && failure !== null)
+    throw new SetupError('step-failed', `the cluster serves, but ${command.typed} failed: ${failure}`);
+  process.stdout.write(stdout);
+}

@@ -1,0 +1,255 @@
+import { describe, expect, test } from 'vitest';
+import { SetupError } from '../../../src/install/setup/setup.ts';
+import { changesBetween, describeChange, settingsOf } from '../../../src/install/start/changes.ts';
+import {
+  type Consent,
+  type Plan,
+  planProxy,
+  planScheduler,
+  revertsAfter,
+} from '../../../src/install/start/plan.ts';
+import type { Answer, SchedulerService, Sighting } from '../../../src/install/start/platform.ts';
+import type { NamedFiles } from '../../../src/protocol/api/named-files.ts';
+import type { PublishedView } from '../../../src/protocol/api/view.ts';
+import { resolveOptions } from '../../../src/protocol/options/option-sources.ts';
+import { sampleArchive, sampleView } from '../../framework/sample-view.ts';
+
+function optionsWith(values: object = {}) {
+  const content = { master: 'http://old:5050', archive: '/mnt/archive', ...values };
+  return resolveOptions({ argv: [], environment: {}, file: { name: 'options.json', content } }).options;
+}
+
+function answer(files: NamedFiles = {}, more: Partial<PublishedView> = {}): Answer {
+  const view = sampleView();
+  const scheduler = { ...view.scheduler, url: 'http://agent1:1', files };
+  return {
+    state: 'answers',
+    view: { ...view, build: 'this', archive: sampleArchive(), scheduler, ...more },
+    tasks: new Map(),
+    notes: [],
+  };
+}
+
+const step = (text: string) => ({ text, run: () => Promise.reject(new Error('a plan runs nothing')) });
+const roles = (atStart: string, now: string, name = 'roles'): NamedFiles => ({
+  'api-roles-file': { name, atStart, now },
+});
+const blockedBy = (code: string, message: string): Answer =>
+  answer({}, { blocked: [{ code, message, slot: null }] });
+const change = (name: string, before: string | undefined = '1') => ({
+  changes: [{ name, before, after: '2' }],
+});
+const installed = (fingerprint: string | null, values: object = {}) => ({
+  installed: { fingerprint, options: optionsWith(values) },
+});
+
+const SERVICE: SchedulerService = {
+  name: 'it',
+  ...installed('ours'),
+  hasState: null,
+  build: 'this',
+  copyLines: null,
+  absentLocations: [],
+  changes: [],
+  outdated: [],
+  problems: [],
+  notes: [],
+  prepare: [step('prepare')],
+  restart: [step('restart')],
+  tidy: [],
+  revert: [],
+};
+const NO_CONSENT: Consent = { movesSite: false, replacesOther: false };
+const SILENT: Sighting = { state: 'silent', why: 'timeout' };
+const FAILED: Sighting = { state: 'failed', exit: { code: 10, report: '' }, isFinal: true };
+const NOT_ITS_CLUSTER: Sighting = { state: 'failed', exit: { code: 14, report: '' }, isFinal: true };
+const withOrderKey = (digest: string): Answer =>
+  answer({ 'order-key-file': { name: 'order-key.pem', atStart: digest, now: digest } });
+const ON_AGENTS = { copyLines: ['the loop'] };
+const NEW_SITE = { master: 'http://new:5050', bootstrap: 'restore' };
+const OTHER_KEY = answer({ 'archive-key-file': { name: 'archive.key', atStart: 'old', now: 'old' } });
+
+interface Case extends Partial<SchedulerService>, Partial<Consent> {
+  readonly originProblems?: readonly string[];
+  readonly values?: object;
+  readonly sighting?: Sighting;
+  readonly acceptsToken?: boolean;
+}
+
+function planFor({ values, sighting = answer(), acceptsToken, ...rest }: Case): Plan | SetupError {
+  const digests = {
+    'api-roles-file': { name: 'roles', digest: 'new' },
+    'archive-key-file': { name: 'archive.key', digest: 'new' },
+    'order-key-file': { name: 'order-key.pem', digest: 'ours' },
+  };
+  const wanted = {
+    directory: '/etcd',
+    given: {},
+    files: {},
+    options: optionsWith(values),
+    fingerprint: 'ours',
+    digests,
+  };
+  return planScheduler(
+    {
+      wanted,
+      service: { ...SERVICE, ...rest },
+      sighting,
+      acceptsToken: acceptsToken ?? null,
+      originProblems: rest.originProblems ?? [],
+      storedMasters: ['http://old:5050'],
+    },
+    { ...NO_CONSENT, ...rest },
+  );
+}
+
+function accepted(plan: Plan | SetupError): Plan {
+  if (plan instanceof SetupError) throw plan;
+  return plan;
+}
+
+describe('a scheduler', () => {
+  test.for<[string, Case]>([
+    ['nothing differs', { sighting: answer(roles('new', 'new')) }],
+    ['it is only silent', { sighting: SILENT }],
+    ['it watches the backups', { sighting: blockedBy('archive-watched', 'watching') }],
+    ['release 0.6 watches the backups', { sighting: blockedBy('archive-in-use', 'watching /mnt') }],
+    ['its image has another build', { build: null, sighting: answer({}, { build: 'older' }) }],
+  ])('is left running if %s', ([, given]) => {
+    expect(accepted(planFor(given)).steps.map(({ text }) => text)).toEqual(['prepare']);
+  });
+
+  test.for<[string, Case]>([
+    ['it does not run', { installed: null, sighting: { state: 'stopped' } }],
+    ['it has failed', { sighting: FAILED }],
+    ['it has seen a living writer', { sighting: blockedBy('archive-in-use', 'nothing is restored') }],
+    ['mem: 1 → 2', change('mem')],
+    ['etcd-mesos: older → this', { sighting: answer({}, { build: 'older' }) }],
+    ['etcd has changed', { sighting: answer({ 'etcd-binary': { name: 'etcd', atStart: 'a', now: 'b' } }) }],
+    ['roles has changed', { sighting: answer(roles('old', 'old')) }],
+    ['roles has changed', { ...ON_AGENTS, sighting: answer(roles('old', 'new')) }],
+    ['roles has changed', { ...ON_AGENTS, sighting: answer(roles('old', 'old', 'former-name')) }],
+    ['its unit has changed', { outdated: ['its unit has changed'] }],
+  ])('is restarted because %s', ([reason, given]) => {
+    const { reasons, steps } = accepted(planFor(given));
+    expect([reasons, steps.map(({ text }) => text)]).toEqual([[reason], ['prepare', 'restart']]);
+  });
+
+  test.for<[string, Case]>([
+    ['another order key', { ...installed('theirs'), acceptsToken: true }],
+    ['another order key', { ...installed('theirs'), sighting: withOrderKey('theirs') }],
+    ['another order key', { ...installed('theirs'), sighting: FAILED }],
+    ['the app /other already runs', { installed: null, twin: '/other', sighting: { state: 'stopped' } }],
+    ['accepts none of the directory’s tokens', { ...installed(null), acceptsToken: false }],
+    ['it has size 3', { ...installed(null), sighting: SILENT, values: { 'cluster-size': 1 } }],
+    ['backups in /mnt/theirs', { ...installed(null, { archive: '/mnt/theirs' }), sighting: FAILED }],
+    ['options cannot be read', { installed: { fingerprint: null, options: null }, sighting: FAILED }],
+    ['--role cannot be changed', { values: { role: 'other' } }],
+    ['--user cannot be changed', { values: { user: 'other' }, sighting: SILENT }],
+    ['--storage cannot be changed', { values: { storage: 'sandbox' }, replacesOther: true }],
+    ['#move-the-state-to-zookeeper', { values: { 'zk-framework-persist': 'zk://zk:2181/a' } }],
+    ['another key than the backups', { sighting: OTHER_KEY }],
+    ['cannot read a file', { ...installed('theirs'), replacesOther: true, problems: ['cannot read a file'] }],
+    ['roles on agent1', { ...ON_AGENTS, sighting: answer(roles('old', 'old')) }],
+    [
+      'roles on agent2',
+      { ...ON_AGENTS, sighting: { ...answer(), tasks: new Map([['agent2', roles('old', 'old')]]) } },
+    ],
+    ['began empty', { originProblems: ['this cluster began empty'] }],
+    ['still has the state', { values: NEW_SITE, movesSite: true, hasState: true }],
+    ['an unfinished restore', installed('ours', NEW_SITE)],
+  ])('is refused with “%s”', ([message, given]) => {
+    expect(() => accepted(planFor(given))).toThrow(message);
+  });
+
+  test.for<[string, Case]>([
+    [
+      'release 0.6 accepts a token',
+      { ...installed(null), acceptsToken: true, values: { 'cluster-size': 5 } },
+    ],
+    ['release 0.6 is silent, with the same size and locations', { ...installed(null), sighting: SILENT }],
+    [
+      'the operator replaces another cluster’s',
+      { ...installed('theirs', { role: 'theirs' }), replacesOther: true },
+    ],
+    ['another directory’s has refused to act', { ...installed('theirs'), sighting: NOT_ITS_CLUSTER }],
+    [
+      'another directory’s runs with our key',
+      { ...installed('theirs', { role: 'theirs' }), sighting: withOrderKey('ours') },
+    ],
+    ['a wrong role is taken back', { ...installed('ours', { role: 'wrong' }), sighting: FAILED }],
+    [
+      'there is no cluster yet',
+      { values: { role: 'other' }, hasState: false, sighting: { state: 'stopped' } },
+    ],
+    ['a new location gets a new key', { values: { archive: '/mnt/new' }, sighting: OTHER_KEY }],
+    [
+      'a restore is repeated',
+      { ...installed('ours', NEW_SITE), values: NEW_SITE, movesSite: true, hasState: true },
+    ],
+  ])('may be changed if %s', ([, given]) => {
+    expect(planFor(given)).not.toBeInstanceOf(SetupError);
+  });
+
+  test.for<[string, boolean, Case, code: number | null]>([
+    ['a bad option', true, change('mem'), 2],
+    ['a frozen option', true, change('role'), 10],
+    ['a key that was only added', true, change('archive.copy_key_secret', ''), 2],
+    ['an exit over its state', false, change('mem'), 8],
+    ['a signal', false, change('mem'), null],
+    ['no change of a value', false, { outdated: ['roles has changed'] }, 2],
+    ['an earlier failure', false, { ...change('mem'), sighting: FAILED }, 2],
+    ['--master', false, { ...change('master'), movesSite: true }, 2],
+    ['an option for one start', false, { ...change('mem'), values: { bootstrap: 'adopt' } }, 2],
+    ['the removal of one', false, { ...change('mem'), ...installed('ours', { bootstrap: 'adopt' }) }, 2],
+    ['other tokens', false, change('env.ETCD_MESOS_API_ROLES_FILE'), 2],
+    ['another key', false, change('tls-ca-key-file'), 2],
+    ['another release', false, change('scheduler.image', ''), 2],
+    ['--replace-service', false, { ...change('mem'), ...installed('theirs'), replacesOther: true }, 2],
+  ])('gets its former values back after %s: %s', ([, reverts, given, code]) => {
+    expect(revertsAfter(accepted(planFor(given)), { code, report: '' })).toBe(reverts);
+  });
+
+  test.for<[string, boolean, Case]>([
+    ['a new image', true, change('scheduler.image')],
+    ['a new secret', true, change('service.api_roles_secret')],
+    ['a change while it was silent', true, { ...change('mem'), sighting: SILENT }],
+    ['an earlier failure', false, { ...change('mem'), sighting: FAILED }],
+    ['no change of a value', false, { outdated: ['roles has changed'] }],
+  ])('that is never launched gets its former values back after %s: %s', ([, reverts, given]) => {
+    const exit = { code: null, report: '', unlaunched: { missingPath: null } };
+    expect(revertsAfter(accepted(planFor(given)), exit)).toBe(reverts);
+  });
+
+  test.for<[string, boolean, Case]>([
+    ['new', true, { installed: null, sighting: { state: 'stopped' } }],
+    ['in place of another cluster’s', true, { ...installed('theirs'), replacesOther: true }],
+    ['the directory’s own', false, change('mem')],
+  ])('that is %s may be withdrawn: %s', ([, withdraws, given]) => {
+    const plan = accepted(planFor({ ...given, withdraw: [step('withdraw')] }));
+    expect(plan.withdraw.length > 0).toBe(withdraws);
+  });
+});
+
+test('a proxy that serves another cluster is replaced only on request', () => {
+  const service = { ...SERVICE, ...change('master') };
+  const seen = { isRunning: true, servesOther: true };
+  expect(planProxy(service, seen, NO_CONSENT)).toMatchObject({ code: 'other-cluster' });
+  expect(planProxy(service, seen, { ...NO_CONSENT, replacesOther: true })).toMatchObject({
+    mayRevert: false,
+  });
+});
+
+test.for([
+  { 'api-token': 'hush' },
+  { 'service-account-file': '{"private_key": "hush"}' },
+  { 'artifact-uri': 'https://me:hush@host/a.tgz?signature=hush' },
+  { env: { ETCD_MESOS_API_TOKEN: 'hush' } },
+  { env: { ANYTHING: 'hush' } },
+  { cmd: 'TOKEN=hush etcd-mesos' },
+  { archive: { s3_secret_access_key: 'hush' } },
+])('a plan shows no secret of %j', (values) => {
+  expect(changesBetween({}, settingsOf(values)).map(describeChange)).toEqual([
+    expect.not.stringContaining('hush'),
+  ]);
+});
