@@ -58,7 +58,7 @@ export function remedyText(remedy: Remedy, isPackaged = false): string {
   const textOf = (part: string | Term): string => {
     if (typeof part === 'string') return part;
     if ('command' in part) return `\`${part.command}\`${part.flag ? ` with \`${part.flag}\`` : ''}`;
-    const key = isPackaged ? PACKAGE_KEYS[part.option] : null;
+    const key = isPackaged ? PACKAGE_KEYS[flagOf(part.option)] : null;
     const name = part.mark + (key ?? flagOf(part.option)) + part.mark;
     // Whoever can read the app can read a key's value, so nobody may be told to put a password there.
     return key?.endsWith('_secret') ? `the secret that ${name} names` : name;
@@ -78,10 +78,10 @@ function howToSet(remedies: readonly Remedy[], service: string): readonly string
   const named = remedies
     .flat()
     .flatMap((part) => (typeof part === 'object' && 'option' in part ? part.option : []));
-  const keyless = named.filter((one) => !PACKAGE_KEYS[one]).map(flagOf);
+  const keyless = named.filter((one) => !PACKAGE_KEYS[flagOf(one)]).map(flagOf);
   const update = `dcos etcd --name=${quote(service)} update start --options=FILE`;
   return [
-    ...[...new Set(named.flatMap((one) => PACKAGE_KEYS[one] ?? []))].map(
+    ...[...new Set(named.flatMap((one) => PACKAGE_KEYS[flagOf(one)] ?? []))].map(
       (key) => `To set ${key}, write {"${key.replace('.', '": {"')}": VALUE}} to FILE and run \`${update}\`.`,
     ),
     ...(keyless.length === 0 ? [] : [`The package has no key for ${keyless.join(' or ')}.`]),

@@ -1,3 +1,5 @@
+import { hintFields, type Message, messageFields, type Part } from './message.ts';
+
 /**
  * The base class for all expected errors in this project. Each subclass defines its own codes. `code` is for programs,
  * while `message` and `hint` are for users.
@@ -7,12 +9,25 @@ export abstract class CodedError<Code extends string> extends Error {
   readonly code: Code;
   /** Tells the user how to fix the problem. */
   readonly hint: string | undefined;
+  // Private, so that a logged error shows only the plain texts.
+  readonly #parts: readonly Part[] | undefined;
+  readonly #hintParts: readonly Part[] | undefined;
 
-  constructor(code: Code, message: string, options: { cause?: unknown; hint?: string } = {}) {
-    super(message, options.cause === undefined ? undefined : { cause: options.cause });
+  constructor(code: Code, message: Message, options: { cause?: unknown; hint?: Message | undefined } = {}) {
+    super(String(message), options.cause === undefined ? undefined : { cause: options.cause });
     this.name = new.target.name;
     this.code = code;
-    this.hint = options.hint;
+    this.hint = options.hint?.toString();
+    this.#parts = messageFields(message).parts;
+    this.#hintParts = hintFields(options.hint).hintParts;
+  }
+
+  get parts(): readonly Part[] | undefined {
+    return this.#parts;
+  }
+
+  get hintParts(): readonly Part[] | undefined {
+    return this.#hintParts;
   }
 }
 

@@ -1,4 +1,5 @@
 import { CodedError, describeError } from '../base/errors.ts';
+import { type Message, readHint, readMessage } from '../base/message.ts';
 import { printable } from '../base/printable-text.ts';
 import { OptionsError } from '../protocol/options/option-sources.ts';
 import { exitCodeOf } from '../runtime/exit-code.ts';
@@ -7,6 +8,7 @@ import { systemErrorHint } from '../runtime/machine/system-error.ts';
 import { paintFor } from './common/colours.ts';
 import { dcosMode, withOwnCommands } from './common/dcos-mode.ts';
 import { howToApply } from './common/how-to-apply.ts';
+import { applyLines, forReader } from './common/reader.ts';
 
 /** The result of a command could not be written to stdout. */
 export class OutputError extends CodedError<'output-lost'> {
@@ -31,7 +33,7 @@ export async function reportFailure(
   if (error instanceof OptionsError) {
     await write(error.problems.map(({ message, hint }) => `${head} ${formatError(message, hint)}`).join(''));
   } else if (error instanceof CodedError) {
-    await write(`${head} ${formatError(error.message, error.hint)}`);
+    await write(`${head} ${formatError(readMessage(error), readHint(error))}`);
   } else if (systemHint !== null) {
     await write(`${head} ${formatError(describeError(error), systemHint)}`);
   } else {
@@ -42,9 +44,9 @@ export async function reportFailure(
 }
 
 /** Formats an error and its hint for the terminal. Replaces control characters, because the message is untrusted. */
-function formatError(message: string, hint: string | undefined): string {
-  const lines = [...message.split('\n'), ...(hint ?? '').split('\n')].filter((line) => line !== '');
-  return [...lines, ...howToApply(lines)]
+function formatError(message: Message, hint: Message = ''): string {
+  const lines = `${forReader(message)}\n${forReader(hint)}`.split('\n').filter((line) => line !== '');
+  return [...lines, ...howToApply(lines), ...applyLines([message, hint])]
     .map((line, index) => `${index === 0 ? '' : '  '}${printable(withOwnCommands(line))}\n`)
     .join('');
 }

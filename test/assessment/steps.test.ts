@@ -87,7 +87,10 @@ describe('for a scheduler of the DC/OS package', () => {
       const step = stepOf(code, view);
       if (options.length === 0) expect(step).toBe(stepOf(code));
       for (const option of options) {
-        const [key, flag] = [PACKAGE_KEYS[option], `--${optionSpec(option).name}`];
+        const [key, flag] = [
+          PACKAGE_KEYS[`--${optionSpec(option).name}`] ?? null,
+          `--${optionSpec(option).name}`,
+        ];
         if (key === null) expect(step).toMatch(new RegExp(`The package has no key for [^.]*${flag}`));
         else {
           expect(Object.keys(CURRENT_PROPERTIES), code).toContain(key);

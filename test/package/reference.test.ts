@@ -4,7 +4,7 @@ import { type Property, splitKey } from '../../scripts/package/json-schema.ts';
 import { PACKAGE_KEYS } from '../../scripts/package/package-keys.ts';
 import { CURRENT_PROPERTIES, OLD_PROPERTIES } from '../../scripts/package/properties.ts';
 import { EXAMPLE_DOWNLOADS, universeFiles } from '../../scripts/package/universe-files.ts';
-import { OPTION_KEYS } from '../../src/protocol/options/options.ts';
+import { OPTION_KEYS, optionSpec } from '../../src/protocol/options/options.ts';
 import { readProject } from '../tidy/project-files.ts';
 
 /* These files are generated from the option table. `npm run docs` updates them. */
@@ -37,13 +37,10 @@ test('docs/reference/dcos-options.md is up to date', async () => {
 
 test('src/assessment/package-keys.ts is up to date', async () => {
   const sources = readProject().filter(({ path }) => path.startsWith('src/assessment/'));
-  const named = OPTION_KEYS.filter((option) =>
-    sources.some(({ text }) => text.includes(`option('${option}'`)),
-  );
-  const rows = named.toSorted().map((option) => {
+  const rows = OPTION_KEYS.flatMap((option) => {
     const key = PACKAGE_KEYS[option]?.key;
-    return `  ${option}: ${key === undefined ? null : `'${key}'`},\n`;
-  });
+    return key === undefined ? [] : `  '--${optionSpec(option).name}': '${key}',\n`;
+  }).toSorted();
   const old = sources.find(({ path }) => path.endsWith('/package-keys.ts'))?.text ?? '';
   const text = old.replace(/= \{[^}]*/, `= {\n${rows.join('')}`);
   await expect(text).toMatchFileSnapshot('../../src/assessment/package-keys.ts');

@@ -1,3 +1,4 @@
+import type { Configuration } from '../../assessment/advice.ts';
 import { isLoopback } from '../../base/http-address.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { needOf, tokenPlaceholder } from '../../protocol/api/command-needs.ts';
@@ -18,17 +19,18 @@ export interface Circumstances {
   readonly directory?: string | undefined;
   /** The role that the scheduler grants this user. Absent if no scheduler has said it. */
   readonly role?: string;
-  readonly view?: Pick<PublishedView, 'framework' | 'archive' | 'tls'>;
+  readonly view?: Pick<PublishedView, 'framework' | 'scheduler' | 'archive' | 'tls'>;
+  /** Where options are changed, unless the directory or the view tells. */
+  readonly configuration?: Configuration | undefined;
 }
 
-/** `null` until a command runs, so that help texts stay as they are. */
-let known: Circumstances | null = null;
+let known: Circumstances = {};
 
 export function noteCircumstances(more: Circumstances): void {
   known = { ...known, ...more };
 }
 
-export const knownCircumstances = (): Circumstances | null => known;
+export const knownCircumstances = (): Circumstances => known;
 
 type Options = Readonly<Record<string, string | true | undefined>>;
 
@@ -36,8 +38,7 @@ type Options = Readonly<Record<string, string | true | undefined>>;
  * Returns the options to append, each after a space.
  * @param command the words after `etcd-mesos`. An option that it has already is not repeated.
  */
-export function missingOptions(command: string, circumstances: Circumstances | null): string {
-  if (circumstances === null) return '';
+export function missingOptions(command: string, circumstances: Circumstances): string {
   return Object.entries(optionsFor(command, circumstances))
     .filter(([name, value]) => value !== undefined && !new RegExp(` --${name}[ =]`).test(`${command} `))
     .map(([name, value]) => ` --${name}${typeof value === 'string' ? ` ${quote(value)}` : ''}`)
@@ -94,7 +95,7 @@ const COMMAND = new RegExp(
  */
 export function completeCommands(
   message: string,
-  circumstances: Circumstances | null,
+  circumstances: Circumstances,
   finish = (line: string): string => line,
 ): string {
   return message.replace(COMMAND, (line, command: string, at: number) => {

@@ -15,6 +15,8 @@ export interface DcosMode {
   hasWaited(): boolean;
   /** Turns the `etcd-mesos` commands in a message into `dcos etcd` commands for the selected service. */
   reword(message: string): string;
+  /** Returns `dcos etcd` for the selected service, or `null` if that does not offer the command. */
+  programFor(command: string): string | null;
 }
 
 let current: DcosMode | null = null;

@@ -6,7 +6,7 @@ import type { DcosService } from '../../runtime/http/cosmos.ts';
 import { configuredCluster, configuredService } from '../../runtime/http/dcos-settings.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import type { CommandEntry } from '../commands.ts';
-import { enterDcosMode, withOwnCommands } from '../common/dcos-mode.ts';
+import { enterDcosMode } from '../common/dcos-mode.ts';
 import { parserOf } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 
@@ -34,7 +34,9 @@ export function becomeSubcommand(
   program
     .name(NAME)
     .description(SUMMARY)
-    .configureOutput({ writeOut: (help) => void process.stdout.write(withOwnCommands(help)) })
+    .configureOutput({
+      writeOut: (help) => void process.stdout.write(help.replace(suggestion, programName())),
+    })
     .option(
       '--name <service>',
       `The service, such as /team/etcd; default: the DC/OS setting etcd.service_name, or ${DEFAULT_SERVICE}`,
@@ -70,6 +72,8 @@ export function becomeSubcommand(
     const [cluster, name] = await Promise.all([configuredCluster(process.env), chosenService()]);
     return { cluster, name: name ?? DEFAULT_SERVICE };
   };
+  // Repeat --name in suggested commands. Otherwise, a pasted command would act on another service.
+  const programName = (): string => (givenService() === null ? NAME : `${NAME} --name=${givenService()}`);
   let hasWaited = false;
   enterDcosMode({
     hasWaited: () => hasWaited,
@@ -83,6 +87,8 @@ export function becomeSubcommand(
       });
       return { ...adminRouterRoute(service.cluster, service.name), onAbsence };
     },
+    programFor: (command) =>
+      entries.some(({ name }) => name === command.split(' ')[0]) ? programName() : null,
     reword: (message) => {
       // After an invalid option, `permissions` suggests `scheduler --help`. But `dcos etcd` has no `scheduler` command.
       const text = message.replace('etcd-mesos scheduler --help', `${NAME} permissions --help`);

@@ -1,0 +1,38 @@
+import {
+  type Configuration,
+  findConfiguration,
+  howToApply,
+  type Reader,
+  renderMessage,
+} from '../../assessment/advice.ts';
+import { type CommandPart, commandWords, type Message } from '../../base/message.ts';
+import { type Circumstances, knownCircumstances, missingOptions } from './advised-options.ts';
+import { dcosMode } from './dcos-mode.ts';
+
+/** The user of this run of the program. */
+export function currentReader(circumstances: Circumstances = knownCircumstances()): Reader {
+  const commandLine = (part: CommandPart): string => {
+    const program = dcosMode()?.programFor(part.command) ?? 'etcd-mesos';
+    return `${program} ${commandWords(part)}${missingOptions(part.command, circumstances)}`;
+  };
+  return { configuration: chooseConfiguration(circumstances), commandLine };
+}
+
+function chooseConfiguration({ directory, view, configuration }: Circumstances): Configuration {
+  if (directory !== undefined) return { kind: 'directory', directory };
+  if (view === undefined) return configuration ?? { kind: 'own-flags' };
+
+  // A scheduler of an earlier release does not say that it runs from the package.
+  const packaged = view.scheduler.packaged === true || dcosMode() !== null;
+  return findConfiguration({ ...view.scheduler, packaged }, view.framework.name);
+}
+
+/** Renders a message so that its commands run as printed. Do not use this on JSON or other data. */
+export function forReader(message: Message): string {
+  return renderMessage(message, currentReader());
+}
+
+/** The lines that follow `messages` if they name an option or a file. */
+export function applyLines(messages: readonly Message[]): readonly string[] {
+  return howToApply(messages, currentReader().configuration);
+}
