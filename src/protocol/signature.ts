@@ -1,4 +1,5 @@
 import {
+  createHash,
   createPrivateKey,
   createPublicKey,
   generateKeyPairSync,
@@ -26,6 +27,10 @@ export function createOrderKey(): { readonly key: OrderKey; readonly pem: string
   const { privateKey } = generateKeyPairSync('ed25519');
   return { key: keyOf(privateKey), pem: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString() };
 }
+
+/** Tells clusters apart, and is no secret. */
+export const fingerprintOf = ({ publicKey }: OrderKey): string =>
+  createHash('sha256').update(publicKey).digest('hex').slice(0, 32);
 
 const RESTORE_KEY =
   'Restore the key file from a backup, because running members accept only orders signed with that key. ' +

@@ -4,8 +4,8 @@ export interface FolderRule {
   readonly folder: string;
   /** The names of the folders that may be imported. `base` is always allowed. */
   readonly mayImport: 'anything' | ReadonlySet<string>;
-  /** A folder that must not be imported even if `mayImport` is `anything`. */
-  readonly except: string | null;
+  /** The folders that must not be imported even if `mayImport` is `anything`. */
+  readonly except: readonly string[];
   readonly mayTouch: 'everything' | ReadonlySet<Touch>;
 }
 export type Touch = 'files' | 'processes' | 'sockets';
@@ -24,11 +24,11 @@ function parseRow(row: string): FolderRule {
   const cells = row.split('|').map((cell) => cell.trim());
   const [, folder = '', , imports = '', touches = ''] = cells;
   if (cells.length !== 6) throw new Error(`a row of four cells was expected: ${row}`);
-  const except = /^all but (\w+)$/.exec(imports)?.[1] ?? null;
+  const except = /^all but (.+)$/.exec(imports)?.[1] ?? null;
   return {
     folder: folder.replaceAll('`', '').replace(/\/$/, ''),
     mayImport: except === null ? new Set(namesIn(imports)) : 'anything',
-    except,
+    except: except === null ? [] : namesIn(except),
     mayTouch: touches === 'everything' ? 'everything' : new Set(namesIn(touches).map(touchOf)),
   };
 }

@@ -142,7 +142,7 @@ function importProblems(importer: string, specifier: string, rule: FolderRule): 
   if (top !== 'src') return [`src imports ${target}, which is not shipped`];
   const own = `src/${folder}` === rule.folder;
   if (own || (folder === 'base' && rule.folder !== 'src/base')) return [];
-  const allowed = rule.mayImport === 'anything' ? folder !== rule.except : rule.mayImport.has(folder);
+  const allowed = rule.mayImport === 'anything' ? !rule.except.includes(folder) : rule.mayImport.has(folder);
   return allowed ? [] : [`${rule.folder} may not import src/${folder}`];
 }
 

@@ -112,7 +112,7 @@ const TABLE: readonly FolderRule[] = parseFolderTable(`
 | \`src/protocol/\` | messages | nothing | nothing |
 | \`src/reconcile/\` | decisions | protocol | nothing |
 | \`src/member/\` | supervisor | protocol, etcd | files |
-| \`src/runtime/\` | the world | all but cli | everything |
+| \`src/runtime/\` | the world | all but install, cli | everything |
 | \`src/cli/\` | commands | runtime, protocol | everything |
 
 ## Next
@@ -130,6 +130,7 @@ describe('the rules find', () => {
     ['src/member/a.ts', `export { X } from '../framework/x.ts';`, 'may not import src/framework'],
     ['src/member/a.ts', `const x = await import('../framework/x.ts');`, 'may not import src/framework'],
     ['src/runtime/a.ts', `import { main } from '../cli/main.ts';`, 'may not import src/cli'],
+    ['src/runtime/a.ts', `import { a } from '../install/a.ts';`, 'may not import src/install'],
     ['src/member/a.ts', `import { request } from 'node:http';`, 'may not touch sockets'],
     ['src/member/a.ts', `import { world } from '../../test/sim/world.ts';`, 'which is not shipped'],
     [

@@ -1,9 +1,9 @@
 import path from 'node:path';
 import { type Command, Option } from 'commander';
 import { anchoredProxyValues } from '../../install/setup/command-defaults.ts';
-import { PROXY_FILE } from '../../install/setup/directory-options.ts';
 import type { Settings } from '../../install/start/platform.ts';
 import type { StartRequest } from '../../install/start/start-cluster.ts';
+import { PROXY_FILE } from '../../protocol/options/directory-options.ts';
 import { ONE_START_KEYS } from '../../protocol/options/option-groups.ts';
 import { urlKind } from '../../protocol/options/option-kinds.ts';
 import { OPTIONS, optionSpec } from '../../protocol/options/options.ts';

@@ -123,10 +123,6 @@ function judgeOptions(options: SchedulerOptions): readonly Judged[] {
   const { memMb, diskMb, quotaBytes } = options;
   const { etcdMb } = memorySharesOf(memMb);
   const sizes = `--disk ${diskMb} and --mem ${memMb} hold a database of ${formatSize(quotaBytes)}`;
-  const mistakes = mistakesOf(options);
-  const warnings = warningsOf(options).filter(
-    (text) => !mistakes.some(({ message }) => text.startsWith(message)),
-  );
   return [
     etcdMb * 1024 ** 2 >= quotaBytes
       ? judged('passed', sizes)
@@ -135,8 +131,8 @@ function judgeOptions(options: SchedulerOptions): readonly Judged[] {
           `${sizes}, but cache at most ${etcdMb}MiB`,
           'Raise --mem, or lower --quota-backend-bytes.',
         ),
-    ...mistakes.map(({ message, hint }) => judged('failed', message, hint)),
-    ...warnings.map((text) => judged('warning', text)),
+    ...mistakesOf(options).map(({ message, hint }) => judged('failed', message, hint)),
+    ...warningsOf(options).map((text) => judged('warning', text)),
   ];
 }
 

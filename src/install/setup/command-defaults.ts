@@ -4,6 +4,14 @@ import path from 'node:path';
 import { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
 import { withTls } from '../../base/http-address.ts';
 import { urlOf } from '../../protocol/launch.ts';
+import {
+  ADMIN_TOKEN_FILE,
+  isValues,
+  PROXY_FILE,
+  PROXY_FOLDER,
+  type Values,
+  valuesOf,
+} from '../../protocol/options/directory-options.ts';
 import { givenOptions, type OptionInputs } from '../../protocol/options/option-sources.ts';
 import {
   type GivenOptions,
@@ -24,14 +32,6 @@ import { placeOf, policyOf } from '../../runtime/archive/scheduler-places.ts';
 import { createLogger } from '../../runtime/log/logger.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { isDirectory, readConfigFile, readJson } from '../../runtime/scheduler/config-file.ts';
-import {
-  ADMIN_TOKEN_FILE,
-  isValues,
-  PROXY_FILE,
-  PROXY_FOLDER,
-  type Values,
-  valuesOf,
-} from './directory-options.ts';
 import { readSetup, readValues, SetupError } from './setup.ts';
 
 const MASTER_TIMEOUT_MS = 5_000;

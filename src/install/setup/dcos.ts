@@ -1,12 +1,12 @@
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
+import { isBucket, isValues, type Values } from '../../protocol/options/directory-options.ts';
 import { contradiction } from '../../protocol/options/option-reading.ts';
 import { OptionsError } from '../../protocol/options/option-sources.ts';
 import { OPTION_KEYS, type OptionKey, optionSpec } from '../../protocol/options/options.ts';
 import { withPackageKeys } from '../../runtime/dcos/app-options.ts';
 import { merge } from '../../runtime/dcos/package-template.ts';
 import { packagedFile } from '../../runtime/machine/installation.ts';
-import { isBucket, isValues, type Values } from './directory-options.ts';
 import { readValues, type Setup } from './setup.ts';
 
 export const DCOS_FILE = 'dcos.json';

@@ -1,7 +1,7 @@
+import { directoriesIn, isValues, type Values, valuesOf } from '../../protocol/options/directory-options.ts';
 import { isProgramOption } from '../../protocol/options/option-groups.ts';
 import { ENVIRONMENT_PREFIX, optionSpec, variableOf } from '../../protocol/options/options.ts';
 import { agentCopyLines } from './agent-copy.ts';
-import { directoriesIn, isValues, type Values, valuesOf } from './directory-options.ts';
 import { movedTo, ownFileKeysOf, type Setup } from './setup.ts';
 import { serviceOf } from './systemd.ts';
 

@@ -3,6 +3,15 @@ import { constants, mkdir, mkdtemp, readdir, realpath, rename, rm, stat } from '
 import path from 'node:path';
 import { hasCode } from '../../base/errors.ts';
 import { syncDirectory, writeSynced } from '../../member/durable-file.ts';
+import {
+  ADMIN_TOKEN_FILE,
+  anchoredAt,
+  isLocalPath,
+  OPTIONS_FILE,
+  PROXY_FILE,
+  PROXY_FOLDER,
+  valuesOf,
+} from '../../protocol/options/directory-options.ts';
 import { contradiction } from '../../protocol/options/option-reading.ts';
 import { OptionsError } from '../../protocol/options/option-sources.ts';
 import {
@@ -19,15 +28,6 @@ import { unlessAbsent } from '../../runtime/machine/unless-absent.ts';
 import { listenUrlOf } from '../../runtime/proxy/client-listeners.ts';
 import { type Facts, withChoices } from './choices.ts';
 import { DCOS_FILE, packageOptionsOf } from './dcos.ts';
-import {
-  ADMIN_TOKEN_FILE,
-  anchoredAt,
-  isLocalPath,
-  OPTIONS_FILE,
-  PROXY_FILE,
-  PROXY_FOLDER,
-  valuesOf,
-} from './directory-options.ts';
 import { agentFolderOf, MARATHON_FILE, marathonAppOf } from './marathon.ts';
 import { type ProxyAccess, proxyAddressesOf } from './proxy-access.ts';
 import { assertHoldsNoData, jsonText, readSetup, type Setup, SetupError } from './setup.ts';

@@ -1,19 +1,7 @@
-import { createHash } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { CodedError } from '../../base/errors.ts';
 import { quote } from '../../base/shell-quote.ts';
-import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
-import { givenOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
-import {
-  type GivenOptions,
-  type OptionKey,
-  optionSpec,
-  type SchedulerOptions,
-} from '../../protocol/options/options.ts';
-import type { OrderKey } from '../../protocol/signature.ts';
-import { placeOf } from '../../runtime/archive/scheduler-places.ts';
-import { readConfigFile, readJson } from '../../runtime/scheduler/config-file.ts';
 import {
   ADMIN_TOKEN_FILE,
   isBucket,
@@ -22,7 +10,17 @@ import {
   OPTIONS_FILE,
   PROXY_FILE,
   type Values,
-} from './directory-options.ts';
+} from '../../protocol/options/directory-options.ts';
+import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
+import { givenOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
+import {
+  type GivenOptions,
+  type OptionKey,
+  optionSpec,
+  type SchedulerOptions,
+} from '../../protocol/options/options.ts';
+import { placeOf } from '../../runtime/archive/scheduler-places.ts';
+import { readConfigFile, readJson } from '../../runtime/scheduler/config-file.ts';
 
 /** `init` or `start` cannot go on. */
 export class SetupError extends CodedError<
@@ -71,10 +69,6 @@ function isFile(key: string, name: string): boolean {
 
 export const ownFileKeysOf = ({ files }: Setup): readonly OptionKey[] =>
   FILE_KEYS.filter((key) => key in files);
-
-/** Tells clusters apart, and is no secret. */
-export const fingerprintOf = ({ publicKey }: OrderKey): string =>
-  createHash('sha256').update(publicKey).digest('hex').slice(0, 32);
 
 /** Only its owner can enter the directory, and it must stay small enough to be kept elsewhere. */
 export function assertHoldsNoData(directory: string, given: Partial<GivenOptions>): void {

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { parseRolesFile } from '../../protocol/api/api-tokens.ts';
+import { ADMIN_TOKEN_FILE, OPTIONS_FILE, PROXY_FILE } from '../../protocol/options/directory-options.ts';
 import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
 import { OPTIONS, type OptionKey } from '../../protocol/options/options.ts';
 import { assertApart } from '../../runtime/archive/scheduler-archive.ts';
@@ -8,7 +9,6 @@ import { readTextFile } from '../../runtime/machine/text-file.ts';
 import { checkGivenCa } from '../check/check-authority.ts';
 import { checkFiles } from '../check/check-files.ts';
 import { proxyFolderOf, readSettings } from '../setup/command-defaults.ts';
-import { ADMIN_TOKEN_FILE, OPTIONS_FILE, PROXY_FILE } from '../setup/directory-options.ts';
 import type { PlatformName } from '../setup/platform-name.ts';
 import { assertComplete, assertHoldsNoData, gapsOf, ownFileKeysOf, type Setup } from '../setup/setup.ts';
 import { wouldNotWork } from './plan.ts';

@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { jsonOf } from '../../base/body.ts';
+import { isValues } from '../../protocol/options/directory-options.ts';
 import { isKeyOption, isProgramOption } from '../../protocol/options/option-groups.ts';
 import { optionSpec } from '../../protocol/options/options.ts';
 import { secretOf } from '../setup/dcos.ts';
-import { isValues } from '../setup/directory-options.ts';
 import { ownFileKeysOf, type Setup, SetupError } from '../setup/setup.ts';
 import type { Service, Step } from './platform.ts';
 import { attempt } from './programs.ts';

@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import path from 'node:path';
+import { OPTIONS_FILE, type Values } from '../../protocol/options/directory-options.ts';
 import { StartError } from '../../runtime/start-error.ts';
-import { OPTIONS_FILE, type Values } from '../setup/directory-options.ts';
 import { jsonText, readValues, SetupError } from '../setup/setup.ts';
 import { changesBetween, settingsOf, shownValue } from './changes.ts';
 import type { Settings, Step } from './platform.ts';

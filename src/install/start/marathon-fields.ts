@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { Values } from '../setup/directory-options.ts';
+import type { Values } from '../../protocol/options/directory-options.ts';
 import { partOf } from '../setup/marathon.ts';
 import { changesBetween, settingsOf } from './changes.ts';
 import type { Change, Settings } from './platform.ts';

@@ -1,12 +1,13 @@
 import path from 'node:path';
 import { parseRolesFile } from '../../protocol/api/api-tokens.ts';
+import { ADMIN_TOKEN_FILE } from '../../protocol/options/directory-options.ts';
 import { optionSpec } from '../../protocol/options/options.ts';
+import { fingerprintOf } from '../../protocol/signature.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { readTextFile } from '../../runtime/machine/text-file.ts';
 import { digestOf, FILES_LOOK_MS } from '../../runtime/scheduler/named-files.ts';
 import { openOrderKey } from '../../runtime/state/order-key-file.ts';
-import { ADMIN_TOKEN_FILE } from '../setup/directory-options.ts';
-import { fingerprintOf, ownFileKeysOf, readSetup, type Setup } from '../setup/setup.ts';
+import { ownFileKeysOf, readSetup, type Setup } from '../setup/setup.ts';
 import { schedulerOriginProblems } from './move-from-check.ts';
 import type { Observation } from './plan.ts';
 import type { Platform, Sighting, Wanted } from './platform.ts';

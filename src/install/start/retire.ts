@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { lineOf } from '../../base/shell-quote.ts';
-import { OPTIONS_FILE } from '../setup/directory-options.ts';
+import { OPTIONS_FILE } from '../../protocol/options/directory-options.ts';
 import { readSetup } from '../setup/setup.ts';
 import { homeOf, serviceOf, unitFileOf } from '../setup/systemd.ts';
 import { apply, commandStep } from './steps.ts';

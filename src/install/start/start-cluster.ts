@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
+import { OPTIONS_FILE, PROXY_FILE, valuesOf } from '../../protocol/options/directory-options.ts';
 import { oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
 import { createOrderKey } from '../../protocol/signature.ts';
 import { zkStateBeside } from '../setup/choices.ts';
 import { proxyFolderOf } from '../setup/command-defaults.ts';
-import { OPTIONS_FILE, PROXY_FILE, valuesOf } from '../setup/directory-options.ts';
 import { assertKnownPlatform, type PlatformName, platformOf } from '../setup/platform-name.ts';
 import { readSetup, type Setup, SetupError } from '../setup/setup.ts';
 import { printPlan, unlessRefused } from './carry-out.ts';

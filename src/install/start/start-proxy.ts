@@ -1,9 +1,9 @@
 import path from 'node:path';
+import { PROXY_FILE } from '../../protocol/options/directory-options.ts';
 import { followLinks } from '../../runtime/machine/mounts.ts';
 import { listenUrlOf } from '../../runtime/proxy/client-listeners.ts';
 import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
 import { readSettings } from '../setup/command-defaults.ts';
-import { PROXY_FILE } from '../setup/directory-options.ts';
 import { describeAccess } from '../setup/proxy-access.ts';
 import { homeOf, type ProxyNeeds, proxyUnitOf } from '../setup/systemd.ts';
 import { carryOut, unlessRefused } from './carry-out.ts';

@@ -1,9 +1,9 @@
 import path from 'node:path';
 import { BUILD } from '../../base/build.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import { ADMIN_TOKEN_FILE } from '../../protocol/options/directory-options.ts';
 import { lossOf } from '../../runtime/dcos/update-check.ts';
 import { readTextFile } from '../../runtime/machine/text-file.ts';
-import { ADMIN_TOKEN_FILE } from '../setup/directory-options.ts';
 import { SetupError } from '../setup/setup.ts';
 import { carryOut, unlessRefused } from './carry-out.ts';
 import { adviceAfter } from './exit-advice.ts';

@@ -3,15 +3,21 @@ import path from 'node:path';
 import { BUILD } from '../../base/build.ts';
 import { hasCode } from '../../base/errors.ts';
 import { lineOf } from '../../base/shell-quote.ts';
+import {
+  anchoredAt,
+  directoriesIn,
+  OPTIONS_FILE,
+  valuesOf,
+} from '../../protocol/options/directory-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { FINGERPRINT_VARIABLE } from '../../protocol/options/package-app.ts';
+import { fingerprintOf } from '../../protocol/signature.ts';
 import { findEtcdFor } from '../../runtime/artifact/member-artifact.ts';
 import { openOrderKey } from '../../runtime/state/order-key-file.ts';
 import { openStateToRead } from '../../runtime/state/scheduler-state.ts';
 import { SILENT } from '../check/check-master.ts';
 import { localUrlOf } from '../setup/command-defaults.ts';
-import { anchoredAt, directoriesIn, OPTIONS_FILE, valuesOf } from '../setup/directory-options.ts';
-import { fingerprintOf, movedTo, type Setup } from '../setup/setup.ts';
+import { movedTo, type Setup } from '../setup/setup.ts';
 import { homeOf, schedulerUnitOf, type Unit } from '../setup/systemd.ts';
 import { directScheduler } from './direct-scheduler.ts';
 import { installedOptionsOf } from './installed-options.ts';

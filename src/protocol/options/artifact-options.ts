@@ -9,6 +9,7 @@ const IMAGE =
 export const ARTIFACT_OPTIONS = {
   artifact: option({
     name: 'artifact',
+    holds: 'release',
     kind: choiceKind(['serve', 'checkout']),
     initial: 'serve',
     about:
@@ -19,6 +20,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   artifactImage: option({
     name: 'artifact-image',
+    holds: 'release',
     kind: textKind(IMAGE, 'the name of a container image, such as registry.example/etcd-mesos:0.7.0'),
     whenAbsent: 'members run from a tarball',
     about:
@@ -37,6 +39,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   artifactUri: option({
     name: 'artifact-uri',
+    holds: 'release',
     kind: urlKind(['http', 'https', 'file', 'hdfs']),
     whenAbsent: 'the scheduler serves the tarball',
     about: 'External URL from which agents download the tarball.',
@@ -44,6 +47,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   artifactSha256: option({
     name: 'artifact-sha256',
+    holds: 'release',
     kind: textKind(/^[0-9a-f]{64}$/, 'a SHA-256 as 64 lower-case hexadecimal digits'),
     whenAbsent: 'computed from the file that the scheduler serves',
     about: 'Checksum of the tarball. Members verify it before they run anything.',
@@ -51,6 +55,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   artifactEtcdVersion: option({
     name: 'artifact-etcd-version',
+    holds: 'release',
     kind: textKind(/^3\.\d+\.\d+([-+.][0-9A-Za-z.-]+)?$/, 'an etcd version, such as 3.5.30'),
     whenAbsent: 'read from the tarball that the scheduler serves',
     about:
@@ -68,6 +73,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   artifactFile: option({
     name: 'artifact-file',
+    holds: 'release',
     kind: pathKind,
     whenAbsent: 'the scheduler builds the tarball',
     about: 'An existing tarball for the scheduler to serve.',
@@ -75,6 +81,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   etcdBinary: option({
     name: 'etcd-binary',
+    holds: 'release',
     kind: pathKind,
     whenAbsent: '`etcd` in PATH',
     about: 'The etcd binary to include in the tarball.',
@@ -83,6 +90,7 @@ export const ARTIFACT_OPTIONS = {
   }),
   etcdctlBinary: option({
     name: 'etcdctl-binary',
+    holds: 'release',
     kind: pathKind,
     whenAbsent: '`etcdctl` next to the etcd binary, or else in PATH',
     about: 'The etcdctl binary to include in the tarball, for use in a member’s sandbox.',

@@ -36,6 +36,7 @@ export const MASTER_OPTIONS = {
   }),
   secretFile: option({
     name: 'secret-file',
+    holds: 'credential',
     kind: pathKind,
     whenAbsent: 'the scheduler does not authenticate',
     about: 'File with the principal’s secret, for masters that require HTTP Basic authentication.',
@@ -43,6 +44,7 @@ export const MASTER_OPTIONS = {
   }),
   serviceAccount: option({
     name: 'service-account-file',
+    holds: 'credential',
     kind: credentialKind,
     whenAbsent: 'no service account',
     about:
@@ -52,6 +54,7 @@ export const MASTER_OPTIONS = {
   }),
   masterCaFile: option({
     name: 'master-ca-file',
+    holds: 'credential',
     kind: pathKind,
     whenAbsent: 'only the system’s CAs are trusted',
     about:

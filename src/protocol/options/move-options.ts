@@ -32,18 +32,21 @@ export const MOVE_OPTIONS = {
   }),
   moveFromCaFile: option({
     name: 'move-from-ca-file',
+    holds: 'credential',
     kind: pathKind,
     whenAbsent: 'the public CAs',
     about: 'PEM file with the CA of the etcd at --move-from.',
   }),
   moveFromCertificateFile: option({
     name: 'move-from-certificate-file',
+    holds: 'credential',
     kind: pathKind,
     whenAbsent: 'that etcd asks for no certificate',
     about: 'PEM file with a client certificate for the etcd at --move-from.',
   }),
   moveFromKeyFile: option({
     name: 'move-from-key-file',
+    holds: 'credential',
     kind: pathKind,
     whenAbsent: 'the key is in --move-from-certificate-file',
     about: 'PEM file with the key of that certificate, without a passphrase.',

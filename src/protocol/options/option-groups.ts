@@ -11,7 +11,7 @@ export const FILE_KEYS: readonly OptionKey[] = OPTION_KEYS.filter((key) =>
 
 /** Whether the file may hold an order, archive or CA key, whose last copy it could be. */
 export const isKeyOption = (name: string): boolean =>
-  /^((order|archive|archive-copy|initial-snapshot|tls-ca)-key|tls-ca-certificate)-file$/.test(name);
+  OPTION_KEYS.map(optionSpec).some((spec) => spec.name === name && spec.holds === 'key');
 
 /** With one of these, a scheduler that loses its state later would act without being asked to. */
 export const ONE_START_KEYS = ['bootstrap', 'takeOverEpoch', 'restoreWithNewCa'] as const;

@@ -4,6 +4,7 @@ import { excerpt } from '../../base/printable-text.ts';
 import { withDefaults } from './option-defaults.ts';
 import { type OptionFile, readOptionFile } from './option-file.ts';
 import { isConfig, readFlags, splitFlags } from './option-flags.ts';
+import { mistakesOf } from './option-mistakes.ts';
 import { findOption, findRetired } from './option-names.ts';
 import { type Entry, type Findings, type OptionProblem, parseRawOption } from './option-reading.ts';
 import { validateOptions } from './option-rules.ts';
@@ -79,7 +80,11 @@ export function resolveOptions(inputs: OptionInputs): ResolvedOptions {
   const complete = given as unknown as GivenOptions;
   const options = withDefaults(complete);
   throwIfAny(validateOptions(complete, options).map((problem) => withOrigin(problem, [...entries.values()])));
-  return { options: freezeDeep(options), warnings: [...findings.warnings, ...warningsOf(options)] };
+  const mistakes = mistakesOf(options).map(({ message, hint }) => `${message}. ${hint}`);
+  return {
+    options: freezeDeep(options),
+    warnings: [...findings.warnings, ...mistakes, ...warningsOf(options)],
+  };
 }
 
 /** Returns only the options that the user has set. Throws an {@link OptionsError} for a bad value, but for no conflict. */

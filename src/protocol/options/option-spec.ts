@@ -12,6 +12,7 @@ export interface OptionSpec<T> {
   readonly mayBeAbsent?: true;
   readonly about: string;
   readonly changes: Changes;
+  readonly holds?: Holds | undefined;
   /** The names that older etcd packages for Mesos and DC/OS used for this option. */
   readonly aliases: readonly OptionAlias[];
 }
@@ -26,6 +27,14 @@ export type OptionalSpec<T> = OptionSpec<T> & { readonly mayBeAbsent: true };
  * - `never`: the option cannot change while the cluster has members.
  */
 export type Changes = 'restart' | 'new members' | 'update' | 'never';
+
+/**
+ * What an option holds or names, if `start` must take care when it replaces the value:
+ * - `credential`: a token, login or certificate. The former one may have been revoked, so it is not put back.
+ * - `key`: a credential without which data is lost. Its file may be the last copy, so it is never deleted either.
+ * - `release`: a program. The former one may not read what the new one has stored, so it is not put back.
+ */
+export type Holds = 'credential' | 'key' | 'release';
 
 export interface OptionAlias {
   readonly in: 'flag' | 'environment' | 'file';
@@ -65,7 +74,7 @@ function alias(source: OptionAlias['in'], name: string, reading?: AliasReading):
   return reading === undefined ? { in: source, name } : { in: source, name, reading };
 }
 
-type OptionRow<T> = Pick<OptionSpec<T>, 'name' | 'kind' | 'about'> & {
+type OptionRow<T> = Pick<OptionSpec<T>, 'name' | 'kind' | 'about' | 'holds'> & {
   /** Only an option that reaches the members, or that is fixed, has to say this. Default: `restart`. */
   readonly changes?: Changes;
   readonly aliases?: readonly OptionAlias[];

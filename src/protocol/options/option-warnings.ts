@@ -2,13 +2,12 @@ import { formatDuration, HOUR_MS } from '../../base/duration.ts';
 import { isLoopback } from '../../base/http-address.ts';
 import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../identifiers.ts';
-import { mistakesOf } from './option-mistakes.ts';
 import type { SchedulerOptions } from './options.ts';
 
-/** Returns warnings for option values that are valid but dangerous or probably a mistake. */
+/** Returns warnings for option values that are valid but dangerous. */
 export function warningsOf(options: SchedulerOptions): readonly string[] {
   const { autoReseed, failoverTimeoutMs, storage, size } = options;
-  const warnings = mistakesOf(options).map(({ message, hint }) => `${message}. ${hint}`);
+  const warnings: string[] = [];
   if (autoReseed === 'true') {
     warnings.push(
       '--auto-reseed=true acts as "terminal": members that are only unreachable may still be serving clients',

@@ -132,6 +132,7 @@ export const OPTIONS = {
   }),
   zkAuthFile: option({
     name: 'zk-auth-file',
+    holds: 'credential',
     kind: pathKind,
     whenAbsent: 'no authentication: anyone who can reach ZooKeeper can read the state',
     about:
@@ -157,6 +158,7 @@ export const OPTIONS = {
   }),
   orderKeyFile: option({
     name: 'order-key-file',
+    holds: 'key',
     kind: pathKind,
     whenAbsent: 'a ZooKeeper node if --zk-framework-persist is set, else order-key.pem in --state-dir',
     about:
@@ -197,12 +199,14 @@ export const OPTIONS = {
   }),
   apiTokenFile: option({
     name: 'api-token-file',
+    holds: 'credential',
     kind: pathKind,
     whenAbsent: 'clients on other machines can only read the status',
     about: 'File with the API token. Clients on other machines need this token to make changes.',
   }),
   apiToken: option({
     name: 'api-token',
+    holds: 'credential',
     kind: tokenKind,
     whenAbsent: 'the token is read from --api-token-file, if that is set',
     about:

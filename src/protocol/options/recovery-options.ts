@@ -103,6 +103,7 @@ export const RECOVERY_OPTIONS = {
   }),
   initialSnapshotKeyFile: option({
     name: 'initial-snapshot-key-file',
+    holds: 'key',
     kind: pathKind,
     whenAbsent: 'that archive is not encrypted',
     about: 'File with the encryption key for the archive that --initial-snapshot names.',

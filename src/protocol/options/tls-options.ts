@@ -13,6 +13,7 @@ export const TLS_OPTIONS = {
   }),
   tlsCaCertificateFile: option({
     name: 'tls-ca-certificate-file',
+    holds: 'key',
     kind: pathKind,
     whenAbsent: 'the scheduler makes the CA',
     about:
@@ -21,6 +22,7 @@ export const TLS_OPTIONS = {
   }),
   tlsCaKeyFile: option({
     name: 'tls-ca-key-file',
+    holds: 'key',
     kind: pathKind,
     whenAbsent: 'the key is in --tls-ca-certificate-file',
     about: 'PEM file with the RSA or ECDSA key of that CA, without a passphrase.',

@@ -5,6 +5,7 @@ import { SCHEMES, type Scheme, STORE_KINDS } from './store-kinds.ts';
 
 const KEY_FILE: PlaceOption = {
   name: 'key-file',
+  holds: 'key',
   kind: pathKind,
   placeholder: 'file',
   archive: {
@@ -57,10 +58,10 @@ export const prefixed = <P extends string>(prefix: P, key: Key): `${P}${Capitali
 export function placeRows<P extends PlacePrefix>(
   prefix: P,
 ): Record<`${P}${Capitalize<Key>}`, OptionalSpec<string>> {
-  const rows = PLACE_OPTIONS.map(({ key, name, kind, archive, copy }) => {
+  const rows = PLACE_OPTIONS.map(({ key, name, holds, kind, archive, copy }) => {
     const own: PlaceOption['copy'] & Partial<typeof archive> = prefix === 'archive' ? archive : copy;
     const { about, whenAbsent = archive.whenAbsent, changes = 'restart' } = own;
-    const row = { name: PLACE_PREFIXES[prefix] + name, kind, about, changes };
+    const row = { name: PLACE_PREFIXES[prefix] + name, holds, kind, about, changes };
     const unset = kind === switchKind ? { initial: 'false' } : { whenAbsent: whenAbsent ?? 'none' };
     return [prefixed(prefix, key), option({ ...row, ...unset })];
   });

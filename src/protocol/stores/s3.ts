@@ -72,6 +72,7 @@ export const S3 = {
     },
     s3CaFile: {
       name: 's3-ca-file',
+      holds: 'credential',
       kind: pathKind,
       placeholder: 'file',
       archive: {
@@ -88,6 +89,7 @@ export const S3 = {
     },
     s3CredentialsFile: {
       name: 's3-credentials-file',
+      holds: 'credential',
       kind: pathKind,
       placeholder: 'file',
       // The package sets the variable of the AWS CLI instead, whose file may have several profiles.

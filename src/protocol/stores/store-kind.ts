@@ -1,5 +1,5 @@
 import type { OptionKind } from '../options/option-kinds.ts';
-import type { Changes } from '../options/option-spec.ts';
+import type { Changes, Holds } from '../options/option-spec.ts';
 import type { StoreCapabilities } from './capabilities.ts';
 
 /** A kind of store that a URL selects. It has no code that connects, so that checking options loads no client. */
@@ -17,6 +17,7 @@ export interface StoreKind {
 /** `s3-region` is `--archive-s3-region` and `--archive-copy-s3-region`, and a command's `--s3-region` and `--to-s3-region`. */
 export interface PlaceOption {
   readonly name: string;
+  readonly holds?: Holds;
   readonly kind: OptionKind<string>;
   /** What a command's help calls the value. A switch has none. */
   readonly placeholder?: string;

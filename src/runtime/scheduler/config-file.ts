@@ -6,7 +6,7 @@ import {
   isValues,
   OPTIONS_FILE,
   unlessRehearsed,
-} from '../../install/setup/directory-options.ts';
+} from '../../protocol/options/directory-options.ts';
 import type { OptionFile } from '../../protocol/options/option-file.ts';
 import { configFileOf, type OptionInputs } from '../../protocol/options/option-sources.ts';
 import { parseLenientJson } from '../../text/json-text.ts';

@@ -1,14 +1,13 @@
 import { withDeadline } from '../../base/deadline.ts';
 import { hasCode } from '../../base/errors.ts';
 import type { Clock, StateStore } from '../../base/ports.ts';
-import { fingerprintOf } from '../../install/setup/setup.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
 import { type Members, pinOf } from '../../protocol/members-port.ts';
 import { FINGERPRINT_VARIABLE } from '../../protocol/options/package-app.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
-import { type OrderKey, signOrder } from '../../protocol/signature.ts';
+import { fingerprintOf, type OrderKey, signOrder } from '../../protocol/signature.ts';
 import { createConnector } from '../http/connector.ts';
 import { readSecretText } from '../machine/secret-file.ts';
 import { StartError } from '../start-error.ts';

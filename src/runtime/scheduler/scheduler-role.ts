@@ -4,7 +4,6 @@ import type { ArchiveAccess } from '../../framework/archiving/archive-access.ts'
 import type { RecoveryPorts } from '../../framework/recovery/recovery-ports.ts';
 import type { SchedulerPorts } from '../../framework/scheduler.ts';
 import { actInTerms } from '../../framework/terms.ts';
-import { fingerprintOf } from '../../install/setup/setup.ts';
 import { MesosError } from '../../mesos/errors.ts';
 import { EtcdBinaryError, objectionToUsing } from '../../protocol/etcd-versions.ts';
 import { urlOf } from '../../protocol/launch.ts';
@@ -12,6 +11,7 @@ import { type ResolvedOptions, resolveOptions } from '../../protocol/options/opt
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { type Deployment, isPackageApp, readDeployment } from '../../protocol/options/package-app.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
+import { fingerprintOf } from '../../protocol/signature.ts';
 import { initialSnapshotOf } from '../archive/initial-snapshot.ts';
 import { archiveAccessOf, removeArchivingFiles } from '../archive/scheduler-archive.ts';
 import type { EtcdProgram } from '../artifact/etcd-program.ts';

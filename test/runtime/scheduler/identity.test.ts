@@ -1,5 +1,4 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { fingerprintOf } from '../../../src/install/setup/setup.ts';
 import { listenForSchedulers } from '../../../src/member/http-server.ts';
 import { checkOrder, receiptOf } from '../../../src/member/order-check.ts';
 import type { Supervisor } from '../../../src/member/supervisor.ts';
@@ -7,6 +6,7 @@ import type { Seat } from '../../../src/protocol/record/seat.ts';
 import { serializeRecord } from '../../../src/protocol/record/stored-record.ts';
 import {
   createOrderKey,
+  fingerprintOf,
   type OrderKey,
   openOrder,
   parsePublicOrderKey,

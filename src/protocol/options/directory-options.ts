@@ -1,15 +1,9 @@
 import path from 'node:path';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
-import { roleAndPrincipalOf } from '../../protocol/options/option-defaults.ts';
-import { findOption } from '../../protocol/options/option-names.ts';
-import { givenOptions, type OptionInputs, OptionsError } from '../../protocol/options/option-sources.ts';
-import {
-  type GivenOptions,
-  OPTION_KEYS,
-  OPTIONS,
-  type OptionKey,
-  optionSpec,
-} from '../../protocol/options/options.ts';
+import { roleAndPrincipalOf } from './option-defaults.ts';
+import { findOption } from './option-names.ts';
+import { givenOptions, type OptionInputs, OptionsError } from './option-sources.ts';
+import { type GivenOptions, OPTION_KEYS, OPTIONS, type OptionKey, optionSpec } from './options.ts';
 
 /* How the options in a cluster's directory differ from those in any other file. */
 
