@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { FrameTracker } from '../../src/proxy/gateway/http2-frames.ts';
+import { beginsHttp2, FrameTracker } from '../../src/proxy/gateway/http2-frames.ts';
 
 const PREFACE = Buffer.from('505249202a20485454502f322e300d0a0d0a534d0d0a0d0a', 'hex');
 const INSERTED = Buffer.from('inserted');
@@ -70,13 +70,22 @@ test('notices the server’s own GOAWAY', () => {
 const HANDSHAKE = Buffer.from('16030304060200000000000000', 'hex');
 
 test.for([
-  ['server', 'HTTP/1.1', 'other', Buffer.from('HTTP/1.1 200 OK\r\n\r\n')],
-  ['server', 'TLS handshake of 1,030 bytes', 'other', HANDSHAKE],
-  ['client', 'HTTP/1.1', 'other', Buffer.from('POST /v3/kv/put HTTP/1.1\r\nhost: etcd\r\n\r\n')],
-  ['client', 'TLS handshake', 'tls', HANDSHAKE],
-] as const)('never inserts into a %s’s %s', ([sender, , protocol, bytes]) => {
+  ['server', 'HTTP/1.1', Buffer.from('HTTP/1.1 200 OK\r\n\r\n')],
+  ['server', 'TLS handshake of 1,030 bytes', HANDSHAKE],
+  ['client', 'HTTP/1.1', Buffer.from('POST /v3/kv/put HTTP/1.1\r\nhost: etcd\r\n\r\n')],
+  ['client', 'TLS handshake', HANDSHAKE],
+] as const)('never inserts into a %s’s %s', ([sender, , bytes]) => {
   const { tracker, output } = track(sender);
   tracker.insert(() => INSERTED);
   tracker.pass(bytes);
-  expect([tracker.protocol, output()]).toEqual([protocol, bytes]);
+  expect([tracker.protocol, output()]).toEqual(['other', bytes]);
+});
+
+test('a client speaks HTTP/2 once it has sent the preface and the header of a SETTINGS frame', () => {
+  const opening = Buffer.concat([PREFACE, frame(4, 0, 6)]);
+  const answers = [1, 24, 32, 33, 39].map((length) => beginsHttp2(opening.subarray(0, length)));
+  expect(answers).toEqual([null, null, null, true, true]);
+
+  const others = [Buffer.from('PO'), HANDSHAKE, Buffer.concat([PREFACE, frame(0, 0, 6)])];
+  expect(others.map(beginsHttp2)).toEqual([false, false, false]);
 });

@@ -175,7 +175,7 @@ test.for<readonly [string, (link: Link, member: Socket) => unknown]>([
     const etcd = createHttpServer((request, response) => request.url === '/answered' && response.end());
     const { url, link } = await linkTo(context, etcd);
     await (await fetch(`${url}/answered`)).text();
-    expect(link().requests.hasUnanswered()).toBe(false);
+    expect(link().requests.hasUnanswered(0)).toBe(false);
     const dropped = fetch(`${url}/dropped`);
     const [{ socket }] = (await once(etcd, 'request')) as [IncomingMessage];
     link().requests.suspectUnanswered(0);
@@ -239,6 +239,29 @@ test('a pause leaves a waiting HTTP/1 call and a quiet watch alone, and moves th
   expect([next.request.reusedSocket, await text(await next.response)]).toEqual([true, 'elsewhere']);
 });
 
+test('a client that is diverted before its protocol is known keeps its first request, and moves with the next', async (context) => {
+  const etcd = createServer();
+  const { url, link } = await linkTo(context, etcd);
+  const client = createConnection(socketAddressOf(url));
+  context.onTestFinished(() => void client.destroy());
+  const request = 'POST /v3/kv/range HTTP/1.1\r\n\r\n';
+
+  // The preface of HTTP/2 also begins with a P.
+  client.write('P');
+  const [first] = (await once(etcd, 'connection')) as [Socket];
+  expect(String(await once(first, 'data'))).toBe('P');
+  link().divert(clock.monotonicMs());
+
+  client.write(request.slice(1));
+  expect(String(await once(first, 'data'))).toBe(request.slice(1));
+  first.write('HTTP/1.1 204 No Content\r\n\r\n');
+  await once(client, 'data');
+
+  client.write(request);
+  const [second] = (await once(etcd, 'connection')) as [Socket];
+  expect(String(await once(second, 'data'))).toBe(request);
+});
+
 test('what a WebSocket client sends is no request, and never gets an HTTP response', async (context) => {
   const upgrade = 'HTTP/1.1 101 Switching Protocols\r\n\r\n';
   const pong = Promise.withResolvers<unknown>();
@@ -251,7 +274,7 @@ test('what a WebSocket client sends is no request, and never gets an HTTP respon
   await once(client, 'readable');
   client.write('pong');
   await pong.promise;
-  expect(link().requests.hasUnanswered()).toBe(false);
+  expect(link().requests.hasUnanswered(0)).toBe(false);
   link().close();
   expect(await text(client)).toBe(upgrade);
 });

@@ -19,6 +19,7 @@ import {
 } from '../members/routing.ts';
 import { ignore, Link, type LinkPorts } from './link.ts';
 import { GREETING_BYTES, type Protocol, protocolOf, type Target } from './member-socket.ts';
+import type { LongRequests } from './open-requests.ts';
 import { OriginCheck } from './origin-check.ts';
 
 export interface GatewayOptions {
@@ -143,7 +144,7 @@ export class Gateway {
   }
 
   /** Counts what a cut-over would have to end. */
-  longRequests(): { readonly waitingCalls: number; readonly streams: number } {
+  longRequests(): LongRequests {
     const beforeMs = this.#options.clock.monotonicMs() - WAITING_MS;
     const all = this.#links().map(({ requests }) => requests.countLong(beforeMs));
     return {

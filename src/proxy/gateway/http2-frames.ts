@@ -1,7 +1,6 @@
 /* Tracks the frames in one direction of an HTTP/2 connection (RFC 9113, section 4.1). Payloads are never read. */
 
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
-const TLS_HANDSHAKE = 0x16;
 const HEADER_BYTES = 9;
 export const TYPE = {
   data: 0,
@@ -42,8 +41,8 @@ export interface FramePorts {
 }
 
 export class FrameTracker {
-  /** `other` is HTTP/1, as a rule. */
-  protocol: 'unknown' | 'http2' | 'tls' | 'other' = 'unknown';
+  /** Known from the first frame's header on. The bytes of any `other` protocol are only forwarded. */
+  protocol: 'unknown' | 'http2' | 'other' = 'unknown';
   /** Whether the sender has sent its own GOAWAY. A later one must not name a higher stream ID, as ours would. */
   hasGoAway = false;
   readonly #ports: FramePorts;
@@ -88,7 +87,7 @@ export class FrameTracker {
   /** Returns the number of bytes before the next insertion. */
   #consume(bytes: Uint8Array): number {
     let at = 0;
-    while (at < bytes.length && (this.protocol === 'http2' || this.protocol === 'unknown')) {
+    while (at < bytes.length && this.protocol !== 'other') {
       if (this.#mustInsert) return at;
       const skipped = Math.min(this.#payloadLeft, bytes.length - at);
       this.#payloadLeft -= skipped;
@@ -101,8 +100,7 @@ export class FrameTracker {
   #consumeHeaderByte(byte: number): void {
     const [header, at] = [this.#header, this.#headerBytes];
     this.#headerBytes = at === HEADER_BYTES - 1 ? 0 : at + 1;
-    if (this.protocol === 'unknown' && !mayBeginWith(at, byte))
-      this.protocol = at === -PREFACE.length && byte === TLS_HANDSHAKE ? 'tls' : 'other';
+    if (this.protocol === 'unknown' && !mayBeginWith(at, byte)) this.protocol = 'other';
     else if (at < 3) header.length = at <= 0 ? byte : (header.length << 8) | byte;
     else if (at === 3) header.type = byte;
     else if (at === 4) header.flags = byte;
@@ -114,6 +112,13 @@ export class FrameTracker {
     this.hasGoAway ||= header.type === TYPE.goAway;
     this.#ports.onFrame(header);
   }
+}
+
+/** Whether a client that begins with these bytes speaks HTTP/2, or `null` if they are too few to tell. */
+export function beginsHttp2(bytes: Uint8Array): boolean | null {
+  const needed = PREFACE.length + HEADER_BYTES;
+  const matches = bytes.subarray(0, needed).every((byte, at) => mayBeginWith(at - PREFACE.length, byte));
+  return matches && bytes.length < needed ? null : matches;
 }
 
 /** A client begins with the preface. Then each side sends a SETTINGS frame, which has stream ID 0 and no flags. */

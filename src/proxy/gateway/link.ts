@@ -1,13 +1,16 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';
+import type { Forwarder, ForwarderPorts } from './forwarder.ts';
 import { HeaderRewriter } from './header-rewriter.ts';
-import { ResponseTracker } from './http1-responses.ts';
-import { FrameTracker, GO_AWAY } from './http2-frames.ts';
-import { connectToMember, type Target } from './member-socket.ts';
-import { NO_ANSWER, OpenRequests } from './open-requests.ts';
-import { type OriginCheck, REFUSAL } from './origin-check.ts';
+import { Http1Forwarder } from './http1-forwarder.ts';
+import { Http2Forwarder } from './http2-forwarder.ts';
+import { beginsHttp2 } from './http2-frames.ts';
+import { connectToMember, GREETING_BYTES, protocolOf, type Target } from './member-socket.ts';
+import type { OpenRequests } from './open-requests.ts';
+import type { OriginCheck } from './origin-check.ts';
+import { TlsForwarder } from './tls-forwarder.ts';
 
-/** If a GOAWAY cannot be sent, a connection counts as idle after this much silence. */
+/** If a client cannot be told to reconnect, its connection counts as idle after this much silence. */
 const IDLE_MS = 500;
 /** A client that has been asked to reconnect begins no more requests on this connection after this long. */
 const GO_AWAY_MS = 1_000;
@@ -40,23 +43,20 @@ export interface LinkPorts {
   readonly onEnd: (link: Link, end: 'closed' | 'unreached' | 'handed-over') => void;
 }
 
-/** Connects one client to one member and copies bytes in both directions. */
+/**
+ * Connects one client to one member. It owns the sockets, their flow control and the deadlines of a drain, and leaves
+ * the bytes to the {@link Forwarder} for the client's protocol.
+ */
 export class Link {
-  readonly requests = new OpenRequests();
   readonly #client: Socket;
   readonly #member: Socket;
   readonly #ports: LinkPorts;
-  readonly #clientFrames = new FrameTracker('client', {
-    onFrame: (header) => this.requests.noteClientFrame(header, this.#ports.clock.monotonicMs()),
-    forward: (bytes) => this.#send(this.#member, bytes),
-  });
-  readonly #memberFrames = new FrameTracker('server', {
-    onFrame: (header) => this.requests.noteMemberFrame(header),
-    forward: (bytes) => this.#send(this.#client, bytes),
-  });
-  readonly #responses = new ResponseTracker();
   readonly #isEncrypted: boolean;
-  readonly #headers: HeaderRewriter | null;
+  /** That of HTTP/2 until the client's bytes rule it out, because only there may the member speak first. */
+  #forwarder: Forwarder;
+  /** What the client has sent so far, or `null` once its protocol is known. */
+  #greeting: Buffer | null = Buffer.alloc(0);
+  #hasMemberSpoken = false;
   #isConnected = false;
   #isHeld = false;
   /** When the client was first asked to reconnect. That cannot be taken back. */
@@ -78,9 +78,8 @@ export class Link {
     this.#client = client;
     this.#ports = ports;
     this.#isEncrypted = target.tls !== undefined;
-    const isUnixSocket = client.remoteAddress === undefined;
-    this.#headers =
-      target.tls?.protocol === 'h2' ? new HeaderRewriter({ replacesAuthority: isUnixSocket }) : null;
+    this.#forwarder = this.#createHttp2Forwarder(target);
+
     const callback = (size: number): boolean => this.#fromMember(readBuffer.subarray(0, size));
     const onread = { buffer: readBuffer, callback };
     const member = connectToMember(target, ports.clock, onread, () =>
@@ -88,12 +87,16 @@ export class Link {
     );
     this.#member = member;
     member.on('error', (error) => {
-      if (this.#memberFrames.protocol === 'unknown') ports.onEarlyError(error);
+      if (!this.#hasMemberSpoken) ports.onEarlyError(error);
     });
     member.on('close', (hasFailed) => {
       if (!this.#isConnected) return ports.onEnd(this, 'unreached');
       if (hasFailed) this.close();
     });
+  }
+
+  get requests(): OpenRequests {
+    return this.#forwarder.requests;
   }
 
   get isDraining(): boolean {
@@ -106,11 +109,7 @@ export class Link {
 
   /** Whether the client speaks TLS itself, which hides its requests. */
   get isOpaque(): boolean {
-    return this.#clientFrames.protocol === 'tls';
-  }
-
-  get #owesResponse(): boolean {
-    return this.#clientFrames.protocol === 'other' && this.#client.writable && this.requests.hasUnanswered();
+    return this.#forwarder instanceof TlsForwarder;
   }
 
   /** Whether work on the member should wait for this client. It does not wait for streams that may stay. */
@@ -119,8 +118,8 @@ export class Link {
   }
 
   /**
-   * Makes the client's new requests go to another member, and ends nothing that is open (rule H6). TLS that passes
-   * through stays, because its silence may be a watch. Call it repeatedly while the member is paused.
+   * Makes the client's new requests go to another member if its protocol allows that, and ends nothing that is open
+   * (rule H6). Call it repeatedly while the member is paused.
    */
   divert(nowMs: number): void {
     if (!this.#isConnected) this.close();
@@ -131,7 +130,7 @@ export class Link {
   #askToReconnect(nowMs: number): number {
     if (this.#askedAtMs !== null) return this.#askedAtMs;
     this.#askedAtMs = nowMs;
-    this.#memberFrames.insert(() => (this.#memberFrames.hasGoAway ? null : GO_AWAY));
+    this.#forwarder.divert?.();
     return nowMs;
   }
 
@@ -146,7 +145,7 @@ export class Link {
       return;
     }
     const askedAtMs = this.#askToReconnect(nowMs);
-    const isTold = this.#memberFrames.protocol === 'http2';
+    const isTold = this.#forwarder.canTellClient;
     const endsAtMs = isTold ? Math.min(nowMs + graceMs, askedAtMs + GO_AWAY_MS) : nowMs + graceMs;
     const callsEndAtMs = nowMs + callsMs;
     this.#drain ??= { endsAtMs, callsEndAtMs, activeAtMs: nowMs, bytes: this.#bytes() };
@@ -155,67 +154,69 @@ export class Link {
   }
 
   /**
-   * Closes a draining link when its time is up. If a GOAWAY cannot be sent, closes the link as soon as it is idle.
+   * Closes a draining link when its time is up. If the client cannot be told to reconnect, closes it once it is idle.
    * @param isHeld whether the client's further bytes must wait
    */
   tick(nowMs: number, isHeld: boolean): void {
     const wasHeld = this.#isHeld;
     this.#isHeld = isHeld;
     if (isHeld !== wasHeld && this.#isConnected) this.#regulateClient();
+
     const drain = this.#drain;
     if (drain === null) return;
     if (wasHeld || drain.bytes !== this.#bytes())
       Object.assign(drain, { activeAtMs: nowMs, bytes: this.#bytes() });
-    const isIdle = this.#memberFrames.protocol !== 'http2' && nowMs - drain.activeAtMs >= IDLE_MS;
+    const isIdle = !this.#forwarder.canTellClient && nowMs - drain.activeAtMs >= IDLE_MS;
     if (!isIdle && nowMs < drain.endsAtMs) return;
-    const isOwing =
-      wasHeld || this.requests.hasCalls || this.#owesResponse || this.#client.writableLength > 0;
+
+    const isOwing = wasHeld || this.requests.hasCalls || this.#client.writableLength > 0;
     if (!isOwing || nowMs >= drain.callsEndAtMs) this.close();
-    else if (!wasHeld && this.#clientFrames.protocol === 'http2') this.#endStreams('endless');
+    else if (!wasHeld) this.#forwarder.endStreams?.('endless');
   }
 
-  /** Ends the suspect requests with an unknown outcome. With HTTP/2, the connection's other streams go on. */
+  /** Ends the suspect requests with an unknown outcome. In a protocol without streams, that ends the connection. */
   endSuspects(): void {
     if (this.#member.destroyed || !this.requests.hasSuspects) return;
-    if (this.#clientFrames.protocol !== 'http2') {
+
+    if (this.#forwarder.endStreams === undefined) {
       this.#ports.onRequestsEnded(1);
       this.close();
       return;
     }
-    this.#endStreams('suspect');
-  }
-
-  #endStreams(which: 'suspect' | 'endless'): void {
-    this.#memberFrames.insert(() => {
-      const { count, toClient, toMember } = this.requests.end(which);
-      this.#clientFrames.insert(() => toMember);
-      if (which === 'suspect') this.#ports.onRequestsEnded(count);
-      return toClient;
-    });
+    this.#forwarder.endStreams('suspect');
   }
 
   /** A client that is not yet connected to its member is handed back unused. */
   close(): void {
     this.#member.destroy();
-    if (this.#owesResponse) this.#respond(NO_ANSWER);
-    else if (this.#isConnected) this.#client.destroy();
+    const hasResponded = this.#respondIfOwed();
+    if (!hasResponded && this.#isConnected) this.#client.destroy();
   }
 
   #start(): void {
     const [client, member] = [this.#client, this.#member];
     this.#isConnected = true;
-    member
-      .on('end', () => (this.#owesResponse ? this.close() : client.destroySoon()))
-      .on('drain', () => this.#regulateClient());
+    member.on('end', () => {
+      const hasResponded = this.#respondIfOwed();
+      if (!hasResponded) client.destroySoon();
+    });
+    member.on('drain', () => this.#regulateClient());
     for (const [event, listener] of this.#listeners) client.on(event, listener);
     this.#regulateClient();
     this.#ports.onConnected();
   }
 
+  #respondIfOwed(): boolean {
+    if (!this.#client.writable) return false;
+
+    const response = this.#forwarder.abandonRequest?.() ?? null;
+    if (response !== null) this.#respond(response);
+    return response !== null;
+  }
+
   /** Keeps reading from the client. Closing a socket with unread data resets it, which could discard the response. */
   #respond(response: string): void {
     this.#member.destroy();
-    this.requests.noteResponseBytes();
     this.#client
       .end(response)
       .setTimeout(RESPONDED_IDLE_MS, () => this.close())
@@ -224,26 +225,56 @@ export class Link {
 
   #fromClient(bytes: Buffer): void {
     if (this.#member.destroyed) return;
-    this.#headers?.rewrite(bytes);
-    if (!this.#ports.origins.permits(bytes)) {
-      this.#respond(REFUSAL);
-      this.#ports.onRefused();
-      return;
-    }
-    const mayLeave = this.isAskedToReconnect && this.#clientFrames.protocol === 'other';
-    if (mayLeave && this.#responses.beginsAnew(bytes) && this.#ports.mayHandOver()) {
-      this.#handOver(bytes);
-      return;
-    }
-    this.#clientFrames.pass(bytes);
-    const { protocol } = this.#clientFrames;
-    if (protocol !== 'tls' && protocol !== 'http2') this.#responses.noteClientBytes(bytes);
-    if (protocol === 'tls' || (protocol === 'other' && !this.#responses.isUpgraded))
-      this.requests.noteClientBytes(this.#ports.clock.monotonicMs());
+
+    if (this.#greeting !== null) this.#detectProtocol(this.#greeting, bytes);
+    this.#forwarder.fromClient(bytes);
     if (this.#member.writableNeedDrain) this.#client.pause();
   }
 
-  /** HTTP/1 has no GOAWAY, and closing an idle connection would fail a request that is just on its way. */
+  #detectProtocol(forwarded: Buffer, next: Buffer): void {
+    const greeting = Buffer.concat([forwarded, next]);
+    const isHttp2 = beginsHttp2(greeting);
+    if (isHttp2 === null) {
+      this.#greeting = greeting;
+      return;
+    }
+
+    this.#greeting = null;
+    if (isHttp2) return;
+
+    const isTls = protocolOf(greeting.subarray(0, GREETING_BYTES)) === 'tls';
+    this.#forwarder = isTls
+      ? new TlsForwarder(this.#forwarderPorts())
+      : this.#createHttp1Forwarder(forwarded);
+    if (this.isAskedToReconnect) this.#forwarder.divert?.();
+  }
+
+  #createHttp2Forwarder({ tls }: Target): Forwarder {
+    const isUnixSocket = this.#client.remoteAddress === undefined;
+    const headers = tls?.protocol === 'h2' ? new HeaderRewriter({ replacesAuthority: isUnixSocket }) : null;
+    const { onRequestsEnded } = this.#ports;
+    return new Http2Forwarder({ ...this.#forwarderPorts(), onRequestsEnded }, headers);
+  }
+
+  #createHttp1Forwarder(forwarded: Buffer): Forwarder {
+    const { origins, mayHandOver, onRefused } = this.#ports;
+    const handOver = (request: Buffer): void => this.#handOver(request);
+    const refuse = (response: string): void => {
+      this.#respond(response);
+      onRefused();
+    };
+    const ports = { ...this.#forwarderPorts(), origins, refuse, mayHandOver, handOver };
+    return new Http1Forwarder(ports, forwarded);
+  }
+
+  #forwarderPorts(): ForwarderPorts {
+    return {
+      clock: this.#ports.clock,
+      toClient: (bytes) => this.#send(this.#client, bytes),
+      toMember: (bytes) => this.#send(this.#member, bytes),
+    };
+  }
+
   #handOver(request: Buffer): void {
     for (const [event, listener] of this.#listeners) this.#client.off(event, listener);
     this.#member.destroy();
@@ -253,11 +284,8 @@ export class Link {
 
   /** Returns `false` to pause reading from the member until the client has caught up. */
   #fromMember(bytes: Uint8Array): boolean {
-    this.#memberFrames.pass(bytes);
-    if (this.#clientFrames.protocol === 'other') {
-      this.#responses.noteMemberBytes(bytes);
-      this.requests.noteResponseBytes();
-    }
+    this.#hasMemberSpoken = true;
+    this.#forwarder.fromMember(bytes);
     return !this.#client.writableNeedDrain;
   }
 

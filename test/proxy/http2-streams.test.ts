@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { END_HEADERS, END_STREAM, TYPE } from '../../src/proxy/gateway/http2-frames.ts';
-import { OpenRequests } from '../../src/proxy/gateway/open-requests.ts';
+import { OpenStreams } from '../../src/proxy/gateway/http2-streams.ts';
 
 test.for([
   ['no answer', false],
   ['a part of its answer', true],
 ])('a call that has %s counts as waiting only once it is old', ([, isAnswered]) => {
-  const requests = new OpenRequests();
+  const requests = new OpenStreams();
   const frame = (type: number, flags: number) => ({ type, flags, length: 100, stream: 1 });
   requests.noteClientFrame(frame(TYPE.headers, END_HEADERS), 5_000);
   requests.noteClientFrame(frame(TYPE.data, END_STREAM), 5_000);
