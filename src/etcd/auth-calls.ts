@@ -30,6 +30,13 @@ const authStatusMethod: UnaryMethod<null, AuthState> = {
   },
 };
 
+/** Lists the users, which needs a quorum. Like a snapshot, it is only for the role root. */
+export const confirmRootMethod: UnaryMethod<null, 'answered'> = {
+  path: '/etcdserverpb.Auth/UserList',
+  encode: () => encodeFields([]),
+  decode: () => 'answered',
+};
+
 /** Resolves with a token, or with `null` if authentication is disabled. Rejects with `wrong-password`. */
 export async function authenticate(
   call: Call,

@@ -250,20 +250,21 @@ export function openChannel(endpoint: EtcdEndpoint, clock: Clock, options: Chann
   };
 }
 
-async function logIn(
+/** Resolves with a token, or with `null` if authentication is disabled. */
+export async function logIn(
   endpoint: EtcdEndpoint,
-  { password, voterUrl }: RootPassword,
+  { user = 'root', password, voterUrl }: RootPassword,
   clock: Clock,
 ): Promise<string | null> {
   const { call, closed, close } = openChannel({ ...endpoint, login: undefined }, clock);
   try {
     return await withDeadline(clock, LOGIN_MS_MAX, closed, (signal) =>
-      authenticate(call, { name: 'root', password }, signal),
+      authenticate(call, { name: user, password }, signal),
     );
   } catch (error) {
     if (voterUrl === null || !(error instanceof EtcdError && error.code === 'refused-on-learner'))
       throw error;
-    return await logIn({ url: voterUrl }, { password, voterUrl: null }, clock);
+    return await logIn({ url: voterUrl }, { user, password, voterUrl: null }, clock);
   } finally {
     close();
   }

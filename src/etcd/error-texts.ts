@@ -1,3 +1,4 @@
+import { hasCode } from '../base/errors.ts';
 import { EtcdError } from './port.ts';
 
 /** Standard gRPC status codes. */
@@ -36,6 +37,7 @@ const TEXTS: readonly (readonly [text: string, code: EtcdError['code']])[] = [
   ['revision of auth store is old', 'needs-user'],
   ['revision in header is old', 'needs-user'],
   ['permission denied', 'denied'],
+  ['user name not found', 'denied'],
   ['authentication failed', 'wrong-password'],
   ['authentication is not enabled', 'auth-disabled'],
   ['required revision has been compacted', 'compacted'],
@@ -69,6 +71,11 @@ export function etcdErrorOf(call: string, code: number, detail: string, cause: u
  */
 export function provesQuorum(detail: string): boolean {
   return ['permission denied', EMPTY_USER_NAME, 'corrupt cluster'].some((text) => detail.includes(text));
+}
+
+/** Whether the server speaks gRPC, and does not know the method. */
+export function isUnimplemented(error: unknown): boolean {
+  return error instanceof EtcdError && hasCode(error.cause, String(UNIMPLEMENTED));
 }
 
 function byStatus(code: number): EtcdError['code'] {

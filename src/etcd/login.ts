@@ -2,6 +2,8 @@ import { keepNewest } from '../base/newest-entries.ts';
 import type { Clock } from '../base/ports.ts';
 
 export interface RootPassword {
+  /** A user with the role root. Default: root itself. */
+  readonly user?: string;
   readonly password: string;
   /** The client URL of a voter. A learner does not accept logins, but it accepts the tokens of other members. */
   readonly voterUrl: string | null;

@@ -1,5 +1,6 @@
 import type { ClientDuplexStream, ClientReadableStream, ServiceError } from '@grpc/grpc-js';
 import type { Clock, HttpTransport } from '../base/ports.ts';
+import { confirmRootMethod } from './auth-calls.ts';
 import { openChannel, requestAuthState, requestHashKv } from './client.ts';
 import { etcdErrorOf } from './error-texts.ts';
 import { EventCollector, USUAL_EVENTS_MAX } from './event-list.ts';
@@ -46,7 +47,9 @@ export function createStreamClient(
     signal: AbortSignal,
     stream: AsyncIterable<T>,
   ): AsyncGenerator<T, void, undefined> {
-    if (hasPassword()) await call(confirmMethod, null, signal).catch(() => undefined);
+    // The user of a certificate may be allowed to read, and yet not to take a snapshot.
+    const method = endpoint.logsInWithTls ? confirmRootMethod : confirmMethod;
+    if (hasPassword()) await call(method, null, signal).catch(() => undefined);
     yield* stream;
   }
   return {

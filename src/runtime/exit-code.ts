@@ -12,6 +12,7 @@ import { OrderKeyError } from '../protocol/signature.ts';
 import { TASK_EXIT } from '../protocol/task-exit.ts';
 import { ZooKeeperError } from '../zookeeper/errors.ts';
 import { ArtifactError } from './artifact/artifact.ts';
+import { EtcdAccessError } from './http/etcd-access-error.ts';
 import { SchedulerClientError } from './http/scheduler-client.ts';
 import { systemErrorHint } from './machine/system-error.ts';
 import { StartError } from './start-error.ts';
@@ -41,7 +42,7 @@ export const EXIT = {
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
 
 export function exitCodeOf(error: unknown): ExitCode {
-  if (error instanceof OptionsError) return EXIT.badOptions;
+  if (error instanceof OptionsError || error instanceof EtcdAccessError) return EXIT.badOptions;
   if (error instanceof StartError) return START_CODES[error.code];
   if (error instanceof SchedulerError) return SCHEDULER_CODES[error.code];
   if (error instanceof MesosError) return mesosCode(error);

@@ -4,12 +4,11 @@ import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { Login } from '../../etcd/login.ts';
 import type { createOldClient } from '../../etcd/old-client.ts';
-import type { ClientIdentity } from '../../etcd/port.ts';
 import type { OldMember } from '../../framework/recovery/recovery-ports.ts';
 import type { MOVE_KEYS } from '../../protocol/options/move-options.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { OldMembers } from '../../proxy/members/old-members.ts';
-import { readSecretText } from '../machine/secret-file.ts';
+import { readClientIdentity } from './client-identity.ts';
 import { createConnector } from './connector.ts';
 
 export type MoveOptions = Pick<SchedulerOptions, (typeof MOVE_KEYS)[number]>;
@@ -66,16 +65,10 @@ function nameIn(certificate: string): string | null {
 }
 
 async function readIdentity({ moveFromCaFile, moveFromCertificateFile, moveFromKeyFile }: MoveOptions) {
-  const read = async (option: string, file: string | null, label: string): Promise<string> => {
-    const text = file === null ? '' : await readSecretText(`--move-from-${option}-file`, file);
-    if (file !== null && !text.includes(`${label}-----`))
-      throw new Error(`${file} (--move-from-${option}-file) has no ${label.toLowerCase()} in PEM format`);
-    return text;
-  };
-  const identity: ClientIdentity = {
-    ca: await read('ca', moveFromCaFile, 'CERTIFICATE'),
-    cert: await read('certificate', moveFromCertificateFile, 'CERTIFICATE'),
-    key: await read('key', moveFromKeyFile ?? moveFromCertificateFile, 'PRIVATE KEY'),
-  };
+  const identity = await readClientIdentity({
+    ca: { option: '--move-from-ca-file', path: moveFromCaFile },
+    cert: { option: '--move-from-certificate-file', path: moveFromCertificateFile },
+    key: { option: '--move-from-key-file', path: moveFromKeyFile },
+  });
   return { identity, context: createSecureContext(identity) };
 }

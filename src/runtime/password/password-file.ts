@@ -1,10 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { createLogin, type Login } from '../../etcd/login.ts';
 import type { EtcdPassword } from '../../framework/members/password-delivery.ts';
+import { openRenewable } from '../machine/renewable.ts';
 import { readPassword } from '../machine/secret-file.ts';
-import { sharedRead } from '../machine/shared-read.ts';
 import { seal } from './sealed-password.ts';
 
 export interface PasswordFile extends EtcdPassword {
@@ -24,33 +23,29 @@ export async function openPasswordFile(
   log: Logger,
 ): Promise<PasswordFile | undefined> {
   if (file === null) return undefined;
-  let known = { password: await readPassword(file), id: randomUUID() };
-  let readAtMs = clock.monotonicMs();
-  let problem: string | null = null;
-  const read = sharedRead(clock, async () => await readPassword(file));
-  const refresh = async (): Promise<void> => {
-    try {
-      const password = await read();
-      problem = null;
-      if (password === known.password) return;
-      known = { password, id: randomUUID() };
-      log.info('the password of etcd’s user root has changed', { file });
-    } catch (error) {
-      if (problem !== describeError(error)) log.warn('the last password of etcd stays in use', { error });
-      problem = describeError(error);
-    }
-  };
-  const current = (): typeof known => {
-    if (clock.monotonicMs() - readAtMs >= REFRESH_MS) {
-      readAtMs = clock.monotonicMs();
-      void refresh();
-    }
-    return known;
-  };
-  const login = createLogin(() => ({ password: current().password, voterUrl: null }), clock);
+
+  let id = randomUUID();
+  const password = await openRenewable(
+    {
+      read: () => readPassword(file),
+      refreshMs: REFRESH_MS,
+      onChange: () => {
+        id = randomUUID();
+        log.info('the password of etcd’s user root has changed', { file });
+      },
+      onProblem: (error) => log.warn('the last password of etcd stays in use', { error }),
+    },
+    clock,
+  );
+
+  const login = createLogin(() => ({ password: password.current(), voterUrl: null }), clock);
   return {
-    id: () => current().id,
-    sealFor: (publicKey) => seal(known.password, publicKey),
+    id: () => {
+      // Only a request for the password makes a new one known.
+      password.current();
+      return id;
+    },
+    sealFor: (publicKey) => seal(password.current(), publicKey),
     forgetTokens: login.forget,
     login,
   };
