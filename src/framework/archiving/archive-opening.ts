@@ -1,44 +1,35 @@
 import { openCopyAlone } from '../../backup/copy/open-copy.ts';
 import { ArchiveError, isDamage } from '../../backup/errors.ts';
 import type { EpochDocument } from '../../backup/format/documents.ts';
-import {
-  type Archive,
-  beginEpoch,
-  createArchive,
-  type Epoch,
-  loadEpoch,
-  openArchive,
-} from '../../backup/log/archive.ts';
+import { type Archive, beginEpoch, createArchive, type Epoch, loadEpoch } from '../../backup/log/archive.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { ArchiveRecord, ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { isForeignEpoch } from '../../reconcile/places/best-place.ts';
 import { dropCancelledFulls } from './final-full.ts';
-import { formatForNew } from './format-choice.ts';
+import { type FormatOptions, formatForNew } from './format-choice.ts';
+import type { ArchiveHost, OpenedArchive } from './host.ts';
 import { settleSpool } from './kept-spool.ts';
-import { ownArchiveIn } from './places.ts';
-import type { KeptPlace, Shared } from './shared.ts';
+import type { Passes } from './passes.ts';
+import { ownArchiveIn, type Place } from './places.ts';
+import type { ArchivingOptions } from './shared.ts';
+import { openKnown, targetIn, writtenBy } from './store-opening.ts';
 import { findTakeover } from './takeover.ts';
 
 /*
- * Opens a place for writing. The archive's ID is saved in the cluster record before the archive is created. If the
+ * Opens a place for a scheduler. The archive's ID is saved in the cluster record before the archive is created. If the
  * archive is later deleted or replaced, the scheduler reports an error. Silently creating a new archive would hide the
  * loss of the backups.
  */
 
-interface OpeningInput extends Shared {
+interface OpeningInput extends ArchivingOptions, Pick<ArchiveHost, 'places'> {
+  readonly passes: Passes;
   readonly store: ArchiveStore;
   /** The stored cluster record. The cluster must already have formed. */
   readonly record: ClusterRecord;
   /** True if this scheduler has not archived anything in this epoch. */
   readonly isFirst: boolean;
-}
-
-export interface OpenedArchive {
-  readonly archive: Archive;
-  readonly epoch: Epoch;
-  readonly record: ClusterRecord;
 }
 
 /**
@@ -51,13 +42,16 @@ export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): 
   const known = named?.id === access.givenUp ? null : named;
   const archive =
     known?.made === true
-      ? await openKnown(input, known, signal)
+      ? await openKnown(input.store, access.location, { ...known, owner: input.record.cluster }, signal)
       : await openNew(input, known?.id ?? null, signal);
   await assertNewestEpoch(archive, input.record, signal);
   const claimed = { id: archive.id, place: access.location, made: true };
   const isOthers = known === null || input.isFirst;
   const record = await passes.store(
-    { archive: claimed, writtenBy: isOthers ? await writtenBy(archive, input.record, signal) : 0 },
+    {
+      archive: claimed,
+      writtenBy: isOthers ? await writtenBy(archive, input.record.epoch.number, signal) : 0,
+    },
     signal,
   );
   const { number } = input.record.epoch;
@@ -66,37 +60,31 @@ export async function openOwnArchive(input: OpeningInput, signal: AbortSignal): 
     await settleSpool({ ...input, archive, epoch: number }, null, signal);
   const epoch = await beginOwnEpoch(archive, input.record, clock, signal);
   await dropCancelledFulls(archive, epoch, record, signal);
-  return { archive, epoch, record };
+  return { archive, epoch, generation: record.generation, restoredAt: firstRestoredRevision(record) };
 }
 
 /** Opens the copy while the archive is away. Rejects unless its archive ID, newest epoch and cluster ID fit the record. */
 export async function openCopyToFeed(
-  copy: KeptPlace,
+  options: FormatOptions,
+  copy: Place,
   record: ClusterRecord,
   signal: AbortSignal,
 ): Promise<OpenedArchive> {
-  const { access, clock } = copy.shared;
-  const id = record.archive?.id ?? (await copy.place.open(signal))?.id;
+  const { access, clock } = options;
+  const id = record.archive?.id ?? (await copy.open(signal))?.id;
   if (id === undefined || id === access.givenUp)
     throw new ArchiveError('missing', 'the archive must be created first');
   const identity = { id, owner: record.cluster, createdAtMs: clock.wallMs(), generation: record.generation };
-  const archive = await openCopyAlone(identity, await targetIn(copy, signal), signal);
+  const archive = await openCopyAlone(identity, await targetIn(options, copy, signal), signal);
   await assertNewestEpoch(archive, record, signal);
   const epoch = await beginOwnEpoch(archive, record, clock, signal);
   // The writers of a copy count their own generations.
-  const generation = (await writtenBy(archive, record, signal)) + 1;
-  return { archive, epoch, record: { ...record, generation } };
+  const generation = (await writtenBy(archive, record.epoch.number, signal)) + 1;
+  return { archive, epoch, generation, restoredAt: firstRestoredRevision(record) };
 }
 
-export async function targetIn(
-  { shared, place }: KeptPlace,
-  signal: AbortSignal,
-): Promise<Parameters<typeof openCopyAlone>[1]> {
-  return {
-    store: await place.access.open(signal),
-    keyHint: 'Set --archive-copy-key-file to the key of the copy, or choose an empty place.',
-    forNew: (store, within) => formatForNew(shared, store, within),
-  };
+function firstRestoredRevision({ epoch: { source } }: ClusterRecord): bigint | undefined {
+  return source.kind === 'restored' ? BigInt(source.firstRevision) : undefined;
 }
 
 /** Creates or opens the record's epoch. Rejects if the archive has another cluster under its number. */
@@ -162,30 +150,6 @@ async function parentOf(
   }
 }
 
-async function openKnown(input: OpeningInput, known: ArchiveRecord, signal: AbortSignal): Promise<Archive> {
-  const { store, access, record } = input;
-  try {
-    return await openArchive(store, { archiveId: known.id, owner: record.cluster }, signal);
-  } catch (error) {
-    if (!(error instanceof ArchiveError) || !NOT_FOUND.has(error.code)) throw error;
-    const isMoved = error.code === 'missing' && access.location !== known.place;
-    const { code, message, hint } = isMoved ? movedError(access.location, known) : error;
-    const remedy = `If the archive is permanently lost, start a new one with --archive-given-up ${known.id}.`;
-    throw new ArchiveError(code, message, { hint: `${hint} ${remedy}` });
-  }
-}
-const NOT_FOUND: ReadonlySet<ArchiveError['code']> = new Set(['missing', 'other-archive']);
-
-function movedError(location: string, known: ArchiveRecord): ArchiveError {
-  return new ArchiveError(
-    'missing',
-    `${location} holds no archive; this cluster's archive is in ${known.place}`,
-    {
-      hint: `Use --archive ${known.place} again, or move the entire archive (ID ${known.id}) to ${location}.`,
-    },
-  );
-}
-
 /** Creates the archive if it does not exist. `intended` is the archive ID chosen by an earlier attempt, if any. */
 async function openNew(input: OpeningInput, intended: string | null, signal: AbortSignal): Promise<Archive> {
   const { store, access, passes, places, record, clock, ids } = input;
@@ -204,11 +168,4 @@ async function openNew(input: OpeningInput, intended: string | null, signal: Abo
     { archiveId, owner: record.cluster, format, atMs: clock.wallMs() },
     signal,
   );
-}
-
-/** Returns the scheduler generation that last wrote to the epoch's log, or 0 if the log is empty. */
-async function writtenBy(archive: Archive, record: ClusterRecord, signal: AbortSignal): Promise<number> {
-  const epoch = await loadEpoch(archive, record.epoch.number, signal);
-  if (epoch === null) return 0;
-  return (await findLogEnd(archive, epoch, signal)).header?.generation ?? 0;
 }

@@ -1,7 +1,6 @@
 import { ARCHIVER_LIMITS } from '../../backup/archiver/archiver-limits.ts';
 import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
 import type { KnownFull } from '../../backup/archiver/full-taker.ts';
-import { type HeadStart, startHeadStart } from '../../backup/archiver/head-start.ts';
 import { reportIfUnresponsive } from '../../backup/archiver/store-retry.ts';
 import { ArchiveError } from '../../backup/errors.ts';
 import { type ArchiveStore, ArchiveStoreError } from '../../backup/store/store-port.ts';
@@ -10,13 +9,10 @@ import { backoffMs } from '../../base/backoff.ts';
 import { DAY_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import { type OpenedArchive, openOwnArchive } from './archive-opening.ts';
-import { cancelledRestores } from './final-full.ts';
+import type { ClusterFacts, OpenedArchive } from './host.ts';
 import { keepSpoolSettled } from './kept-spool.ts';
-import { type ArchivePass, clusterRevisionOf, sourcesOf } from './passes.ts';
 import { endOf, type Halt, type PlaceKeeper, publishedTest, type Role, WAITING } from './place-keeper.ts';
-import { hasDataFor, unreadable } from './places.ts';
+import { unreadable } from './places.ts';
 
 /** What outlasts a turn, but not an epoch. A turn that ends late still writes to its own epoch's. */
 interface EpochFacts {
@@ -31,14 +27,11 @@ const FLUSH_CHECK_MS = 20;
 const FLUSH_STALL_MS = 15_000;
 const ESTIMATE_AGAIN_MS = 10_000;
 
-/** `--archive` is always written from the members. It alone is named in the record, and has the spool. */
+/** `--archive` is always written from the members. It alone has the spool. */
 export class ArchiveRole implements Role {
   readonly backoff = { msMax: 60_000, isResetByReopen: true };
   readonly #keeper: PlaceKeeper;
-  /** The same for all turns, so that a new archiver can continue the last log segment. */
-  readonly #writer: string;
   #epoch: EpochFacts = { opened: { id: null }, last: null };
-  #headStart: HeadStart | undefined;
   /** The refusal that has been reported, so that a retry does not repeat it. */
   #refusal: string | null = null;
   /** Why the spool has files that are not on their way to the archive. */
@@ -46,33 +39,25 @@ export class ArchiveRole implements Role {
 
   constructor(keeper: PlaceKeeper) {
     this.#keeper = keeper;
-    this.#writer = keeper.shared.ids.uuid();
     keeper.halt(WAITING);
   }
 
   async write(signal: AbortSignal): Promise<void> {
     const [keeper, facts] = [this.#keeper, this.#epoch];
-    const { access, passes, clock, report } = keeper.shared;
-    const record = await passes.first(
-      (pass) => (hasDataFor(access, pass.record) ? pass.record : null),
-      signal,
-    );
+    const { access, passes, writer, clock, report } = keeper.shared;
+    await passes.first(({ hasData }) => hasData || null, signal);
     if (keeper.halted?.state === 'waiting') keeper.halt(STARTING);
     const store = await this.#openStore(signal);
-    const opened = await openOwnArchive(
-      { ...keeper.shared, store, record, isFirst: facts.last === null },
-      signal,
-    );
-    const own = { writer: this.#writer, spool: access.openSpool, headStart: this.#headStart };
-    const archiver = keeper.startArchiver(opened, own, signal);
+    const opened = await keeper.shared.openArchive(store, facts.last === null, signal);
+    const archiver = keeper.startArchiver(opened, { writer, spool: access.openSpool }, signal);
     const { archive } = opened;
     facts.opened = { id: archive.id, format: archive.format };
     [keeper.halted, this.#refusal] = [null, null];
-    const text = `scheduler generation ${opened.record.generation} is archiving to ${access.location}`;
+    const text = `${keeper.shared.name} generation ${opened.generation} is archiving to ${access.location}`;
     report(text, `archive ${archive.id} belongs to this cluster`);
     const ended = new AbortController();
     if (archive.format === 1) void this.#keepSavingKnown(opened, facts, ended.signal);
-    const spool = { ...keeper.shared, archive, epoch: record.epoch.number };
+    const spool = { ...keeper.shared, archive, epoch: opened.epoch.document.epoch };
     void keepSpoolSettled(spool, archiver, (why) => (this.#keptSpool = why), ended.signal);
     try {
       await endOf(archiver, clock, signal);
@@ -106,26 +91,20 @@ export class ArchiveRole implements Role {
     if (halted?.state !== 'refused' || phase === 'pause') this.#keeper.halt(STARTING);
   }
 
-  afterPass(pass: ArchivePass, before: ClusterRecord): void {
-    const [keeper, { record }] = [this.#keeper, pass];
-    if (record.epoch.number !== before.epoch.number) {
+  afterPass(cluster: ClusterFacts, isNewEpoch: boolean): void {
+    const keeper = this.#keeper;
+    if (isNewEpoch) {
       this.#epoch = { opened: { id: null }, last: null };
       keeper.halt(STARTING);
       keeper.reopen();
     }
-    // The opening deletes the final backup of a restore that was cancelled.
-    if (cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1)) keeper.reopen();
-    if (record.epoch.token !== before.epoch.token) {
-      this.#headStart?.take();
-      this.#headStart = this.#startHeadStart(record);
-    }
-    keeper.lag.note(clusterRevisionOf(pass), this.numbers()?.archivedRevision ?? 0n);
+    keeper.lag.note(cluster.revision, this.numbers()?.archivedRevision ?? 0n);
   }
 
   async flush(signal: AbortSignal): Promise<void> {
     const keeper = this.#keeper;
     const { access, passes, clock } = keeper.shared;
-    if (!hasDataFor(access, await passes.record(signal))) return;
+    if (!(await passes.first(({ hasData }) => hasData, signal))) return;
     if (keeper.phase === 'pause') keeper.reopen();
     let progress = { revision: '', atMs: 0 };
     // Wait only for the revisions received so far, because a running cluster keeps producing new ones.
@@ -199,16 +178,6 @@ export class ArchiveRole implements Role {
     } finally {
       opened.abort();
     }
-  }
-
-  /** Returns `undefined` unless a recovery has created the epoch. Any other epoch begins with a full backup. */
-  #startHeadStart({ epoch: { source, clusterId } }: ClusterRecord): HeadStart | undefined {
-    if (source.kind !== 'restored' || clusterId === null) return undefined;
-    const { access, passes, clock, log: logger, ended } = this.#keeper.shared;
-    const { waitingBytesMax: bytesMax } = { ...ARCHIVER_LIMITS, ...access.limits };
-    const from = { members: () => Promise.resolve(sourcesOf(passes.newest)), connect: access.connect };
-    const firstRevision = BigInt(source.firstRevision);
-    return startHeadStart({ ...from, clusterId, firstRevision, bytesMax, clock, logger }, ended);
   }
 
   /** Estimates what a newer format would save. The older the archiver, the rarer the estimates. */

@@ -165,7 +165,7 @@ export function watchPlace(
         atMs: known.atMs,
         problem: 'problem' in known && !wasAway ? known.problem : null,
         damage: damage.slice(0, DAMAGE_SHOWN_MAX),
-        reachesPresent: reachesPresent(known, kept.progress(), passes.newest?.record.epoch.number ?? 0),
+        reachesPresent: reachesPresent(known, kept.progress(), passes.newest?.epoch ?? 0),
         ...(epochsOf(known).some(({ listedFrom }) => listedFrom !== undefined) && { isPartial: true }),
       },
   };

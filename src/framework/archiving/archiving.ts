@@ -1,4 +1,3 @@
-import type { Archiver } from '../../backup/archiver/archiver.ts';
 import type { ArchiverStatus } from '../../backup/archiver/archiver-status.ts';
 import { laterOf } from '../../backup/backend/revision-key.ts';
 import { ArchiveError } from '../../backup/errors.ts';
@@ -7,9 +6,8 @@ import type { Full } from '../../backup/log/full.ts';
 import { withNewestFullOf } from '../../backup/recovery/lent-full.ts';
 import { targetOf } from '../../backup/restore/restore-target.ts';
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
-import { Pace } from '../../backup/upkeep/pace.ts';
 import { runningClock } from '../../base/running-clock.ts';
-import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
+import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { ObservedArchive } from '../../reconcile/observation.ts';
 import { bestPlace } from '../../reconcile/places/best-place.ts';
@@ -17,28 +15,16 @@ import { PLACE_WORDS, type SeenPlace } from '../../reconcile/places/sight.ts';
 import type { OnWait } from '../adoption/first-start.ts';
 import { awaitEmptyPlaces } from '../adoption/initial-data.ts';
 import type { AfterPass } from '../after-pass.ts';
-import { ArchiveRole } from './archive-role.ts';
 import type { PlaceWatch } from './archive-window.ts';
-import { CopyRole } from './copy-role.ts';
-import { type ArchivePass, Passes, sourcesOf } from './passes.ts';
-import { PlaceKeeper } from './place-keeper.ts';
+import { cancelledRestores } from './final-full.ts';
+import { type ArchivePass, deriveFacts } from './passes.ts';
 import { isBorrowed, type Look, lookAt, lookAtSpool, ONLY_READS, type Place, placesIn } from './places.ts';
 import { placeWith } from './restore-place.ts';
-import type { ArchivingOptions, Shared } from './shared.ts';
-import { VerifiedFulls } from './verified-fulls.ts';
+import { createSchedulerHost, type SchedulerHost } from './scheduler-host.ts';
+import type { ArchivingOptions } from './shared.ts';
+import { Upkeep } from './upkeep.ts';
 
-/*
- * A place is the archive or its copy. A client's write gets there like this:
- *
- *     member ─ watch ─► Archiver ─► LogWriter ─► the archive ─► CopyFollower ─► the copy
- *        │                 ▲▼ the spool, while the archive is away                  ▲
- *        └─── watch ──► a second Archiver, while the archive is away ───────────────┘
- *
- * `Archiving` is the scheduler's one door to all this. It gives each place a `PlaceKeeper`, which opens it again after
- * every failure, and whose file shows the states. The keeper's role, `ArchiveRole` or `CopyRole`, says how the place is
- * opened (`archive-opening.ts`) and who writes to it. An `Archiver` (`src/backup/archiver/`) knows one epoch and one
- * open store, and nothing of the scheduler. Everything else, such as a recovery, opens a place through `places.ts`.
- */
+/* The scheduler's one door to its backups: their `Upkeep`, and what a recovery reads through `places.ts`. */
 
 /** Without `--archive`, there is nothing to observe or to show. */
 export interface Archiving extends Omit<ConfiguredArchiving, 'observe' | 'view'> {
@@ -71,63 +57,46 @@ const HURRIED_MS = 5_000;
 export class ConfiguredArchiving implements AfterPass<ArchivePass> {
   readonly places: readonly Place[];
   readonly window: PlaceWatch['window'];
-  readonly #shared: Shared;
-  readonly #archive: PlaceKeeper<ArchiveRole>;
-  readonly #copy: PlaceKeeper<CopyRole> | undefined;
-  readonly #keepers: readonly PlaceKeeper[];
-  readonly #ended = new AbortController();
+  readonly #host: SchedulerHost;
+  readonly #upkeep: Upkeep;
   /** The last survey of this outage. */
   #looks: readonly Look[] = [];
   #uninstallingSinceMs: number | null = null;
 
-  constructor(options: ArchivingOptions) {
-    const passes = new Passes(options.onChange);
-    const places = placesIn(options.access, options.clock, (signal) => passes.record(signal));
-    const fulls = new VerifiedFulls({ ...options, passes, take: this.#takeFull });
-    const [{ connect, quotaBytes }, ended] = [options.access, this.#ended.signal];
-    const members = (): string[] => sourcesOf(passes.newest).map(({ url }) => url);
-    const pacing = { connect, members, isUrgent: () => passes.calm.aborted, clock: options.clock, ended };
-    const pace = quotaBytes === undefined ? undefined : new Pace({ ...pacing, quotaBytes });
-    const shared: Shared = { ...options, passes, places, fulls, pace, ended };
-    const archive = new PlaceKeeper(shared, places[0], (keeper) => new ArchiveRole(keeper));
-    const copy =
-      places[1] && new PlaceKeeper(shared, places[1], (keeper) => new CopyRole(keeper, archive.role));
-    this.places = places;
-    this.window = archive.watch.window;
-    this.#shared = shared;
-    this.#archive = archive;
-    this.#copy = copy;
-    // The copy chooses its source by the archive's state after the same pass.
-    this.#keepers = copy ? [archive, copy] : [archive];
+  constructor(options: ArchivingOptions & Pick<SchedulerHost, 'spare'>) {
+    this.#host = createSchedulerHost(options);
+    this.#upkeep = new Upkeep(options, this.#host);
+    this.places = this.#host.places;
+    this.window = this.#upkeep.archive.watch.window;
   }
 
   /** Archives until `signal` aborts. Never rejects. */
-  async run(signal: AbortSignal): Promise<void> {
-    signal.addEventListener('abort', () => this.#ended.abort(), { once: true });
-    const fenced = new AbortController();
-    await Promise.all([
-      this.#archive.run(signal).then(() => fenced.abort()),
-      this.#copy?.run(AbortSignal.any([signal, fenced.signal])),
-      ...this.#keepers.map(({ life }) => life.run(signal)),
-    ]);
+  run(signal: AbortSignal): Promise<void> {
+    return this.#upkeep.run(signal);
   }
 
   /** Returns `record` with the archiver's pending changes. The archiver waits until this record has been stored. */
   claimed(record: ClusterRecord): ClusterRecord {
-    return this.#shared.passes.claimed(record);
+    return this.#host.passes.claimed(record);
   }
 
   afterPass(pass: ArchivePass): void {
-    const [{ record, seen, decision }, shared] = [pass, this.#shared];
+    const { record, seen, decision } = pass;
+    const { shared, archive } = this.#upkeep;
+    const { passes } = this.#host;
     const before = this.#record ?? record;
-    if (record.epoch.number !== before.epoch.number)
-      shared.fulls = new VerifiedFulls({ ...shared, take: this.#takeFull });
     if (record.outage?.id !== before.outage?.id) this.#looks = [];
     this.#uninstallingSinceMs = isUninstalling(record)
       ? (this.#uninstallingSinceMs ?? runningClock(shared.clock).monotonicMs())
       : null;
-    shared.passes.add(pass);
-    for (const keeper of this.#keepers) keeper.afterPass(pass, before);
+
+    const cluster = deriveFacts(pass, shared.access, passes.newest);
+    passes.add({ record, seen, decision, ...cluster });
+    // The opening deletes the final backup of a restore that was cancelled.
+    if (cancelledRestores(record).at(-1) !== cancelledRestores(before).at(-1)) archive.reopen();
+    if (record.epoch.token !== before.epoch.token) this.#host.beginAttempt(record, shared.ended);
+    this.#upkeep.afterPass(cluster);
+
     // Ignore the pass's request for a full backup if another full backup finished while the pass was running.
     if (decision.fullWanted === null || seen.archive?.verifiedFull !== shared.fulls.newest) return;
     // Do not request the first full backup of a restored epoch. The archiver takes and verifies it automatically.
@@ -137,8 +106,8 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
   /** Called before a new cluster is created. See {@link awaitEmptyPlaces}. */
   async assertNoArchive(onWait: OnWait, signal: AbortSignal): Promise<void> {
     const onProblem = (problem: string | null): void =>
-      this.#archive.halt({ state: problem === null ? 'waiting' : 'away', problem });
-    await awaitEmptyPlaces({ ...this.#shared, onProblem, onWait }, signal);
+      this.#upkeep.archive.halt({ state: problem === null ? 'waiting' : 'away', problem });
+    await awaitEmptyPlaces({ ...this.#upkeep.shared, onProblem, onWait }, signal);
   }
 
   /**
@@ -146,7 +115,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
    * (`missing`) if the archiver is not running.
    */
   async fullNow(reason: string): Promise<Full> {
-    return await this.#shared.fulls.now(reason);
+    return await this.#upkeep.shared.fulls.now(reason);
   }
 
   /**
@@ -154,7 +123,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
    * created yet.
    */
   async open(signal: AbortSignal): Promise<Archive | null> {
-    return await this.#archive.place.open(signal);
+    return await this.#upkeep.archive.place.open(signal);
   }
 
   /**
@@ -162,13 +131,13 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
    * @param isHurried whether to give up soon on a place that does not answer, if there is another
    */
   async survey(signal: AbortSignal, isHurried = false): Promise<readonly SeenPlace[]> {
-    const { access, passes, clock, report } = this.#shared;
-    const record = await passes.record(signal);
+    const { access, clock, report } = this.#upkeep.shared;
+    const record = await this.#host.passes.record(signal);
     // A restore first stores everything in the archive, so the copy cannot stand in for it.
     if (record.recovery?.kind === 'restore')
-      return [(await lookAt(this.#archive.place, { clock, record }, signal)).seen];
+      return [(await lookAt(this.#upkeep.archive.place, { clock, record }, signal)).seen];
     // Look in the order in which revisions move, so that none is missed on its way.
-    const inMemory = this.#keepers.flatMap(({ archiver }) => archiver?.inMemory() ?? []);
+    const inMemory = this.#upkeep.keepers.flatMap(({ archiver }) => archiver?.inMemory() ?? []);
     const spool = await lookAtSpool(access, clock, signal);
     const places =
       access.rehearsed && isBorrowed(access, record)
@@ -190,7 +159,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
   async openSource({ recovery }: ClusterRecord, signal: AbortSignal): Promise<Archive> {
     const point = recovery?.point;
     if (point != null) {
-      const nowMs = this.#shared.clock.wallMs();
+      const nowMs = this.#upkeep.shared.clock.wallMs();
       return await placeWith(this, targetOf(point), { epoch: point.epoch, nowMs, signal });
     }
     if (this.#looks.length === 0) await this.survey(signal, true);
@@ -203,38 +172,36 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
 
   /** Waits until all buffered and spooled revisions are stored. Rejects if the archiver makes no progress. */
   async flush(signal: AbortSignal): Promise<void> {
-    await this.#archive.role.flush(signal);
+    await this.#upkeep.archive.role.flush(signal);
   }
 
   observe(): ObservedArchive {
-    const numbers = this.#archive.role.numbers();
+    const numbers = this.#upkeep.archive.role.numbers();
     // Report revision 0 until a restored epoch has a full backup. The epoch's log starts at the recovered revision, but
     // that revision may have come from a member's disk and be missing from the archive.
     const archived = this.#awaitsFirstFull(numbers) ? 0n : (numbers?.archivedRevision ?? 0n);
     // A copy that only follows must not speak for an archive that is still catching up.
-    const copied = this.#feeder ? BigInt(this.#copy?.progress().archivedRevision ?? 0) : 0n;
+    const copied = this.#upkeep.feeder ? BigInt(this.#upkeep.copy?.progress().archivedRevision ?? 0) : 0n;
     const sinceMs = this.#uninstallingSinceMs;
     return {
       archivedRevision: String(laterOf(archived, copied)),
       ...(copied > archived && { isOnlyInCopy: true }),
-      verifiedFull: this.#shared.fulls.newest,
+      verifiedFull: this.#upkeep.shared.fulls.newest,
       spooledRevision: numbers?.spooledRevision?.toString(),
-      lagMs: this.#archive.lag.behindMs(numbers?.archivedRevision ?? 0n),
+      lagMs: this.#upkeep.archive.lag.behindMs(numbers?.archivedRevision ?? 0n),
       ...(sinceMs !== null && { closing: this.#closing(sinceMs) }),
     };
   }
 
   view(): PublishedArchive {
-    const [archive, copy, standsIn] = [this.#archive, this.#copy, this.#whyCopyIsRead];
-    return {
-      ...archive.role.progress(),
-      ...archive.published(),
-      ...(copy && { copy: { ...copy.role.view(), ...copy.published(), ...(standsIn && { standsIn }) } }),
-    };
+    const view = this.#upkeep.view();
+    const standsIn = this.#whyCopyIsRead;
+    if (view.copy && standsIn) view.copy.standsIn = standsIn;
+    return view;
   }
 
   get #record(): ClusterRecord | undefined {
-    return this.#shared.passes.newest?.record;
+    return this.#host.passes.newest?.record;
   }
 
   get #whyCopyIsRead(): string | undefined {
@@ -246,13 +213,8 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     )?.standsIn;
   }
 
-  /** The archiver that writes the copy while the archive takes nothing. */
-  get #feeder(): Archiver | undefined {
-    return isInUse(this.#archive.progress()) ? undefined : this.#copy?.archiver;
-  }
-
   get #leading(): ArchiverStatus | null {
-    return this.#feeder?.status() ?? this.#archive.role.numbers();
+    return this.#upkeep.feeder?.status() ?? this.#upkeep.archive.role.numbers();
   }
 
   #awaitsFirstFull(numbers: ArchiverStatus | null): boolean {
@@ -261,23 +223,14 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
 
   #closing(sinceMs: number): NonNullable<ObservedArchive['closing']> {
     const { seenRevision = 0n, archivedRevision = 0n, fullWanted = null } = this.#leading ?? {};
-    const copy = this.#copy?.role.view();
+    const copy = this.#upkeep.copy?.role.view();
     const isCopying =
       (copy?.state === 'starting' || copy?.state === 'following') &&
       BigInt(copy.copiedRevision) < seenRevision;
     return {
-      waitedMs: runningClock(this.#shared.clock).monotonicMs() - sinceMs,
+      waitedMs: runningClock(this.#upkeep.shared.clock).monotonicMs() - sinceMs,
       receivedRevision: String(fullWanted === null ? seenRevision : 0n),
       isStored: archivedRevision >= seenRevision && !isCopying,
     };
   }
-
-  readonly #takeFull = async (reason: string): Promise<Full> => {
-    const archiver = this.#feeder ?? this.#archive.archiver;
-    if (archiver !== undefined) return await archiver.fullNow(reason, { verify: true });
-    const isWaiting = this.#archive.halted?.state === 'waiting';
-    const why =
-      this.view().problem ?? (isWaiting ? 'the cluster has not formed yet' : 'the archiver is starting');
-    throw new ArchiveError('missing', `nothing can be archived now: ${why}`);
-  };
 }

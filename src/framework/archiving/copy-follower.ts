@@ -6,9 +6,9 @@ import { type Archive, openArchive } from '../../backup/log/archive.ts';
 import type { Full } from '../../backup/log/full.ts';
 import { describeError } from '../../base/errors.ts';
 import { isInUse, type PublishedCopy } from '../../protocol/api/archive-view.ts';
-import { targetIn } from './archive-opening.ts';
 import type { PlaceKeeper, Role } from './place-keeper.ts';
 import type { Shared } from './shared.ts';
+import { targetIn } from './store-opening.ts';
 
 /** What is known of the copy's newest epoch. */
 export interface CopyProgress extends Pick<PublishedCopy, 'state' | 'problem'> {
@@ -65,13 +65,13 @@ export class CopyFollower {
     const { access, passes, pace, clock, ids, log } = this.#keeper.shared;
     const store = await (access.openToRead?.(signal) ?? access.open(signal));
     const from = await openArchive(store, { archiveId: this.#first.progress().id, owner: null }, signal);
-    const to = await openCopy(from, await targetIn(this.#keeper, signal), signal);
+    const to = await openCopy(from, await targetIn(this.#keeper.shared, this.#keeper.place, signal), signal);
     const onFull = (): void => {
       this.#news.full = true;
     };
     // The next epoch's log waits for the full backups of the one before.
     const rest = async (epoch: number): Promise<void> => {
-      if (epoch === passes.newest?.record.epoch.number) await pace?.rest();
+      if (epoch === passes.newest?.epoch) await pace?.rest();
     };
     const { policy } = this.#keeper.place.access;
     const copier = new Copier(
@@ -89,8 +89,8 @@ export class CopyFollower {
     try {
       while (!signal.aborted) {
         const [view, startMs] = [this.#first.progress(), clock.monotonicMs()];
-        const { epoch, recoveries } = passes.newest?.record ?? {};
-        const version = JSON.stringify([view.lastFull?.name, view.gaps.at(-1), epoch?.number, recoveries]);
+        const { epoch, recoveries } = passes.newest ?? {};
+        const version = JSON.stringify([view.lastFull?.name, view.gaps.at(-1), epoch, recoveries]);
         if (version !== last.version) last = { ...last, version, changedMs: startMs };
         const wantsAll = last.allMs < last.changedMs + AFTER_CHANGE_MS || startMs - last.allMs >= allMs;
         const isAffordable = paidUntilMs <= startMs + BUCKET_ROUNDS.few * roundMs;

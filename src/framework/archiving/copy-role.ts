@@ -5,18 +5,16 @@ import { revisionOf } from '../../backup/log/full.ts';
 import { orAborted } from '../../base/deadline.ts';
 import { hintOf } from '../../base/errors.ts';
 import { isInUse, type PublishedArchive, type PublishedCopy } from '../../protocol/api/archive-view.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import { openCopyToFeed } from './archive-opening.ts';
 import type { ArchiveRole } from './archive-role.ts';
 import { askForFull, CopyFollower, type CopyProgress } from './copy-follower.ts';
-import { type ArchivePass, clusterRevisionOf, sourcesOf } from './passes.ts';
+import type { ClusterFacts } from './host.ts';
 import { endOf, type PlaceKeeper, publishedTest, type Role, WAITING } from './place-keeper.ts';
-import { isFormed, unreadable } from './places.ts';
+import { unreadable } from './places.ts';
 import type { Progress } from './shared.ts';
 
 /** The time in which one epoch goes from the members straight into the copy. It may take several turns. */
 interface Feed {
-  readonly record: ClusterRecord;
+  readonly epoch: number;
   known: CopyProgress;
   /** Once it is set, no turn takes the log back from the other writer. */
   fence?: ArchiveError;
@@ -68,11 +66,11 @@ export class CopyRole implements Role {
     return source instanceof CopyFollower && source.progress().state === 'following' ? 'steady' : 'failing';
   }
 
-  afterPass(pass: ArchivePass): void {
+  afterPass(cluster: ClusterFacts): void {
     const [keeper, first, { revision }] = [this.#keeper, this.#first.progress(), this.#known()];
     keeper.lag.note(BigInt(first.archivedRevision), revision);
-    keeper.lag.note(clusterRevisionOf(pass), revision);
-    const source = this.#sourceFor(pass, first);
+    keeper.lag.note(cluster.revision, revision);
+    const source = this.#sourceFor(cluster, first);
     if (source !== this.#source) {
       [this.#source, keeper.archiver] = [source, undefined];
       keeper.reopen();
@@ -90,7 +88,7 @@ export class CopyRole implements Role {
 
   progress(): Progress {
     const { state, revision, lastFull } = this.#known();
-    const id = this.#keeper.shared.passes.newest?.record.archive?.id ?? null;
+    const id = this.#keeper.shared.passes.newest?.archiveId ?? null;
     return { id, state, archivedRevision: String(revision), lastFull, gaps: [] };
   }
 
@@ -114,17 +112,18 @@ export class CopyRole implements Role {
     return hasNothingToFollow || this.#keeper.phase === 'stopped';
   }
 
-  #sourceFor(pass: ArchivePass, first: PublishedArchive): CopyFollower | Feed {
-    const [{ record }, { access, clock }] = [pass, this.#keeper.shared];
+  #sourceFor(cluster: ClusterFacts, first: PublishedArchive): CopyFollower | Feed {
+    const { epoch, hasData, members } = cluster;
+    const { access, clock } = this.#keeper.shared;
     const [source, nowMs] = [this.#source, clock.monotonicMs()];
-    this.#awaySinceMs = isInUse(first) || !isFormed(record) ? null : (this.#awaySinceMs ?? nowMs);
+    this.#awaySinceMs = isInUse(first) || !hasData ? null : (this.#awaySinceMs ?? nowMs);
     if (source instanceof CopyFollower) {
       const afterMs = FEED_AFTER_MS[first.problem === null ? 'opening' : 'failing'];
-      if (nowMs - (this.#awaySinceMs ?? nowMs) < afterMs || sourcesOf(pass).length === 0) return source;
-      return { record, known: { ...this.#known(), epoch: record.epoch.number, problem: null } };
+      if (nowMs - (this.#awaySinceMs ?? nowMs) < afterMs || members.length === 0) return source;
+      return { epoch, known: { ...this.#known(), epoch, problem: null } };
     }
     const hasCaughtUp = isInUse(first) && first.lagMs <= CAUGHT_UP_MS + (access.limits.segmentMs ?? 0);
-    const isOver = hasCaughtUp || source.record.epoch.number !== record.epoch.number;
+    const isOver = hasCaughtUp || source.epoch !== epoch;
     return isOver ? new CopyFollower(this.#keeper, this.#first) : source;
   }
 
@@ -132,7 +131,7 @@ export class CopyRole implements Role {
     if (feed.fence !== undefined) throw feed.fence;
     const keeper = this.#keeper;
     const [{ clock, ids, report }, { access }] = [keeper.shared, keeper.place];
-    const opened = await orAborted(signal, openCopyToFeed(keeper, feed.record, signal));
+    const opened = await orAborted(signal, keeper.shared.openCopy(keeper.place, signal));
     // The spool belongs to the archive, which catches up from it.
     const archiver = keeper.startArchiver(
       opened,
@@ -159,7 +158,7 @@ export class CopyRole implements Role {
     const [keeper, source] = [this.#keeper, this.#source];
     const found = source instanceof CopyFollower ? source.progress() : this.#fedBy(source);
     if (keeper.phase === 'turn' && found.state !== 'starting') keeper.halted = null;
-    const isEarlier = found.epoch !== keeper.shared.passes.newest?.record.epoch.number;
+    const isEarlier = found.epoch !== keeper.shared.passes.newest?.epoch;
     return {
       ...found,
       ...(isEarlier && { revision: 0n, lastFull: null, tests: undefined }),

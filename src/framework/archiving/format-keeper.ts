@@ -81,7 +81,7 @@ export class FormatKeeper {
     this.#notBeforeMs = Number.POSITIVE_INFINITY;
     try {
       await passes.whileCalm(ended, async (signal) => {
-        const { number } = (await passes.record(signal)).epoch;
+        const number = await passes.first(({ epoch }) => epoch, signal);
         if (lastFull !== this.#openedAfter || number !== this.#openedIn) await this.#open(signal);
         [this.#openedAfter, this.#openedIn] = [lastFull, number];
         await this.#pack(signal);

@@ -2,9 +2,8 @@ import { putSign } from '../../backup/log/sign-of-life.ts';
 import { putUninstallEnd } from '../../backup/log/uninstall-end.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
-import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import { PLACE_WORDS } from '../../reconcile/places/sight.ts';
-import { hasDataFor } from './places.ts';
+import type { ClusterFacts } from './host.ts';
 import type { KeptPlace } from './shared.ts';
 import type { OwnEpochs } from './takeover.ts';
 
@@ -28,33 +27,37 @@ export class LifeKeeper {
 
   /** Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
-    const { access, passes, clock } = this.#kept.shared;
+    const { passes, alwaysSigns, clock } = this.#kept.shared;
     const revision = (): string => this.#kept.progress().archivedRevision;
     let shown = { revision: revision(), atMs: Number.NEGATIVE_INFINITY };
     let lookedAtMs = Number.NEGATIVE_INFINITY;
     while (!signal.aborted) {
       await clock.sleep(TICK_MS, signal);
-      const [record, nowMs] = [passes.newest?.record, clock.monotonicMs()];
-      if (record === undefined || !hasDataFor(access, record)) continue;
+      const cluster = passes.newest;
+      const nowMs = clock.monotonicMs();
+      if (cluster?.sign == null) continue;
       // In a bucket, each write is billed, and a new segment is as good a sign.
       const hasMoved =
-        revision() !== shown.revision && this.#looked?.opened.store.capabilities.isBilled === true;
-      const owesEnd = hasEnded(record) && !this.#hasSaidEnded;
+        !alwaysSigns &&
+        revision() !== shown.revision &&
+        this.#looked?.opened.store.capabilities.isBilled === true;
+      const owesEnd = cluster.sign === 'ended' && !this.#hasSaidEnded;
       const isDue = owesEnd || (!hasMoved && nowMs - shown.atMs >= SIGN_MS);
       if (hasMoved || isDue) shown = { revision: revision(), atMs: nowMs };
       // A scheduler ends within moments of an uninstall, and the restore after it must not wait.
       if (signal.aborted) {
-        if (owesEnd) await this.#round(record, true, LAST_SIGN_MS_MAX, new AbortController().signal);
+        if (owesEnd) await this.#round(cluster, true, LAST_SIGN_MS_MAX, new AbortController().signal);
       } else if (isDue || nowMs - lookedAtMs >= SIGN_MS) {
         lookedAtMs = nowMs;
-        await this.#round(record, isDue, ROUND_MS_MAX, signal);
+        await this.#round(cluster, isDue, ROUND_MS_MAX, signal);
       }
     }
   }
 
-  async #round(record: ClusterRecord, signs: boolean, limitMs: number, signal: AbortSignal): Promise<void> {
-    const [{ place }, { clock, log, passes, report }] = [this.#kept, this.#kept.shared];
-    const { number: epoch } = record.epoch;
+  async #round(cluster: ClusterFacts, signs: boolean, limitMs: number, signal: AbortSignal): Promise<void> {
+    const [{ place }, { clock, log, report }] = [this.#kept, this.#kept.shared];
+    const { epoch, uninstallEnd = null } = cluster;
+    const hasEnded = cluster.sign === 'ended';
     try {
       await withDeadline(clock, limitMs, signal, async (within) => {
         // A listing costs a dozen reads. Once it has shown no rival, a rival must begin with the next epoch.
@@ -72,16 +75,12 @@ export class LifeKeeper {
         const opened = await place.open(within);
         this.#looked = opened && { epoch, opened };
         if (opened === null) return;
-        if (hasEnded(record) && !this.#hasSaidEnded)
-          await putUninstallEnd(opened, passes.uninstallEnd, within);
-        await putSign(opened, { epoch, atMs: clock.wallMs(), hasEnded: hasEnded(record) }, within);
-        this.#hasSaidEnded = hasEnded(record);
+        if (hasEnded && !this.#hasSaidEnded) await putUninstallEnd(opened, uninstallEnd, within);
+        await putSign(opened, { epoch, atMs: clock.wallMs(), hasEnded }, within);
+        this.#hasSaidEnded = hasEnded;
       });
     } catch (error) {
       log.debug('cannot leave a sign of life', { place: place.access.location, error: describeError(error) });
     }
   }
 }
-
-/** From here on, the uninstall cannot be cancelled. */
-const hasEnded = (record: ClusterRecord): boolean => isUninstalling(record) && record.seats.length === 0;

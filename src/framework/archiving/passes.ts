@@ -1,6 +1,5 @@
 import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
 import type { UninstallEnd } from '../../backup/log/uninstall-end.ts';
-import { orAborted } from '../../base/deadline.ts';
 import { highestUint64 } from '../../protocol/identifiers.ts';
 import { securestClientUrlOf } from '../../protocol/launch.ts';
 import {
@@ -12,6 +11,9 @@ import type { Decision } from '../../reconcile/decision.ts';
 import { hidesStatus } from '../../reconcile/members/etcd-authentication.ts';
 import type { Observation } from '../../reconcile/observation.ts';
 import { votersToRead } from '../members/voters-to-read.ts';
+import type { ArchiveAccess } from './archive-access.ts';
+import { type ClusterFacts, HostPasses } from './host.ts';
+import { hasDataFor } from './places.ts';
 
 export interface ArchivePass {
   readonly record: ClusterRecord;
@@ -30,72 +32,18 @@ interface ArchiveClaim {
   readonly writtenBy: number;
 }
 
-/** The scheduler's loop, as the work in the background sees it. Every wait rejects if its signal aborts. */
-export class Passes {
-  #newest: ArchivePass | null = null;
-  #next = Promise.withResolvers<void>();
-  #calm = new AbortController();
+/** The scheduler's passes, which also store the archive's claims in the cluster record. */
+export class Passes extends HostPasses<ArchivePass & ClusterFacts> {
   #claim: ArchiveClaim | null = null;
-  #uninstallEnd: UninstallEnd | null = null;
   readonly #askForPass: () => void;
 
   constructor(askForPass: () => void) {
+    super();
     this.#askForPass = askForPass;
-  }
-
-  get newest(): ArchivePass | null {
-    return this.#newest;
-  }
-
-  /** Aborts when the next outage begins, and is aborted during one. */
-  get calm(): AbortSignal {
-    return this.#calm.signal;
-  }
-
-  /** `null` unless this scheduler has seen an uninstall stop the cluster. */
-  get uninstallEnd(): UninstallEnd | null {
-    return this.#uninstallEnd;
-  }
-
-  add(pass: ArchivePass): void {
-    this.#uninstallEnd = isUninstalling(pass.record) ? (this.#uninstallEnd ?? uninstallEndIn(pass)) : null;
-
-    if (pass.record.outage !== null || pass.record.recovery !== null) this.#calm.abort();
-    else if (this.calm.aborted) this.#calm = new AbortController();
-    this.#newest = pass;
-    this.#next.resolve();
-    this.#next = Promise.withResolvers();
-  }
-
-  /** Calls `select` for the newest pass and for each later one, and resolves with its first result that is not `null`. */
-  async first<T>(select: (pass: ArchivePass) => T | null, signal: AbortSignal): Promise<T> {
-    for (;;) {
-      signal.throwIfAborted();
-      const answer = this.#newest === null ? null : select(this.#newest);
-      if (answer !== null) return answer;
-      await orAborted(signal, this.#next.promise);
-    }
   }
 
   async record(signal: AbortSignal): Promise<ClusterRecord> {
     return await this.first(({ record }) => record, signal);
-  }
-
-  /**
-   * Leaves the storage and the processor to a recovery: the work waits until there is no outage. If one interrupts it,
-   * it begins again afterwards.
-   */
-  async whileCalm<T>(signal: AbortSignal, work: (within: AbortSignal) => Promise<T>): Promise<T> {
-    for (;;) {
-      while (this.calm.aborted) await orAborted(signal, this.#next.promise);
-      const { calm } = this;
-      try {
-        const result = await work(AbortSignal.any([signal, calm]));
-        if (!calm.aborted) return result;
-      } catch (error) {
-        if (!calm.aborted || signal.aborted) throw error;
-      }
-    }
   }
 
   /** Resolves with the record once a pass has stored `claim` in it. */
@@ -112,6 +60,32 @@ export class Passes {
   claimed(record: ClusterRecord): ClusterRecord {
     return this.#claim === null ? record : withClaim(record, this.#claim);
   }
+}
+
+/** @param before the facts of the pass before */
+export function deriveFacts(
+  pass: ArchivePass,
+  access: ArchiveAccess,
+  before: ClusterFacts | null,
+): ClusterFacts {
+  const { record } = pass;
+  const hasData = hasDataFor(access, record);
+  // Without seats, the uninstall can no longer be cancelled.
+  const sign = isUninstalling(record) && record.seats.length === 0 ? 'ended' : 'living';
+
+  return {
+    archiveId: record.archive?.id ?? null,
+    epoch: record.epoch.number,
+    hasData,
+    members: sourcesOf(pass),
+    revision: clusterRevisionOf(pass),
+    sign: hasData ? sign : null,
+    isInOutage: record.outage !== null || record.recovery !== null,
+    readableFormats: readableBy(pass),
+    rolloutId: record.rollout?.id,
+    recoveries: record.recoveries,
+    uninstallEnd: isUninstalling(record) ? (before?.uninstallEnd ?? uninstallEndIn(pass)) : null,
+  };
 }
 
 function uninstallEndIn({ record: { epoch }, seen, decision }: ArchivePass): UninstallEnd | null {
@@ -137,8 +111,7 @@ function withClaim(record: ClusterRecord, { archive, writtenBy }: ArchiveClaim):
  * Returns the voters that the archiver can read from. If there are none, falls back to members that reject anonymous
  * requests. Reading from these members fails, but the error tells the operator that credentials are missing.
  */
-export function sourcesOf(pass: Pick<ArchivePass, 'record' | 'decision'> | null): readonly ArchiveSource[] {
-  if (pass === null) return [];
+export function sourcesOf(pass: Pick<ArchivePass, 'record' | 'decision'>): readonly ArchiveSource[] {
   const voters = votersToRead(pass.decision.members);
   const hiding = pass.decision.members.filter(({ status }) => status !== null && hidesStatus(status));
   return (voters.length > 0 ? voters : hiding).flatMap(({ seat, healthy, status }) => {
@@ -150,9 +123,20 @@ export function sourcesOf(pass: Pick<ArchivePass, 'record' | 'decision'> | null)
 }
 
 /** Returns the highest revision that a member of the current epoch reports, or 0. */
-export function clusterRevisionOf({ record, decision }: ArchivePass): bigint {
+function clusterRevisionOf({ record, decision }: ArchivePass): bigint {
   const revisions = decision.members.flatMap(({ status }) =>
     status?.probe?.clusterId === record.epoch.clusterId ? status.probe.revision : [],
   );
   return BigInt(highestUint64(['0', ...revisions]));
+}
+
+/** The newest format for each supervisor, or `null` if no member with the same artifact has answered. */
+function readableBy(pass: ArchivePass): readonly (number | null)[] {
+  const seats = Map.groupBy(pass.record.seats, ({ pinned }) => pinned.artifact);
+  return [...seats.values()].flatMap((alike): readonly (number | null)[] => {
+    const formats = pass.decision.members.flatMap(({ seat, status }) =>
+      status !== null && alike.some(({ id }) => id === seat) ? (status.recovery?.archiveFormat ?? 1) : [],
+    );
+    return formats.length === 0 ? [null] : formats;
+  });
 }

@@ -6,14 +6,11 @@ import { backoffMs } from '../../base/backoff.ts';
 import { orAborted, withDeadline } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { PublishedArchive, PublishedCopy } from '../../protocol/api/archive-view.ts';
-import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
-import { timesOf } from '../../reconcile/clocks.ts';
-import type { OpenedArchive } from './archive-opening.ts';
 import { type PlaceWatch, watchPlace } from './archive-window.ts';
 import { FormatKeeper } from './format-keeper.ts';
+import type { ClusterFacts, OpenedArchive } from './host.ts';
 import { Lag } from './lag.ts';
 import { LifeKeeper } from './life-keeper.ts';
-import { type ArchivePass, sourcesOf } from './passes.ts';
 import type { Place } from './places.ts';
 import type { KeptPlace, Progress, Shared } from './shared.ts';
 
@@ -46,7 +43,7 @@ export interface Role {
   onFailure(error: unknown, tookMs: number): 'steady' | 'failing' | 'fenced';
   readonly backoff: { readonly msMax: number; readonly isResetByReopen: boolean };
   beforeReopen?(): void;
-  afterPass(pass: ArchivePass, before: ClusterRecord): void;
+  afterPass(cluster: ClusterFacts, isNewEpoch: boolean): void;
   progress(): Progress;
 }
 
@@ -81,7 +78,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
     this.role = roleOf(this);
   }
 
-  /** Resolves when `signal` aborts, or when another scheduler has fenced this one. Never rejects. */
+  /** Resolves when `signal` aborts, or when another writer has fenced this one. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const [{ clock }, { backoff }] = [this.shared, this.role];
     for (let pauses = 0; !signal.aborted; ) {
@@ -111,10 +108,9 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
     this.#turn.abort();
   }
 
-  /** @param before the record of the pass before */
-  afterPass(pass: ArchivePass, before: ClusterRecord): void {
-    if (pass.record.epoch.number !== before.epoch.number) this.lag = new Lag(this.shared.clock);
-    this.role.afterPass(pass, before);
+  afterPass(cluster: ClusterFacts, isNewEpoch: boolean): void {
+    if (isNewEpoch) this.lag = new Lag(this.shared.clock);
+    this.role.afterPass(cluster, isNewEpoch);
     this.watch.tick();
     this.#format.tick();
   }
@@ -135,20 +131,17 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
 
   /** @param own what depends on the role */
   startArchiver(
-    { archive, epoch, record }: OpenedArchive,
-    own: Pick<ArchiverOptions, 'spool' | 'headStart'> & { readonly writer: string },
+    { archive, epoch, generation, restoredAt, headStart }: OpenedArchive,
+    own: Pick<ArchiverOptions, 'spool'> & { readonly writer: string },
     signal: AbortSignal,
   ): Archiver {
     signal.throwIfAborted();
     const { access, passes, fulls, spare, pace, clock, ids, log: logger } = this.shared;
     const [{ connect, fullSchedule }, { testRestore, limits }] = [access, this.place.access];
-    const [{ generation }, { source }] = [record, record.epoch];
-    const members: ArchiverOptions['members'] = () => Promise.resolve(sourcesOf(passes.newest));
+    const members: ArchiverOptions['members'] = () => Promise.resolve(passes.members);
     const restored =
-      source.kind === 'restored'
-        ? { firstRevision: BigInt(source.firstRevision), onFirstFull: fulls.add }
-        : undefined;
-    const from = { members, connect, spare, pace, restored };
+      restoredAt === undefined ? undefined : { firstRevision: restoredAt, onFirstFull: fulls.add };
+    const from = { members, connect, spare, pace, restored, headStart };
     const to = { archive, epoch, generation, fullSchedule, testRestore, limits, ...this.upkeepOf(archive) };
     this.archiver = startArchiver({ ...from, ...to, ...own, clock, ids, logger }, signal);
     return this.archiver;
@@ -161,7 +154,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
       retain:
         retain &&
         (async (signal) => {
-          const confirmedMs = await passes.first(({ seen }) => timesOf(seen).confirmedMs, signal);
+          const confirmedMs = await this.shared.confirmTime(signal);
           await passes.whileCalm(signal, (within) => retain(archive, confirmedMs, within));
         }),
       verification: verification && {

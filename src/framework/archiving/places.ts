@@ -45,29 +45,22 @@ export function placesIn(
   { onlyReads } = { onlyReads: false },
 ): readonly [Place, ...Place[]] {
   const placeOf = (name: PlaceName, own: PlaceAccess): Place => {
-    const find = (record: ClusterRecord | undefined, callMsMax: number, signal: AbortSignal) =>
-      limited(
-        { place: own.location, clock, callMsMax },
-        signal,
-        async (within): Promise<OpenPlace | null> => {
-          // To a writer, a directory that does not exist yet is empty too.
-          const plain = await (onlyReads && own.openToRead
-            ? own
-                .openToRead(within)
-                .catch((error: unknown) => (isNotFound(error) ? null : Promise.reject(error)))
-            : own.open(within, { mayBeReadOnly: true, mustSuit: recordOf === null }));
-          if (plain === null) return null;
-          const bounded = boundedStore(plain, clock, READ_MS);
-          const store = passingOver(bounded);
-          const archive = await (record && !onlyReads
-            ? ownArchiveIn(store, record, { name, access }, within)
-            : archiveIn(store, within));
-          const last = record?.epoch.number ?? Number.POSITIVE_INFINITY;
-          return (
-            archive && { ...ownEpochsOf(archive, last), whole: { ...archive, store: passingOver(bounded) } }
-          );
-        },
-      );
+    const find = (record: ClusterRecord | undefined, limitMs: number, signal: AbortSignal) => {
+      // To a writer, a directory that does not exist yet is empty too.
+      const openStore: PlaceOpening['openStore'] = (within) =>
+        onlyReads && own.openToRead
+          ? own
+              .openToRead(within)
+              .catch((error: unknown) => (isNotFound(error) ? null : Promise.reject(error)))
+          : own.open(within, { mayBeReadOnly: true, mustSuit: recordOf === null });
+      const findArchive: PlaceOpening['findArchive'] = (store, within) =>
+        record && !onlyReads
+          ? ownArchiveIn(store, record, { name, access }, within)
+          : archiveIn(store, within);
+      const lastEpoch = record?.epoch.number ?? Number.POSITIVE_INFINITY;
+
+      return openPlace({ location: own.location, openStore, findArchive, lastEpoch, limitMs, clock }, signal);
+    };
     return {
       name,
       access: own,
@@ -80,6 +73,32 @@ export function placesIn(
     };
   };
   return [placeOf('archive', access), ...(access.copy ? [placeOf('copy', access.copy)] : [])];
+}
+
+interface PlaceOpening {
+  readonly location: string;
+  readonly openStore: (signal: AbortSignal) => Promise<ArchiveStore | null>;
+  /** Rejects unless the store's archive is ours. */
+  readonly findArchive: (store: ArchiveStore, signal: AbortSignal) => Promise<Archive | null>;
+  readonly lastEpoch: number;
+  readonly limitMs: number | undefined;
+  readonly clock: Clock;
+}
+
+/** Implements {@link Place.open}. */
+export function openPlace(opening: PlaceOpening, signal: AbortSignal): Promise<OpenPlace | null> {
+  const { location, openStore, findArchive, lastEpoch, limitMs = READ_MS, clock } = opening;
+
+  return limited({ place: location, clock, callMsMax: limitMs }, signal, async (within) => {
+    const plain = await openStore(within);
+    if (plain === null) return null;
+
+    const bounded = boundedStore(plain, clock, READ_MS);
+    const archive = await findArchive(passingOver(bounded), within);
+    if (archive === null) return null;
+
+    return { ...ownEpochsOf(archive, lastEpoch), whole: { ...archive, store: passingOver(bounded) } };
+  });
 }
 
 /** Rejects unless the store's archive fits the record. Returns `null` if the archive has never been created there. */
@@ -106,7 +125,7 @@ export async function ownArchiveIn(
 }
 
 /** Opens the store's archive without checking which cluster owns it. Returns `null` if there is no archive. */
-async function archiveIn(store: ArchiveStore, signal: AbortSignal): Promise<Archive | null> {
+export async function archiveIn(store: ArchiveStore, signal: AbortSignal): Promise<Archive | null> {
   try {
     return await openArchive(store, { archiveId: null, owner: null }, signal);
   } catch (error) {
@@ -132,8 +151,7 @@ export function isBorrowed({ rehearsed }: ArchiveAccess, { archive, epoch }: Clu
   return rehearsed !== undefined && archive?.made === false && epoch.source.kind === 'adopted';
 }
 
-export const isFormed = ({ epoch }: ClusterRecord): boolean =>
-  epoch.phase === 'formed' && epoch.clusterId !== null;
+const isFormed = ({ epoch }: ClusterRecord): boolean => epoch.phase === 'formed' && epoch.clusterId !== null;
 
 export const hasDataFor = (access: ArchiveAccess, record: ClusterRecord): boolean =>
   isFormed(record) && !isBorrowed(access, record);

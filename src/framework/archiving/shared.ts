@@ -1,29 +1,25 @@
-import type { SpareHasher } from '../../backup/archiver/proof-taker.ts';
 import type { Pace } from '../../backup/upkeep/pace.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { ArchiveAccess } from './archive-access.ts';
-import type { Passes } from './passes.ts';
+import type { ArchiveHost } from './host.ts';
 import type { Place } from './places.ts';
 import type { VerifiedFulls } from './verified-fulls.ts';
 
 export interface ArchivingOptions {
   readonly access: ArchiveAccess;
-  readonly spare?: SpareHasher | undefined;
   readonly clock: Clock;
   readonly ids: Ids;
   readonly log: Logger;
-  /** Requests a new scheduler pass. */
+  /** Requests a new pass of the host. */
   readonly onChange: () => void;
   readonly report: (text: string, reason: string) => void;
 }
 
 /** What the keepers of all places have in common. */
-export interface Shared extends ArchivingOptions {
-  readonly passes: Passes;
+export interface Shared extends ArchivingOptions, ArchiveHost {
   readonly pace: Pace | undefined;
-  readonly places: readonly [Place, ...Place[]];
-  /** Aborts when this scheduler stops archiving. */
+  /** Aborts when the host stops archiving. */
   readonly ended: AbortSignal;
   /** Each epoch gets new ones, so that a backup which ends late cannot count for the next epoch. */
   fulls: VerifiedFulls;

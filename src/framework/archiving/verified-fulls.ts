@@ -4,12 +4,12 @@ import { backoffMs } from '../../base/backoff.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { VerifiedFull } from '../../reconcile/observation.ts';
-import type { Passes } from './passes.ts';
+import type { HostPasses } from './host.ts';
 
 interface VerifiedFullsOptions {
   /** Takes a full backup and verifies it with a test restore. Does not retry on failure. */
   readonly take: (reason: string) => Promise<Full>;
-  readonly passes: Passes;
+  readonly passes: HostPasses;
   readonly clock: Clock;
   readonly log: Logger;
   /** Called when a backup that was requested with `want` succeeds or fails. */
@@ -35,7 +35,7 @@ export class VerifiedFulls {
   }
 
   async now(reason: string): Promise<Full> {
-    const rollout = this.#options.passes.newest?.record.rollout?.id ?? null;
+    const rollout = this.#options.passes.newest?.rolloutId ?? null;
     const full = await this.#options.take(reason);
     [this.newest, this.#unverified] = [{ finishedAtMs: full.document.finishedAtMs, rollout }, 0];
     return full;

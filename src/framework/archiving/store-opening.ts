@@ -1,0 +1,64 @@
+import type { openCopyAlone } from '../../backup/copy/open-copy.ts';
+import { ArchiveError } from '../../backup/errors.ts';
+import { type Archive, loadEpoch, openArchive } from '../../backup/log/archive.ts';
+import { findLogEnd } from '../../backup/log/log-end.ts';
+import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import { type FormatOptions, formatForNew } from './format-choice.ts';
+import type { Place } from './places.ts';
+
+/* The steps of opening a place that both hosts take. */
+
+interface KnownArchive {
+  readonly id: string;
+  readonly place: string;
+  /** `null` accepts any. */
+  readonly owner: string | null;
+}
+
+/** Opens an archive that has been created. Rejects if it is missing, because a new one would hide the loss. */
+export async function openKnown(
+  store: ArchiveStore,
+  location: string,
+  known: KnownArchive,
+  signal: AbortSignal,
+): Promise<Archive> {
+  try {
+    return await openArchive(store, { archiveId: known.id, owner: known.owner }, signal);
+  } catch (error) {
+    if (!(error instanceof ArchiveError) || !NOT_FOUND.has(error.code)) throw error;
+    const isMoved = error.code === 'missing' && location !== known.place;
+    const { code, message, hint } = isMoved ? movedError(location, known) : error;
+    const remedy = `If the archive is permanently lost, start a new one with --archive-given-up ${known.id}.`;
+    throw new ArchiveError(code, message, { hint: `${hint} ${remedy}` });
+  }
+}
+const NOT_FOUND: ReadonlySet<ArchiveError['code']> = new Set(['missing', 'other-archive']);
+
+function movedError(location: string, known: KnownArchive): ArchiveError {
+  return new ArchiveError(
+    'missing',
+    `${location} holds no archive; this cluster's archive is in ${known.place}`,
+    {
+      hint: `Use --archive ${known.place} again, or move the entire archive (ID ${known.id}) to ${location}.`,
+    },
+  );
+}
+
+export async function targetIn(
+  options: FormatOptions,
+  place: Place,
+  signal: AbortSignal,
+): Promise<Parameters<typeof openCopyAlone>[1]> {
+  return {
+    store: await place.access.open(signal),
+    keyHint: 'Set --archive-copy-key-file to the key of the copy, or choose an empty place.',
+    forNew: (store, within) => formatForNew(options, store, within),
+  };
+}
+
+/** Returns the generation that last wrote to the epoch's log, or 0 if the log is empty. */
+export async function writtenBy(archive: Archive, number: number, signal: AbortSignal): Promise<number> {
+  const epoch = await loadEpoch(archive, number, signal);
+  if (epoch === null) return 0;
+  return (await findLogEnd(archive, epoch, signal)).header?.generation ?? 0;
+}
