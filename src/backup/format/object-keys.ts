@@ -10,8 +10,9 @@ import { createHash } from 'node:crypto';
  *     epochs/<epoch>/fulls/<full>/data            the etcd snapshot, in format 2 compressed with zstd
  *     epochs/<epoch>/fulls/<full>/full.json       the backup's metadata, which marks the backup as complete
  *     epochs/<epoch>/fulls/<full>/thinned         empty; marks a backup that is kept without the log after it
- *     life.json                                   the scheduler's latest sign of life
+ *     life.json                                   the writer's latest sign of life
  *     old-tests.json                              the order and the results of the tests of thinned and pinned backups
+ *     raft.json                                   how far a follower has seen etcd's Raft log come
  *     recoveries/<hash of the ID>.json            the report of a recovery
  *     retention/<version>.json                    the retention period, the rule for thinning and the pins
  *     tests.json                                  the results of the last test restores
@@ -24,6 +25,7 @@ import { createHash } from 'node:crypto';
  */
 export const ARCHIVE_KEY = 'archive.json';
 export const LIFE_KEY = 'life.json';
+export const RAFT_KEY = 'raft.json';
 export const TESTS_KEY = 'tests.json';
 export const OLD_TESTS_KEY = 'old-tests.json';
 export const THINNED_LIST_KEY = 'thinned.json';

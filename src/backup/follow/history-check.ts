@@ -1,0 +1,131 @@
+import { hasCode } from '../../base/errors.ts';
+import type { HistoryClient } from '../../etcd/history-client.ts';
+import type { KeyValueFields } from '../../etcd/messages.ts';
+import type { EtcdStatus } from '../../etcd/port.ts';
+import { type EtcdEvent, readEvent } from '../format/events.ts';
+import type { HistoryEnd } from './history-end.ts';
+
+/*
+ * Rule F2. A restore from a snapshot and a deleted data directory both keep the cluster ID, so the ID does not identify
+ * a history. Each `HistoryEnd` here must be older than the member's answers. Otherwise lag would look like a loss.
+ */
+
+export type HistoryVerdict = { readonly status: EtcdStatus } & (
+  | { readonly kind: 'same' }
+  /** `unchecked`: nothing contradicts, but the last revision cannot be compared. */
+  | { readonly kind: 'unchecked' | 'other'; readonly reason: string }
+);
+
+const FIRST_KEY = new Uint8Array([0]);
+const PRESENT = 0n;
+/** An entry makes one revision at most. But etcd goes on applying entries while it fills in its status. */
+const REVISION_LEAD_MAX = 10_000n;
+
+/** Returns a status that reflects every write which was acknowledged before the call. */
+export async function readCurrentStatus(client: HistoryClient, signal: AbortSignal): Promise<EtcdStatus> {
+  await client.get(FIRST_KEY, PRESENT, signal);
+  return await client.status(signal);
+}
+
+/** Finds out whether a member continues a history. Rejects with an `EtcdError` if it cannot say. */
+export async function checkHistory(
+  client: HistoryClient,
+  end: HistoryEnd,
+  signal: AbortSignal,
+): Promise<HistoryVerdict> {
+  let status = await readCurrentStatus(client, signal);
+  // A member that has restarted between the read and the status may be behind.
+  if (findContradiction(status, end) !== null) status = await readCurrentStatus(client, signal);
+
+  const reason = findContradiction(status, end) ?? (await findDifference(client, end, signal));
+  if (reason !== null) return { kind: 'other', reason, status };
+  if (end.revision === 0n) return { kind: 'same', status };
+
+  // This comes last, so that it also sees a compaction during the comparison.
+  if ((await getUnlessCompacted(client, FIRST_KEY, end.revision, signal)) === 'compacted') {
+    const compacted = `etcd has compacted revision ${end.revision}, the last in the archive`;
+    return { kind: 'unchecked', reason: compacted, status };
+  }
+  // Every etcd begins at revision 1, with no keys.
+  if (end.events.length === 0 && end.revision > 1n) {
+    return { kind: 'unchecked', reason: `the archive has no writes of revision ${end.revision}`, status };
+  }
+  return { kind: 'same', status };
+}
+
+/** @param status from {@link readCurrentStatus} */
+export function findContradiction(status: EtcdStatus, end: HistoryEnd): string | null {
+  const { clusterId, position } = end;
+  const revision = BigInt(status.revision);
+  if (status.clusterId !== clusterId) return `the cluster ID is ${status.clusterId}, but was ${clusterId}`;
+  if (revision < end.revision) return `the revision is ${revision}, but had reached ${end.revision}`;
+  if (position === null) return null;
+
+  const newRevisions = revision - BigInt(position.revision);
+  const newEntries = BigInt(status.raftIndex) - BigInt(position.index);
+  if (newRevisions < 0n) return `the revision is ${revision}, but had reached ${position.revision}`;
+  if (newEntries < 0n) return `the Raft index is ${status.raftIndex}, but had reached ${position.index}`;
+
+  // A member that has caught up from the leader's snapshot reports its old term until it applies the next entry.
+  const isTermCurrent = BigInt(status.raftAppliedIndex) >= BigInt(position.index);
+  if (isTermCurrent && BigInt(status.raftTerm) < BigInt(position.term)) {
+    return `the Raft term is ${status.raftTerm}, but had reached ${position.term}`;
+  }
+  if (newRevisions > newEntries + REVISION_LEAD_MAX) {
+    return `the revision has grown by ${newRevisions}, but the Raft index only by ${newEntries}`;
+  }
+  return null;
+}
+
+export async function findDifference(
+  client: HistoryClient,
+  { events }: HistoryEnd,
+  signal: AbortSignal,
+): Promise<string | null> {
+  const archived = events.map(readEvent);
+  const differences = await Promise.all(archived.map((event) => differs(client, event, signal)));
+
+  const different = archived.findLast((_, index) => differences[index]);
+  return different ? `revision ${different.modRevision} has other writes than were archived` : null;
+}
+
+async function differs(client: HistoryClient, event: EtcdEvent, signal: AbortSignal): Promise<boolean> {
+  const { key, modRevision } = event;
+
+  const found = await getUnlessCompacted(client, key, modRevision, signal);
+  if (found === 'compacted') {
+    // A key that nobody has written since still shows its last write.
+    const present = await client.get(key, PRESENT, signal);
+    return present !== null && present.modRevision <= modRevision && !isResult(present, event);
+  }
+  if (found !== null) return !isResult(found, event);
+  if (event.type === 'put') return true;
+
+  // Only a key that exists can be deleted.
+  return (await getUnlessCompacted(client, key, modRevision - 1n, signal)) === null;
+}
+
+function isResult(found: KeyValueFields, event: EtcdEvent): boolean {
+  return (
+    event.type === 'put' &&
+    found.modRevision === event.modRevision &&
+    found.createRevision === event.createRevision &&
+    found.version === event.version &&
+    found.lease === event.lease &&
+    Buffer.compare(found.value, event.value) === 0
+  );
+}
+
+async function getUnlessCompacted(
+  client: HistoryClient,
+  key: Uint8Array,
+  revision: bigint,
+  signal: AbortSignal,
+): Promise<KeyValueFields | null | 'compacted'> {
+  try {
+    return await client.get(key, revision, signal);
+  } catch (error) {
+    if (!hasCode(error, 'compacted')) throw error;
+    return 'compacted';
+  }
+}

@@ -1,0 +1,113 @@
+import { decodeKeyValue } from '../../etcd/messages.ts';
+import { encodeFields } from '../../etcd/protobuf.ts';
+import { openBackend } from '../backend/backend.ts';
+import { isTombstone, revisionOf as revisionInKey } from '../backend/revision-key.ts';
+import { fullDataKey } from '../format/object-keys.ts';
+import type { Archive } from '../log/archive.ts';
+import { type Full, revisionOf } from '../log/full.ts';
+import { databaseFile } from '../log/full-data.ts';
+import { isDataError } from '../recovery/unusable-source.ts';
+import { type Ancestry, findAncestry, isLogged, readLogs } from '../restore/ancestry.ts';
+import { type RaftPosition, readRaftPosition } from './raft-position.ts';
+
+/** What is known of the end of a history. A cluster that continues the history contradicts none of it. */
+export interface HistoryEnd {
+  readonly clusterId: string;
+  /** 0 if nothing is archived. */
+  readonly revision: bigint;
+  /** The last events up to `revision`, oldest first. */
+  readonly events: readonly Uint8Array[];
+  readonly position: RaftPosition | null;
+}
+
+/** More than one event is compared, because a client may repeat its last write after a restore. */
+const EVENTS_MAX = 16;
+
+/** Adds the newer events to `last`, and drops those that are no longer compared. */
+export function keepLastEvents(last: Uint8Array[], newer: Iterable<Uint8Array>): void {
+  for (const event of newer) {
+    last.push(event);
+    if (last.length > EVENTS_MAX) last.shift();
+  }
+}
+
+/** @param number the epoch, or `null` for the newest */
+export async function readHistoryEnd(
+  archive: Archive,
+  number: number | null,
+  signal: AbortSignal,
+): Promise<HistoryEnd> {
+  const ancestry = await findAncestry(archive, number, signal);
+  const { clusterId, epoch } = ancestry.epoch.document;
+  const stored = await readRaftPosition(archive, signal);
+
+  return {
+    clusterId,
+    revision: ancestry.head,
+    events: await readLastEvents(archive, ancestry, signal),
+    position: stored?.epoch === epoch ? stored.position : null,
+  };
+}
+
+async function readLastEvents(
+  archive: Archive,
+  ancestry: Ancestry,
+  signal: AbortSignal,
+): Promise<readonly Uint8Array[]> {
+  const full = ancestry.fulls.at(-1);
+
+  try {
+    if (isLogged(ancestry, ancestry.head)) return await readLastLogged(archive, ancestry, signal);
+    return full && revisionOf(full) === ancestry.head ? await readLastInFull(archive, full, signal) : [];
+  } catch (error) {
+    // Damage must not stop the backups. Without events, the history counts as unchecked.
+    if (!isDataError(error)) throw error;
+    return [];
+  }
+}
+
+async function readLastLogged(
+  archive: Archive,
+  ancestry: Ancestry,
+  signal: AbortSignal,
+): Promise<readonly Uint8Array[]> {
+  const last: Uint8Array[] = [];
+  for await (const item of readLogs(archive, ancestry, ancestry.head, signal)) {
+    if (item.kind !== 'batch') continue;
+    for (const { events } of item.batch.revisions) keepLastEvents(last, events);
+  }
+  return last;
+}
+
+/** Returns the records of the database's last page as events. Reads a few pages, whatever the size of the backup. */
+export async function readLastInFull(
+  { store }: Archive,
+  { name, document }: Full,
+  signal: AbortSignal,
+): Promise<readonly Uint8Array[]> {
+  const file = databaseFile(store, fullDataKey(document.epoch, name), document, signal);
+  const { keys } = await openBackend(file);
+  const { leaf } = await keys.rightEdge();
+
+  const events: Uint8Array[] = [];
+  for (let index = Math.max(0, leaf.count - EVENTS_MAX); index < leaf.count; index += 1) {
+    events.push(encodeAsEvent(leaf.key(index), leaf.value(index)));
+  }
+  return events;
+}
+
+const DELETE = 1n;
+
+function encodeAsEvent(revisionKey: Buffer, keyValue: Buffer): Uint8Array {
+  if (!isTombstone(revisionKey)) return encodeFields([[2, keyValue]]);
+
+  // A tombstone has its revision only in the record's key.
+  const deleted = encodeFields([
+    [1, decodeKeyValue(keyValue).key],
+    [3, revisionInKey(revisionKey)],
+  ]);
+  return encodeFields([
+    [1, DELETE],
+    [2, deleted],
+  ]);
+}

@@ -1,0 +1,37 @@
+import * as z from 'zod';
+import { wallMs } from '../identifiers.ts';
+import { archiveViewSchema } from './archive-view.ts';
+
+/**
+ * - `starting`: the follower waits for the cluster or the archive, or watches whether another follower writes.
+ * - `standby`: another follower has been seen to write.
+ * - `writer`: this follower has the archive. `archive.state` says whether it is writing now.
+ */
+export const FOLLOWER_ROLES = ['starting', 'standby', 'writer'] as const;
+
+const endpointSchema = z.object({
+  url: z.string(),
+  /** `serving` if it has passed its last linearizable read. `diverged` if it has another history than the epoch. */
+  state: z.enum(['serving', 'away', 'diverged']),
+  problem: z.string().nullable(),
+  revision: z.string().nullable(),
+});
+export type FollowedEndpoint = z.infer<typeof endpointSchema>;
+
+/** The state of `backup follow`. */
+export const followerViewSchema = z.object({
+  atMs: wallMs,
+  role: z.enum(FOLLOWER_ROLES),
+  /** The archive's newest epoch, or `null` until it is known. */
+  epoch: z.number().int().nullable(),
+  endpoints: z.array(endpointSchema),
+  /** Only a writer knows more than `place`, `id`, `state` and `problem`. */
+  archive: archiveViewSchema,
+  /** The pins that keep the end of a history which etcd no longer has. */
+  endPins: z.array(z.object({ name: z.string(), epoch: z.number().int(), atMs: wallMs })),
+  /** Why changes of etcd's users and roles go unnoticed until the next full backup. */
+  usersProblem: z.string().nullable(),
+  /** If so, etcd is asked for no hash, and restores are unproven. */
+  isTooLargeToHash: z.boolean(),
+});
+export type FollowerView = z.infer<typeof followerViewSchema>;
