@@ -66,8 +66,8 @@ export class Copier {
   async #finishLog(ended: Epoch | undefined): Promise<void> {
     const { to } = this.#options;
     const copied = (await scanEpochs(to, this.#signal)).sound;
-    const own = copied.find(({ document }) => document.clusterId === ended?.document.clusterId);
-    if (!ended || !own) return;
+    const own = copied.find(({ document }) => document.epoch === ended?.document.epoch);
+    if (!ended || own?.document.clusterId !== ended.document.clusterId) return;
     // A log that was pruned must not begin again, because the next epoch names a position in it.
     if (copied.at(-1)?.document.parent?.logEnd && (await findBounds(to, own, this.#signal)) === null) return;
     try {

@@ -1,8 +1,7 @@
 import { ArchiveError, isKeyError } from '../errors.ts';
 import type { ArchiveFormat, SegmentHeader } from '../format/documents.ts';
-import { type Archive, createArchive, type Epoch, openArchive, scanEpochs } from '../log/archive.ts';
-import { findBounds, SEGMENTS_LOOKED_BACK } from '../log/log-search.ts';
-import { headerOf } from '../log/log-segments.ts';
+import { type Archive, createArchive, openArchive, scanEpochs } from '../log/archive.ts';
+import { lastHeaderOf } from '../log/log-end.ts';
 import type { ArchiveStore } from '../store/store-port.ts';
 import { isCopied } from './copied-log.ts';
 
@@ -86,17 +85,4 @@ async function lastWriteOf(
   const newest = (await scanEpochs(archive, signal)).sound.at(-1);
   if (newest === undefined) return { epoch: 0, header: null };
   return { epoch: newest.document.epoch, header: await lastHeaderOf(archive, newest, signal) };
-}
-
-async function lastHeaderOf(
-  archive: Archive,
-  epoch: Epoch,
-  signal: AbortSignal,
-): Promise<SegmentHeader | null> {
-  const last = (await findBounds(archive, epoch, signal))?.last ?? 0;
-  for (let sequence = last; sequence > Math.max(0, last - SEGMENTS_LOOKED_BACK); sequence -= 1) {
-    const header = await headerOf(archive, epoch, sequence, signal);
-    if (header !== null) return header;
-  }
-  return null;
 }

@@ -3,7 +3,7 @@ import type { SegmentHeader } from '../format/documents.ts';
 import { logPrefix, segmentKey } from '../format/object-keys.ts';
 import type { Archive, Epoch } from './archive.ts';
 import { findBounds, SEGMENTS_LOOKED_BACK } from './log-search.ts';
-import { type LogPosition, segmentItems, sizeOf, startOfLog } from './log-segments.ts';
+import { headerOf, type LogPosition, segmentItems, sizeOf, startOfLog } from './log-segments.ts';
 
 export interface LogEnd {
   /** The position after the last valid frame. That frame may be in the previous segment if the newest one is empty. */
@@ -73,6 +73,20 @@ export async function findLogEnd(
     'corrupt',
     `none of the last ${bounds.last - lowest + 1} segments in ${logPrefix(epoch.document.epoch)} can be read`,
   );
+}
+
+/** Names the last writer without reading the last segment. */
+export async function lastHeaderOf(
+  archive: Archive,
+  epoch: Epoch,
+  signal: AbortSignal,
+): Promise<SegmentHeader | null> {
+  const last = (await findBounds(archive, epoch, signal))?.last ?? 0;
+  for (let sequence = last; sequence > Math.max(0, last - SEGMENTS_LOOKED_BACK); sequence -= 1) {
+    const header = await headerOf(archive, epoch, sequence, signal);
+    if (header !== null) return header;
+  }
+  return null;
 }
 
 interface SegmentEnd {

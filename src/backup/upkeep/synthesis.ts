@@ -5,6 +5,7 @@ import { type Full, putFull, revisionOf } from '../log/full.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
 import { fullsToTry, planRestore, type RestorePlan } from '../restore/restore-plan.ts';
 import type { RestoreReport } from '../restore/restore-report.ts';
+import type { RestoreTarget } from '../restore/restore-target.ts';
 import { restoreBySplice } from '../restore/splice-restore.ts';
 
 /** A full backup that was built from the archive alone, without contacting a member. */
@@ -17,6 +18,8 @@ export interface Synthesis {
 export interface SynthesisOptions extends Pick<RestoreOptions, 'archive' | 'work' | 'onProgress' | 'signal'> {
   /** `null` selects the latest epoch. */
   readonly epoch: number | null;
+  /** Default: the epoch's last revision. */
+  readonly target?: RestoreTarget;
   readonly clock: Clock;
 }
 
@@ -28,8 +31,8 @@ const PIECE_BYTES = 1024 * 1024;
  * running. Rejects with the same errors as a restore.
  */
 export async function synthesizeFull(options: SynthesisOptions): Promise<Synthesis> {
-  const { archive, clock, signal, epoch } = options;
-  const plan = await planRestore(archive, { kind: 'head' }, { epoch, nowMs: clock.wallMs(), signal });
+  const { archive, clock, signal, epoch, target = { kind: 'head' } } = options;
+  const plan = await planRestore(archive, target, { epoch, nowMs: clock.wallMs(), signal });
   const present = plan.fulls.find((full) => revisionOf(full) === plan.revision);
   if (present !== undefined) return { full: present, report: null };
   const { file, report } = await restoreBySplice({ ...options, plan });

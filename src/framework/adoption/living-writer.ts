@@ -58,13 +58,15 @@ export async function awaitNoWriter(options: WatchOptions, signal: AbortSignal):
 export async function findWriter(
   options: Pick<WatchOptions, 'archives' | 'epoch' | 'clock'> & {
     readonly onWatch: (hasSigns: boolean) => void;
+    /** Whether the writer is known to leave every sign of life, so that its log need not be read. */
+    readonly alwaysSigns?: boolean;
   },
   signal: AbortSignal,
 ): Promise<Archive | null> {
-  const { archives, epoch, onWatch } = options;
+  const { archives, epoch, onWatch, alwaysSigns = false } = options;
   const clock = runningClock(options.clock);
   const look = async (): Promise<Traces[]> =>
-    await Promise.all(archives.map((archive) => tracesIn(archive, clock, signal)));
+    await Promise.all(archives.map((archive) => tracesIn(archive, alwaysSigns, clock, signal)));
   const first = await look();
   if (first.some(({ sign }) => sign?.hasEnded === true && sign.epoch === epoch)) return null;
 
@@ -93,11 +95,19 @@ interface Traces {
 
 const isSeen = (traces: Traces): boolean => Object.keys(traces).length > 0;
 
-async function tracesIn(archive: Archive, clock: Clock, signal: AbortSignal): Promise<Traces> {
+async function tracesIn(
+  archive: Archive,
+  alwaysSigns: boolean,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<Traces> {
   const attempt = (read: (within: AbortSignal) => Promise<Traces>): Promise<Traces> =>
     withDeadline(clock, LOOK_MS_MAX, signal, read).catch(() => ({}));
+  const reading = attempt(async (within) => ({ sign: await readSign(archive, within) }));
+  if (alwaysSigns && isSeen(await reading)) return await reading;
+
   const [sign, logEnd] = await Promise.all([
-    attempt(async (within) => ({ sign: await readSign(archive, within) })),
+    reading,
     attempt(async (within) => {
       const newest = (await scanEpochs(archive, within)).sound.at(-1);
       return newest ? { logEnd: (await findLogEnd(archive, newest, within)).position.hash } : {};

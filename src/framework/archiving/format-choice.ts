@@ -21,7 +21,11 @@ export async function formatForNew(
     passes.first((pass) => !pass.readableFormats?.includes(null) || null, within),
   ).catch(() => signal.throwIfAborted());
   const known = (passes.newest?.readableFormats ?? []).filter((format) => format !== null);
-  return lowest(access.format ?? FORMAT_VERSION, bestFor(store), ...known);
+  return lowest(preferredFormat(access, store), ...known);
+}
+
+export function preferredFormat({ format }: Shared['access'], store: ArchiveStore): ArchiveFormat {
+  return lowest(format ?? FORMAT_VERSION, bestFor(store));
 }
 
 /** The format that the operator has asked for, and the one that the members allow of that now. */

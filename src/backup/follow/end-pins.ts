@@ -1,0 +1,105 @@
+import { CodedError, describeError } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { isDamage } from '../errors.ts';
+import type { Archive } from '../log/archive.ts';
+import { type Full, revisionOf } from '../log/full.ts';
+import { changeRetention, isPinOf, type Pin, readRetention, withoutPins } from '../log/stored-retention.ts';
+import { findAncestry } from '../restore/ancestry.ts';
+import { lastRestorable } from '../restore/restore-plan.ts';
+import type { WorkDirectory } from '../restore/work-directory.ts';
+import { ArchiveStoreError } from '../store/store-port.ts';
+import { synthesizeFull } from '../upkeep/synthesis.ts';
+import { endPinName, selectEndPins } from './follower-names.ts';
+
+/* Rule F3. The backups of an emptied etcd would push out those of its data, so the end of each history is pinned. */
+
+export interface EndPinOptions {
+  readonly archive: Archive;
+  readonly withScratch: <T>(sizeBytes: number, use: (work: WorkDirectory) => Promise<T>) => Promise<T>;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export async function readEndPins(archive: Archive, signal: AbortSignal): Promise<readonly Pin[]> {
+  try {
+    return selectEndPins(archive, (await readRetention(archive, signal)).pins);
+  } catch (error) {
+    // The survey reports this damage, and nothing is pruned while it lasts.
+    if (!isDamage(error)) throw error;
+    return [];
+  }
+}
+
+/**
+ * Pins a full backup of the epoch's last revision. If none can be built now, it pins the newest one, so that the next
+ * epoch need not wait. {@link completeEndPins} then tries again. Safe to repeat.
+ */
+export async function pinEpochEnd(options: EndPinOptions, epoch: number, signal: AbortSignal): Promise<void> {
+  const { archive, log } = options;
+
+  let full: Full | undefined;
+  try {
+    full = await buildLastFull(options, epoch, signal);
+  } catch (error) {
+    if (error instanceof ArchiveStoreError || !(error instanceof CodedError)) throw error;
+    log.error('cannot build a full backup at the end of an epoch', { epoch, problem: describeError(error) });
+    full = (await findAncestry(archive, epoch, signal)).fulls.at(-1);
+  }
+
+  if (full !== undefined) await movePin(options, full, { mayCreate: true }, signal);
+}
+
+/** Rejects unless each pin keeps its epoch's last revision. A pin keeps no log, so nothing may be pruned until then. */
+export async function completeEndPins(
+  options: EndPinOptions,
+  current: number,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { epoch } of await readEndPins(options.archive, signal)) {
+    const full = epoch < current ? await buildLastFull(options, epoch, signal) : undefined;
+    if (full !== undefined) await movePin(options, full, { mayCreate: false }, signal);
+  }
+}
+
+/** Returns `undefined` if the epoch can restore nothing. */
+async function buildLastFull(
+  { archive, withScratch, clock }: EndPinOptions,
+  epoch: number,
+  signal: AbortSignal,
+): Promise<Full | undefined> {
+  const ancestry = await findAncestry(archive, epoch, signal);
+  const newest = ancestry.fulls.at(-1);
+  const last = await lastRestorable(archive, ancestry, signal);
+  if (newest === undefined || last === undefined) return undefined;
+  if (revisionOf(newest) === last.to) return newest;
+
+  const target = { kind: 'revision', revision: last.to } as const;
+  const { full } = await withScratch(newest.document.sizeBytes, (work) =>
+    synthesizeFull({ archive, epoch, target, work, clock, signal }),
+  );
+  return full;
+}
+
+/** One change does it, so that no reader finds the epoch without its pin. */
+async function movePin(
+  { archive, clock }: EndPinOptions,
+  full: Full,
+  { mayCreate }: { readonly mayCreate: boolean },
+  signal: AbortSignal,
+): Promise<void> {
+  const { epoch } = full.document;
+  const name = endPinName(epoch);
+
+  await changeRetention(
+    archive,
+    (stored) => {
+      const before = stored.pins.find((pin) => pin.name === name);
+      if (before === undefined ? !mayCreate : isPinOf(before, full)) return {};
+
+      const { pins, unpinned } = withoutPins(stored, (pin) => pin === before);
+      const atMs = before?.atMs ?? clock.wallMs();
+      return { pins: [...pins, { name, epoch, full: full.name, atMs }], unpinned };
+    },
+    signal,
+  );
+}

@@ -1,0 +1,127 @@
+import { ARCHIVER_LIMITS } from '../../backup/archiver/archiver-limits.ts';
+import { withWaiting } from '../../backup/archiver/spool-overlay.ts';
+import { laterOf } from '../../backup/backend/revision-key.ts';
+import { pinEpochEnd } from '../../backup/follow/end-pins.ts';
+import { type HistoryEnd, readHistoryEnd } from '../../backup/follow/history-end.ts';
+import { putRaftPosition } from '../../backup/follow/raft-position.ts';
+import { type Archive, beginEpoch, type Epoch } from '../../backup/log/archive.ts';
+import { LogWriter } from '../../backup/log/log-writer.ts';
+import { putSign } from '../../backup/log/sign-of-life.ts';
+import { withDeadline } from '../../base/deadline.ts';
+import { describeError } from '../../base/errors.ts';
+import { settleSpool } from '../archiving/kept-spool.ts';
+import { lookAtSpool } from '../archiving/places.ts';
+import { type OwnEpochs, ownEpochsOf } from '../archiving/takeover.ts';
+import { createPlaces, type NewestEpoch } from './followed-archive.ts';
+import type { FollowerContext } from './follower-ports.ts';
+
+/* Makes a follower the writer of an epoch, and ends an epoch whose history etcd no longer has. */
+
+export interface Claim {
+  readonly archive: OwnEpochs;
+  readonly epoch: Epoch;
+  readonly generation: number;
+  /** The last revision of the log, or of the gap at its end. */
+  readonly logEnd: bigint;
+}
+
+const COPY_MS_MAX = 10_000;
+
+/**
+ * Fences the last writer (rule F4). Rejects with an `ArchiveError` if another follower has done so since `newest` was
+ * read. The history is checked only afterwards, when its end can no longer move.
+ */
+export async function claimEpoch(
+  { writer, clock }: FollowerContext,
+  whole: Archive,
+  { epoch, header }: NewestEpoch,
+  signal: AbortSignal,
+): Promise<Claim> {
+  const number = epoch.document.epoch;
+  const archive = ownEpochsOf(whole, number);
+  const generation = (header?.generation ?? 0) + 1;
+
+  const log = await LogWriter.open({ ...ARCHIVER_LIMITS, archive, epoch, generation, writer, clock }, signal);
+  await log.close();
+  await putSign(archive, { epoch: number, atMs: clock.wallMs(), hasEnded: false }, signal);
+
+  return { archive, epoch, generation, logEnd: log.position.lastRevision };
+}
+
+/** The spool and the copy may reach further than the archive, and the cluster must continue all three. */
+export async function readClaimedEnd(
+  context: FollowerContext,
+  claim: Claim,
+  signal: AbortSignal,
+): Promise<HistoryEnd> {
+  const { access, clock } = context;
+  const { archive, epoch } = claim;
+  const archived = await readHistoryEnd(archive, epoch.document.epoch, signal);
+  const ends = [archived];
+
+  const { stretches } = await lookAtSpool(access, clock, signal);
+  const withSpool = await withWaiting({ archive, epoch, clock }, stretches, signal);
+  if (withSpool !== archive) ends.push(await readHistoryEnd(withSpool, epoch.document.epoch, signal));
+
+  const copied = await readCopiedEnd(context, epoch, signal);
+  if (copied !== null) ends.push(copied);
+
+  return {
+    ...archived,
+    revision: ends.map(({ revision }) => revision).reduce(laterOf, claim.logEnd),
+    events: ends.flatMap(({ events }) => events),
+  };
+}
+
+async function readCopiedEnd(
+  context: FollowerContext,
+  epoch: Epoch,
+  signal: AbortSignal,
+): Promise<HistoryEnd | null> {
+  const [, place] = createPlaces(context, epoch);
+
+  try {
+    return await withDeadline(context.clock, COPY_MS_MAX, signal, async (within) => {
+      const copy = await place?.open(within);
+      return copy ? await readHistoryEnd(copy, epoch.document.epoch, within) : null;
+    });
+  } catch (error) {
+    // The archive must not wait for its copy.
+    context.log.debug('cannot read the end of the copy', { problem: describeError(error) });
+    return null;
+  }
+}
+
+/** Stores and pins all that is known of the epoch. That comes before the next epoch, so that a crash repeats it. */
+export async function endEpoch(
+  context: FollowerContext,
+  { archive, epoch }: Claim,
+  signal: AbortSignal,
+): Promise<void> {
+  const number = epoch.document.epoch;
+
+  await settleSpool({ ...context, archive, epoch: number + 1 }, null, signal);
+  await pinEpochEnd({ ...context, archive, withScratch: context.access.withScratch }, number, signal);
+}
+
+/** A follower's epoch has no parent, because nothing says from which revision etcd was restored. */
+export async function beginNextEpoch(
+  context: FollowerContext,
+  archive: Archive,
+  next: { readonly epoch: number; readonly clusterId: string; readonly atMs: number },
+  signal: AbortSignal,
+): Promise<Claim> {
+  const epoch = await beginEpoch(archive, { ...next, parent: null }, signal);
+  return await claimEpoch(context, archive, { epoch, header: null }, signal);
+}
+
+export async function storePosition(
+  { cluster }: FollowerContext,
+  claim: Claim,
+  signal: AbortSignal,
+): Promise<void> {
+  const { archive, epoch, generation } = claim;
+  const position = cluster.end?.position;
+
+  if (position) await putRaftPosition(archive, { epoch: epoch.document.epoch, generation, position }, signal);
+}

@@ -1,0 +1,92 @@
+import { isCopied } from '../../backup/copy/copied-log.ts';
+import { ArchiveError } from '../../backup/errors.ts';
+import { FOLLOWER_PREFIX, isFollowed } from '../../backup/follow/follower-names.ts';
+import type { SegmentHeader } from '../../backup/format/documents.ts';
+import { type Archive, createArchive, type Epoch, scanEpochs } from '../../backup/log/archive.ts';
+import { lastHeaderOf } from '../../backup/log/log-end.ts';
+import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import type { PlaceAccess } from '../archiving/archive-access.ts';
+import { preferredFormat } from '../archiving/format-choice.ts';
+import { archiveIn, openPlace, type Place } from '../archiving/places.ts';
+import { openKnown } from '../archiving/store-opening.ts';
+import { FollowError, type FollowerOptions, type FollowerState } from './follower-ports.ts';
+
+/* Opens the locations for a follower. It has no cluster record, so the archive itself says whose it is. */
+
+export interface NewestEpoch {
+  readonly epoch: Epoch;
+  /** Names the last writer. `null` if the epoch has had none. */
+  readonly header: SegmentHeader | null;
+}
+
+/** Returns `null` if the location is empty, and may get a new archive. */
+export async function openFollowedArchive(
+  store: ArchiveStore,
+  known: FollowerState['archive'],
+  signal: AbortSignal,
+): Promise<Archive | null> {
+  const found = await archiveIn(store, signal);
+  if (found !== null && !isFollowed(found)) throw schedulerError(`${store.place} is a scheduler’s archive`);
+  if (known === null || known.id === found?.id) return found;
+
+  return await openKnown(store, known.place, { ...known, owner: null }, signal);
+}
+
+/** Rejects with an `ArchiveError` if another follower was faster. */
+export async function createFollowedArchive(
+  { access, clock, ids }: FollowerOptions,
+  store: ArchiveStore,
+  signal: AbortSignal,
+): Promise<Archive> {
+  const archiveId = ids.uuid();
+  const identity = { archiveId, owner: FOLLOWER_PREFIX + archiveId, atMs: clock.wallMs() };
+
+  return await createArchive(store, { ...identity, format: preferredFormat(access, store) }, signal);
+}
+
+export async function findNewestEpoch(archive: Archive, signal: AbortSignal): Promise<NewestEpoch | null> {
+  const { sound, damaged } = await scanEpochs(archive, signal);
+  const epoch = sound.at(-1);
+  const unreadable = damaged.find(({ number }) => number > (epoch?.document.epoch ?? 0));
+  if (unreadable !== undefined) throw unreadable.error;
+  if (epoch === undefined) return null;
+
+  const header = await lastHeaderOf(archive, epoch, signal);
+  const isFollowers = header === null || isCopied(header) || header.writer.startsWith(FOLLOWER_PREFIX);
+  // Only a scheduler's recovery gives an epoch a parent.
+  if (isFollowers && epoch.document.parent === null) return { epoch, header };
+
+  throw schedulerError(`a scheduler has written epoch ${epoch.document.epoch} in ${archive.store.place}`);
+}
+
+function schedulerError(message: string): FollowError {
+  return new FollowError('scheduler-archive', message, { hint: 'Give the follower a location of its own.' });
+}
+
+/** Returns the archive and its copy, as the writer of this epoch may see them. */
+export function createPlaces(
+  { access, clock }: FollowerOptions,
+  { document }: Epoch,
+): readonly [Place, ...Place[]] {
+  const { archiveId, epoch: lastEpoch } = document;
+
+  const findArchive = async (store: ArchiveStore, signal: AbortSignal): Promise<Archive | null> => {
+    const found = await archiveIn(store, signal);
+    if (found === null || found.id === archiveId) return found;
+    throw new ArchiveError('other-archive', `${store.place} holds archive ${found.id}, not ${archiveId}`);
+  };
+  const createPlace = (name: Place['name'], own: PlaceAccess): Place => ({
+    name,
+    access: own,
+    open: (signal, limitMs) => {
+      const openStore = (within: AbortSignal): Promise<ArchiveStore> =>
+        own.open(within, { mayBeReadOnly: true });
+      return openPlace({ location: own.location, openStore, findArchive, lastEpoch, limitMs, clock }, signal);
+    },
+    // A later epoch is no question for an operator: this follower becomes a standby.
+    takeover: () => Promise.resolve(null),
+  });
+
+  const archive = createPlace('archive', access);
+  return access.copy ? [archive, createPlace('copy', access.copy)] : [archive];
+}

@@ -1,0 +1,45 @@
+import { beginCopiedEpoch } from '../../backup/copy/epoch-copier.ts';
+import { openCopyAlone } from '../../backup/copy/open-copy.ts';
+import { type ArchiveHost, HostPasses } from '../archiving/host.ts';
+import { openKnown, targetIn, writtenBy } from '../archiving/store-opening.ts';
+import { ownEpochsOf } from '../archiving/takeover.ts';
+import type { Claim } from './claim.ts';
+import { createPlaces } from './followed-archive.ts';
+import type { FollowerContext } from './follower-ports.ts';
+
+/** A follower hosts the upkeep anew for each claim, so its epoch and its generation never change. */
+export function createFollowerHost(
+  context: FollowerContext,
+  { archive, epoch, generation }: Claim,
+): ArchiveHost {
+  const { access, cluster, writer, clock } = context;
+  const number = epoch.document.epoch;
+  const passes = new HostPasses();
+  const isLarge = (): boolean => cluster.isTooLargeToHash;
+
+  return {
+    name: 'follower',
+    passes,
+    places: createPlaces(context, epoch),
+    writer,
+    // No proxy can send these clients elsewhere, so no member can be spared for a long scan (rule F1).
+    spare: { isLarge, isNeeded: isLarge, proofAt: () => Promise.resolve(null) },
+    alwaysSigns: true,
+    openArchive: async (store, _isFirst, signal) => {
+      const found = await openKnown(store, access.location, { ...archive, place: access.location }, signal);
+      return { archive: ownEpochsOf(found, number), epoch, generation };
+    },
+    openCopy: async (place, signal) => {
+      const target = await targetIn({ access, passes, clock }, place, signal);
+      const copy = ownEpochsOf(await openCopyAlone({ ...archive, generation }, target, signal), number);
+
+      return {
+        archive: copy,
+        epoch: await beginCopiedEpoch(copy, epoch, signal),
+        // The writers of a copy count their own generations.
+        generation: (await writtenBy(copy, number, signal)) + 1,
+      };
+    },
+    confirmTime: async (signal) => Math.min(clock.wallMs(), await context.readOtherClocks(signal)),
+  };
+}

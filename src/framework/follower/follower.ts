@@ -1,0 +1,319 @@
+import { ArchiveError, isKeyError } from '../../backup/errors.ts';
+import { readEndPins } from '../../backup/follow/end-pins.ts';
+import { FollowedCluster } from '../../backup/follow/followed-cluster.ts';
+import { FOLLOWER_PREFIX } from '../../backup/follow/follower-names.ts';
+import type { HistoryEnd } from '../../backup/follow/history-end.ts';
+import type { Archive } from '../../backup/log/archive.ts';
+import type { Full } from '../../backup/log/full.ts';
+import type { Pin } from '../../backup/log/stored-retention.ts';
+import { ArchiveStoreError } from '../../backup/store/store-port.ts';
+import { backoffMs } from '../../base/backoff.ts';
+import { DeadlineError, orAborted, withDeadline } from '../../base/deadline.ts';
+import { formatAge } from '../../base/duration.ts';
+import { CodedError, describeError, hasCode } from '../../base/errors.ts';
+import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
+import type { FollowerView } from '../../protocol/api/follower-view.ts';
+import { findWriter, WATCH_MS } from '../adoption/living-writer.ts';
+import { SIGN_MS } from '../archiving/life-keeper.ts';
+import { beginNextEpoch, type Claim, claimEpoch, endEpoch, readClaimedEnd, storePosition } from './claim.ts';
+import {
+  createFollowedArchive,
+  findNewestEpoch,
+  type NewestEpoch,
+  openFollowedArchive,
+} from './followed-archive.ts';
+import {
+  FollowError,
+  type FollowerContext,
+  type FollowerOptions,
+  type FollowerState,
+} from './follower-ports.ts';
+import { WriterSession } from './writer-session.ts';
+
+/*
+ *   ┌─► open the archive ─► wait for etcd ─► watch for another writer ─► fence it ─► check the history ─► write ─┐
+ *   │                                            │ one lives                            │ another          ▲     │
+ *   │                                            ▼                                      ▼                  │     │
+ *   ├───────────────────────────────────────  standby                   pin its end, begin an epoch ───────┘     │
+ *   └──────────────────────────────────────────────────────────── fenced, or etcd has another history ◄──────────┘
+ */
+
+const RETRY_FIRST_MS = 500;
+const RETRY_MAX_MS = 10_000;
+const CHECK_MS = 100;
+
+const NOTHING_ARCHIVED: Omit<PublishedArchive, 'place' | 'id' | 'state' | 'problem'> = {
+  archivedRevision: '0',
+  seenRevision: '0',
+  lagMs: 0,
+  waitingBytes: 0,
+  spooledBytes: 0,
+  lastFull: null,
+  fullWanted: null,
+  nextFullAtMs: null,
+  lastProof: null,
+  lastVerification: null,
+  gaps: [],
+};
+
+/** `backup follow`: archives an etcd that somebody else runs. */
+export class Follower {
+  readonly #context: FollowerContext;
+  #state: FollowerState;
+  #session: WriterSession | null = null;
+  /** Why there is no session. The state `waiting` is a standby's. */
+  #wait: Pick<PublishedArchive, 'state' | 'problem'> = { state: 'starting', problem: null };
+  #epoch: number | null = null;
+  #endPins: readonly Pin[] = [];
+  /** Whether this process has been a writer or a standby. Its options have worked then, so no error ends it. */
+  #hasStarted = false;
+  /** A session knows more of its history than it has stored, so what it has found out is kept. */
+  #ended: { readonly epoch: number; readonly reason: string } | null = null;
+
+  constructor(options: FollowerOptions) {
+    const { state, ids, log } = options;
+    this.#state = state;
+    this.#context = {
+      ...options,
+      cluster: new FollowedCluster(options),
+      writer: `${FOLLOWER_PREFIX}${state.id}-${ids.uuid()}`,
+      onChange: () => undefined,
+      report: (text, reason) => log.info(text, { reason }),
+    };
+  }
+
+  /** Follows until `signal` aborts. Rejects only at the start, if the location is not one for this follower. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { cluster, clock } = this.#context;
+    // A session needs the endpoints for its last hash, after `signal` has aborted.
+    const stop = new AbortController();
+    const probing = cluster.run(stop.signal);
+
+    try {
+      for (let failures = 0; !signal.aborted; ) {
+        try {
+          const claim = await orAborted(signal, this.#becomeWriter(signal));
+          if (claim !== null) await this.#write(claim, signal);
+          failures = 0;
+        } catch (error) {
+          if (signal.aborted) return;
+          this.#onFailure(error);
+          failures += 1;
+          await clock.sleep(backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
+        }
+      }
+    } finally {
+      stop.abort();
+      await probing;
+    }
+  }
+
+  view(): FollowerView {
+    const { access, cluster, clock } = this.#context;
+    const session = this.#session;
+    const waitingRole = this.#wait.state === 'waiting' ? 'standby' : 'starting';
+    const id = this.#knownArchive?.id ?? null;
+
+    return {
+      atMs: clock.wallMs(),
+      role: session === null ? waitingRole : 'writer',
+      epoch: this.#epoch,
+      endpoints: cluster.view(),
+      archive: session?.upkeep.view() ?? { place: access.location, id, ...this.#wait, ...NOTHING_ARCHIVED },
+      endPins: this.#endPins.map(({ name, epoch, atMs }) => ({ name, epoch, atMs })),
+      usersProblem: session?.usersProblem ?? null,
+      isTooLargeToHash: cluster.isTooLargeToHash,
+    };
+  }
+
+  /** Takes a full backup and verifies it with a test restore. Rejects with an `ArchiveError` unless this is the writer. */
+  async fullNow(reason: string): Promise<Full> {
+    if (this.#session !== null) return await this.#session.upkeep.shared.fulls.now(reason);
+    throw new ArchiveError(
+      'missing',
+      `nothing can be archived now: ${this.#wait.problem ?? 'the follower is starting'}`,
+    );
+  }
+
+  get #knownArchive(): FollowerState['archive'] {
+    const { location, givenUp } = this.#context.access;
+    const { archive } = this.#state;
+    return archive?.place === location && archive.id !== givenUp ? archive : null;
+  }
+
+  /** Resolves with `null` if another follower writes, or if what it has seen is out of date. */
+  async #becomeWriter(signal: AbortSignal): Promise<Claim | null> {
+    const context = this.#context;
+    const { cluster, clock, log } = context;
+    cluster.expect(null);
+
+    const archive = await this.#openArchive(signal);
+    await this.#awaitCluster(() => cluster.present, signal);
+    const newest = await findNewestEpoch(archive, signal);
+    if (newest === null) return await this.#beginEpoch(archive, 1, clock.wallMs(), signal);
+
+    const { epoch } = newest.epoch.document;
+    this.#epoch = epoch;
+    this.#endPins = await readEndPins(archive, signal);
+    if (!(await this.#mayTakeOver(archive, newest, signal))) return null;
+
+    const claim = await claimEpoch(context, archive, newest, signal);
+    const known = this.#ended?.epoch === epoch ? this.#ended.reason : null;
+    const reason =
+      known ?? (await this.#findDivergence(await readClaimedEnd(context, claim, signal), signal));
+    if (reason === null) return claim;
+
+    const atMs = clock.wallMs();
+    log.warn('etcd has another history, so a new epoch begins', { epoch: epoch + 1, reason });
+    this.#show('starting', `building a full backup at the end of epoch ${epoch}`);
+    await endEpoch(context, claim, signal);
+    this.#endPins = await readEndPins(archive, signal);
+    return await this.#beginEpoch(archive, epoch + 1, atMs, signal);
+  }
+
+  async #openArchive(signal: AbortSignal): Promise<Archive> {
+    const { access, cluster, saveState } = this.#context;
+    const store = await access.open(signal);
+
+    let archive = await openFollowedArchive(store, this.#knownArchive, signal);
+    if (archive === null) {
+      await this.#awaitCluster(() => cluster.present, signal);
+      archive = await createFollowedArchive(this.#context, store, signal);
+    }
+
+    if (archive.id !== this.#knownArchive?.id) {
+      const state = { ...this.#state, archive: { id: archive.id, place: access.location } };
+      await saveState(state);
+      this.#state = state;
+    }
+    return archive;
+  }
+
+  /** Rule F4. It resolves with `false` at each sign of another writer, so a standby calls it again and again. */
+  async #mayTakeOver(
+    archive: Archive,
+    { epoch, header }: NewestEpoch,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { cluster, writer, clock } = this.#context;
+    if (header === null || header.writer === writer) return true;
+    if (!this.#hasStarted && header.writer.startsWith(`${FOLLOWER_PREFIX}${this.#state.id}-`)) return true;
+
+    const onWatch = (): void => {
+      if (this.#wait.state === 'waiting') return;
+      this.#show(
+        'starting',
+        `watching the archive for ${formatAge(WATCH_MS)}, in case another follower writes`,
+      );
+    };
+    const watch = { archives: [archive], epoch: epoch.document.epoch, clock, onWatch, alwaysSigns: true };
+    // While the store is away, the writer can leave no sign either. So a longer watch must begin again.
+    const written = await withDeadline(clock, WATCH_MS + SIGN_MS, signal, (within) =>
+      findWriter(watch, within),
+    );
+    if (written === null) return cluster.present !== null;
+
+    await this.#assertMayStandBy(archive, signal);
+    this.#hasStarted = true;
+    this.#show('waiting', 'this is a standby, and another follower writes');
+    return false;
+  }
+
+  async #assertMayStandBy(archive: Archive, signal: AbortSignal): Promise<void> {
+    const { place, capabilities } = archive.store;
+    const theirs = (await findNewestEpoch(archive, signal))?.epoch.document.clusterId;
+    const ours = this.#context.cluster.present?.clusterId ?? theirs;
+
+    if (ours !== theirs) {
+      const message = `another follower archives cluster ${theirs} to ${place}, but these endpoints belong to cluster ${ours}`;
+      throw new FollowError('follows-other-cluster', message, {
+        hint: 'Use a separate archive for each cluster.',
+      });
+    }
+    if (!capabilities.isConditional) {
+      const message = `another follower writes to ${place}, and that store has no conditional writes`;
+      throw new FollowError('second-follower', message, {
+        hint: 'Give each follower a location of its own.',
+      });
+    }
+  }
+
+  /** Resolves with `null` once a member continues the history, or with the evidence that none does. */
+  async #findDivergence(end: HistoryEnd, signal: AbortSignal): Promise<string | null> {
+    const { cluster } = this.#context;
+    cluster.expect(end);
+
+    await this.#awaitCluster(() => cluster.members[0] ?? cluster.divergence, signal);
+    return cluster.divergence;
+  }
+
+  async #beginEpoch(archive: Archive, epoch: number, atMs: number, signal: AbortSignal): Promise<Claim> {
+    const { cluster } = this.#context;
+    const present = await this.#awaitCluster(() => cluster.present, signal);
+
+    const claim = await beginNextEpoch(
+      this.#context,
+      archive,
+      { epoch, clusterId: present.clusterId, atMs },
+      signal,
+    );
+    this.#epoch = epoch;
+
+    cluster.expect(present);
+    await cluster.probe(signal);
+    return claim;
+  }
+
+  async #awaitCluster<T>(find: () => T | null, signal: AbortSignal): Promise<T> {
+    const { cluster, clock } = this.#context;
+    if (find() === null) await cluster.probe(signal);
+
+    for (;;) {
+      signal.throwIfAborted();
+      const found = find();
+      if (found !== null) return found;
+
+      const problems = cluster.view().map(({ url, problem }) => `${url}: ${problem}`);
+      if (this.#wait.state !== 'no-member') this.#show('no-member', problems.join('; '));
+      await clock.sleep(CHECK_MS, signal);
+    }
+  }
+
+  async #write(claim: Claim, signal: AbortSignal): Promise<void> {
+    await storePosition(this.#context, claim, signal);
+    this.#hasStarted = true;
+    this.#show('starting', null);
+
+    this.#session = new WriterSession(this.#context, claim, (pins) => {
+      this.#endPins = pins;
+    });
+    const reason = await this.#session.run(signal);
+    this.#session = null;
+
+    this.#ended = reason === null ? null : { epoch: claim.epoch.document.epoch, reason };
+  }
+
+  #onFailure(error: unknown): void {
+    if (!(error instanceof CodedError)) throw error;
+
+    // A location that has worked before is only away, for example while its mount is missing.
+    const isUnusable = this.#knownArchive === null && hasCode(error, 'denied', 'unsuitable');
+    const isMistake = error instanceof FollowError || isKeyError(error) || isUnusable;
+    if (isMistake && !this.#hasStarted) throw error;
+
+    const problem = describeError(error);
+    if (error instanceof ArchiveStoreError || error instanceof DeadlineError) this.#show('away', problem);
+    else if (hasCode(error, 'fenced', 'other-owner')) this.#show('starting', 'another follower was faster');
+    else this.#show('refused', error.hint === undefined ? problem : `${problem}. ${error.hint}`);
+  }
+
+  #show(state: PublishedArchive['state'], problem: string | null): void {
+    const { log } = this.#context;
+    const isRoutine = state === 'starting' || state === 'waiting';
+
+    if (problem !== null && problem !== this.#wait.problem) {
+      log[isRoutine ? 'info' : 'warn']('the follower waits', { reason: problem });
+    }
+    this.#wait = { state, problem };
+  }
+}

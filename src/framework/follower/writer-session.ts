@@ -1,0 +1,176 @@
+import { checkedClient } from '../../backup/follow/checked-client.ts';
+import { completeEndPins, readEndPins } from '../../backup/follow/end-pins.ts';
+import { readLastInFull } from '../../backup/follow/history-end.ts';
+import { readRaftPosition } from '../../backup/follow/raft-position.ts';
+import { reopenArchive } from '../../backup/log/archive.ts';
+import type { Pin } from '../../backup/log/stored-retention.ts';
+import { withDeadline } from '../../base/deadline.ts';
+import { describeError } from '../../base/errors.ts';
+import type { ArchiveAccess } from '../archiving/archive-access.ts';
+import type { ClusterFacts } from '../archiving/host.ts';
+import { SIGN_MS } from '../archiving/life-keeper.ts';
+import { Upkeep } from '../archiving/upkeep.ts';
+import { type Claim, storePosition } from './claim.ts';
+import { createFollowerHost } from './follower-host.ts';
+import type { FollowerContext } from './follower-ports.ts';
+
+const PASS_MS = 1_000;
+/** How often the Raft position and the pins are renewed, unless the store bills each request. */
+const RENEW_MS = 5_000;
+const STORE_MS_MAX = 30_000;
+const LAST_STORE_MS_MAX = 2_000;
+
+/** The time in which a follower writes one epoch. */
+export class WriterSession {
+  readonly upkeep: Upkeep;
+  usersProblem: string | null = null;
+  readonly #context: FollowerContext;
+  readonly #claim: Claim;
+  readonly #onPins: (pins: readonly Pin[]) => void;
+  #isReplaced = false;
+  /** The last full backup whose last writes have been added to the history. */
+  #readFull: string | undefined;
+
+  constructor(context: FollowerContext, claim: Claim, onPins: (pins: readonly Pin[]) => void) {
+    this.#context = context;
+    this.#claim = claim;
+    this.#onPins = onPins;
+
+    const access = { ...context.access, connect: this.#connect, retain: this.#retain };
+    this.upkeep = new Upkeep({ ...context, access }, createFollowerHost(context, claim));
+  }
+
+  /**
+   * Writes until `signal` aborts, another follower takes over, or etcd has another history. In the last case, it resolves
+   * with the evidence.
+   */
+  async run(signal: AbortSignal): Promise<string | null> {
+    const { cluster, clock, report } = this.#context;
+    const stop = new AbortController();
+    const running = Promise.all([this.upkeep.run(stop.signal), this.#keepRenewing(stop.signal)]);
+
+    while (!signal.aborted && !this.#isFenced && cluster.divergence === null) {
+      this.#addPass(this.#isWatching ? 'living' : null);
+      await clock.sleep(PASS_MS, signal);
+    }
+
+    const { divergence } = cluster;
+    if (this.#isFenced) report('this follower becomes a standby', 'another follower has taken over');
+    else if (signal.aborted) await this.#resign();
+
+    stop.abort();
+    await running;
+    return divergence;
+  }
+
+  get #isFenced(): boolean {
+    return this.#isReplaced || this.upkeep.archive.phase === 'stopped';
+  }
+
+  /** A writer that has lost its members must fall silent, so that a standby takes over (rule F4). */
+  get #isWatching(): boolean {
+    const archiver = this.upkeep.feeder ?? this.upkeep.archive.archiver;
+    const watched = archiver?.status().memberUrl;
+    return this.#context.cluster.members.some(({ url }) => url === watched);
+  }
+
+  #addPass(sign: ClusterFacts['sign']): void {
+    const { archiveId, epoch } = this.#claim.epoch.document;
+    const { members, revision } = this.#context.cluster;
+    const facts = { archiveId, epoch, hasData: true, members, revision, sign };
+
+    this.upkeep.shared.passes.add(facts);
+    this.upkeep.afterPass(facts);
+  }
+
+  /** The last sign lets a standby take over at once. */
+  async #resign(): Promise<void> {
+    await this.#tryStore(LAST_STORE_MS_MAX, new AbortController().signal, async (within) => {
+      await this.#renewPosition(within);
+      this.#addPass(this.#isFenced ? null : 'ended');
+    });
+  }
+
+  async #keepRenewing(signal: AbortSignal): Promise<void> {
+    const { archive } = this.#claim;
+
+    for (;;) {
+      await this.#context.clock.sleep(archive.store.capabilities.isBilled ? SIGN_MS : RENEW_MS, signal);
+      if (signal.aborted) return;
+
+      await this.#tryStore(STORE_MS_MAX, signal, async (within) => {
+        await this.#renewPosition(within);
+        this.#onPins(await readEndPins(archive, within));
+        await this.#readNewFull(within);
+      });
+    }
+  }
+
+  /** The archiver reports a store that fails. */
+  async #tryStore(
+    limitMs: number,
+    signal: AbortSignal,
+    work: (within: AbortSignal) => Promise<void>,
+  ): Promise<void> {
+    const { clock, log } = this.#context;
+    try {
+      await withDeadline(clock, limitMs, signal, work);
+    } catch (error) {
+      log.debug('cannot renew the Raft position and the pins', { problem: describeError(error) });
+    }
+  }
+
+  async #renewPosition(signal: AbortSignal): Promise<void> {
+    const { archive, epoch, generation } = this.#claim;
+    // The directory may have been emptied, or replaced by a different mount.
+    await reopenArchive(archive, signal);
+
+    const found = await readRaftPosition(archive, signal);
+    const stored = found?.epoch === epoch.document.epoch ? found : null;
+    if ((stored?.generation ?? 0) > generation || (await archive.hasNextEpoch(signal)))
+      this.#isReplaced = true;
+
+    const index = this.#context.cluster.end?.position?.index;
+    const isCurrent = stored?.generation === generation && stored.position.index === index;
+    if (!isCurrent && !this.#isFenced) await storePosition(this.#context, this.#claim, signal);
+  }
+
+  /** A full backup has writes that no watch has sent, above all if the cluster is idle. */
+  async #readNewFull(signal: AbortSignal): Promise<void> {
+    const full = this.upkeep.archive.role.numbers()?.lastFull;
+    if (full == null || full.name === this.#readFull) return;
+
+    const events = await readLastInFull(this.#claim.archive, full, signal);
+    signal.throwIfAborted();
+    this.#context.cluster.advance(events);
+    this.#readFull = full.name;
+  }
+
+  readonly #connect: ArchiveAccess['connect'] = (url) => {
+    const { access, cluster } = this.#context;
+    const client = checkedClient(access.connect(url), url, cluster);
+
+    const authState: typeof client.authState = async (signal) => {
+      try {
+        const state = await client.authState(signal);
+        this.usersProblem = state === null ? `${url} does not report it` : null;
+        return state;
+      } catch (error) {
+        this.usersProblem = describeError(error);
+        throw error;
+      }
+    };
+    return { ...client, authState };
+  };
+
+  readonly #retain: ArchiveAccess['retain'] = async (archive, confirmedMs, signal) => {
+    const { retain, withScratch } = this.#context.access;
+
+    await completeEndPins(
+      { ...this.#context, archive, withScratch },
+      this.#claim.epoch.document.epoch,
+      signal,
+    );
+    await retain?.(archive, confirmedMs, signal);
+  };
+}
