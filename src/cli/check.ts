@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { highlight, statusLine } from '../assessment/phrase.ts';
 import type { SetupCheck } from '../install/check/check-line.ts';
+import { createSystemClock } from '../runtime/machine/clock.ts';
 import { endDespiteHungFiles } from '../runtime/machine/hung-files.ts';
 import type { Paint } from './common/colours.ts';
 import { printResult } from './common/output.ts';
@@ -20,7 +21,7 @@ export function register(command: Command): void {
       const { readOptions } = await import('../runtime/scheduler/scheduler-role.ts');
       const { signal } = new AbortController();
       const { options } = await readOptions({ argv: command.args, environment: process.env }, signal);
-      const check = await checkSetup(options, signal).finally(endDespiteHungFiles);
+      const check = await checkSetup(options, createSystemClock(), signal).finally(endDespiteHungFiles);
       printResult({ json }, check, (paint) => renderSetupCheck(check, paint));
       if (!check.ok) process.exitCode = 1;
     });

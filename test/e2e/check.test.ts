@@ -13,6 +13,7 @@ import type { SchedulerOptions } from '../../src/protocol/options/options.ts';
 import { masterAcls } from '../../src/protocol/permissions.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { createLogger } from '../../src/runtime/log/logger.ts';
+import { createSystemClock } from '../../src/runtime/machine/clock.ts';
 import { connectZooKeeper } from '../../src/runtime/state/ensembles.ts';
 import { CREATOR_ACL } from '../../src/zookeeper/port.ts';
 import { runCli } from '../cli/run-cli.ts';
@@ -82,7 +83,8 @@ function argumentsWith(changes: Changes = {}): readonly string[] {
 
 const optionsWith = (changes?: Changes): SchedulerOptions =>
   resolveOptions({ argv: argumentsWith(changes), environment: {}, file: null }).options;
-const check = (changes?: Changes): Promise<SetupCheck> => checkSetup(optionsWith(changes), never);
+const check = (changes?: Changes): Promise<SetupCheck> =>
+  checkSetup(optionsWith(changes), createSystemClock(), never);
 const textOf = ({ result, observed, advice }: Omit<CheckLine, 'topic'>): string =>
   `${result}: ${observed}${advice === null ? '' : ` | ${advice}`}`;
 const about = (topic: CheckLine['topic'], { lines }: SetupCheck): string =>
@@ -181,7 +183,7 @@ describe('before the first start', () => {
   });
 
   test('what only other masters have is heeded too', async () => {
-    const seen = await readMesos(optionsWith(), never);
+    const seen = await readMesos(optionsWith(), createSystemClock(), never);
     const permissions = (flags: Changes): string =>
       judgePermissions({ ...seen, flags: { ...seen.flags, ...flags } })
         .map(textOf)
@@ -310,7 +312,7 @@ describe('before the first start', () => {
   );
 
   test('nothing was registered, reserved or left behind', async () => {
-    const { facts } = await readMesos(optionsWith(), never);
+    const { facts } = await readMesos(optionsWith(), createSystemClock(), never);
     expect(facts.frameworks).toMatchObject({ frameworks: [], completed_frameworks: [] });
     expect(await trial.reservations()).toEqual(new Map());
     expect(readdirSync(at('empty'))).toEqual([]);

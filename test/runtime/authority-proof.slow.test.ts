@@ -7,6 +7,7 @@ import { DAY_MS } from '../../src/base/duration.ts';
 import { checkGivenCa } from '../../src/install/check/check-authority.ts';
 import { authorityOf } from '../../src/protocol/tls/authority.ts';
 import { newTlsRecord } from '../../src/reconcile/tls/wanted-state.ts';
+import { createSystemClock } from '../../src/runtime/machine/clock.ts';
 import { lacks } from '../needs.ts';
 import {
   CA,
@@ -49,6 +50,7 @@ describe.skipIf(lacks('openssl', 'etcd'))('the proof of the operator’s CA', ()
     const lines = await checkGivenCa(
       { tlsCaCertificateFile: certificate, tlsCaKeyFile: key, etcdBinary },
       record,
+      createSystemClock(),
     );
     return lines.map(({ result, observed }) => `${result}: ${observed}`).join('\n');
   };

@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander';
 import { describeError } from '../../base/errors.ts';
 import { hideCredentials } from '../../base/hide-credentials.ts';
 import { printable } from '../../base/printable-text.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { dcosMode } from './dcos-mode.ts';
 import { type DirectoryPart, pathOf, useOf } from './directory-uses.ts';
 import { parseProxyValues } from './proxy-values.ts';
@@ -77,6 +78,7 @@ async function takeConnection(command: Command, directory: string): Promise<void
   const { scheduler, tokenFile, frameworkName, etcdPasswordFile } = await connectionDefaults(
     directory,
     isFoundHere,
+    createSystemClock(),
   );
   if (service === undefined) offer(command, { scheduler });
   const isOwn =

@@ -85,7 +85,8 @@ async function uninstall(flags: Flags): Promise<void> {
 async function afterUninstall(frameworkName: string): Promise<readonly string[]> {
   if (dcosMode() !== null) return [howToRemoveService(frameworkName)];
   const { retireServices } = await import('../../install/start/retire.ts');
-  return (await retireServices(frameworkName)) ?? [REMOVE_SCHEDULER];
+  const { createSystemClock } = await import('../../runtime/machine/clock.ts');
+  return (await retireServices(frameworkName, createSystemClock())) ?? [REMOVE_SCHEDULER];
 }
 
 function openStepsOf(plan: PublishedPlan): readonly string[] {

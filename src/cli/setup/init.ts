@@ -15,6 +15,7 @@ import { gapsOf, ownFileKeysOf, type Setup, SetupError } from '../../install/set
 import { directoriesIn, isBucket } from '../../protocol/options/directory-options.ts';
 import { givenOptions } from '../../protocol/options/option-sources.ts';
 import { type GivenOptions, OPTIONS, type OptionKey, optionSpec } from '../../protocol/options/options.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import { renderSetupCheck } from '../check.ts';
 import { paintFor } from '../common/colours.ts';
@@ -154,7 +155,7 @@ function setWhoConnects(command: Command, answer: string): void {
 async function check(setup: Setup, { runWith }: Facts): Promise<void> {
   const { options } = setup;
   const fileKeys = runWith === 'systemd' ? undefined : ownFileKeysOf(setup);
-  const found = await checkSetup(options, new AbortController().signal, fileKeys);
+  const found = await checkSetup(options, createSystemClock(), new AbortController().signal, fileKeys);
   const isDcos = runWith.startsWith('dcos');
   // A scheduler that runs as a task sees other names, mounts and programs than this machine.
   const isInside = options.masterUrls.includes(DCOS_MASTER);

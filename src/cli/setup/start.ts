@@ -7,6 +7,7 @@ import { PROXY_FILE } from '../../protocol/options/directory-options.ts';
 import { ONE_START_KEYS } from '../../protocol/options/option-groups.ts';
 import { urlKind } from '../../protocol/options/option-kinds.ts';
 import { OPTIONS, optionSpec } from '../../protocol/options/options.ts';
+import { createSystemClock } from '../../runtime/machine/clock.ts';
 import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
 import { confirm } from '../common/confirm.ts';
 import { configOption } from '../common/directory-defaults.ts';
@@ -75,9 +76,11 @@ export function register(command: Command): void {
       command.error(
         'error: --yes needs --bootstrap=restore or --rehearse-into. In an outage, use etcd-mesos recover.',
       );
+
+    const clock = createSystemClock();
     if (given.rehearseInto === undefined)
-      await (await import('../../install/start/start-cluster.ts')).start(request);
-    else await (await import('../../install/start/rehearse.ts')).rehearse(request);
+      await (await import('../../install/start/start-cluster.ts')).start(request, clock);
+    else await (await import('../../install/start/rehearse.ts')).rehearse(request, clock);
   });
 }
 

@@ -1,8 +1,8 @@
 import { DAY_MS } from '../../base/duration.ts';
+import type { Clock } from '../../base/ports.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { AUTHORITY_NOTICE_MS, type Authority } from '../../protocol/tls/authority.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { proveAuthority, whyRootFails } from '../../runtime/tls/authority-proof.ts';
 import { type GivenAuthority, readGivenAuthority, unusableError } from '../../runtime/tls/given-authority.ts';
 import { isRoot } from '../../runtime/tls/lineage.ts';
@@ -12,11 +12,12 @@ import { type Judged, judged } from './check-line.ts';
 export async function checkGivenCa(
   options: Parameters<typeof readGivenAuthority>[0] & Pick<SchedulerOptions, 'etcdBinary'>,
   record: Promise<Pick<ClusterRecord, 'tls'> | null>,
+  clock: Clock,
 ): Promise<readonly Judged[]> {
   const given = await readGivenAuthority(options);
   if (given === null) return [];
   const present = (await record.catch(() => null))?.tls?.authorities.find(({ id }) => id === given.id);
-  const nowMs = createSystemClock().wallMs();
+  const nowMs = clock.wallMs();
   const circumstances = { etcdBinary: options.etcdBinary, nowMs, present };
   const { problem, whyUntried } = await proveAuthority(given, circumstances);
   if (problem !== null) {

@@ -1,14 +1,13 @@
 import { createReadStream } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
+import type { Clock } from '../../base/ports.ts';
 import { parseRolesFile } from '../../protocol/api/api-tokens.ts';
-import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
 import { type OptionKey, optionSpec, type SchedulerOptions } from '../../protocol/options/options.ts';
 import { readArchiveKey } from '../../runtime/archive/archive-place.ts';
 import { readCredentialsFile } from '../../runtime/archive/s3-credentials-file.ts';
 import { findEtcdProgram } from '../../runtime/artifact/etcd-program.ts';
 import { readCaFile } from '../../runtime/http/ca-file.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { describeMissing, findExecutable } from '../../runtime/machine/executables.ts';
 import { readPassword, readSecret, readSecretText } from '../../runtime/machine/secret-file.ts';
 import { unlessAbsent } from '../../runtime/machine/unless-absent.ts';
@@ -19,7 +18,7 @@ import { readZooKeeperCredentials } from '../../runtime/state/zookeeper-credenti
 import { readGivenAuthority } from '../../runtime/tls/given-authority.ts';
 import { failureOf, type Judged, judged } from './check-line.ts';
 
-type Opener = (flag: string, file: string, options: SchedulerOptions) => Promise<unknown>;
+type Opener = (flag: string, file: string, options: SchedulerOptions, clock: Clock) => Promise<unknown>;
 
 const openProgram: Opener = async (flag, program) => {
   const file = await findExecutable(program);
@@ -38,8 +37,7 @@ const OPENERS: Readonly<Partial<Record<OptionKey, Opener>>> = {
   // A new cluster's scheduler creates this file.
   orderKeyFile: (_, file) => unlessAbsent(access(file).then(() => openOrderKey(file, { mayCreate: false }))),
   apiTokenFile: (flag, file) => readSecret(flag, file, 'header'),
-  apiCertificateFile: (_flag, _file, options) =>
-    openApiCertificates(options, () => null, createSystemClock()),
+  apiCertificateFile: (_flag, _file, options, clock) => openApiCertificates(options, () => null, clock),
   tlsCaCertificateFile: (_flag, _file, options) => readGivenAuthority(options),
   etcdPasswordFile: (_, file) => readPassword(file),
   artifactFile: (_, file) => access(file, constants.R_OK),
@@ -59,7 +57,8 @@ const OPENERS: Readonly<Partial<Record<OptionKey, Opener>>> = {
 /** Opens the files of these options as a scheduler would, and returns only what is wrong. */
 export async function checkFiles(
   options: SchedulerOptions,
-  keys: readonly OptionKey[] = FILE_KEYS,
+  keys: readonly OptionKey[],
+  clock: Clock,
 ): Promise<readonly Judged[]> {
   const lines: Judged[] = [];
   for (const key of keys) {
@@ -68,7 +67,7 @@ export async function checkFiles(
     const flag = `--${optionSpec(key).name}`;
     try {
       if (key === 'apiRolesFile') lines.push(...(await ignoredRolesIn(flag, file)));
-      else await (OPENERS[key] ?? readSecretText)(flag, file, options);
+      else await (OPENERS[key] ?? readSecretText)(flag, file, options, clock);
     } catch (error) {
       lines.push(failureOf(error, flag));
     }

@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import type { Clock } from '../../base/ports.ts';
 import { readMasterFacts } from '../../framework/adoption/found-seats.ts';
 import { refuseOldMesos } from '../../framework/adoption/mesos-version.ts';
 import { readAclText } from '../../local/master/access/acl-text.ts';
@@ -8,7 +9,6 @@ import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { masterAcls } from '../../protocol/permissions.ts';
 import { createHttpTransport } from '../../runtime/http/http-transport.ts';
 import { createLogger } from '../../runtime/log/logger.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { openMasterAccess, operatorClientOf } from '../../runtime/scheduler/master-access.ts';
 import { schedulerConfigOf } from '../../runtime/scheduler/scheduler-config.ts';
 import { openStateToRead } from '../../runtime/state/scheduler-state.ts';
@@ -30,7 +30,7 @@ const ACL_ADVICE =
   'Add what `etcd-mesos permissions` prints for these options, before any entry that denies it. ' +
   'If the master does not authenticate queries, the view_ entries need the principal ANY.';
 
-export async function readMesos(options: SchedulerOptions, signal: AbortSignal) {
+export async function readMesos(options: SchedulerOptions, clock: Clock, signal: AbortSignal) {
   const access = await openMasterAccess(options, undefined);
   const state = await openStateToRead(options, SILENT);
   const transport = createHttpTransport({ ca: access.ca });
@@ -38,7 +38,7 @@ export async function readMesos(options: SchedulerOptions, signal: AbortSignal) 
     assert(state.masters !== null, 'the scheduler’s options have a master');
     const client = operatorClientOf(access, {
       transport,
-      clock: createSystemClock(),
+      clock,
       masters: state.masters,
     });
     await client.proveCredentials(signal);

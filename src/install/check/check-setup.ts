@@ -1,5 +1,6 @@
 import { access, constants } from 'node:fs/promises';
 import { withDeadline } from '../../base/deadline.ts';
+import type { Clock } from '../../base/ports.ts';
 import { countOf } from '../../base/quantities.ts';
 import { memorySharesOf } from '../../framework/tasks/member-task.ts';
 import { type EtcdVersion, judgeVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
@@ -12,7 +13,6 @@ import { diskWarningsOf, observeBackupDisks } from '../../runtime/archive/backup
 import { countLaterDeltas } from '../../runtime/archive/foreign-backups.ts';
 import { readManifest } from '../../runtime/artifact/manifest.ts';
 import { findEtcdFor } from '../../runtime/artifact/member-artifact.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { checkGivenCa } from './check-authority.ts';
 import { checkFiles } from './check-files.ts';
 import { type CheckLine, failureOf, type Judged, judged, type SetupCheck } from './check-line.ts';
@@ -33,17 +33,18 @@ const STATE_MS_MAX = 20_000;
  */
 export async function checkSetup(
   options: SchedulerOptions,
+  clock: Clock,
   signal: AbortSignal,
   fileKeys: readonly OptionKey[] = FILE_KEYS,
 ): Promise<SetupCheck> {
   const bounded = <T>(work: (signal: AbortSignal) => Promise<T>, limitMs = TOPIC_MS_MAX): Promise<T> =>
-    withDeadline(createSystemClock(), limitMs, signal, work);
+    withDeadline(clock, limitMs, signal, work);
   const about = async (topic: CheckLine['topic'], option: string, found: Promise<readonly Judged[]>) =>
     (await found.catch((error) => [failureOf(error, option)])).map((one) => ({ topic, ...one }));
-  const mesos = bounded((within) => readMesos(options, within));
+  const mesos = bounded((within) => readMesos(options, clock, within));
   const record = bounded(() => readRecord(options), STATE_MS_MAX);
   const place = (name: 'archive' | 'copy') =>
-    bounded((within) => checkPlace(name, options, { mesos, record }, within));
+    bounded((within) => checkPlace(name, options, { mesos, record }, clock, within));
   const unseen = () => [judged('unknown', 'not observed, because the master could not be asked')];
   const state = record.then((stored) => [judgeState(options, stored)]);
   const stateOptions = options.zkState === null ? '--state-dir' : '--zk-framework-persist and --zk-auth-file';
@@ -57,7 +58,7 @@ export async function checkSetup(
     about(
       'options',
       '--tls-ca-certificate-file',
-      bounded(() => checkGivenCa(options, record)),
+      bounded(() => checkGivenCa(options, record, clock)),
     ),
     about('etcd', '--etcd-binary or --artifact-file', etcd.then(judgeEtcd)),
     about(
@@ -85,7 +86,7 @@ export async function checkSetup(
     about(
       'options',
       'the files',
-      bounded(() => checkFiles(options, fileKeys.filter(hasNoTopic))),
+      bounded(() => checkFiles(options, fileKeys.filter(hasNoTopic), clock)),
     ),
   ]);
   signal.throwIfAborted();

@@ -1,8 +1,8 @@
-import { randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { describeError } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
 import { findOurs } from '../../framework/adoption/found-seats.ts';
 import { ONLY_READS, placesIn } from '../../framework/archiving/places.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
@@ -12,7 +12,7 @@ import { parseRecord } from '../../protocol/record/stored-record.ts';
 import { type ArchiveLocation, openArchiveStore } from '../../runtime/archive/archive-place.ts';
 import { archiveAccessOf } from '../../runtime/archive/scheduler-archive.ts';
 import { placeOf } from '../../runtime/archive/scheduler-places.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { createSystemIds } from '../../runtime/machine/ids.ts';
 import { nearestExisting } from '../../runtime/machine/make-directory.ts';
 import { ownUserName } from '../../runtime/scheduler/scheduler-config.ts';
 import { openStateToRead } from '../../runtime/state/scheduler-state.ts';
@@ -48,10 +48,11 @@ export async function checkPlace(
   name: PlaceName,
   options: SchedulerOptions,
   known: { readonly mesos: Promise<SeenMesos>; readonly record: Promise<ClusterRecord | null> },
+  clock: Clock,
   signal: AbortSignal,
 ): Promise<readonly Judged[]> {
   const of = name === 'copy' ? 'archiveCopy' : 'archive';
-  const [given, clock] = [options[of], createSystemClock()];
+  const given = options[of];
   const access = given === null ? null : await archiveAccessOf(options, clock);
   if (given === null || access === null)
     return name === 'copy' ? [] : [judged('warning', 'no backups are made', 'Set --archive.')];
@@ -103,7 +104,7 @@ export async function checkPlace(
 async function proveWritable(place: ArchiveLocation, signal: AbortSignal): Promise<string | null> {
   const isDirectory = path.isAbsolute(place.archive);
   const within = isDirectory ? await nearestExisting(place.archive) : place.archive.replace(/\/+$/, '');
-  const archive = `${within}/.probe-${randomUUID()}`;
+  const archive = `${within}/.probe-${createSystemIds().uuid()}`;
   try {
     const store = await openArchiveStore({ ...place, archive }, { readOnly: false }, signal);
     await store.put('proof', PROOF, { ifAbsent: true, signal });

@@ -2,7 +2,9 @@ import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import path from 'node:path';
 import { longestOf, type RetentionPolicy } from '../../backup/upkeep/retention-policy.ts';
+import { withDeadline } from '../../base/deadline.ts';
 import { withTls } from '../../base/http-address.ts';
+import type { Clock } from '../../base/ports.ts';
 import { urlOf } from '../../protocol/launch.ts';
 import {
   ADMIN_TOKEN_FILE,
@@ -30,7 +32,6 @@ import { isPath, schemeOf } from '../../protocol/stores/store-kinds.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
 import { placeOf, policyOf } from '../../runtime/archive/scheduler-places.ts';
 import { createLogger } from '../../runtime/log/logger.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { isDirectory, readConfigFile, readJson } from '../../runtime/scheduler/config-file.ts';
 import { readSetup, readValues, SetupError } from './setup.ts';
 
@@ -45,12 +46,13 @@ interface ConnectionDefaults extends Pick<SchedulerOptions, 'frameworkName' | 'e
 export async function connectionDefaults(
   directory: string,
   mayAskMaster: boolean,
+  clock: Clock,
 ): Promise<ConnectionDefaults> {
   const { options } = await readSetup(directory);
   return {
     frameworkName: options.frameworkName,
     etcdPasswordFile: options.etcdPasswordFile,
-    scheduler: mayAskMaster ? await schedulerUrlOf(options) : localUrlOf(options),
+    scheduler: mayAskMaster ? await schedulerUrlOf(options, clock) : localUrlOf(options),
     tokenFile: path.resolve(directory, ADMIN_TOKEN_FILE),
   };
 }
@@ -176,18 +178,17 @@ export function localUrlOf({ listen, port, tls }: SchedulerOptions): string {
 }
 
 /** A forged answer of the master gains nothing, because over HTTPS the token vouches for the scheduler. */
-export async function schedulerUrlOf(options: SchedulerOptions): Promise<string> {
+export async function schedulerUrlOf(options: SchedulerOptions, clock: Clock): Promise<string> {
   if (existsSync(options.stateDir) || options.tls !== 'required') return localUrlOf(options);
   const { openSources } = await import('../../runtime/proxy/proxy-sources.ts');
   const only = { schedulers: [], discoverySrv: null, dnsServers: [], sandbox: undefined };
-  const sources = await openSources(
-    { ...options, ...only },
-    createSystemClock(),
-    createLogger({ level: 'silent' }),
-  );
-  const found = await sources.master
-    ?.findScheduler(AbortSignal.timeout(MASTER_TIMEOUT_MS))
-    .catch(() => undefined);
+  const sources = await openSources({ ...options, ...only }, clock, createLogger({ level: 'silent' }));
+  const found = await withDeadline(
+    clock,
+    MASTER_TIMEOUT_MS,
+    new AbortController().signal,
+    async (signal) => await sources.master?.findScheduler(signal),
+  ).catch(() => undefined);
   await sources.close();
   return found === undefined ? localUrlOf(options) : withTls(found);
 }

@@ -95,9 +95,10 @@ export function movedTo(folder: string, { given, files }: Setup): Partial<GivenO
   return { ...given, ...Object.fromEntries(moved) };
 }
 
-export function assertComplete({ directory, files }: Setup): void {
+/** @param mayLack the files that the command will write */
+export function assertComplete({ directory, files }: Setup, mayLack: readonly string[] = []): void {
   const missing = [...Object.values(files), ADMIN_TOKEN_FILE].filter(
-    (file) => !existsSync(path.join(directory, file)),
+    (file) => !mayLack.includes(file) && !existsSync(path.join(directory, file)),
   );
   if (missing.length === 0) return;
   throw new SetupError('directory-incomplete', `${directory} lacks ${missing.join(', ')}`, {

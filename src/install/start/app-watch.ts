@@ -6,7 +6,6 @@ import { urlOf } from '../../protocol/launch.ts';
 import { outdatedTasksOf } from '../../runtime/dcos/absent-scheduler.ts';
 import { isRunning, type MarathonApp, type MarathonTask } from '../../runtime/http/marathon.ts';
 import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { followLaunches, type LaunchAdvice } from './app-launches.ts';
 import type { Answer, Platform, Sighting, Step } from './platform.ts';
 import { when } from './steps.ts';
@@ -29,7 +28,7 @@ export interface AppWatch extends Pick<Platform, 'look'> {
 
 export const taskUrlOf = ({ host, ports: [port = 0] }: MarathonTask): string => urlOf({ host, port });
 
-export function watchApp(access: AppAccess, clock: Clock = createSystemClock()): AppWatch {
+export function watchApp(access: AppAccess, clock: Clock): AppWatch {
   const unreachable = new Map<string, string>();
   const launches = followLaunches(access, clock);
   let known: readonly string[] = [];

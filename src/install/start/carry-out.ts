@@ -2,10 +2,12 @@ import { describeError } from '../../base/errors.ts';
 import { printable } from '../../base/printable-text.ts';
 import { SetupError } from '../setup/setup.ts';
 import { shownValue } from './changes.ts';
+import { describeDifferences } from './differences.ts';
 import { type Plan, revertsAfter, withdrawsAfter } from './plan.ts';
 import type { Exit, Step } from './platform.ts';
 import { say } from './programs.ts';
 import { apply } from './steps.ts';
+import type { Waiter } from './waiting.ts';
 
 export function unlessRefused(plan: Plan | SetupError): Plan {
   if (plan instanceof SetupError) throw plan;
@@ -18,7 +20,7 @@ function summaryOf({ service, reasons }: Plan): readonly string[] {
     reasons.length === 0
       ? `No restart of ${service.name}: nothing differs.`
       : `Start or restart ${service.name}:`,
-    ...reasons.map((reason) => `  ${reason}`),
+    ...describeDifferences(reasons).map((reason) => `  ${reason}`),
   ];
 }
 
@@ -39,26 +41,28 @@ export const isExit = (result: object): result is Exit => 'report' in result;
 export async function carryOut<Proof extends object>(
   plan: Plan,
   verify: (values: 'new' | 'former') => Promise<Proof | Exit>,
+  waiter: Waiter,
   adviceFor: (exit: Exit, isDown: boolean) => readonly string[] = () => [],
 ): Promise<Proof> {
   const { service } = plan;
   say(summaryOf(plan).join('\n'));
-  await apply(plan.steps);
+  await apply(plan.steps, waiter);
 
   const result = await verify('new').catch(async (error: unknown) => {
-    if (error instanceof SetupError && error.code === 'files-differ') throw await refuse(plan, error, verify);
+    if (error instanceof SetupError && error.code === 'files-differ')
+      throw await refuse(plan, error, verify, waiter);
     for (const line of formerValuesOf(plan)) say(line);
     throw error;
   });
   if (!isExit(result)) {
-    await apply(service.tidy);
+    await apply(service.tidy, waiter);
     return result;
   }
 
   let outcome: Outcome = { text: 'Nothing was put back.', isDown: true };
-  if (withdrawsAfter(plan, result)) outcome = await withdraw(plan);
-  else if (revertsAfter(plan, result)) outcome = await revert(plan, verify);
-  if (outcome.isDown && plan.mayRevertUnit) outcome = await revertUnit(plan, result, outcome, verify);
+  if (withdrawsAfter(plan, result)) outcome = await withdraw(plan, waiter);
+  else if (revertsAfter(plan, result)) outcome = await revert(plan, verify, waiter);
+  if (outcome.isDown && plan.mayRevertUnit) outcome = await revertUnit(plan, result, outcome, verify, waiter);
 
   const hint = [
     ...formerValuesOf(plan),
@@ -94,18 +98,19 @@ function formerValuesOf({ service: { changes } }: Plan): readonly string[] {
 }
 
 /** Takes back a process that runs with the wrong files, and returns the error that says so. */
-async function refuse(plan: Plan, error: SetupError, verify: Verify): Promise<SetupError> {
+async function refuse(plan: Plan, error: SetupError, verify: Verify, waiter: Waiter): Promise<SetupError> {
   if (plan.withdraw.length === 0 && !plan.mayRevert) return error;
 
-  const { text } = plan.withdraw.length > 0 ? await withdraw(plan) : await revert(plan, verify);
+  const { text } =
+    plan.withdraw.length > 0 ? await withdraw(plan, waiter) : await revert(plan, verify, waiter);
   return new SetupError(error.code, error.message, {
     hint: [...formerValuesOf(plan), text, error.hint].join('\n'),
   });
 }
 
-async function withdraw({ service, withdraw: steps }: Plan): Promise<Outcome> {
+async function withdraw({ service, withdraw: steps }: Plan, waiter: Waiter): Promise<Outcome> {
   try {
-    await apply(steps);
+    await apply(steps, waiter);
   } catch (error) {
     return { text: `It could not be taken back: ${describeError(error)}`, isDown: false };
   }
@@ -113,9 +118,9 @@ async function withdraw({ service, withdraw: steps }: Plan): Promise<Outcome> {
   return { text, isDown: false };
 }
 
-async function revert({ service }: Plan, verify: Verify): Promise<Outcome> {
+async function revert({ service }: Plan, verify: Verify, waiter: Waiter): Promise<Outcome> {
   try {
-    await apply(service.revert);
+    await apply(service.revert, waiter);
     const again = await verify('former');
     if (isExit(again))
       return { text: `They were put back, and it fails with them too:\n${again.report}`, isDown: true };
@@ -126,7 +131,13 @@ async function revert({ service }: Plan, verify: Verify): Promise<Outcome> {
 }
 
 /** A unit holds no data and no credential, so it may go back after any exit. */
-async function revertUnit(plan: Plan, exit: Exit, ofValues: Outcome, verify: Verify): Promise<Outcome> {
+async function revertUnit(
+  plan: Plan,
+  exit: Exit,
+  ofValues: Outcome,
+  verify: Verify,
+  waiter: Waiter,
+): Promise<Outcome> {
   const steps = plan.service.revertUnit?.(exit) ?? [];
   if (steps.length === 0) return ofValues;
 
@@ -136,7 +147,7 @@ async function revertUnit(plan: Plan, exit: Exit, ofValues: Outcome, verify: Ver
     isDown,
   });
   try {
-    await apply(steps);
+    await apply(steps, waiter);
     const again = await verify(hasFormerValues ? 'former' : 'new');
     if (isExit(again)) return outcome(`It fails with its former unit too:\n${again.report}`, true);
   } catch (error) {

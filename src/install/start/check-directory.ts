@@ -12,20 +12,26 @@ import { proxyFolderOf, readSettings } from '../setup/command-defaults.ts';
 import type { PlatformName } from '../setup/platform-name.ts';
 import { assertComplete, assertHoldsNoData, gapsOf, ownFileKeysOf, type Setup } from '../setup/setup.ts';
 import { wouldNotWork } from './plan.ts';
+import type { Settings } from './platform.ts';
 import { say } from './programs.ts';
 import { when } from './steps.ts';
-import { whileWaiting } from './waiting.ts';
+import type { Waiter } from './waiting.ts';
 
 /** Rejects if no scheduler could start with the directory, whatever is installed. */
-export async function checkDirectory(setup: Setup, name: PlatformName): Promise<void> {
+export async function checkDirectory(
+  setup: Setup,
+  newFiles: Settings,
+  name: PlatformName,
+  waiter: Waiter,
+): Promise<void> {
   assertHoldsNoData(setup.directory, setup.given);
-  assertComplete(setup);
+  assertComplete(setup, Object.keys(newFiles));
   assertApart(setup.options);
   for (const gap of gapsOf(setup)) say(gap);
   await readSecret('the operator’s token', path.join(setup.directory, ADMIN_TOKEN_FILE), 'header');
-  const lines = await whileWaiting(
+  const lines = await waiter.wait(
     'for the files that the options name',
-    checkFiles(setup.options, visibleKeysOf(setup, name)),
+    checkFiles(setup.options, visibleKeysOf(setup, name), waiter.clock),
   );
   const { failed = [], warning = [] } = Object.groupBy(lines, ({ result }) => result);
   for (const { observed } of warning) say(`warning: ${observed}`);
@@ -61,11 +67,11 @@ async function proxyMismatchesIn({ directory, options, files }: Setup): Promise<
 }
 
 /** Rejects if etcd could not use the operator's CA. */
-export async function checkNewCa(setup: Setup, name: PlatformName): Promise<void> {
+export async function checkNewCa(setup: Setup, name: PlatformName, waiter: Waiter): Promise<void> {
   if (!visibleKeysOf(setup, name).includes('tlsCaCertificateFile')) return;
-  const lines = await whileWaiting(
+  const lines = await waiter.wait(
     'for a trial of your CA',
-    checkGivenCa(setup.options, Promise.resolve(null)),
+    checkGivenCa(setup.options, Promise.resolve(null), waiter.clock),
   );
   for (const { result, observed } of lines) if (result !== 'passed') say(`warning: ${observed}`);
 }

@@ -4,26 +4,32 @@ import { jsonOf } from '../../base/body.ts';
 import { isValues } from '../../protocol/options/directory-options.ts';
 import { isKeyOption, isProgramOption } from '../../protocol/options/option-groups.ts';
 import { optionSpec } from '../../protocol/options/options.ts';
+import { attempt } from '../../runtime/machine/run-program.ts';
 import { secretOf } from '../setup/dcos.ts';
-import { ownFileKeysOf, type Setup, SetupError } from '../setup/setup.ts';
-import type { Service, Step } from './platform.ts';
-import { attempt } from './programs.ts';
+import { ownFileKeysOf, SetupError } from '../setup/setup.ts';
+import type { Difference, Service, Step, Wanted } from './platform.ts';
 import { commandStep } from './steps.ts';
 
 const SECRETS = ['dcos', 'security', 'secrets'];
 
 /** Compares the directory's files with DC/OS' secret store. A key is never replaced, because it may be the only one. */
 export async function inspectSecrets(
-  setup: Setup,
+  wanted: Wanted,
 ): Promise<Pick<Service, 'prepare' | 'outdated' | 'problems'>> {
   const prepare: Step[] = [];
-  const outdated: string[] = [];
+  const outdated: Difference[] = [];
   const problems: string[] = [];
-  const options = new Map(ownFileKeysOf(setup).map((key) => [setup.files[key] ?? '', optionSpec(key).name]));
+  const options = new Map(
+    ownFileKeysOf(wanted).map((key) => [wanted.files[key] ?? '', optionSpec(key).name]),
+  );
   for (const [name, option] of options) {
-    const file = path.join(setup.directory, name);
-    const secret = secretOf(setup, name);
-    const local: SecretFile = { option, file, content: await readFile(file, 'utf8') };
+    const file = path.join(wanted.directory, name);
+    const secret = secretOf(wanted, name);
+    const local: SecretFile = {
+      option,
+      file,
+      content: wanted.newFiles[name] ?? (await readFile(file, 'utf8')),
+    };
     const { readings } = await readSecret(secret, local);
     if (readings.some((stored) => isSame(stored, local))) continue;
 
@@ -36,7 +42,7 @@ export async function inspectSecrets(
       );
     } else {
       prepare.push(storeStep('update', secret, local));
-      outdated.push(`${name} has changed`);
+      outdated.push({ kind: 'file', name });
     }
   }
   return { prepare, outdated, problems };

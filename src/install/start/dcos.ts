@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { jsonOf } from '../../base/body.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { type PublishedView, publishedViewSchema } from '../../protocol/api/view.ts';
@@ -15,16 +16,17 @@ import { describeService } from '../../runtime/http/cosmos.ts';
 import { configuredCluster } from '../../runtime/http/dcos-settings.ts';
 import { appOf, listApps, type MarathonApp } from '../../runtime/http/marathon.ts';
 import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
-import { DCOS_FILE, dcosEtcd, packageOptionsOf, readPackageFile } from '../setup/dcos.ts';
+import { attempt } from '../../runtime/machine/run-program.ts';
+import { DCOS_FILE, dcosEtcd, packageKeysFor, packageOptionsOf, readPackageFile } from '../setup/dcos.ts';
 import { copyLinesOf, partOf } from '../setup/marathon.ts';
 import { jsonText, type Setup, SetupError } from '../setup/setup.ts';
 import { type AppWatch, watchApp } from './app-watch.ts';
 import { changesBetween, settingsOf } from './changes.ts';
+import { classifyPackageChange } from './classify-change.ts';
 import { inspectSecrets } from './dcos-secrets.ts';
 import { acceptsAt } from './direct-scheduler.ts';
 import { inspectGenerated, readGenerated } from './generated-file.ts';
 import type { Platform, SchedulerService, Sighting, Step, Wanted } from './platform.ts';
-import { attempt } from './programs.ts';
 import { commandStep, when } from './steps.ts';
 import { findTwin } from './twin-app.ts';
 
@@ -40,22 +42,26 @@ interface Dcos {
   readonly appId: string;
 }
 
-export async function openDcos(setup: Setup): Promise<Platform> {
+export async function openDcos(setup: Setup, clock: Clock): Promise<Platform> {
   const cluster = await configuredCluster(process.env).catch((error: unknown) =>
     hasCode(error, 'no-cluster') ? null : Promise.reject(error),
   );
   const dcos: Dcos = { setup, cluster, appId: path.posix.join('/', setup.options.frameworkName) };
-  const { look, restarting } = watchApp({
-    read: () => readApp(dcos),
-    ask: () => askScheduler(dcos),
-    logAdvice: (task) =>
-      `For the reason, run: ${lineOf(['dcos', 'task', 'log', '--completed', task, 'stderr'])}`,
-    queueAdvice: `To see why, run: ${lineOf(['dcos', 'marathon', 'debug', 'details', dcos.appId])}`,
-  });
+  const { look, restarting } = watchApp(
+    {
+      read: () => readApp(dcos),
+      ask: () => askScheduler(dcos),
+      logAdvice: (task) =>
+        `For the reason, run: ${lineOf(['dcos', 'task', 'log', '--completed', task, 'stderr'])}`,
+      queueAdvice: `To see why, run: ${lineOf(['dcos', 'marathon', 'debug', 'details', dcos.appId])}`,
+    },
+    clock,
+  );
   return {
     inspect: (wanted) => inspect(wanted, dcos, restarting),
     look: cluster === null ? () => askScheduler(dcos) : look,
-    accepts: async (token) => cluster && (await acceptsAt(adminRouterRoute(cluster, dcos.appId), token)),
+    accepts: async (token) =>
+      cluster && (await acceptsAt(adminRouterRoute(cluster, dcos.appId), token, clock)),
     command(...words) {
       const run = [...dcosEtcd(setup), ...words, '--config', setup.directory];
       return { run, typed: lineOf(run) };
@@ -145,6 +151,7 @@ async function inspect(
   const before = old && readPackageValues(old, template);
   const after = readPackageValues(complete, template);
   const changes = old === null ? [] : changesBetween(settingsOf(old), settingsOf(complete));
+  const packageKeys = await packageKeysFor(wanted.given);
   const agentFolder = settingsOf(values)['scheduler.secrets_directory'];
   const secrets = agentFolder ? { prepare: [], outdated: [], problems: [] } : await inspectSecrets(wanted);
   const problems = [...secrets.problems, ...describeViolations(schema, values, template)];
@@ -187,7 +194,7 @@ async function inspect(
     copyLines: agentFolder ? copyLinesOf(wanted, agentFolder) : null,
     agentFolder,
     absentLocations: [],
-    changes,
+    changes: changes.map((change) => classifyPackageChange(change, packageKeys)),
     outdated: secrets.outdated,
     problems,
     notes: [...generated.notes, ...notes],

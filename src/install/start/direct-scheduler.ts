@@ -1,5 +1,7 @@
+import { withDeadline } from '../../base/deadline.ts';
 import { hasCode } from '../../base/errors.ts';
 import { withTls } from '../../base/http-address.ts';
+import type { Clock } from '../../base/ports.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { readTrust } from '../../runtime/http/api-trust.ts';
 import { createHttpTransport } from '../../runtime/http/http-transport.ts';
@@ -20,7 +22,7 @@ export interface DirectScheduler extends Pick<Platform, 'accepts' | 'command'> {
   ask(urls: readonly string[]): Promise<Sighting>;
 }
 
-export function directScheduler({ directory, options }: Setup): DirectScheduler {
+export function directScheduler({ directory, options }: Setup, clock: Clock): DirectScheduler {
   let base = '';
   return {
     async ask(urls) {
@@ -39,7 +41,7 @@ export function directScheduler({ directory, options }: Setup): DirectScheduler 
       }
       return { state: 'silent', why: causes.join('; ') };
     },
-    accepts: (token) => acceptsAt({ base }, token),
+    accepts: (token) => acceptsAt({ base }, token, clock),
     command: (...words) => ({
       run: [
         ...programWords(),
@@ -58,12 +60,15 @@ export function directScheduler({ directory, options }: Setup): DirectScheduler 
 export async function acceptsAt(
   route: Pick<SchedulerRoute, 'base'> & Partial<SchedulerRoute>,
   token: string,
+  clock: Clock,
 ): Promise<boolean | null> {
   const http = createHttpTransport(route.tls ?? { isInsecure: true });
   const request: typeof http.request = (plain) =>
     http.request({ ...plain, headers: { ...route.headers?.(null), ...plain.headers } });
   try {
-    await readTrust({ request }, route.base, token, AbortSignal.timeout(TRUST_MS_MAX));
+    await withDeadline(clock, TRUST_MS_MAX, new AbortController().signal, (signal) =>
+      readTrust({ request }, route.base, token, signal),
+    );
     return true;
   } catch (error) {
     return hasCode(error, 'wrong-token') ? false : null;

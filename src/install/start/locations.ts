@@ -1,8 +1,8 @@
 import { ARCHIVE_KEY } from '../../backup/format/object-keys.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { missingMountOf } from '../../runtime/machine/mounts.ts';
-import { attempt } from './programs.ts';
-import { whileWaiting } from './waiting.ts';
+import { attempt } from '../../runtime/machine/run-program.ts';
+import type { Waiter } from './waiting.ts';
 
 /* The folders in which a service of systemd writes: its backup locations, and its state. */
 
@@ -17,14 +17,14 @@ export interface Folder {
 const LOOK_MS_MAX = 15_000;
 
 /** Other processes do the looking, so that a mount that hangs cannot keep this one from going on (rule H5). */
-export async function observeFolder(path: string): Promise<Folder> {
+export async function observeFolder(path: string, waiter: Waiter): Promise<Folder> {
   const ask = (...words: readonly string[]) =>
     attempt(['env', 'LC_ALL=C', ...words], { timeoutMs: LOOK_MS_MAX });
   const answers = Promise.all([
     ask('realpath', '-m', path),
     ask('find', '-H', path, '-maxdepth', '1', '-printf', '%U/%P\\0'),
   ]);
-  const [real, listed] = await whileWaiting(`for the file system of ${path}`, answers);
+  const [real, listed] = await waiter.wait(`for the file system of ${path}`, answers);
   const [own, ...entries] = listed.stdout.split('\0').slice(0, -1);
   const names = entries.map((entry) => entry.replace(/^\d+\//, '')).filter((name) => name !== 'lost+found');
   return {

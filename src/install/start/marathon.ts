@@ -6,45 +6,50 @@ import { lineOf } from '../../base/shell-quote.ts';
 import { isValues, type Values } from '../../protocol/options/directory-options.ts';
 import { FINGERPRINT_VARIABLE } from '../../protocol/options/package-app.ts';
 import { appSchema, appsSchema } from '../../runtime/http/marathon.ts';
+import { attempt } from '../../runtime/machine/run-program.ts';
 import { schedulerUrlOf } from '../setup/command-defaults.ts';
 import { agentFolderOf, copyLinesOf, MARATHON_FILE, marathonAppOf, partOf } from '../setup/marathon.ts';
 import { type Setup, SetupError } from '../setup/setup.ts';
 import { taskUrlOf, watchApp } from './app-watch.ts';
 import { settingsOf } from './changes.ts';
+import { classifyAppChange } from './classify-change.ts';
 import { directScheduler } from './direct-scheduler.ts';
 import { inspectGenerated, readGenerated } from './generated-file.ts';
 import { installedOptionsOf } from './installed-options.ts';
 import { changesOf, definitionOf, withFieldsLabel } from './marathon-fields.ts';
 import type { Platform, Step, Wanted } from './platform.ts';
-import { attempt } from './programs.ts';
 import { apply } from './steps.ts';
 import { findTwin } from './twin-app.ts';
+import type { Waiter } from './waiting.ts';
 
 const KEY_LABEL = 'ETCD_MESOS_ORDER_KEY';
 
 /** @param setup the directory without the options for one start */
-export async function openMarathon(setup: Setup, address: string): Promise<Platform> {
+export async function openMarathon(setup: Setup, address: string, waiter: Waiter): Promise<Platform> {
   const file = path.join(setup.directory, MARATHON_FILE);
   const id = path.posix.join('/', String(marathonAppOf(setup, await readGenerated(file))['id']));
   const base = address.replace(/\/+$/, '');
   const url = `${base}/v2/apps${id}`;
   const read = (): Promise<Values | null> => request('GET', url);
-  const { ask, accepts, command } = directScheduler(setup);
-  const { look, restarting } = watchApp({
-    read: async () => appSchema.nullable().parse(await read())?.app ?? null,
-    async ask(running) {
-      const sighting = await ask(running.map(taskUrlOf));
-      if (sighting.state !== 'silent' || !/ENOTFOUND|EAI_AGAIN/.test(sighting.why)) return sighting;
-      // This machine may not know the agents' names. The master has the address that the scheduler advertises.
-      const advertised = await schedulerUrlOf(setup.options);
-      return running.some(({ ports }) => advertised.endsWith(`:${ports[0]}`))
-        ? await ask([advertised])
-        : sighting;
+  const { ask, accepts, command } = directScheduler(setup, waiter.clock);
+  const { look, restarting } = watchApp(
+    {
+      read: async () => appSchema.nullable().parse(await read())?.app ?? null,
+      async ask(running) {
+        const sighting = await ask(running.map(taskUrlOf));
+        if (sighting.state !== 'silent' || !/ENOTFOUND|EAI_AGAIN/.test(sighting.why)) return sighting;
+        // This machine may not know the agents' names. The master has the address that the scheduler advertises.
+        const advertised = await schedulerUrlOf(setup.options, waiter.clock);
+        return running.some(({ ports }) => advertised.endsWith(`:${ports[0]}`))
+          ? await ask([advertised])
+          : sighting;
+      },
+      logAdvice: (task) =>
+        `The reason is in the file stderr of its sandbox. The Mesos master’s page lists it as ${task}.`,
+      queueAdvice: `To see why, run: ${lineOf(['curl', '--netrc-optional', `${hideCredentials(base)}/v2/queue`])}`,
     },
-    logAdvice: (task) =>
-      `The reason is in the file stderr of its sandbox. The Mesos master’s page lists it as ${task}.`,
-    queueAdvice: `To see why, run: ${lineOf(['curl', '--netrc-optional', `${hideCredentials(base)}/v2/queue`])}`,
-  });
+    waiter.clock,
+  );
   const put = (app: Values): Step => requestStep('PUT', `${url}?force=true&partialUpdate=false`, app);
   const restart = restarting(requestStep('POST', `${url}/restart?force=true`, {}));
   const versionOf = (answer: Values | null): unknown => answer && partOf(answer, 'app')['version'];
@@ -69,7 +74,7 @@ export async function openMarathon(setup: Setup, address: string): Promise<Platf
       text: put(app).text,
       async run() {
         await put(app).run();
-        if (old !== null && versionOf(await read()) === versionOf(answer)) await apply([restart]);
+        if (old !== null && versionOf(await read()) === versionOf(answer)) await apply([restart], waiter);
       },
     };
     const takeBack = old === null ? requestStep('DELETE', `${url}?force=true`) : put(definitionOf(old));
@@ -85,7 +90,7 @@ export async function openMarathon(setup: Setup, address: string): Promise<Platf
       copyLines: copyLinesOf(wanted),
       agentFolder: agentFolderOf(wanted),
       absentLocations: [],
-      changes,
+      changes: changes.map(classifyAppChange),
       outdated: [],
       problems: problemsOf(app),
       notes: [...generated.notes, ...notes],

@@ -7,12 +7,11 @@ import { parseRecord } from '../../protocol/record/stored-record.ts';
 import { namedMembers } from '../../proxy/members/origin-guard.ts';
 import { type MoveOptions, openOldEtcd } from '../../runtime/http/old-etcd.ts';
 import { createSchedulerClient } from '../../runtime/http/scheduler-client.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { openStateToRead } from '../../runtime/state/scheduler-state.ts';
 import { SILENT } from '../check/check-master.ts';
 import type { SchedulerService, Sighting } from './platform.ts';
 import { when } from './steps.ts';
-import { whileWaiting } from './waiting.ts';
+import type { Waiter } from './waiting.ts';
 
 /* Finds a `--move-from` that could not take effect. An origin that cannot be read refuses nobody (rule M9). */
 
@@ -20,6 +19,7 @@ export async function schedulerOriginProblems(
   options: SchedulerOptions,
   { hasState }: Pick<SchedulerService, 'hasState'>,
   sighting: Sighting,
+  waiter: Waiter,
 ): Promise<readonly string[]> {
   const view = sighting.state === 'answers' ? sighting.view : null;
   if (options.moveFrom === null) {
@@ -31,21 +31,26 @@ export async function schedulerOriginProblems(
   const published = view && publishedIn(view);
   // Release 0.6 publishes no origin.
   const needsRecord = published?.origin === undefined && hasState === true;
-  return await problemsOf(options, needsRecord ? await readStored(options).catch(() => null) : published);
+  return await problemsOf(
+    options,
+    needsRecord ? await readStored(options).catch(() => null) : published,
+    waiter,
+  );
 }
 
 export async function proxyOriginProblems(
   options: MoveOptions,
   schedulers: readonly string[],
+  waiter: Waiter,
 ): Promise<readonly string[]> {
   if (options.moveFrom === null) return [];
   const views = schedulers.map((url) => createSchedulerClient(url.replace(/^https:/, 'http:')).view());
   return await problemsOf(
     options,
-    await whileWaiting('for a scheduler to name its cluster’s origin', Promise.any(views)).then(
-      publishedIn,
-      () => null,
-    ),
+    await waiter
+      .wait('for a scheduler to name its cluster’s origin', Promise.any(views))
+      .then(publishedIn, () => null),
+    waiter,
   );
 }
 
@@ -61,16 +66,23 @@ async function readStored(options: SchedulerOptions): Promise<KnownCluster | nul
   return { origin: clusterOriginOf(record), clusterId: record.epoch.clusterId };
 }
 
-async function problemsOf(options: MoveOptions, cluster: KnownCluster | null): Promise<readonly string[]> {
+async function problemsOf(
+  options: MoveOptions,
+  cluster: KnownCluster | null,
+  waiter: Waiter,
+): Promise<readonly string[]> {
   if (cluster?.origin === undefined) return [];
-  const why = whyOtherOrigin(cluster, cluster.origin.movedFrom === null ? [] : await askNamed(options));
+  const why = whyOtherOrigin(
+    cluster,
+    cluster.origin.movedFrom === null ? [] : await askNamed(options, waiter),
+  );
   return when(why !== null, `${why}. ${OTHER_ORIGIN_HINT}`);
 }
 
-async function askNamed(options: MoveOptions): Promise<readonly string[]> {
-  const clock = createSystemClock();
+async function askNamed(options: MoveOptions, waiter: Waiter): Promise<readonly string[]> {
+  const { clock } = waiter;
   const old = await openOldEtcd(options, clock);
   const asked = namedMembers(old, clock, new AbortController().signal).finally(old.close);
-  const members = await whileWaiting('for the cluster at --move-from', asked);
+  const members = await waiter.wait('for the cluster at --move-from', asked);
   return members.map(({ clusterId }) => clusterId);
 }

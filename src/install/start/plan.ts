@@ -6,8 +6,18 @@ import { forbiddenChanges, oneStartFlagsOf } from '../../protocol/options/option
 import { type OptionKey, optionSpec, type SchedulerOptions } from '../../protocol/options/options.ts';
 import { EXIT } from '../../runtime/exit-code.ts';
 import { SetupError } from '../setup/setup.ts';
-import { describeChange } from './changes.ts';
-import type { Answer, Change, Exit, SchedulerService, Service, Sighting, Step, Wanted } from './platform.ts';
+import { hasChangedFile } from './differences.ts';
+import type {
+  Answer,
+  Difference,
+  Exit,
+  SchedulerService,
+  Service,
+  ServiceChange,
+  Sighting,
+  Step,
+  Wanted,
+} from './platform.ts';
 
 /* Decides what `start` does (rule H9). Everything here is pure. */
 
@@ -34,7 +44,7 @@ export interface Observation {
 export interface Plan {
   readonly service: Service;
   /** Why the process is started or replaced. Without a reason, it is left running. */
-  readonly reasons: readonly string[];
+  readonly reasons: readonly Difference[];
   readonly steps: readonly Step[];
   /** Whether the former values are put back if the new process exits over its options. */
   readonly mayRevert: boolean;
@@ -56,10 +66,12 @@ export function planScheduler(seen: Observation, consent: Consent): Plan | Setup
     ...service.problems,
     ...(whyForeign === null ? [...harmfulChanges(seen), ...seen.originProblems] : []),
   ];
+  // The operator can copy a new key to the agents only after this plan has written it.
+  const awaitsNewKey = whyForeign !== null && Object.keys(wanted.newFiles).length > 0;
   const refusal =
     wrongSite(seen, consent) ??
     wouldNotWork(service.name, problems) ??
-    (sighting.state === 'answers' ? uncopiedFiles(wanted, service, sighting) : null);
+    (sighting.state === 'answers' && !awaitsNewKey ? uncopiedFiles(wanted, service, sighting) : null);
   if (refusal !== null) return refusal;
   const isOneStart = [wanted.options, service.installed?.options].some(
     (options) => options != null && oneStartFlagsOf(options).length > 0,
@@ -83,7 +95,7 @@ export function planProxy(
   const isOrdinary = isRunning && !servesOther && !consent.movesSite;
   return (
     wouldNotWork(service.name, service.problems) ??
-    planOf(service, isRunning ? [] : [NOT_RUNNING], isOrdinary)
+    planOf(service, isRunning ? [] : [{ kind: 'stopped' }], isOrdinary)
   );
 }
 
@@ -97,7 +109,7 @@ export function isEstablished({ wanted, service, sighting }: Observation): boole
   const hasBackups =
     archive?.lastVerification != null &&
     [archive, archive.copy ?? archive].every(({ state }) => state === 'following');
-  const keepsState = !service.changes.some(({ name }) => name === 'state-dir');
+  const keepsState = !service.changes.some(({ option }) => option === 'stateDir');
   return isSameSite && keepsState && hasBackups && health.state === 'healthy';
 }
 
@@ -107,16 +119,14 @@ export function bringsNewCa({ wanted, service }: Observation, { reasons }: Plan)
   if (file === undefined) return false;
   if (service.installed === null) return wanted.options.bootstrap === 'auto';
   return (
-    reasons.includes(`${file} has changed`) ||
-    service.changes.some(({ name }) => /tls.ca.certificate/i.test(name))
+    hasChangedFile(reasons, file) || service.changes.some(({ option }) => option === 'tlsCaCertificateFile')
   );
 }
 
-const NOT_RUNNING = 'it does not run';
-
-function planOf(service: Service, ofProcess: readonly string[], isOrdinary: boolean): Plan {
+function planOf(service: Service, ofProcess: readonly Difference[], isOrdinary: boolean): Plan {
   const { changes, outdated, prepare, restart } = service;
-  const reasons = [...new Set([...changes.map(describeChange), ...outdated, ...ofProcess])];
+  const ofValues = changes.map((change): Difference => ({ kind: 'value', ...change }));
+  const reasons = [...ofValues, ...outdated, ...ofProcess];
   return {
     service,
     reasons,
@@ -128,13 +138,10 @@ function planOf(service: Service, ofProcess: readonly string[], isOrdinary: bool
   };
 }
 
-/** Matches the names of all platforms, such as `api-roles-file`, `env.ETCD_MESOS_API_ROLES_FILE` or `archive.key_secret`. */
-const CREDENTIAL = /token|roles|key|secret|password|credential|auth|account|certificate/i;
-const RELEASE = /artifact|image|binary|^cmd$|^fetch\./i;
-
 /** A former credential may have been revoked, and a former release may not read what the new one has stored. */
-const mustNotReturn = ({ name, before }: Change): boolean =>
-  RELEASE.test(name) || (CREDENTIAL.test(name) && Boolean(before));
+function mustNotReturn({ holds, before }: ServiceChange): boolean {
+  return holds === 'release' || (holds !== undefined && Boolean(before));
+}
 
 /** Bad options, a port, etcd, the tarball, a frozen option. A process finds each before it acts. */
 const OPTION_EXITS: readonly (number | null)[] = [2, 4, 7, 9, 10];
@@ -297,29 +304,31 @@ export function differencesOf(
   wanted: Wanted,
   { build }: SchedulerService,
   answer: Answer,
-): readonly string[] {
-  const changed = filesByHost(answer).flatMap(([, files]) =>
-    Object.entries(files)
-      .filter(([option, { atStart, now }]) => atStart !== (wanted.digests[option]?.digest ?? now))
-      .map(([option, { name }]) => `${wanted.digests[option]?.name ?? name} has changed`),
-  );
-  const isOtherBuild = build !== null && build !== answer.view.build;
-  return [...(isOtherBuild ? [`etcd-mesos: ${answer.view.build} → ${build}`] : []), ...new Set(changed)];
+): readonly Difference[] {
+  const differences: Difference[] = [];
+  if (build !== null && build !== answer.view.build)
+    differences.push({ kind: 'build', before: answer.view.build, after: build });
+
+  for (const [, files] of filesByHost(answer)) {
+    for (const [option, { name, atStart, now }] of Object.entries(files)) {
+      const own = wanted.digests[option];
+      if (atStart !== (own?.digest ?? now)) differences.push({ kind: 'file', name: own?.name ?? name });
+    }
+  }
+  return differences;
 }
 
 /** Release 0.6 has this code also while it only watches. */
 export const livingWriterIn = ({ blocked }: PublishedView): string | undefined =>
   blocked.find(({ code, message }) => code === 'archive-in-use' && !message.startsWith('watching'))?.message;
 
-function restartReasons({ wanted, service, sighting }: Observation): readonly string[] {
-  if (sighting.state === 'stopped') return [NOT_RUNNING];
-  if (sighting.state === 'failed') return ['it has failed'];
+function restartReasons({ wanted, service, sighting }: Observation): readonly Difference[] {
   if (sighting.state === 'silent') return [];
-  if (sighting.view.uninstall?.done === true)
-    return ['its cluster is uninstalled, and another one is created'];
-  const waitsForever = livingWriterIn(sighting.view) !== undefined;
-  return [
-    ...differencesOf(wanted, service, sighting),
-    ...(waitsForever ? ['it has seen a living writer'] : []),
-  ];
+  if (sighting.state !== 'answers') return [{ kind: sighting.state }];
+  if (sighting.view.uninstall?.done === true) return [{ kind: 'uninstalled' }];
+
+  const reasons = [...differencesOf(wanted, service, sighting)];
+  // Such a scheduler would wait forever.
+  if (livingWriterIn(sighting.view) !== undefined) reasons.push({ kind: 'living-writer' });
+  return reasons;
 }

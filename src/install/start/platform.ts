@@ -1,6 +1,7 @@
 import type { NamedFiles } from '../../protocol/api/named-files.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import type { SchedulerOptions } from '../../protocol/options/options.ts';
+import type { Holds } from '../../protocol/options/option-spec.ts';
+import type { OptionKey, SchedulerOptions } from '../../protocol/options/options.ts';
 import type { Setup } from '../setup/setup.ts';
 
 /** What runs the scheduler: systemd, Marathon or DC/OS. No method changes anything. Only a {@link Step} does. */
@@ -21,6 +22,8 @@ export interface Wanted extends Setup {
   readonly fingerprint: string | null;
   /** The directory's files by option, as a scheduler that has them would show them. */
   readonly digests: Readonly<Record<string, { readonly name: string; readonly digest: string }>>;
+  /** The text of each file that this start adds to the directory, by name. They do not exist before its steps run. */
+  readonly newFiles: Settings;
 }
 
 /** It is safe to repeat, and after any step, a new inspection finds the ones that remain. */
@@ -39,12 +42,34 @@ export interface Change {
   readonly after: string | undefined;
 }
 
+/** A change, with what its name means on its platform. */
+export interface ServiceChange extends Change {
+  /** The scheduler's option that it sets, if there is one. */
+  readonly option: OptionKey | undefined;
+  readonly holds: Holds | undefined;
+}
+
+/** One way in which a process differs from the one that would be started now. */
+export type Difference =
+  | ({ readonly kind: 'value' } & Change)
+  /** @param name as the options name it */
+  | { readonly kind: 'file'; readonly name: string }
+  | {
+      readonly kind: 'token';
+      readonly name: string;
+      readonly role: string;
+      readonly change: 'added' | 'removed';
+    }
+  | { readonly kind: 'user'; readonly user: string }
+  | { readonly kind: 'build'; readonly before: string; readonly after: string }
+  | { readonly kind: 'unit' | 'interrupted' | 'stopped' | 'failed' | 'uninstalled' | 'living-writer' };
+
 /** A scheduler or a proxy: how it differs from the directory, and the steps among which a plan chooses. */
 export interface Service {
   readonly name: string;
-  readonly changes: readonly Change[];
+  readonly changes: readonly ServiceChange[];
   /** Other differences that a running process does not pick up. */
-  readonly outdated: readonly string[];
+  readonly outdated: readonly Difference[];
   /** Why the new process could not run. */
   readonly problems: readonly string[];
   readonly notes: readonly string[];

@@ -1,9 +1,9 @@
 import { BUILD } from '../../base/build.ts';
+import { withDeadline } from '../../base/deadline.ts';
 import { describeError, hasCode } from '../../base/errors.ts';
 import { createEtcdClient } from '../../etcd/client.ts';
 import { isAccessDenied } from '../../mesos/errors.ts';
 import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { readSecret } from '../../runtime/machine/secret-file.ts';
 import { listenUrlOf } from '../../runtime/proxy/client-listeners.ts';
 import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
@@ -12,7 +12,7 @@ import { readProxyStatus } from '../../runtime/proxy/read-proxy-status.ts';
 import { SILENT } from '../check/check-master.ts';
 import { acceptsAt } from './direct-scheduler.ts';
 import { portsOf } from './systemd-host.ts';
-import { whileWaiting } from './waiting.ts';
+import type { Waiter } from './waiting.ts';
 
 const REQUEST_MS_MAX = 5_000;
 
@@ -27,19 +27,19 @@ export interface Way {
 }
 
 /** Rejects if one of the proxy's files is unusable. */
-export async function tryWay(options: ProxyRoleOptions): Promise<Way> {
+export async function tryWay(options: ProxyRoleOptions, waiter: Waiter): Promise<Way> {
   const token = options.tokenFile && (await readSecret('--proxy-token-file', options.tokenFile, 'header'));
-  const sources = await openSources(options, createSystemClock(), SILENT);
+  const sources = await openSources(options, waiter.clock, SILENT);
   const urls = [...options.schedulers];
   let refusal: Way['refusal'] = null;
   try {
-    if (sources.master !== null)
-      urls.push(
-        await whileWaiting(
-          'for the Mesos master',
-          sources.master.findScheduler(AbortSignal.timeout(REQUEST_MS_MAX)),
-        ),
+    const { master } = sources;
+    if (master !== null) {
+      const found = withDeadline(waiter.clock, REQUEST_MS_MAX, new AbortController().signal, (signal) =>
+        master.findScheduler(signal),
       );
+      urls.push(await waiter.wait('for the Mesos master', found));
+    }
   } catch (error) {
     // The running proxy reports a master that is away.
     const isLogin = isAccessDenied(error) || hasCode(error, 'refused-login');
@@ -47,8 +47,8 @@ export async function tryWay(options: ProxyRoleOptions): Promise<Way> {
   } finally {
     await sources.close();
   }
-  const asked = token === null ? [] : urls.map((base) => acceptsAt({ base }, token));
-  const answers = await whileWaiting('for a scheduler to confirm the proxy’s token', Promise.all(asked));
+  const asked = token === null ? [] : urls.map((base) => acceptsAt({ base }, token, waiter.clock));
+  const answers = await waiter.wait('for a scheduler to confirm the proxy’s token', Promise.all(asked));
   return {
     refusal,
     schedulers: urls,
@@ -57,26 +57,32 @@ export async function tryWay(options: ProxyRoleOptions): Promise<Way> {
 }
 
 /** Asks the service's own process, because another proxy may have the usual port. */
-export async function statusOf(service: string): Promise<ProxyStatus | null> {
+export async function statusOf(service: string, waiter: Waiter): Promise<ProxyStatus | null> {
   const urls = await portsOf(service);
   // Its other ports are those of the clients.
   const status = Promise.any((urls ?? []).map(readProxyStatus));
-  return await whileWaiting(`for the status of ${service}`, status).catch(() => null);
+  return await waiter.wait(`for the status of ${service}`, status).catch(() => null);
 }
 
 /** Passes a read on to etcd. Returns why that has failed, or `null`. */
-export async function readThrough(service: string, { listen }: ProxyRoleOptions): Promise<string | null> {
+export async function readThrough(
+  service: string,
+  { listen }: ProxyRoleOptions,
+  waiter: Waiter,
+): Promise<string | null> {
   if ((await portsOf(service))?.length === 0) return 'it does not listen yet';
-  const status = await statusOf(service);
+  const status = await statusOf(service, waiter);
   const url = (status?.listen ?? listen.map(listenUrlOf)).find((one) => !one.startsWith('https:'));
   // At an https address a client needs a certificate of its own, so the proxy's own reads have to do.
   if (url === undefined) return status?.ready === true ? null : 'it has no usable member';
-  const client = createEtcdClient({ url }, createSystemClock());
+  const client = createEtcdClient({ url }, waiter.clock);
   try {
-    await client.confirmQuorum(AbortSignal.timeout(REQUEST_MS_MAX));
+    await withDeadline(waiter.clock, REQUEST_MS_MAX, new AbortController().signal, (signal) =>
+      client.confirmQuorum(signal),
+    );
     return null;
   } catch (error) {
-    return hasCode(error, 'aborted')
+    return hasCode(error, 'deadline-passed', 'aborted')
       ? `a read got no answer within ${REQUEST_MS_MAX / 1000} s`
       : describeError(error);
   } finally {
@@ -84,8 +90,8 @@ export async function readThrough(service: string, { listen }: ProxyRoleOptions)
   }
 }
 
-export async function releaseNotesOf(service: string): Promise<readonly string[]> {
-  const status = await statusOf(service);
+export async function releaseNotesOf(service: string, waiter: Waiter): Promise<readonly string[]> {
+  const status = await statusOf(service, waiter);
   if (status === null || status.build === BUILD) return [];
   return [
     `${service} still runs ${status.build ?? 'an older release'}, and not ${BUILD}. ` +

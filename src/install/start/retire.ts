@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
+import type { Clock } from '../../base/ports.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { OPTIONS_FILE } from '../../protocol/options/directory-options.ts';
 import { readSetup } from '../setup/setup.ts';
@@ -7,12 +8,13 @@ import { homeOf, serviceOf, unitFileOf } from '../setup/systemd.ts';
 import { apply, commandStep } from './steps.ts';
 import { openSystemd } from './systemd.ts';
 import { filesBelow } from './systemd-files.ts';
+import { createWaiter } from './waiting.ts';
 
 /**
  * Disables this host's services of an uninstalled cluster. Returns what the operator has to know, or
  * `null` if its scheduler is no service of this host.
  */
-export async function retireServices(frameworkName: string): Promise<readonly string[] | null> {
+export async function retireServices(frameworkName: string, clock: Clock): Promise<readonly string[] | null> {
   const own = serviceOf('scheduler', frameworkName);
   const services = [own, serviceOf('proxy', frameworkName)].filter((service) =>
     existsSync(unitFileOf(service)),
@@ -24,12 +26,17 @@ export async function retireServices(frameworkName: string): Promise<readonly st
       `Its keys and tokens remain in ${services.map(homeOf).join(' and ')}.`,
     ];
   }
+
+  const waiter = createWaiter(clock);
   const installed = await readSetup(homeOf(own));
   // The command may have gone to another site's cluster of the same name.
-  const sighting = await (await openSystemd(installed)).look();
+  const sighting = await (await openSystemd(installed, waiter)).look();
   if (sighting.state !== 'answers' || sighting.view.uninstall?.done !== true) return null;
   for (const verb of ['disable', 'stop'])
-    await apply(services.map((service) => commandStep('systemctl', verb, service)));
+    await apply(
+      services.map((service) => commandStep('systemctl', verb, service)),
+      waiter,
+    );
   const files = await Promise.all(services.map((service) => filesBelow(homeOf(service))));
   return [
     `stopped and disabled ${services.join(' and ')}`,

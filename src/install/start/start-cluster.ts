@@ -1,28 +1,27 @@
-import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
-import { OPTIONS_FILE, PROXY_FILE, valuesOf } from '../../protocol/options/directory-options.ts';
+import { describeError, hintOf } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+import { OPTIONS_FILE } from '../../protocol/options/directory-options.ts';
 import { oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
-import { createOrderKey } from '../../protocol/signature.ts';
-import { zkStateBeside } from '../setup/choices.ts';
 import { proxyFolderOf } from '../setup/command-defaults.ts';
-import { assertKnownPlatform, type PlatformName, platformOf } from '../setup/platform-name.ts';
-import { readSetup, type Setup, SetupError } from '../setup/setup.ts';
+import type { PlatformName } from '../setup/platform-name.ts';
+import { type Setup, SetupError } from '../setup/setup.ts';
 import { printPlan, unlessRefused } from './carry-out.ts';
 import { checkDirectory, checkNewCa } from './check-directory.ts';
+import { type ClusterDirectory, readCluster, siteSteps } from './cluster-directory.ts';
 import { openDcos } from './dcos.ts';
 import { openMarathon } from './marathon.ts';
+import { generateLostKey } from './new-key.ts';
 import { nextSteps } from './next-steps.ts';
-import { observe } from './observe.ts';
-import { bringsNewCa, isEstablished, planScheduler } from './plan.ts';
-import type { Platform, Settings, Step } from './platform.ts';
+import { observe, wantedBy } from './observe.ts';
+import { bringsNewCa, isEstablished, type Plan, planScheduler } from './plan.ts';
+import type { Answer, Platform } from './platform.ts';
 import { say } from './programs.ts';
 import { inspectProxy, type ProxyRequest, startProxy } from './start-proxy.ts';
-import { type SchedulerRequest, startScheduler } from './start-scheduler.ts';
-import { apply, editSteps, when, writeStep } from './steps.ts';
+import { type SchedulerPlan, type SchedulerRequest, startScheduler } from './start-scheduler.ts';
 import { openSystemd } from './systemd.ts';
 import { ensureBackup, showStatus } from './verify.ts';
-import { whileWaiting } from './waiting.ts';
+import { createWaiter, type Waiter } from './waiting.ts';
 
 /* `start` observes, plans, applies and verifies: first for the scheduler, and then for the proxy (rule H9). */
 
@@ -34,92 +33,137 @@ export interface StartRequest extends SchedulerRequest, Pick<ProxyRequest, 'mast
   readonly isDryRun: boolean;
 }
 
-export async function start(request: StartRequest): Promise<void> {
+export async function start(request: StartRequest, clock: Clock): Promise<void> {
+  const waiter = createWaiter(clock);
   const directory = path.resolve(request.config);
-  if (proxyFolderOf(directory) !== directory) return await startCluster(directory, request);
+  if (proxyFolderOf(directory) === directory) return await startOnlyProxy(directory, request, waiter);
+
+  const cluster = await readCluster(directory, request.master, request.flags);
+  const { platformName, lasting } = cluster;
+  const platform = await waiter.wait(
+    `for ${platformName}`,
+    openPlatform(platformName, lasting, request, waiter),
+  );
+  await startCluster({ cluster, platform, request, waiter });
+}
+
+async function startOnlyProxy(folder: string, request: StartRequest, waiter: Waiter): Promise<void> {
   for (const flag of request.flags) say(`warning: ${flag} has no effect on a proxy.`);
-  const proxy: ProxyRequest = { ...request, folder: directory, scheduler: 'elsewhere' };
-  if (!request.isDryRun) return await startProxy(proxy);
-  const { plan, edits } = await inspectProxy(proxy);
+
+  const proxy: ProxyRequest = { ...request, folder, scheduler: 'elsewhere' };
+  if (!request.isDryRun) return await startProxy(proxy, waiter);
+
+  const { plan, edits } = await inspectProxy(proxy, waiter);
   printPlan(plan, edits);
 }
 
-async function startCluster(directory: string, request: StartRequest): Promise<void> {
-  const name = platformOf(directory);
-  const site = siteOf(await readSetup(directory), request.master);
-  const siteFlags = Object.entries(site).map(([option, value]) => `--${option}=${value}`);
-  const lasting = await readSetup(directory, siteFlags);
-  const first = await readSetup(directory, [...siteFlags, ...request.flags]);
-  assertKnownPlatform(lasting);
-  const platform = await whileWaiting(`for ${name}`, openPlatform(name, lasting, request));
-  if (!request.isDryRun) await apply(newKeySteps(first));
-  await checkDirectory(first, name);
+interface Context {
+  readonly cluster: ClusterDirectory;
+  readonly platform: Platform;
+  readonly request: StartRequest;
+  readonly waiter: Waiter;
+}
+
+interface ClusterPlan extends SchedulerPlan {
+  /** Whether the scheduler gets options for one start. */
+  readonly usesFlags: boolean;
+  /**
+   * `null` if the platform runs no proxy. It is not carried out, because the proxy's token can be tried, and its
+   * scheduler's address is known, only once that scheduler runs.
+   */
+  readonly proxyPreview: Plan | null;
+}
+
+export async function startCluster(context: Context): Promise<void> {
+  const { cluster, platform, request, waiter } = context;
+  const planned = await planCluster(context);
+  if (request.isDryRun) return printClusterPlan(planned);
+
+  const { view } = await applyClusterPlan(context, planned);
+
+  const { size } = cluster.lasting.options;
+  if (size !== null && size !== view.size)
+    say(`warning: the cluster’s size is ${view.size}, but ${OPTIONS_FILE} has ${size}.`);
+  await showStatus(platform, waiter);
+  for (const line of nextSteps(view, platform, cluster.platformName)) say(line);
+}
+
+/** Changes neither the directory nor a service. Rejects if the scheduler or the proxy would not work. */
+async function planCluster({ cluster, platform, request, waiter }: Context): Promise<ClusterPlan> {
+  const { platformName, first, lasting } = cluster;
+  const newFiles = generateLostKey(first);
+  await checkDirectory(first, newFiles, platformName, waiter);
   for (const flag of oneStartFlagsOf(lasting.options))
     say(`warning: ${flag} is for one start. Remove it from ${OPTIONS_FILE}.`);
 
-  let seen = await observe(first, platform);
+  let seen = await observe(await wantedBy(first, newFiles), platform, waiter);
   const usesFlags = request.flags.length > 0 && !isEstablished(seen);
   if (request.flags.length > 0 && !usesFlags) {
     say(`The cluster already serves and has its backups, so it does not need ${request.flags.join(' ')}.`);
-    seen = await observe(lasting, platform);
-  }
-  const plan = unlessRefused(planScheduler(seen, request));
-  if (bringsNewCa(seen, plan)) await checkNewCa(first, name);
-  const proxy = { ...request, folder: proxyFolderOf(directory) };
-  const proxyPlan = name === 'systemd' ? await inspectProxy({ ...proxy, scheduler: 'pending' }) : null;
-  const edits = await siteSteps(directory, site);
-  if (request.isDryRun) {
-    printPlan(plan, edits);
-    if (seen.service.installed === null) for (const line of seen.service.copyLines ?? []) say(line);
-    if (proxyPlan !== null) printPlan(proxyPlan.plan, []);
-    return;
+    seen = await observe(await wantedBy(lasting), platform, waiter);
   }
 
-  let answer = await startScheduler(platform, seen, request, edits);
-  try {
-    await ensureBackup(platform, seen.service.absentLocations.includes(first.options.archive ?? ''));
-  } finally {
-    // A failed backup must neither leave an option for one start behind, nor the clients without a proxy (rule H5).
-    if (usesFlags) answer = await startScheduler(platform, await observe(lasting, platform), request, []);
-    if (name === 'systemd') await startProxy({ ...proxy, scheduler: answer.view.scheduler });
-  }
-  const { size } = answer.view;
-  if (size !== (lasting.options.size ?? size))
-    say(`warning: the cluster’s size is ${size}, but ${OPTIONS_FILE} has ${lasting.options.size}.`);
-  await showStatus(platform);
-  for (const line of nextSteps(answer.view, platform, name)) say(line);
+  const plan = unlessRefused(planScheduler(seen, request));
+  if (bringsNewCa(seen, plan)) await checkNewCa(first, platformName, waiter);
+
+  const proxy: ProxyRequest = { ...request, folder: cluster.proxyFolder, scheduler: 'pending' };
+  const proxyPreview = platformName === 'systemd' ? (await inspectProxy(proxy, waiter)).plan : null;
+  return { seen, plan, edits: await siteSteps(cluster), usesFlags, proxyPreview };
 }
 
-async function openPlatform(name: PlatformName, setup: Setup, { marathon }: StartRequest): Promise<Platform> {
+function printClusterPlan({ seen: { service }, plan, edits, proxyPreview }: ClusterPlan): void {
+  printPlan(plan, edits);
+  if (service.installed === null) for (const line of service.copyLines ?? []) say(line);
+  if (proxyPreview !== null) printPlan(proxyPreview, []);
+}
+
+async function applyClusterPlan(context: Context, planned: ClusterPlan): Promise<Answer> {
+  const { platform, request, waiter } = context;
+  const { wanted, service } = planned.seen;
+  const answer = await startScheduler(platform, planned, request, waiter);
+
+  try {
+    await ensureBackup(platform, service.absentLocations.includes(wanted.options.archive ?? ''), waiter);
+  } catch (error) {
+    // A failed backup must neither leave an option for one start behind, nor the clients without a proxy (rule H5).
+    await finishStart(context, planned, answer).catch(saySecondFailure);
+    throw error;
+  }
+  return await finishStart(context, planned, answer);
+}
+
+function saySecondFailure(error: unknown): void {
+  say(`After the failed backup, this has failed too: ${describeError(error)}`);
+  say(hintOf(error, 'Correct both causes, and repeat your command.'));
+}
+
+/** Takes the options for one start away again, and starts the proxy. Returns the last answer of a scheduler. */
+async function finishStart(context: Context, planned: ClusterPlan, firstAnswer: Answer): Promise<Answer> {
+  const { cluster, request, waiter } = context;
+  const answer = planned.usesFlags ? await restartWithoutFlags(context) : firstAnswer;
+
+  if (planned.proxyPreview !== null)
+    await startProxy({ ...request, folder: cluster.proxyFolder, scheduler: answer.view.scheduler }, waiter);
+  return answer;
+}
+
+async function restartWithoutFlags({ cluster, platform, request, waiter }: Context): Promise<Answer> {
+  const seen = await observe(await wantedBy(cluster.lasting), platform, waiter);
+  const plan = unlessRefused(planScheduler(seen, request));
+  return await startScheduler(platform, { seen, plan, edits: [] }, request, waiter);
+}
+
+async function openPlatform(
+  name: PlatformName,
+  setup: Setup,
+  { marathon }: StartRequest,
+  waiter: Waiter,
+): Promise<Platform> {
   if (name === 'marathon') {
     if (marathon === undefined)
       throw new SetupError('step-failed', 'start needs Marathon’s address in --marathon');
-    return await openMarathon(setup, marathon);
+    return await openMarathon(setup, marathon, waiter);
   }
   if (marathon !== undefined) say(`warning: --marathon has no effect, because the directory is for ${name}.`);
-  return name === 'dcos' ? await openDcos(setup) : await openSystemd(setup);
-}
-
-/** The values that `--master` changes. A state that was in the old masters' ZooKeeper moves to that of the new ones. */
-function siteOf({ options }: Setup, masterUrls: readonly string[] | undefined): Settings {
-  if (masterUrls === undefined) return {};
-  const statePath = parseZooKeeperUrl(options.zkState ?? '')?.path;
-  const follows =
-    options.zkState !== null && zkStateBeside(options.masterUrls, statePath) === options.zkState;
-  return valuesOf({ masterUrls, zkState: follows ? zkStateBeside(masterUrls, statePath) : null });
-}
-
-async function siteSteps(directory: string, site: Settings): Promise<readonly Step[]> {
-  const { master } = site;
-  if (master === undefined) return [];
-  const proxyFile = path.join(proxyFolderOf(directory), PROXY_FILE);
-  return [
-    ...(existsSync(proxyFile) ? await editSteps(proxyFile, { master }) : []),
-    ...(await editSteps(path.join(directory, OPTIONS_FILE), site)),
-  ];
-}
-
-function newKeySteps({ options: { orderKeyFile, restoreWithNewCa }, files }: Setup): readonly Step[] {
-  if (restoreWithNewCa !== 'true' || orderKeyFile === null || !('orderKeyFile' in files)) return [];
-  return when(!existsSync(orderKeyFile), writeStep(orderKeyFile, createOrderKey().pem));
+  return name === 'dcos' ? await openDcos(setup, waiter.clock) : await openSystemd(setup, waiter);
 }

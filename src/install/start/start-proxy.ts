@@ -7,6 +7,7 @@ import { readSettings } from '../setup/command-defaults.ts';
 import { describeAccess } from '../setup/proxy-access.ts';
 import { homeOf, type ProxyNeeds, proxyUnitOf } from '../setup/systemd.ts';
 import { carryOut, unlessRefused } from './carry-out.ts';
+import { hasChangedFile } from './differences.ts';
 import { observeFolder, planFolder } from './locations.ts';
 import { proxyOriginProblems } from './move-from-check.ts';
 import { type Consent, type Plan, planProxy } from './plan.ts';
@@ -19,6 +20,7 @@ import { filesIn } from './systemd-files.ts';
 import { assertRoot, processOf, readInstalledUnit } from './systemd-host.ts';
 import { inspectService, installedValuesOf } from './systemd-service.ts';
 import { awaitRead } from './verify-proxy.ts';
+import type { Waiter } from './waiting.ts';
 
 export interface ProxyRequest extends Consent {
   readonly folder: string;
@@ -36,7 +38,7 @@ export interface ProxyPlan {
   readonly optionsWith: (values: 'new' | 'former') => ProxyRoleOptions;
 }
 
-export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
+export async function inspectProxy(request: ProxyRequest, waiter: Waiter): Promise<ProxyPlan> {
   const { folder, master, parseProxy, scheduler } = request;
   const file = path.join(folder, PROXY_FILE);
   const stored = await readSettings(file);
@@ -45,32 +47,36 @@ export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
   const frameworkName = options.frameworkName ?? 'etcd';
   const unit = proxyUnitOf(frameworkName, await needsOf(options));
   assertRoot(unit.service);
-  const edits = { ...moved, ...(await addressFor(options, request)) };
+  const edits = { ...moved, ...(await addressFor(options, request, waiter)) };
   const values = { ...stored, ...edits };
-  const way = await tryWay(parseProxy(folder, values));
+  const way = await tryWay(parseProxy(folder, values), waiter);
   const installed = await installedValuesOf(unit);
   const formerOptions = (): ProxyRoleOptions => parseProxy(homeOf(unit.service), installed ?? {});
   const installedUnit = await readInstalledUnit(unit.service);
   const account = await accountOf(unit.service, installedUnit);
   const dataDir = `/var/lib/${unit.service}`;
-  const ofData = planFolder(await observeFolder(dataDir), {
+  const ofData = planFolder(await observeFolder(dataDir, waiter), {
     ...account,
     expectsData: false,
     mayTakeArchive: false,
   });
-  const found = await inspectService({
-    unit,
-    formerUnit: async () => proxyUnitOf(frameworkName, await needsOf(formerOptions())),
-    installedUnit,
-    account,
-    source: folder,
-    values,
-    programs: {},
-    locations: [],
-    dataFolders: when(ofData.action === 'leave' && options.dataDir === dataDir, dataDir),
-  });
+  const found = await inspectService(
+    {
+      unit,
+      formerUnit: async () => proxyUnitOf(frameworkName, await needsOf(formerOptions())),
+      installedUnit,
+      account,
+      source: folder,
+      newFiles: {},
+      values,
+      programs: {},
+      locations: [],
+      dataFolders: when(ofData.action === 'leave' && options.dataDir === dataDir, dataDir),
+    },
+    waiter,
+  );
   const differs = found.changes.length + found.outdated.length > 0;
-  const hasOtherToken = found.changedFiles.includes(values['proxy-token-file'] ?? '');
+  const hasOtherToken = hasChangedFile(found.outdated, values['proxy-token-file']);
   const { socketGroup } = options;
   const service = {
     ...found,
@@ -82,7 +88,7 @@ export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
       ...(scheduler === 'pending' ? [] : loginProblemsOf(way, parseProxy(folder, values), file)),
       ...(scheduler === 'pending' && request.replacesOther
         ? []
-        : await proxyOriginProblems(options, way.schedulers)),
+        : await proxyOriginProblems(options, way.schedulers, waiter)),
     ],
     notes: [
       ...found.notes,
@@ -91,7 +97,7 @@ export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
         hasOtherToken && way.acceptsToken === null && scheduler !== 'pending',
         'No scheduler has confirmed the new token. With a wrong one, the proxy fails when its certificate ends. Repeat your command when the scheduler is back.',
       ),
-      ...(differs ? [] : await releaseNotesOf(unit.service)),
+      ...(differs ? [] : await releaseNotesOf(unit.service, waiter)),
     ],
     prepare: [
       ...account.create,
@@ -104,7 +110,7 @@ export async function inspectProxy(request: ProxyRequest): Promise<ProxyPlan> {
   const servesOther =
     hasOtherToken &&
     installed?.['master'] !== values['master'] &&
-    (await statusOf(unit.service))?.ready === true;
+    (await statusOf(unit.service, waiter))?.ready === true;
   return {
     plan: unlessRefused(planProxy(service, { isRunning, servesOther }, request)),
     edits: await editSteps(file, edits),
@@ -134,10 +140,11 @@ const hasLogin = ({ secretFile, serviceAccount }: ProxyRoleOptions): boolean =>
 async function addressFor(
   options: ProxyRoleOptions,
   { scheduler, movesSite }: ProxyRequest,
+  waiter: Waiter,
 ): Promise<Settings> {
   if (typeof scheduler === 'string') return {};
   if (movesSite && options.schedulers.length > 0) return { scheduler: scheduler.url };
-  const { refusal, acceptsToken } = await tryWay(options);
+  const { refusal, acceptsToken } = await tryWay(options, waiter);
   return refusal !== null && acceptsToken === null && !hasLogin(options) ? { scheduler: scheduler.url } : {};
 }
 
@@ -157,12 +164,16 @@ function loginProblemsOf(
   ];
 }
 
-export async function startProxy(request: ProxyRequest): Promise<void> {
-  const { plan, edits, optionsWith } = await inspectProxy(request);
+export async function startProxy(request: ProxyRequest, waiter: Waiter): Promise<void> {
+  const { plan, edits, optionsWith } = await inspectProxy(request, waiter);
   const { name } = plan.service;
   const mayBeAway = request.scheduler === 'elsewhere';
-  const { absence } = await carryOut(plan, (which) => awaitRead(name, optionsWith(which), mayBeAway));
-  await apply(edits);
+  const { absence } = await carryOut(
+    plan,
+    (which) => awaitRead(name, optionsWith(which), mayBeAway, waiter),
+    waiter,
+  );
+  await apply(edits, waiter);
   const { listen, socketGroup } = optionsWith('new');
   for (const line of describeAccess(listen, socketGroup)) say(line);
   const urls = listen.map(listenUrlOf).join();

@@ -5,13 +5,15 @@ import { ADMIN_TOKEN_FILE } from '../../protocol/options/directory-options.ts';
 import { lossOf } from '../../runtime/dcos/update-check.ts';
 import { readTextFile } from '../../runtime/machine/text-file.ts';
 import { SetupError } from '../setup/setup.ts';
-import { carryOut, unlessRefused } from './carry-out.ts';
+import { carryOut } from './carry-out.ts';
+import { describeDifferences } from './differences.ts';
 import { adviceAfter } from './exit-advice.ts';
-import { type Consent, differencesOf, type Observation, planScheduler, uncopiedFiles } from './plan.ts';
+import { type Consent, differencesOf, type Observation, type Plan, uncopiedFiles } from './plan.ts';
 import type { Answer, Platform, Step } from './platform.ts';
 import { say } from './programs.ts';
 import { apply } from './steps.ts';
 import { awaitServing } from './verify.ts';
+import type { Waiter } from './waiting.ts';
 
 export interface SchedulerRequest extends Consent {
   /** `--yes` */
@@ -20,34 +22,38 @@ export interface SchedulerRequest extends Consent {
   readonly mayGoOn: (question: string) => Promise<boolean>;
 }
 
-/**
- * Resolves once a scheduler with the directory's values and files has a cluster that serves.
- * @param siteEdits are made as soon as the new master has accepted the scheduler, so that no later start leaves it again
- */
+export interface SchedulerPlan {
+  readonly seen: Observation;
+  readonly plan: Plan;
+  /** Of the directory. They are made as soon as the new master has accepted the scheduler, so that no later start leaves it again. */
+  readonly edits: readonly Step[];
+}
+
+/** Resolves once a scheduler with the directory's values and files has a cluster that serves. */
 export async function startScheduler(
   platform: Platform,
-  seen: Observation,
+  { seen, plan, edits }: SchedulerPlan,
   request: SchedulerRequest,
-  siteEdits: readonly Step[],
+  waiter: Waiter,
 ): Promise<Answer> {
   const { wanted, service, sighting } = seen;
-  const plan = unlessRefused(planScheduler(seen, request));
   const restarts = plan.reasons.length > 0;
   if (restarts && sighting.state === 'answers') await confirmLoss(sighting.view, request);
-  const pending = [...siteEdits];
+  const pending = [...edits];
   const onAnswer = async (answer: Answer): Promise<void> => {
     const refusal = uncopiedFiles(wanted, service, answer);
     if (refusal !== null) throw refusal;
     if (plan.withdraw.length > 0) await assertKnowsToken(platform, seen, answer);
-    if (answer.view.mesos.subscribed) await apply(pending.splice(0));
+    if (answer.view.mesos.subscribed) await apply(pending.splice(0), waiter);
   };
   const waiting = { isConfirmed: request.isConfirmed, needsMaster: restarts || request.movesSite };
   const answer = await carryOut(
     plan,
-    (values) => awaitServing(platform, values === 'new' ? { ...waiting, onAnswer } : waiting),
+    (values) => awaitServing(platform, values === 'new' ? { ...waiting, onAnswer } : waiting, waiter),
+    waiter,
     (exit, isDown) => adviceAfter(seen, exit, isDown),
   );
-  const differences = differencesOf(wanted, service, answer);
+  const differences = describeDifferences(differencesOf(wanted, service, answer));
   if (differences.length > 0) {
     throw new SetupError('files-differ', `the running scheduler is out of date: ${differences.join(', ')}`, {
       hint: 'Repeat your command, which restarts it.',

@@ -7,12 +7,12 @@ import { readTextFile } from '../../runtime/machine/text-file.ts';
 import { withJsonValue } from '../../text/json-text.ts';
 import type { Settings, Step } from './platform.ts';
 import { run, say } from './programs.ts';
-import { whileWaiting } from './waiting.ts';
+import type { Waiter } from './waiting.ts';
 
-export async function apply(steps: readonly Step[]): Promise<void> {
+export async function apply(steps: readonly Step[], waiter: Waiter): Promise<void> {
   for (const step of steps) {
     say(`+ ${step.text}`);
-    await whileWaiting(`for this step: ${step.text}`, step.run());
+    await waiter.wait(`for this step: ${step.text}`, step.run());
   }
 }
 

@@ -1,9 +1,10 @@
 import { isProgramOption } from '../../protocol/options/option-groups.ts';
 import { programWords } from '../../runtime/machine/installation.ts';
+import { attempt } from '../../runtime/machine/run-program.ts';
 import { SetupError } from '../setup/setup.ts';
 import { type Unit, userOf, withSearchPath } from '../setup/systemd.ts';
 import type { Settings, Step } from './platform.ts';
-import { attempt, run } from './programs.ts';
+import { run } from './programs.ts';
 import { commandStep, when } from './steps.ts';
 import { type Assignment, lastValue, listedWords, parseUnit } from './systemd-drop-ins.ts';
 import type { InstalledUnit } from './systemd-host.ts';

@@ -13,7 +13,6 @@ import type { Settings, Step } from './platform.ts';
 import { commandStep, removeStep, when, writeStep } from './steps.ts';
 import type { Account } from './systemd-account.ts';
 import { readSystemFile } from './systemd-drop-ins.ts';
-import { whileWaiting } from './waiting.ts';
 
 /* A service's folder in /etc. It stays root's, so that the service cannot plant a link where root writes. */
 
@@ -73,14 +72,17 @@ export async function readCopy(source: string, name: string, option: string): Pr
   if (!existsSync(file)) throw new SetupError('directory-incomplete', `${source} lacks ${name}`);
   if (mayBeLarge(option)) return { name, option, content: { copyOf: file }, hash: await hashLargeFile(file) };
 
-  const content = await readSmallFile(file);
+  return createCopy(name, option, await readSmallFile(file));
+}
+
+export function createCopy(name: string, option: string, content: Uint8Array): Copy {
   return { name, option, content, hash: hashOf(content) };
 }
 
 async function hashLargeFile(file: string): Promise<string> {
   if (!(await stat(file)).isFile())
     throw new TextFileError('not-a-file', `${file} is not a regular file`, { hint: 'Use a file.' });
-  return (await whileWaiting(`for the checksum of ${file}`, fingerprint(fileChunks(file)))).sha256;
+  return (await fingerprint(fileChunks(file))).sha256;
 }
 
 export interface InspectedCopy {

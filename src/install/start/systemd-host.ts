@@ -2,11 +2,12 @@ import { readFile, readlink } from 'node:fs/promises';
 import { hasCode } from '../../base/errors.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { listeningUrls } from '../../runtime/machine/listening-urls.ts';
+import { attempt } from '../../runtime/machine/run-program.ts';
 import { unlessAbsent } from '../../runtime/machine/unless-absent.ts';
 import { SetupError } from '../setup/setup.ts';
 import { unitFileOf } from '../setup/systemd.ts';
 import type { Exit } from './platform.ts';
-import { attempt, run } from './programs.ts';
+import { run } from './programs.ts';
 import { type Assignment, readDropIns, readSystemFile } from './systemd-drop-ins.ts';
 import type { EnvironmentSources } from './systemd-environment.ts';
 

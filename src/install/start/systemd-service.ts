@@ -11,7 +11,8 @@ import { readSettings } from '../setup/command-defaults.ts';
 import { jsonText } from '../setup/setup.ts';
 import { homeOf, oneStartFileOf, type Unit, unitFileOf } from '../setup/systemd.ts';
 import { changesBetween } from './changes.ts';
-import type { Service, Settings, Step } from './platform.ts';
+import { classifyFileChange } from './classify-change.ts';
+import type { Difference, Service, Settings, Step } from './platform.ts';
 import { run } from './programs.ts';
 import { commandStep, removeStep, when, writeStep } from './steps.ts';
 import { type Account, checkAccess } from './systemd-account.ts';
@@ -19,6 +20,7 @@ import { readSystemFile } from './systemd-drop-ins.ts';
 import { fitUnit } from './systemd-edits.ts';
 import {
   type Copy,
+  createCopy,
   filesIn,
   hashOf,
   inspectCopy,
@@ -29,7 +31,8 @@ import {
   readReceipt,
 } from './systemd-files.ts';
 import { type InstalledUnit, processOf, processUidOf, propertyOf } from './systemd-host.ts';
-import { describeTokenChanges } from './token-changes.ts';
+import { compareTokens } from './token-changes.ts';
+import type { Waiter } from './waiting.ts';
 
 /** A scheduler or a proxy, as systemd should have it. */
 export interface Installation {
@@ -40,17 +43,14 @@ export interface Installation {
   readonly account: Account;
   /** The folder at which the relative paths among the values start. */
   readonly source: string;
+  /** The texts of the files that an earlier step will add to that folder, by name. */
+  readonly newFiles: Settings;
   readonly values: Settings;
   /** Programs that it runs although no value names them, by option. */
   readonly programs: Settings;
   readonly locations: readonly string[];
   /** The folders that have the service's data, and that no step gives to its user. */
   readonly dataFolders: readonly string[];
-}
-
-export interface SystemdService extends Service {
-  /** The files whose content changes, as the values name them. */
-  readonly changedFiles: readonly string[];
 }
 
 const ONE_START_NAMES = ONE_START_KEYS.map((key) => optionSpec(key).name);
@@ -71,11 +71,14 @@ export async function installedValuesOf(unit: Unit): Promise<Settings | null> {
   return { ...(await readSettings(valuesFileOf(unit))), ...Object.fromEntries(once) };
 }
 
-export async function inspectService(wanted: Installation): Promise<SystemdService> {
+export async function inspectService(wanted: Installation, waiter: Waiter): Promise<Service> {
   const { unit, installedUnit, account, values } = wanted;
   const { service } = unit;
   const installed = await installedValuesOf(unit);
-  const files = await inspectFiles(wanted, installed ?? {});
+  const files = await waiter.wait(
+    `for the checksums of the files in ${wanted.source}`,
+    inspectFiles(wanted, installed ?? {}),
+  );
   const changes =
     installed === null
       ? []
@@ -94,10 +97,13 @@ export async function inspectService(wanted: Installation): Promise<SystemdServi
   });
   const problems = [...access.problems, ...fitted.problems];
 
-  const outdated = [...files.changed.map((name) => `${name} has changed`), ...files.tokenChanges];
-  if (installed !== null && isUnitNew && unit.role === 'scheduler') outdated.push('its unit has changed');
+  const outdated = [
+    ...files.changed.map((name): Difference => ({ kind: 'file', name })),
+    ...files.tokenChanges,
+  ];
+  if (installed !== null && isUnitNew && unit.role === 'scheduler') outdated.push({ kind: 'unit' });
   // The running process could not read the files of its successor.
-  if (hasOtherOwner && hasOtherProcess) outdated.push(`its user is now ${account.user}`);
+  if (hasOtherOwner && hasOtherProcess) outdated.push({ kind: 'user', user: account.user });
 
   const mark = markFileOf(service);
   const writeUnit = (text: string): Step => writeStep(unitFileOf(service), text, 0o644);
@@ -120,9 +126,8 @@ export async function inspectService(wanted: Installation): Promise<SystemdServi
   };
   return {
     name: service,
-    changes,
-    changedFiles: files.changed,
-    outdated: [...outdated, ...when(existsSync(mark), 'an earlier start was interrupted')],
+    changes: changes.map(classifyFileChange),
+    outdated: existsSync(mark) ? [...outdated, { kind: 'interrupted' }] : outdated,
     problems: fitted.isForeseeable ? problems : [],
     notes: [...(fitted.isForeseeable ? [] : problems), ...access.notes, ...files.notes, ...fitted.notes],
     prepare: [
@@ -199,29 +204,28 @@ interface InspectedFiles extends Pick<Service, 'tidy' | 'notes'> {
   /** Whether the operator keeps the directory where the service reads it, so that nothing there is a copy. */
   readonly isInPlace: boolean;
   readonly changed: readonly string[];
-  readonly tokenChanges: readonly string[];
+  readonly tokenChanges: readonly Difference[];
   readonly steps: readonly Step[];
 }
 
 async function inspectFiles(
-  { unit, account, source, values, locations }: Installation,
+  { unit, account, source, newFiles, values, locations }: Installation,
   installed: Settings,
 ): Promise<InspectedFiles> {
   const home = homeOf(unit.service);
   const isInPlace = (await realpath(source)) === home;
   const named = filesIn(values);
   const copies: Copy[] = [];
-  for (const [name, option] of Object.entries(named.copies))
-    copies.push(await readCopy(source, name, option));
+  for (const [name, option] of Object.entries(named.copies)) {
+    const text = newFiles[name];
+    if (text === undefined) copies.push(await readCopy(source, name, option));
+    else copies.push(createCopy(name, option, Buffer.from(text)));
+  }
+
   const content = isInPlace
     ? await readSmallFile(valuesFileOf(unit))
     : Buffer.from(jsonText(lastingIn(values)));
-  const ofValues: Copy = {
-    name: path.basename(valuesFileOf(unit)),
-    option: 'config',
-    content,
-    hash: hashOf(content),
-  };
+  const ofValues = createCopy(path.basename(valuesFileOf(unit)), 'config', content);
   const inspected = await Promise.all(copies.map((copy) => inspectCopy(home, copy, account)));
 
   const hashes: Record<string, string> = {};
@@ -245,7 +249,7 @@ async function inspectFiles(
       ...inspected.filter(({ hasChanged }) => hasChanged).map(({ name }) => name),
       ...Object.keys(hashes).filter((name) => (old?.hashes[name] ?? hashes[name]) !== hashes[name]),
     ],
-    tokenChanges: await describeTokenChanges(rolesFileIn(home, installed), rolesFileIn(source, values)),
+    tokenChanges: await compareTokens(rolesFileIn(home, installed), rolesFileIn(source, values)),
     steps: [
       ...when((homeMode & 0o777) !== 0o711, commandStep('install', '-d', '-m', '711', home)),
       ...when(

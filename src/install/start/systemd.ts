@@ -29,17 +29,17 @@ import { readReceipt } from './systemd-files.ts';
 import { assertRoot, journalOf, portsOf, processOf, propertyOf, readInstalledUnit } from './systemd-host.ts';
 import { inspectService, installedValuesOf } from './systemd-service.ts';
 import { tryChanges } from './try-changes.ts';
-import { whileWaiting } from './waiting.ts';
+import type { Waiter } from './waiting.ts';
 import { watchStep } from './writer-watch.ts';
 
-export async function openSystemd(setup: Setup): Promise<Platform> {
+export async function openSystemd(setup: Setup, waiter: Waiter): Promise<Platform> {
   const unit = await schedulerUnitOf(setup.options);
   assertRoot(unit.service);
-  const { ask, accepts, command } = directScheduler(setup);
+  const { ask, accepts, command } = directScheduler(setup, waiter.clock);
   return {
     accepts,
     command,
-    inspect: (wanted) => inspect(wanted, unit),
+    inspect: (wanted) => inspect(wanted, unit, waiter),
     async look() {
       const found = await processOf(unit.service);
       if (found === 'stopped') return { state: 'stopped' };
@@ -88,6 +88,7 @@ async function isRetired(
   { service }: Unit,
   options: SchedulerOptions,
   hasState: boolean | null,
+  waiter: Waiter,
 ): Promise<boolean> {
   const isOff =
     (await propertyOf(service, 'UnitFileState')) === 'disabled' && (await processOf(service)) === 'stopped';
@@ -99,26 +100,26 @@ async function isRetired(
     return await state.recordBytes().finally(state.close);
   };
   // A ZooKeeper that cannot be read may have a state (rule E7).
-  return await whileWaiting('for ZooKeeper', read()).then(
+  return await waiter.wait('for ZooKeeper', read()).then(
     (record) => record === null,
     () => false,
   );
 }
 
-async function inspect(wanted: Wanted, unit: Unit): Promise<SchedulerService> {
+async function inspect(wanted: Wanted, unit: Unit, waiter: Waiter): Promise<SchedulerService> {
   const { options } = wanted;
   const installed = await readInstalled(unit);
   const former = installed?.options ?? null;
   const hasState = hasStateWith(options) || hasStateWith(former ?? options);
   const used = (await readReceipt(homeOf(unit.service)))?.locations ?? directoriesIn(former ?? {});
-  const locations = await Promise.all(directoriesIn(options).map(observeFolder));
+  const locations = await Promise.all(directoriesIn(options).map((folder) => observeFolder(folder, waiter)));
   const installedUnit = await readInstalledUnit(unit.service);
   const account = await accountOf(
     unit.service,
     installedUnit,
     locations.find(({ uid }) => uid)?.uid ?? undefined,
   );
-  const ofState = planFolder(await observeFolder(options.stateDir), {
+  const ofState = planFolder(await observeFolder(options.stateDir, waiter), {
     ...account,
     expectsData: false,
     mayTakeArchive: false,
@@ -136,29 +137,36 @@ async function inspect(wanted: Wanted, unit: Unit): Promise<SchedulerService> {
   const isReadable = (name: string): boolean =>
     locations.some((folder) => folder.path === name && typeof folder.content === 'string');
   const usesEtcdInPath = options.etcdBinary === null && (await findEtcdFor(options)) !== null;
-  const service = await inspectService({
-    unit: withFingerprint(unit, wanted),
-    formerUnit: async () => withFingerprint(await schedulerUnitOf(former ?? options), wanted),
-    installedUnit,
-    account,
-    source: wanted.directory,
-    values: valuesOf(movedTo('.', wanted)),
-    programs: usesEtcdInPath ? { 'etcd-binary': 'etcd' } : {},
-    locations: [...new Set([...used, ...pathsTo('keep', 'give', 'take', 'leave')])],
-    dataFolders: [
-      ...when(ofState.action === 'keep' || ofState.action === 'leave', options.stateDir),
-      ...pathsTo('keep', 'leave').filter((folder) => used.includes(folder) && isReadable(folder)),
-    ],
-  });
+  const service = await inspectService(
+    {
+      unit: withFingerprint(unit, wanted),
+      formerUnit: async () => withFingerprint(await schedulerUnitOf(former ?? options), wanted),
+      installedUnit,
+      account,
+      source: wanted.directory,
+      newFiles: wanted.newFiles,
+      values: valuesOf(movedTo('.', wanted)),
+      programs: usesEtcdInPath ? { 'etcd-binary': 'etcd' } : {},
+      locations: [...new Set([...used, ...pathsTo('keep', 'give', 'take', 'leave')])],
+      dataFolders: [
+        ...when(ofState.action === 'keep' || ofState.action === 'leave', options.stateDir),
+        ...pathsTo('keep', 'leave').filter((folder) => used.includes(folder) && isReadable(folder)),
+      ],
+    },
+    waiter,
+  );
   const folders = [ofState, ...ofLocations];
   return {
     ...service,
-    installed: (await isRetired(unit, former ?? options, hasState)) ? null : installed,
+    installed: (await isRetired(unit, former ?? options, hasState, waiter)) ? null : installed,
     hasState,
     build: BUILD,
     copyLines: null,
     absentLocations: pathsTo('miss'),
-    problems: [...service.problems, ...(former === null ? [] : await tryChanges(former, wanted, service))],
+    problems: [
+      ...service.problems,
+      ...(former === null ? [] : await tryChanges(former, wanted, service, waiter)),
+    ],
     notes: [
       ...folders.flatMap((folder) => ('note' in folder ? [folder.note] : [])),
       ...when(
@@ -168,7 +176,7 @@ async function inspect(wanted: Wanted, unit: Unit): Promise<SchedulerService> {
       ...service.notes,
     ],
     prepare: [
-      ...when(pathsTo('take').length > 0, watchStep(options, pathsTo('take'))),
+      ...when(pathsTo('take').length > 0, watchStep(options, pathsTo('take'), waiter)),
       ...account.create,
       ...folders.flatMap((folder) => ('words' in folder ? [commandStep(...folder.words)] : [])),
       ...service.prepare,

@@ -1,12 +1,13 @@
 import { type ApiToken, parseRolesFile } from '../../protocol/api/api-tokens.ts';
 import { readTextFile } from '../../runtime/machine/text-file.ts';
 import { unlessAbsent } from '../../runtime/machine/unless-absent.ts';
+import type { Difference } from './platform.ts';
 
-/** Says whose tokens differ between two roles files, without a secret. Says nothing if one of the files is missing. */
-export async function describeTokenChanges(
+/** Finds whose tokens differ between two roles files, without a secret. Finds nothing if one of the files is missing. */
+export async function compareTokens(
   formerFile: string | null,
   wantedFile: string | null,
-): Promise<readonly string[]> {
+): Promise<readonly Difference[]> {
   if (formerFile === null || wantedFile === null) return [];
   // A damaged copy must not keep `start` from replacing it.
   const formerText = await readTextFile(formerFile).catch(() => null);
@@ -15,12 +16,12 @@ export async function describeTokenChanges(
 
   const former = parseRolesFile(formerText).tokens;
   const wanted = parseRolesFile(wantedText).tokens;
-  return [
-    ...lackingIn(wanted, former).map(
-      ({ name, role }) => `a token of ${name} with the role ${role} is removed`,
-    ),
-    ...lackingIn(former, wanted).map(({ name, role }) => `a token of ${name} with the role ${role} is added`),
-  ];
+  const differences: Difference[] = [];
+  for (const { name, role } of lackingIn(wanted, former))
+    differences.push({ kind: 'token', name, role, change: 'removed' });
+  for (const { name, role } of lackingIn(former, wanted))
+    differences.push({ kind: 'token', name, role, change: 'added' });
+  return differences;
 }
 
 function lackingIn(tokens: readonly ApiToken[], others: readonly ApiToken[]): readonly ApiToken[] {

@@ -2,14 +2,13 @@ import { existsSync } from 'node:fs';
 import { MINUTE_MS } from '../../base/duration.ts';
 import { lineOf } from '../../base/shell-quote.ts';
 import { adviceForRevoked, certificateProblemIn, type ProxyStatus } from '../../protocol/api/proxy-status.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
 import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Exit } from './platform.ts';
 import { readThrough, statusOf } from './proxy-checks.ts';
 import { journalOf, processOf } from './systemd-host.ts';
 import { POLL_MS } from './verify.ts';
-import { createWaitReport, whileWaiting } from './waiting.ts';
+import type { Waiter } from './waiting.ts';
 
 const READ_MS_MAX = 2 * MINUTE_MS;
 /** How long a proxy on a client's host waits for a cluster that may be away. */
@@ -22,22 +21,23 @@ export async function awaitRead(
   service: string,
   options: ProxyRoleOptions,
   mayBeAway: boolean,
+  waiter: Waiter,
 ): Promise<{ readonly absence: string | null } | Exit> {
-  const clock = createSystemClock();
-  const report = createWaitReport();
+  const { clock } = waiter;
+  const report = waiter.createReport();
   const startMs = clock.monotonicMs();
   const waitsForRead = `for a read through ${service}`;
   let revokedAtMs: number | null = null;
   let failure: string | null = null;
 
   for (; ; await clock.sleep(POLL_MS)) {
-    const status = await statusOf(service);
+    const status = await statusOf(service, waiter);
     const revoked = (status && certificateProblemIn(status)?.revoked) ?? null;
     const troubles = status === null ? [] : troublesIn(status);
     if (revoked === null) {
       revokedAtMs = null;
       if (failure !== null) report([`${waitsForRead}: ${failure}`, ...troubles]);
-      failure = await whileWaiting(waitsForRead, readThrough(service, options));
+      failure = await waiter.wait(waitsForRead, readThrough(service, options, waiter));
     } else {
       revokedAtMs ??= clock.monotonicMs();
       failure = `the proxies of ${revoked} were revoked`;

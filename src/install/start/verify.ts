@@ -1,12 +1,12 @@
 import { MINUTE_MS } from '../../base/duration.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { attempt } from '../../runtime/machine/run-program.ts';
 import { SetupError } from '../setup/setup.ts';
 import { livingWriterIn } from './plan.ts';
 import type { Answer, Exit, Platform } from './platform.ts';
-import { attempt, run, say } from './programs.ts';
+import { run, say } from './programs.ts';
 import { when } from './steps.ts';
-import { createWaitReport, whileWaiting } from './waiting.ts';
+import type { Waiter } from './waiting.ts';
 import { livingWriterError } from './writer-watch.ts';
 
 type Scheduler = Pick<Platform, 'look' | 'command'>;
@@ -27,9 +27,13 @@ export interface Waiting {
 }
 
 /** Shows what the scheduler waits for, and passes its questions on. Rejects after a timeout. */
-export async function awaitServing(scheduler: Scheduler, waiting: Waiting): Promise<Answer | Exit> {
-  const clock = createSystemClock();
-  const report = createWaitReport();
+export async function awaitServing(
+  scheduler: Scheduler,
+  waiting: Waiting,
+  waiter: Waiter,
+): Promise<Answer | Exit> {
+  const { clock } = waiter;
+  const report = waiter.createReport();
   let last = '';
   const show = (causes: readonly string[]): void => {
     report(causes);
@@ -39,7 +43,7 @@ export async function awaitServing(scheduler: Scheduler, waiting: Waiting): Prom
   let degradedAtMs: number | null = null;
   let endMs = clock.monotonicMs() + SERVING_MS_MAX;
   for (; clock.monotonicMs() < endMs; await clock.sleep(POLL_MS)) {
-    const sighting = await whileWaiting(FOR_ANSWER, scheduler.look());
+    const sighting = await waiter.wait(FOR_ANSWER, scheduler.look());
     if (sighting.state === 'stopped') return { code: null, report: 'Something else has stopped it.' };
     if (sighting.state === 'failed' && sighting.isFinal) return sighting.exit;
     if (sighting.state === 'failed') show([sighting.exit.report]);
@@ -104,15 +108,15 @@ async function runCommand(scheduler: Scheduler, ...words: readonly string[]): Pr
  * Takes a backup unless one has been tested. Until the archive is open, that is not known.
  * @param mayBeAway whether the operator has been warned that the archive is out of reach
  */
-export async function ensureBackup(scheduler: Scheduler, mayBeAway: boolean): Promise<void> {
-  const clock = createSystemClock();
-  const report = createWaitReport();
+export async function ensureBackup(scheduler: Scheduler, mayBeAway: boolean, waiter: Waiter): Promise<void> {
+  const { clock } = waiter;
+  const report = waiter.createReport();
   for (
     const endMs = clock.monotonicMs() + ARCHIVE_MS_MAX;
     clock.monotonicMs() < endMs;
     await clock.sleep(POLL_MS)
   ) {
-    const sighting = await whileWaiting(FOR_ANSWER, scheduler.look());
+    const sighting = await waiter.wait(FOR_ANSWER, scheduler.look());
     if (sighting.state !== 'answers') {
       report([FOR_ANSWER]);
       continue;
@@ -127,9 +131,9 @@ export async function ensureBackup(scheduler: Scheduler, mayBeAway: boolean): Pr
 }
 
 /** `status` also exits with 1 for a cluster that lacks a member, so only its silence is a failure. */
-export async function showStatus(scheduler: Scheduler): Promise<void> {
+export async function showStatus(scheduler: Scheduler, waiter: Waiter): Promise<void> {
   const command = scheduler.command('status');
-  const { stdout, failure } = await whileWaiting('for the cluster’s status', attempt(command.run));
+  const { stdout, failure } = await waiter.wait('for the cluster’s status', attempt(command.run));
   if (stdout === '' && failure !== null)
     throw new SetupError('step-failed', `the cluster serves, but ${command.typed} failed: ${failure}`);
   process.stdout.write(stdout);

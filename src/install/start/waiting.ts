@@ -1,44 +1,58 @@
+import type { Clock } from '../../base/ports.ts';
 import { say } from './programs.ts';
 
 /* Every wait of `start` says what it waits for: soon, and again when that changes. */
 
 const SILENCE_MS_MAX = 3_000;
 
-/** The last line, and when its wait began. */
-let last = { message: '', startMs: Number.NEGATIVE_INFINITY };
-
-function sayWaiting(message: string, startMs: number): void {
-  last = { message, startMs };
-  say(`waiting: ${message}`);
+/** One command has one waiter, because its waits must know what the others have said. */
+export interface Waiter {
+  readonly clock: Clock;
+  /**
+   * For a wait with one cause. It says nothing if the work ends soon, or if a wait within it has been more exact.
+   * @param what follows the word “waiting”
+   */
+  wait<T>(what: string, work: Promise<T>): Promise<T>;
+  /** For a loop. Returns a function that takes the causes of each round, and prints those that the round before lacked. */
+  createReport(): (causes: readonly string[]) => void;
 }
 
-/**
- * For a wait with one cause. It says nothing if the work ends soon, or if a wait within it has been more exact.
- * @param what follows the word “waiting”
- */
-export async function whileWaiting<T>(what: string, work: Promise<T>): Promise<T> {
-  const startMs = performance.now();
-  const timer = setTimeout(() => {
-    if (last.startMs <= startMs && last.message !== what) sayWaiting(what, startMs);
-  }, SILENCE_MS_MAX);
-  try {
-    return await work;
-  } finally {
-    clearTimeout(timer);
-  }
-}
+export function createWaiter(clock: Clock): Waiter {
+  /** The last line, and when its wait began. */
+  let last = { message: '', startMs: Number.NEGATIVE_INFINITY };
+  const sayWaiting = (message: string, startMs: number): void => {
+    last = { message, startMs };
+    say(`waiting: ${message}`);
+  };
 
-/** For a loop. Returns a function that takes the causes of each round, and prints those that the round before lacked. */
-export function createWaitReport(): (causes: readonly string[]) => void {
-  let shown = new Set<string>();
-  return (causes) => {
-    const present = new Set<string>();
-    for (const cause of causes) {
-      const kind = withoutCounts(cause);
-      if (!shown.has(kind) && !present.has(kind)) sayWaiting(cause, performance.now());
-      present.add(kind);
-    }
-    shown = present;
+  return {
+    clock,
+    async wait(what, work) {
+      const startMs = clock.monotonicMs();
+      const ended = new AbortController();
+      void clock.sleep(SILENCE_MS_MAX, ended.signal).then(() => {
+        if (ended.signal.aborted) return;
+        if (last.startMs <= startMs && last.message !== what) sayWaiting(what, startMs);
+      });
+
+      try {
+        return await work;
+      } finally {
+        ended.abort();
+      }
+    },
+    createReport() {
+      let shown = new Set<string>();
+      return (causes) => {
+        const present = new Set<string>();
+        for (const cause of causes) {
+          const kind = withoutCounts(cause);
+          if (!shown.has(kind) && !present.has(kind)) sayWaiting(cause, clock.monotonicMs());
+          present.add(kind);
+        }
+        shown = present;
+      };
+    },
   };
 }
 

@@ -7,12 +7,11 @@ import { awaitNoWriter, WATCH_MS_MAX } from '../../framework/adoption/living-wri
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { openArchiveToRead } from '../../runtime/archive/archive-place.ts';
 import { placeOf } from '../../runtime/archive/scheduler-places.ts';
-import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { SILENT } from '../check/check-master.ts';
 import { SetupError } from '../setup/setup.ts';
 import type { Step } from './platform.ts';
 import { say } from './programs.ts';
-import { createWaitReport } from './waiting.ts';
+import type { Waiter } from './waiting.ts';
 
 const OPEN_MS_MAX = MINUTE_MS / 2;
 
@@ -22,8 +21,8 @@ export const livingWriterError = (message: string): SetupError =>
   });
 
 /** A new owner would silence a living scheduler, and the restore's own watch would then see nobody (rules H8 and H9). */
-export function watchStep(options: SchedulerOptions, taken: readonly string[]): Step {
-  const clock = createSystemClock();
+export function watchStep(options: SchedulerOptions, taken: readonly string[], waiter: Waiter): Step {
+  const { clock } = waiter;
   const watch = async (): Promise<void> => {
     const writerSeen = new AbortController();
     const archives: Archive[] = [];
@@ -42,7 +41,7 @@ export function watchStep(options: SchedulerOptions, taken: readonly string[]): 
       });
     }
     if (options.takeOverEpoch === epoch) return;
-    const report = createWaitReport();
+    const report = waiter.createReport();
     const onWait: OnWait = (wait) => {
       if (wait?.code === 'archive-in-use') writerSeen.abort(livingWriterError(wait.message));
       else if (wait !== null) report([wait.message]);

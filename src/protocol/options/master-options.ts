@@ -23,6 +23,7 @@ export const MASTER_OPTIONS = {
   }),
   principal: option({
     name: 'principal',
+    holds: 'credential',
     kind: textKind(WORD, 'text without spaces'),
     whenAbsent: 'the service account if there is one, else <framework-name>-principal',
     about: 'Mesos principal of the framework and its reservations.',

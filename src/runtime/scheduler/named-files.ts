@@ -18,12 +18,14 @@ import { openOrderKey } from '../state/order-key-file.ts';
 export const FILES_LOOK_MS = 1_000;
 const FIRST_LOOK_MS_MAX = 10_000;
 
-/** A text has the same digest however it was saved. */
-export async function digestOf(option: string, file: string, { privateKey }: OrderKey): Promise<string> {
+export async function digestOf(option: string, file: string, key: OrderKey): Promise<string> {
   const isText = !isProgramOption(option) && option !== 'artifact-file';
-  const content = isText
-    ? (await readTextFile(file)).replaceAll('\r\n', '\n').replace(/\n+$/, '')
-    : (await fingerprint(fileChunks(file))).sha256;
+  return digestText(isText ? await readTextFile(file) : (await fingerprint(fileChunks(file))).sha256, key);
+}
+
+/** A text has the same digest however it was saved. */
+export function digestText(text: string, { privateKey }: OrderKey): string {
+  const content = text.replaceAll('\r\n', '\n').replace(/\n+$/, '');
   const secret = privateKey.export({ type: 'pkcs8', format: 'der' });
   return createHmac('sha256', secret).update(`named file\n${content}`).digest('hex').slice(0, 32);
 }

@@ -3,7 +3,10 @@ import { SetupError } from '../../../src/install/setup/setup.ts';
 import { carryOut } from '../../../src/install/start/carry-out.ts';
 import type { Plan } from '../../../src/install/start/plan.ts';
 import type { Exit, Step } from '../../../src/install/start/platform.ts';
+import { createWaiter } from '../../../src/install/start/waiting.ts';
+import { createVirtualClock } from '../../sim/virtual-clock.ts';
 
+const waiter = createWaiter(createVirtualClock());
 let done: string[] = [];
 const step = (text: string): Step => ({ text, run: async () => void done.push(text) });
 
@@ -25,7 +28,7 @@ const PLAN: Plan = {
     tidy: [step('tidy')],
     revert: [step('revert')],
   },
-  reasons: ['it does not run'],
+  reasons: [{ kind: 'stopped' }],
   steps: [step('restart')],
   mayRevert: false,
   mayRevertUnit: false,
@@ -53,13 +56,13 @@ test.for<[string, Partial<Plan>, Exit | Error, readonly string[]]>([
     if (failure instanceof Error) throw failure;
     return failure;
   };
-  await expect(carryOut({ ...PLAN, ...plan }, verify)).rejects.toBeInstanceOf(SetupError);
+  await expect(carryOut({ ...PLAN, ...plan }, verify, waiter)).rejects.toBeInstanceOf(SetupError);
   expect(done).toEqual(['restart', ...steps]);
 });
 
 test('a service that cannot be taken back is reported with both causes', async () => {
   const withdraw = [{ text: 'remove', run: () => Promise.reject(new Error('forbidden')) }];
-  await expect(carryOut({ ...PLAN, withdraw }, () => Promise.reject(REFUSED))).rejects.toMatchObject({
+  await expect(carryOut({ ...PLAN, withdraw }, () => Promise.reject(REFUSED), waiter)).rejects.toMatchObject({
     message: 'other files',
     hint: 'It could not be taken back: forbidden\nCopy them.',
   });
@@ -73,6 +76,6 @@ test.for<[string, Partial<Plan>, number, readonly string[]]>([
   const service = { ...PLAN.service, revertUnit: () => [step('unit')] };
   const verify = async (): Promise<object> => (done.includes('unit') ? {} : exitWith(code));
 
-  await expect(carryOut({ ...PLAN, ...plan, service }, verify)).rejects.toBeInstanceOf(SetupError);
+  await expect(carryOut({ ...PLAN, ...plan, service }, verify, waiter)).rejects.toBeInstanceOf(SetupError);
   expect(done).toEqual(['restart', ...steps]);
 });

@@ -1,8 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { SetupError } from '../../../src/install/setup/setup.ts';
 import { changesBetween, describeChange, settingsOf } from '../../../src/install/start/changes.ts';
+import { classifyFileChange } from '../../../src/install/start/classify-change.ts';
+import { describeDifferences, hasChangedFile } from '../../../src/install/start/differences.ts';
 import {
+  bringsNewCa,
   type Consent,
+  type Observation,
   type Plan,
   planProxy,
   planScheduler,
@@ -37,7 +41,7 @@ const roles = (atStart: string, now: string, name = 'roles'): NamedFiles => ({
 const blockedBy = (code: string, message: string): Answer =>
   answer({}, { blocked: [{ code, message, slot: null }] });
 const change = (name: string, before: string | undefined = '1') => ({
-  changes: [{ name, before, after: '2' }],
+  changes: [classifyFileChange({ name, before, after: '2' })],
 });
 const installed = (fingerprint: string | null, values: object = {}) => ({
   installed: { fingerprint, options: optionsWith(values) },
@@ -71,12 +75,13 @@ const OTHER_KEY = answer({ 'archive-key-file': { name: 'archive.key', atStart: '
 
 interface Case extends Partial<SchedulerService>, Partial<Consent> {
   readonly originProblems?: readonly string[];
+  readonly newFiles?: Readonly<Record<string, string>>;
   readonly values?: object;
   readonly sighting?: Sighting;
   readonly acceptsToken?: boolean;
 }
 
-function planFor({ values, sighting = answer(), acceptsToken, ...rest }: Case): Plan | SetupError {
+function observationFor({ values, sighting = answer(), acceptsToken, ...rest }: Case): Observation {
   const digests = {
     'api-roles-file': { name: 'roles', digest: 'new' },
     'archive-key-file': { name: 'archive.key', digest: 'new' },
@@ -85,23 +90,24 @@ function planFor({ values, sighting = answer(), acceptsToken, ...rest }: Case): 
   const wanted = {
     directory: '/etcd',
     given: {},
-    files: {},
+    files: { tlsCaCertificateFile: 'ca.pem' },
+    newFiles: rest.newFiles ?? {},
     options: optionsWith(values),
     fingerprint: 'ours',
     digests,
   };
-  return planScheduler(
-    {
-      wanted,
-      service: { ...SERVICE, ...rest },
-      sighting,
-      acceptsToken: acceptsToken ?? null,
-      originProblems: rest.originProblems ?? [],
-      storedMasters: ['http://old:5050'],
-    },
-    { ...NO_CONSENT, ...rest },
-  );
+  return {
+    wanted,
+    service: { ...SERVICE, ...rest },
+    sighting,
+    acceptsToken: acceptsToken ?? null,
+    originProblems: rest.originProblems ?? [],
+    storedMasters: ['http://old:5050'],
+  };
 }
+
+const planFor = (given: Case): Plan | SetupError =>
+  planScheduler(observationFor(given), { ...NO_CONSENT, ...given });
 
 function accepted(plan: Plan | SetupError): Plan {
   if (plan instanceof SetupError) throw plan;
@@ -129,10 +135,13 @@ describe('a scheduler', () => {
     ['roles has changed', { sighting: answer(roles('old', 'old')) }],
     ['roles has changed', { ...ON_AGENTS, sighting: answer(roles('old', 'new')) }],
     ['roles has changed', { ...ON_AGENTS, sighting: answer(roles('old', 'old', 'former-name')) }],
-    ['its unit has changed', { outdated: ['its unit has changed'] }],
+    ['its unit has changed', { outdated: [{ kind: 'unit' }] }],
   ])('is restarted because %s', ([reason, given]) => {
     const { reasons, steps } = accepted(planFor(given));
-    expect([reasons, steps.map(({ text }) => text)]).toEqual([[reason], ['prepare', 'restart']]);
+    expect([describeDifferences(reasons), steps.map(({ text }) => text)]).toEqual([
+      [reason],
+      ['prepare', 'restart'],
+    ]);
   });
 
   test.for<[string, Case]>([
@@ -177,6 +186,16 @@ describe('a scheduler', () => {
       'another directory’s runs with our key',
       { ...installed('theirs', { role: 'theirs' }), sighting: withOrderKey('ours') },
     ],
+    [
+      'the agents cannot have its new key yet',
+      {
+        ...installed('theirs'),
+        ...ON_AGENTS,
+        sighting: withOrderKey('theirs'),
+        replacesOther: true,
+        newFiles: { 'order-key.pem': 'new' },
+      },
+    ],
     ['a wrong role is taken back', { ...installed('ours', { role: 'wrong' }), sighting: FAILED }],
     [
       'there is no cluster yet',
@@ -194,28 +213,28 @@ describe('a scheduler', () => {
   test.for<[string, boolean, Case, code: number | null]>([
     ['a bad option', true, change('mem'), 2],
     ['a frozen option', true, change('role'), 10],
-    ['a key that was only added', true, change('archive.copy_key_secret', ''), 2],
+    ['a key that was only added', true, change('archive-copy-key-file', ''), 2],
     ['an exit over its state', false, change('mem'), 8],
     ['a signal', false, change('mem'), null],
-    ['no change of a value', false, { outdated: ['roles has changed'] }, 2],
+    ['no change of a value', false, { outdated: [{ kind: 'file', name: 'roles' }] }, 2],
     ['an earlier failure', false, { ...change('mem'), sighting: FAILED }, 2],
     ['--master', false, { ...change('master'), movesSite: true }, 2],
     ['an option for one start', false, { ...change('mem'), values: { bootstrap: 'adopt' } }, 2],
     ['the removal of one', false, { ...change('mem'), ...installed('ours', { bootstrap: 'adopt' }) }, 2],
-    ['other tokens', false, change('env.ETCD_MESOS_API_ROLES_FILE'), 2],
+    ['other tokens', false, change('api-roles-file'), 2],
     ['another key', false, change('tls-ca-key-file'), 2],
-    ['another release', false, change('scheduler.image', ''), 2],
+    ['another release', false, change('artifact-image', ''), 2],
     ['--replace-service', false, { ...change('mem'), ...installed('theirs'), replacesOther: true }, 2],
   ])('gets its former values back after %s: %s', ([, reverts, given, code]) => {
     expect(revertsAfter(accepted(planFor(given)), { code, report: '' })).toBe(reverts);
   });
 
   test.for<[string, boolean, Case]>([
-    ['a new image', true, change('scheduler.image')],
-    ['a new secret', true, change('service.api_roles_secret')],
+    ['a new image', true, change('artifact-image')],
+    ['a new secret', true, change('api-roles-file')],
     ['a change while it was silent', true, { ...change('mem'), sighting: SILENT }],
     ['an earlier failure', false, { ...change('mem'), sighting: FAILED }],
-    ['no change of a value', false, { outdated: ['roles has changed'] }],
+    ['no change of a value', false, { outdated: [{ kind: 'file', name: 'roles' }] }],
   ])('that is never launched gets its former values back after %s: %s', ([, reverts, given]) => {
     const exit = { code: null, report: '', unlaunched: { missingPath: null } };
     expect(revertsAfter(accepted(planFor(given)), exit)).toBe(reverts);
@@ -229,6 +248,24 @@ describe('a scheduler', () => {
     const plan = accepted(planFor({ ...given, withdraw: [step('withdraw')] }));
     expect(plan.withdraw.length > 0).toBe(withdraws);
   });
+});
+
+test.for<[string, boolean, Case]>([
+  ['its installed copy differs', true, { outdated: [{ kind: 'file', name: 'ca.pem' }] }],
+  [
+    'the scheduler began with another',
+    true,
+    { sighting: answer({ 'tls-ca-certificate-file': { name: 'ca.pem', atStart: 'a', now: 'b' } }) },
+  ],
+  ['the option names another file', true, change('tls-ca-certificate-file')],
+  ['only another file differs', false, { outdated: [{ kind: 'file', name: 'roles' }] }],
+  ['only another option differs', false, change('mem')],
+])('a CA counts as new if %s: %s', ([, isNew, given]) => {
+  expect(bringsNewCa(observationFor(given), accepted(planFor(given)))).toBe(isNew);
+});
+
+test('a changed file is found however its option spells the path', () => {
+  expect(hasChangedFile([{ kind: 'file', name: 'proxy.token' }], './proxy.token')).toBe(true);
 });
 
 test('a proxy that serves another cluster is replaced only on request', () => {

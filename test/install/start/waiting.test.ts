@@ -1,36 +1,40 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { MINUTE_MS } from '../../../src/base/duration.ts';
+import type { Answer } from '../../../src/install/start/platform.ts';
 import { awaitServing } from '../../../src/install/start/verify.ts';
-import { createWaitReport, whileWaiting } from '../../../src/install/start/waiting.ts';
+import { createWaiter, type Waiter } from '../../../src/install/start/waiting.ts';
+import type { PublishedView } from '../../../src/protocol/api/view.ts';
 import { sampleView } from '../../framework/sample-view.ts';
+import { createVirtualClock, type VirtualClock } from '../../sim/virtual-clock.ts';
 
 let printed: string[] = [];
+let clock: VirtualClock;
+let waiter: Waiter;
 beforeEach(() => {
+  clock = createVirtualClock();
+  waiter = createWaiter(clock);
   printed = [];
   vi.spyOn(process.stderr, 'write').mockImplementation((text) => printed.push(String(text).trim()) > 0);
 });
 afterEach(() => {
-  vi.useRealTimers();
   vi.restoreAllMocks();
 });
 
 test('a slow wait says what it is for, and a quick one says nothing', async () => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-  const after = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
-
   const waits = [
-    whileWaiting('for the quick one', after(500)),
-    whileWaiting('for the slow one', after(9_000)),
+    waiter.wait('for the quick one', clock.sleep(500)),
+    waiter.wait('for the slow one', clock.sleep(9_000)),
   ];
-  await vi.advanceTimersByTimeAsync(4_000);
+  await clock.advance(4_000);
   expect(printed).toEqual(['waiting: for the slow one']);
 
-  await vi.advanceTimersByTimeAsync(60_000);
+  await clock.advance(60_000);
   await Promise.all(waits);
   expect(printed).toHaveLength(1);
 });
 
 test('a loop names a cause when it appears or returns, but not when only its time runs on', () => {
-  const report = createWaitReport();
+  const report = waiter.createReport();
   report(['etcd-0 is silent for 58s']);
   report(['etcd-0 is silent for 1m2s']);
   report(['etcd-1 is silent for 1s']);
@@ -39,19 +43,30 @@ test('a loop names a cause when it appears or returns, but not when only its tim
   expect(printed.map((line) => /etcd-\d/.exec(line)?.[0])).toEqual(['etcd-0', 'etcd-1', 'etcd-0']);
 });
 
-test('the wait for a cluster is not silent if the scheduler names no obstacle', async () => {
-  const healthy = sampleView();
-  const views = [{ ...healthy, blocked: [], health: { ...healthy.health, state: 'forming' as const } }];
-  const scheduler = {
-    look: async () => ({
-      state: 'answers' as const,
-      view: views.shift() ?? healthy,
-      tasks: new Map(),
-      notes: [],
-    }),
-    command: () => ({ run: [], typed: '' }),
-  };
+test('a wait that has failed leaves no timer behind', async () => {
+  await expect(waiter.wait('for it', Promise.reject(new Error('refused')))).rejects.toThrow('refused');
+  expect(clock.pending).toBe(0);
+});
 
-  await awaitServing(scheduler, { isConfirmed: false, needsMaster: false });
+function awaitCluster(state: PublishedView['health']['state']): Promise<unknown> {
+  const healthy = sampleView();
+  const view = { ...healthy, blocked: [], health: { ...healthy.health, state } };
+  const answer: Answer = { state: 'answers', view, tasks: new Map(), notes: [] };
+  const scheduler = { look: async () => answer, command: () => ({ run: [], typed: '' }) };
+  return clock.during(awaitServing(scheduler, { isConfirmed: false, needsMaster: false }, waiter));
+}
+
+test('the wait for a cluster ends after 30 minutes, and is not silent if the scheduler names no obstacle', async () => {
+  const startMs = clock.monotonicMs();
+  await expect(awaitCluster('forming')).rejects.toMatchObject({ code: 'not-serving' });
+
+  expect(clock.monotonicMs() - startMs).toBe(30 * MINUTE_MS);
   expect(printed).toEqual(['waiting: for healthy members. The cluster’s state is forming']);
+});
+
+test('a cluster that lacks a member is accepted after a minute', async () => {
+  const startMs = clock.monotonicMs();
+  await expect(awaitCluster('degraded')).resolves.toMatchObject({ state: 'answers' });
+
+  expect((clock.monotonicMs() - startMs) / MINUTE_MS).toBeCloseTo(1, 1);
 });
