@@ -3,7 +3,7 @@ import { RestoreError } from '../restore/restore-error.ts';
 import type { RestorePlan } from '../restore/restore-plan.ts';
 import type { WorkDirectory } from '../restore/work-directory.ts';
 import { changedKeysIn } from './changed-keys.ts';
-import { etcdPrefixesAt, type Reading } from './changes.ts';
+import { etcdPrefixesAt, type HistoryItem, historyOf, type Reading } from './changes.ts';
 import type { PastKeys } from './keys-at.ts';
 import { ETCD_PREFIX_DEFAULT } from './kubernetes-keys.ts';
 import { type Scope, type Selection, selectionOf } from './selection.ts';
@@ -31,6 +31,27 @@ export interface History extends Reading {
   keysAt(plan: RestorePlan, selection: Selection): Promise<PastKeys>;
 }
 
+/** The keys at one revision, from an archive or from a snapshot file. */
+export interface PastState extends Pick<History, 'work' | 'signal'> {
+  readonly revision: bigint;
+  /** The keys can be read until the command ends. */
+  keys(selection: Selection): Promise<PastKeys>;
+  /** Is empty without a log. */
+  laterChanges(selection: Selection): AsyncIterable<HistoryItem> | Iterable<HistoryItem>;
+}
+
+export function stateAt(history: History, plan: RestorePlan): PastState {
+  const { ancestry, revision } = plan;
+  return {
+    work: history.work,
+    signal: history.signal,
+    revision,
+    keys: (selection) => history.keysAt(plan, selection),
+    laterChanges: (selection) =>
+      historyOf({ ancestry, after: revision, last: ancestry.head }, selection, history),
+  };
+}
+
 /**
  * Finds out where Kubernetes kept its objects at `revision`, if that matters.
  * @param options.needsPrefixes whether it matters even if the scope is not a namespace
@@ -40,9 +61,19 @@ export async function findScope(
   reading: Reading,
   options: { readonly ancestry: Ancestry; readonly revision: bigint; readonly needsPrefixes: boolean },
 ): Promise<FoundScope> {
+  const { ancestry, revision, needsPrefixes } = options;
+  return await resolveScope(given, needsPrefixes, () => etcdPrefixesAt(ancestry, revision, reading));
+}
+
+/** Like {@link findScope}, for any way to find the prefixes. */
+export async function resolveScope(
+  given: GivenScope,
+  needsPrefixes: boolean,
+  findPrefixes: () => Promise<readonly string[]>,
+): Promise<FoundScope> {
   const { kind, text } = given;
-  const isKnown = given.etcdPrefix !== undefined || (kind !== 'namespace' && !options.needsPrefixes);
-  const found = isKnown ? [] : await etcdPrefixesAt(options.ancestry, options.revision, reading);
+  const isKnown = given.etcdPrefix !== undefined || (kind !== 'namespace' && !needsPrefixes);
+  const found = isKnown ? [] : await findPrefixes();
   const [etcdPrefix = given.etcdPrefix ?? ETCD_PREFIX_DEFAULT, ...others] = found;
   if (kind === 'namespace' && others.length > 0) {
     throw new RestoreError('bad-target', `several Kubernetes clusters use this etcd: ${found.join(', ')}`, {

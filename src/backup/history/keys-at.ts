@@ -69,13 +69,12 @@ export async function readKeysAt<T>(
   throw noUsableFull(plan, skipped);
 }
 
-/** Reads the selected keys of a database that were last written after the revision `after`. */
+/** Reads the selected keys of a database as they were at the end of `span`, if they were written within it. */
 export async function keysIn(
   backend: EtcdBackend,
-  selection: Selection,
-  { after, file, signal }: { readonly after: bigint; readonly file: WorkFile; readonly signal: AbortSignal },
+  { selection, span, signal }: Wanted,
+  file: WorkFile,
 ): Promise<PastKeys> {
-  const span = { after, last: backend.revision };
   return await spool(
     file,
     signal,

@@ -8,7 +8,7 @@ import type { EditableFile } from '../bolt/file-port.ts';
 import { fillWorkFile } from '../bolt/fill-work-file.ts';
 import { openBolt } from '../bolt/reader.ts';
 import { createHashCheck } from '../log/full-data.ts';
-import { checkFileSize, lacksHash } from '../restore/snapshot-check.ts';
+import { checkFileSize, lacksHash, NO_HASH_NOTE } from '../restore/snapshot-check.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
 import { fromHead, openHistory } from './backup-source.ts';
 import type { BuildPorts, SnapshotStream } from './build-ports.ts';
@@ -64,10 +64,6 @@ async function originOf(copy: WorkingCopy): Promise<DataFile['origin']> {
     leases: leases.sort((one, other) => one.ttlSeconds - other.ttlSeconds).slice(0, LEASE_COUNTS_MAX),
   };
 }
-
-const NO_HASH_NOTE =
-  'The snapshot has no checksum, like any copy of member/snap/db. Its structure is sound, but altered keys and values ' +
-  'cannot be detected, and writes that were only in the member’s write-ahead log are missing.';
 
 /** Checks the snapshot's hash as it arrives. */
 async function download({ bytes, sizeBytes }: SnapshotStream, ports: BuildPorts): Promise<EditableFile> {

@@ -33,6 +33,10 @@ const OTHER_FORMATS: readonly (readonly [problem: string, offset: number, magic:
 /** Whether a file of this size consists of whole pages, as a member's db file does. A snapshot ends with a hash. */
 export const lacksHash = (sizeBytes: number): boolean => sizeBytes % Math.min(...PAGE_SIZES) === 0;
 
+export const NO_HASH_NOTE =
+  'The snapshot has no checksum, like any copy of member/snap/db. Its structure is sound, but altered keys and values ' +
+  'cannot be detected, and writes that were only in the member’s write-ahead log are missing.';
+
 /** Rejects a file that is too large to hold a database within the quota. */
 export function checkFileSize(sizeBytes: number, quotaBytes: number): void {
   if (sizeBytes > quotaBytes + SPARE_BYTES_MAX) checkSize(sizeBytes, quotaBytes);
@@ -43,6 +47,18 @@ export async function checkSnapshotFile(
   file: AsyncIterable<Uint8Array>,
   quotaBytes: number,
 ): Promise<CheckedSnapshot> {
+  const parts = checkedContent(file, quotaBytes);
+  for (;;) {
+    const { done, value } = await parts.next();
+    if (done === true) return value;
+  }
+}
+
+/** Yields the unpacked content of a file. Throws before it ends if {@link checkSnapshotFile} would. */
+export async function* checkedContent(
+  file: AsyncIterable<Uint8Array>,
+  quotaBytes: number,
+): AsyncGenerator<Uint8Array, CheckedSnapshot, undefined> {
   const content = new ContentReader(unpacked(file));
   try {
     const databaseBytes = await databaseBytesOf(await content.peek(HEAD_BYTES));
@@ -51,6 +67,7 @@ export async function checkSnapshotFile(
     for await (const part of content.parts()) {
       hashes.update(part);
       checkFileSize(hashes.sizeBytes, quotaBytes);
+      yield part;
     }
     const { sizeBytes } = hashes;
     const neededBytes = databaseBytes + (lacksHash(sizeBytes) ? 0 : HASH_BYTES);

@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import { whyBeyondArchive } from '../history/archive-end.ts';
+import type { Reading } from '../history/changes.ts';
 import type { History } from '../history/history.ts';
 import { findAncestry } from '../restore/ancestry.ts';
 import type { RestorePlan } from '../restore/restore-plan.ts';
@@ -13,11 +14,18 @@ export interface ArchiveView {
   readonly archive: Pick<PublishedArchive, 'id' | 'state' | 'archivedRevision'> | null;
 }
 
+/** Whether a cluster continues an epoch of the archive (rule F2). */
+export type Continuity =
+  | { readonly kind: 'same' }
+  | { readonly kind: 'unchecked' | 'other'; readonly reason: string };
+
 export interface ArchiveGuard {
   readonly history: History;
   /** Whether the cluster writes to this archive. */
   readonly isOwnArchive: boolean;
   readonly view: () => Promise<ArchiveView>;
+  /** Set if no scheduler says which archive is the cluster's. `null` means the newest epoch. */
+  readonly checkContinuity?: ((reading: Reading, epoch: number | null) => Promise<Continuity>) | undefined;
   readonly clock: Clock;
   readonly remark: (text: string) => void;
 }
@@ -69,6 +77,49 @@ export async function awaitArchived(known: bigint, guard: ArchiveGuard, lost: st
       ? end
       : `the archive ends at revision ${end.revision}, but the cluster is at revision ${known}, ${lost}`;
   });
+}
+
+/** Returns why nothing may be overwritten in a cluster that has no scheduler, or `null` if it may (rule F5). */
+export async function whyNoOverwrite(
+  point: RestorePlan,
+  known: bigint,
+  guard: ArchiveGuard,
+): Promise<string | null> {
+  if (!guard.isOwnArchive)
+    return (await whyNotContinued(point, guard)) ?? 'the archive has only just begun to follow this cluster';
+
+  try {
+    await awaitArchived(known, guard, 'so no follower seems to keep it up to date');
+  } catch (error) {
+    if (error instanceof UndoError) return error.message;
+    throw error;
+  }
+  return await whyNotContinued(point, guard);
+}
+
+/** Somebody may have restored or replaced the cluster while a question waited for its answer. */
+export async function checkStillContinued(point: RestorePlan, guard: ArchiveGuard): Promise<void> {
+  const why = await whyNotContinued(point, guard);
+  if (why !== null)
+    throw new UndoError('not-archived', why, { hint: 'Run this command again for a new preview.' });
+}
+
+/** The point's epoch has the past values, and the newest one must have those that are overwritten. */
+async function whyNotContinued(
+  point: RestorePlan,
+  { checkContinuity, history }: ArchiveGuard,
+): Promise<string | null> {
+  if (checkContinuity === undefined) return null;
+
+  const newest = await findAncestry(history.archive, null, history.signal);
+  for (const epoch of new Set([point.ancestry.epoch.document.epoch, newest.epoch.document.epoch])) {
+    const found = await checkContinuity(history, epoch);
+    if (found.kind === 'same') continue;
+
+    const verdict = found.kind === 'other' ? 'does not continue' : 'is not known to continue';
+    return `the cluster ${verdict} epoch ${epoch} of this archive: ${found.reason}`;
+  }
+  return null;
 }
 
 /** @param look resolves with a point, or with the reason to wait */

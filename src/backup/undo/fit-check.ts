@@ -1,12 +1,10 @@
 import type { UndoClient } from '../../etcd/undo-port.ts';
-import { historyOf } from '../history/changes.ts';
-import type { History } from '../history/history.ts';
+import type { PastState } from '../history/history.ts';
 import { type ObjectKey, objectKeyOf } from '../history/kubernetes-keys.ts';
 import { objectOf } from '../history/kubernetes-objects.ts';
 import { CLAIMS, KEPT_BY } from '../history/kubernetes-types.ts';
 import { fullNameOf, fullNamesOf, ObjectIndex } from '../history/object-index.ts';
 import { type Selection, selectionOf } from '../history/selection.ts';
-import type { RestorePlan } from '../restore/restore-plan.ts';
 import { type Cause, findMisfits, isBlind, keeperOf, type Step } from './misfits.ts';
 import {
   canMatter,
@@ -17,8 +15,7 @@ import {
 } from './stored-objects.ts';
 
 export interface FitOptions {
-  readonly history: History;
-  readonly point: RestorePlan;
+  readonly state: PastState;
   readonly client: UndoClient;
   readonly etcdPrefixes: readonly string[];
 }
@@ -43,7 +40,7 @@ export class FitCheck {
 
   constructor(options: FitOptions) {
     this.#options = options;
-    this.#living = new LivingObjects(options.client, options.etcdPrefixes, options.history.signal);
+    this.#living = new LivingObjects(options.client, options.etcdPrefixes, options.state.signal);
   }
 
   /** Adds what depended on the selected objects, and with `isPruning` also what depends on them now. */
@@ -178,10 +175,10 @@ export class FitCheck {
   }
 
   async #readPast(): Promise<readonly StoredObject[]> {
-    const { history, point, etcdPrefixes } = this.#options;
+    const { state, etcdPrefixes } = this.#options;
     const all = selectionOf({ kind: 'prefix', text: '' });
     const past: StoredObject[] = [];
-    for await (const entry of await history.keysAt(point, {
+    for await (const entry of await state.keys({
       ...all,
       has: (key) => canMatter(objectKeyOf(key, etcdPrefixes)),
     })) {
@@ -194,12 +191,7 @@ export class FitCheck {
       past.flatMap((each) => (each.uid === null && each.resource === CLAIMS ? [[each.key, each]] : [])),
     );
     if (unread.size === 0) return past;
-    const later = { ancestry: point.ancestry, after: point.revision, last: point.ancestry.head };
-    for await (const item of historyOf(
-      later,
-      { ...all, has: (key) => unread.has(key.toString()) },
-      history,
-    )) {
+    for await (const item of state.laterChanges({ ...all, has: (key) => unread.has(key.toString()) })) {
       if (item.kind !== 'changes') continue;
       for (const { key, value } of item.events) {
         const claim = unread.get(key.toString());

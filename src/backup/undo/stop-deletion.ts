@@ -5,7 +5,7 @@ import { asEntry, bufferOf, type Entry } from '../history/entry.ts';
 import { namespaceKeyOf } from '../history/kubernetes-keys.ts';
 import { CLAIMS, DEFINITIONS, isContainer, VOLUMES } from '../history/kubernetes-types.ts';
 import { PASS_PAUSE_MS } from '../history/marks.ts';
-import { selectionOf } from '../history/selection.ts';
+import { type Selection, selectionOf } from '../history/selection.ts';
 import { findVolumesAtStake, type VolumesAtStake } from '../history/volumes-at-stake.ts';
 import { type ArchiveGuard, awaitArchived, awaitRevision } from './archive-guard.ts';
 import { presentKeys } from './present-keys.ts';
@@ -60,15 +60,16 @@ export class DeletionStop {
 
   /** Finds the objects whose deletion began in the period, and has not ended. Changes nothing. */
   async plan(): Promise<Unmarking[]> {
+    const options = { ...this.#options, signal: this.#options.history.signal };
     const suspects = await this.#findSuspects();
     const isCertain = ({ key, isTerminating }: StoredObject): boolean =>
       isTerminating && this.#options.selection.has(Buffer.from(key));
-    await protectVolumes(suspects.map(({ object }) => object).filter(isCertain), this.#options);
+    await protectVolumes(suspects.map(({ object }) => object).filter(isCertain), options);
 
     const unmarkings = await this.#examine(suspects);
     await protectVolumes(
       unmarkings.map(({ object }) => object).filter((object) => !isCertain(object)),
-      this.#options,
+      options,
     );
     return unmarkings;
   }
@@ -231,18 +232,33 @@ export class DeletionStop {
   }
 }
 
+interface VolumeOptions extends Pick<StopOptions, 'client' | 'etcdPrefixes' | 'protect'> {
+  readonly signal: AbortSignal;
+}
+
+/** Like {@link protectVolumes}, for the selected objects that show a mark. It needs no log. */
+export async function protectSelectedVolumes(selection: Selection, options: VolumeOptions): Promise<void> {
+  const { client, etcdPrefixes, signal } = options;
+  const living = new LivingObjects(client, etcdPrefixes, signal);
+
+  const marked: StoredObject[] = [];
+  for (const path of etcdPrefixes.flatMap((each) =>
+    STOPPED_RESOURCES.map((resource) => `${each}/${resource}`),
+  )) {
+    for await (const object of living.below(path, (key) => selection.has(key))) {
+      if (object.isTerminating) marked.push(object);
+    }
+  }
+  await protectVolumes(marked, options);
+}
+
 /** Reports the volumes that Kubernetes may erase if the deletion of these objects goes on. */
 export async function protectVolumes(
   marked: readonly StoredObject[],
-  {
-    client,
-    history,
-    etcdPrefixes,
-    protect,
-  }: Pick<StopOptions, 'client' | 'history' | 'etcdPrefixes' | 'protect'>,
+  { client, etcdPrefixes, protect, signal }: VolumeOptions,
 ): Promise<void> {
   if (marked.length === 0) return;
-  const living = new LivingObjects(client, etcdPrefixes, history.signal);
+  const living = new LivingObjects(client, etcdPrefixes, signal);
 
   const storage: StoredObject[] = [];
   for (const path of etcdPrefixes.flatMap((each) => [`${each}/${CLAIMS}`, `${each}/${VOLUMES}`])) {

@@ -13,7 +13,11 @@ type NamespaceScope = Scope & { readonly kind: 'namespace' };
 export async function checkPastNamespace(
   { text: name, etcdPrefix }: NamespaceScope,
   past: AsyncIterable<Entry>,
-  { revision, mayBeAbsent }: { readonly revision: bigint; readonly mayBeAbsent: boolean },
+  {
+    revision,
+    mayBeAbsent,
+    hasLog,
+  }: { readonly revision: bigint; readonly mayBeAbsent: boolean; readonly hasLog: boolean },
 ): Promise<void> {
   const key = namespaceKeyOf(etcdPrefix, name);
   let entry: Entry | null = null;
@@ -26,18 +30,34 @@ export async function checkPastNamespace(
     entry === null
       ? `there was no namespace ${name} below ${etcdPrefix}`
       : `namespace ${name} was already being deleted`;
+  if (!hasLog) {
+    throw new UndoError('no-namespace', `${what} at revision ${revision}`, {
+      hint: 'Use a snapshot from before its deletion.',
+    });
+  }
   throw new UndoError('no-namespace', `${what} at revision ${revision}`, {
     hint: `To find the revision just before its deletion, run etcd-mesos backup log --namespace ${name} --summary.`,
   });
 }
 
+/** @param whyNoStop why this undo could not have stopped a deletion, or `null` */
 export async function checkPresentNamespace(
   { text: name, etcdPrefix }: NamespaceScope,
   client: UndoClient,
+  whyNoStop: string | null,
   signal: AbortSignal,
 ): Promise<void> {
   const [entry] = await client.get([namespaceKeyOf(etcdPrefix, name)], signal);
   if (entry === undefined || storedObjectOf(asEntry(entry), [etcdPrefix])?.isTerminating !== true) return;
+  if (whyNoStop !== null) {
+    throw new UndoError(
+      'namespace-terminating',
+      `namespace ${name} is still terminating, and this cannot be stopped: ${whyNoStop}`,
+      {
+        hint: 'Give its volumes the policy Retain at once, or Kubernetes erases them. Repeat this undo when the namespace is gone.',
+      },
+    );
+  }
   throw new UndoError(
     'namespace-terminating',
     `namespace ${name} is still terminating, and the archive does not show that this began after --to`,

@@ -38,6 +38,8 @@ export type Treatment =
   | 'markedPod'
   /** The key was changed after the last change that is to be taken back. */
   | 'changedLater'
+  /** The key would be reverted or pruned, but `isOnlyMissing` is set. */
+  | 'notArchived'
   /** The write would do harm, or Kubernetes would delete the object again. */
   | 'unsafe';
 
@@ -58,6 +60,8 @@ export function countKey<K>(counts: Map<K, KeyCount>, kind: K, key: Uint8Array |
 export interface UndoChoices {
   readonly overwrite: boolean;
   readonly prune: boolean;
+  /** Whether every key that exists is left alone, whatever the other choices say. */
+  readonly isOnlyMissing: boolean;
   /** Whether keys whose lease has ended come back, without a lease. */
   readonly expired: boolean;
   /** The encryption keys that kube-apiserver is known to have. */
@@ -120,6 +124,7 @@ export async function planUndo(options: UndoPlanOptions): Promise<UndoPlan> {
     const hasEnded = before !== null && before.lease !== after?.lease && !(await isAlive(before.lease));
     const put = hasEnded ? { ...before, lease: 0n } : before;
     let treatment = treatmentOf({ key, before: put, after }, choices, etcdPrefixes);
+    if (choices.isOnlyMissing && after !== null && isWrite(treatment)) treatment = 'notArchived';
     const wanted = isWrite(treatment) ? storedObjectOf(put, etcdPrefixes) : null;
     if (wanted?.isTerminating === true) treatment = 'terminating';
     else if (isWrite(treatment) && hasEnded && !choices.expired) treatment = 'leaseEnded';

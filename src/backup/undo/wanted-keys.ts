@@ -2,6 +2,7 @@ import { changedKeysIn } from '../history/changed-keys.ts';
 import { revisionsIn } from '../history/changes.ts';
 import { type Entry, pairsOf } from '../history/entry.ts';
 import { type PastKeys, spool } from '../history/keys-at.ts';
+import type { Selection } from '../history/selection.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import { nameKey, type OtherValue, type OtherValues } from './other-values.ts';
 import { digestOf, findSecondLives } from './second-lives.ts';
@@ -39,6 +40,20 @@ export async function findWantedKeys(
 ): Promise<WantedKeys> {
   if (request.beforeDeletion) return await keysBeforeDeletion(options, past, request);
   return await keysAtPoint(options, past, request);
+}
+
+/** Without a log, nothing is known of other values. */
+export function keysWithoutLog(past: PastKeys, selection: Selection): WantedKeys {
+  return {
+    past,
+    selection,
+    until: null,
+    deletions: null,
+    others: new Map(),
+    notCompared: null,
+    onWrite: () => undefined,
+    close: async () => undefined,
+  };
 }
 
 async function keysAtPoint(options: TraceOptions, past: PastKeys, request: Request): Promise<WantedKeys> {

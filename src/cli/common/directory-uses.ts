@@ -29,6 +29,8 @@ const unlessDirect: DirectoryUse = (command) => [command.getOptionValue('direct'
 const unlessArchiveIsTyped: DirectoryUse = (command) => [
   command.getOptionValueSource('archive') === 'cli' ? 'archive' : 'connection',
 ];
+const unlessSnapshot = (command: Command): readonly DirectoryPart[] =>
+  command.getOptionValue('snapshot') ? [] : ['archive'];
 
 /** A row also holds for the subcommands that have none of their own. */
 export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
@@ -56,7 +58,11 @@ export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
   backup: ['archive'],
   'backup now': ['connection'],
   'backup status': ['connection'],
-  'backup undo': ['connection', 'archive'],
+  'backup get': unlessSnapshot,
+  'backup undo': (command) =>
+    command.getOptionValue('endpoints')
+      ? unlessSnapshot(command)
+      : ['connection', ...unlessSnapshot(command)],
   'backup copy': ['two-locations'],
   restore: (command) => [command.getOptionValue('intoCluster') ? 'connection' : 'archive'],
   recovery: unlessArchiveIsTyped,

@@ -8,10 +8,11 @@ import {
   type GivenScope,
   type PastKeys,
 } from '../../runtime/history/history.ts';
+import { findSnapshotScope } from '../../runtime/history/snapshot.ts';
 import type { DiskKeys, DiskRequest } from '../../runtime/recovery/disk-keys.ts';
 import type { FormatFlags, GetFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
-import { printAll, reading, remark, remarkOnEnd } from './stream-output.ts';
+import { printAll, reading, readingSnapshot, remark, remarkOnEnd } from './stream-output.ts';
 
 /** The parts of one of etcdctl's formats for a RangeResponse. The archive does not know a member ID or a Raft term. */
 interface Format {
@@ -22,6 +23,8 @@ interface Format {
 
 /** Runs `etcd-mesos backup get`. */
 export async function printKeys(given: GivenScope, flags: GetFlags): Promise<void> {
+  if (flags.snapshot !== undefined) return await printSnapshotKeys(flags.snapshot, given, flags);
+
   await reading(flags, async (history) => {
     const plan = await history.plan(flags.at, flags.epoch);
     const { selection } = await findScope(given, history, { ...plan, needsPrefixes: false });
@@ -30,6 +33,16 @@ export async function printKeys(given: GivenScope, flags: GetFlags): Promise<voi
     await printAll(partsOf(keys, { clusterId, revision: plan.revision }, flags));
     await remarkOnEnd(history, plan);
     remarkOnCount(keys, pointText(plan), flags);
+  });
+}
+
+async function printSnapshotKeys(location: string, given: GivenScope, flags: GetFlags): Promise<void> {
+  await readingSnapshot({ location, moment: flags.at, workDir: flags.workDir }, async (snapshot) => {
+    const { selection } = await findSnapshotScope(given, snapshot, false);
+    const keys = await snapshot.keys(selection);
+    // A snapshot does not have the ID of its cluster.
+    await printAll(partsOf(keys, { clusterId: '0', revision: snapshot.revision }, flags));
+    remarkOnCount(keys, pointText(snapshot), flags);
   });
 }
 

@@ -1,7 +1,10 @@
 import type { ArchiveFlags } from '../backup/archive-flags.ts';
 import type { ConnectionFlags } from '../common/scheduler-flags.ts';
+import type { EndpointFlags } from './endpoint-flags.ts';
 
 export interface HistoryFlags extends ArchiveFlags {
+  /** If this is set, `archive` is not used, and may be absent. */
+  readonly snapshot?: string;
   readonly prefix?: Buffer | true;
   readonly namespace?: string;
   readonly etcdPrefix?: string;
@@ -23,7 +26,7 @@ export interface FormatFlags extends Pick<HistoryFlags, 'json' | 'values'> {
 export interface GetFlags extends HistoryFlags, FormatFlags {
   readonly at: string;
 }
-export interface UndoFlags extends HistoryFlags, ConnectionFlags {
+export interface UndoFlags extends HistoryFlags, ConnectionFlags, EndpointFlags {
   readonly to: string;
   readonly until?: string;
   readonly beforeDeletion?: true;
@@ -32,7 +35,6 @@ export interface UndoFlags extends HistoryFlags, ConnectionFlags {
   readonly overwrite?: true;
   readonly prune?: true;
   readonly includeExpired?: true;
-  readonly etcdPasswordFile?: string;
   readonly dryRun?: true;
   readonly yes?: true;
 }

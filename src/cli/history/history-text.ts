@@ -4,26 +4,37 @@ import { quote } from '../../base/shell-quote.ts';
 import { placeFlagsOf } from '../../protocol/stores/place-options.ts';
 import type { GivenScope, HistoryItem, RestorePlan } from '../../runtime/history/history.ts';
 import { timeText } from '../../runtime/history/moments.ts';
+import { type SnapshotPoint, shownLocation } from '../../runtime/history/snapshot.ts';
 import { knownCircumstances, missingOptions } from '../common/advised-options.ts';
 import type { HistoryFlags } from './history-flags.ts';
 
-export function pointText({
-  ancestry,
-  revision,
-  atMs,
-}: Pick<RestorePlan, 'ancestry' | 'revision' | 'atMs'>): string {
+export function pointText(
+  point: Pick<RestorePlan, 'ancestry' | 'revision' | 'atMs'> | SnapshotPoint,
+): string {
+  if ('place' in point) return `revision ${point.revision} of the snapshot ${printable(point.place)}`;
+
+  const { ancestry, revision, atMs } = point;
   return `revision ${revision} of epoch ${ancestry.epoch.document.epoch}${atMs === null ? '' : ` (${timeText(atMs)})`}`;
 }
 
 export type CommandScope = Pick<GivenScope, 'kind' | 'text'>;
 export type Options = Readonly<Record<string, string | Buffer | number | bigint | true | undefined>>;
 
-/** Returns a `backup undo` command line that reaches the same archive and scheduler as this command. */
+/** Returns a `backup undo` command line that reaches the same backup and cluster as this command. */
 export function undoCommand(flags: HistoryFlags, scope: CommandScope, options: Options): string {
+  const connection =
+    options['endpoints'] === undefined ? missingOptions('backup undo', knownCircumstances()) : '';
+  return `etcd-mesos backup undo ${argumentsText(scope, { ...options, ...sourceOptions(flags) }, connection)}`;
+}
+
+function sourceOptions(flags: HistoryFlags): Options {
+  const { snapshot } = flags;
+  // A URL may have a password or a signature.
+  if (snapshot !== undefined)
+    return { snapshot: shownLocation(snapshot) === snapshot ? snapshot : 'SNAPSHOT_URL' };
+
   const archive = flags.archive === process.env['ETCD_MESOS_ARCHIVE'] ? undefined : flags.archive;
-  const archiveOptions: Options = { archive, ...placeFlagsOf(flags) };
-  const connection = missingOptions('backup undo', knownCircumstances());
-  return `etcd-mesos backup undo ${argumentsText(scope, { ...options, ...archiveOptions }, connection)}`;
+  return { archive, ...placeFlagsOf(flags) };
 }
 
 export function argumentsText({ kind, text }: CommandScope, options: Options, more = ''): string {

@@ -1,9 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { snapshotLocationKind } from '../../protocol/options/recovery-options.ts';
 import type { GivenScope } from '../../runtime/history/history.ts';
 import { bytesOfArgument } from '../../runtime/machine/argument-bytes.ts';
 import { addArchiveOptions, MOMENT, parseEpoch, parseMoment, WORK_DIR } from '../backup/archive-flags.ts';
-import { parseNonEmpty, parsePath } from '../common/option-values.ts';
+import { parseNonEmpty, parsePath, parserOf } from '../common/option-values.ts';
 import { addConnectionOptions, etcdPasswordOption } from '../common/scheduler-flags.ts';
+import { addEndpointOptions } from './endpoint-flags.ts';
 import {
   FORMATS,
   type FormatFlags,
@@ -30,7 +32,7 @@ export function registerHistory(backup: Command): void {
     .action(async (key: Buffer | undefined, flags: LogFlags) => {
       await (await import('./log.ts')).printLog(scopeOf(log, key, flags) ?? everything(flags), flags);
     });
-  const get = addWorkDir(addScope(backup.command('get')))
+  const get = addSnapshot(addWorkDir(addScope(backup.command('get'))))
     .description('Print keys as they were at some moment, as etcdctl get does')
     .option('--at <moment>', MOMENT, parseMoment, 'head');
   addKeyFormats(get).action(async (key: Buffer | undefined, flags: GetFlags) => {
@@ -51,7 +53,7 @@ export function registerHistory(backup: Command): void {
         flags,
       );
     });
-  registerUndo(addWorkDir(addScope(backup.command('undo'))));
+  registerUndo(addSnapshot(addWorkDir(addScope(backup.command('undo')))));
 }
 
 /** Adds the options of {@link FormatFlags}, except `--json`. */
@@ -79,7 +81,7 @@ function registerUndo(undo: Command): void {
     .description('Stop a deletion, and put deleted keys back into the running cluster, after a preview')
     .requiredOption(
       '--to <moment>',
-      'The revision or time, such as "10m ago", whose keys come back',
+      'The revision or time, such as "10m ago", whose keys come back. Optional with --snapshot',
       parseMoment,
     )
     .option('--cascade', 'Also select the Kubernetes objects that depend on the selected ones')
@@ -103,7 +105,10 @@ function registerUndo(undo: Command): void {
     )
     .addOption(new Option('--dry-run', 'Show the preview, and change nothing').conflicts('yes'))
     .option('--yes', 'Do not ask for confirmation');
-  addConnectionOptions(undo)
+  undo.on('option:snapshot', () => {
+    if (undo.getOptionValue('to') === undefined) undo.setOptionValueWithSource('to', 'head', 'implied');
+  });
+  addEndpointOptions(addConnectionOptions(undo))
     .addOption(etcdPasswordOption())
     .addHelpText(
       'after',
@@ -142,6 +147,25 @@ function addScope(command: Command, otherwise?: string): Command {
       'Epoch to read; default: the newest, or for a time, the epoch at that time',
       parseEpoch,
     );
+}
+
+/** Lets a command read a snapshot file in place of the archive, also where the environment names one. */
+function addSnapshot(command: Command): Command {
+  const accepts = 'the path or http(s) URL of a snapshot file';
+  const snapshot = new Option(
+    '--snapshot <file>',
+    'Read this snapshot file or URL in place of an archive (plain, gzip, zstd or zip)',
+  )
+    .argParser(parserOf({ ...snapshotLocationKind, accepts }))
+    .conflicts(['epoch', 'until', 'beforeDeletion']);
+
+  command.on('option:snapshot', () => {
+    command.options.find(({ long }) => long === '--archive')?.makeOptionMandatory(false);
+  });
+  return command.addOption(snapshot).hook('preAction', () => {
+    if (['snapshot', 'archive'].every((name) => command.getOptionValueSource(name) === 'cli'))
+      command.error('error: specify only one of --archive and --snapshot');
+  });
 }
 
 const addWorkDir = (command: Command): Command =>

@@ -64,9 +64,13 @@ function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftO
       const [name, harm] = ROLES[role];
       const why = `They need ${name} ${target}, which ${STATES[state]}: ${harm}.`;
       if (undoFirst === null) {
-        const reason = `${why} The chosen moment is too late for it. Find an earlier one with backup log --summary.`;
-        return { reason, command: null };
+        const step =
+          flags.snapshot === undefined
+            ? 'Find an earlier one with backup log --summary.'
+            : 'Use an earlier snapshot.';
+        return { reason: `${why} The chosen moment is too late for it. ${step}`, command: null };
       }
+      if (state !== 'gone' && undo.whyOnlyMissing !== null) return { reason: why, command: null };
       const { advice, options } = REMEDIES[state];
       return {
         reason: `${why} ${advice}, and then repeat this undo:`,

@@ -7,6 +7,12 @@ import {
   timeOfRevision,
   withHistory,
 } from '../../runtime/history/history.ts';
+import {
+  NO_HASH_NOTE,
+  type Snapshot,
+  type SnapshotRequest,
+  withSnapshot,
+} from '../../runtime/history/snapshot.ts';
 import { progressOn } from '../backup/progress.ts';
 import { paragraph, textOf } from '../common/text-layout.ts';
 import type { HistoryFlags } from './history-flags.ts';
@@ -74,4 +80,17 @@ export async function reading<T>(flags: HistoryFlags, use: (history: History) =>
     };
     return await use({ ...history, keysAt });
   });
+}
+
+/** Like {@link reading}, for a snapshot file. */
+export async function readingSnapshot<T>(
+  request: SnapshotRequest,
+  use: (snapshot: Snapshot) => Promise<T>,
+): Promise<T> {
+  const progress = progressOn(process.stderr, { isWanted: process.stderr.isTTY === true });
+  return await withSnapshot(request, progress.step, async (snapshot) => {
+    progress.end();
+    if (!snapshot.hasChecksum) remark(NO_HASH_NOTE);
+    return await use(snapshot);
+  }).finally(progress.end);
 }

@@ -1,14 +1,13 @@
-import type { RestorePlan } from '../../runtime/history/history.ts';
-import type { PreparedUndo, UndoReport } from '../../runtime/history/undo.ts';
+import type { PreparedUndo, UndoPoint, UndoReport } from '../../runtime/history/undo.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { argumentsText, type CommandScope, type Options, undoCommand } from './history-text.ts';
 
 /* The command lines that an undo prints. */
 
-export const momentOf = ({ revision, ancestry }: RestorePlan): Options => ({
-  to: revision,
-  epoch: ancestry.epoch.document.epoch,
-});
+export function momentOf(point: UndoPoint): Options {
+  if ('place' in point) return { to: point.revision, snapshot: point.place };
+  return { to: point.revision, epoch: point.ancestry.epoch.document.epoch };
+}
 
 /** The options that repeat this undo. */
 export const repetitionOf = (scope: CommandScope, flags: UndoFlags, moment: Options): string =>
@@ -56,4 +55,12 @@ function choicesOf(flags: UndoFlags): Options {
 }
 
 const commandOf = (scope: CommandScope, flags: UndoFlags, options: Options): string =>
-  undoCommand(flags, scope, { ...options, 'etcd-password-file': flags.etcdPasswordFile });
+  undoCommand(flags, scope, {
+    ...options,
+    endpoints: flags.endpoints?.join(','),
+    cacert: flags.cacert,
+    cert: flags.cert,
+    key: flags.key,
+    'etcd-user': flags.etcdUser,
+    'etcd-password-file': flags.etcdPasswordFile,
+  });

@@ -21,8 +21,18 @@ const PLANNED: Readonly<Record<Treatment, string>> = {
   changedLater: 'changed after --until, and left as they are',
   leaseEnded: 'left out, because their lease has ended (see --include-expired)',
   terminating: 'left out, because Kubernetes was already deleting them (choose an earlier --to)',
+  notArchived: 'NOT reverted or deleted, because only missing keys can come back',
   unsafe: 'LEFT OUT, because they do not fit the cluster as it is now (see below)',
   same: 'as they were',
+};
+
+/** If only missing keys can come back, no option helps with these. */
+const PLANNED_ONLY_MISSING: Readonly<Record<Treatment, string>> = {
+  ...PLANNED,
+  recreated: 'created again since, and left as they are',
+  changed: 'changed since, and left as they are',
+  newer: 'created since, and left as they are',
+  marked: 'STILL BEING DELETED. Repeat this undo when they are gone',
 };
 
 const DONE: Readonly<Record<Outcome, string>> = {
@@ -58,8 +68,9 @@ const NAMESPACE_LIMITS =
   'their bindings), what an aggregated API server keeps below another prefix, the contents of volumes, or anything ' +
   'that a finalizer removed, such as a load balancer.';
 
-export function previewLines(undo: PreparedUndo, framework: string, flags: UndoFlags): readonly string[] {
-  const { scope, point, plan, isOwnArchive } = undo;
+export function previewLines(undo: PreparedUndo, cluster: string, flags: UndoFlags): readonly string[] {
+  const { scope, point, plan, whyOnlyMissing } = undo;
+  const planned = whyOnlyMissing === null ? PLANNED : PLANNED_ONLY_MISSING;
   const shown = bytesText(Buffer.from(scope.text));
   const keys =
     scope.kind === 'namespace'
@@ -75,7 +86,7 @@ export function previewLines(undo: PreparedUndo, framework: string, flags: UndoF
   return [
     ...labelledLines(
       [
-        statusLine('cluster', framework),
+        statusLine('cluster', cluster),
         statusLine('keys', flags.cascade === true ? `${keys}, and all dependents` : keys),
         statusLine(
           'back to',
@@ -86,11 +97,11 @@ export function previewLines(undo: PreparedUndo, framework: string, flags: UndoF
       ],
       plain,
     ),
-    ...(isOwnArchive ? [] : ['', ...paragraph(FOREIGN_ARCHIVE)]),
+    ...warningLines(undo),
     '',
     ...(plan.treatments.size === 0
       ? [flags.beforeDeletion ? NOTHING_DELETED : 'No such keys existed then, and none exist now.']
-      : countLines(PLANNED, plan.treatments, ['same', 'unsafe'], flags.beforeDeletion ? NOT_BACK : [])),
+      : countLines(planned, plan.treatments, ['same', 'unsafe'], flags.beforeDeletion ? NOT_BACK : [])),
     ...otherValueLines(undo, flags),
     ...remarked(
       'withoutLease',
@@ -127,6 +138,15 @@ export function previewLines(undo: PreparedUndo, framework: string, flags: UndoF
     ...leftOutLines(leftOutOf(plan.leftOut, undo, flags)),
     '',
   ];
+}
+
+function warningLines({ isOwnArchive, whyOnlyMissing }: PreparedUndo): readonly string[] {
+  if (isOwnArchive) return [];
+  if (whyOnlyMissing === null) return ['', ...paragraph(FOREIGN_ARCHIVE)];
+
+  const limits =
+    'Only missing keys can come back, and they may have had a later value. Check that this is the right cluster.';
+  return ['', ...paragraph(`WARNING: ${whyOnlyMissing}. ${limits}`)];
 }
 
 export function resultLines(

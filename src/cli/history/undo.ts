@@ -1,64 +1,43 @@
 import { describeError } from '../../base/errors.ts';
-import { COMMAND_CHARACTERS_MAX, UNDO_PATH, type UndoNotice } from '../../protocol/api/undo.ts';
-import type { GivenScope, RestorePlan } from '../../runtime/history/history.ts';
+import { openExternalTarget } from '../../runtime/history/external-target.ts';
+import type { GivenScope } from '../../runtime/history/history.ts';
 import { parseTarget } from '../../runtime/history/moments.ts';
+import { shownLocation } from '../../runtime/history/snapshot.ts';
 import {
+  type ClusterPorts,
   fallsShort,
-  reachCluster,
+  openScheduledTarget,
+  runSnapshotUndo,
   runUndo,
   UndoError,
-  type UndoPorts,
+  type UndoPoint,
   type UndoReport,
   type UndoRequest,
+  type UndoTarget,
 } from '../../runtime/history/undo.ts';
-import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { progressOn } from '../backup/progress.ts';
 import { Questions } from '../common/confirm.ts';
 import { prettyJson, printLine } from '../common/output.ts';
 import { connect } from '../common/scheduler-flags.ts';
 import { textOf } from '../common/text-layout.ts';
+import { readEtcdAccess } from './endpoint-flags.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { leftOutLines, leftOutOf } from './left-out.ts';
 import { otherValuesJson } from './other-values.ts';
 import { RELAPSE, stopPreviewLines, stoppedLines } from './stop-text.ts';
-import { reading, remark } from './stream-output.ts';
+import { reading, readingSnapshot, remark } from './stream-output.ts';
 import { inverseOf, momentOf, repetitionOf } from './undo-commands.ts';
 import { countsJson, previewLines, resultLines } from './undo-text.ts';
 import { PROTECT_FIRST, retainCommands } from './volume-patches.ts';
 
 /** Runs `etcd-mesos backup undo`. */
 export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<void> {
-  const { to, until, epoch } = flags;
+  const { to, until } = flags;
   for (const moment of [to, until ?? to]) parseTarget(moment);
 
-  const scheduler = await connect(flags);
-  await notify(scheduler, { stage: 'preview', command: repetitionOf(scope, flags, { to, epoch }) });
-  const view = await scheduler.view();
-  const client = await reachCluster(scheduler, view, flags.etcdPasswordFile);
-  const progress = progressOn(process.stderr, { isWanted: process.stderr.isTTY === true });
-  const repeating = (point: RestorePlan): string => repetitionOf(scope, flags, momentOf(point));
-
-  const result = await reading(flags, async (history) => {
-    const questions = new Questions(flags, history.signal);
-    const ports: UndoPorts = {
-      ...dialogue(questions, view.framework.name, flags),
-      history,
-      client,
-      clock: createSystemClock(),
-      view: () => scheduler.view(),
-      audit: (notice, point) => notify(scheduler, { ...notice, command: repeating(point) }),
-      remark: (text) => {
-        progress.end();
-        remark(text);
-      },
-      onProgress: (done, total) => progress.step({ step: 'writing', done, total, unit: 'keys' }),
-    };
-    return await runUndo(requestOf(scope, flags), ports).finally(() => questions.close());
-  }).finally(() => {
-    progress.end();
-    client.close();
-  });
+  const target = await openTarget(scope, flags);
+  const result = await undoInto(target, scope, flags).finally(target.close);
   if (result === null) return;
 
   const { plan, point, done } = result;
@@ -72,8 +51,56 @@ export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<voi
     `stopped after ${done.written} of ${plan.count} keys: ${describeError(done.failure.cause)}`,
     {
       ...done.failure,
-      hint: `To write the rest, run etcd-mesos backup undo again, with ${repeating(point)}.`,
+      hint: `To write the rest, run etcd-mesos backup undo again, with ${repetitionOf(scope, flags, momentOf(point))}.`,
     },
+  );
+}
+
+async function openTarget(scope: GivenScope, flags: UndoFlags): Promise<UndoTarget> {
+  const access = readEtcdAccess(flags);
+  if (access !== null) return await openExternalTarget(access, remark);
+
+  const { to, epoch, snapshot } = flags;
+  const command = repetitionOf(scope, flags, { to, epoch, snapshot: snapshot && shownLocation(snapshot) });
+  return await openScheduledTarget(await connect(flags), command, flags.etcdPasswordFile);
+}
+
+async function undoInto(target: UndoTarget, scope: GivenScope, flags: UndoFlags): Promise<UndoReport | null> {
+  const { client, view, notify, checkContinuity } = target;
+  const request = requestOf(scope, flags);
+  if (notify === null) remark('Without a scheduler, no audit log records this undo.');
+
+  const withPorts = async <T>(signal: AbortSignal, run: (ports: ClusterPorts) => Promise<T>): Promise<T> => {
+    const questions = new Questions(flags, signal);
+    const progress = progressOn(process.stderr, { isWanted: process.stderr.isTTY === true });
+    try {
+      return await run({
+        ...dialogue(questions, target.name, flags),
+        client,
+        view,
+        clock: createSystemClock(),
+        audit: async (notice, point) =>
+          await notify?.({ ...notice, command: repetitionOf(scope, flags, momentOf(point)) }),
+        remark: (text) => {
+          progress.end();
+          remark(text);
+        },
+        onProgress: (done, total) => progress.step({ step: 'writing', done, total, unit: 'keys' }),
+      });
+    } finally {
+      progress.end();
+      questions.close();
+    }
+  };
+
+  if (flags.snapshot !== undefined) {
+    const file = { location: flags.snapshot, moment: flags.to, workDir: flags.workDir };
+    return await readingSnapshot(file, (snapshot) =>
+      withPorts(snapshot.signal, (ports) => runSnapshotUndo(request, snapshot, ports)),
+    );
+  }
+  return await reading(flags, (history) =>
+    withPorts(history.signal, (ports) => runUndo(request, { ...ports, history, checkContinuity })),
   );
 }
 
@@ -96,9 +123,9 @@ function requestOf(scope: GivenScope, flags: UndoFlags): UndoRequest {
 /** The previews and questions of both phases. */
 function dialogue(
   questions: Questions,
-  framework: string,
+  cluster: string,
   flags: UndoFlags,
-): Pick<UndoPorts, 'protect' | 'previewStop' | 'confirmStop' | 'onStopped' | 'preview' | 'confirm'> {
+): Pick<ClusterPorts, 'protect' | 'previewStop' | 'confirmStop' | 'onStopped' | 'preview' | 'confirm'> {
   const stream = flags.json === true ? process.stderr : process.stdout;
   const print = (lines: readonly string[]): void => void stream.write(textOf(lines));
   const printed = new Set<string>();
@@ -111,18 +138,19 @@ function dialogue(
       if (commands.length > 0) print([PROTECT_FIRST, ...commands.map((command) => `  ${command}`), '']);
     },
     previewStop: (planned) => print(stopPreviewLines(planned, flags)),
-    confirmStop: () => questions.ask(`Stop this deletion in the cluster ${framework} now?`),
+    confirmStop: () => questions.ask(`Stop this deletion in the cluster ${cluster} now?`),
     onStopped: (keys) => {
       print(stoppedLines(keys));
       refusal = 'Nothing more was changed.';
     },
-    preview: (prepared) => print(previewLines(prepared, framework, flags)),
+    preview: (prepared) => print(previewLines(prepared, cluster, flags)),
     confirm: ({ plan }) => questions.ask(`Write ${plan.count} of these keys now?`, refusal),
   };
 }
 
 function report(undo: UndoReport, flags: UndoFlags): void {
-  const { plan, point, done, stop } = undo;
+  const { plan, point, done, stop, whyOnlyMissing } = undo;
+
   const inverse = inverseOf(undo, flags);
   const leftOut = leftOutOf(done?.leftOut ?? new Map(), undo, flags);
   if (flags.json === true) {
@@ -133,14 +161,11 @@ function report(undo: UndoReport, flags: UndoFlags): void {
       deletedAgain: done.deletedAgain,
       undoCommand: inverse,
     };
-    const to = {
-      epoch: point.ancestry.epoch.document.epoch,
-      revision: String(point.revision),
-      atMs: point.atMs,
-    };
+    const to = pointJson(point);
     const preview = { preview: countsJson(plan.treatments), leftOut: leftOutOf(plan.leftOut, undo, flags) };
     const otherValues = otherValuesJson(undo, flags);
-    process.stdout.write(`${prettyJson({ to, stop, ...preview, otherValues, result })}\n`);
+    const json = { to, stop, whyOnlyMissing: whyOnlyMissing ?? undefined, ...preview, otherValues, result };
+    process.stdout.write(`${prettyJson(json)}\n`);
   } else if (done === null) printLine(nothingWrittenText(undo));
   else {
     process.stdout.write(textOf([...resultLines(undo, done), ...leftOutLines(leftOut)]));
@@ -154,12 +179,15 @@ function report(undo: UndoReport, flags: UndoFlags): void {
   }
 }
 
+function pointJson(point: UndoPoint): object {
+  const revision = String(point.revision);
+  if ('place' in point) return { epoch: null, revision, atMs: null };
+  return { epoch: point.ancestry.epoch.document.epoch, revision, atMs: point.atMs };
+}
+
 function nothingWrittenText({ plan, stop }: UndoReport): string {
+  if (plan.treatments.has('notArchived')) return 'Nothing was changed.';
   if (stop === null)
     return plan.count + plan.leftOut.size === 0 ? 'There is nothing to write.' : 'Nothing was changed.';
   return stop.hasLasted === null ? 'Nothing was changed.' : 'Nothing more was written.';
-}
-
-async function notify(scheduler: SchedulerClient, notice: UndoNotice): Promise<void> {
-  await scheduler.post(UNDO_PATH, { ...notice, command: notice.command.slice(0, COMMAND_CHARACTERS_MAX) });
 }

@@ -8,7 +8,7 @@ export function isHttpUrl(location: string): boolean {
   return /^https?:\/\//i.test(location);
 }
 
-const snapshotLocationKind: OptionKind<string> = {
+export const snapshotLocationKind: OptionKind<string> = {
   ...archiveLocationKind,
   accepts: `the path or http(s) URL of a snapshot file, an archive directory, or ${URL_EXAMPLES}`,
   parse: (text) => {

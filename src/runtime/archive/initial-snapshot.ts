@@ -1,6 +1,3 @@
-import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
-import { unescape as percentDecoded } from 'node:querystring';
 import { ArchiveError } from '../../backup/errors.ts';
 import { openArchive } from '../../backup/log/archive.ts';
 import { checkSize } from '../../backup/recovery/suitability.ts';
@@ -16,24 +13,18 @@ import { sealedStore } from '../../backup/store/sealed-store.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import { passingOver } from '../../backup/store/unreadable-parts.ts';
 import { describeError } from '../../base/errors.ts';
-import { hideCredentials } from '../../base/hide-credentials.ts';
-import { type Clock, type HttpTransport, HttpTransportError } from '../../base/ports.ts';
+import type { Clock, HttpTransport } from '../../base/ports.ts';
 import type { InitialSnapshot, RecoverySource } from '../../framework/recovery/recovery-ports.ts';
 import { OptionsError } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
-import { isHttpUrl } from '../../protocol/options/recovery-options.ts';
 import { isPath } from '../../protocol/stores/store-kinds.ts';
 import { openArchiveStore, readArchiveKey } from './archive-place.ts';
 import { findSnapshotIn } from './foreign-backups.ts';
 import { placeOf } from './scheduler-places.ts';
+import { findSnapshotFile, type ReadFile, STALL_MS, shownLocation } from './snapshot-location.ts';
 
-const STALL_MS = 60_000;
-const CHUNK_BYTES = 1024 * 1024;
-const REDIRECTS_MAX = 5;
 const KEY_OPTION = '--initial-snapshot-key-file';
 const KEY_CODES: ReadonlySet<ArchiveError['code']> = new Set(['encrypted', 'not-encrypted', 'wrong-key']);
-
-type ReadFile = (signal: AbortSignal) => AsyncIterable<Uint8Array>;
 
 /** Does not read the snapshot yet, because `--initial-snapshot` may stay set long after the snapshot is deleted. */
 export function initialSnapshotOf(
@@ -42,16 +33,10 @@ export function initialSnapshotOf(
 ): InitialSnapshot | null {
   const { initialSnapshot: location, initialSnapshotKeyFile: keyFile } = options;
   if (location === null) return null;
-  const place = isHttpUrl(location) ? shownUrlOf(new URL(location)) : location;
+  const place = shownLocation(location);
   const limit = { place, clock, callMsMax: STALL_MS };
   let checked: CheckedSnapshot | null = null;
 
-  /** Returns `null` if the location is an archive. */
-  const findFile = async (): Promise<ReadFile | null> => {
-    if (isHttpUrl(location)) return (signal) => download(transport, new URL(location), signal);
-    if (!isPath(location) || !(await stat(location)).isFile()) return null;
-    return () => createReadStream(location, { highWaterMark: CHUNK_BYTES });
-  };
   const openStore = async (signal: AbortSignal): Promise<ArchiveStore> => {
     const plain = await openArchiveStore(placeOf(location, options), { readOnly: true }, signal);
     const store = sealedStore(plain, await readArchiveKey(KEY_OPTION, keyFile));
@@ -62,7 +47,7 @@ export function initialSnapshotOf(
     return checked;
   };
   const open = async (signal: AbortSignal): Promise<RecoverySource> => {
-    const file = await findFile();
+    const file = await findSnapshotFile(location, transport);
     if (file === null) return { kind: 'archive', store: await openStore(signal) };
     const expected = checked ?? (await checkFile(file, signal));
     return {
@@ -72,7 +57,7 @@ export function initialSnapshotOf(
     };
   };
   const check = async (signal: AbortSignal): Promise<void> => {
-    const file = await findFile();
+    const file = await findSnapshotFile(location, transport);
     if (file !== null) return void (await checkFile(file, signal));
     const archive = await openArchive(await openStore(signal), { archiveId: null, owner: null }, signal);
     const { fulls } = await planRestore(archive, { kind: 'head' }, { nowMs: clock.wallMs(), signal });
@@ -102,36 +87,4 @@ function unusable(place: string, error: unknown, snapshot: string | null): Optio
   return new OptionsError([
     { code: 'bad-value', where: '--initial-snapshot', message, hint: ownHint ?? hint },
   ]);
-}
-
-/** Formats a URL for messages. Omits the user, the password and the query, which may hold a presigned signature. */
-const shownUrlOf = ({ origin, pathname }: URL): string => origin + pathname;
-
-async function* download(
-  transport: HttpTransport,
-  first: URL,
-  signal: AbortSignal,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  const login = Buffer.from(percentDecoded(`${first.username}:${first.password}`)).toString('base64');
-  let next = first;
-  for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects += 1) {
-    const [shown, url] = [shownUrlOf(next), shownUrlOf(next) + next.search];
-    const mayLogIn = first.username !== '' && next.origin === first.origin;
-    try {
-      const headers = mayLogIn ? { authorization: `Basic ${login}` } : {};
-      const response = await transport.request({ method: 'GET', url, headers, signal });
-      if (response.status === 200) return yield* response.body;
-      const { location } = response.headers;
-      if (location === undefined) throw new Error(`${shown} responded with status ${response.status}`);
-      const target = URL.parse(location, url);
-      if (target === null || !['https:', next.protocol].includes(target.protocol)) {
-        throw new Error(`${shown} redirects to the invalid or insecure URL ${hideCredentials(location)}`);
-      }
-      next = target;
-    } catch (error) {
-      if (!(error instanceof HttpTransportError)) throw error;
-      throw new HttpTransportError(error.code, error.message.replace(url, shown));
-    }
-  }
-  throw new Error(`the server has redirected the request more than ${REDIRECTS_MAX} times`);
 }

@@ -1,16 +1,14 @@
-import { rm } from 'node:fs/promises';
 import type { Reading } from '../../backup/history/changes.ts';
 import type { History } from '../../backup/history/history.ts';
-import { keysAt, type PastKeys } from '../../backup/history/keys-at.ts';
+import { keysAt } from '../../backup/history/keys-at.ts';
 import type { RestoreProgress } from '../../backup/restore/restore-options.ts';
 import { planRestore } from '../../backup/restore/restore-plan.ts';
 import { parseTarget } from '../../backup/restore/restore-target.ts';
-import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
 import { type ArchiveLocation, openArchiveToRead } from '../archive/archive-place.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { limitDeadBuffers } from '../machine/dead-buffers.ts';
-import { withWorkDirectory } from '../machine/local-work-directory.ts';
 import { interruptible } from '../restore/interruptible.ts';
+import { withPrivateFiles } from './private-files.ts';
 
 export {
   type HistoryItem,
@@ -47,34 +45,20 @@ export async function withHistory<T>(
 ): Promise<T> {
   return await interruptible(async (signal) => {
     const reading = await openReading(place, signal);
-    return await withWorkDirectory(place.workDir ?? null, async (directory) => {
-      // The files hold decrypted data. Without a name, they vanish even if the command is killed.
-      const newFile: WorkDirectory['newFile'] = async (purpose) => {
-        const file = await directory.newFile(purpose);
-        await rm(file.path);
-        return file;
-      };
-      const work = { ...directory, newFile };
-      const opened: PastKeys[] = [];
-      try {
-        return await use({
-          ...reading,
-          work,
-          plan: async (moment, epoch) =>
-            await planRestore(reading.archive, parseTarget(moment), {
-              epoch,
-              nowMs: createSystemClock().wallMs(),
-              signal,
-            }),
-          keysAt: async (plan, selection) => {
-            const keys = await keysAt(selection, { ...reading, plan, work, onProgress });
-            opened.push(keys);
-            return keys;
-          },
-        });
-      } finally {
-        for (const keys of opened) await keys.close();
-      }
-    });
+    const plan: History['plan'] = async (moment, epoch) =>
+      await planRestore(reading.archive, parseTarget(moment), {
+        epoch,
+        nowMs: createSystemClock().wallMs(),
+        signal,
+      });
+
+    return await withPrivateFiles(place.workDir, (work) =>
+      use({
+        ...reading,
+        work,
+        plan,
+        keysAt: (point, selection) => keysAt(selection, { ...reading, plan: point, work, onProgress }),
+      }),
+    );
   });
 }

@@ -1,7 +1,9 @@
 import { notServing } from '../../backup/undo/undo-error.ts';
+import type { UndoPorts } from '../../backup/undo/undo-ports.ts';
 import { createLogin } from '../../etcd/login.ts';
 import { createUndoClient } from '../../etcd/undo-client.ts';
 import type { UndoClient } from '../../etcd/undo-port.ts';
+import { COMMAND_CHARACTERS_MAX, UNDO_PATH, type UndoNotice } from '../../protocol/api/undo.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { operatorCredentials } from '../http/operator-credentials.ts';
 import type { SchedulerClient } from '../http/scheduler-client.ts';
@@ -9,21 +11,51 @@ import { createSystemClock } from '../machine/clock.ts';
 
 export type { Cause } from '../../backup/undo/misfits.ts';
 export type { OtherValue } from '../../backup/undo/other-values.ts';
-export {
-  fallsShort,
-  type PlannedStop,
-  type PreparedUndo,
-  runUndo,
-  type UndoPorts,
-  type UndoReport,
-  type UndoRequest,
-} from '../../backup/undo/undo.ts';
+export { fallsShort, runSnapshotUndo, runUndo } from '../../backup/undo/undo.ts';
 export { UndoError } from '../../backup/undo/undo-error.ts';
 export type { KeyCount, Treatment, UndoPlan } from '../../backup/undo/undo-plan.ts';
+export type {
+  ClusterPorts,
+  PlannedStop,
+  PreparedUndo,
+  UndoPoint,
+  UndoReport,
+  UndoRequest,
+} from '../../backup/undo/undo-ports.ts';
 export type { Outcome } from '../../backup/undo/undo-writes.ts';
 
+/** The cluster that an undo writes to. */
+export interface UndoTarget extends Pick<UndoPorts, 'client' | 'view' | 'checkContinuity'> {
+  readonly name: string;
+  /** Writes to the audit log, if there is one. */
+  readonly notify: ((notice: UndoNotice) => Promise<void>) | null;
+  readonly close: () => Promise<void>;
+}
+
+/** @param command what the audit log records of the preview */
+export async function openScheduledTarget(
+  scheduler: SchedulerClient,
+  command: string,
+  passwordFile: string | undefined,
+): Promise<UndoTarget> {
+  const notify = async (notice: UndoNotice): Promise<void> => {
+    await scheduler.post(UNDO_PATH, { ...notice, command: notice.command.slice(0, COMMAND_CHARACTERS_MAX) });
+  };
+  await notify({ stage: 'preview', command });
+
+  const view = await scheduler.view();
+  const client = await reachCluster(scheduler, view, passwordFile);
+  return {
+    name: view.framework.name,
+    client,
+    view: () => scheduler.view(),
+    notify,
+    close: async () => client.close(),
+  };
+}
+
 /** Connects to the voters as etcd's user root. */
-export async function reachCluster(
+async function reachCluster(
   scheduler: SchedulerClient,
   view: PublishedView,
   passwordFile: string | undefined,

@@ -57,7 +57,8 @@ export async function withDiskKeys(
           const backend = await openBackend(copy);
           await checkStructure(backend);
           const selection = selectionOf({ kind: 'prefix', text: prefix });
-          const keys = await keysIn(backend, selection, { after: BigInt(after), file, signal });
+          const span = { after: BigInt(after), last: backend.revision };
+          const keys = await keysIn(backend, { selection, span, signal }, file);
           await use({
             keys,
             clusterId: clusterId ?? '0',

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { fallsShort, type UndoReport } from '../../../src/backup/undo/undo.ts';
+import { fallsShort } from '../../../src/backup/undo/undo.ts';
+import type { UndoReport } from '../../../src/backup/undo/undo-ports.ts';
 import { at, encrypted, helmRelease, object, terminating } from './kube-values.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 import { ALL, below, shopWith, short } from './shop.ts';

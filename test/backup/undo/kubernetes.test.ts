@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { fallsShort, type UndoReport } from '../../../src/backup/undo/undo.ts';
+import { fallsShort } from '../../../src/backup/undo/undo.ts';
+import type { UndoReport } from '../../../src/backup/undo/undo-ports.ts';
 import { at, boundTo, encrypted, object, terminating } from './kube-values.ts';
 import type { Changes } from './memory-cluster.ts';
 import { ALL, below, shopWith, short, storyOf } from './shop.ts';
