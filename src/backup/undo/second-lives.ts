@@ -6,12 +6,18 @@ import { isMarked, objectOf } from '../history/kubernetes-objects.ts';
 import type { Selection } from '../history/selection.ts';
 import { isDataError } from '../recovery/unusable-source.ts';
 import { withHoles } from '../restore/ancestry.ts';
-import type { TracedPeriod, TraceOptions } from './traced-keys.ts';
+import { gapProblem, limitProblem, type TracedPeriod, type TraceOptions } from './traced-keys.ts';
 
 /** The last value that a key had after it was created again. */
 interface SecondLife {
   readonly revision: bigint;
   readonly digest: string;
+}
+
+interface SecondLives {
+  readonly lives: ReadonlyMap<string, SecondLife>;
+  /** Why keys may be missing from `lives`, or `null`. */
+  readonly problem: string | null;
 }
 
 export const digestOf = (value: Buffer): string => hash('sha256', value, 'base64');
@@ -27,14 +33,16 @@ export async function findSecondLives(
   period: TracedPeriod,
   selection: Selection,
   revisionsMax: bigint,
-): Promise<ReadonlyMap<string, SecondLife>> {
+): Promise<SecondLives> {
   const span = { after: period.after, last: earlierOf(period.last + revisionsMax, period.ancestry.head) };
   const lives = new Map<string, SecondLife>();
-  if (span.last <= span.after) return lives;
+  if (span.last <= span.after) return { lives, problem: null };
 
+  let problem: string | null = null;
   try {
     const ancestry = await withHoles(history.archive, period.ancestry, span, history.signal);
     for await (const item of historyOf({ ...span, ancestry }, selection, history)) {
+      if (item.kind === 'gap') problem ??= gapProblem(item);
       if (item.kind !== 'changes') continue;
 
       for (const { key, change, value } of item.events) {
@@ -49,6 +57,9 @@ export async function findSecondLives(
   } catch (error) {
     // The period itself has been read whole, and damage after it must not prevent its undo.
     if (!isDataError(error)) throw error;
+    problem ??= error.message;
   }
-  return lives;
+
+  if (span.last < period.ancestry.head) problem ??= limitProblem(span.last);
+  return { lives, problem };
 }

@@ -97,8 +97,16 @@ export async function tracePeriod(
   }
   await keys.read(ancestry, history);
 
-  if (period.last < end) keys.problem ??= `the log was read only up to revision ${period.last}`;
+  if (period.last < end) keys.problem ??= limitProblem(period.last);
   return { ...period, ancestry, keys };
+}
+
+export function gapProblem({ from, to }: { readonly from: bigint; readonly to: bigint }): string {
+  return `revisions ${from} to ${to} are not in the archive’s log`;
+}
+
+export function limitProblem(last: bigint): string {
+  return `the log was read only up to revision ${last}`;
 }
 
 /** Finds out when the deletion of each selected key began. Memory grows with the keys that the period has touched. */
@@ -186,8 +194,7 @@ export class TracedKeys {
     try {
       const period = { ...span, ancestry: await withHoles(reading.archive, ancestry, span, reading.signal) };
       for await (const item of historyOf(period, selectionOf({ kind: 'prefix', text: '' }), reading)) {
-        if (item.kind === 'gap')
-          interrupt(`revisions ${item.from} to ${item.to} are not in the archive’s log`);
+        if (item.kind === 'gap') interrupt(gapProblem(item));
         if (item.kind !== 'changes') continue;
 
         if (item.revision > this.#period.after) this.#add(item);

@@ -14,7 +14,7 @@ import type { UndoChoices, UndoPlanOptions } from './undo-plan.ts';
 /** Nobody misses the short-lived keys that came and went within the period. */
 const EXAMPLES_MAX = 5;
 
-/** How far the log is read beyond what an undo needs, to name keys. This takes about half a minute. */
+/** How far the log is read beyond what an undo needs, to name keys. So many writes of Kubernetes' take about 80 s. */
 const COMPARED_REVISIONS_MAX = 1_000_000n;
 
 export interface WantedKeys
@@ -129,7 +129,7 @@ async function keysBeforeDeletion(
 
       const entry = after ?? before;
       const name = key.toString('latin1');
-      const life = secondLives.get(name);
+      const life = secondLives.lives.get(name);
       if (life !== undefined && life.digest !== digestOf(entry.value)) newer.set(name, life.revision);
       yield entry;
     }
@@ -151,7 +151,7 @@ async function keysBeforeDeletion(
     until: revision === null ? null : { revision, existed },
     deletions: keys,
     others,
-    notCompared: null,
+    notCompared: secondLives.problem,
     onWrite,
     close: changed.close,
   };

@@ -47,11 +47,12 @@ export function otherValueLines(undo: PreparedUndo, flags: UndoFlags): string[] 
     lines.push(`  ${commandLine(commandWith(undo, flags, { 'before-deletion': true, prune: undefined }))}`);
   }
 
-  if (undo.notCompared !== null)
-    lines.push(
-      '',
-      ...paragraph(`Keys may have changed between --to and their deletion: ${undo.notCompared}.`),
-    );
+  if (undo.notCompared !== null) {
+    const doubt = flags.beforeDeletion
+      ? 'Keys may have got another value after this period, and been deleted again'
+      : 'Keys may have changed between --to and their deletion';
+    lines.push('', ...paragraph(`${doubt}: ${undo.notCompared}.`));
+  }
   return lines;
 }
 

@@ -11,7 +11,7 @@ import type { Observation } from '../../reconcile/observation.ts';
 import type { Survey } from '../../reconcile/places/sight.ts';
 import type { Archiving } from '../archiving/archiving.ts';
 import { placeWith, type RestorePlaces } from '../archiving/restore-place.ts';
-import { previewForKubernetes } from './kubernetes-preview.ts';
+import { type PreviewPlaces, previewForKubernetes } from './kubernetes-preview.ts';
 
 const RESOLVE_MS = 25_000;
 
@@ -64,7 +64,7 @@ export function surveyFor(
 
 /** @param isPreview whether a person will read the answer, so that it is worth some seconds to look at the data */
 export async function resolveRestore(
-  parts: { readonly archiving: RestorePlaces; readonly clock: Clock },
+  parts: { readonly archiving: PreviewPlaces; readonly clock: Clock },
   { to: given, epoch }: RestoreQuery,
   isPreview = false,
 ): Promise<RestorePreview> {

@@ -10,12 +10,22 @@ import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { formatBytes } from '../../base/quantities.ts';
+import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { KubernetesPreview } from '../../protocol/api/recoveries.ts';
 import { requireArchive } from '../archiving/places.ts';
 import type { RestorePlaces } from '../archiving/restore-place.ts';
 
 /** A larger backup cannot be read twice in the time that a preview has, so trying would only delay the restore. */
 const FULL_BYTES_MAX = 2 ** 30;
+
+/** A working archive lags by less, and nobody rewrites all values and retires their key in this time. */
+const LAG_MS_MAX = 10_000;
+
+type ArchiveProgress = Pick<PublishedArchive, 'state' | 'lagMs'>;
+
+export interface PreviewPlaces extends RestorePlaces {
+  view(): ArchiveProgress | null;
+}
 
 /** A revision, and the backup location that has it. */
 interface Side {
@@ -28,7 +38,7 @@ interface Side {
  * from the archive too, so that this costs the members nothing, and works without a quorum. Never rejects.
  */
 export async function previewForKubernetes(
-  { archiving, clock }: { readonly archiving: RestorePlaces; readonly clock: Clock },
+  { archiving, clock }: { readonly archiving: PreviewPlaces; readonly clock: Clock },
   past: Side,
   limitMs: number,
 ): Promise<KubernetesPreview | undefined> {
@@ -37,6 +47,7 @@ export async function previewForKubernetes(
     const pastPrefixes = await findPrefixes(past, signal);
     isKubernetes = pastPrefixes.length > 0;
 
+    const notCompared = whyEndIsNotPresent(archiving.view());
     const archive = await requireArchive(archiving, signal);
     const plan = await planRestore(archive, { kind: 'head' }, { nowMs: clock.wallMs(), signal });
     const present = { archive, plan };
@@ -44,7 +55,8 @@ export async function previewForKubernetes(
     const etcdPrefixes = isKubernetes ? pastPrefixes : await findPrefixes(present, signal);
     isKubernetes = etcdPrefixes.length > 0;
     if (!isKubernetes) return undefined;
-    if (isSamePoint(past.plan, plan)) return { isCertain: true, retiredKeys: [], notCompared: null };
+    if (notCompared !== null || isSamePoint(past.plan, plan))
+      return { isCertain: true, retiredKeys: [], notCompared };
 
     const then = await readKeys(past, etcdPrefixes, archiving, signal);
     const now = await readKeys(present, etcdPrefixes, archiving, signal);
@@ -56,6 +68,14 @@ export async function previewForKubernetes(
   } catch (error) {
     return { isCertain: isKubernetes, retiredKeys: [], notCompared: describeError(error) };
   }
+}
+
+function whyEndIsNotPresent(progress: ArchiveProgress | null): string | null {
+  if (progress === null || !isInUse(progress))
+    return 'the archive takes no writes now, so it may lack the present values';
+  return progress.lagMs > LAG_MS_MAX
+    ? 'the archive is behind the cluster, so it lacks the present values'
+    : null;
 }
 
 async function findPrefixes({ archive, plan }: Side, signal: AbortSignal): Promise<string[]> {

@@ -75,7 +75,7 @@ describe.for([4, 6, 8, 10, 12, 14, 16, 18, 20])('if the segment of revision %i i
 
   test('the preview of a restore refuses everything from there on', async () => {
     const { model, missing } = await setUp();
-    const archiving = { open: () => Promise.resolve(model.archive) };
+    const archiving = { open: () => Promise.resolve(model.archive), view: () => null };
     const preview = async (to: string) => await resolveRestore({ archiving, clock }, { to, epoch: null });
     const at = (atMs: number): string => new Date(atMs).toISOString();
     for (const to of [String(lost), String(HEAD), at(lost + 1), at(HEAD + 1)])

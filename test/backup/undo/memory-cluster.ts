@@ -187,6 +187,21 @@ export class MemoryCluster {
     };
   }
 
+  /** Leaves a gap in the log. */
+  loseUnarchived(): void {
+    this.#unarchived.length = 0;
+  }
+
+  /** Returns the key of the damaged segment. A sound one follows it. */
+  async archiveWithDamage(): Promise<string> {
+    const segment = await this.#model.log(this.#unarchived.splice(0));
+    this.change({ '/first': 'again' });
+    await this.archive();
+
+    this.#model.damage(segment);
+    return segment;
+  }
+
   async archive(): Promise<void> {
     const records = this.isArchiving ? this.#unarchived.splice(0) : [];
     if (records.length > 0) this.#archiving = this.#archiving.then(() => this.#model.log(records));

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { restoreWarnings } from '../../../src/cli/recovery/kubernetes-advice.ts';
 import type { Place } from '../../../src/framework/archiving/places.ts';
 import { resolveRestore } from '../../../src/framework/recovery/archive-queries.ts';
+import type { PreviewPlaces } from '../../../src/framework/recovery/kubernetes-preview.ts';
 import type { KubernetesPreview } from '../../../src/protocol/api/recoveries.ts';
 import { createMemoryWorkDirectory } from '../../backup/memory-work-directory.ts';
 import { encrypted, object } from '../../backup/undo/kube-values.ts';
@@ -20,13 +21,14 @@ async function preview(
   past: Changes,
   later: Changes,
   withScratch = lend,
+  progress: ReturnType<PreviewPlaces['view']> = { state: 'following', lagMs: 900 },
 ): Promise<KubernetesPreview | undefined> {
   const cluster = await MemoryCluster.with(below(past));
   const to = cluster.change(below(later));
   await cluster.archive();
 
   const places = [{ name: 'archive', access: { withScratch } } as Place];
-  const archiving = { open: async () => cluster.history.archive, places };
+  const archiving = { open: async () => cluster.history.archive, places, view: () => progress };
   return (await resolveRestore({ archiving, clock }, { to, epoch: null }, true)).kubernetes;
 }
 
@@ -63,3 +65,15 @@ test('backups that cannot be read only warn, and the controllers are still named
     /Stop kube-controller-manager.*not compared: the disk is full/,
   );
 });
+
+test.for([
+  [{ state: 'away', lagMs: 0 }, expect.stringContaining('takes no writes')],
+  [{ state: 'following', lagMs: 600_000 }, expect.stringContaining('is behind')],
+  [{ state: 'no-member', lagMs: 0 }, null],
+] as const)(
+  'the end of an archive with %j counts as the present only if it is',
+  async ([progress, notCompared]) => {
+    const found = await preview({ ...HEARTBEAT, [SECRET]: encrypted('a', 'old') }, HEARTBEAT, lend, progress);
+    expect(found).toEqual({ isCertain: true, retiredKeys: [], notCompared });
+  },
+);
