@@ -9,6 +9,7 @@ export type Tier = 'first' | 'integration' | 'long' | 'named';
 
 /** What scripts/lib/test-tools.sh can install. */
 export type Tool =
+  | 'auger'
   | 'ca-tools'
   | 'clients'
   | 'debian-etcd'
@@ -163,7 +164,7 @@ export const SUITES: readonly Suite[] = [
   scenarios('start', 'long', { timeoutMin: 30, tools: ['systemd'], covers: ['cli/setup', 'install'] }),
   scenarios('e2e/crash', 'long', { covers: [...LOOP, ...within('reconcile', 'cluster seats')] }),
   scenarios('kubernetes', 'long', {
-    tools: ['kubernetes', 'networking'],
+    tools: ['kubernetes', 'networking', 'auger'],
     covers: [...within('backup', 'history undo'), 'cli/history', 'runtime/history', 'proxy/gateway'],
   }),
   scenarios('proxy/cluster', 'long', { tools: ['strace'], covers: ['proxy', 'cli/proxy', 'runtime/proxy'] }),

@@ -10,6 +10,7 @@ install_tools() {
   install_lacking || note_missing "$lacking"
   for tool in "$@"; do
     case $tool in
+    auger) build_auger || note_missing auger ;;
     ca-tools) build_kubeadm || note_missing kubeadm ;;
     clients) install_clients || note_missing 'client libraries' ;;
     etcd) build_etcd || use_any_etcd ;;
@@ -83,7 +84,6 @@ use_any_etcd() {
 # Builds a real S3 server for tests, once, if Go is new enough and its modules are available. The build takes
 # two minutes of CPU time. If it fails, only the tests with this server are skipped.
 versitygw_pinned=v1.8.0
-versitygw_minutes=8
 
 build_s3_server() {
   folder=.cache/versitygw
@@ -93,18 +93,35 @@ build_s3_server() {
     say 'Tests against a real S3 server are skipped here: Go is not installed, so it cannot be built.'
     return 1
   fi
-  if go version -m "$folder/versitygw" 2>/dev/null | grep -q "versitygw[[:space:]]$versitygw_pinned"; then return 0; fi
-  say "Building versitygw $versitygw_pinned, an S3 server for tests, into $folder"
+  build_go_program github.com/versity/versitygw/cmd/versitygw "$versitygw_pinned"
+}
+
+# Builds the decoder of Kubernetes' values that docs/undo.md uses.
+auger_pinned=v1.0.3
+
+build_auger() {
+  if has auger; then return 0; fi
+  build_go_program github.com/etcd-io/auger "$auger_pinned" || return 1
+  export PATH="$PATH:$root/.cache/auger"
+}
+
+# build_go_program PACKAGE VERSION: builds it once, into a folder of its name in .cache.
+go_program_minutes=8
+
+build_go_program() {
+  program=${1##*/}
+  folder=.cache/$program
+  if go version -m "$folder/$program" 2>/dev/null | grep -q "${program}[[:space:]]$2"; then return 0; fi
+  say "Building $program $2 into $folder"
   fresh="$root/$folder.$$"
   # The build is much faster without inlining and debug information, and with less frequent garbage collection.
-  if GOBIN="$fresh" GOFLAGS=-mod=mod GOTOOLCHAIN=local CGO_ENABLED=0 GOGC=400 timeout "${versitygw_minutes}m" \
-    go install -trimpath -gcflags='all=-l -dwarf=false' -ldflags='-s -w' \
-    "github.com/versity/versitygw/cmd/versitygw@$versitygw_pinned" >.cache/versitygw.log 2>&1; then
+  if GOBIN="$fresh" GOFLAGS=-mod=mod GOTOOLCHAIN=local CGO_ENABLED=0 GOGC=400 timeout "${go_program_minutes}m" \
+    go install -trimpath -gcflags='all=-l -dwarf=false' -ldflags='-s -w' "$1@$2" >"$folder.log" 2>&1; then
     rm -rf "$folder"
     mv "$fresh" "$folder"
   else
-    tail -n 3 .cache/versitygw.log >&2
-    say "Tests against a real S3 server are skipped here: the build failed, see .cache/versitygw.log."
+    tail -n 3 "$folder.log" >&2
+    say "Tests with $program are skipped here: the build failed, see $folder.log."
     rm -rf "$fresh"
     return 1
   fi

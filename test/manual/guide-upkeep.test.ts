@@ -20,7 +20,10 @@ test('docs/undo.md, and the commands of the pages for access and for corruption'
   const revision = Number(await awaitArchived());
   await operator.run(`${ETCDCTL} del --prefix /app/; ${ETCDCTL} put greeting later`);
   operator.places.set(' 554', ` ${revision}`).set(' 555', ` ${revision + 1}`);
-  await operator.follow(...commandBlocks('docs/undo.md'));
+  // test/kubernetes/snapshot-file.test.ts runs the others.
+  await operator.follow(
+    ...commandBlocks('docs/undo.md').filter(({ commands }) => !commands.includes('--snapshot')),
+  );
   expect(await keys()).toBe(before);
   await expectServed(operator, ETCDCTL, 'later');
 
