@@ -89,7 +89,7 @@ async function createGuard(ports: UndoPorts): Promise<ArchiveGuard> {
     return { ...ports, isOwnArchive: (await ports.view()).archive?.id === ports.history.archive.id };
 
   const { kind } = await ports.checkContinuity(ports.history, null);
-  return { ...ports, isOwnArchive: kind !== 'other' };
+  return { ...ports, isOwnArchive: kind !== 'other', view: async () => ({ archive: null }) };
 }
 
 async function resolveUntil(

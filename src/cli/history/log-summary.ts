@@ -9,6 +9,7 @@ import {
   historyUpTo,
   type Interval,
   isContainer,
+  isFollowed,
   type ListedDeletion,
   type Period,
   prefixOf,
@@ -41,6 +42,8 @@ type Row =
   | { readonly kind: 'unlisted'; readonly deletions: number };
 
 const UNDER_WAY = 'Deletions that are UNDER WAY at the end of this period, and can be stopped:';
+const NO_SCHEDULER =
+  'This etcd has no scheduler, so add --endpoints to an undo, and with TLS --cacert, --cert and --key.';
 const INTERVALS_MS = [1, 5, 15, 60, 360].map((minutes) => minutes * MINUTE_MS);
 /** The shortest interval is used that gives no more intervals than this. */
 const INTERVALS_MAX = 30;
@@ -65,7 +68,7 @@ export async function* summaryOf(
   const spanMs = fromMs === null || toMs === null ? DAY_MS : toMs - fromMs;
   const intervalMs = INTERVALS_MS.find((each) => spanMs <= each * INTERVALS_MAX) ?? DAY_MS;
   const rows = rowsOf(items, intervalMs, context);
-  yield* flags.json === true ? jsonArray(jsonOf(rows, intervalMs)) : linesOf(rows, intervalMs);
+  yield* flags.json === true ? jsonArray(jsonOf(rows, intervalMs)) : linesOf(rows, intervalMs, context);
 }
 
 async function* rowsOf(
@@ -154,7 +157,11 @@ async function* jsonOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGener
   }
 }
 
-async function* linesOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGenerator<string> {
+async function* linesOf(
+  rows: AsyncIterable<Row>,
+  intervalMs: number,
+  { archive }: Context,
+): AsyncGenerator<string> {
   const line = (time: string, counts: readonly (string | number)[], keys: string): string =>
     `${time.padEnd(17)}${counts.map((count) => String(count).padStart(9)).join('')}  ${keys}\n`;
   yield line(`${formatDuration(intervalMs)} from`, ['created', 'changed', 'deleted'], 'keys');
@@ -183,6 +190,7 @@ async function* linesOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGene
     else yield breakText(row);
   }
   if (heading === null) yield '\nThe archive shows no deletion of these keys in this period.\n';
+  else if (isFollowed(archive)) yield `\n${NO_SCHEDULER}\n`;
 }
 
 function deletionText(deletion: ListedDeletion, command: string | null): string {
