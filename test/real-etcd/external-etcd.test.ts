@@ -97,7 +97,9 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
   ([, binary]) => {
     async function start(options: Partial<OldClusterOptions> = {}): Promise<OldCluster> {
       const own = mkdtempSync(join(directory, 'cluster-'));
-      const cleanup: Cleanup = { onTestFinished: (end) => onTestFinished(async () => void (await end())) };
+      const cleanup: Cleanup = {
+        onTestFinished: (end) => onTestFinished(async (outcome) => void (await end(outcome))),
+      };
       return await startOldCluster(cleanup, binary, { directory: own, size: 1, ...options });
     }
 
