@@ -7,6 +7,7 @@ import {
   plainPart,
 } from '../base/message.ts';
 import { quote } from '../base/shell-quote.ts';
+import type { Installation } from '../protocol/options/package-app.ts';
 import { PACKAGE_KEYS } from './package-keys.ts';
 
 /* Turns the commands, options and files in a message into the words of its reader. */
@@ -25,12 +26,6 @@ export interface Reader {
   readonly configuration: Configuration;
   /** Returns the whole line that the reader can paste. */
   readonly commandLine: (command: CommandPart) => string;
-}
-
-/** What a scheduler knows about how it was started. */
-export interface Installation {
-  readonly packaged?: boolean | undefined;
-  readonly hasDirectory?: boolean | undefined;
 }
 
 /** `start` takes these as flags, because they must not stay in options.json. */
@@ -81,7 +76,9 @@ function renderOption(part: OptionPart, { kind }: Configuration): string {
  */
 export function howToApply(messages: readonly Message[], configuration: Configuration): readonly string[] {
   const parts = messages.flatMap(listParts).filter((part) => typeof part !== 'string');
-  const flags = [...new Set(parts.filter((part) => 'option' in part).map((part) => part.option))];
+  const flags = [
+    ...new Set(parts.flatMap((part) => ('option' in part && !part.isMention ? part.option : []))),
+  ];
   const hasFile = parts.some((part) => 'file' in part);
   if (flags.length === 0 && !hasFile) return [];
 

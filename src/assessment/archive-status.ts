@@ -1,4 +1,5 @@
 import { DAY_MS, formatAge } from '../base/duration.ts';
+import { command, type Message, sentences } from '../base/message.ts';
 import { countOf, formatBytes } from '../base/quantities.ts';
 import {
   gapsAfterFirstBackup,
@@ -57,10 +58,10 @@ export function archiveSummary(archive: PublishedArchive | null): Phrase {
 }
 
 /** Says where the backups of an uninstalled cluster end. */
-export function archiveEndsOf(archive: PublishedArchive | null): readonly string[] {
-  const endOf = ({ place, lagMs }: PublishedArchive | PublishedCopy, revision: string): string =>
+export function archiveEndsOf(archive: PublishedArchive | null): readonly Message[] {
+  const endOf = ({ place, lagMs }: PublishedArchive | PublishedCopy, revision: string): Message =>
     revision === '0'
-      ? `the backups in ${place} may lack the last writes; etcd-mesos backup list shows where they end`
+      ? sentences`the backups in ${place} may lack the last writes; ${command('backup list')} shows where they end`
       : `the backups in ${place} end at revision ${revision}${lagMs === 0 ? '' : ', and lack the last writes'}`;
   if (archive === null) return [];
   const { archivedRevision, copy } = archive;
@@ -74,10 +75,10 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
     copy === undefined
       ? []
       : [
-          statusLine('copy', ...copySummary(copy)),
-          ...storageLines('copy’s storage', copy.storage),
-          verdictLine('test of the copy', lastTestOf(copy, atMs), copy.lastVerification, atMs),
-          ...listingLines('copy’s listing', copy, atMs),
+          statusLine('second location', ...copySummary(copy)),
+          ...storageLines('its storage', copy.storage),
+          verdictLine('its test restore', lastTestOf(copy, atMs), copy.lastVerification, atMs),
+          ...listingLines('its listing', copy, atMs),
         ];
   if (archive.id === null) return copyLines;
   const { seenRevision, archivedRevision, waitingBytes, spooledBytes, fullWanted, nextFullAtMs } = archive;

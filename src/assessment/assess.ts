@@ -1,3 +1,4 @@
+import { type MessageFields, withMessageFields } from '../base/message.ts';
 import type { TlsView } from '../protocol/api/tls-view.ts';
 import type { PublishedView, ViewWarning } from '../protocol/api/view.ts';
 import { alarmsOf, conditionsOf, failedDrillsOf } from './conditions.ts';
@@ -8,10 +9,9 @@ import { type Step, stepFor } from './step.ts';
 
 /* The assessment of a cluster. `status`, the health routes, the metrics, the page and the timeline only render it (E6). */
 
-export interface Problem extends ProblemKind {
+export interface Problem extends ProblemKind, MessageFields {
   readonly code: string;
   readonly slot: string | null;
-  readonly message: string;
   /** The remedy, and its command for this cluster. */
   readonly next: NextStep;
   /** The released JSON has four lists of problems. `defects` sums up the members' `warnings`. `conditions` have none. */
@@ -84,7 +84,10 @@ export function noticesOf(tls: PublishedView['tls']): TlsView['notices'] {
 
 /** A status may be assessed twice, so the warnings about drills replace those that it has. */
 function warningsIn(view: PublishedView): readonly (ViewWarning & { readonly next?: NextStep })[] {
-  return [...view.warnings.filter(({ code }) => code !== 'drill-failed'), ...failedDrillsOf(view)];
+  return [
+    ...view.warnings.filter(({ code }) => code !== 'drill-failed'),
+    ...failedDrillsOf(view).map(withMessageFields),
+  ];
 }
 
 function problemsIn(view: PublishedView): readonly Problem[] {
@@ -92,19 +95,19 @@ function problemsIn(view: PublishedView): readonly Problem[] {
   const isBlind = [...blocked, ...warnings].some(({ code }) => kindOf(code).blinds);
   const at = (
     list: Problem['list'],
-    entries: readonly { code: string; message: string; slot?: string | null | undefined; next?: NextStep }[],
+    entries: readonly (MessageFields & { code: string; slot?: string | null | undefined; next?: NextStep })[],
   ): Problem[] =>
-    entries.map(({ code, message, slot = null, next: own }) => {
+    entries.map(({ code, message, parts, slot = null, next: own }) => {
       const kind = kindOf(code);
       const next = stepFor(view, slot, kind.remedy ? [kind.remedy] : [], own ?? kind.next ?? lookAt(slot));
-      return { ...kind, code, slot, message, list, next };
+      return { ...kind, code, slot, message, parts, list, next };
     });
   return [
     ...at('blocked', blocked),
     ...at('warnings', warningsIn(view)),
-    ...at('defects', defectsOf(members)),
+    ...at('defects', defectsOf(members).map(withMessageFields)),
     ...at('notices', noticesOf(tls)),
-    ...at('conditions', conditionsOf(view, isBlind)),
+    ...at('conditions', conditionsOf(view, isBlind).map(withMessageFields)),
   ];
 }
 

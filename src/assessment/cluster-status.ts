@@ -1,4 +1,5 @@
 import { formatDuration } from '../base/duration.ts';
+import { command, type Message, sentences } from '../base/message.ts';
 import { countOf, formatBytes } from '../base/quantities.ts';
 import type { PublishedMember, PublishedView } from '../protocol/api/view.ts';
 import { assess, type Problem, problemsAt } from './assess.ts';
@@ -14,7 +15,7 @@ import { tlsLines, urlForTokens } from './tls-status.ts';
 export const NO_ENDPOINTS = 'none until the cluster has formed';
 /** Marathon would restart a scheduler that was only stopped. */
 export const REMOVE_SCHEDULER = 'disable the scheduler’s service, or delete its Marathon app';
-export const AFTER_UNINSTALL: string = `Now ${REMOVE_SCHEDULER}. For a new cluster, run etcd-mesos uninstall --forget.`;
+export const AFTER_UNINSTALL: Message = sentences`Now ${REMOVE_SCHEDULER}. For a new cluster, run ${command('uninstall --forget')}.`;
 
 export const HEALTH_TONES: Readonly<Record<PublishedView['health']['state'], Tone>> = {
   healthy: 'good',

@@ -1,3 +1,4 @@
+import { type Message, readMessage, sentences } from '../base/message.ts';
 import { countOf } from '../base/quantities.ts';
 import type { PublishedArchive, PublishedCopy } from '../protocol/api/archive-view.ts';
 import { describePlace } from '../protocol/api/drill-report.ts';
@@ -15,7 +16,7 @@ export interface Condition extends Finding {
   readonly next?: NextStep;
 }
 
-const when = (holds: boolean, code: ProblemCode, message: string): readonly Condition[] =>
+const when = (holds: boolean, code: ProblemCode, message: Message): readonly Condition[] =>
   holds ? [{ code, message }] : [];
 
 /** @param isBlind whether what the scheduler knows of the members is out of date */
@@ -41,7 +42,7 @@ const isReported = ({ blocked, warnings }: PublishedView, ...codes: readonly Pro
 function quorumConditions(view: PublishedView): readonly Condition[] {
   const { state, voters, healthyVoters } = view.health;
   const { outlook } = view.recovery;
-  if (outlook !== null) return when(!isReported(view, 'no-quorum'), 'no-quorum', outlook.message);
+  if (outlook !== null) return when(!isReported(view, 'no-quorum'), 'no-quorum', readMessage(outlook));
   if (state === 'forming') return [];
   const message = `${healthyVoters} of ${countOf(voters, 'voter')} healthy`;
   if (state === 'unknown' || state === 'quorum-lost' || healthyVoters <= voters - healthyVoters)
@@ -75,21 +76,27 @@ export function needsAttention({ name, status, paused }: PublishedPlan): boolean
   return paused !== undefined || (name === 'update' && status !== 'COMPLETE') || status === 'ERROR';
 }
 
-export function describePlan({ status, phases, paused, errors }: PublishedPlan): string {
+export function readPlanErrors({ errors, errorParts }: PublishedPlan): readonly Message[] {
+  return errors.map((message, index) => readMessage({ message, parts: errorParts?.[index] }));
+}
+
+export function describePlan(plan: PublishedPlan): Message {
+  const { status, phases, paused } = plan;
   const steps = phases.flatMap((phase) => phase.steps);
   const done = steps.filter((step) => step.status === 'COMPLETE').length;
+  const open = steps.find((step) => step.status !== 'COMPLETE');
   const reason =
-    errors[0] ??
+    readPlanErrors(plan)[0] ??
     (paused === undefined
-      ? steps.find((step) => step.status !== 'COMPLETE')?.message
+      ? open && readMessage(open)
       : `paused by ${paused.by} since ${new Date(paused.atMs).toISOString()}`);
   const count = steps.length === 0 ? '' : `, ${done} of ${steps.length} steps complete`;
-  return `${status}${count}${reason === undefined ? '' : `: ${reason}`}`;
+  return sentences`${status}${count}${reason === undefined ? '' : sentences`: ${reason}`}`;
 }
 
 function planConditions(view: PublishedView, plan: PublishedPlan): readonly Condition[] {
   const { name, status, paused } = plan;
-  const message = `the plan ${name} is ${describePlan(plan)}`;
+  const message = sentences`the plan ${name} is ${describePlan(plan)}`;
   if (name === 'recovery' && paused !== undefined)
     return when(!isReported(view, 'recovery-paused'), 'recovery-paused', message);
   const code = status === 'ERROR' || paused !== undefined ? 'plan-stopped' : 'update-pending';
@@ -120,7 +127,7 @@ function archiveConditions(view: PublishedView, isMeasured: boolean): readonly C
     ...when(
       copy !== undefined && !isProven(copy),
       'archive-copy-unproven',
-      'the copy is not known to restore the present state',
+      'the second backup location is not known to restore the present state',
     ),
     ...when(
       archive.id !== null && test.standing !== 'good',
@@ -146,7 +153,7 @@ function storageConditions({
 function drillConditions({ drills, atMs }: PublishedView): readonly Condition[] {
   const proof = drills?.lastProof;
   if (proof === undefined) return [{ code: 'drill-unproven', message: 'the history of drills is not known' }];
-  const message = `no drill has passed on this cluster, or on a copy of its archive${proof === null ? '' : ', for 30 days'}`;
+  const message = `no drill has passed on this cluster, or on a drill cluster from its archive${proof === null ? '' : ', for 30 days'}`;
   return when(proof === null || atMs - proof.startedAtMs >= PROOF_MS_MAX, 'drill-unproven', message);
 }
 

@@ -40,5 +40,5 @@ export function copySummary(copy: PublishedCopy): Phrase {
 /** Says that a recovery reads the copy, or returns `null`. */
 export function standInText(copy: PublishedCopy | undefined): string | null {
   if (copy?.standsIn === undefined) return null;
-  return `a recovery reads the copy ${copy.place}, which may end before the archive did, because ${copy.standsIn}`;
+  return `a recovery reads the second backup location ${copy.place}, which may end before the archive did, because ${copy.standsIn}`;
 }

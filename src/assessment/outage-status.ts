@@ -1,10 +1,11 @@
+import { command, type Message, option, optionName, readMessage, sentences } from '../base/message.ts';
 import { quote } from '../base/shell-quote.ts';
 import type { PublishedView } from '../protocol/api/view.ts';
 import type { RecoveryOutlook } from '../protocol/recovery/outlook.ts';
 import { highlight, type NextStep, type StatusLine, statusLine } from './phrase.ts';
 import { kindOf, type ProblemCode } from './problems.ts';
 import { describeLoss } from './recovery-status.ts';
-import { option, type Remedy, remedyText, type Step, sentences, stepFor } from './step.ts';
+import { type Step, stepFor } from './step.ts';
 
 /* Describes an outage for `status`, `recover` and the status page, and decides what the operator should do next. */
 
@@ -40,13 +41,12 @@ export function unreadLines({ unread, message }: RecoveryOutlook): readonly Stat
     : [statusLine('not read', highlight(unread, 'warning'))];
 }
 
-export function deadHostDelayText({ pingTimeoutMs }: RecoveryOutlook, isPackaged = false): string {
+export function deadHostDelayText({ pingTimeoutMs }: RecoveryOutlook): Message {
   const time =
     pingTimeoutMs === undefined
       ? '75 seconds by default and 300 on DC/OS'
       : `${pingTimeoutMs / 1000} seconds on this cluster`;
-  const text = sentences`A dead host counts as unreachable once Mesos reports it, which takes ${time}, or after ${option('reseedTimeoutMs', '')}.`;
-  return remedyText(text, isPackaged);
+  return sentences`A dead host counts as unreachable once Mesos reports it, which takes ${time}, or after ${optionName('--reseed-timeout')}.`;
 }
 
 /** The hosts that must be confirmed as off before a recovery. */
@@ -65,7 +65,7 @@ export function nextStepOf(view: PublishedView, outlook: RecoveryOutlook): NextS
   return stepFor(view, null, [...new Set(remedies)], step);
 }
 
-function stepOf(view: PublishedView, outlook: RecoveryOutlook): Step & { readonly remedy?: Remedy } {
+function stepOf(view: PublishedView, outlook: RecoveryOutlook): Step & { readonly remedy?: Message } {
   const found = (wanted: ProblemCode): { readonly message: string } | undefined =>
     [...view.blocked, ...view.warnings].find(({ code }) => code === wanted);
   // More memory is no cure if it does not fit, or if the members cannot talk to each other.
@@ -73,7 +73,7 @@ function stepOf(view: PublishedView, outlook: RecoveryOutlook): Step & { readonl
   const starved = isInVain ? undefined : found('out-of-memory');
   if (starved !== undefined && outlook.members.every(({ fate }) => fate !== 'unreachable'))
     return {
-      remedy: sentences`Memory is short: ${starved.message}. Restart the scheduler with a larger ${option('memMb', '')}, which needs no quorum.`,
+      remedy: sentences`Memory is short: ${starved.message}. Raise ${option('--mem')}, which needs no quorum.`,
       advice: 'Then:',
       command: 'status',
     };
@@ -102,7 +102,7 @@ function stepOf(view: PublishedView, outlook: RecoveryOutlook): Step & { readonl
     return { advice: 'Then:', command: 'status' };
   const hasSource = outlook.choices.length > 0 || outlook.isReadingArchive;
   if (!outlook.mayRecover || !hasSource) {
-    const advice = `${whyNoRecovery(view, outlook)} To ask the members directly, best from another network:`;
+    const advice = sentences`${whyNoRecovery(outlook)} To ask the members directly, best from another network:`;
     return { advice, command: 'status --direct', argument: 'master' };
   }
   const first = view.mesos.subscribed ? '' : 'Bring a Mesos master back first. ';
@@ -142,7 +142,7 @@ function conditionOf({ members, seatless }: Pick<RecoveryOutlook, 'members' | 's
   );
 }
 
-function whyNoRecovery(view: PublishedView, outlook: RecoveryOutlook): string {
+function whyNoRecovery(outlook: RecoveryOutlook): Message {
   const { mayRecover, members } = outlook;
   if (mayRecover) return 'There is nothing to recover from until a member’s host or the archive is back.';
   const orphans = members.flatMap(({ isOrphan, hostname }) => (isOrphan === true ? hostname : []));
@@ -152,7 +152,8 @@ function whyNoRecovery(view: PublishedView, outlook: RecoveryOutlook): string {
       'If the supervisor cannot come back, no recovery can start until you stop that etcd.'
     );
   }
-  return `No recovery can start yet.${members.some(({ fate }) => fate === 'silent') ? ` ${deadHostDelayText(outlook, view.scheduler.packaged)}` : ''}`;
+  if (members.every(({ fate }) => fate !== 'silent')) return 'No recovery can start yet.';
+  return sentences`No recovery can start yet. ${deadHostDelayText(outlook)}`;
 }
 
 export function fateLines(outlook: RecoveryOutlook): readonly StatusLine[] {
@@ -164,12 +165,12 @@ export function fateLines(outlook: RecoveryOutlook): readonly StatusLine[] {
 export function outageLines(view: PublishedView): readonly StatusLine[] {
   const { outlook } = view.recovery;
   if (outlook === null || outlook.state === 'recovering') return [];
-  const { advice, command } = nextStepOf(view, outlook);
+  const next = nextStepOf(view, outlook);
   return [
-    statusLine(null, highlight(outlook.message, outlook.state === 'waiting' ? 'warning' : 'bad')),
+    statusLine(null, highlight(readMessage(outlook), outlook.state === 'waiting' ? 'warning' : 'bad')),
     ...unreadLines(outlook),
     ...fateLines(outlook),
-    statusLine(null, advice),
-    statusLine(null, `etcd-mesos ${command}`),
+    statusLine(null, next.advice),
+    statusLine(null, command(next.command)),
   ];
 }

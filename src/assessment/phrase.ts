@@ -1,17 +1,19 @@
+import { joinMessages, type Message } from '../base/message.ts';
+
 /** Whether a piece of the status is good or bad news. The terminal and the status page show this as a colour. */
 export type Tone = 'good' | 'warning' | 'bad';
 export type Standing = Tone | 'unknown';
 
 export interface Highlight {
-  readonly text: string;
+  readonly text: Message;
   readonly tone: Tone;
 }
 
 /** A line of text in which some parts are highlighted. */
-export type Phrase = readonly (string | Highlight)[];
+export type Phrase = readonly (Message | Highlight)[];
 
 export interface NextStep {
-  readonly advice: string;
+  readonly advice: Message;
   /** The words after `etcd-mesos`. */
   readonly command: string;
 }
@@ -23,7 +25,10 @@ export interface StatusLine {
   readonly phrase: Phrase;
 }
 
-export const highlight = (text: string, tone: Tone): Highlight => ({ text, tone });
-export const plainText = (phrase: Phrase): string =>
-  phrase.map((part) => (typeof part === 'string' ? part : part.text)).join('');
+export const highlight = (text: Message, tone: Tone): Highlight => ({ text, tone });
+export const isHighlight = (part: Phrase[number]): part is Highlight =>
+  typeof part === 'object' && 'tone' in part;
+export const withoutTones = (phrase: Phrase): Message =>
+  joinMessages(phrase.map((part) => (isHighlight(part) ? part.text : part)));
+export const plainText = (phrase: Phrase): string => String(withoutTones(phrase));
 export const statusLine = (label: string | null, ...phrase: Phrase): StatusLine => ({ label, phrase });

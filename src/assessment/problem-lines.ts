@@ -1,3 +1,4 @@
+import { readMessage, sentences } from '../base/message.ts';
 import type { Problem } from './assess.ts';
 import { type StatusLine, statusLine, type Tone } from './phrase.ts';
 
@@ -5,7 +6,8 @@ const TONES = { notice: undefined, unproven: undefined, warning: 'warning', grav
 
 export const toneOf = ({ level }: Problem): Tone | undefined => TONES[level];
 
-export function problemLine({ code, list, slot, message }: Problem): StatusLine {
+export function problemLine(problem: Problem): StatusLine {
+  const { code, list, slot } = problem;
   // The message of a warning names its member.
-  return statusLine(list === 'warnings' ? null : slot, `${code}: ${message}`);
+  return statusLine(list === 'warnings' ? null : slot, sentences`${code}: ${readMessage(problem)}`);
 }

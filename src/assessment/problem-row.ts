@@ -1,4 +1,5 @@
-import type { Remedy, Step } from './step.ts';
+import type { Message } from '../base/message.ts';
+import type { Step } from './step.ts';
 
 /**
  * A `notice` passes by itself, or is an operator's choice. `unproven` means that evidence is missing. If it is `grave`,
@@ -35,7 +36,7 @@ interface Description {
   /** For docs/troubleshoot.md, in Markdown. */
   readonly meaning: string;
   /** What to do. `status` and the page show it too, so it has no links. */
-  readonly remedy?: Remedy;
+  readonly remedy?: Message;
   /** It never destroys data, because an operator may paste it unread. */
   readonly next?: Step;
   /** It keeps the scheduler from looking at the cluster, so the cluster's health is unknown. */

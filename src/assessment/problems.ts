@@ -1,3 +1,4 @@
+import type { Message } from '../base/message.ts';
 import type { Tone } from './phrase.ts';
 import { type ProblemRow, row } from './problem-row.ts';
 import { ARCHIVE_PROBLEMS } from './problems/archive.ts';
@@ -30,7 +31,7 @@ export type ProblemCode = { [Name in Topic]: keyof (typeof PROBLEMS)[Name] }[Top
 /** What the code that detects a problem returns. */
 export interface Finding {
   readonly code: ProblemCode;
-  readonly message: string;
+  readonly message: Message;
   /** Present if each member can have this problem. */
   readonly slot?: string;
 }

@@ -1,11 +1,12 @@
 import { formatAge, formatDuration } from '../base/duration.ts';
+import { command, sentences } from '../base/message.ts';
 import { countOf, formatBytes } from '../base/quantities.ts';
 import type { RunningRecovery } from '../protocol/api/recoveries.ts';
 import type { PublishedView } from '../protocol/api/view.ts';
-import { hasRemark, MOVE_REMARKS } from '../protocol/record/move-remarks.ts';
 import type { RecoveryReport, WriteLoss } from '../protocol/record/recovery.ts';
 import { REVISION_BUMP } from '../protocol/recovery/jobs.ts';
 import type { RecoveryChoice } from '../protocol/recovery/outlook.ts';
+import { hasRemark, MOVE_REMARKS } from '../protocol/released-sentences.ts';
 import { timeOf } from './archive-status.ts';
 import { type Highlight, highlight, type StatusLine, statusLine } from './phrase.ts';
 
@@ -164,7 +165,7 @@ export function lastRecoveryLines({ recovery, move, atMs }: PublishedView): read
   const isRehearsal = last.kind === 'move-rehearsal';
   // A rehearsal that passes leaves no report, so the report of a failed one would stay the latest.
   if (isRehearsal && (move?.rehearsal != null || recovery.running !== null)) return notice;
-  const when = ` (${formatAge(atMs - last.decidedAtMs)} ago); see etcd-mesos recovery show`;
+  const when = sentences` (${formatAge(atMs - last.decidedAtMs)} ago); see ${command('recovery show')}`;
   return [
     statusLine(
       isRehearsal ? 'rehearsal' : 'recovery',

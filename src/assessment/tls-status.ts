@@ -1,4 +1,5 @@
 import { withTls } from '../base/http-address.ts';
+import { readMessage, sentences } from '../base/message.ts';
 import type { TlsView } from '../protocol/api/tls-view.ts';
 import type { PublishedView } from '../protocol/api/view.ts';
 import { noticesOf } from './assess.ts';
@@ -7,7 +8,10 @@ import { highlight, type StatusLine, statusLine } from './phrase.ts';
 /** The state of TLS in one line, and a further line for each notice. An older scheduler reports no state. */
 export function tlsLines(tls: TlsView | undefined): readonly StatusLine[] {
   if (tls === undefined) return [];
-  const notices = noticesOf(tls).map(({ code, message }) => [highlight(code, 'warning'), `: ${message}`]);
+  const notices = noticesOf(tls).map((notice) => [
+    highlight(notice.code, 'warning'),
+    sentences`: ${readMessage(notice)}`,
+  ]);
   // An open cluster has a notice. One that is being formed or adopted may yet turn out to be closed.
   const isPlain = tls.wanted === 'off' && !tls.servesTls && !tls.isChanging;
   const phrases = isPlain ? notices : [[stateOf(tls)], ...notices];

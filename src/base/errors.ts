@@ -1,4 +1,4 @@
-import { hintFields, type Message, messageFields, type Part } from './message.ts';
+import { hintFields, type Message, messageFields, type Part, readHint } from './message.ts';
 
 /**
  * The base class for all expected errors in this project. Each subclass defines its own codes. `code` is for programs,
@@ -32,8 +32,8 @@ export abstract class CodedError<Code extends string> extends Error {
 }
 
 /** Returns the error's hint, or `fallback` if the error has no hint. */
-export function hintOf(error: unknown, fallback: string): string {
-  return (error instanceof CodedError ? error.hint : undefined) ?? fallback;
+export function hintOf(error: unknown, fallback: Message): Message {
+  return (error instanceof CodedError ? readHint(error) : undefined) ?? fallback;
 }
 
 /** Whether `error` is a system error with one of the given codes, such as ENOENT. */

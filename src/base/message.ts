@@ -16,6 +16,7 @@ export interface OptionPart {
   /** The flag, such as `--mem`. */
   readonly option: string;
   readonly value?: string | undefined;
+  readonly isMention?: boolean | undefined;
   /** Whether it stands between backticks. */
   readonly isCode?: boolean | undefined;
 }
@@ -82,6 +83,11 @@ export function option(flag: string, value?: string): Message {
   return new Sentences([{ option: flag, value }]);
 }
 
+/** An option that is only mentioned, so the reader is not told how to change it. */
+export function optionName(flag: string): Message {
+  return new Sentences([{ option: flag, isMention: true }]);
+}
+
 /** A file that the reader must edit, and that a running scheduler reads again. */
 export function watchedFile(name: string): Message {
   return new Sentences([{ file: name }]);
@@ -105,8 +111,14 @@ export function plainPart(part: Part): string {
     return part.flag === undefined ? name : `${name} with \`${part.flag}\``;
   }
 
-  const flag = part.value === undefined ? part.option : `${part.option}=${quote(part.value)}`;
+  const flag = plainOption(part);
   return part.isCode ? `\`${flag}\`` : flag;
+}
+
+/** As in the manual, a keyword follows `=`, and any other value a space. */
+function plainOption({ option: flag, value }: OptionPart): string {
+  if (value === undefined) return flag;
+  return /^[a-z]+$/.test(value) ? `${flag}=${value}` : `${flag} ${quote(value)}`;
 }
 
 /** A message in an error or in the API: its plain text, and its parts beside that if it has any. */
@@ -122,6 +134,12 @@ export interface HintFields {
 
 export function messageFields(message: Message): MessageFields {
   return typeof message === 'string' ? { message } : { message: String(message), parts: message.parts };
+}
+
+export function withMessageFields<T extends { readonly message: Message }>(
+  value: T,
+): Omit<T, 'message'> & MessageFields {
+  return { ...value, ...messageFields(value.message) };
 }
 
 export function hintFields(hint: Message | undefined): HintFields {

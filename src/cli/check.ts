@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { highlight, statusLine } from '../assessment/phrase.ts';
+import { sentences } from '../base/message.ts';
 import type { SetupCheck } from '../install/check/check-line.ts';
 import { createSystemClock } from '../runtime/machine/clock.ts';
 import { endDespiteHungFiles } from '../runtime/machine/hung-files.ts';
@@ -32,7 +33,8 @@ export function renderSetupCheck({ lines }: SetupCheck, paint: Paint): string {
     statusLine(
       topic,
       highlight(result, TONES[result]),
-      `: ${observed.replace(/\.$/, '')}. ${advice ?? ''}`.trimEnd(),
+      `: ${observed.replace(/\.$/, '')}.`,
+      advice ? sentences` ${advice}` : '',
     ),
   );
   return textOf(labelledLines(rows, paint));

@@ -6,8 +6,7 @@ import { exitCodeOf } from '../runtime/exit-code.ts';
 import { markAsError } from '../runtime/log/journal.ts';
 import { systemErrorHint } from '../runtime/machine/system-error.ts';
 import { paintFor } from './common/colours.ts';
-import { dcosMode, withOwnCommands } from './common/dcos-mode.ts';
-import { howToApply } from './common/how-to-apply.ts';
+import { dcosMode } from './common/dcos-mode.ts';
 import { applyLines, forReader } from './common/reader.ts';
 
 /** The result of a command could not be written to stdout. */
@@ -46,8 +45,8 @@ export async function reportFailure(
 /** Formats an error and its hint for the terminal. Replaces control characters, because the message is untrusted. */
 function formatError(message: Message, hint: Message = ''): string {
   const lines = `${forReader(message)}\n${forReader(hint)}`.split('\n').filter((line) => line !== '');
-  return [...lines, ...howToApply(lines), ...applyLines([message, hint])]
-    .map((line, index) => `${index === 0 ? '' : '  '}${printable(withOwnCommands(line))}\n`)
+  return [...lines, ...applyLines([message, hint])]
+    .map((line, index) => `${index === 0 ? '' : '  '}${printable(line)}\n`)
     .join('');
 }
 

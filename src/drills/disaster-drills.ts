@@ -170,11 +170,16 @@ export const DISASTER_DRILLS: readonly Drill<CopyFaults>[] = [
     play: async (scene) => {
       const { faults, signal } = scene;
       const all = [scene.leader, ...scene.followers];
-      scene.say('gave the archive a copy');
+      scene.say('added a second backup location');
       await faults.addArchiveCopy();
       const revision = await scene.awaitWrites(1);
       scene.holds(
-        copiedIn(await scene.awaitView('the copy to catch up', (view) => copiedIn(view) >= revision)),
+        copiedIn(
+          await scene.awaitView(
+            'the second backup location to catch up',
+            (view) => copiedIn(view) >= revision,
+          ),
+        ),
       );
       await scene.awaitWrites(WRITES_BETWEEN_STEPS);
       await scene.strike(`destroyed ${hostsOf(all)}, the scheduler and the archive`, all, () =>

@@ -136,7 +136,7 @@ export const MEMBER_DRILLS: readonly Drill<CopyFaults>[] = [
     risks: 'Writes are refused until every member has been defragmented.',
     sizeMin: 3,
     repair: 'free-space',
-    note: 'The copy has a small quota, and keeps few revisions. A larger database takes longer to defragment.',
+    note: 'The drill cluster has a small quota, and keeps few revisions. A larger database takes longer to defragment.',
     play: async (scene) => {
       await withClient(scene.connect(), async (client) => {
         const fill = (signal: AbortSignal): Promise<boolean> =>

@@ -1,3 +1,4 @@
+import { command, sentences } from '../base/message.ts';
 import type { Clock } from '../base/ports.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import type { CommandAnswer, CommandContext } from '../reconcile/command-answers.ts';
@@ -104,6 +105,6 @@ async function tooLate(
 
 function notStored(why: string): SchedulerError {
   return new SchedulerError('command-not-stored', `the command did not complete: ${why}`, {
-    hint: 'Check etcd-mesos status, then try again. It is safe to repeat a command.',
+    hint: sentences`Check ${command('status')}, then try again. It is safe to repeat a command.`,
   });
 }

@@ -1,4 +1,5 @@
 import { describeError } from '../base/errors.ts';
+import { option, sentences } from '../base/message.ts';
 import { type Clock, StateStoreError } from '../base/ports.ts';
 import type { PassParts } from './run-pass.ts';
 import { SchedulerError } from './scheduler-error.ts';
@@ -55,7 +56,7 @@ function timeLeftMs({ config, clock, mesos }: LoopParts, startMs: number): numbe
   throw new SchedulerError(
     'no-master',
     `no Mesos master has accepted the framework in ${seconds} s: ${mesos.view.problem}`,
-    { hint: 'Check --master, or increase --master-timeout.' },
+    { hint: sentences`Check ${option('--master')}, or increase ${option('--master-timeout')}.` },
   );
 }
 

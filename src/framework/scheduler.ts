@@ -278,7 +278,7 @@ async function run(parts: RunParts, signal: AbortSignal): Promise<SchedulerEnd> 
     await Promise.all(work);
     if (!mesos.isRemoved) return 'stopped';
     for (const text of archiveEndsOf(archiving.view()))
-      monitor.report({ slot: null, text, reason: 'the backups are kept' });
+      monitor.report({ slot: null, text: String(text), reason: 'the backups are kept' });
     return await removeState(parts, keeper.current, signal);
   } finally {
     ended.abort();

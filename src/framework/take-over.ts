@@ -1,3 +1,4 @@
+import { type Message, option, sentences } from '../base/message.ts';
 import type { Logger, StateStore } from '../base/ports.ts';
 import { isUninstalling } from '../protocol/record/cluster-record.ts';
 import { withOptions } from '../reconcile/commands/uninstall-commands.ts';
@@ -53,7 +54,7 @@ async function startOf(
   if (real && stored && (stored.archive?.place ?? real.location) === real.location)
     throw notRehearsal(
       'the stored state is that of the real cluster',
-      'Use an empty --state-dir, or another path in ZooKeeper.',
+      sentences`Use an empty ${option('--state-dir')}, or another path in ZooKeeper.`,
     );
   if (stored === null) {
     // If an uninstall was requested and the cluster record is gone, the uninstall has already finished.
@@ -64,7 +65,7 @@ async function startOf(
     if (real && found.isEmpty !== true)
       throw notRehearsal(
         `Mesos has the cluster: ${found.text}`,
-        'Use another Mesos, or another --framework-name. If that is an earlier rehearsal, uninstall it first.',
+        sentences`Use another Mesos, or another ${option('--framework-name')}. If that is an earlier rehearsal, uninstall it first.`,
       );
     const mustRestore = real !== undefined || (config.bootstrap === 'restore' && found.isEmpty === true);
     const first = mustRestore ? await startFromArchive(found.record, input, onStartWait, signal) : found;
@@ -89,6 +90,6 @@ async function startOf(
   return { record, text, reason: 'an existing cluster record was found' };
 }
 
-function notRehearsal(why: string, hint: string): SchedulerError {
+function notRehearsal(why: string, hint: Message): SchedulerError {
   return new SchedulerError('not-a-first-start', `--rehearse-into is set, but ${why}`, { hint });
 }

@@ -12,6 +12,7 @@ import type { EtcdClient } from '../etcd/port.ts';
 import type { EtcdVersion } from '../protocol/etcd-versions.ts';
 import { peerUrlOf, securestClientUrlOf } from '../protocol/launch.ts';
 import type { OrderKind } from '../protocol/orders.ts';
+import { quoteLastWords } from '../protocol/released-sentences.ts';
 import type { TlsSetup } from '../protocol/tls/member-tls.ts';
 import { createAppliedIndexRepair } from './applied-index-repair.ts';
 import { commandOf, type EtcdCommandOptions, setupOf } from './etcd-command.ts';
@@ -347,7 +348,7 @@ export class MemberEtcd {
     const full = reportsDiskFull(line)
       ? 'the volume’s disk is full (free up space or use a larger disk); '
       : '';
-    this.#exitTrouble = `${full}etcd exited ${how}: ${line}`;
+    this.#exitTrouble = full + quoteLastWords('exited', how, line);
   }
 
   /**

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { jsonOf, readBody } from '../base/body.ts';
 import { withDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
+import { option, sentences } from '../base/message.ts';
 import type { Clock, HttpTransport } from '../base/ports.ts';
 import type { MasterHeaders } from './credentials.ts';
 import { MesosError } from './errors.ts';
@@ -178,6 +179,6 @@ function tokenIn(text: string, url: string): string {
 function loginFailed(message: string, cause?: unknown): MesosError {
   return new MesosError('login-failed', `the service account could not log in: ${message}`, {
     ...(cause === undefined ? {} : { cause }),
-    hint: 'Check login_endpoint in the credentials. If it uses https with your own CA, set --master-ca-file.',
+    hint: sentences`Check login_endpoint in the credentials. If it uses https with your own CA, set ${option('--master-ca-file')}.`,
   });
 }

@@ -1,4 +1,5 @@
 import { withDeadline } from '../base/deadline.ts';
+import { readHint } from '../base/message.ts';
 import type { Clock } from '../base/ports.ts';
 import { MesosError } from './errors.ts';
 import type { MasterSource } from './master-source.ts';
@@ -69,7 +70,7 @@ export function combinedError(failed: readonly MesosError[]): MesosError {
   if (failed.length === 1) return first;
   const messages = [...new Set(failed.map((error) => error.message))];
   const code = failed.every((error) => error.code === first.code) ? first.code : 'no-master';
-  const hint = failed.find((error) => error.hint !== undefined)?.hint;
+  const hint = failed.map(readHint).find((one) => one !== undefined);
   return new MesosError(code, messages.join('; '), {
     cause: first,
     ...(hint === undefined ? {} : { hint }),

@@ -1,5 +1,6 @@
 import { type BodyText, readBody } from '../base/body.ts';
 import { DeadlineError, orAborted, startDeadline, withDeadline } from '../base/deadline.ts';
+import { joinMessages, option, sentences } from '../base/message.ts';
 import { type Clock, type HttpResponse, type HttpTransport, HttpTransportError } from '../base/ports.ts';
 import type { MasterHeaders } from './credentials.ts';
 import { MesosError } from './errors.ts';
@@ -124,9 +125,10 @@ export function mesosErrorOf(error: unknown, base: string, signal: AbortSignal):
       `${message}; set --master-ca-file to the certificate of the issuing CA`,
       {
         cause: error,
-        hint:
-          '--master-ca-file must contain the CA certificate. ' +
-          'Each master’s certificate must match its host name in --master.',
+        hint: joinMessages([
+          sentences`${option('--master-ca-file')} must contain the CA certificate. `,
+          sentences`Each master’s certificate must match its host name in ${option('--master')}.`,
+        ]),
       },
     );
   }

@@ -1,3 +1,4 @@
+import { option, sentences } from '../base/message.ts';
 import { responseExcerpt } from '../base/printable-text.ts';
 import { MesosError } from './errors.ts';
 
@@ -65,5 +66,4 @@ export function errorOfEvent(text: string, isSubscribed: boolean): MesosError {
   });
 }
 
-const OTHER_PRINCIPAL_HINT =
-  'A framework’s principal cannot be changed. Start the scheduler with the original --principal or service account.';
+const OTHER_PRINCIPAL_HINT = sentences`A framework’s principal cannot be changed. Use the original ${option('--principal')} or service account.`;

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { jsonOf } from '../base/body.ts';
 import { hideCredentials } from '../base/hide-credentials.ts';
+import { LAST_WORDS } from './released-sentences.ts';
 
 /*
  * Reduces log lines to what may go into a bug report. Logs can hold keys, values and passwords, so a text is kept only
@@ -64,12 +65,6 @@ function reduce(
     );
   });
 }
-
-/**
- * How a supervisor introduces etcd's last words, which can quote keys. Released supervisors do so too, and the
- * scheduler passes their sentences on in many of its own, so no field could mark the quotation.
- */
-const LAST_WORDS = /(etcd (?:exited|crashed) [^:]*: ).*/s;
 
 /** Removes what a sentence quotes from other programs: etcd's last words, and each URL's user, password and query. */
 export function shareableText(text: string): string {

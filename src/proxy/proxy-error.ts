@@ -1,4 +1,5 @@
 import { CodedError } from '../base/errors.ts';
+import { describeRevokedProxies } from '../protocol/released-sentences.ts';
 
 /** A request from or to the proxy has failed. The proxy retries and shows the error in its status. */
 export class ProxyError extends CodedError<
@@ -20,7 +21,7 @@ export class RevokedError extends CodedError<
 > {
   readonly tokenName: string;
   constructor(tokenName: string) {
-    super('revoked', `the proxies of ${tokenName} were revoked`);
+    super('revoked', describeRevokedProxies(tokenName));
     this.tokenName = tokenName;
   }
 }

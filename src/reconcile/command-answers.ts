@@ -1,14 +1,21 @@
+import {
+  command,
+  type HintFields,
+  hintFields,
+  type Message,
+  type MessageFields,
+  messageFields,
+  sentences,
+} from '../base/message.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { type Membership, membershipOf } from './members/membership.ts';
 import type { Observation, Spec } from './observation.ts';
 import { type Pass, startPass } from './pass.ts';
 
-export interface CommandAnswer {
+/** The hint suggests an alternative to a rejected command, or explains the risk of using `force`. */
+export interface CommandAnswer extends MessageFields, HintFields {
   /** `already` means that there was nothing to do. `refused` means that the command was rejected. */
   readonly outcome: 'done' | 'already' | 'refused';
-  readonly message: string;
-  /** Suggests an alternative to a rejected command, or explains the risk of using `force`. */
-  readonly hint?: string;
   /** The ID of the disruption that the command started. The command is complete when that disruption has finished. */
   readonly disruption?: string;
   /** The ID of the recovery that the command started or approved. */
@@ -37,17 +44,20 @@ export function answerCommand(
   return { record: answer.outcome === 'done' ? pass.record : record, answer };
 }
 
-export const WAIT_HINT =
-  'Run etcd-mesos status to see which operation is in progress, and retry when it has finished.';
+export const WAIT_HINT = sentences`Run ${command('status')} to see which operation is in progress, and retry when it has finished.`;
 
-export function done(message: string, disruption?: string): CommandAnswer {
-  return { outcome: 'done', message, ...(disruption === undefined ? {} : { disruption }) };
+export function done(message: Message, disruption?: string): CommandAnswer {
+  return { outcome: 'done', ...messageFields(message), ...(disruption === undefined ? {} : { disruption }) };
 }
 
-export function already(message: string, disruption?: string): CommandAnswer {
-  return { outcome: 'already', message, ...(disruption === undefined ? {} : { disruption }) };
+export function already(message: Message, disruption?: string): CommandAnswer {
+  return {
+    outcome: 'already',
+    ...messageFields(message),
+    ...(disruption === undefined ? {} : { disruption }),
+  };
 }
 
-export function refused(message: string, hint?: string): CommandAnswer {
-  return { outcome: 'refused', message, ...(hint === undefined ? {} : { hint }) };
+export function refused(message: Message, hint?: Message): CommandAnswer {
+  return { outcome: 'refused', ...messageFields(message), ...hintFields(hint) };
 }

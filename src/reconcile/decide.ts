@@ -1,3 +1,4 @@
+import { sentences } from '../base/message.ts';
 import { type ClusterRecord, isUninstalling } from '../protocol/record/cluster-record.ts';
 import { adopt } from './cluster/adopting.ts';
 import { continueDisruption } from './cluster/disruption.ts';
@@ -125,7 +126,7 @@ function mend(pass: Pass, stage: Stage, listed: Membership | null): void {
   const objection = authenticationObstacle(pass);
   const membership = objection === null ? listed : null;
   if (objection !== null)
-    block(pass, 'needs-user', null, `${objection}. Repairs and backups are suspended until then`);
+    block(pass, 'needs-user', null, sentences`${objection}. Repairs and backups are suspended until then`);
   // The size says which slots are surplus, and those are neither moved nor replaced.
   if (stage !== 'in-doubt') applySize(pass, membership);
   if (stage !== 'formed') return;

@@ -72,7 +72,7 @@ const unsafeChange = checkEachOrder(({ body }, { decision: { listed, record } })
     body.kind === 'member-remove'
       ? objectionToRemoval(listed.set, memberId)
       : objectionToPromotion(listed.set, memberId);
-  if (objection !== null) return `${body.kind} ${memberId}: ${objection}`;
+  if (objection !== null) return `${body.kind} ${memberId}: ${String(objection)}`;
   const { add, remove } = record.intent ?? { add: null, remove: null };
   if (add === null || remove?.memberId !== memberId) return null;
   const successor = record.seats.find(({ id }) => id === add.seat);
@@ -298,7 +298,7 @@ const riskyStop: Check = ({ seen, decision: { actions, listed, record } }) => {
     const member = listed === null ? undefined : memberOf(listed, seat);
     if (listed === null) return `${seat.slot} would be stopped before a quorum has confirmed the member list`;
     const objection = member === undefined ? null : objectionToStoppingVoter(listed.set, member.id);
-    return objection === null ? null : `${seat.slot} would be stopped unsafely: ${objection}`;
+    return objection === null ? null : `${seat.slot} would be stopped unsafely: ${String(objection)}`;
   });
 };
 

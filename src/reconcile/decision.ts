@@ -1,4 +1,5 @@
 import type { ProblemCode } from '../assessment/problems.ts';
+import type { MessageFields } from '../base/message.ts';
 import type { EtcdMember, MemberStatus } from '../protocol/member-status.ts';
 import type { OrderBody } from '../protocol/orders.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
@@ -70,11 +71,10 @@ export interface Delivery {
 }
 
 /** Explains to operators why work is blocked. The scheduler never acts on this information. */
-export interface Blocked {
+export interface Blocked extends MessageFields {
   /** A stable kebab-case identifier, such as `waits-for-offers` or `no-quorum`. */
   readonly code: ProblemCode;
   readonly slot: string | null;
-  readonly message: string;
 }
 
 export interface Decision {

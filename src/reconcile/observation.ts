@@ -1,3 +1,4 @@
+import type { Message } from '../base/message.ts';
 import type { EtcdOptions } from '../protocol/launch.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import type { DailyWindow } from '../protocol/options/daily-window.ts';
@@ -17,7 +18,7 @@ export interface Spec {
   /** Whether to adopt a minority of the members, and recover the cluster from their disks (`--bootstrap=restore`). */
   readonly adoptsMinority?: boolean;
   /** What the archive knew of TLS when that adoption began, or why it could not be read. */
-  readonly tlsOfLostEpoch?: TlsRecord | { readonly message: string; readonly hint: string } | undefined;
+  readonly tlsOfLostEpoch?: TlsRecord | { readonly message: string; readonly hint: Message } | undefined;
   /** How long bootstrap waits for all members to be ready. After that, a majority is enough. Default 5 s. */
   readonly bootstrapWindowMs: number;
   /** How long to wait before replacing a member whose task is unreachable. Default 20 min. */

@@ -1,3 +1,4 @@
+import { command, type Message, messageFields, sentences } from '../base/message.ts';
 import type { MemberStatus } from '../protocol/member-status.ts';
 import { type OrderBody, type OrderKind, protocolOf } from '../protocol/orders.ts';
 import { type ClusterRecord, seatsOf as seatsOfRecord } from '../protocol/record/cluster-record.ts';
@@ -76,8 +77,8 @@ export function wakeWithin(pass: Pass, durationMs: number): void {
   pass.wakeMs = Math.min(pass.wakeMs, durationMs);
 }
 
-export function block(pass: Pass, code: Blocked['code'], slot: string | null, message: string): void {
-  pass.blocked.push({ code, slot, message });
+export function block(pass: Pass, code: Blocked['code'], slot: string | null, message: Message): void {
+  pass.blocked.push({ code, slot, ...messageFields(message) });
 }
 
 /** Queues an order for the seat's supervisor, or reports that the supervisor is too old to support the order. */
@@ -113,16 +114,16 @@ export function updateNeedsForce({ size, seats }: ClusterRecord): boolean {
 }
 
 /** Advice must work in the state in which it is printed (rule H7). */
-export function updateCommandOf(record: ClusterRecord): string {
-  return updateNeedsForce(record) ? 'etcd-mesos update start --force' : 'etcd-mesos update start';
+export function updateCommandOf(record: ClusterRecord): Message {
+  return updateNeedsForce(record) ? command('update start --force') : command('update start');
 }
 
 /** Returns an error message if the supervisor is known to be too old for this kind of order, or `null` otherwise. */
 export function objectionToOrder(pass: Pass, seat: DraftSeat, kind: OrderKind): Objection {
   const status = freshStatus(pass, seat);
   if (status === null || status.protocol >= protocolOf(kind)) return null;
-  const rollOut = `to upgrade the supervisor, run ${updateCommandOf(pass.record)}`;
-  return `the supervisor of ${seat.slot} (build ${status.build}) is too old to support ${kind} requests; ${rollOut}`;
+  const rollOut = sentences`to upgrade the supervisor, run ${updateCommandOf(pass.record)}`;
+  return sentences`the supervisor of ${seat.slot} (build ${status.build}) is too old to support ${kind} requests; ${rollOut}`;
 }
 
 export function viewOf(pass: Facts, seat: Seat): MemberView | undefined {

@@ -1,3 +1,5 @@
+import type { Message } from '../base/message.ts';
+
 /** All quorum arithmetic belongs in this file. */
 
 /** Returns the smallest number of voters that form a majority. */
@@ -12,7 +14,7 @@ export interface VoterSet {
 }
 
 /** The reason why a change is not allowed, or `null` if the change is safe. */
-export type Objection = string | null;
+export type Objection = Message | null;
 
 export function hasQuorum(set: VoterSet): boolean {
   return healthyVoters(set) >= quorumOf(set.voters.size);

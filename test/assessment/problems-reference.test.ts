@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { ProblemRow } from '../../src/assessment/problem-row.ts';
 import { PROBLEMS } from '../../src/assessment/problems.ts';
-import { commandText, remedyText } from '../../src/assessment/step.ts';
+import { commandText, fitRemedy } from '../../src/assessment/step.ts';
 import { textOf } from '../monitoring/shipped-files.ts';
 
 const TITLES: Readonly<Record<string, string>> = {
@@ -17,7 +17,7 @@ const ROWS = sorted(Object.assign({}, ...Object.values(PROBLEMS)));
 function lineOf([code, { level, meaning, remedy, next, alert }]: readonly [string, ProblemRow]): string {
   const name = level === 'grave' ? `**\`${code}\`**` : `\`${code}\``;
   const command = next && `\`${commandText(next, 'SLOT', 'URL')}\``;
-  const action = [remedy && remedyText(remedy), command].filter(Boolean).join(' ');
+  const action = [remedy && fitRemedy(remedy), command].filter(Boolean).join(' ');
   return `| <a id="${code}"></a>${name} | ${meaning} | ${action} | ${alert ?? 'none'} |`;
 }
 
@@ -36,9 +36,7 @@ test('the codes in docs/troubleshoot.md are up to date', async () => {
     `${before}${heading}`,
     '',
     'A code in bold means that the data or the service is in danger now. Its message has the details, and',
-    '`status --warnings` prints the whole command. To change an option or a file that a row names,',
-    '[edit the configuration directory and run `start`](#how-to-follow-advice-that-names-an-option). The advice is quoted as',
-    '`status` prints it, where “the copy” is the second backup location ([other such names](glossary.md#names-in-options-codes-and-output)).',
+    '`status --warnings` prints the whole command, and how to [change an option](configure.md#change-an-option).',
     '`npm run docs` generates these tables from `src/assessment/problems/`.',
     '',
     ...tables,

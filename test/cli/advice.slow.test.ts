@@ -2,41 +2,30 @@ import { execFile } from 'node:child_process';
 import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import ts from 'typescript';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Circumstances, completeCommands } from '../../src/cli/common/advised-options.ts';
+import { renderMessage } from '../../src/assessment/advice.ts';
+import { command, messageFields, sentences } from '../../src/base/message.ts';
+import type { Circumstances } from '../../src/cli/common/advised-options.ts';
+import { currentReader } from '../../src/cli/common/reader.ts';
 import { paragraph } from '../../src/cli/common/text-layout.ts';
 import { needOf, tokenPlaceholder } from '../../src/protocol/api/command-needs.ts';
 import { RESTRICTED_ROUTES } from '../../src/protocol/api/route-access.ts';
+import { refused } from '../../src/reconcile/command-answers.ts';
 import { PROGRAM } from '../built-program.ts';
 import { OUTLOOK, viewWith } from '../framework/sample-recovery.ts';
 import { sampleArchive, sampleView } from '../framework/sample-view.ts';
-import { parse, readProject } from '../tidy/project-files.ts';
 import { allCommands } from './all-commands.ts';
 import { serveClosedApi, TOKENS } from './served-api.ts';
 
 describe('a command in a message', () => {
-  const completed = (message: string, more: Circumstances = {}): string => {
-    const circumstances = { scheduler: 'https://s:1', tokenFile: 't', role: 'destroy', ...more };
-    return completeCommands(message, circumstances).replaceAll('--scheduler https://s:1 --token-file t', '+');
+  const completed = (words: string, more: Circumstances = {}): string => {
+    const reader = currentReader({ scheduler: 'https://s:1', tokenFile: 't', role: 'destroy', ...more });
+    return renderMessage(command(words), reader).replace('--scheduler https://s:1 --token-file t', '+');
   };
 
-  test.for([
-    'to resume, run etcd-mesos pod resume etcd-1 +',
-    'Run `etcd-mesos recover --source disks +`.',
-    'Wait until etcd-mesos plan show tls + asks for this command.',
-    'run etcd-mesos tls issue + or etcd-mesos tls revoke +. Or run etcd-mesos tls rotate-ca --force +',
-    'Add members with etcd-mesos scale 3 +, or see etcd-mesos status +; thanks',
-    "etcd-mesos recover --host-off 'it'\\''s. Off' --host-off 10.0.0.1 +",
-    'etcd-mesos plan force-complete update etcd etcd-0:[server] +',
-    "etcd-mesos backup undo --prefix 'etcd-mesos status' --to 17 key-1:",
-    'etcd-mesos recover --host-off a.example. --yes +',
-    'etcd-mesos recover + --host-off plain --yes',
-    'Use the etcd-mesos release in /opt/etcd-mesos status, or etcd-mesos drill list.',
-  ])('gets its options once, and where they belong: %s', (wanted) => {
-    const once = completed(wanted.replaceAll(' +', ''));
-    expect(once).toBe(wanted);
-    expect(completed(once.replaceAll('+', '--scheduler https://s:1 --token-file t'))).toBe(wanted);
+  test('gets no option that it has already', () => {
+    expect(completed('recover --source disks')).toBe('etcd-mesos recover --source disks +');
+    expect(completed('status --scheduler URL')).toBe('etcd-mesos status --scheduler URL --token-file t');
   });
 
   test.for([
@@ -45,30 +34,30 @@ describe('a command in a message', () => {
     ['space', { role: 'proxy' }, 'FILE_WITH_READ_TOKEN'],
     ['recover', { tokenFile: '/dev/fd/63' }, 'FILE_WITH_DESTROY_TOKEN'],
     ['recover', { tokenFile: 'my token' }, "'my token'"],
-  ] as const)('%s with %o names the token file %s', ([command, more, file]) => {
-    expect(completed(`etcd-mesos ${command}`, more).split(' --token-file ')[1]).toBe(file);
+  ] as const)('%s with %o names the token file %s', ([words, more, file]) => {
+    expect(completed(words, more).split(' --token-file ')[1]).toBe(file);
   });
 
   test('gets the archive that this command has opened, or else the scheduler’s', () => {
     const location = { archive: 's3://b/p', s3PathStyle: true, keyFile: 'key' } as const;
-    expect(completed('etcd-mesos backup list', { location })).toBe(
+    expect(completed('backup list', { location })).toBe(
       'etcd-mesos backup list --archive s3://b/p --s3-path-style --key-file key',
     );
     const view = sampleView({ archive: { ...sampleArchive(), place: '/mnt/archive' } });
-    expect(completed('etcd-mesos backup verify', { view })).toMatch(/ --archive \/mnt\/archive$/);
+    expect(completed('backup verify', { view })).toMatch(/ --archive \/mnt\/archive$/);
   });
 
   test('is never broken across lines', () => {
-    expect(paragraph(`${'word '.repeat(12)}see etcd-mesos plan show update to follow it`)).toContain(
-      'etcd-mesos plan show update to follow it',
-    );
+    expect(
+      paragraph(sentences`${'word '.repeat(12)}see ${command('plan show update')} to follow it`),
+    ).toContain('etcd-mesos plan show update to follow it');
   });
 
   test('gets only options that it has', async () => {
     for (const [name, { options }] of await allCommands()) {
       const has = (long: string): boolean => options.some((option) => option.long === long);
       const added =
-        completed(`etcd-mesos ${name}`)
+        completed(name)
           .replace('+', '--token-file')
           .match(/--[\w-]+/g) ?? [];
       expect(
@@ -78,32 +67,7 @@ describe('a command in a message', () => {
       if (has('--token-file')) expect(needOf(name), name).not.toBeNull();
     }
   });
-
-  test('exists, in every message of the program', async () => {
-    const names = [...(await allCommands())].flatMap(([name, command]) => [
-      name,
-      ...command.aliases().map((alias) => name.replace(/\S+$/, alias)),
-    ]);
-    const mentioned = readProject()
-      .filter((file) => /^src\/.*\.ts$/.test(file.path) && file.text.includes('etcd-mesos '))
-      .flatMap((file) => textsOf(parse(file)))
-      .flatMap((text) => [...text.matchAll(/etcd-mesos ([a-z][a-z-]*(?: [a-z][a-z-]*)?)/g)])
-      .map(([, words = '']) => words)
-      .filter((words) => needOf(words) !== null);
-    expect(mentioned.length).toBeGreaterThan(100);
-    expect(mentioned.filter((words) => !names.some((name) => `${words} `.startsWith(`${name} `)))).toEqual(
-      [],
-    );
-  });
 });
-
-function textsOf(node: ts.Node): readonly string[] {
-  const isText =
-    ts.isStringLiteralLike(node) || ts.isTemplateHead(node) || ts.isTemplateMiddleOrTemplateTail(node);
-  const texts = isText ? [node.text] : [];
-  ts.forEachChild(node, (child) => void texts.push(...textsOf(child)));
-  return texts;
-}
 
 describe('on a closed cluster', () => {
   let directory = '';
@@ -135,11 +99,10 @@ describe('on a closed cluster', () => {
     expect(api.commands).toMatchObject([{ kind: 'recover', hostsOff: ['agent-1'] }]);
   });
 
-  test('the messages and steps in a status of release 0.5 are completed as that release did', async () => {
-    const message = 'etcd-1 is paused; to resume, run etcd-mesos pod resume etcd-1, or raise --mem';
+  test('status completes the commands in parts, and prints an older scheduler’s text as it is', async () => {
+    const message = sentences`etcd-1 is paused; to resume, run ${command('pod resume', 'etcd-1')}`;
     const view = sampleView({
-      build: '0.5.0',
-      blocked: [{ code: 'member-paused', slot: 'etcd-1', message }],
+      blocked: [{ code: 'member-paused', slot: 'etcd-1', ...messageFields(message) }],
       warnings: [{ code: 'memory-low', message: 'see etcd-mesos space.' }],
     });
     await using api = await serveClosedApi(view);
@@ -148,13 +111,26 @@ describe('on a closed cluster', () => {
     const resume = `etcd-mesos pod resume etcd-1 --scheduler ${api.url} --token-file FILE_WITH_OPERATE_TOKEN`;
     expect(output.split('\n')).toEqual(
       expect.arrayContaining([
-        `  etcd-1  member-paused: etcd-1 is paused; to resume, run ${resume}, or raise --mem`,
-        `  -  memory-low: see etcd-mesos space ${options}.`,
+        `  etcd-1  member-paused: etcd-1 is paused; to resume, run ${resume}`,
+        '  -  memory-low: see etcd-mesos space.',
         `  To start it again: ${resume}`,
-        '  Restart the scheduler with a larger `--mem`. If a member then neither serves nor gets it, run ' +
+        '  Raise `--mem`. If a member then neither serves nor gets it, run ' +
           `\`pod restart\` with \`--force\`. To see which members have it: etcd-mesos update status ${options}`,
+        '  To change an option, restart the scheduler with it.',
       ]),
     );
+  });
+
+  test('a bug report has no parts, which would keep what is removed from their message', async () => {
+    const message = sentences`etcd exited with code 1: ${'private-key'}. See ${command('status')}`;
+    await using api = await serveClosedApi(
+      sampleView({ blocked: [{ code: 'no-quorum', slot: null, ...messageFields(message) }] }),
+    );
+    const report = await shell(
+      `etcd-mesos diagnostics --out report --scheduler ${api.url} --token-file 'read token'; cat report`,
+    );
+    expect(report).toContain('etcd exited with code 1: ');
+    expect(report).not.toContain('private-key');
   });
 
   test('status says which token is missing', async () => {
@@ -188,9 +164,7 @@ describe('on a closed cluster', () => {
   });
 
   test('the command in a refusal runs as printed', async () => {
-    const answers = [
-      { outcome: 'refused', message: 'paused', hint: 'Run etcd-mesos scale 3 first.' } as const,
-    ];
+    const answers = [refused('paused', sentences`Run ${command('scale 3')} first.`)];
     await using api = await serveClosedApi(sampleView(), {
       submit: () => Promise.resolve(answers.pop() ?? { outcome: 'done', message: 'scaled' }),
     });

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { command, messageFields, sentences } from '../../src/base/message.ts';
 import { defaultSchedulerUrl } from '../../src/cli/common/scheduler-flags.ts';
 import { progressView } from '../../src/cli/operations/scheduler-restart.ts';
 import { adminRouterRoute } from '../../src/runtime/http/admin-router.ts';
@@ -46,7 +47,9 @@ describe.skipIf(lacks('openssl'))('through the Admin Router', () => {
 
   test('both tokens go to the selected service, and suggested commands name that service', async () => {
     api = apiOf(
-      sampleView({ blocked: [{ code: 'paused', slot: null, message: 'run etcd-mesos pod resume' }] }),
+      sampleView({
+        blocked: [{ code: 'paused', slot: null, ...messageFields(sentences`run ${command('pod resume')}`) }],
+      }),
     );
     const { stdout } = await runCli(['--as-dcos-subcommand', '--name', '/team/etcd', 'status'], {
       ...router.environment,
@@ -72,7 +75,7 @@ describe.skipIf(lacks('openssl'))('through the Admin Router', () => {
     api = apiOf(sampleView({ framework, warnings }));
     const [text, json] = await Promise.all([status('--warnings'), status('--json')]);
     expect(text).toContain('out-of-memory: etcd-0 needs more than --mem 512');
-    expect(text).toContain('Restart the scheduler with a larger `node.mem`.');
+    expect(text).toContain('Raise `node.mem`.');
     expect(text).toContain(
       `${update}. To see which members have it: dcos etcd --name=/team/etcd update status\n`,
     );

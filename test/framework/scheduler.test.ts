@@ -336,7 +336,7 @@ describe('a first start', () => {
     for (const waitMs of [1_000, 100_000]) {
       await clock.advance(waitMs);
       expect(printed()).toMatch(
-        /created until \/mnt\/copy \(--archive-copy\).*next:\s+Make that place readable/s,
+        /created until \/mnt\/copy \(--archive-copy\).*next:\s+Make that backup location readable/s,
       );
       expect(printed()).not.toContain('archive-away');
     }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { renderKubernetes } from '../../scripts/package/kubernetes-app.ts';
-import { DEFRAGMENTED } from '../../src/protocol/api/answers.ts';
 import { defragmentDefectOf } from '../../src/protocol/etcd-versions.ts';
+import { DEFRAGMENTED } from '../../src/protocol/released-sentences.ts';
 import { skipUnless } from '../needs.ts';
 import { PHASE_MS_MAX } from '../production/trial.ts';
 import { startMesosNames } from '../proxy/cluster/mesos-names.ts';

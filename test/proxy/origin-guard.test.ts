@@ -112,14 +112,14 @@ test('an old cluster that is silent at first is asked again, until the proxy has
   await clock.during(clock.sleep(5_000));
   table.offerAddresses('master', [viewMember('a')]);
   expect(serves()).toBe(false);
-  expect(table.originWarning).toContain('is not fenced');
+  expect(table.originWarning).toContain('is not read-only');
 });
 
 test('a view without an origin, as of release 0.6, ends the refusal', () => {
   const { table, offer, serves } = proxyWith(['1d']);
   table.offerAddresses('master', [viewMember('a')]);
   expect(serves()).toBe(false);
-  expect(table.originWarning).toContain('is not fenced');
+  expect(table.originWarning).toContain('is not read-only');
   offer(undefined);
   expect(serves()).toBe(true);
   expect(table.originWarning).toBeNull();

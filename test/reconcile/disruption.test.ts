@@ -19,7 +19,10 @@ function objection(world: SmallWorld, slot: string): string | null {
   const pass = startPass(world.spec, world.record, world.observe(0));
   const seat = pass.record.seats.find((one) => one.slot === slot && one.lost === null);
   if (seat === undefined) throw new Error(`no seat holds ${slot}`);
-  return objectionToDisruption(pass, readMembership(pass, pass.record.epoch.clusterId ?? ''), seat);
+  return (
+    objectionToDisruption(pass, readMembership(pass, pass.record.epoch.clusterId ?? ''), seat)?.toString() ??
+    null
+  );
 }
 
 function open(

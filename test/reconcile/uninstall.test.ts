@@ -85,7 +85,7 @@ describe('uninstall without --destroy-data', () => {
     world.archive = { archivedRevision: '100', isOnlyInCopy: true, verifiedFull: null };
     world.tell(REQUEST);
     expect(blockedBy(world, 'uninstall-waits')).toContain(
-      'the archive takes no writes, and its copy ends at revision 100',
+      'the archive takes no writes, and the second backup location ends at revision 100',
     );
   });
 

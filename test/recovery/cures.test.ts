@@ -37,10 +37,7 @@ test('members that are killed for memory get a larger --mem without a quorum, an
 
   writeFileSync(grown, '');
   trial.hosts.signalEtcd('SIGKILL', ...before.record.seats);
-  await awaitStatus(
-    trial,
-    'exceeding its 256 MiB of memory (--mem). Restart the scheduler with a larger --mem',
-  );
+  await awaitStatus(trial, 'exceeding its 256 MiB of memory (--mem). Raise `--mem`');
   await restartWith(trial, '--etcd-binary', program, '--mem', '64GiB');
   const advice = await awaitStatus(trial, 'has no room for 0.1 CPUs and 65536 MiB of memory');
   expect(advice).toContain('or ask for less');

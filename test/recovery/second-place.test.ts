@@ -24,7 +24,7 @@ test('a lagging copy stands in for the archive, which later comes back', async (
   const members = await trial.members();
   const copied = await awaitCopied(trial, await clients.awaitWrites(1));
   await until('a test of the copy', PHASE_MS_MAX, async () =>
-    /test of the copy .*restored correctly/.test((await trial.cli('backup', 'status')).stdout),
+    /its test restore .*restored correctly/.test((await trial.cli('backup', 'status')).stdout),
   );
 
   server.signal('SIGKILL');
@@ -42,7 +42,7 @@ test('a lagging copy stands in for the archive, which later comes back', async (
   rmSync(trial.archive, { recursive: true, force: true });
   renameSync(`${trial.archive}-away`, trial.archive);
   const report = await trial.recovered(2);
-  expect(report.reason).toContain('The archive’s copy was read');
+  expect(report.reason).toContain('The second backup location was read');
   expect(report.result?.loss).toEqual({ kind: 'possible', boundMs: expect.any(Number) });
   const lost = await clients.expectReportedLoss(report, copied);
   expect(lost.map(({ revision }) => revision)).toContain(archived);

@@ -204,7 +204,7 @@ const CASES: readonly Case[] = [
       await world.wipeRecord();
       await switchOn(world, hosts);
     },
-    advice: 'If they were never added, restart it with the --cluster-size that the cluster had',
+    advice: 'If they were never added, set the --cluster-size that the cluster had',
     follow: (world) => world.takeBackScaleUp(),
   },
   {

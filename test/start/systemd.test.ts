@@ -101,7 +101,7 @@ test('a proxy counts as started only once it works, or if its cluster is away', 
   await init();
   await run('cp -a etcd/proxy proxy');
   const early = succeeded(await start('', 'proxy'));
-  expect(early).toContain('the cluster is away');
+  expect(early).toContain('the cluster is unreachable');
   expect(early).not.toContain('Clients connect');
   expect(succeeded(await start())).toContain(`Clients connect to ${SOCKET}`);
   expect(failed(await attempt('etcd-mesos status --config proxy'))).toContain('proxy status');

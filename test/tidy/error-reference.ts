@@ -165,13 +165,41 @@ function hintIn(options: ts.Expression | undefined): string {
 /** Returns the literal text in an expression, or an empty string if there is none. */
 function templateOf(node: ts.Expression): string {
   if (ts.isStringLiteralLike(node)) return node.text;
+  if (ts.isTaggedTemplateExpression(node)) return templateOf(node.template);
+  if (ts.isCallExpression(node)) return calledText(node) ?? '';
   if (ts.isTemplateExpression(node)) {
-    return node.head.text + node.templateSpans.map((span) => `…${span.literal.text}`).join('');
+    const spans = node.templateSpans.map(
+      ({ expression, literal }) => (calledText(expression) ?? '…') + literal.text,
+    );
+    return node.head.text + spans.join('');
   }
   if (ts.isBinaryExpression(node) && node.operatorToken.kind === ts.SyntaxKind.PlusToken) {
     return templateOf(node.left) + templateOf(node.right);
   }
   return '';
+}
+
+/** Returns `null` unless the node calls a function of message.ts. */
+function calledText(node: ts.Expression): string | null {
+  if (!ts.isCallExpression(node)) return null;
+
+  const [first] = node.arguments;
+  const words = node.arguments.map((argument) => (ts.isStringLiteral(argument) ? argument.text : '…'));
+  switch (node.expression.getText()) {
+    case 'command':
+      return `etcd-mesos ${words.join(' ')}`;
+    case 'commandName':
+      return words.map((word) => `\`${word}\``).join(' with ');
+    case 'option':
+    case 'optionName':
+      return words.join(words[1] === '…' ? ' ' : '=');
+    case 'joinMessages':
+      return first && ts.isArrayLiteralExpression(first)
+        ? first.elements.map(templateOf).join(words[1] ?? '')
+        : null;
+    default:
+      return null;
+  }
 }
 
 function docOf(node: ts.Node): string {

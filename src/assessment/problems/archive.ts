@@ -1,5 +1,5 @@
+import { commandName, option, sentences } from '../../base/message.ts';
 import { row } from '../problem-row.ts';
-import { command, option, sentences } from '../step.ts';
 
 const TEST_NOW = { advice: 'To take a full backup and test it:', command: 'backup now' };
 const CHECK = { advice: 'To check the archive:', command: 'backup status' };
@@ -19,19 +19,19 @@ export const ARCHIVE_PROBLEMS = {
   'archive-copy-behind': row('warning', 'data', 'CopyStalled', {
     meaning:
       'A revision that is five minutes old cannot be restored from the [second backup location](backup.md#a-second-place).',
-    remedy: 'Check the speed of the copy’s storage. If the log has a gap, take a full backup.',
+    remedy: 'Check the speed of the second backup location. If the log has a gap, take a full backup.',
     next: CHECK,
   }),
   'archive-copy-damaged': row('warning', 'data', 'CopyStalled', {
     meaning:
       'A test restore of the second backup location has failed, or parts of it are missing. A new full backup starts by itself if it is needed. The warning lasts until that test passes, and the missing parts are back or pruned.',
-    remedy: sentences`Locate the damage with ${command('backup verify')} on the copy.`,
+    remedy: sentences`Locate the damage with ${commandName('backup verify')} on the second backup location.`,
     next: TEST_NOW,
   }),
   'archive-copy-stalled': row('warning', 'data', 'CopyStalled', {
     meaning:
       'The second backup location cannot be written, or holds something else. The first is not affected.',
-    remedy: 'Fix the cause in the message. The copy then catches up.',
+    remedy: 'Fix the cause in the message. The second backup location then catches up.',
     next: CHECK,
   }),
   'archive-copy-unproven': row('unproven', 'data', 'DataNotSafe', {
@@ -48,7 +48,7 @@ export const ARCHIVE_PROBLEMS = {
   'archive-damaged': row('warning', 'data', 'Warning', {
     meaning:
       'A full backup or a log segment is [damaged, missing](backup.md#damaged-or-missing-objects) or [unreadable](backup.md#unreadable-files). The warning lasts until it is back, or its time is pruned.',
-    remedy: sentences`See what is left with ${command('backup list')}, and find out what changes the storage.`,
+    remedy: sentences`See what is left with ${commandName('backup list')}, and find out what changes the storage.`,
     next: CHECK,
   }),
   'archive-format-unknown': row('grave', 'data', 'NoUsableBackup', {
@@ -73,7 +73,7 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-in-use': row('warning', 'data', 'SchedulerAbsent', {
     meaning: 'A restore has found that the cluster [still lives](lost-site.md#if-the-cluster-still-lives).',
-    remedy: 'Wait a minute. If the message asks, restart the scheduler with one of its answers.',
+    remedy: 'Wait a minute. If the message asks, follow one of its answers.',
   }),
   'archive-watched': row('warning', 'data', 'SchedulerAbsent', {
     meaning: 'A restore watches whether the cluster [still lives](lost-site.md#if-the-cluster-still-lives).',
@@ -86,7 +86,7 @@ export const ARCHIVE_PROBLEMS = {
   'archive-refused': row('grave', 'data', 'ArchiveStalled', {
     meaning:
       'The archive belongs to another cluster, is missing, is damaged, or has [another writer](lost-site.md#two-clusters-claim-the-backups).',
-    remedy: 'Only a copy gets new backups until you fix the cause in the message.',
+    remedy: 'Only the second backup location gets new backups until you fix the cause in the message.',
     next: CHECK,
   }),
   'archive-spool-kept': row('warning', 'data', 'Warning', {
@@ -97,8 +97,7 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-unchecked': row('warning', 'data', 'SchedulerAbsent', {
     meaning: 'A first start waits for a backup location, which may hold an earlier cluster.',
-    remedy:
-      'Make that place readable, or restart the scheduler with another one in the option that the message names.',
+    remedy: sentences`Make that backup location readable, or name another one in ${option('--archive')} or ${option('--archive-copy')}.`,
   }),
   'archive-unfenced': row('notice', 'data', null, {
     meaning: 'The [S3 server](s3.md) cannot keep a second writer out.',
@@ -131,12 +130,12 @@ export const ARCHIVE_PROBLEMS = {
   'archive-verification-failed': row('grave', 'data', 'TestRestoreFailed', {
     meaning:
       'A scheduled test restore failed, or did not match the members’ hashes. A new full backup starts by itself. The warning lasts until that test passes.',
-    remedy: sentences`Locate the damage with ${command('backup verify')}.`,
+    remedy: sentences`Locate the damage with ${commandName('backup verify')}.`,
     next: TEST_NOW,
   }),
   'no-archive': row('warning', 'data', 'Warning', {
     meaning: 'There are no backups.',
-    remedy: sentences`Start the scheduler with ${option('archive')}.`,
+    remedy: sentences`Set ${option('--archive')}.`,
     next: CHECK,
   }),
   'restore-unproven': row('unproven', 'data', 'DataNotSafe', {

@@ -1,16 +1,16 @@
+import { commandName, option, optionName, sentences } from '../../base/message.ts';
 import { row } from '../problem-row.ts';
-import { command, option, sentences } from '../step.ts';
 
 const OFFERS = { advice: 'To see why no offer fits:', command: 'debug offers' };
 const REPAIR = { advice: 'To follow the repair:', command: 'plan show recovery' };
 const DEPLOYMENT = { advice: 'To see the deployment:', command: 'plan show deploy' };
 const CROWDED = {
-  remedy: sentences`Add agents elsewhere, and move a member with ${command('pod replace')}.`,
+  remedy: sentences`Add agents elsewhere, and move a member with ${commandName('pod replace')}.`,
   next: { advice: 'To choose one:', command: 'pod status' },
 };
 const BACKS_OFF = { remedy: 'Fix what makes the task fail: see the message, and the task’s `stderr`.' };
 const MORE_MEMORY = {
-  remedy: sentences`Restart the scheduler with a larger ${option('memMb')}. If a member then neither serves nor gets it, run ${command('pod restart', '--force')}.`,
+  remedy: sentences`Raise ${option('--mem')}. If a member then neither serves nor gets it, run ${commandName('pod restart', '--force')}.`,
   next: { advice: 'To see which members have it:', command: 'update status' },
 };
 
@@ -29,25 +29,25 @@ export const MEMBER_PROBLEMS = {
   'cure-lacks-room': row('warning', 'data', 'Blocked', {
     meaning:
       'A member is down, and its agent has no room for [the new CPUs or memory](update.md#members-that-are-down).',
-    remedy: sentences`Free resources on the member’s agent, or ask for less. With a quorum, ${command('pod replace')} moves the member.`,
+    remedy: sentences`Free resources on the member’s agent, or ask for less. With a quorum, ${commandName('pod replace')} moves the member.`,
     keepsMemberDown: true,
   }),
   'disk-nearly-full': row('warning', 'service', 'DiskNearlyFull', {
     meaning: 'A member’s disk has less room than etcd [may need](#etcdmesosdisknearlyfull).',
-    remedy: sentences`Free space on that disk, or move the member with ${command('pod replace')}.`,
+    remedy: sentences`Free space on that disk, or move the member with ${commandName('pod replace')}.`,
   }),
   'disk-space-unknown': row('unproven', 'service', 'Notice', {
     meaning: 'The supervisor is of release 0.5 or earlier, or its disk reports no size.',
-    remedy: sentences`Watch that disk yourself. If the supervisor is old, run ${command('update start')}.`,
+    remedy: sentences`Watch that disk yourself. If the supervisor is old, run ${commandName('update start')}.`,
   }),
   'few-open-files': row('warning', 'service', 'Warning', {
     meaning:
       'The agent allows at most 1024 open files. etcd keeps 150, and clients wait once the rest are used.',
-    remedy: sentences`Raise \`LimitNOFILE\` for the agent, restart it, then run ${command('pod restart')}.`,
+    remedy: sentences`Raise \`LimitNOFILE\` for the agent, restart it, then run ${commandName('pod restart')}.`,
   }),
   'flag-not-used': row('warning', 'service', 'Warning', {
     meaning: 'A member runs without some of [`--etcd-flags`](configure.md#flags-of-etcd).',
-    remedy: sentences`Correct the flag that etcd rejects, or run ${command('update start')} if the supervisor is too old.`,
+    remedy: sentences`Correct the flag that etcd rejects, or run ${commandName('update start')} if the supervisor is too old.`,
   }),
   'foreign-member': row('warning', 'data', 'Blocked', {
     meaning: 'etcd lists a member that the scheduler has not added.',
@@ -64,7 +64,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'image-not-used': row('warning', 'service', 'Warning', {
     meaning: 'The agent could not start the image, so the member runs from the tarball.',
-    remedy: sentences`If you need the image, fix the cause and run ${command('pod restart')}.`,
+    remedy: sentences`If you need the image, fix the cause and run ${commandName('pod restart')}.`,
   }),
   'launch-backs-off': row('warning', 'data', 'Blocked', {
     meaning: 'The task fails soon after each launch.',
@@ -78,12 +78,12 @@ export const MEMBER_PROBLEMS = {
   'learner-lags': row('warning', 'data', 'Blocked', {
     meaning:
       'A new member has not caught up after 10 minutes, or was filled from a damaged one. Other membership changes wait.',
-    remedy: sentences`Check its disk, and its connection to the leader. ${command('pod replace')} starts over.`,
+    remedy: sentences`Check its disk, and its connection to the leader. ${commandName('pod replace')} starts over.`,
   }),
   'loopback-address': row('warning', 'service', 'Warning', {
     meaning:
       'An agent or the scheduler has an address such as Debian’s 127.0.1.1, which others cannot reach.',
-    remedy: sentences`Start the agent with \`--ip\`, or the scheduler with ${option('hostname')} and ${option('listen')}.`,
+    remedy: sentences`Start the agent with \`--ip\`, or set ${option('--hostname')} and ${option('--listen')}.`,
   }),
   'member-away': row('warning', 'data', 'Blocked', {
     meaning:
@@ -93,7 +93,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'member-failed': row('warning', 'data', 'Blocked', {
     meaning: 'The supervisor runs, but etcd cannot start.',
-    remedy: sentences`Fix what keeps etcd from starting, then run ${command('pod restart', '--force')}.`,
+    remedy: sentences`Fix what keeps etcd from starting, then run ${commandName('pod restart', '--force')}.`,
     keepsMemberDown: true,
   }),
   'member-in-doubt': row('warning', 'data', 'Blocked', {
@@ -106,11 +106,11 @@ export const MEMBER_PROBLEMS = {
   }),
   'member-without-place': row('warning', 'data', 'Blocked', {
     meaning: 'etcd lists a member that has no reservation, for example one that was away during a takeover.',
-    remedy: sentences`It is replaced after ${option('unreachableTimeoutMs')}, even if it runs again.`,
+    remedy: sentences`It is replaced after ${optionName('--unreachable-timeout')}, even if it runs again.`,
   }),
   'members-differ': row('grave', 'data', 'MembersDiffer', {
     meaning: '[Members have different data.](#members-have-different-data)',
-    remedy: sentences`Compare their keys. Then ${command('leader move --to')} the member that you trust, and ${command('pod replace')} those that differ from it.`,
+    remedy: sentences`Compare their keys. Then ${commandName('leader move --to')} the member that you trust, and ${commandName('pod replace')} those that differ from it.`,
     next: { advice: 'Take a backup before you change anything:', command: 'backup now' },
   }),
   'memory-low': row('warning', 'service', 'Warning', {
@@ -124,7 +124,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'no-free-host': row('warning', 'data', 'Blocked', {
     meaning: 'Every suitable host has a member.',
-    remedy: sentences`Add an agent, or relax ${option('placement')}.`,
+    remedy: sentences`Add an agent, or relax ${option('--placement')}.`,
     next: OFFERS,
   }),
   'offers-never-fit': row('warning', 'data', 'Blocked', {
@@ -155,7 +155,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'single-member': row('warning', 'data', 'DataNotSafe', {
     meaning: 'The cluster has one member.',
-    remedy: sentences`Add two with ${command('scale 3')}.`,
+    remedy: sentences`Add two with ${commandName('scale 3')}.`,
   }),
   'slow-disk': row('warning', 'service', 'SlowDisk', {
     meaning: 'A member’s disk [is too slow for etcd](monitoring.md#slow-disks).',
@@ -172,7 +172,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'volume-blank': row('warning', 'data', 'Blocked', {
     meaning: 'The volume is empty or unusable. Without a quorum, the member cannot be replaced.',
-    remedy: sentences`Mount the disk. If the member does not recover, run ${command('pod restart', '--force')}.`,
+    remedy: sentences`Mount the disk. If the member does not recover, run ${commandName('pod restart', '--force')}.`,
     keepsMemberDown: true,
   }),
   'volume-may-be-needed': row('warning', 'service', 'Blocked', {
@@ -188,7 +188,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'waits-for-offers': row('warning', 'data', 'Blocked', {
     meaning: 'No offer fits the member.',
-    remedy: sentences`Add resources, or relax ${option('placement')}.`,
+    remedy: sentences`Add resources, or relax ${option('--placement')}.`,
     next: OFFERS,
   }),
   'waits-for-successor': row('notice', 'data', 'Blocked', {

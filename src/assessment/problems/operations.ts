@@ -1,5 +1,5 @@
+import { commandName, sentences } from '../../base/message.ts';
 import { row } from '../problem-row.ts';
-import { command, sentences } from '../step.ts';
 
 const UPDATE = {
   advice: 'To see what the members run, and what an update waits for:',
@@ -12,7 +12,7 @@ const SPACE = { advice: 'To see what takes the space:', command: 'space' };
 export const OPERATION_PROBLEMS = {
   corrupt: row('grave', 'data', 'EtcdAlarm', {
     meaning: 'An alarm or a refused start has put [the members’ data in doubt](space.md#corrupt).',
-    remedy: sentences`If no majority comes to agree, stop the clients and run ${command('alarm disarm CORRUPT')}. Then ${command('leader move --to')} the member that you trust, and ${command('pod replace')} the others in turn, first those that are down.`,
+    remedy: sentences`If no majority comes to agree, stop the clients and run ${commandName('alarm disarm CORRUPT')}. Then ${commandName('leader move --to')} the member that you trust, and ${commandName('pod replace')} the others in turn, first those that are down.`,
     keepsMemberDown: true,
     next: ALARMS,
   }),
@@ -79,7 +79,7 @@ export const OPERATION_PROBLEMS = {
   }),
   'older-supervisor': row('warning', 'service', 'Blocked', {
     meaning: 'The member’s release does not support the operation.',
-    remedy: sentences`${command('update start')} updates it.`,
+    remedy: sentences`${commandName('update start')} updates it.`,
     next: UPDATE,
   }),
   'plan-stopped': row('warning', 'service', 'Blocked', {

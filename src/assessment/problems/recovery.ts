@@ -1,5 +1,5 @@
+import { commandName, sentences } from '../../base/message.ts';
 import { row } from '../problem-row.ts';
-import { command, sentences } from '../step.ts';
 
 const OLD_DISKS = { advice: 'To list the old disks:', command: 'recovery list' };
 
@@ -12,7 +12,7 @@ export const RECOVERY_PROBLEMS = {
   'drill-unproven': row('unproven', 'data', 'DataNotSafe', {
     meaning: 'For 30 days, no drill has passed live, or on a drill cluster with the data of the archive.',
     next: {
-      advice: 'To rehearse every failure on a copy, which leaves this cluster alone:',
+      advice: 'To rehearse every failure on a drill cluster, which leaves this cluster alone:',
       command: 'drill run all',
     },
   }),
@@ -70,7 +70,7 @@ export const RECOVERY_PROBLEMS = {
   'restart-loses-data': row('warning', 'data', 'Blocked', {
     meaning:
       'Without a quorum, an unresponsive member with `--storage=sandbox` is not restarted: it would lose its data.',
-    remedy: sentences`Get the silent member to respond. ${command('recover --source archive')} does without its data. If a majority is silent, kill their processes first.`,
+    remedy: sentences`Get the silent member to respond. ${commandName('recover --source archive')} does without its data. If a majority is silent, kill their processes first.`,
     keepsMemberDown: true,
   }),
 };

@@ -1,5 +1,6 @@
+import { commandName, option, optionName, sentences, watchedFile } from '../../base/message.ts';
 import { row } from '../problem-row.ts';
-import { command, option, type Step, sentences } from '../step.ts';
+import type { Step } from '../step.ts';
 
 const DIRECT: Step = {
   advice: 'To ask the members directly:',
@@ -24,11 +25,11 @@ export const SCHEDULER_PROBLEMS = {
   }),
   'api-certificate': row('warning', 'service', 'Warning', {
     meaning: 'Your own [certificate for the API](authentication.md#https) expires soon, or cannot be used.',
-    remedy: 'Replace the files. No restart is needed.',
+    remedy: sentences`Replace ${watchedFile('the files')}.`,
   }),
   'api-tokens': row('warning', 'service', 'Warning', {
     meaning: 'The [roles file](authentication.md#the-schedulers-api) is unreadable, or has an invalid line.',
-    remedy: 'Correct the file. No restart is needed.',
+    remedy: sentences`Correct ${watchedFile('the file')}.`,
   }),
   'backup-mount-missing': row('warning', 'data', 'Warning', {
     meaning: 'A backup directory lies at or below a mount point of `/etc/fstab` that is not mounted.',
@@ -37,11 +38,11 @@ export const SCHEDULER_PROBLEMS = {
   'backups-on-own-disk': row('warning', 'data', 'DataNotSafe', {
     meaning:
       'All backups are in memory, or on the disk of the scheduler’s state or operating system, and would be lost with its host.',
-    remedy: 'Keep the archive or its copy on a network file system, or in S3.',
+    remedy: 'Keep one backup location on a network file system, or in S3.',
   }),
   'backups-share-disk': row('warning', 'data', 'DataNotSafe', {
     meaning: 'Both backup locations are on one file system or disk, and would be lost together.',
-    remedy: 'Keep the copy somewhere else.',
+    remedy: 'Keep the second backup location somewhere else.',
   }),
   'clock-differs': row('warning', 'service', 'Warning', {
     meaning: 'Two hosts’ [clocks](security.md#clocks) differ by more than a minute.',
@@ -59,7 +60,7 @@ export const SCHEDULER_PROBLEMS = {
   }),
   'mesos-unchecked': row('warning', 'data', 'SchedulerAbsent', {
     meaning: 'A start waits for the master or its agents, which may have an earlier cluster.',
-    remedy: sentences`Check ${option('masterUrls')}, and bring missing agents back.`,
+    remedy: sentences`Check ${option('--master')}, and bring missing agents back.`,
   }),
   'mesos-unreachable': row('warning', 'data', 'MesosUnreachable', {
     meaning: 'Without a master, no member is relaunched or replaced.',
@@ -68,11 +69,11 @@ export const SCHEDULER_PROBLEMS = {
   'needs-user': row('warning', 'data', 'Blocked', {
     meaning:
       '[etcd’s authentication](authentication.md#etcd) is on, and the scheduler cannot log in as `root`.',
-    remedy: sentences`Put the password in ${option('etcdPasswordFile')}.`,
+    remedy: sentences`Put the password in ${option('--etcd-password-file')}.`,
   }),
   'not-authorized': row('warning', 'data', 'Blocked', {
     meaning: 'Mesos has denied an operation that a member needs.',
-    remedy: sentences`Grant the permissions that the command ${command('permissions')} prints.`,
+    remedy: sentences`Grant the permissions that the command ${commandName('permissions')} prints.`,
     keepsMemberDown: true,
   }),
   'quorum-unconfirmed': row('grave', 'data', 'NoQuorum', {
@@ -94,11 +95,11 @@ export const SCHEDULER_PROBLEMS = {
   'start-option-left': row('warning', 'service', 'Warning', {
     meaning:
       'An option for one start, such as `--bootstrap=restore`, is still set. It would apply again if the scheduler lost its state. [`start`](start.md#options-for-one-start) removes it.',
-    remedy: sentences`Repeat ${command('start')} without it. If you run the scheduler by hand, remove the option and restart it.`,
+    remedy: sentences`Repeat ${commandName('start')} without it. If you run the scheduler by hand, remove the option and restart it.`,
   }),
   'state-not-stored': row('grave', 'data', 'SchedulerStuck', {
     meaning: 'The scheduler cannot store its state, so it changes nothing.',
-    remedy: sentences`Repair the disk of ${option('stateDir')}, or ZooKeeper.`,
+    remedy: sentences`Repair the disk of ${optionName('--state-dir')}, or ZooKeeper.`,
     next: DIRECT,
     blinds: true,
   }),

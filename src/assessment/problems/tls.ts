@@ -1,5 +1,5 @@
+import { commandName, option, sentences } from '../../base/message.ts';
 import { row } from '../problem-row.ts';
-import { command, option, sentences } from '../step.ts';
 
 const PLAN = { advice: 'To see what it waits for:', command: 'plan show tls' };
 const CERTIFICATES = { advice: 'To see the certificates:', command: 'tls status' };
@@ -22,7 +22,7 @@ export const TLS_PROBLEMS = {
   }),
   'ca-key-exposed': row('warning', 'data', 'Warning', {
     meaning: 'Strangers can read the CA’s key in ZooKeeper, its file, or the order key’s file.',
-    remedy: sentences`Set ${option('zkAuthFile')}, give the file the mode 600, or move the state out of the sandbox. Then run ${command('tls rotate-ca')}.`,
+    remedy: sentences`Set ${option('--zk-auth-file')}, give the file the mode 600, or move the state out of the sandbox. Then run ${commandName('tls rotate-ca')}.`,
   }),
   'ca-key-single': row('notice', 'service', 'Notice', {
     meaning:

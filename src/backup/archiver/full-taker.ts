@@ -312,7 +312,7 @@ export class FullTaker {
       const isVerified = verify && failure === null;
       [this.#lastFull, this.#countedFromMs] = [full, Number.POSITIVE_INFINITY];
       this.#logBytes = this.#loggedRevision > revisionOf(full) ? this.#logBytes - bytesBefore : 0;
-      this.#problem = failure === null ? null : `${failure.message}; to try again, run etcd-mesos backup now`;
+      this.#problem = failure?.message ?? null;
       const { revision, sizeBytes } = full.document;
       logger.info('a full backup was taken', {
         name: full.name,

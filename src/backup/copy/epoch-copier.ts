@@ -1,10 +1,11 @@
 import type { Clock, Ids } from '../../base/ports.ts';
+import { FINAL_FULL_REASON } from '../../protocol/released-sentences.ts';
 import { laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import type { EpochDocument } from '../format/documents.ts';
 import { fullDataKey, fullKey, fullsPrefix } from '../format/object-keys.ts';
 import { type Archive, beginEpoch, type Epoch, loadEpoch } from '../log/archive.ts';
-import { byRevision, FINAL_FULL_REASON, type Full, lossOfData, revisionOf, scanFulls } from '../log/full.ts';
+import { byRevision, type Full, lossOfData, revisionOf, scanFulls } from '../log/full.ts';
 import { findLogEnd } from '../log/log-end.ts';
 import { isUnread } from '../store/unreadable-parts.ts';
 import { paced, type Rest } from '../upkeep/pace.ts';

@@ -1,3 +1,4 @@
+import type { Message } from '../../base/message.ts';
 import { ArchiveError, isKeyError } from '../errors.ts';
 import type { ArchiveFormat, SegmentHeader } from '../format/documents.ts';
 import { type Archive, createArchive, openArchive, scanEpochs } from '../log/archive.ts';
@@ -6,12 +7,12 @@ import type { ArchiveStore } from '../store/store-port.ts';
 import { isCopied } from './copied-log.ts';
 
 const NO_COPY = 'is not a copy: a scheduler archives to it';
-const EMPTY_PLACE = 'Copy to an empty place, or to an earlier copy of this archive.';
+const EMPTY_PLACE = 'Copy to an empty location, or to an earlier copy of this archive.';
 
 type Identity = Pick<Archive, 'id' | 'owner' | 'createdAtMs'>;
 interface Target {
   readonly store: ArchiveStore;
-  readonly keyHint: string;
+  readonly keyHint: Message;
   /** Chooses the format of a new copy. The default is 2. */
   readonly forNew?: (store: ArchiveStore, signal: AbortSignal) => Promise<ArchiveFormat>;
 }

@@ -1,5 +1,6 @@
+import { FINAL_FULL_REASON } from '../../protocol/released-sentences.ts';
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
-import { FINAL_FULL_REASON, type Full, revisionOf } from '../log/full.ts';
+import { type Full, revisionOf } from '../log/full.ts';
 import type { Retention } from '../log/stored-retention.ts';
 import { branchesOf } from '../restore/ancestry.ts';
 import { type RetentionDecision, takenMs, whatToKeep } from '../upkeep/retention-policy.ts';

@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { receivedAtMs } from '../format/batch.ts';
 import { type EtcdEvent, readEvent } from '../format/events.ts';
@@ -205,7 +206,7 @@ export async function* revisionsIn(
   }
   if (done < last) {
     throw new RestoreError('unreachable', `the archive's log does not have revision ${done + 1n}`, {
-      hint: 'Run `etcd-mesos backup list` to see which revisions it has.',
+      hint: sentences`Run \`${command('backup list')}\` to see which revisions it has.`,
     });
   }
 }

@@ -25,9 +25,6 @@ export interface Full {
   readonly isThinned?: true;
 }
 
-/** How the reason of an epoch's final full backup begins. The backup is deleted if its restore is cancelled. */
-export const FINAL_FULL_REASON = 'the state before restore ';
-
 /** Returns the backup's revision, or a lower bound if the exact revision is unknown. */
 export function revisionOf({ document }: Full): bigint {
   return BigInt(document.revision ?? document.revisionAtLeast);

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { command, sentences } from '../../base/message.ts';
 import { NO_THINNING } from '../../protocol/options/thinning.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
 import { decodeDocument, encodeDocument } from '../format/documents.ts';
@@ -85,7 +86,7 @@ export function assertNotLost(
   throw new ArchiveError(
     'corrupt',
     `nothing in ${store.place} is pruned, because it has thinned backups, but its rule and pins are missing`,
-    { hint: 'See what a new rule would delete: etcd-mesos backup prune --keep-thinned <rule>' },
+    { hint: sentences`See what a new rule would delete: ${command('backup prune --keep-thinned RULE')}` },
   );
 }
 

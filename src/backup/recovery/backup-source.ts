@@ -1,4 +1,5 @@
 import { describeError, hintOf } from '../../base/errors.ts';
+import { command, sentences } from '../../base/message.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
 import type { EtcdBackend } from '../backend/backend.ts';
 import { hasUnknownFormat } from '../backend/backend-error.ts';
@@ -20,7 +21,7 @@ import { type Appended, WorkingCopy } from './working-copy.ts';
 
 /** The archive is read through the scheduler, which has already checked the archive's ID and owner. */
 const ANY_ARCHIVE = { archiveId: null, owner: null } as const;
-const VERIFY_HINT = 'Run `etcd-mesos backup verify` to see what can be restored.';
+const VERIFY_HINT = sentences`Run \`${command('backup verify')}\` to see what can be restored.`;
 
 /** A way to restore: start from the backup `full`, and apply the log up to revision `to`. */
 interface Candidate {

@@ -1,4 +1,5 @@
 import { describeError } from '../../base/errors.ts';
+import { command, sentences } from '../../base/message.ts';
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { revisionOf } from '../log/full.ts';
 import { withoutAncestors } from '../restore/ancestry.ts';
@@ -136,7 +137,7 @@ function contradiction(what: string): UnusableSourceError {
     'contradicted',
     `the disk’s committed data contradicts the archive: ${what}`,
     {
-      hint: 'Run `etcd-mesos backup verify`. If the archive is at fault, run `etcd-mesos recover --source disks`.',
+      hint: sentences`Run \`${command('backup verify')}\`. If the archive is at fault, run \`${command('recover --source disks')}\`.`,
     },
   );
 }

@@ -1,3 +1,4 @@
+import { joinMessages, option, sentences } from '../../base/message.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { BUCKETS, type EtcdBackend } from '../backend/backend.ts';
@@ -27,9 +28,10 @@ export function checkSize(snapshotBytes: number, quotaBytes: number): void {
     'unsuitable',
     `the snapshot is at least ${formatBytes(snapshotBytes)}, which exceeds the quota of ${formatBytes(quotaBytes)}`,
     {
-      hint:
-        'Raise --quota-backend-bytes. If most of the file is free space, you can instead shrink it with ' +
+      hint: joinMessages([
+        sentences`Raise ${option('--quota-backend-bytes')}. If most of the file is free space, you can instead shrink it with `,
         '`etcdutl snapshot restore FILE --data-dir DIR` and `etcdutl defrag --data-dir DIR`, and use DIR/member/snap/db.',
+      ]),
     },
   );
 }

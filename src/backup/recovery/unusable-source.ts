@@ -1,4 +1,5 @@
 import { CodedError } from '../../base/errors.ts';
+import { readHint, readMessage } from '../../base/message.ts';
 import { hasUnknownFormat } from '../backend/backend-error.ts';
 import { RestoreError } from '../restore/restore-error.ts';
 import { isUnusableFull } from '../restore/splice-restore.ts';
@@ -24,8 +25,7 @@ export async function classifyErrors<T>(work: () => Promise<T>): Promise<T> {
     return await work();
   } catch (cause) {
     if (cause instanceof UnusableSourceError || !isDataError(cause)) throw cause;
-    const { message, hint } = cause;
     const code = hasUnknownFormat(cause) ? 'unsuitable' : 'damaged';
-    throw new UnusableSourceError(code, message, hint === undefined ? { cause } : { cause, hint });
+    throw new UnusableSourceError(code, readMessage(cause), { cause, hint: readHint(cause) });
   }
 }

@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { logPrefix, segmentKey } from '../format/object-keys.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
@@ -315,7 +316,7 @@ function chooseEpoch(archive: Archive, { sound, damaged }: Epochs, number: numbe
   const { place } = archive.store;
   if (number === null) {
     throw new RestoreError('unreachable', `${place} contains no backups yet`, {
-      hint: 'If you expected backups here, an epoch.json file may be missing. Run `etcd-mesos backup verify` to check.',
+      hint: sentences`If you expected backups here, an epoch.json file may be missing. Run \`${command('backup verify')}\` to check.`,
     });
   }
   throw new RestoreError('bad-target', `${place} has no epoch ${number}`, {

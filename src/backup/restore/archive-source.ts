@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import type { ReadableFile, WritableFile } from '../bolt/file-port.ts';
 import { fillWorkFile } from '../bolt/fill-work-file.ts';
 import { ArchiveError } from '../errors.ts';
@@ -88,7 +89,7 @@ export function noUsableFull({ revision }: RestorePlan, skipped: readonly Skippe
     'unreachable',
     `no full backup can be used to restore revision ${revision}: ${why}`,
     {
-      hint: 'Restore to an earlier revision or another --epoch. `etcd-mesos backup verify` shows what can be restored.',
+      hint: sentences`Restore to an earlier revision or another --epoch. \`${command('backup verify')}\` shows what can be restored.`,
     },
   );
 }

@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import { EtcdBinaryError, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { laterOf } from '../backend/revision-key.ts';
 import { startOfFull } from '../format/object-keys.ts';
@@ -346,7 +347,7 @@ function unreachable(
     {
       hint:
         possible === ''
-          ? 'This epoch has no restorable revisions. Run `etcd-mesos backup list` to see the other epochs.'
+          ? sentences`This epoch has no restorable revisions. Run \`${command('backup list')}\` to see the other epochs.`
           : `${nearest}Restorable revisions: ${possible}. Specify a revision or time within these ranges.`,
     },
   );

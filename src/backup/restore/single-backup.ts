@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import { ArchiveError } from '../errors.ts';
 import { type Archive, scanEpochs } from '../log/archive.ts';
 import { byRevision, type Full, revisionOf, scanFulls } from '../log/full.ts';
@@ -8,7 +9,7 @@ import { type BackupTarget, type MomentTarget, timeText } from './restore-target
 
 /* A thinned backup stands for its own moment only. Users and roles may have changed after it, even where no key has. */
 
-const LIST_HINT = 'Run `etcd-mesos backup list` to see the available backups.';
+const LIST_HINT = sentences`Run \`${command('backup list')}\` to see the available backups.`;
 
 /** The backups of all epochs that can be read, in the order in which they were taken. */
 export async function allFulls(archive: Archive, signal: AbortSignal): Promise<readonly Full[]> {

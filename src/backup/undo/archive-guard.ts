@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import { whyBeyondArchive } from '../history/archive-end.ts';
@@ -135,7 +136,7 @@ async function awaitArchive(
     const waitedMs = clock.monotonicMs() - startMs;
     if (waitedMs >= limitMs) {
       throw new UndoError('not-archived', found, {
-        hint: 'Nothing was changed. Check that --archive is not an old copy, and see etcd-mesos backup status.',
+        hint: sentences`Nothing was changed. Check that --archive is not an old copy, and see ${command('backup status')}.`,
       });
     }
     if (isFirst) remark('Waiting for the archive to catch up with the cluster.');

@@ -1,3 +1,4 @@
+import { command, joinMessages, sentences } from '../../base/message.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import type { UndoClient } from '../../etcd/undo-port.ts';
 import { asEntry, type Entry } from '../history/entry.ts';
@@ -36,7 +37,7 @@ export async function checkPastNamespace(
     });
   }
   throw new UndoError('no-namespace', `${what} at revision ${revision}`, {
-    hint: `To find the revision just before its deletion, run etcd-mesos backup log --namespace ${name} --summary.`,
+    hint: sentences`To find the revision just before its deletion, run ${command('backup log --namespace', name, '--summary')}.`,
   });
 }
 
@@ -62,9 +63,10 @@ export async function checkPresentNamespace(
     'namespace-terminating',
     `namespace ${name} is still terminating, and the archive does not show that this began after --to`,
     {
-      hint:
-        'Do not wait: Kubernetes erases its volumes, unless their policy is Retain. To find the command that stops ' +
-        `the deletion, run etcd-mesos backup log --namespace ${name} --summary.`,
+      hint: joinMessages([
+        'Do not wait: Kubernetes erases its volumes, unless their policy is Retain. To find the command that stops ',
+        sentences`the deletion, run ${command('backup log --namespace', name, '--summary')}.`,
+      ]),
     },
   );
 }
@@ -98,7 +100,9 @@ export function checkQuota(
     'over-quota',
     `the keys may need ${formatBytes(neededBytes)}, but a member's database has ${formatBytes(tight.dbSizeBytes)} ` +
       `(${formatBytes(tight.dbSizeInUseBytes)} in use) of its quota of ${formatBytes(tight.quotaBytes)}`,
-    { hint: 'Nothing was changed. Undo a longer prefix at a time, or make room: see etcd-mesos space.' },
+    {
+      hint: sentences`Nothing was changed. Undo a longer prefix at a time, or make room: see ${command('space')}.`,
+    },
   );
 }
 

@@ -1,4 +1,5 @@
 import { CodedError } from '../../base/errors.ts';
+import { command, sentences } from '../../base/message.ts';
 
 /** `backup undo` has refused to start, or has stopped half-way. */
 export class UndoError extends CodedError<
@@ -18,5 +19,5 @@ export class UndoError extends CodedError<
 
 export const notServing = (): UndoError =>
   new UndoError('not-serving', 'the cluster is not serving, so no key can be put back', {
-    hint: 'Nothing was changed. See etcd-mesos status.',
+    hint: sentences`Nothing was changed. See ${command('status')}.`,
   });

@@ -1,7 +1,9 @@
+import { command, type Message, sentences } from '../../base/message.ts';
+import { FINAL_FULL_REASON } from '../../protocol/released-sentences.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
 import { fullKey, RETENTION_PREFIX } from '../format/object-keys.ts';
 import { type Archive, scanEpochs } from '../log/archive.ts';
-import { FINAL_FULL_REASON, type Full, lossOfData, revisionOf } from '../log/full.ts';
+import { type Full, lossOfData, revisionOf } from '../log/full.ts';
 import {
   assertNotLost,
   changeRetention,
@@ -51,7 +53,10 @@ export async function pinBackup(
     if (taken !== undefined)
       throw refusal(`pin ${name} already keeps full backup ${taken.full}`, 'Choose another name.');
     if (stored.pins.length >= PINS_MAX)
-      throw refusal(`an archive can have ${PINS_MAX} pins`, 'Remove one with `etcd-mesos backup unpin`.');
+      throw refusal(
+        `an archive can have ${PINS_MAX} pins`,
+        sentences`Remove one with \`${command('backup unpin NAME')}\`.`,
+      );
     return { pins: [...stored.pins, { name, epoch, full: full.name, atMs }] };
   };
   await changeRetention(archive, add, signal);
@@ -91,7 +96,7 @@ export async function writesAfter(
   }
 }
 
-const refusal = (message: string, hint: string): RestoreError =>
+const refusal = (message: string, hint: Message): RestoreError =>
   new RestoreError('bad-target', message, { hint });
 
 export async function unpinBackup(archive: Archive, name: string, signal: AbortSignal): Promise<void> {

@@ -1,10 +1,11 @@
 import * as z from 'zod';
 import { uint64Text } from '../../protocol/identifiers.ts';
 import { formatThinning, isThinning, shorterOf, type Thinning } from '../../protocol/options/thinning.ts';
+import { FINAL_FULL_REASON } from '../../protocol/released-sentences.ts';
 import { encodeDocument } from '../format/documents.ts';
 import { fullKey, isFullName, THINNED_LIST_KEY } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
-import { FINAL_FULL_REASON, type Full, revisionOf } from '../log/full.ts';
+import { type Full, revisionOf } from '../log/full.ts';
 import { readSideDocument } from '../log/side-document.ts';
 import { readRetention, type StoredRetention, thinningSchema } from '../log/stored-retention.ts';
 import { timeText } from '../restore/restore-target.ts';

@@ -2,14 +2,15 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { archiveSummary } from '../../assessment/archive-status.ts';
 import { problemsAt } from '../../assessment/assess.ts';
 import { formatAge } from '../../base/duration.ts';
+import { command, type Message, readMessage, sentences } from '../../base/message.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { type BackupAnswer, backupAnswerSchema } from '../../protocol/api/answers.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { type Paint, paintFor } from '../common/colours.ts';
-import { withOwnCommands } from '../common/dcos-mode.ts';
 import { printLine } from '../common/output.ts';
+import { forReader } from '../common/reader.ts';
 import { addQueryOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags } from '../operations/operation.ts';
 import { acrossRestart } from '../operations/scheduler-restart.ts';
@@ -65,8 +66,8 @@ function parseReason(text: string): string {
 
 const parseAnswer = (text: string): BackupAnswer => backupAnswerSchema.parse(JSON.parse(text));
 
-function describe(answer: BackupAnswer): string {
-  if (answer.outcome === 'under-way') return `${answer.message}; see etcd-mesos backup status`;
+function describe(answer: BackupAnswer): Message {
+  if (answer.outcome === 'under-way') return sentences`${answer.message}; see ${command('backup status')}`;
   const { name, revision, sizeBytes } = answer;
   return `full backup ${name} was taken and verified: revision ${revision}, ${formatBytes(sizeBytes)}`;
 }
@@ -90,8 +91,8 @@ export function renderArchive(published: PublishedView, paint: Paint): string {
     `archive  ${paintPhrase(archiveSummary(archive), paint)}`,
     ...(archive === null ? [] : archiveLines(archive, atMs, paint)),
     ...problemsAt(view, 'warnings', 'archive').map(
-      ({ code, message }) => `${paint(code, 'yellow')}: ${message}`,
+      (problem) => sentences`${paint(problem.code, 'yellow')}: ${readMessage(problem)}`,
     ),
   ];
-  return lines.map((line) => `${withOwnCommands(line)}\n`).join('');
+  return lines.map((line) => `${forReader(line)}\n`).join('');
 }

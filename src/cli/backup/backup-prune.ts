@@ -157,7 +157,7 @@ function renderChange(
       `the scheduler’s options still set archive-keep-thinned to ${formatThinning(configured)}, but the typed rule decides what is deleted now`,
     );
   if (isLonger(stored, confirmed))
-    lines.push('a copy keeps its longer rule until you prune it in the same way');
+    lines.push('a second backup location keeps its longer rule until you prune it in the same way');
   return textOf(lines);
 }
 

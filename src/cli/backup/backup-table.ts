@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import { formatThinning, isThinning } from '../../protocol/options/thinning.ts';
@@ -10,11 +11,12 @@ import type {
 } from '../../runtime/archive/archive-place.ts';
 import type { StartCheck } from '../../runtime/restore/run-start-check.ts';
 import type { Paint } from '../common/colours.ts';
+import { forReader } from '../common/reader.ts';
 
 type EpochSurvey = ArchiveSurvey['epochs'][number];
 type VerifiedEpoch = Verification['epochs'][number];
 
-const NOT_READ = 'the data was not read: only `etcd-mesos backup verify` finds damage inside a file';
+const NOT_READ = sentences`the data was not read: only \`${command('backup verify')}\` finds damage inside a file`;
 
 /** The output of `etcd-mesos backup list`. */
 export function renderSurvey(found: ArchiveSurvey, paint: Paint): string {
@@ -38,7 +40,7 @@ export function renderSurvey(found: ArchiveSurvey, paint: Paint): string {
   const lines = [...kept, ...epochs, ...damaged];
   return linesOf([
     head,
-    ...(lines.length === 0 ? ['', 'the archive is empty'] : [paint(NOT_READ, 'dim'), ...lines]),
+    ...(lines.length === 0 ? ['', 'the archive is empty'] : [paint(forReader(NOT_READ), 'dim'), ...lines]),
   ]);
 }
 

@@ -72,35 +72,3 @@ function archiveOptions({ location = {}, directory, view }: Circumstances): Opti
   if (directory !== undefined && location.archive === undefined) return { config: directory };
   return { archive: location.archive ?? view?.archive?.place ?? 'ARCHIVE', ...placeFlagsOf(location) };
 }
-
-const END = String.raw`(?=\s|$|[.,;:)\`]+(?! --)(?:\s|$))`;
-const NAME = '(?:(?:pod|plan|update|tls|leader|alarm|debug|backup|recovery|drill) )?[a-z][a-z-]*';
-/** A word that cannot be prose: it is quoted, is a plan or a source, or has more than small letters. */
-const VALUE =
-  String.raw`(?:\$?'[^']*'(?:\\''[^']*')*|deploy|recovery|update|decommission|tls|etcd|disks|all|` +
-  String.raw`(?!-|etcd-mesos)[a-z]*(?:[A-Z\d/_-]|\.\w)[^\s\`]*?)${END}`;
-/** Prose may follow an option that has no value, so such an option counts only if no word follows. */
-const OPTION = String.raw`--[a-z][\w-]*(?:[ =]${VALUE}|(?= --|[.,;:)\`]|$))`;
-/** This command has users' keys in it. The code that prints it adds all its options, so it is left alone. */
-const WHOLE = 'backup undo --';
-const COMMAND = new RegExp(
-  String.raw`(?<![\w/-])etcd-mesos (${WHOLE}.*|${NAME}(?: --direct| --into-cluster| --cancel| ${OPTION}| ${VALUE})*)`,
-  'gm',
-);
-
-/**
- * Completes each command in a message. Where it is unclear whether a word belongs to the command, the options go
- * before that word, which is right in both cases.
- * @param finish gets each whole command line
- */
-export function completeCommands(
-  message: string,
-  circumstances: Circumstances,
-  finish = (line: string): string => line,
-): string {
-  return message.replace(COMMAND, (line, command: string, at: number) => {
-    if (needOf(command) === null || command.startsWith(WHOLE)) return line;
-    const [rest = ''] = message.slice(at + line.length).split(/[.,;:)`](?:\s|$)|\n|etcd-mesos /, 1);
-    return finish(line + missingOptions(command + rest, circumstances));
-  });
-}

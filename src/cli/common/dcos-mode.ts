@@ -1,7 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import type { DcosService } from '../../runtime/http/cosmos.ts';
 import type { SchedulerRoute } from '../../runtime/http/scheduler-client.ts';
-import { completeCommands, knownCircumstances } from './advised-options.ts';
 
 /** What the commands do differently when the program runs as `dcos etcd`. */
 export interface DcosMode {
@@ -13,8 +12,6 @@ export interface DcosMode {
   awaitNewScheduler(): Promise<void>;
   /** Whether a request had to wait for a scheduler that Marathon was starting. */
   hasWaited(): boolean;
-  /** Turns the `etcd-mesos` commands in a message into `dcos etcd` commands for the selected service. */
-  reword(message: string): string;
   /** Returns `dcos etcd` for the selected service, or `null` if that does not offer the command. */
   programFor(command: string): string | null;
 }
@@ -34,18 +31,6 @@ export function dcosMode(): DcosMode | null {
 export async function selectedService(): Promise<DcosService> {
   assert(current !== null, 'only commands of dcos etcd have a service');
   return await current.service();
-}
-
-/**
- * Makes the commands in a message run as printed: with the options that they need, and in DC/OS mode as `dcos etcd …`.
- * Do not use this on JSON or other data.
- * @param space replaces the spaces within a command
- */
-export function withOwnCommands(message: string, space = ' '): string {
-  const reword = (text: string): string => current?.reword(text) ?? text;
-  return reword(
-    completeCommands(message, knownCircumstances(), (line) => reword(line).replaceAll(' ', space)),
-  );
 }
 
 /** Describes the last step of an uninstall on DC/OS. Marathon would restart a scheduler that was only stopped. */

@@ -1,12 +1,11 @@
 import type { Message } from '../../base/message.ts';
 import { printable, printableJson } from '../../base/printable-text.ts';
 import { type Paint, paintFor } from './colours.ts';
-import { withOwnCommands } from './dcos-mode.ts';
 import { forReader } from './reader.ts';
 
 /** Prints a line. Control characters are replaced because the text may come from an untrusted source. */
 export function printLine(line: Message): void {
-  process.stdout.write(`${printable(withOwnCommands(forReader(line)))}\n`);
+  process.stdout.write(`${printable(forReader(line))}\n`);
 }
 
 export function prettyJson(value: unknown): string {

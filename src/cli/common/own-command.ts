@@ -9,7 +9,7 @@ import { unlessFoundAnyway } from './scheduler-flags.ts';
 export function commandLineFor(scheduler: string, command: string): string {
   const circumstances = { ...knownCircumstances(), scheduler: unlessFoundAnyway(scheduler) };
   const words = command + missingOptions(command, circumstances);
-  return dcosMode()?.reword(`etcd-mesos ${words}`) ?? `${ownProgram()} ${words}`;
+  return `${dcosMode()?.programFor(command) ?? ownProgram()} ${words}`;
 }
 
 /** Returns a command that starts etcd-mesos from the current directory, even if etcd-mesos is not in PATH. */

@@ -12,6 +12,9 @@ import { dcosMode } from './dcos-mode.ts';
 /** The user of this run of the program. */
 export function currentReader(circumstances: Circumstances = knownCircumstances()): Reader {
   const commandLine = (part: CommandPart): string => {
+    // `dcos etcd` has no command `scheduler`, but `permissions` takes the same options.
+    if (part.command === 'scheduler --help' && dcosMode() !== null) return 'dcos etcd permissions --help';
+
     const program = dcosMode()?.programFor(part.command) ?? 'etcd-mesos';
     return `${program} ${commandWords(part)}${missingOptions(part.command, circumstances)}`;
   };

@@ -87,10 +87,14 @@ export function etcdPasswordOption(): Option {
 /** Call this once in a command, because the token file may be a pipe. */
 export async function connect({ scheduler, tokenFile }: ConnectionFlags): Promise<SchedulerClient> {
   const { createSchedulerClient } = await import('../../runtime/http/scheduler-client.ts');
-  noteCircumstances({ scheduler: unlessFoundAnyway(scheduler), tokenFile: tokenFile || undefined });
+  noteCircumstances({
+    scheduler: unlessFoundAnyway(scheduler),
+    tokenFile: tokenFile || undefined,
+    configuration: { kind: 'scheduler-flags' },
+  });
   const token = await tokenOf(tokenFile);
   const target = (await dcosMode()?.route()) ?? scheduler;
-  const directory = knownCircumstances()?.directory;
+  const directory = knownCircumstances().directory;
   const absenceAdvice =
     directory && (await (await import('../../install/setup/platform-name.ts')).absenceAdviceOf(directory));
   return createSchedulerClient(target, {

@@ -1,9 +1,11 @@
-import { plainText, type StatusLine } from '../../assessment/phrase.ts';
+import { renderPart } from '../../assessment/advice.ts';
+import { isHighlight, type StatusLine, withoutTones } from '../../assessment/phrase.ts';
+import { listParts, type Message } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import { wrap } from '../../protocol/options/option-help.ts';
 import { paintPhrase } from '../status/paint-phrase.ts';
 import type { Paint } from './colours.ts';
-import { withOwnCommands } from './dcos-mode.ts';
+import { currentReader, forReader } from './reader.ts';
 
 export const COLUMNS = 80;
 
@@ -11,11 +13,13 @@ export const COLUMNS = 80;
 const GLUE = '\0';
 
 /** Wraps untrusted text so that it fits a standard terminal when indented by `indent` columns. Commands stay whole. */
-export function paragraph(text: string, indent = 0): readonly string[] {
-  const glued = printable(text).replaceAll(/`dcos etcd [^`]*`/g, (command) => command.replaceAll(' ', GLUE));
-  return wrap(withOwnCommands(glued, GLUE), COLUMNS - indent).map((line) =>
-    printable(line.replaceAll(GLUE, ' ')),
-  );
+export function paragraph(message: Message, indent = 0): readonly string[] {
+  const reader = currentReader();
+  const pieces = listParts(message).map((part) => {
+    const text = printable(renderPart(part, reader));
+    return typeof part === 'object' && 'command' in part ? text.replaceAll(' ', GLUE) : text;
+  });
+  return wrap(pieces.join(''), COLUMNS - indent).map((line) => line.replaceAll(GLUE, ' '));
 }
 
 /**
@@ -25,10 +29,11 @@ export function paragraph(text: string, indent = 0): readonly string[] {
 export function labelledLines(lines: readonly StatusLine[], paint: Paint, margin = ''): readonly string[] {
   const width = margin.length + Math.max(0, ...lines.map(({ label }) => label?.length ?? 0)) + 2;
   return lines.flatMap(({ label, phrase }) => {
-    const [first = '', ...rest] = paragraph(plainText(phrase), width);
-    const [lead] = phrase;
-    const isHighlighted = typeof lead === 'object' && first.startsWith(lead.text);
-    const text = isHighlighted ? paintPhrase([lead, first.slice(lead.text.length)], paint) : first;
+    const [first = '', ...rest] = paragraph(withoutTones(phrase), width);
+    const [lead = ''] = phrase;
+    const leadText = isHighlight(lead) ? forReader(lead.text) : null;
+    const isHighlighted = leadText !== null && first.startsWith(leadText);
+    const text = isHighlighted ? paintPhrase([lead, first.slice(leadText.length)], paint) : first;
     return [
       `${margin}${printable(label ?? '')}`.padEnd(width) + text,
       ...rest.map((line) => ' '.repeat(width) + line),

@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { describeError } from '../../base/errors.ts';
+import { command, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import { describeService, updateService } from '../../runtime/http/cosmos.ts';
 import { readPackageOptions } from '../../runtime/machine/package-options.ts';
@@ -68,5 +69,7 @@ export async function updatePackage(flags: PackageUpdateFlags, start: Command): 
   const response = await updateService(service, update);
   if (flags.json === true) process.stdout.write(`${prettyJson(response)}\n`);
   else
-    printLine('Update started. Once the scheduler has restarted, follow it with etcd-mesos update status.');
+    printLine(
+      sentences`Update started. Once the scheduler has restarted, follow it with ${command('update status')}.`,
+    );
 }

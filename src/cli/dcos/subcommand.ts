@@ -89,13 +89,6 @@ export function becomeSubcommand(
     },
     programFor: (command) =>
       entries.some(({ name }) => name === command.split(' ')[0]) ? programName() : null,
-    reword: (message) => {
-      // After an invalid option, `permissions` suggests `scheduler --help`. But `dcos etcd` has no `scheduler` command.
-      const text = message.replace('etcd-mesos scheduler --help', `${NAME} permissions --help`);
-      // Repeat --name in suggested commands. Otherwise, a pasted command would act on another service.
-      const service = givenService();
-      return text.replace(suggestion, service === null ? NAME : `${NAME} --name=${service}`);
-    },
   });
 }
 

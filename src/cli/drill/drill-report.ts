@@ -34,7 +34,7 @@ export function renderDrillReport(
   paint: Paint,
 ): readonly string[] {
   const { name, outcome, place, size, etcdVersion, id, startedAtMs, problems } = report;
-  const where = place === 'copy' ? 'a copy' : 'the running cluster';
+  const where = place === 'copy' ? 'a drill cluster' : 'the running cluster';
   const about = `${countOf(size, 'member')}${etcdVersion === null ? '' : `, etcd ${etcdVersion}`}`;
   const labelled = (lines: readonly StatusLine[]): readonly string[] =>
     labelledLines(

@@ -171,7 +171,7 @@ async function findScheduler({ flags, command, screen }: Invocation): Promise<Sc
     const wasNamed = command.getOptionValueSource('scheduler') !== 'default' || dcosMode() !== null;
     if (wasNamed || !hasCode(error, 'unreachable')) throw error;
     screen.note(
-      `no scheduler answers at ${scheduler}, so the copy has default settings and no history is kept`,
+      `no scheduler answers at ${scheduler}, so the drill cluster has default settings and no history is kept`,
     );
     return null;
   }
@@ -186,7 +186,7 @@ function choose<Offered extends Faults>(
     if (found.length > 0) return found;
     return command.error(
       DRILLS.some((drill) => drill.name === name)
-        ? `error: ${name} runs only on a copy; with --live, choose from ${offered.map((drill) => drill.name).join(', ')}`
+        ? `error: ${name} runs only on a drill cluster; with --live, choose from ${offered.map((drill) => drill.name).join(', ')}`
         : `error: there is no drill '${name}'; see drill list`,
     );
   });

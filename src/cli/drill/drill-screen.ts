@@ -15,7 +15,10 @@ export interface DrillScreen extends DrillListener {
 }
 
 const TIME_COLUMNS = 9;
-const WHERE: Readonly<Record<DrillPlace, string>> = { copy: 'on the copy', live: 'on the RUNNING cluster' };
+const WHERE: Readonly<Record<DrillPlace, string>> = {
+  copy: 'on the drill cluster',
+  live: 'on the RUNNING cluster',
+};
 
 export function createDrillScreen(
   stream: ProgressStream,

@@ -1,5 +1,6 @@
 import { statusLine } from '../../assessment/phrase.ts';
 import { formatAge } from '../../base/duration.ts';
+import { command, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { DrillReport } from '../../protocol/api/drill-report.ts';
@@ -41,10 +42,14 @@ export function renderCatalog(
       .filter(({ live }) => live === isLive)
       .map(({ name, breaks }) => statusLine(name.padEnd(width), breaks));
   return [
-    ...labelledSection('On a copy, or with --live on the running cluster', lines(true), plain).slice(1),
-    ...labelledSection('Only on a copy', lines(false), plain),
+    ...labelledSection('On a drill cluster, or with --live on the running cluster', lines(true), plain).slice(
+      1,
+    ),
+    ...labelledSection('Only on a drill cluster', lines(false), plain),
     '',
-    ...paragraph('Run one with etcd-mesos drill run NAME, or all with etcd-mesos drill run all.'),
+    ...paragraph(
+      sentences`Run one with ${command('drill run NAME')}, or all with ${command('drill run all')}.`,
+    ),
   ];
 }
 

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { hasCode } from '../../base/errors.ts';
+import { command, sentences } from '../../base/message.ts';
 import { countOf } from '../../base/quantities.ts';
 import { DRILLS } from '../../drills/catalog.ts';
 import { DrillError } from '../../drills/drill-error.ts';
@@ -57,11 +58,11 @@ async function history(name: string | undefined, flags: QueryFlags): Promise<voi
   const reports = (await readReports(flags)).filter((report) => name === undefined || report.name === name);
   if (name !== undefined && reports.length === 0 && !DRILLS.some((drill) => drill.name === name))
     throw new DrillError('no-such-drill', `there is no drill ${name}`, {
-      hint: 'etcd-mesos drill list names the drills.',
+      hint: sentences`${command('drill list')} names the drills.`,
     });
   if (reports.length === 0 && flags.json !== true)
     printLine(
-      `${name ?? 'No drill'} has ${name === undefined ? '' : 'not '}been run yet. See etcd-mesos drill list.`,
+      sentences`${name ?? 'No drill'} has ${name === undefined ? '' : 'not '}been run yet. See ${command('drill list')}.`,
     );
   else
     printResult(flags, { reports }, (paint) =>
@@ -77,7 +78,9 @@ async function show(wanted: string | undefined, flags: QueryFlags): Promise<void
   const report = reports[at];
   if (report === undefined) {
     const message = wanted === undefined ? 'no drill has been run yet' : `the history has no drill ${wanted}`;
-    throw new DrillError('no-such-drill', message, { hint: 'etcd-mesos drill history lists the results.' });
+    throw new DrillError('no-such-drill', message, {
+      hint: sentences`${command('drill history')} lists the results.`,
+    });
   }
   const previous = previousOf(report, reports.slice(0, at));
   printResult(flags, report, (paint) => textOf(renderDrillReport(report, previous, paint)));
@@ -87,7 +90,8 @@ async function abort(flags: ConnectionFlags & { readonly workDir?: string }): Pr
   const { abortCopies } = await import('../../runtime/drills/copy-directory.ts');
   const { abortLiveDrill } = await import('../../runtime/drills/history-client.ts');
   const copies = await abortCopies(flags.workDir);
-  if (copies > 0) printLine(`interrupted ${countOf(copies, 'drill on a copy', 'drills on copies')}`);
+  if (copies > 0)
+    printLine(`interrupted ${countOf(copies, 'drill on a drill cluster', 'drills on drill clusters')}`);
   const message = await abortLiveDrill(await connect(flags)).catch((error: unknown) => {
     // A drill on a copy needs no scheduler.
     if (copies > 0 && hasCode(error, 'unreachable')) return null;

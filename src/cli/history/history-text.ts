@@ -6,6 +6,7 @@ import type { GivenScope, HistoryItem, RestorePlan } from '../../runtime/history
 import { timeText } from '../../runtime/history/moments.ts';
 import { type SnapshotPoint, shownLocation } from '../../runtime/history/snapshot.ts';
 import { knownCircumstances, missingOptions } from '../common/advised-options.ts';
+import { dcosMode } from '../common/dcos-mode.ts';
 import type { HistoryFlags } from './history-flags.ts';
 
 export function pointText(
@@ -34,7 +35,14 @@ function sourceOptions(flags: HistoryFlags): Options {
     return { snapshot: shownLocation(snapshot) === snapshot ? snapshot : 'SNAPSHOT_URL' };
 
   const archive = flags.archive === process.env['ETCD_MESOS_ARCHIVE'] ? undefined : flags.archive;
+<<<<<<< HEAD
   return { archive, ...placeFlagsOf(flags) };
+=======
+  const archiveOptions: Options = { archive, ...placeFlagsOf(flags) };
+  const connection = missingOptions('backup undo', knownCircumstances());
+  const program = dcosMode()?.programFor('backup undo') ?? 'etcd-mesos';
+  return `${program} backup undo ${argumentsText(scope, { ...options, ...archiveOptions }, connection)}`;
+>>>>>>> 4725a702 (Name commands and options as values in every message, and stop searching prose for them)
 }
 
 export function argumentsText({ kind, text }: CommandScope, options: Options, more = ''): string {

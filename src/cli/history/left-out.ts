@@ -1,7 +1,6 @@
 import { printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { Cause, PreparedUndo, UndoPlan } from '../../runtime/history/undo.ts';
-import { withOwnCommands } from '../common/dcos-mode.ts';
 import { paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { commandForKey, commandWith } from './undo-commands.ts';
@@ -54,7 +53,7 @@ export const leftOutLines = (all: readonly LeftOut[]): string[] =>
     `${countOf(keys.length, 'key')} LEFT OUT:`,
     ...keys.map((key) => `    ${printable(key)}`),
     ...paragraph(reason),
-    ...(command === null ? [] : [`  ${printable(withOwnCommands(command))}`]),
+    ...(command === null ? [] : [`  ${printable(command)}`]),
   ]);
 
 function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftOut, 'keys'> {

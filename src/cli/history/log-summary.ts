@@ -17,7 +17,6 @@ import {
   timeOfRevision,
 } from '../../runtime/history/history.ts';
 import { timeText } from '../../runtime/history/moments.ts';
-import { withOwnCommands } from '../common/dcos-mode.ts';
 import type { LogFlags } from './history-flags.ts';
 import { type Break, breakJson, breakText, undoCommand } from './history-text.ts';
 import { bytesField, jsonArray } from './stream-output.ts';
@@ -210,7 +209,7 @@ function deletionText(deletion: ListedDeletion, command: string | null): string 
 
   const patches = retainCommands(deletion.volumes);
   if (patches.length > 0) lines.push(PROTECT_FIRST, ...patches);
-  if (command !== null) lines.push(printable(withOwnCommands(command)));
+  if (command !== null) lines.push(printable(command));
 
   return `\n${lines.map((line) => `  ${line}\n`).join('')}`;
 }

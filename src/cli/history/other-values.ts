@@ -1,7 +1,6 @@
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { OtherValue, PreparedUndo } from '../../runtime/history/undo.ts';
-import { withOwnCommands } from '../common/dcos-mode.ts';
 import { paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { bytesField } from './stream-output.ts';
@@ -28,7 +27,6 @@ const REASONS: Readonly<Record<OtherValue['why'], string>> = {
 
 export function otherValueLines(undo: PreparedUndo, flags: UndoFlags): string[] {
   const lines: string[] = [];
-  const commandLine = (command: string): string => printable(withOwnCommands(command));
 
   for (const why of Object.keys(REASONS) as OtherValue['why'][]) {
     const named = undo.others.get(why);
@@ -38,13 +36,13 @@ export function otherValueLines(undo: PreparedUndo, flags: UndoFlags): string[] 
     for (const other of named.first) {
       lines.push(`    ${bytesText(other.key)}`);
       if (why !== 'routine' && why !== 'changed')
-        lines.push(`      ${commandLine(commandFor(other, undo, flags))}`);
+        lines.push(`      ${printable(commandFor(other, undo, flags))}`);
     }
     if (named.count > named.first.length) lines.push(`    and ${named.count - named.first.length} more`);
 
     if (why !== 'changed') continue;
     lines.push('To get each key as it was when it was deleted, run this instead:');
-    lines.push(`  ${commandLine(commandWith(undo, flags, { 'before-deletion': true, prune: undefined }))}`);
+    lines.push(`  ${printable(commandWith(undo, flags, { 'before-deletion': true, prune: undefined }))}`);
   }
 
   if (undo.notCompared !== null) {

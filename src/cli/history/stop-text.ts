@@ -1,7 +1,6 @@
 import { printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { PlannedStop } from '../../runtime/history/undo.ts';
-import { withOwnCommands } from '../common/dcos-mode.ts';
 import { paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { commandForKey } from './undo-commands.ts';
@@ -25,7 +24,7 @@ export function stopPreviewLines(planned: PlannedStop, flags: UndoFlags): string
 
     const command = commandForKey(object.key, planned, flags, { to: doubtfulWrite, overwrite: true });
     lines.push('      a GUESS: it cannot be read, so it gets its earlier value. If it was only edited:');
-    lines.push(`      ${printable(withOwnCommands(command))}`);
+    lines.push(`      ${printable(command)}`);
   }
   return [...lines, ''];
 }

@@ -1,8 +1,16 @@
 import { describeError } from '../../base/errors.ts';
+
+<<<<<<< HEAD
+
 import { openExternalTarget } from '../../runtime/history/external-target.ts';
-import type { GivenScope } from '../../runtime/history/history.ts';
-import { parseTarget } from '../../runtime/history/moments.ts';
+
+=======
+
+import type { GivenScope, } from '../../runtime/history/history.ts';
+
+>>>>>>> 4725a702 (Name commands and options as values in every message, and stop searching prose for them)
 import { shownLocation } from '../../runtime/history/snapshot.ts';
+
 import {
   type ClusterPorts,
   fallsShort,
@@ -51,7 +59,11 @@ export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<voi
     `stopped after ${done.written} of ${plan.count} keys: ${describeError(done.failure.cause)}`,
     {
       ...done.failure,
+<<<<<<< HEAD
       hint: `To write the rest, run etcd-mesos backup undo again, with ${repetitionOf(scope, flags, momentOf(point))}.`,
+=======
+      hint: sentences`To write the rest, run ${command('backup undo')} again, with ${repeating(point)}.`,
+>>>>>>> 4725a702 (Name commands and options as values in every message, and stop searching prose for them)
     },
   );
 }

@@ -1,5 +1,5 @@
 import { Argument, type Command } from 'commander';
-import { alarmsAnswerSchema } from '../../protocol/api/answers.ts';
+import { alarmsAnswerSchema, commandAnswerSchema } from '../../protocol/api/answers.ts';
 import { addQueryOptions, printAnswer, type QueryFlags } from '../common/scheduler-flags.ts';
 import { operate } from './operation.ts';
 
@@ -15,7 +15,7 @@ export function register(command: Command): void {
       await operate(flags, {
         path: `/v1/alarms/${alarm}/disarm`,
         body: {},
-        parse: (text) => JSON.parse(text) as { message: string },
+        parse: (text) => commandAnswerSchema.parse(JSON.parse(text)),
         follow: () => null,
       });
     });

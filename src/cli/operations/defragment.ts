@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
+import { command, sentences } from '../../base/message.ts';
 import { formatBytes } from '../../base/quantities.ts';
-import { DEFRAGMENTED } from '../../protocol/api/answers.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import { DEFRAGMENTED } from '../../protocol/released-sentences.ts';
 import {
   addOperationOptions,
   newestActivity,
@@ -61,11 +62,14 @@ function resultSince(
     if (defragment !== null || (relief !== null && !needsOperator)) return null;
     const missing = slots.filter((name) => !done.has(name));
     if (isNew && missing.length > 0 && view.framework.generation === before.framework.generation) {
-      return { isDone: false, text: `could not defragment ${missing.join(', ')}: see etcd-mesos status` };
+      return {
+        isDone: false,
+        text: sentences`could not defragment ${missing.join(', ')}: see ${command('status')}`,
+      };
     }
     const sizes = slots.map((name) => `${name} ${sizeIn(before, name)} → ${sizeIn(view, name)}`);
-    const alarm = relief === null ? '' : '; etcd still refuses writes: see etcd-mesos status';
-    return { isDone: true, text: `defragmented: ${sizes.join(', ')}${alarm}` };
+    const alarm = relief === null ? '' : sentences`; etcd still refuses writes: see ${command('status')}`;
+    return { isDone: true, text: sentences`defragmented: ${sizes.join(', ')}${alarm}` };
   };
 }
 

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { command, sentences } from '../../base/message.ts';
 import { commandReceiptSchema } from '../../protocol/api/answers.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from './operation.ts';
@@ -33,6 +34,6 @@ function resultIn(before: PublishedView, view: PublishedView, disruption: string
   if (leader === null) return null;
   const slot = view.members.find(({ memberId }) => memberId === leader)?.slot ?? leader;
   return leader === before.health.leader
-    ? { isDone: false, text: `${slot} is still the leader; for details, run etcd-mesos status` }
+    ? { isDone: false, text: sentences`${slot} is still the leader; for details, run ${command('status')}` }
     : { isDone: true, text: `${slot} is the leader` };
 }

@@ -1,9 +1,10 @@
 import { type Command, Option } from 'commander';
+import { command, type Message, type MessageFields, readMessage, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
-import { withOwnCommands } from '../common/dcos-mode.ts';
 import { printLine } from '../common/output.ts';
+import { forReader } from '../common/reader.ts';
 import { addConnectionOptions, connect, type QueryFlags } from '../common/scheduler-flags.ts';
 import { createObstacleWatch } from './obstacles.ts';
 import { progressView } from './scheduler-restart.ts';
@@ -37,13 +38,12 @@ export function addWaitOptions(command: Command, { waits }: { readonly waits: bo
 /** The result of an operation, or `null` while the operation is in progress. */
 export type Result = {
   readonly isDone: boolean;
-  readonly text: string;
+  readonly text: Message;
   /** Lines that follow the text of a success. */
-  readonly advice?: readonly string[];
+  readonly advice?: readonly Message[];
 } | null;
 
-interface ApiResponse {
-  readonly message: string;
+interface ApiResponse extends MessageFields {
   /** The text to print with `--json`. Defaults to the raw response body. */
   readonly json?: string;
 }
@@ -75,7 +75,7 @@ export async function operate<R extends ApiResponse>(
   const response = operation.parse(text);
   const isQuiet = flags.json === true;
   if (isQuiet) process.stdout.write(response.json ?? text);
-  else printLine(response.message);
+  else printLine(readMessage(response));
   const followed = before === null ? null : operation.follow(before, response);
   if (before !== null && followed !== null) {
     await waitFor(client, { ...followed, before, isQuiet });
@@ -103,7 +103,9 @@ export async function waitFor(
     slots === null || (slot !== null && slots.includes(slot));
   process.once('SIGINT', () => {
     process.stderr.write(
-      withOwnCommands('\nThe operation continues in the background. Run etcd-mesos status to follow it.\n'),
+      forReader(
+        sentences`\nThe operation continues in the background. Run ${command('status')} to follow it.\n`,
+      ),
     );
     process.exit(INTERRUPTED);
   });
@@ -118,12 +120,13 @@ export async function waitFor(
       if (options.isBrief === true ? slot === null : isFollowed(slot))
         printLine(`${prefixOf(slot)}${text} (${reason})`);
     }
-    for (const { slot, message } of isQuiet ? [] : newObstacles(view)) {
-      if (slot === null || isFollowed(slot)) printLine(`${prefixOf(slot)}waiting: ${message}`);
+    for (const { slot, ...obstacle } of isQuiet ? [] : newObstacles(view)) {
+      if (slot === null || isFollowed(slot))
+        printLine(sentences`${prefixOf(slot)}waiting: ${readMessage(obstacle)}`);
     }
     const result = resultIn(view);
     if (result !== null) {
-      if (!result.isDone) process.stderr.write(`${printable(withOwnCommands(result.text))}\n`);
+      if (!result.isDone) process.stderr.write(`${printable(forReader(result.text))}\n`);
       else if (!isQuiet) for (const line of [result.text, ...(result.advice ?? [])]) printLine(line);
       process.exitCode = result.isDone ? 0 : 1;
       return;

@@ -1,7 +1,10 @@
 import type { Command } from 'commander';
+import { readPlanErrors } from '../../assessment/conditions.ts';
 import { VERSION } from '../../base/build.ts';
+import { joinMessages, readMessage, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import { type PublishedView, publishedPlanSchema } from '../../protocol/api/view.ts';
+import { ALREADY_REPORTED } from '../../protocol/released-sentences.ts';
 import { printResult } from '../common/output.ts';
 import { addQueryOptions, connect, printAnswer, type QueryFlags } from '../common/scheduler-flags.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from './operation.ts';
@@ -129,11 +132,14 @@ function resultIn(name: string, { plans }: PublishedView): Result {
   const next = plan.phases.flatMap(({ steps }) => steps).find(({ status }) => status !== 'COMPLETE');
   if (plan.status === 'COMPLETE') return { isDone: true, text: `the plan ${name} is complete` };
   if (plan.status === 'ERROR')
-    return { isDone: false, text: `the plan ${name} has failed: ${plan.errors.join('; ')}` };
+    return {
+      isDone: false,
+      text: sentences`the plan ${name} has failed: ${joinMessages(readPlanErrors(plan), '; ')}`,
+    };
   if (plan.status !== 'WAITING') return null;
   return {
     isDone: false,
-    text: `the plan ${name} is waiting: ${next?.message ?? 'the plan has not been started'}`,
+    text: sentences`the plan ${name} is waiting: ${next ? readMessage(next) : 'the plan has not been started'}`,
   };
 }
 
@@ -155,6 +161,6 @@ function messageIn(response: string): string {
     const { detail, message } = JSON.parse(response) as { detail?: string; message?: string };
     return detail ?? message ?? response.trim();
   } catch {
-    return response.trim().replace(/^Command has already been reported or completed: /, '');
+    return response.trim().replace(ALREADY_REPORTED, '');
   }
 }

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { command, sentences } from '../../base/message.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { commandReceiptSchema, podStatusSchema } from '../../protocol/api/answers.ts';
 import type { PublishedMember, PublishedView } from '../../protocol/api/view.ts';
@@ -91,7 +92,10 @@ const isInProgress = (view: PublishedView, { disruption }: Change): boolean =>
   disruption !== null && view.disruption?.id === disruption;
 const isServing = ({ role, healthy }: PublishedMember): boolean => role === 'voter' && healthy;
 const done = (text: string): Result => ({ isDone: true, text });
-const failed = (text: string): Result => ({ isDone: false, text: `${text}: see etcd-mesos status` });
+const failed = (text: string): Result => ({
+  isDone: false,
+  text: sentences`${text}: see ${command('status')}`,
+});
 
 const RESULTS: Readonly<Record<Verb, (change: Change, view: PublishedView) => Result>> = {
   restart: (change, view) => {

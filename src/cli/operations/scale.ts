@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { countOf } from '../../base/quantities.ts';
+import { commandAnswerSchema } from '../../protocol/api/answers.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { addOperationOptions, type OperationFlags, operate, type Result } from './operation.ts';
 
@@ -17,7 +18,7 @@ the previous number.`,
       await operate(flags, {
         path: '/v1/scale',
         body: { size },
-        parse: (text) => JSON.parse(text) as { message: string },
+        parse: (text) => commandAnswerSchema.parse(JSON.parse(text)),
         follow: () => ({ slots: null, resultIn: (view) => resultIn(size, view) }),
       });
     });

@@ -1,9 +1,12 @@
 import { type Command, Option } from 'commander';
 import { archiveEndsOf } from '../../assessment/archive-status.ts';
 import { REMOVE_SCHEDULER } from '../../assessment/cluster-status.ts';
+import { readHint, readMessage } from '../../base/message.ts';
+import { commandAnswerSchema } from '../../protocol/api/answers.ts';
 import type { PublishedPlan } from '../../protocol/api/view.ts';
 import { dcosMode, howToRemoveService } from '../common/dcos-mode.ts';
 import { printLine } from '../common/output.ts';
+import { forReader } from '../common/reader.ts';
 import { addConnectionOptions, type ConnectionFlags, connect } from '../common/scheduler-flags.ts';
 import { addWaitOptions } from './operation.ts';
 import { progressView } from './scheduler-restart.ts';
@@ -53,8 +56,9 @@ async function uninstall(flags: Flags): Promise<void> {
   else if (flags.forget === true) response = await client.post('/v1/uninstall/forget', {});
   else response = await client.post('/v1/uninstall', { destroyData });
 
-  const { message, hint } = JSON.parse(response) as { readonly message: string; readonly hint?: string };
-  printLine(message);
+  const answer = commandAnswerSchema.parse(JSON.parse(response));
+  const hint = readHint(answer);
+  printLine(readMessage(answer));
   if (hint !== undefined) printLine(hint);
   if (flags.wait !== true || !destroyData) return;
 
@@ -93,5 +97,5 @@ function openStepsOf(plan: PublishedPlan): readonly string[] {
   return plan.phases
     .flatMap((phase) => phase.steps)
     .filter((step) => step.status !== 'COMPLETE')
-    .map((step) => `${step.name}: ${step.message}`);
+    .map((step) => `${step.name}: ${forReader(readMessage(step))}`);
 }

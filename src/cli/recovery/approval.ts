@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { hostOffOption, unreachableHostsOf } from '../../assessment/outage-status.ts';
 import { describeJob } from '../../assessment/recovery-status.ts';
+import { command, readMessage, sentences } from '../../base/message.ts';
 import { recoveryReceiptSchema, WHOLE_REPORTS } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { reportSchema } from '../../protocol/record/recovery.ts';
@@ -113,10 +114,15 @@ export async function approve(
 function resultOfRecovery(id: string, { recovery: { running, last, outlook } }: PublishedView): Result {
   if (running?.id === id) {
     const needsOperator = outlook?.state === 'asking' || outlook?.state === 'stuck';
-    return needsOperator ? { isDone: false, text: `the recovery cannot continue: ${outlook.message}` } : null;
+    return needsOperator
+      ? { isDone: false, text: sentences`the recovery cannot continue: ${readMessage(outlook)}` }
+      : null;
   }
   if (last?.id !== id)
-    return { isDone: false, text: `recovery ${id} is no longer running: see etcd-mesos recovery list` };
+    return {
+      isDone: false,
+      text: sentences`recovery ${id} is no longer running: see ${command('recovery list')}`,
+    };
   if (last.state === 'starting') return null;
   if (last.state !== 'cancelled') return { isDone: true, text: 'the cluster is serving clients again' };
   if (last.kind === 'restore') return { isDone: false, text: 'the restore was cancelled' };

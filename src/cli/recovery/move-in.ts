@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { formatDuration, HOUR_MS, SECOND_MS } from '../../base/duration.ts';
+import { command, readMessage, sentences } from '../../base/message.ts';
 import { LARGEST_KEY_PATH, largestKeySchema, PAUSE_LIMITS_MS } from '../../protocol/api/move.ts';
 import { recoveryReceiptSchema } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -157,7 +158,7 @@ async function cutOver(flags: CutOverFlags): Promise<void> {
   assertAccepted(view, flags);
   printConsequences(flags, [
     'The old cluster gets an alarm, and refuses writes for good. A client that does not use one of these proxies is cut off. There is no way back but a snapshot.',
-    `Any failure aborts the cut-over, and so does a pause of ${formatDuration(maxPauseMs)}. That needs a scheduler and the old quorum. If they stay away, and status does not say that the move is committed, lift the alarm by hand:`,
+    `Any failure aborts the cut-over, and so does a pause of ${formatDuration(maxPauseMs)}. That needs a scheduler and the old quorum. If they stay away, and status does not say that the move is committed, disarm the alarm by hand:`,
   ]);
   const isSecure = from.some((url) => url.startsWith('https:'));
   const files = isSecure ? ' --cacert=CA_FILE --cert=CERTIFICATE_FILE --key=KEY_FILE' : '';
@@ -172,7 +173,8 @@ async function cutOver(flags: CutOverFlags): Promise<void> {
 
 function resultOf(id: string, { move, blocked, recovery: { last } }: PublishedView): Result {
   const question = blocked.find(({ code }) => code === 'move-needs-approval' || code === 'move-etcd-fails');
-  if (question !== undefined) return { isDone: false, text: `${question.message}; see etcd-mesos status` };
+  if (question !== undefined)
+    return { isDone: false, text: sentences`${readMessage(question)}; see ${command('status')}` };
   if (last?.id !== id || last.state === 'starting' || move?.state === 'aborting') return null;
   if (last.state !== 'cancelled') return ok(SERVING);
   return { isDone: false, text: 'the cut-over was aborted, and the old cluster takes writes' };

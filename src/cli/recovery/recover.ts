@@ -8,6 +8,7 @@ import {
 } from '../../assessment/outage-status.ts';
 import { statusLine } from '../../assessment/phrase.ts';
 import { describeLoss, verdictOf } from '../../assessment/recovery-status.ts';
+import { command, readMessage, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { SOURCE_CHOICES, type SourceChoice } from '../../protocol/record/recovery.ts';
@@ -70,12 +71,16 @@ async function recover(flags: Flags): Promise<void> {
   const outlook = outlookIn(view);
   stream.write(renderOutlook(view.framework.name, outlook, paintFor(stream, process.env)));
   if (!outlook.mayRecover) {
-    throw new RecoveryCommandError('nothing-to-recover', `no recovery can start yet: ${outlook.message}`, {
-      hint:
-        outlook.state === 'waiting'
-          ? `Try again later. ${deadHostDelayText(outlook)}`
-          : 'Nothing was changed.',
-    });
+    throw new RecoveryCommandError(
+      'nothing-to-recover',
+      sentences`no recovery can start yet: ${readMessage(outlook)}`,
+      {
+        hint:
+          outlook.state === 'waiting'
+            ? sentences`Try again later. ${deadHostDelayText(outlook)}`
+            : 'Nothing was changed.',
+      },
+    );
   }
   const choice = choose(outlook, flags.source);
   const { source, loss } = choice;
@@ -132,20 +137,20 @@ function assertUnchanged(shown: RecoveryChoice, outlook: RecoveryOutlook, passed
   const limitMs = boundOf(shown) + Math.max(0, passedMs) + slackMs;
   if (choices.some((choice) => choice.keeps === shown.keeps && boundOf(choice) <= limitMs)) return;
   throw new RecoveryCommandError('no-source', 'the choices have changed since they were shown', {
-    hint: 'Nothing was changed. Run etcd-mesos recover again.',
+    hint: sentences`Nothing was changed. Run ${command('recover')} again.`,
   });
 }
 
 function outlookIn({ recovery, framework, health }: PublishedView): RecoveryOutlook {
   if (recovery.running?.kind === 'restore') {
     throw new RecoveryCommandError('nothing-to-recover', 'the members are stopped for a restore', {
-      hint: 'Run etcd-mesos status to follow it.',
+      hint: sentences`Run ${command('status')} to follow it.`,
     });
   }
   if (recovery.outlook !== null) return recovery.outlook;
   const message = `the scheduler has not detected a lost quorum: ${framework.name} is ${health.state}`;
   throw new RecoveryCommandError('nothing-to-recover', message, {
-    hint: 'See etcd-mesos status.\nTo go back to an earlier state, use etcd-mesos restore --into-cluster.',
+    hint: sentences`See ${command('status')}.\nTo go back to an earlier state, use ${command('restore --into-cluster')}.`,
   });
 }
 
@@ -172,7 +177,7 @@ function renderOutlook(name: string, outlook: RecoveryOutlook, paint: Paint): st
     ...paragraph(
       `This scheduler sees no quorum in ${name}. Its last known revision is ${outlook.knownRevision}.`,
     ),
-    ...paragraph(`${outlook.state}: ${outlook.message}`),
+    ...paragraph(sentences`${outlook.state}: ${readMessage(outlook)}`),
     ...labelledSection('backups', unreadLines(outlook), paint),
     ...labelledSection('members', fateLines(outlook), paint),
     ...labelledSection('choices for --source, best first', choices, paint),

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { describeError } from '../../base/errors.ts';
+import { command, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import {
   recoveriesAnswerSchema,
@@ -104,7 +105,7 @@ function findReport(reports: readonly RecoveryReport[], id: string | undefined):
   if (report !== undefined) return report;
   const message = id === undefined ? 'there are no recovery reports' : `there is no recovery report ${id}`;
   throw new RecoveryCommandError('not-found', message, {
-    hint: 'See etcd-mesos recovery list. To read an archive’s reports, add --archive.',
+    hint: sentences`See ${command('recovery list')}. To read an archive’s reports, add --archive.`,
   });
 }
 

@@ -9,12 +9,13 @@ import {
   verdictOfReport,
 } from '../../assessment/recovery-status.ts';
 import { formatAge } from '../../base/duration.ts';
+import { command, joinMessages, type Message, readMessage, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import type { OldVolume, RecoveriesAnswer } from '../../protocol/api/recoveries.ts';
-import { hasRemark } from '../../protocol/record/move-remarks.ts';
 import type { MemberEvidence, OldDisk, RecoveryReport } from '../../protocol/record/recovery.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
+import { hasRemark } from '../../protocol/released-sentences.ts';
 import type { Paint } from '../common/colours.ts';
 import { alignColumns } from '../common/output.ts';
 import { labelledLines, labelledSection, paragraph, textOf } from '../common/text-layout.ts';
@@ -40,9 +41,10 @@ const DISK_STATES: Readonly<Record<OldDisk['state'], string>> = {
 
 const OUTVOTED = 'kept, because the majority that has outvoted it may be wrong';
 
-const HOW_TO_READ =
-  'A volume is in volumes/roles/ROLE/ of its agent’s work directory. To read the old keys, run this in it: ' +
-  'etcd-mesos recovery get DIRECTORY --values';
+const HOW_TO_READ = joinMessages([
+  'A volume is in volumes/roles/ROLE/ of its agent’s work directory. To read the old keys, run this in it: ',
+  command('recovery get DIRECTORY --values'),
+]);
 
 /** The output of `etcd-mesos recovery list`. */
 export function renderRecoveries(
@@ -54,10 +56,12 @@ export function renderRecoveries(
     timeOf(report.decidedAtMs),
     report.kind,
     String(report.result?.epoch ?? '-'),
-    verdictOfReport(report).text,
+    String(verdictOfReport(report).text),
   ]);
   const now =
-    running == null ? outlook?.message : `${describeKind(running.kind)}: ${describeStep(running.step)}`;
+    running == null
+      ? outlook && readMessage(outlook)
+      : `${describeKind(running.kind)}: ${describeStep(running.step)}`;
   const disks = [
     ...oldDisks.flatMap((disk) => diskLines(disk, disk.isOutvoted ? OUTVOTED : DISK_STATES[disk.state])),
     ...keptOldData.flatMap((disk) =>
@@ -68,7 +72,7 @@ export function renderRecoveries(
     ...(rows.length === 0
       ? ['there are no recovery reports']
       : alignColumns([['ID', 'TIME', 'KIND', 'EPOCH', 'RESULT'], ...rows])),
-    ...(now === undefined ? [] : ['', ...paragraph(`now: ${now}`)]),
+    ...(now == null ? [] : ['', ...paragraph(sentences`now: ${now}`)]),
     ...labelledSection('old disks', disks, paint),
     ...(disks.length === 0 ? [] : ['', ...paragraph(HOW_TO_READ)]),
   ]);
@@ -185,11 +189,11 @@ function describeLog(log: MemberEvidence['log']): string {
 
 function lateDiskLines(disk: RecoveryReport['lateDisks'][number]): readonly StatusLine[] {
   const { slot, seat, hostname, volumeId, atMs, kept, message, found } = disk;
-  const details = kept ? [`seat: ${seat}`, `volume: ${volumeId}`] : [];
+  const details: Message[] = kept ? [`seat: ${seat}`, `volume: ${volumeId}`] : [];
   if (kept && found !== null) {
     details.push(
       found.snapshot === ''
-        ? 'to see whether its data is still kept, and where: etcd-mesos recovery list'
+        ? sentences`to see whether its data is still kept, and where: ${command('recovery list')}`
         : `snapshot on the volume: ${found.snapshot}`,
       `${countOf(found.changes, 'change')}, up to revision ${found.revision}`,
       ...found.keys.map((key) => `key: ${key}`),

@@ -1,4 +1,5 @@
 import { highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
+import { option, sentences } from '../../base/message.ts';
 import { type RestorePreview, restorePreviewSchema } from '../../protocol/api/recoveries.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { distanceText, parseTarget, timeText } from '../../runtime/restore/run-restore.ts';
@@ -32,7 +33,7 @@ export async function restoreIntoCluster(
   const view = await client.view();
   if (view.epoch === null) {
     throw new RecoveryCommandError('nothing-to-recover', 'the cluster has not been created yet', {
-      hint: 'To create a cluster from its archive, start the scheduler with --bootstrap=restore.',
+      hint: sentences`To create a cluster from its archive, start with ${option('--bootstrap', 'restore')}.`,
     });
   }
   const replaces = view.epoch.number;

@@ -129,7 +129,7 @@ async function askForRest(command: Command, typed: Partial<GivenOptions>): Promi
   if (flags().runWith === 'marathon')
     await askFor('artifactImage', 'The image of etcd-mesos in your registry');
   for (const key of ['archive', 'archiveCopy'] as const) {
-    const [what, otherwise] = key === 'archive' ? ['A place', null] : ['A second place', 'none'];
+    const [what, otherwise] = key === 'archive' ? ['A location', null] : ['A second location', 'none'];
     await askFor(key, `${what} for backups, as a directory or s3://bucket/prefix`, otherwise);
     if (!isBucket(given[key])) continue;
     await askFor(`${key}S3Endpoint`, 'Its S3 server', 'Amazon S3');

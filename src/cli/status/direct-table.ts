@@ -1,5 +1,6 @@
 import { timeOf } from '../../assessment/archive-status.ts';
 import { type Highlight, highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
+import { command, type Message, sentences } from '../../base/message.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import type { DirectMember, DirectStatus } from '../../runtime/direct/direct-status.ts';
 import type { Paint } from '../common/colours.ts';
@@ -28,7 +29,7 @@ export function renderDirectStatus(found: DirectStatus, paint: Paint): string {
         : statusLine(source, message),
     ),
     statusLine('archive', describeArchive(archive)),
-    ...(copy === undefined ? [] : [statusLine('copy', describeArchive(copy))]),
+    ...(copy === undefined ? [] : [statusLine('second location', describeArchive(copy))]),
     ...oldClusterLines(old, members),
   ];
   const problems = members.flatMap(({ slot, hostname, problem }) =>
@@ -62,18 +63,18 @@ function oldClusterLines(old: DirectStatus['old'], members: readonly DirectMembe
       members.some(({ status }) => status?.phase === 'idle') &&
       members.every(({ status }) => status?.identity == null);
     return mayBeMoving
-      ? [statusLine(label, 'not asked. In a move, add --move-from to see whether it is fenced')]
+      ? [statusLine(label, 'not asked. In a move, add --move-from to see whether it is read-only')]
       : [];
   }
   if ('problem' in old) return [statusLine(label, highlight('cannot be read', 'bad'), `: ${old.problem}`)];
   const name = `${old.from.join(',')}, at revision ${old.revision}, `;
-  if (old.fence === null) return [statusLine(label, name, 'is not fenced')];
+  if (old.fence === null) return [statusLine(label, name, 'is not read-only')];
   return [
     statusLine(
       label,
       name,
-      highlight('is fenced', 'bad'),
-      ` by the move ${old.fence}, and refuses writes. See docs/migrate.md before you lift the alarm`,
+      highlight('was made read-only', 'bad'),
+      ` by the move ${old.fence}, and refuses writes. See docs/migrate.md before you disarm the alarm`,
     ),
   ];
 }
@@ -97,13 +98,15 @@ function stateOf({ hasQuorum, status }: DirectMember): string {
   return status.probe?.isLearner === false ? 'no quorum' : status.phase;
 }
 
-function describeArchive(archive: DirectStatus['archive']): string {
+function describeArchive(archive: DirectStatus['archive']): Message {
   if (archive === null) return 'not read, because --archive is not set';
   if ('problem' in archive) return `cannot be read: ${archive.problem}`;
   const epoch = archive.epochs.at(-1);
   const range = epoch?.restorable.at(-1);
-  const damage = archive.damaged.length === 0 ? '' : '; a part is damaged, see etcd-mesos backup list';
-  if (epoch === undefined || range === undefined) return `${archive.place} has nothing to restore${damage}`;
+  const damage =
+    archive.damaged.length === 0 ? '' : sentences`; a part is damaged, see ${command('backup list')}`;
+  if (epoch === undefined || range === undefined)
+    return sentences`${archive.place} has nothing to restore${damage}`;
   const time = range.toMs === null ? '' : ` of ${timeOf(range.toMs)}`;
-  return `${archive.place} can restore epoch ${epoch.document.epoch} up to revision ${range.to}${time}${damage}`;
+  return sentences`${archive.place} can restore epoch ${epoch.document.epoch} up to revision ${range.to}${time}${damage}`;
 }

@@ -9,11 +9,11 @@ import {
 } from '../../assessment/outage-status.ts';
 import { highlight, type StatusLine, statusLine } from '../../assessment/phrase.ts';
 import { describeJob } from '../../assessment/recovery-status.ts';
+import { command, readMessage, sentences } from '../../base/message.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import type { RecoveryOutlook } from '../../protocol/recovery/outlook.ts';
 import type { Paint } from '../common/colours.ts';
-import { withOwnCommands } from '../common/dcos-mode.ts';
-import { howToApply } from '../common/how-to-apply.ts';
+import { applyLines, forReader } from '../common/reader.ts';
 import { COLUMNS, labelledLines, paragraph, textOf } from '../common/text-layout.ts';
 
 /** One line of a terminal's 24 is left for the prompt. */
@@ -30,23 +30,31 @@ export function renderOutage(
   commandLine: (command: string) => string,
 ): string {
   const headline = paragraph(`${view.framework.name}: this scheduler ${outageHeadline(view, outlook)}`);
-  const { advice, command } = nextStepOf(view, outlook);
-  const ending = ['', ...howToApply([advice]), ...paragraph(advice), ...shellLines(commandLine(command))];
+  const next = nextStepOf(view, outlook);
+  const ending = [
+    '',
+    ...applyLines([readMessage(outlook), next.advice]),
+    ...paragraph(next.advice),
+    ...shellLines(commandLine(next.command)),
+  ];
   const details = labelledLines(
     [...situationLines(view, outlook), safetyLine(view), ...memberLines(outlook), ...moreLines(view)],
     paint,
   );
   const room = Math.max(1, ROWS - headline.length - ending.length);
-  const more = withOwnCommands('… and more: see etcd-mesos status --warnings');
+  const more = forReader(sentences`… and more: see ${command('status --warnings')}`);
   const shown = details.length <= room ? details : [...details.slice(0, room - 1), more];
   return textOf([...headline.map((line) => paint(line, 'bold')), ...shown, ...ending]);
 }
 
 function situationLines({ mesos }: PublishedView, outlook: RecoveryOutlook): readonly StatusLine[] {
-  const { state, message } = outlook;
+  const { state } = outlook;
   const problem = highlight(`not subscribed: ${mesos.problem ?? 'no master'}`, 'bad');
   return [
-    statusLine(state, highlight(message, state === 'asking' || state === 'stuck' ? 'bad' : 'warning')),
+    statusLine(
+      state,
+      highlight(readMessage(outlook), state === 'asking' || state === 'stuck' ? 'bad' : 'warning'),
+    ),
     ...(mesos.subscribed ? [] : [statusLine('mesos', problem)]),
     ...unreadLines(outlook),
     ...riskLines(outlook),
@@ -72,8 +80,10 @@ function moreLines(view: PublishedView): readonly StatusLine[] {
     ),
     ...problemsAt(view, 'blocked')
       .filter(({ isPartOfOutage }) => !isPartOfOutage)
-      .map(({ slot, code, message }) => statusLine(slot ?? 'blocked', `${code}: ${message}`)),
-    ...(warnings === '' ? [] : [statusLine('warnings', `${warnings}; see etcd-mesos status --warnings`)]),
+      .map((problem) => statusLine(problem.slot ?? 'blocked', `${problem.code}: `, readMessage(problem))),
+    ...(warnings === ''
+      ? []
+      : [statusLine('warnings', sentences`${warnings}; see ${command('status --warnings')}`)]),
   ];
 }
 

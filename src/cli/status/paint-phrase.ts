@@ -1,11 +1,12 @@
-import type { Phrase, StatusLine, Tone } from '../../assessment/phrase.ts';
+import { isHighlight, type Phrase, type StatusLine, type Tone } from '../../assessment/phrase.ts';
 import type { Colour, Paint } from '../common/colours.ts';
+import { forReader } from '../common/reader.ts';
 
 const COLOURS: Readonly<Record<Tone, Colour>> = { good: 'green', warning: 'yellow', bad: 'red' };
 
 export function paintPhrase(phrase: Phrase, paint: Paint): string {
   return phrase
-    .map((part) => (typeof part === 'string' ? part : paint(part.text, COLOURS[part.tone])))
+    .map((part) => (isHighlight(part) ? paint(forReader(part.text), COLOURS[part.tone]) : forReader(part)))
     .join('');
 }
 

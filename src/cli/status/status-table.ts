@@ -16,12 +16,12 @@ import {
   warningLines,
   workSections,
 } from '../../assessment/cluster-status.ts';
-import { statusLine } from '../../assessment/phrase.ts';
+import { type NextStep, statusLine, withoutTones } from '../../assessment/phrase.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import type { ActivityLine, PublishedView } from '../../protocol/api/view.ts';
 import type { Paint } from '../common/colours.ts';
-import { dcosMode, howToRemoveService, withOwnCommands } from '../common/dcos-mode.ts';
-import { howToApply } from '../common/how-to-apply.ts';
+import { dcosMode, howToRemoveService } from '../common/dcos-mode.ts';
+import { applyLines, forReader } from '../common/reader.ts';
 import { archiveLines } from './archive-lines.ts';
 import { renderOutage } from './outage-screen.ts';
 import { paintLine, paintPhrase } from './paint-phrase.ts';
@@ -43,21 +43,21 @@ export interface StatusOptions {
 export function renderStatus(published: PublishedView, paint: Paint, options: StatusOptions = {}): string {
   const { brief = false, explainsWarnings = false, columns = Number.POSITIVE_INFINITY } = options;
   const { commandLine = (command: string) => `etcd-mesos ${command}` } = options;
-  // A scheduler of an earlier release does not say that it runs from the package.
-  const scheduler = { ...published.scheduler, ...(dcosMode() !== null && { packaged: true }) };
-  const view = printableAll({ ...published, scheduler });
+  const view = printableAll(published);
   const headline = `${paint(view.framework.name, 'bold')} ${paintPhrase(healthPhrase(view), paint)}`;
   if (view.uninstall?.done === true) {
     const skipped = view.uninstall.skipped.map((entry) => `  ${entry}`);
-    const next = dcosMode() === null ? AFTER_UNINSTALL : `Now ${howToRemoveService(view.framework.name)}.`;
+    const next =
+      dcosMode() === null ? forReader(AFTER_UNINSTALL) : `Now ${howToRemoveService(view.framework.name)}.`;
     return linesOf([headline, next, ...section('not released', skipped)]);
   }
   const { outlook } = view.recovery;
   if (outlook !== null && !brief && !explainsWarnings) return renderOutage(view, outlook, paint, commandLine);
+  const work = workSections(view);
   const membersAndWork = [
     '',
     ...memberTable(view.members.map(memberRow), paint, columns),
-    ...workSections(view).flatMap((work) => paintSection(work, paint)),
+    ...work.flatMap((one) => paintSection(one, paint)),
   ];
   if (brief) return linesOf([headline, ...membersAndWork]);
   const summary = [
@@ -65,7 +65,8 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
     statusLine('archive', ...archiveSummary(view.archive)),
     safetyLine(view),
   ];
-  const report = linesOf([
+  const warnings = explainsWarnings ? [...warningLines(view), ...defectLines(view)] : [];
+  const report = [
     headline,
     ...summary.map((line) => paintLine(line, paint, SUMMARY_LABEL_WIDTH)),
     ...membersAndWork,
@@ -78,33 +79,35 @@ export function renderStatus(published: PublishedView, paint: Paint, options: St
     '',
     endpointsLine(view),
     ...(explainsWarnings
-      ? paintSection({ title: 'warnings', lines: [...warningLines(view), ...defectLines(view)] }, paint)
+      ? paintSection({ title: 'warnings', lines: warnings }, paint)
       : warningCodeLines(view, commandLine('status --warnings'))),
     ...(view.archive === null ? [] : section('archive', archiveLines(view.archive, view.atMs, paint))),
-  ]);
-  // The steps are complete, so they are not searched for commands as the messages are.
-  const steps = nextLines(view, explainsWarnings, commandLine);
-  const applying = howToApply([...report.split('\n'), ...steps]).map((line) => `  ${line}`);
-  return [report, ...section('next', [...steps, ...applying]).map((line) => `${line}\n`)].join('');
+  ];
+
+  const steps = nextSteps(view, explainsWarnings);
+  const stepLines = new Set(
+    steps.map(({ advice, command }) => `${forReader(advice)} ${commandLine(command)}`),
+  );
+  const shown = [...work.flatMap(({ lines }) => lines), ...warnings].map(({ phrase }) =>
+    withoutTones(phrase),
+  );
+  const applying = applyLines([...shown, ...steps.map(({ advice }) => advice)]);
+  const next = [...stepLines, ...applying].map((line) => `  ${line}`);
+  return linesOf([...report, ...section('next', next)]);
 }
 
 /** The short form has only the steps that cannot wait: those of grave problems, and of what keeps the cluster from serving. */
-function nextLines(
-  view: PublishedView,
-  isLong: boolean,
-  commandLine: (command: string) => string,
-): readonly string[] {
+function nextSteps(view: PublishedView, isLong: boolean): readonly NextStep[] {
   const { isServing } = assess(view);
-  const steps = openProblems(view)
+  return openProblems(view)
     .filter(
       ({ level, list }) =>
         isLong || level === 'grave' || (!isServing && level === 'warning' && list === 'blocked'),
     )
-    .map(({ next }) => `  ${next.advice} ${commandLine(next.command)}`);
-  return [...new Set(steps)];
+    .map(({ next }) => next);
 }
 
-const linesOf = (lines: readonly string[]): string => `${withOwnCommands(lines.join('\n'))}\n`;
+const linesOf = (lines: readonly string[]): string => `${lines.join('\n')}\n`;
 
 export function renderActivityLine(activity: Omit<ActivityLine, 'sequence'>, paint: Paint): string {
   const line = printableAll(activity);
@@ -126,7 +129,7 @@ const OPTIONAL_HEADINGS: readonly (typeof MEMBER_HEADINGS)[number][] = [
 /** Aligns the columns, and colours the last one. */
 function memberTable(rows: readonly MemberRow[], paint: Paint, columns: number): readonly string[] {
   const widths = MEMBER_HEADINGS.map((heading, column) =>
-    Math.max(heading.length, ...rows.map((row) => (row.cells[column] ?? row.state.text).length)),
+    Math.max(heading.length, ...rows.map((row) => (row.cells[column] ?? String(row.state.text)).length)),
   );
   const shown = new Set<string>(MEMBER_HEADINGS);
   const lineWidth = (): number =>

@@ -1,5 +1,7 @@
 import type { Command } from 'commander';
+import { command, type Message, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
+import { commandAnswerSchema } from '../../protocol/api/answers.ts';
 import { TLS_PATHS } from '../../protocol/api/tls.ts';
 import { tlsViewSchema } from '../../protocol/api/tls-view.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -36,7 +38,7 @@ async function revoke(name: string, flags: RevokeFlags): Promise<void> {
     {
       path: TLS_PATHS.revoke,
       body: { name, proxies: flags.proxies },
-      parse: (text) => JSON.parse(text) as { message: string },
+      parse: (text) => commandAnswerSchema.parse(JSON.parse(text)),
       follow: () => ({ slots: null, resultIn: revocationIn }),
     },
     client,
@@ -69,14 +71,17 @@ function revocationIn(view: PublishedView): Result {
 }
 
 /** The leader goes last, so that the leadership moves only once. */
-function adviseRestarts({ members, health }: PublishedView): readonly string[] {
+function adviseRestarts({ members, health }: PublishedView): readonly Message[] {
   const leaderLast = members.toSorted((one, other) => Number(one.leader) - Number(other.leader));
   const slots = new Set(leaderLast.map(({ slot }) => slot));
   const losesQuorum = health.voters < 3;
 
   const when = health.state === 'healthy' ? '' : 'wait until the cluster is healthy, and then ';
-  const lines = [`Connections that are already open stay open. To close them, ${when}restart each member:`];
-  for (const slot of slots) lines.push(`  etcd-mesos pod restart ${slot}${losesQuorum ? ' --force' : ''}`);
+  const force = losesQuorum ? ['--force'] : [];
+  const lines: Message[] = [
+    `Connections that are already open stay open. To close them, ${when}restart each member:`,
+  ];
+  for (const slot of slots) lines.push(sentences`  ${command('pod restart', slot, ...force)}`);
   if (losesQuorum) lines.push('Clients cannot write during a restart.');
   return lines;
 }

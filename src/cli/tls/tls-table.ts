@@ -1,14 +1,15 @@
 import { timeOf } from '../../assessment/archive-status.ts';
-import { plainText } from '../../assessment/phrase.ts';
+import { withoutTones } from '../../assessment/phrase.ts';
 import { tlsLines } from '../../assessment/tls-status.ts';
 import type { TlsView } from '../../protocol/api/tls-view.ts';
 import { alignColumns } from '../common/output.ts';
+import { forReader } from '../common/reader.ts';
 
 /** The lines of `etcd-mesos tls status`. */
 export function tlsTable(tls: TlsView, nowMs: number): readonly string[] {
   const hasRevoked = tls.issued.some(({ revokedAtMs }) => revokedAtMs !== null);
   return [
-    ...tlsLines(tls).map(({ phrase }) => plainText(phrase)),
+    ...tlsLines(tls).map(({ phrase }) => forReader(withoutTones(phrase))),
     ...table(
       ['CA', 'ROLE', 'ENDS', 'KEY'],
       tls.authorities.map(({ id, signs, notAfterMs, hasKey, isGiven }) => [

@@ -1,6 +1,8 @@
 import { type Command, Option } from 'commander';
 import { problemsAt } from '../../assessment/assess.ts';
 import { isLoopback } from '../../base/http-address.ts';
+import { readMessage, sentences } from '../../base/message.ts';
+import { commandAnswerSchema } from '../../protocol/api/answers.ts';
 import { caAnswerSchema, TLS_PATHS } from '../../protocol/api/tls.ts';
 import { tlsViewSchema } from '../../protocol/api/tls-view.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -73,7 +75,7 @@ async function printStatus(flags: QueryFlags): Promise<void> {
   const tls = await client.read(TLS_PATHS.status, tlsViewSchema);
   const view = await client.view();
   const own = problemsAt(view, 'warnings', 'tls');
-  const lines = own.map(({ code, message }) => `  ${code}: ${message}`);
+  const lines = own.map((problem) => sentences`  ${problem.code}: ${readMessage(problem)}`);
   for (const line of [...tlsTable(tls, view.atMs), ...(own.length === 0 ? [] : ['', 'warnings:', ...lines])])
     printLine(line);
 }
@@ -100,7 +102,7 @@ async function send(
   await operate(flags, {
     path,
     body,
-    parse: (text) => JSON.parse(text) as { message: string },
+    parse: (text) => commandAnswerSchema.parse(JSON.parse(text)),
     follow: () => (resultIn === null ? null : { slots: null, resultIn }),
   });
 }
@@ -108,5 +110,8 @@ async function send(
 function changeIn({ tls }: PublishedView): Result {
   if (tls?.isChanging === true) return null;
   const old = tls?.notices.find(({ code }) => code === 'old-scheme-open');
-  return { isDone: true, text: old === undefined ? 'the change is complete' : `done; ${old.message}` };
+  return {
+    isDone: true,
+    text: old === undefined ? 'the change is complete' : sentences`done; ${readMessage(old)}`,
+  };
 }

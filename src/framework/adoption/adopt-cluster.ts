@@ -1,4 +1,5 @@
 import { withDeadline } from '../../base/deadline.ts';
+import { command, joinMessages, option, sentences } from '../../base/message.ts';
 import type { Clock, Ids } from '../../base/ports.ts';
 import { runningClock } from '../../base/running-clock.ts';
 import { quote } from '../../base/shell-quote.ts';
@@ -57,11 +58,11 @@ export async function beginAdoption(
   if (hidden.length > 0 && !hasQuorum && (isEmpty || config.bootstrap !== 'restore')) {
     const slots = hidden.map(({ owner, agentId }) => `${owner.slot} on agent ${agentId}`).join(', ');
     const wayOut = isEmpty
-      ? `tear down the framework with ${await teardownOf(ports, record, signal)}, and start with --bootstrap=restore`
-      : 'start with --bootstrap=restore, and then run etcd-mesos recover';
+      ? sentences`tear down the framework with ${await teardownOf(ports, record, signal)}, and start with ${option('--bootstrap', 'restore')}`
+      : sentences`start with ${option('--bootstrap', 'restore')}, and then run ${command('recover')}`;
     throw notFirstStart(
       `member tasks on unreachable agents: ${slots}`,
-      `Bring these agents back, and start again. If they are lost, make sure that their hosts are off, ${wayOut}.`,
+      sentences`Bring these agents back, and start again. If they are lost, make sure that their hosts are off, ${wayOut}.`,
     );
   }
 
@@ -69,12 +70,14 @@ export async function beginAdoption(
   if (rejecting !== undefined) {
     const data =
       rejecting.storage === 'sandbox'
-        ? 'destroys their sandboxes, so first save the data with etcdctl snapshot save for --initial-snapshot'
+        ? sentences`destroys their sandboxes, so first save the data with etcdctl snapshot save for ${option('--initial-snapshot')}`
         : 'keeps their volumes. Then start the scheduler again, and it restarts them with its own key';
     throw notFirstStart(
       `members that were launched with a different order key (${nameOf(rejecting)} rejects orders)`,
-      'Set --order-key-file to the key file that was used to launch these members. If that key is lost, tear down ' +
-        `the framework with ${await teardownOf(ports, record, signal)}. That stops the members and ${data}.`,
+      joinMessages([
+        sentences`Set ${option('--order-key-file')} to the key file that was used to launch these members. If that key is lost, tear down `,
+        sentences`the framework with ${await teardownOf(ports, record, signal)}. That stops the members and ${data}.`,
+      ]),
     );
   }
   const isRejected = [...statuses.values()].some((status) => status.needsUser?.quorum === true);

@@ -1,3 +1,4 @@
+import { joinMessages, type Message, option, sentences } from '../../base/message.ts';
 import { CLUSTER_SIZES, DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import {
   type ClusterRecord,
@@ -92,13 +93,14 @@ export function frameworkIdOf({ seats, frameworks }: Findings): string | null {
 }
 
 /** Creates the error that is thrown when a cluster exists in Mesos but its record cannot be rebuilt. */
-export function notFirstStart(found: string, hint: string = USE_EXISTING_STATE): SchedulerError {
+export function notFirstStart(found: string, hint: Message = USE_EXISTING_STATE): SchedulerError {
   return new SchedulerError('not-a-first-start', `no cluster record is stored, but Mesos has ${found}`, {
     hint,
   });
 }
 
-const USE_EXISTING_STATE =
-  'Start the scheduler with the existing cluster’s state directory. ' +
-  'If that cluster is obsolete, tear down its framework. ' +
-  'To create a second cluster alongside the existing one, start with --bootstrap=new.';
+const USE_EXISTING_STATE = joinMessages([
+  'Start the scheduler with the existing cluster’s state directory. ',
+  'If that cluster is obsolete, tear down its framework. ',
+  sentences`To create a second cluster alongside the existing one, start with ${option('--bootstrap', 'new')}.`,
+]);

@@ -1,3 +1,4 @@
+import { option, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Spec } from '../../reconcile/observation.ts';
 import { describeUnreadable } from '../../reconcile/places/sight.ts';
@@ -58,5 +59,4 @@ export async function tlsOfLostEpoch(
   return keys.kind === 'holds' ? tlsFromArchive(keys.tls) : newTlsRecord(false);
 }
 
-const UNREAD_HINT =
-  'It may hold the cluster’s CA. Restart the scheduler when it can be read, or with --restore-with-new-ca.';
+const UNREAD_HINT = sentences`It may hold the cluster’s CA. Start again when it can be read, or with ${option('--restore-with-new-ca')}.`;

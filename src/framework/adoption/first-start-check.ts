@@ -1,4 +1,5 @@
 import { describeError } from '../../base/errors.ts';
+import { joinMessages, option, sentences } from '../../base/message.ts';
 import { isAccessDenied, isFinal, MesosError } from '../../mesos/errors.ts';
 import { createOperatorClient } from '../../mesos/operator-client.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
@@ -81,9 +82,10 @@ function otherClusterError(name: string, cluster: string, slot: string): Schedul
     'not-a-first-start',
     `no cluster record is stored, but framework '${name}' already has a reservation for ${slot} of cluster ${cluster}`,
     {
-      hint:
-        'Start the scheduler with the existing cluster’s state directory. To create a separate cluster instead, ' +
-        'use --bootstrap=new, which leaves the existing reservations untouched.',
+      hint: joinMessages([
+        'Start the scheduler with the existing cluster’s state directory. To create a separate cluster instead, ',
+        sentences`use ${option('--bootstrap', 'new')}, which leaves the existing reservations untouched.`,
+      ]),
     },
   );
 }
@@ -120,9 +122,10 @@ function hiddenFrameworksError({ bootstrap, framework }: SchedulerConfig): Sched
     `no cluster record is stored, and the master hides all frameworks named '${framework.name}', ` +
       'so the scheduler cannot check for an existing cluster',
     {
-      hint:
-        'Allow the principal to view frameworks, tasks and roles. Or, if you are certain that no cluster of this ' +
-        'name exists, start once with --bootstrap=new.',
+      hint: joinMessages([
+        'Allow the principal to view frameworks, tasks and roles. Or, if you are certain that no cluster of this ',
+        sentences`name exists, start once with ${option('--bootstrap', 'new')}.`,
+      ]),
     },
   );
 }

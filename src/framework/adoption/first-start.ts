@@ -1,4 +1,5 @@
 import { describeError } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
 import type { Logger } from '../../base/ports.ts';
 import { runningClock } from '../../base/running-clock.ts';
 import { isAccessDenied, isFinal, MesosError } from '../../mesos/errors.ts';
@@ -198,7 +199,7 @@ function rejectRival(findings: Findings, config: SchedulerConfig): void {
   throw new SchedulerError(
     'already-running',
     `another scheduler of framework '${config.framework.name}' is connected to Mesos (framework ID ${rival.id})`,
-    { hint: 'Stop that scheduler first, or choose another --framework-name.' },
+    { hint: sentences`Stop that scheduler first, or choose another ${option('--framework-name')}.` },
   );
 }
 
@@ -206,7 +207,7 @@ function nothingToAdopt(config: SchedulerConfig): SchedulerError {
   return new SchedulerError(
     'nothing-to-adopt',
     `Mesos has no tasks or reservations of framework '${config.framework.name}'`,
-    { hint: 'Start without --bootstrap=adopt to create a new cluster.' },
+    { hint: sentences`Start without ${option('--bootstrap', 'adopt')} to create a new cluster.` },
   );
 }
 
@@ -214,6 +215,6 @@ function noMaster(cause: MesosError, waitedMs: number): SchedulerError {
   return new SchedulerError(
     'no-master',
     `no Mesos master has responded in ${Math.round(waitedMs / 1000)} s: ${cause.message}`,
-    { cause, hint: 'Check --master, or increase --master-timeout.' },
+    { cause, hint: sentences`Check ${option('--master')}, or increase ${option('--master-timeout')}.` },
   );
 }

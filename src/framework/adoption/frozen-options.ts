@@ -1,4 +1,5 @@
 import { describeError } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
 import { type Logger, type StateStore, StateStoreError } from '../../base/ports.ts';
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { SchedulerConfig } from '../config.ts';
@@ -60,12 +61,12 @@ const WHY: Readonly<Record<'--storage' | '--role' | '--user', string>> = {
   '--user': 'the new user may not be able to read the members’ existing data',
 };
 
-function frozen(option: keyof typeof WHY, before: string, now: string): SchedulerError {
+function frozen(flag: keyof typeof WHY, before: string, now: string): SchedulerError {
   return new SchedulerError(
     'option-frozen',
-    `${option} cannot be changed from ${JSON.stringify(before)} to ${JSON.stringify(now)}, because ${WHY[option]}`,
+    `${flag} cannot be changed from ${JSON.stringify(before)} to ${JSON.stringify(now)}, because ${WHY[flag]}`,
     {
-      hint: `Nothing was changed. Restart the scheduler with ${option} ${before}, or create a new cluster.`,
+      hint: sentences`Nothing was changed. Set ${option(flag, before)} again, or create a new cluster.`,
     },
   );
 }

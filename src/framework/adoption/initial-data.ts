@@ -1,4 +1,5 @@
 import { backoffMs } from '../../base/backoff.ts';
+import { joinMessages, option, sentences } from '../../base/message.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Authorities } from '../../protocol/tls/authority.ts';
@@ -48,7 +49,7 @@ export async function withInitialSnapshot(
     if (!isOpen) return record;
     if (config.bootstrap === 'new') return { ...record, recovery: null };
     throw new SchedulerError('option-frozen', '--initial-snapshot was removed before its data was restored', {
-      hint: 'Set --initial-snapshot again, or start with --bootstrap=new to create an empty cluster.',
+      hint: sentences`Set ${option('--initial-snapshot')} again, or start with ${option('--bootstrap', 'new')} to create an empty cluster.`,
     });
   }
   const { place } = snapshot;
@@ -81,7 +82,7 @@ export async function startFromArchive(
   if (access === null)
     throw cannotRestore({
       message: '--archive is not set',
-      hint: 'Set --archive to the archive of the lost cluster.',
+      hint: sentences`Set ${option('--archive')} to the archive of the lost cluster.`,
     });
   const { rehearsed } = access;
   if (rehearsed) await assertUnused(access, clock, signal);
@@ -153,9 +154,10 @@ export async function archivedKeys(
   return isRefused ? { message: keys.problem, hint: ORDER_KEY_HINT } : keys;
 }
 
-const ORDER_KEY_HINT =
-  'It holds the cluster’s CA. Put the lost cluster’s order key into --order-key-file, in place of any key that this ' +
-  'start has created, and start again. If that key is lost for good or the CA is damaged, add --restore-with-new-ca.';
+const ORDER_KEY_HINT = joinMessages([
+  sentences`It holds the cluster’s CA. Put the lost cluster’s order key into ${option('--order-key-file')}, in place of any key that this `,
+  sentences`start has created, and start again. If that key is lost for good or the CA is damaged, add ${option('--restore-with-new-ca')}.`,
+]);
 
 function cannotRestore({ message, hint }: Required<Obstacle>): SchedulerError {
   return new SchedulerError('nothing-to-adopt', `--bootstrap=restore is set, but ${message}`, { hint });
@@ -177,7 +179,7 @@ async function assertUnused(access: ArchiveAccess, clock: Clock, signal: AbortSi
   const { seen } = await lookAt(placesIn(access, clock, null)[0], { clock }, signal);
   if (seen.kind === 'absent') return;
   const why = seen.kind === 'holds' ? 'already holds an archive' : `cannot be used: ${seen.problem}`;
-  const hint = 'Give --rehearse-into a new or an empty directory.';
+  const hint = sentences`Give ${option('--rehearse-into')} a new or an empty directory.`;
   throw cannotRestore({ message: `${seen.place} ${why}`, hint });
 }
 

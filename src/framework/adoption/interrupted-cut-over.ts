@@ -1,4 +1,5 @@
 import { withDeadline } from '../../base/deadline.ts';
+import { sentences } from '../../base/message.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
 import { pinOf } from '../../protocol/members-port.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
@@ -24,9 +25,9 @@ export async function checkStored(
     return await adoptedInstead(input, stored, signal);
   const onStartWait: OnWait = (wait) => {
     const fence =
-      'the old cluster may have the alarm of an interrupted cut-over. Before that is lifted, Mesos or a majority of ' +
+      'the old cluster may have the alarm of an interrupted cut-over. Before that is disarmed, Mesos or a majority of ' +
       'the supervisors must confirm that no new member has started';
-    const message = wait === null ? fence : `${fence}; ${wait.message}`;
+    const message = wait === null ? fence : sentences`${fence}; ${wait.message}`;
     input.monitor?.onStartWait(stage.cutOver.isRaised ? { code: 'old-cluster-fenced', message } : wait);
   };
   onStartWait(null);

@@ -3,8 +3,10 @@ import { findLogEnd } from '../../backup/log/log-end.ts';
 import { readSign, type SignOfLife } from '../../backup/log/sign-of-life.ts';
 import { orAborted, withDeadline } from '../../base/deadline.ts';
 import { formatAge, MINUTE_MS } from '../../base/duration.ts';
+import { joinMessages, option, sentences } from '../../base/message.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { runningClock } from '../../base/running-clock.ts';
+import { WATCHING } from '../../protocol/released-sentences.ts';
 import { SIGN_MS } from '../archiving/life-keeper.ts';
 import type { OnWait } from './first-start.ts';
 
@@ -35,17 +37,18 @@ export async function awaitNoWriter(options: WatchOptions, signal: AbortSignal):
     const limit = hasSigns
       ? ''
       : '. Release 0.5 and earlier leave no signs of life, so their cluster goes unnoticed while it is idle';
-    const watching = `watching ${places} for ${formatAge(WATCH_MS)}, in case the cluster still lives${limit}`;
+    const watching = `${WATCHING} ${places} for ${formatAge(WATCH_MS)}, in case the cluster still lives${limit}`;
     log.info('the restore waits', { reason: watching });
     onWait({ code: 'archive-watched', message: watching });
   };
   const written = await findWriter({ archives, epoch, clock, onWatch }, signal);
   if (written === null) return;
 
-  const message =
-    `nothing is restored, because a scheduler still writes to ${written.store.place}. ` +
-    'To rehearse, restart with --rehearse-into DIRECTORY, which only reads the backups. ' +
-    `To replace that cluster, stop it and restart. If it cannot be stopped, add --take-over-epoch ${epoch}, which ends its backups`;
+  const message = joinMessages([
+    `nothing is restored, because a scheduler still writes to ${written.store.place}. `,
+    sentences`To rehearse, start with ${option('--rehearse-into')} DIRECTORY, which only reads the backups. `,
+    sentences`To replace that cluster, stop it and restart. If it cannot be stopped, add ${option('--take-over-epoch', String(epoch))}, which ends its backups`,
+  ]);
   log.error('the restore needs an answer', { reason: message });
   onWait({ code: 'archive-in-use', message });
   await orAborted(signal, new Promise<never>(() => undefined));

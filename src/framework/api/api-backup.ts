@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { revisionOf } from '../../backup/log/full.ts';
 import { jsonOf } from '../../base/body.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
+import { command, type Message, option, readHint, sentences } from '../../base/message.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import type { BackupAnswer } from '../../protocol/api/answers.ts';
 import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
@@ -19,7 +20,7 @@ export interface BackupSource {
 const bodySchema = z.strictObject({ reason: z.string().trim().min(1).max(200).optional() });
 
 const NONE = 'no archive is configured';
-const NONE_HINT = 'Start the scheduler with --archive.';
+const NONE_HINT = sentences`Set ${option('--archive')}.`;
 
 export function backupRoutes({ view, fulls }: BackupSource): readonly ApiRoute[] {
   return [
@@ -69,7 +70,7 @@ async function reasonOf(context: ApiContext): Promise<string | Response> {
 
 function objectionTo(
   archive: PublishedArchive | null,
-): { readonly message: string; readonly hint: string } | null {
+): { readonly message: string; readonly hint: Message } | null {
   if (archive === null) return { message: NONE, hint: NONE_HINT };
   if (archive.copy?.isFed === true && isInUse(archive.copy)) return null;
   const why = archive.problem === null ? '' : `: ${archive.problem}`;
@@ -103,8 +104,7 @@ async function respondWithOutcome(
 ): Promise<Response> {
   const outcome = await fulls.outcome(id);
   if (outcome === null) {
-    const hint =
-      'The scheduler may have restarted. Run etcd-mesos backup status to see the latest full backup.';
+    const hint = sentences`The scheduler may have restarted. Run ${command('backup status')} to see the latest full backup.`;
     return problem(context, 404, `backup request ${id} was not found`, hint);
   }
   switch (outcome.kind) {
@@ -116,9 +116,14 @@ async function respondWithOutcome(
     }
     case 'failed': {
       const { error } = outcome;
-      const hint = error instanceof CodedError ? error.hint : undefined;
+      const hint = error instanceof CodedError ? readHint(error) : undefined;
       const message = `the full backup has failed: ${describeError(error)}`;
-      return problem(context, 503, message, hint ?? 'See etcd-mesos backup status, and try again.');
+      return problem(
+        context,
+        503,
+        message,
+        hint ?? sentences`See ${command('backup status')}, and try again.`,
+      );
     }
     case 'taken': {
       const { name, document } = outcome.full;

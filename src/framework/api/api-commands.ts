@@ -1,3 +1,4 @@
+import { command, readHint, readMessage, sentences } from '../../base/message.ts';
 import { OPERATOR_HEADER } from '../../protocol/api/answers.ts';
 import { SINGLE_TOKEN_NAME } from '../../protocol/api/api-tokens.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -37,12 +38,12 @@ export async function answerOrExplain(
     return problem(
       context,
       409,
-      answer.message,
-      answer.hint ?? 'Run etcd-mesos status to see which operation is in progress.',
+      readMessage(answer),
+      readHint(answer) ?? sentences`Run ${command('status')} to see which operation is in progress.`,
     );
   } catch (error) {
     if (!(error instanceof SchedulerError)) throw error;
-    return problem(context, 503, error.message, error.hint ?? 'Try again in a moment.');
+    return problem(context, 503, readMessage(error), readHint(error) ?? 'Try again in a moment.');
   }
 }
 

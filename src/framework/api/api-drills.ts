@@ -1,5 +1,6 @@
 import type * as z from 'zod';
 import { hintOf } from '../../base/errors.ts';
+import { command, sentences } from '../../base/message.ts';
 import { StateStoreError } from '../../base/ports.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { drillReportSchema } from '../../protocol/api/drill-report.ts';
@@ -27,7 +28,7 @@ type Answer = Response | Promise<Response>;
 
 /** With this limit, the whole history fits into a response that the CLI accepts. */
 const REPORT_BYTES_MAX = 24 * 1024;
-const LIST_HINT = 'Run etcd-mesos drill history to see the drills.';
+const LIST_HINT = sentences`Run ${command('drill history')} to see the drills.`;
 
 export function drillRoutes(source: DrillSource): readonly ApiRoute[] {
   const withDrills = (handler: (context: ApiContext, drills: KnownDrills) => Answer): ApiRoute['handler'] => {
@@ -60,12 +61,12 @@ export function drillRoutes(source: DrillSource): readonly ApiRoute[] {
     change(
       '/v1/drills',
       'store the report of a drill; this finishes a drill on the running cluster',
-      withDrillBody(drillReportSchema, 'a report from etcd-mesos drill show --json', storeReport),
+      withDrillBody(drillReportSchema, 'a report from `drill show --json`', storeReport),
     ),
     status('/v1/drills/:id', 'the report of one drill', withDrills(showReport)),
     status(
       '/v1/state/drill-settings',
-      'the tuning, timeouts and archive location that a drill on a copy goes by',
+      'the tuning, timeouts and archive location that a drill on a drill cluster goes by',
       withDrills((context, { settings }) => json(context, settings ?? null)),
     ),
     needingToken(

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { assess } from '../../assessment/assess.ts';
 import { hostPort, withoutBrackets } from '../../base/http-address.ts';
+import { command, readMessage, sentences } from '../../base/message.ts';
 import {
   MOVE_DETAILS_HEADER,
   MOVE_REPORT_HEADER,
@@ -112,12 +113,12 @@ function notFormed(context: ApiContext, view: PublishedView): Response {
     return problem(context, 503, message, 'Restart the scheduler to create a new cluster.');
   }
   const [blocked] = view.blocked;
-  const why = blocked === undefined ? '' : `: ${blocked.message}`;
+  const why = blocked === undefined ? '' : sentences`: ${readMessage(blocked)}`;
   return problem(
     context,
     503,
-    `the cluster has not formed yet, so it has no endpoints${why}`,
-    'Try again later. To follow the progress, run etcd-mesos status or check /v1/health.',
+    sentences`the cluster has not formed yet, so it has no endpoints${why}`,
+    sentences`Try again later. To follow the progress, run ${command('status')} or check /v1/health.`,
   );
 }
 

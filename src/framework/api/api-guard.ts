@@ -1,5 +1,6 @@
 import type { MiddlewareHandler } from 'hono';
 import { isLoopback } from '../../base/http-address.ts';
+import { option, sentences } from '../../base/message.ts';
 import type { ApiToken, Role } from '../../protocol/api/api-tokens.ts';
 import { isSame } from '../../protocol/api/api-trust.ts';
 import { ROLES_FOR } from '../../protocol/api/route-access.ts';
@@ -126,7 +127,7 @@ function withoutValidToken(
       generated === null
         ? ''
         : `, or ${fromOwnHost(ownUrl)} with the token in ${generated.file}. etcd-mesos reads that file by itself if it runs as the scheduler’s user`;
-    const hint = `Start every scheduler with the same --api-token-file${local || withGenerated}.`;
+    const hint = sentences`Give every scheduler the same ${option('--api-token-file')}${local || withGenerated}.`;
     return problem(context, 403, `no API token is configured, ${consequence}`, hint);
   }
   context.header('www-authenticate', 'Bearer');

@@ -1,5 +1,7 @@
+import { command, sentences } from '../../base/message.ts';
 import type { PublishedPlan, PublishedView } from '../../protocol/api/view.ts';
 import { PLAN_NAMES } from '../../protocol/record/cluster-record.ts';
+import { ALREADY_REPORTED } from '../../protocol/released-sentences.ts';
 import { already } from '../../reconcile/command-answers.ts';
 import type { PlanVerb } from '../../reconcile/commands/plan-commands.ts';
 import {
@@ -113,7 +115,7 @@ function commandPlan(source: CommandSource, verb: PlanVerb): (context: ApiContex
     if (answer instanceof Response) return answer;
     return answer.outcome === 'done'
       ? json(context, { message: `Received cmd: ${verb}`, detail: answer.message })
-      : context.body(`Command has already been reported or completed: ${answer.message}\n`, 208);
+      : context.body(`${ALREADY_REPORTED}${answer.message}\n`, 208);
   };
 }
 
@@ -128,7 +130,7 @@ function partOf(
     part.name === text || part.id === text;
   if (phaseName === undefined) {
     if (stepName === undefined && verb !== 'forceComplete') return { step: null };
-    const hint = `Run etcd-mesos plan status ${plan.name} to list the phases and steps.`;
+    const hint = sentences`Run ${command('plan status', plan.name)} to list the phases and steps.`;
     return problem(context, 400, 'the phase and step parameters are both required', hint);
   }
   const phase = plan.phases.find(isNamed(phaseName));
@@ -200,7 +202,7 @@ async function forgetUninstall(
       context,
       409,
       'the uninstall has not finished',
-      'Run etcd-mesos status to see what it waits for.',
+      sentences`Run ${command('status')} to see what it waits for.`,
     );
 
   const answer = await answerOrExplain(context, forget);

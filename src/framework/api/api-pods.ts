@@ -87,9 +87,10 @@ const ABOUT: Readonly<Record<PodVerb, string>> = {
   resume: 'start etcd on a paused member',
 };
 
-const bodyOf = ({ outcome, message, disruption }: CommandAnswer) => ({
+const bodyOf = ({ outcome, message, parts, disruption }: CommandAnswer) => ({
   outcome,
   message,
+  parts,
   disruption: disruption ?? null,
 });
 

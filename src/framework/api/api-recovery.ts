@@ -1,4 +1,5 @@
 import { CodedError, hintOf } from '../../base/errors.ts';
+import { command, sentences } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import {
   inFirstFormat,
@@ -129,7 +130,7 @@ async function resolveOrExplain(
     return await resolveRestore(query, isPreview);
   } catch (error) {
     if (!(error instanceof CodedError)) throw error;
-    const hint = hintOf(error, 'See etcd-mesos backup status. Nothing was changed.');
+    const hint = hintOf(error, sentences`See ${command('backup status')}. Nothing was changed.`);
     return problem(context, error.code === 'bad-target' ? 400 : 409, error.message, hint);
   }
 }

@@ -1,4 +1,5 @@
 import type { Context, Handler } from 'hono';
+import { hintFields, type Message, messageFields } from '../../base/message.ts';
 import { printableJson } from '../../base/printable-text.ts';
 import type { ApiToken } from '../../protocol/api/api-tokens.ts';
 import { type Access, RESTRICTED_ROUTES, USUAL_ACCESS } from '../../protocol/api/route-access.ts';
@@ -101,8 +102,9 @@ export function validNamesHint(names: readonly string[]): string {
   return names.length === 1 ? `There is only ${names[0]}.` : `There are ${names.join(', ')}.`;
 }
 
-export function problem(context: Context, status: ProblemStatus, message: string, hint: string): Response {
-  return json(context, { error: message, hint }, status);
+export function problem(context: Context, status: ProblemStatus, message: Message, hint: Message): Response {
+  const { message: error, parts } = messageFields(message);
+  return json(context, { error, parts, ...hintFields(hint) }, status);
 }
 
 /** Responds with indented JSON and a trailing newline, so that the output is readable in a terminal. */

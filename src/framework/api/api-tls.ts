@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { DURATION_MS_MAX } from '../../base/duration.ts';
+import { readHint, readMessage } from '../../base/message.ts';
 import { isP256PublicKey, TLS_PATHS } from '../../protocol/api/tls.ts';
 import { AuthorityError, ROOT_USER } from '../../protocol/tls/authority.ts';
 import { CLIENT_LIFETIME_MS, clientNameProblem } from '../../protocol/tls/issued.ts';
@@ -155,11 +156,11 @@ async function respond<T extends object>(
   try {
     const answer = await work(certificates);
     if (!('outcome' in answer)) return json(context, answer);
-    const { message, hint = 'Nothing was changed.', revoked } = answer;
-    return json(context, { error: message, hint, revoked }, 409);
+    const { message, parts, hint = 'Nothing was changed.', hintParts, revoked } = answer;
+    return json(context, { error: message, parts, hint, hintParts, revoked }, 409);
   } catch (error) {
     if (!(error instanceof SchedulerError || error instanceof AuthorityError)) throw error;
     const code = error.code === 'ca-key-missing' ? 409 : 503;
-    return problem(context, code, error.message, error.hint ?? 'Try again in a moment.');
+    return problem(context, code, readMessage(error), readHint(error) ?? 'Try again in a moment.');
   }
 }

@@ -8,10 +8,19 @@ import { estimateSaving } from '../../backup/upkeep/format-saving.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { DAY_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
+import { readHint, sentences } from '../../base/message.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { ClusterFacts, OpenedArchive } from './host.ts';
 import { keepSpoolSettled } from './kept-spool.ts';
-import { endOf, type Halt, type PlaceKeeper, publishedTest, type Role, WAITING } from './place-keeper.ts';
+import {
+  endOf,
+  type Halt,
+  type PlaceKeeper,
+  publishedTest,
+  type Role,
+  refusedBecause,
+  WAITING,
+} from './place-keeper.ts';
 import { unreadable } from './places.ts';
 
 /** What outlasts a turn, but not an epoch. A turn that ends late still writes to its own epoch's. */
@@ -71,8 +80,8 @@ export class ArchiveRole implements Role {
     const { access, log, report } = this.#keeper.shared;
     const { problem } = unreadable(error, access);
     if (error instanceof ArchiveError) {
-      const withHint = error.hint === undefined ? problem : `${problem}. ${error.hint}`;
-      this.#keeper.halt({ state: 'refused', problem: withHint });
+      const hint = readHint(error);
+      this.#keeper.halt(refusedBecause(hint === undefined ? problem : sentences`${problem}. ${hint}`));
       log.error('archiving has stopped', { error });
       if (this.#refusal !== problem) report('archiving has stopped', problem);
       this.#refusal = problem;

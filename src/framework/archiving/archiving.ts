@@ -151,7 +151,7 @@ export class ConfiguredArchiving implements AfterPass<ArchivePass> {
     // A survey that outlasts its outage must not leave a warning behind.
     if (record.outage?.id === this.#record?.outage?.id) this.#looks = looks;
     if (before === undefined && this.#whyCopyIsRead !== undefined)
-      report('a recovery reads the archive’s copy', this.#whyCopyIsRead);
+      report('a recovery reads the second backup location', this.#whyCopyIsRead);
     return [...looks.map(({ seen }) => seen), ...spool.seen];
   }
 

@@ -115,7 +115,7 @@ export class CopyFollower {
     const news = this.#news;
     this.#news = { full: false, damage: false };
     if (news.damage && current?.lacksFull === true)
-      askForFull(this.#keeper.shared, 'the copy has met damage in the archive');
+      askForFull(this.#keeper.shared, 'the second backup location has met damage in the archive');
     if (current === null || current.revision === 0n) return;
     const { epoch } = current.epoch.document;
     if (this.#tests?.epoch !== epoch || this.#tests.stop.signal.aborted) this.#startTests(to, epoch, signal);
@@ -137,7 +137,8 @@ export class CopyFollower {
       catchUpMs: CATCH_UP_MS,
       testsAtOnce: true,
       hasFull: () => true,
-      onFailure: () => askForFull(this.#keeper.shared, 'a test restore of the copy has failed'),
+      onFailure: () =>
+        askForFull(this.#keeper.shared, 'a test restore of the second backup location has failed'),
       closed: stop.signal,
     });
     this.#tests = { epoch, tester, stop };
@@ -150,7 +151,10 @@ export class CopyFollower {
     this.#damage.add(problem);
     this.#news.damage = true;
     this.#keeper.shared.log.warn('the archive is damaged', { problem });
-    this.#keeper.shared.report('the copy has left out a damaged part of the archive', problem);
+    this.#keeper.shared.report(
+      'the second backup location has left out a damaged part of the archive',
+      problem,
+    );
   };
 }
 

@@ -4,11 +4,19 @@ import { ArchiveError } from '../../backup/errors.ts';
 import { revisionOf } from '../../backup/log/full.ts';
 import { orAborted } from '../../base/deadline.ts';
 import { hintOf } from '../../base/errors.ts';
+import { sentences } from '../../base/message.ts';
 import { isInUse, type PublishedArchive, type PublishedCopy } from '../../protocol/api/archive-view.ts';
 import type { ArchiveRole } from './archive-role.ts';
 import { askForFull, CopyFollower, type CopyProgress } from './copy-follower.ts';
 import type { ClusterFacts } from './host.ts';
-import { endOf, type PlaceKeeper, publishedTest, type Role, WAITING } from './place-keeper.ts';
+import {
+  endOf,
+  type PlaceKeeper,
+  publishedTest,
+  type Role,
+  refusedBecause,
+  WAITING,
+} from './place-keeper.ts';
 import { unreadable } from './places.ts';
 import type { Progress } from './shared.ts';
 
@@ -59,10 +67,12 @@ export class CopyRole implements Role {
   onFailure(error: unknown): ReturnType<Role['onFailure']> {
     const [source, { place, halted, shared }] = [this.#source, this.#keeper];
     const isRefusal = error instanceof ArchiveError && !TRANSIENT.has(error.code);
-    const problem =
-      `${unreadable(error, place.access).problem}${isRefusal ? `. ${hintOf(error, '')}` : ''}`.trim();
+    const { problem: cause } = unreadable(error, place.access);
+    const hint = isRefusal ? hintOf(error, '') : '';
+    const message = hint === '' ? cause : sentences`${cause}. ${hint}`;
+    const problem = String(message);
     if (problem !== halted?.problem) shared.log.warn('failed to copy the archive; retrying', { problem });
-    this.#keeper.halt({ state: isRefusal ? 'refused' : 'away', problem });
+    this.#keeper.halt(isRefusal ? refusedBecause(message) : { state: 'away', problem });
     return source instanceof CopyFollower && source.progress().state === 'following' ? 'steady' : 'failing';
   }
 
@@ -83,7 +93,7 @@ export class CopyRole implements Role {
     )
       return;
     this.#mendedAtMs = survey.atMs;
-    askForFull(keeper.shared, 'parts of the copy are missing');
+    askForFull(keeper.shared, 'parts of the second backup location are missing');
   }
 
   progress(): Progress {
@@ -98,6 +108,7 @@ export class CopyRole implements Role {
       place: place.access.location,
       state,
       problem,
+      problemParts: this.#keeper.halted?.problemParts,
       ...(archiver && { isFed: true }),
       copiedRevision: String(revision),
       lagMs: lag.behindMs(revision),
@@ -138,7 +149,10 @@ export class CopyRole implements Role {
       { writer: WRITER_PREFIX + ids.uuid(), spool: null },
       signal,
     );
-    report(`new revisions go straight to the copy ${access.location}`, 'the archive takes no writes');
+    report(
+      `new revisions go straight to the second backup location ${access.location}`,
+      'the archive takes no writes',
+    );
     try {
       await endOf(archiver, clock, signal);
     } catch (error) {

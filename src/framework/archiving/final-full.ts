@@ -1,17 +1,11 @@
 import { ArchiveError, isDamage } from '../../backup/errors.ts';
 import { type Archive, type Epoch, loadEpoch } from '../../backup/log/archive.ts';
-import {
-  dropFull,
-  FINAL_FULL_REASON,
-  type Full,
-  putFull,
-  scanFulls,
-  verifyFull,
-} from '../../backup/log/full.ts';
+import { dropFull, type Full, putFull, scanFulls, verifyFull } from '../../backup/log/full.ts';
 import { DeadlineError, orAborted } from '../../base/deadline.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { DataFile } from '../../protocol/recovery/jobs.ts';
+import { FINAL_FULL_REASON } from '../../protocol/released-sentences.ts';
 
 /* Before a restore replaces the members' data, that data is archived as the final full backup of its epoch. */
 

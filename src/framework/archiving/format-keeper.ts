@@ -122,10 +122,7 @@ export class FormatKeeper {
       const asked = formatThinning(policy.thinning ?? NO_THINNING);
       const rule = formatThinning(await lengthenRule(archive, policy, signal));
       if (rule !== asked && rule !== this.#reportedRule)
-        report(
-          `${location} keeps its own rule ${rule}`,
-          'only `etcd-mesos backup prune --keep-thinned` shortens it',
-        );
+        report(`${location} keeps its own rule ${rule}`, 'only `backup prune --keep-thinned` shortens it');
       this.#reportedRule = rule;
       await listThinned(archive, { signal });
     } catch (error) {

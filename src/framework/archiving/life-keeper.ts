@@ -2,6 +2,7 @@ import { putSign } from '../../backup/log/sign-of-life.ts';
 import { putUninstallEnd } from '../../backup/log/uninstall-end.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
+import type { Message } from '../../base/message.ts';
 import { PLACE_WORDS } from '../../reconcile/places/sight.ts';
 import type { ClusterFacts } from './host.ts';
 import type { KeptPlace } from './shared.ts';
@@ -16,7 +17,7 @@ const LAST_SIGN_MS_MAX = 5_000;
 /** Shows in one place that this cluster lives, and notices if another has taken the place all the same (rule H8). */
 export class LifeKeeper {
   /** Describes the other cluster's epoch, and what to do. */
-  takeover: string | null = null;
+  takeover: Message | null = null;
   readonly #kept: KeptPlace;
   #looked: { readonly epoch: number; readonly opened: OwnEpochs } | null = null;
   #hasSaidEnded = false;
@@ -66,7 +67,7 @@ export class LifeKeeper {
           const [before, found] = [this.takeover, await place.takeover(within)];
           this.takeover = found?.text ?? null;
           if (before === null && found !== null) {
-            report(`${PLACE_WORDS[place.name]} has been taken over`, found.text);
+            report(`${PLACE_WORDS[place.name]} has been taken over`, String(found.text));
             this.#kept.reopen();
           }
         }

@@ -4,6 +4,7 @@ import type { RestoreTest } from '../../backup/log/test-record.ts';
 import { paced } from '../../backup/upkeep/pace.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { orAborted, withDeadline } from '../../base/deadline.ts';
+import { type Message, type MessageFields, messageFields } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { PublishedArchive, PublishedCopy } from '../../protocol/api/archive-view.ts';
 import { type PlaceWatch, watchPlace } from './archive-window.ts';
@@ -32,7 +33,14 @@ import type { KeptPlace, Progress, Shared } from './shared.ts';
 export interface Halt {
   readonly state: 'waiting' | 'starting' | 'away' | 'refused';
   readonly problem: string | null;
+  readonly problemParts?: MessageFields['parts'];
 }
+
+/** A halt that only an operator can end. */
+export function refusedBecause(problem: Message): Halt {
+  return { state: 'refused', problem: String(problem), problemParts: messageFields(problem).parts };
+}
+
 export const WAITING: Halt = { state: 'waiting', problem: null };
 
 /** All that differs between the archive and its copy. */
@@ -123,7 +131,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
   published(): Pick<PublishedCopy, 'storage' | 'lastSurvey'> & Partial<Halt> {
     const { takeover: problem } = this.life;
     return {
-      ...(problem !== null && { state: 'refused', problem }),
+      ...(problem !== null && refusedBecause(problem)),
       ...this.#format.published(),
       lastSurvey: this.watch.published(),
     };

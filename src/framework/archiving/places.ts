@@ -7,6 +7,7 @@ import { boundedStore, limited } from '../../backup/store/bounded-store.ts';
 import { type ArchiveStore, ArchiveStoreError, isNotFound } from '../../backup/store/store-port.ts';
 import { passingOver } from '../../backup/store/unreadable-parts.ts';
 import { describeError } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';
@@ -142,7 +143,7 @@ export async function requireArchive(
   const archive = await place.open(signal);
   if (archive !== null) return archive;
   throw new ArchiveError('missing', 'the cluster has no archive', {
-    hint: 'Start the scheduler with --archive, and wait for the first full backup.',
+    hint: sentences`Set ${option('--archive')}, and wait for the first full backup.`,
   });
 }
 

@@ -37,8 +37,8 @@ export async function placeWith(
     return copy !== null && (await hasTarget(copy, target, options)) ? copy : archive;
   } catch (cause) {
     signal.throwIfAborted();
-    const message = `${describeError(found.refusal)}, and the copy cannot be read: ${describeError(cause)}`;
-    const hint = hintOf(found.refusal, 'Try again when the copy can be read.');
+    const message = `${describeError(found.refusal)}, and the second backup location cannot be read: ${describeError(cause)}`;
+    const hint = hintOf(found.refusal, 'Try again when the second backup location can be read.');
     throw new RestoreError('unreachable', message, { cause, hint });
   }
 }

@@ -3,6 +3,7 @@ import { ArchiveError } from '../../backup/errors.ts';
 import { type Archive, loadEpoch, openArchive } from '../../backup/log/archive.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import { option, readHint, sentences } from '../../base/message.ts';
 import { type FormatOptions, formatForNew } from './format-choice.ts';
 import type { Place } from './places.ts';
 
@@ -27,9 +28,11 @@ export async function openKnown(
   } catch (error) {
     if (!(error instanceof ArchiveError) || !NOT_FOUND.has(error.code)) throw error;
     const isMoved = error.code === 'missing' && location !== known.place;
-    const { code, message, hint } = isMoved ? movedError(location, known) : error;
-    const remedy = `If the archive is permanently lost, start a new one with --archive-given-up ${known.id}.`;
-    throw new ArchiveError(code, message, { hint: `${hint} ${remedy}` });
+    const refusal = isMoved ? movedError(location, known) : error;
+    const remedy = sentences`If the archive is permanently lost, start a new one with ${option('--archive-given-up', known.id)}.`;
+    throw new ArchiveError(refusal.code, refusal.message, {
+      hint: sentences`${readHint(refusal) ?? ''} ${remedy}`,
+    });
   }
 }
 const NOT_FOUND: ReadonlySet<ArchiveError['code']> = new Set(['missing', 'other-archive']);
@@ -39,7 +42,7 @@ function movedError(location: string, known: KnownArchive): ArchiveError {
     'missing',
     `${location} holds no archive; this cluster's archive is in ${known.place}`,
     {
-      hint: `Use --archive ${known.place} again, or move the entire archive (ID ${known.id}) to ${location}.`,
+      hint: sentences`Use ${option('--archive', known.place)} again, or move the entire archive (ID ${known.id}) to ${location}.`,
     },
   );
 }
@@ -51,7 +54,7 @@ export async function targetIn(
 ): Promise<Parameters<typeof openCopyAlone>[1]> {
   return {
     store: await place.access.open(signal),
-    keyHint: 'Set --archive-copy-key-file to the key of the copy, or choose an empty place.',
+    keyHint: sentences`Set ${option('--archive-copy-key-file')} to the key of the second backup location, or choose an empty location.`,
     forNew: (store, within) => formatForNew(options, store, within),
   };
 }

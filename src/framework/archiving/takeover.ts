@@ -3,6 +3,7 @@ import { epochKey, epochWithin } from '../../backup/format/object-keys.ts';
 import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { timeText } from '../../backup/restore/restore-target.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import { joinMessages, type Message, option, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';
 import { isForeignEpoch } from '../../reconcile/places/best-place.ts';
@@ -45,7 +46,7 @@ export function ownEpochsOf(archive: Archive, last: number): OwnEpochs {
 
 export interface Takeover {
   /** Gives the other epoch's start and last write, and what to do in either case. */
-  readonly text: string;
+  readonly text: Message;
   /** Whether an operator has said that this cluster is the real one. */
   readonly isDismissed: boolean;
 }
@@ -75,15 +76,16 @@ export async function describeTakeover(
   const lastMs = (await findArchiveEnd(archive, signal).catch(() => null))?.restorable?.atMs;
   const when = (atMs?: number | null): string => (atMs == null ? 'an unknown time' : timeText(atMs));
   const beside = (location: string): string => `${location.replace(/\/+$/, '')}-${number}`;
-  const copy = access.copy ? [`--archive-copy ${beside(access.copy.location)}`] : [];
-  const givenUp = `--archive-given-up ${record.archive?.id ?? archive.id}`;
-  const options = name === 'copy' ? copy : [`--archive ${beside(access.location)}`, ...copy, givenUp];
-  const text =
-    `another cluster has started epoch ${number} in ${archive.store.place} at ${when(createdAtMs)}, ` +
-    `and its last write there is from ${when(lastMs)}. ` +
-    'If that is the real cluster, stop this one; if it runs on this Mesos, start this scheduler with its state, or with ' +
-    'an empty state and --bootstrap=adopt. ' +
-    `If it is a mistake, restart this scheduler with ${options.join(' ')} (any empty place will do).` +
-    (name === 'copy' ? '' : ' Without a quorum, add only the last option, and recover first.');
+  const copy = access.copy ? [option('--archive-copy', beside(access.copy.location))] : [];
+  const givenUp = option('--archive-given-up', record.archive?.id ?? archive.id);
+  const options = name === 'copy' ? copy : [option('--archive', beside(access.location)), ...copy, givenUp];
+  const text = joinMessages([
+    `another cluster has started epoch ${number} in ${archive.store.place} at ${when(createdAtMs)}, `,
+    `and its last write there is from ${when(lastMs)}. `,
+    'If that is the real cluster, stop this one; if it runs on this Mesos, start this scheduler with its state, or with ',
+    sentences`an empty state and ${option('--bootstrap', 'adopt')}. `,
+    sentences`If it is a mistake, set ${joinMessages(options, ' ')} (any empty location will do).`,
+    name === 'copy' ? '' : ' Without a quorum, add only the last option, and recover first.',
+  ]);
   return { text, isDismissed: access.givenUp === (record.archive?.id ?? archive.id) };
 }

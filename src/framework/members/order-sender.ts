@@ -3,7 +3,6 @@ import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import { keepNewest } from '../../base/newest-entries.ts';
 import type { Clock, Ids } from '../../base/ports.ts';
-import { DEFRAGMENTED } from '../../protocol/api/answers.ts';
 import { supervisorUrlOf } from '../../protocol/launch.ts';
 import { extraScanMs } from '../../protocol/long-scans.ts';
 import type { Probe } from '../../protocol/member-status.ts';
@@ -16,6 +15,7 @@ import {
   type Receipt,
 } from '../../protocol/orders.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
+import { DEFRAGMENTED } from '../../protocol/released-sentences.ts';
 import { type OrderKey, signOrder } from '../../protocol/signature.ts';
 import type { Action } from '../../reconcile/decision.ts';
 import { inputOf, type Tickets } from '../recovery/tickets.ts';

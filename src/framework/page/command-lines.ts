@@ -1,5 +1,6 @@
 import type { NextStep } from '../../assessment/phrase.ts';
 import { urlForTokens } from '../../assessment/tls-status.ts';
+import { type Message, sentences } from '../../base/message.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { needOf, tokenPlaceholder } from '../../protocol/api/command-needs.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
@@ -10,7 +11,7 @@ export interface PageView extends PublishedView {
 }
 
 export interface CommandLines {
-  readonly advice: string;
+  readonly advice: Message;
   readonly plain: string;
   readonly dcos: string;
 }
@@ -35,7 +36,11 @@ export function commandLinesOf(view: PageView, { advice, command }: NextStep): C
   if (needsToken && view.hasTokens === false && url !== null) {
     const where = `No API token is configured, so use the scheduler’s host, ${url.hostname}.`;
     url.hostname = url.hostname.startsWith('[') ? '[::1]' : '127.0.0.1';
-    return { advice: `${where} ${advice}`, plain: `${plain} --scheduler ${quote(url.origin)}`, dcos };
+    return {
+      advice: sentences`${where} ${advice}`,
+      plain: `${plain} --scheduler ${quote(url.origin)}`,
+      dcos,
+    };
   }
   const token = needsToken ? TOKEN_FILE : '';
   const scheduler = needsToken ? urlForTokens(view) : view.scheduler.url;

@@ -1,7 +1,14 @@
 import { html } from 'hono/html';
+import { findConfiguration, howToApply, renderMessage } from '../../assessment/advice.ts';
 import { timeOf } from '../../assessment/archive-status.ts';
-import type { NextStep, Phrase, Standing, StatusLine } from '../../assessment/phrase.ts';
-import { advisesChange } from '../../assessment/step.ts';
+import {
+  isHighlight,
+  type NextStep,
+  type Phrase,
+  type Standing,
+  type StatusLine,
+} from '../../assessment/phrase.ts';
+import { type Message, plainPart } from '../../base/message.ts';
 import { commandLinesOf, type PageView } from './command-lines.ts';
 
 /** Markup from the `html` template tag, which escapes every string that is inserted into it. */
@@ -25,16 +32,16 @@ export function mark(kind: keyof typeof MARKS): Html {
 const UNBREAKABLE = /--\w|:\/\/|\w\.[\w-]+\.\w|[\w\]]:\d{2}/;
 
 /** A line may break between addresses or options, but within one only if it is longer than the line. */
-export function textHtml(text: string): Html {
-  const words = text.split(/(\s)|(?<=,)/).filter(Boolean);
+export function textHtml(text: Message): Html {
+  const words = String(text)
+    .split(/(\s)|(?<=,)/)
+    .filter(Boolean);
   return html`${words.map((word) => (UNBREAKABLE.test(word) ? html`<span class="whole">${word}</span>` : word))}`;
 }
 
 export function phraseHtml(phrase: Phrase): readonly Html[] {
   return phrase.map((part) =>
-    typeof part === 'string'
-      ? textHtml(part)
-      : html`<span class="${part.tone}">${textHtml(part.text)}</span>`,
+    isHighlight(part) ? html`<span class="${part.tone}">${textHtml(part.text)}</span>` : textHtml(part),
   );
 }
 
@@ -51,22 +58,22 @@ export function panel(title: string, content: Html, width: 'half' | 'wide' = 'wi
   return html`<section id="${title.toLowerCase().replaceAll(' ', '-')}" class="panel ${width}"><h3>${title}</h3>${content}</section>`;
 }
 
-export const note = (text: string): Html => html`<p class="dim">${textHtml(text)}</p>`;
+export const note = (text: Message): Html => html`<p class="dim">${textHtml(text)}</p>`;
 
 /**
  * Has the command in both forms, because only the browser knows whether it came through the DC/OS Admin Router.
  * `data-for` makes a refresh drop the selection when another command takes this place.
  */
 export function nextHtml(view: PageView, next: NextStep): Html {
-  const { advice, plain, dcos } = commandLinesOf(view, next);
+  const configuration = findConfiguration(view.scheduler, view.framework.name);
+  const rendered = renderMessage(next.advice, { configuration, commandLine: plainPart });
+  const applying = howToApply([next.advice], configuration);
+  const { advice, plain, dcos } = commandLinesOf(view, { ...next, advice: rendered });
   // A line must not break within an option.
   const wordsOf = (line: string) =>
     line.split(' ').map((word, at) => html`${at > 0 && ' '}<span>${word}</span>`);
-  return html`${advisesChange(advice) && note(WITH_DIRECTORY)}${note(advice)}<div class="command" data-for="${next.command}"><code class="plain">${wordsOf(plain)}</code><code class="dcos">${wordsOf(dcos)}</code><button type="button" aria-live="polite">Copy</button></div>`;
+  return html`${applying.map(note)}${note(advice)}<div class="command" data-for="${next.command}"><code class="plain">${wordsOf(plain)}</code><code class="dcos">${wordsOf(dcos)}</code><button type="button" aria-live="polite">Copy</button></div>`;
 }
-
-const WITH_DIRECTORY =
-  'With a configuration directory, change options in its options.json, and apply any edit with etcd-mesos start.';
 
 export const dayOf = (ms: number): string => timeOf(ms).slice(0, 10);
 export const clockOf = (ms: number): string => timeOf(ms).slice(11, 19);

@@ -31,7 +31,7 @@ export function answersOf(view: PublishedView): readonly Answer[] {
   return [
     { question: 'Can still fail', ...toleranceOf(view, found) },
     { question: 'Archive', ...lagOf(view, found) },
-    ...(copy === undefined ? [] : [{ question: 'Second place', ...copyOf(view, found, copy) }]),
+    ...(copy === undefined ? [] : [{ question: 'Second location', ...copyOf(view, found, copy) }]),
     { question: 'Last test restore', ...restoreOf(view) },
     { question: 'Last drill', ...drillOf(view, found) },
   ];
@@ -115,7 +115,7 @@ function drillOf({ drills, atMs }: PublishedView, found: Assessment): Card {
   const drill = drills?.latest?.findLast(({ outcome }) => outcome === 'failed') ?? drills?.lastProof;
   if (drill === undefined) return unknown('The history of drills has not been read.');
   if (drill === null)
-    return unknown('No drill has passed on this cluster, or on a copy of its archive.', 'Never');
+    return unknown('No drill has passed on this cluster, or on a drill cluster from its archive.', 'Never');
   const { name, place, outcome, startedAtMs } = drill;
   const standing = standingBy(found, /^drill-/);
   return {

@@ -1,4 +1,5 @@
 import { describeError } from '../../base/errors.ts';
+import { messageFields, readMessage, sentences } from '../../base/message.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { isAccessDenied } from '../../mesos/errors.ts';
 import type { OperatorClient } from '../../mesos/operator-client.ts';
@@ -31,12 +32,14 @@ const NAMES = ['cpus', 'mem', 'disk'] as const;
 
 /** Adds quota information to the message that explains why a new member cannot be placed. */
 export function withQuotas(byOffers: Blocked, quotas: QuotaView, member: NewMember): Blocked {
-  const { slot, code, message } = byOffers;
+  const { slot, code } = byOffers;
   const reached = describeReachedLimit(quotas, member);
   if (reached !== null) return { code: 'quota-reached', slot, message: reached };
   const hint =
     code === 'no-free-host' || code === 'launches-fail' ? null : describePossibleCause(quotas, member);
-  return hint === null ? byOffers : { code, slot, message: `${message}; ${hint}` };
+  return hint === null
+    ? byOffers
+    : { code, slot, ...messageFields(sentences`${readMessage(byOffers)}; ${hint}`) };
 }
 
 /**

@@ -1,3 +1,4 @@
+import { command, type Message, messageFields, sentences } from '../../base/message.ts';
 import type { OfferSummary } from '../../protocol/api/offer-report.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -108,7 +109,9 @@ export function explainUnplaced(unplaced: Unplaced): Blocked {
   return {
     code: 'waits-for-offers',
     slot,
-    message: `waiting for a suitable offer from a host that may have room (${namesOf(free)})${describeRejections(summary)}`,
+    ...messageFields(
+      sentences`waiting for a suitable offer from a host that may have room (${namesOf(free)})${describeRejections(summary)}`,
+    ),
   };
 }
 
@@ -121,10 +124,10 @@ function namesOf(agents: readonly Capacity[]): string {
   return names.slice(0, LISTED_HOSTS_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '');
 }
 
-function describeRejections(summary: OfferSummary | null): string {
+function describeRejections(summary: OfferSummary | null): Message {
   if (summary === null || summary.failed.length === 0) return '';
   const failed = summary.failed.map(({ requirement, offers }) => `${offers} because of ${requirement}`);
-  return `. The scheduler evaluated ${summary.looked} offers and rejected ${failed.join(', ')}. For details, run etcd-mesos debug offers`;
+  return sentences`. The scheduler evaluated ${summary.looked} offers and rejected ${failed.join(', ')}. For details, run ${command('debug offers')}`;
 }
 
 function shortfall(

@@ -1,4 +1,5 @@
 import { describeError, hasCode, hintOf } from '../../base/errors.ts';
+import { type Message, sentences } from '../../base/message.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -18,7 +19,7 @@ export interface AuthorityKeeper extends AfterPass<KeysPass> {
    */
   observe(record: ClusterRecord): readonly Authority[] | undefined;
   /** Why the key of the signer or of its successor is not at hand, or why no CA could be created. */
-  problem(): string | null;
+  problem(): Message | null;
 }
 
 export interface AuthorityKeeperOptions {
@@ -38,7 +39,7 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
   const { authorities, clock, log } = options;
   const lookedFor = new Set<string>();
   let created: string | null = null;
-  let problem: string | null = null;
+  let problem: Message | null = null;
   let isBusy = false;
   /** `null` while the cluster has not used TLS in this term. */
   let settledFor: string | null = null;
@@ -74,8 +75,9 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
     if (isComplete && created === null) await keys.keepOnly(named);
     return true;
   };
-  const finish = (isSettled: boolean, next: string | null): void => {
-    if (next !== null && next !== problem) log.error('cannot sign certificates', { problem: next });
+  const finish = (isSettled: boolean, next: Message | null): void => {
+    if (next !== null && String(next) !== String(problem))
+      log.error('cannot sign certificates', { problem: String(next) });
     problem = next;
     isBusy = false;
     dueMs = clock.monotonicMs() + (isSettled ? CHECK_MS : RETRY_MS);
@@ -103,7 +105,7 @@ export function createAuthorityKeeper(options: AuthorityKeeperOptions): Authorit
       settle(authorities, record.tls, isComplete).then(
         (isSettled) => finish(isSettled, null),
         (error: unknown) =>
-          finish(false, `${describeError(error)}. ${hintOf(error, 'The scheduler keeps trying.')}`),
+          finish(false, sentences`${describeError(error)}. ${hintOf(error, 'The scheduler keeps trying.')}`),
       );
     },
     problem: () => problem,

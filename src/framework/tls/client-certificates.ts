@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import type { Ids } from '../../base/ports.ts';
 import type { CaAnswer, CertificateAnswer } from '../../protocol/api/tls.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
@@ -54,7 +55,8 @@ export function createClientCertificates(options: ClientCertificatesOptions): Cl
   const trusted = (): CaAnswer | CommandAnswer => {
     const tls = options.tls();
     if (tls === undefined) return NO_TLS;
-    if (tls.signer === null) return refused('the cluster has no CA yet', 'Run etcd-mesos status to see why.');
+    if (tls.signer === null)
+      return refused('the cluster has no CA yet', sentences`Run ${command('status')} to see why.`);
     return { ca: bundleOf(tls.authorities), signer: tls.signer.id };
   };
   return {

@@ -1,3 +1,4 @@
+import { withMessageFields } from '../../base/message.ts';
 import type { Activity, ViewWarning } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Disruption } from '../../protocol/record/open-changes.ts';
@@ -249,8 +250,8 @@ function join(...parts: readonly string[]): string {
 
 /** Reports when a majority of the members starts or stops sharing one zone or host. */
 function concentrationChanges(before: ClusterRecord, after: ClusterRecord): readonly Activity[] {
-  const was = concentrationsOf(before);
-  const is = concentrationsOf(after);
+  const was = concentrationsOf(before).map(withMessageFields);
+  const is = concentrationsOf(after).map(withMessageFields);
   return [
     ...onlyIn(is, was, keyOf).map(({ message }) =>
       activity(null, 'one zone or host has a majority of the members', message),

@@ -2,6 +2,7 @@ import { isClosedGap, LAG_MS_MAX, LATE_MS, testDelayOf } from '../../assessment/
 import { COPY_LAG_MS_MAX, standInText } from '../../assessment/copy-status.ts';
 import type { Finding } from '../../assessment/problems.ts';
 import { formatAge } from '../../base/duration.ts';
+import { option, readMessage, sentences } from '../../base/message.ts';
 import { firstOf } from '../../base/printable-text.ts';
 import {
   gapsAfterFirstBackup,
@@ -10,6 +11,7 @@ import {
   type PublishedCopy,
 } from '../../protocol/api/archive-view.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';
+import { PLACE_WORDS } from '../../reconcile/places/sight.ts';
 
 /** Returns warnings about archive problems that could cause data loss or prevent a restore. */
 export function archiveWarningsOf(archive: PublishedArchive | null, nowMs: number): readonly Finding[] {
@@ -41,24 +43,25 @@ function stateWarnings({
   state,
   place,
   problem,
+  problemParts,
   lagMs,
   copy,
   isSpoolInSandbox,
 }: PublishedArchive): readonly Finding[] {
-  const why = problem === null ? '' : `: ${problem}`;
+  const why = problem === null ? '' : sentences`: ${readMessage({ message: problem, parts: problemParts })}`;
   if (state === 'refused') {
     const way =
       copy === undefined || copy.state === 'refused'
         ? ''
-        : ` To go on with the copy instead, set --archive to ${copy.place}.`;
-    const message = `writes to the archive ${place} are suspended until an operator fixes this problem${why}${way}`;
+        : sentences` To go on with the second backup location instead, set ${option('--archive')} to ${copy.place}.`;
+    const message = sentences`writes to the archive ${place} are suspended until an operator fixes this problem${why}${way}`;
     return [{ code: 'archive-refused', message }];
   }
   if (state === 'away') {
     const risk = isSpoolInSandbox
       ? ' (a restart or an update of the scheduler loses its buffer of them)'
       : '';
-    const message = `the archive ${place} is not accepting writes; new revisions have been waiting for ${formatAge(lagMs)}${risk}${why}`;
+    const message = sentences`the archive ${place} is not accepting writes; new revisions have been waiting for ${formatAge(lagMs)}${risk}${why}`;
     return [{ code: 'archive-away', message }];
   }
   if (state === 'no-member' && problem !== null) {
@@ -66,7 +69,12 @@ function stateWarnings({
     return [{ code: 'archive-unfollowed', message }];
   }
   if (lagMs < LAG_MS_MAX) return [];
-  return [{ code: 'archive-behind', message: `the archive is ${formatAge(lagMs)} behind the cluster${why}` }];
+  return [
+    {
+      code: 'archive-behind',
+      message: sentences`the archive is ${formatAge(lagMs)} behind the cluster${why}`,
+    },
+  ];
 }
 
 /** @param isExplained whether another warning says why the present state cannot be restored */
@@ -81,15 +89,18 @@ function surveyWarnings(
   const { problem, damage, reachesPresent } = lastSurvey;
   const found: Finding[] = [];
   if (problem !== null && isInUse(archive)) {
-    const message = `the ${name} ${place} cannot be read, so it is not known what it can restore: ${problem}`;
+    const message = `${PLACE_WORDS[name]} ${place} cannot be read, so it is not known what it can restore: ${problem}`;
     found.push({ code: 'archive-unread', message });
   }
   if (reachesPresent === false && !isExplained) {
-    const message = `parts of the ${name} are missing, so it cannot restore the present state`;
+    const message = `parts of ${PLACE_WORDS[name]} are missing, so it cannot restore the present state`;
     found.push({ code: ofCopy ?? 'archive-incomplete', message });
   }
   if (damage.length > 0)
-    found.push({ code: ofCopy ?? 'archive-damaged', message: `the ${name} is damaged: ${firstOf(damage)}` });
+    found.push({
+      code: ofCopy ?? 'archive-damaged',
+      message: `${PLACE_WORDS[name]} is damaged: ${firstOf(damage)}`,
+    });
   return found;
 }
 
@@ -127,18 +138,19 @@ function copyWarningsOf(copy: PublishedCopy, nowMs: number): readonly Finding[] 
   const [failure = null] = lastVerification?.problems ?? [];
   const [delay, used] = [testDelayOf(copy, nowMs), standInText(copy)];
   const found: Finding[] = used === null ? [] : [{ code: 'archive-copy-used', message: used }];
-  const behind = `the copy ${place} is ${formatAge(lagMs)} behind the cluster`;
+  const behind = `the second backup location ${place} is ${formatAge(lagMs)} behind the cluster`;
   if (state === 'away' || state === 'refused')
     found.push({
       code: 'archive-copy-stalled',
-      message: `the archive is not copied to ${place}: ${problem}`,
+      message: sentences`the archive is not copied to ${place}: ${readMessage({ message: problem ?? state, parts: copy.problemParts })}`,
     });
   else if (lagMs >= COPY_LAG_MS_MAX) found.push({ code: 'archive-copy-behind', message: behind });
   if (failure !== null)
     found.push({
       code: 'archive-copy-damaged',
-      message: `a test restore of the copy ${place} has failed: ${failure}`,
+      message: `a test restore of the second backup location ${place} has failed: ${failure}`,
     });
-  if (delay !== null) found.push({ code: 'archive-untested', message: `in the copy ${place}, ${delay}` });
+  if (delay !== null)
+    found.push({ code: 'archive-untested', message: `in the second backup location ${place}, ${delay}` });
   return [...found, ...surveyWarnings('copy', copy, false)];
 }

@@ -1,3 +1,4 @@
+import { joinMessages, messageFields, readMessage } from '../../base/message.ts';
 import type { OfferSummary } from '../../protocol/api/offer-report.ts';
 import { type ClusterRecord, seatsOf } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -41,7 +42,7 @@ export function explainBlocked(
     .map((one) => {
       if (one.code !== 'launch-backs-off') return one;
       const seat = match.record.seats.findLast(({ slot, taskEnd }) => slot === one.slot && taskEnd !== null);
-      return { ...one, message: one.message + causeOf(seat) };
+      return { ...one, ...messageFields(joinMessages([readMessage(one), causeOf(seat)])) };
     });
   const unplaced = match.unmatched.flatMap((want) => (want.kind === 'seat' ? [want.slot] : []));
   const need = needOf(config);

@@ -9,18 +9,20 @@ export const COPY_SERIES: readonly Series[] = [
   labelled(
     'gauge',
     'archive_copy_state',
-    '1 for the current state of the archive’s copy, otherwise 0.',
+    '1 for the current state of the second backup location, otherwise 0.',
     ['state'],
     ({ archive }) =>
       archive?.copy === undefined
         ? []
         : COPY_STATES.map((state) => [{ state }, Number(archive.copy?.state === state)]),
   ),
-  gauge('revision', 'Revision up to which the copy is complete.', (copy) => Number(copy.copiedRevision)),
+  gauge('revision', 'Revision up to which the second backup location is complete.', (copy) =>
+    Number(copy.copiedRevision),
+  ),
   gauge('lag_seconds', 'Age of the oldest revision waiting to be copied.', (copy) => copy.lagMs / 1000),
   gauge(
     'last_verification_timestamp_seconds',
-    'Unix time of the copy’s last test restore, or 0.',
+    'Unix time of the last test restore of the second backup location, or 0.',
     (copy) => (copy.lastVerification?.atMs ?? 0) / 1000,
   ),
 ];

@@ -1,6 +1,7 @@
 import type { Finding } from '../../assessment/problems.ts';
 import { formatAge } from '../../base/duration.ts';
 import { isLoopback } from '../../base/http-address.ts';
+import { joinMessages, type Message, option, sentences } from '../../base/message.ts';
 import type { PublishedMember } from '../../protocol/api/view.ts';
 import { ETCD_OWN_FILES, OPEN_FILES_ADVICE } from '../../protocol/open-files.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -27,7 +28,7 @@ export function loopbackWarningsOf(
   if (placed.every(({ healthy }) => healthy)) return [];
   const hasRemoteMember = placed.some(({ host }) => !isLoopback(host));
   const hasRemoteMaster = master !== null && !isLoopbackUrl(master);
-  const messages = placed
+  const messages: Message[] = placed
     .filter(({ host }) => isLoopback(host) && (hasRemoteMember || hasRemoteMaster))
     .map(
       ({ slot, hostname, host }) =>
@@ -36,8 +37,10 @@ export function loopbackWarningsOf(
     );
   if (hasRemoteMember && isLoopbackUrl(scheduler)) {
     messages.push(
-      `members on other hosts cannot download from the scheduler at the loopback address ${scheduler}. ` +
-        'Set --hostname and --listen',
+      joinMessages([
+        `members on other hosts cannot download from the scheduler at the loopback address ${scheduler}. `,
+        sentences`Set ${option('--hostname')} and ${option('--listen')}`,
+      ]),
     );
   }
   return messages.map((message) => ({ code: 'loopback-address', message }));

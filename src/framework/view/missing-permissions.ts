@@ -1,3 +1,4 @@
+import { command, messageFields, sentences } from '../../base/message.ts';
 import { type ClusterRecord, isUninstalling } from '../../protocol/record/cluster-record.ts';
 import type { Blocked } from '../../reconcile/decision.ts';
 import { isDeniedLaunch } from '../../reconcile/members/failing-launches.ts';
@@ -35,6 +36,6 @@ function deniedOperation(view: MesosView, idPart: string, slot: string | null): 
 }
 
 function notAuthorized(slot: string | null, reason: string): Blocked {
-  const message = `${reason}. Grant the permissions that \`etcd-mesos permissions\` prints`;
-  return { code: 'not-authorized', slot, message };
+  const message = sentences`${reason}. Grant the permissions that \`${command('permissions')}\` prints`;
+  return { code: 'not-authorized', slot, ...messageFields(message) };
 }

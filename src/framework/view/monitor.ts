@@ -1,4 +1,5 @@
 import type { Finding } from '../../assessment/problems.ts';
+import { withMessageFields } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { ConnectionEvent } from '../../mesos/scheduler-connection.ts';
 import type { EndpointView } from '../../protocol/api/endpoint-view.ts';
@@ -100,7 +101,7 @@ export function createMonitor({ clock, config, counted, onActivity }: MonitorOpt
   return {
     begin: noteRecord,
     onStartWait: (reason) => {
-      blocked = reason === null ? [] : [{ ...reason, slot: null }];
+      blocked = reason === null ? [] : [{ ...withMessageFields(reason), slot: null }];
     },
     report,
     onMesosEvent: (event) => {

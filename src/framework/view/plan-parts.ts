@@ -1,12 +1,13 @@
 import { createHash } from 'node:crypto';
+import { type Message, messageFields } from '../../base/message.ts';
 import type { PlanStatus, PublishedPlan } from '../../protocol/api/view.ts';
 
 /** A DC/OS plan consists of phases, and a phase consists of steps. Each phase and step has a status and an ID. */
 export type Phase = PublishedPlan['phases'][number];
 export type Step = Phase['steps'][number];
 
-export function step(name: string, status: PlanStatus, message: string): Step {
-  return { id: idOf(name), name, status, message };
+export function step(name: string, status: PlanStatus, message: Message): Step {
+  return { id: idOf(name), name, status, ...messageFields(message) };
 }
 
 export function phaseOf(name: string, strategy: Phase['strategy'], steps: Step[]): Phase {

@@ -1,4 +1,5 @@
 import type { Finding } from '../../assessment/problems.ts';
+import { sentences } from '../../base/message.ts';
 import type { PublishedMove } from '../../protocol/api/move.ts';
 import { whyOtherOrigin } from '../../protocol/cluster-origin.ts';
 import { isMoveAlarm, type Rehearsal } from '../../protocol/record/move.ts';
@@ -31,12 +32,12 @@ export function moveOf({ record, observation: seen }: Source): PublishedMove | u
     proxies: proxies.map((proxy) => {
       const { id, address, connections, details } = proxy;
       const long = details && { waitingCalls: details.waitingCalls, streams: details.streams };
-      return { id, address, connections, obstacle: obstacleOf(proxy), ...long };
+      return { id, address, connections, obstacle: obstacleOf(proxy)?.toString() ?? null, ...long };
     }),
     rehearsal: rehearsal && {
       ...withoutKey(rehearsal),
       pauseMs: expectedPauseMs(rehearsal, proxies),
-      ...(outdated ? { outdated } : {}),
+      ...(outdated ? { outdated: String(outdated) } : {}),
     },
   };
 }
@@ -58,10 +59,10 @@ export function moveWarningsOf({ record, observation: seen, decision }: Source):
   if (why !== null) return [{ code: 'move-from-differs', message: `nothing moves: ${why}` }];
   if (answer?.isRunning !== true || old?.clusterId === clusterId) return [];
   const name = `the old cluster at ${from.join(',')}`;
-  const unfenced = old === null || old.alarms.some(isMoveAlarm) ? null : `${name} is not fenced`;
+  const unfenced = old === null || old.alarms.some(isMoveAlarm) ? null : `${name} is not read-only`;
   const breach = (old && breachSinceCommit({ record }, old)) ?? unfenced;
   if (breach === null)
     return [{ code: 'old-cluster-runs', message: `${name} still serves old data and keeps leases alive` }];
   const code = origin === undefined ? 'old-cluster-unfenced' : 'old-cluster-writable';
-  return [{ code, message: `${breach}; what is written there never arrives here` }];
+  return [{ code, message: sentences`${breach}; what is written there never arrives here` }];
 }

@@ -7,6 +7,7 @@ import {
   totalMsOf,
 } from '../../assessment/recovery-status.ts';
 import { formatAge } from '../../base/duration.ts';
+import { command, sentences } from '../../base/message.ts';
 import {
   NO_RECOVERY,
   type OldVolume,
@@ -91,7 +92,7 @@ export function recoveryWarningsOf(record: ClusterRecord, atMs: number): readonl
     const { id, decidedAtMs, result } = report;
     const learnedAtMs = diskWithLostChanges(report)?.atMs ?? decidedAtMs;
     if (result?.loss.kind !== 'possible' || atMs - learnedAtMs >= LOSS_WARNING_MS) return [];
-    const message = `the cluster was recovered ${formatAge(atMs - decidedAtMs)} ago, and ${describeOutcome(report)}. See etcd-mesos recovery show ${id}`;
+    const message = sentences`the cluster was recovered ${formatAge(atMs - decidedAtMs)} ago, and ${describeOutcome(report)}. See ${command('recovery show', id)}`;
     return [{ code: 'loss-possible', message }];
   });
   const disks = record.oldDisks
@@ -100,7 +101,7 @@ export function recoveryWarningsOf(record: ClusterRecord, atMs: number): readonl
   const kept = [...disks, ...keptOldDataOf(record)].map(
     (volume): Finding => ({
       code: 'old-disk-kept',
-      message: `${describeKept(volume)}. Copy what you need, then run etcd-mesos recovery discard ${volume.seat}`,
+      message: sentences`${describeKept(volume)}. Copy what you need, then run ${command('recovery discard', volume.seat)}`,
     }),
   );
   return [...losses, ...kept];

@@ -1,4 +1,5 @@
 import type { Finding } from '../../assessment/problems.ts';
+import { command, option, sentences, withMessageFields } from '../../base/message.ts';
 import type { TlsView } from '../../protocol/api/tls-view.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import { grantValidity, renewalAtMs } from '../../protocol/tls/authority.ts';
@@ -43,7 +44,7 @@ export function tlsViewOf({ record, observation, authority }: Source, spec: Pick
       ...(tls?.signer == null ? [] : authorityNoticesOf(spec, tls, observation)),
       ...(tls === undefined ? [] : exposureWarnings(authority)),
       ...(tls?.signer != null && authority?.problem === null ? copyNotices(authority) : []),
-    ],
+    ].map(withMessageFields),
     authorities: (tls?.authorities ?? []).map(({ id, notAfterMs, isGiven, pki }) => ({
       id,
       ...(isGiven && { isGiven }),
@@ -71,7 +72,7 @@ function certificateOf(grant: Grant): TlsView['members'][number]['certificate'] 
 
 const FORGOTTEN: Finding = {
   code: 'tls-option-off',
-  message: 'the cluster keeps TLS although --tls is off; set --tls=required, or run etcd-mesos tls disable',
+  message: sentences`the cluster keeps TLS although ${option('--tls')} is off; set ${option('--tls', 'required')}, or run ${command('tls disable')}`,
 };
 
 function copyNotices({ copyProblem = null }: NonNullable<Source['authority']>): readonly Finding[] {
@@ -95,11 +96,13 @@ function openNotices(
   state: Pick<TlsView, 'wanted' | 'isChanging' | 'servesPlain' | 'servesTls'>,
 ): readonly Finding[] {
   if (!state.servesTls) {
-    const advice = state.wanted === 'off' ? '; set --tls=required' : '';
-    return [{ code: 'cluster-open', message: `clients and peers need no certificate${advice}` }];
+    const advice = state.wanted === 'off' ? sentences`; set ${option('--tls', 'required')}` : '';
+    return [{ code: 'cluster-open', message: sentences`clients and peers need no certificate${advice}` }];
   }
   if (!state.servesPlain) return [];
   const old = state.wanted === 'off' ? 'TLS is still served too' : 'plain clients are still served';
-  const advice = state.isChanging ? '' : '; when all clients have moved, run etcd-mesos tls close';
-  return [{ code: 'old-scheme-open', message: `${old}${advice}` }];
+  const advice = state.isChanging
+    ? ''
+    : sentences`; when all clients have moved, run ${command('tls close')}`;
+  return [{ code: 'old-scheme-open', message: sentences`${old}${advice}` }];
 }

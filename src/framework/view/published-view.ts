@@ -1,5 +1,6 @@
 import { assessed } from '../../assessment/assess.ts';
 import type { Finding } from '../../assessment/problems.ts';
+import { withMessageFields } from '../../base/message.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import { urlOf } from '../../protocol/launch.ts';
@@ -64,7 +65,7 @@ export function publishedViewOf(
     authentication: record?.authentication ?? false,
     ...(by.drills && { drills: by.drills }),
     blocked: [...snapshot.blocked],
-    warnings: [...warningsOf(snapshot, members, urls), ...(by.findings ?? [])],
+    warnings: [...warningsOf(snapshot, members, urls), ...(by.findings ?? [])].map(withMessageFields),
     plans: plansOf(snapshot, config.spec),
     uninstall: uninstallOf(snapshot),
     mesos: {

@@ -1,4 +1,5 @@
 import { describeJob, describeStep } from '../../assessment/recovery-status.ts';
+import { readMessage } from '../../base/message.ts';
 import type { PlanStatus } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
@@ -43,7 +44,7 @@ function clusterSteps(record: ClusterRecord, { observation, decision }: Known): 
     return newEpochSteps(record.recovery, running.step, details);
   }
   const outlook = decision?.outlook ?? null;
-  if (outlook !== null) return [step('detect', OUTAGE_STATUSES[outlook.state], outlook.message)];
+  if (outlook !== null) return [step('detect', OUTAGE_STATUSES[outlook.state], readMessage(outlook))];
   const last = record.recoveries.at(-1);
   return last?.state === 'starting' ? newEpochSteps(last, 'start', []) : [];
 }

@@ -1,3 +1,4 @@
+import type { Message } from '../../base/message.ts';
 import type { MasterInfo } from '../../mesos/wire.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { EndpointView } from '../../protocol/api/endpoint-view.ts';
@@ -30,7 +31,7 @@ export interface SchedulerSnapshot {
   readonly uncompactedMs: number;
   readonly authority?: {
     /** Why no certificate can be signed. */
-    readonly problem: string | null;
+    readonly problem: Message | null;
     /** How strangers can read the CA's key. */
     readonly exposure: string | null;
     /** Why the key has no second copy. */

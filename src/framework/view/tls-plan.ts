@@ -1,3 +1,4 @@
+import { command, readMessage, sentences } from '../../base/message.ts';
 import type { PlanStatus, PublishedPlan } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
@@ -33,7 +34,9 @@ export function tlsPlan(
   // Only the current phase can be under way, and it shows what the plan waits for.
   const shown = (one: Step, at: number): Step => {
     if (one.status === 'COMPLETE') return one;
-    return at === current ? { ...one, message: wait?.message ?? one.message } : { ...one, status: 'PENDING' };
+    return at === current
+      ? step(one.name, one.status, readMessage(wait ?? one))
+      : { ...one, status: 'PENDING' };
   };
   return planOf(
     'tls',
@@ -78,7 +81,11 @@ function switchPhases({ wanted, keepsOldScheme }: TlsRecord, round: Round): Phas
   const reached = (stage: TlsStage) => (setup: TlsSetup) =>
     (rankOf(setup.stage) - rankOf(stage)) * (isOn ? 1 : -1) >= 0;
   const move = keepsOldScheme
-    ? step('move-clients', 'WAITING', `move all clients to ${next}, then run etcd-mesos tls close`)
+    ? step(
+        'move-clients',
+        'WAITING',
+        sentences`move all clients to ${next}, then run ${command('tls close')}`,
+      )
     : step('move-clients', 'COMPLETE', `clients use ${next}`);
   return [
     round(`serve-${next}`, `the client port serves ${next}`, reached(stages[0])),

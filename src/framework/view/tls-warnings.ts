@@ -1,5 +1,6 @@
 import type { Finding } from '../../assessment/problems.ts';
 import { DAY_MS, formatAge } from '../../base/duration.ts';
+import { command, option, sentences } from '../../base/message.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import {
   AUTHORITY_NOTICE_MS,
@@ -40,7 +41,7 @@ const FULL_SHARE = 0.8;
 function listWarnings({ issued, signer }: TlsRecord): readonly Finding[] {
   const count = clientCountOf(issued, signer?.id);
   if (count < CLIENTS_MAX * FULL_SHARE) return [];
-  const message = `${count} of at most ${CLIENTS_MAX} client certificates are listed; issue them with a shorter --lifetime, or run etcd-mesos tls rotate-ca`;
+  const message = sentences`${count} of at most ${CLIENTS_MAX} client certificates are listed; issue them with a shorter --lifetime, or run ${command('tls rotate-ca')}`;
   return [{ code: 'certificate-list-full', message }];
 }
 
@@ -51,8 +52,8 @@ function authorityWarnings({ authorities, signer }: TlsRecord, nowMs: number): r
   if (endMs - nowMs >= AUTHORITY_NOTICE_MS) return [];
   const what = endMs < authority.notAfterMs ? 'the chain of your own CA' : 'your own CA';
   const message = authority.isGiven
-    ? `${what} ${endOf(endMs, nowMs)}; restart the scheduler with a renewed one in --tls-ca-certificate-file. If that has a new key, then run etcd-mesos tls rotate-ca`
-    : `the CA ${endOf(endMs, nowMs)}, and has not been replaced; run etcd-mesos tls rotate-ca`;
+    ? sentences`${what} ${endOf(endMs, nowMs)}; put a renewed one in ${option('--tls-ca-certificate-file')}. If that has a new key, then run ${command('tls rotate-ca')}`
+    : sentences`the CA ${endOf(endMs, nowMs)}, and has not been replaced; run ${command('tls rotate-ca')}`;
   return [{ code: 'ca-ending', message }];
 }
 
@@ -75,7 +76,7 @@ function clientWarnings({ issued }: TlsRecord, nowMs: number): readonly Finding[
     )
     .map(({ name, notAfterMs }) => ({
       code: 'certificate-ending',
-      message: `the certificate of ${name} ${endOf(notAfterMs, nowMs)}; run etcd-mesos tls issue ${name}, or revoke it`,
+      message: sentences`the certificate of ${name} ${endOf(notAfterMs, nowMs)}; run ${command('tls issue', name)}, or revoke it`,
     }));
 }
 
@@ -88,7 +89,7 @@ function bundleWarnings({ issued, authorities }: TlsRecord, nowMs: number): read
     const isAffected = notBeforeMs < validityOf(atMs, 0).notBeforeMs && notAfterMs > formerEndMs;
     if (!isAffected || nowMs < formerEndMs - CLIENT_NOTICE_MS || nowMs >= formerEndMs + EXPIRED_KEPT_MS)
       return [];
-    const message = `the ca.pem that ${name} got ${endOf(formerEndMs, nowMs)}; run etcd-mesos tls issue ${name}, or revoke it`;
+    const message = sentences`the ca.pem that ${name} got ${endOf(formerEndMs, nowMs)}; run ${command('tls issue', name)}, or revoke it`;
     return [{ code: 'certificate-ending', message }];
   });
 }

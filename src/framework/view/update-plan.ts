@@ -1,3 +1,4 @@
+import { command, joinMessages, listParts, type Message, sentences } from '../../base/message.ts';
 import type { PlanStatus, PublishedPlan } from '../../protocol/api/view.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Target } from '../../protocol/record/open-changes.ts';
@@ -39,7 +40,10 @@ export function updatePlan(record: ClusterRecord, seen: Observation | null, spec
   const plan = planOf('update', strategy, [phaseOf('etcd', strategy, steps)]);
   const errors = errorsOf(record, pass, target);
   const status = statusOf(plan.status, wait !== null, errors.length > 0);
-  const published = { ...plan, status, phases: plan.phases.map((phase) => ({ ...phase, status })), errors };
+  const phases = plan.phases.map((phase) => ({ ...phase, status }));
+  const published: PublishedPlan = { ...plan, status, phases, errors: errors.map(String) };
+  if (errors.some((error) => typeof error !== 'string')) published.errorParts = errors.map(listParts);
+
   return wait !== null && status === 'WAITING' ? { ...published, command: wait.command } : published;
 }
 
@@ -49,7 +53,7 @@ function statusOf(status: PlanStatus, waits: boolean, failed: boolean): PlanStat
 }
 
 interface Wait {
-  readonly message: string;
+  readonly message: Message;
   /** The command that ends the wait, without `etcd-mesos`. */
   readonly command: string;
 }
@@ -66,8 +70,8 @@ function waitOf(record: ClusterRecord, spec: Spec, pass: Pass | null): Wait | nu
     return { message, command: 'update resume' };
   }
   if (rollout?.canary === 'held') {
-    const command = 'plan continue update';
-    return { message: `to continue, run etcd-mesos ${command}`, command };
+    const words = 'plan continue update';
+    return { message: sentences`to continue, run ${command(words)}`, command: words };
   }
 
   // Do not prompt the operator if the update is about to start automatically.
@@ -77,9 +81,9 @@ function waitOf(record: ClusterRecord, spec: Spec, pass: Pass | null): Wait | nu
   if (!needsStart && !lacksForce(record, pass)) return null;
 
   const needsForce = updateNeedsForce(record);
-  const command = needsForce ? 'update start --force' : 'update start';
+  const words = needsForce ? 'update start --force' : 'update start';
   const cost = needsForce ? 'the cluster takes no writes while a member restarts; ' : '';
-  return { message: `${cost}to start, run etcd-mesos ${command}`, command };
+  return { message: sentences`${cost}to start, run ${command(words)}`, command: words };
 }
 
 /** Consent is needed only to interrupt a cluster that serves. A member that is down gets new options without it. */
@@ -94,7 +98,7 @@ interface PlanContext {
   readonly pass: Pass | null;
   readonly target: Target;
   /** Why the plan is waiting for an operator, or `null` if it is not. */
-  readonly waits: string | null;
+  readonly waits: Message | null;
 }
 
 function backupStep(record: ClusterRecord, { pass, target, waits }: PlanContext): Step[] {
@@ -120,7 +124,7 @@ function backupStep(record: ClusterRecord, { pass, target, waits }: PlanContext)
     return [step(FULL_STEP, 'STARTING', 'waiting for a verified full backup')];
   }
   const what = 'a full backup will be taken before the etcd minor version changes';
-  return [step(FULL_STEP, 'PENDING', [what, ...(waits === null ? [] : [waits])].join('; '))];
+  return [step(FULL_STEP, 'PENDING', joinMessages([what, ...(waits === null ? [] : [waits])], '; '))];
 }
 
 function stepOf(record: ClusterRecord, slot: string, { pass, target, waits }: PlanContext): Step {
@@ -154,10 +158,10 @@ function stepOf(record: ClusterRecord, slot: string, { pass, target, waits }: Pl
   const lacksArchive =
     pass !== null && pass.seen.archive === null && changesMemberMinor(pass, behind, target);
   const full = lacksArchive ? ['no full backup will be taken because no archive is configured'] : [];
-  return step(name, 'PENDING', [what, ...full, ...(waits === null ? [] : [waits])].join('; '));
+  return step(name, 'PENDING', joinMessages([what, ...full, ...(waits === null ? [] : [waits])], '; '));
 }
 
-function errorsOf(record: ClusterRecord, pass: Pass | null, target: Target): string[] {
+function errorsOf(record: ClusterRecord, pass: Pass | null, target: Target): Message[] {
   const { rollout } = record;
   const failed = rollout?.failed ?? null;
   const errors =
@@ -169,7 +173,7 @@ function errorsOf(record: ClusterRecord, pass: Pass | null, target: Target): str
         ];
   if (pass === null || record.epoch.phase !== 'formed') return errors;
   const objection = objectionToTarget(pass, target);
-  return objection === null ? errors : [...errors, `cannot update any member: ${objection}`];
+  return objection === null ? errors : [...errors, sentences`cannot update any member: ${objection}`];
 }
 
 /** Marks a plan that an operator has paused. Any status other than COMPLETE or ERROR becomes WAITING. */

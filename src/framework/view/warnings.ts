@@ -1,5 +1,6 @@
 import { type Finding, kindOf } from '../../assessment/problems.ts';
 import { DAY_MS, formatAge } from '../../base/duration.ts';
+import { command, option, sentences } from '../../base/message.ts';
 import type { PublishedMember } from '../../protocol/api/view.ts';
 import { readPin } from '../../protocol/artifact-pin.ts';
 import { refusalOf } from '../../protocol/etcd-versions.ts';
@@ -81,8 +82,9 @@ function unusedFlagsOf({ record, decision }: SchedulerSnapshot): readonly Findin
     const status = decision?.members.find(({ seat }) => seat === id)?.status;
     if (pinned.etcd.flags === undefined || status == null || status.flagProblem === null) return [];
     const why =
-      status.flagProblem ?? `its supervisor is too old for --etcd-flags; run ${updateCommandOf(record)}`;
-    return [{ code: 'flag-not-used', message: `${slot}: ${why}`, slot }];
+      status.flagProblem ??
+      sentences`its supervisor is too old for --etcd-flags; run ${updateCommandOf(record)}`;
+    return [{ code: 'flag-not-used', message: sentences`${slot}: ${why}`, slot }];
   });
 }
 
@@ -150,13 +152,15 @@ export function quotaWarningsOf(
     const share = dbSizeInUseBytes / quotaBytes;
     const used = `${slot} uses ${Math.round(100 * share)} % of its quota`;
     const isGrowing = share >= UNCOMPACTED_WARN_SHARE && uncompactedMs >= DAY_MS;
-    const growth = `its history has not been compacted for ${Math.floor(uncompactedMs / 3_600_000)} hours. Set --auto-compaction-retention`;
+    const growth = sentences`its history has not been compacted for ${Math.floor(uncompactedMs / 3_600_000)} hours. Set ${option('--auto-compaction-retention')}`;
     if (share >= QUOTA_WARNING_RATIO) {
-      const cause = isGrowing ? `, and ${growth}` : '';
-      const message = `${used} (etcd rejects writes at 100 %; see etcd-mesos space)${cause}`;
+      const cause = isGrowing ? sentences`, and ${growth}` : '';
+      const message = sentences`${used} (etcd rejects writes at 100 %; see ${command('space')})${cause}`;
       return [{ code: 'nearly-full', message, slot }];
     }
-    return isGrowing ? [{ code: 'history-not-compacted', message: `${used}, and ${growth}`, slot }] : [];
+    return isGrowing
+      ? [{ code: 'history-not-compacted', message: sentences`${used}, and ${growth}`, slot }]
+      : [];
   });
 }
 

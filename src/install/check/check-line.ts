@@ -1,4 +1,5 @@
 import { describeError, hintOf } from '../../base/errors.ts';
+import type { Message } from '../../base/message.ts';
 
 /** One line of `etcd-mesos check`. */
 export interface CheckLine {
@@ -7,7 +8,7 @@ export interface CheckLine {
   readonly result: 'passed' | 'warning' | 'unknown' | 'failed';
   readonly observed: string;
   /** What to do. Every failure has it. */
-  readonly advice: string | null;
+  readonly advice: Message | null;
 }
 
 /** The output of `etcd-mesos check --json`. */
@@ -19,8 +20,8 @@ export interface SetupCheck {
 
 export type Judged = Omit<CheckLine, 'topic'>;
 
-export function judged(result: Judged['result'], observed: string, advice: string | null = null): Judged {
-  return { result, observed, advice };
+export function judged(result: Judged['result'], observed: Message, advice: Message | null = null): Judged {
+  return { result, observed: String(observed), advice };
 }
 
 /** Such names resolve only inside DC/OS, where the scheduler will run. */
@@ -28,7 +29,8 @@ const DCOS_NAME = /(ENOTFOUND|EAI_AGAIN) \S+\.(mesos|thisdcos\.directory)(?![\w.
 
 /** @param option what the error is about. A store's hints name its options without that prefix. */
 export function failureOf(error: unknown, option: string): Judged {
-  const advice = hintOf(error, `Check ${option}.`).replaceAll('--s3-', `${option}-s3-`);
+  const hint = hintOf(error, `Check ${option}.`);
+  const advice = typeof hint === 'string' ? hint.replaceAll('--s3-', `${option}-s3-`) : hint;
   const cause = describeError(error);
   if (!DCOS_NAME.test(cause)) return judged('failed', cause, advice);
   return judged('unknown', cause, 'To observe this, run the check on a host of the cluster.');

@@ -1,7 +1,17 @@
+
 import { assert } from '../../base/assert.ts';
+
+<<<<<<< HEAD
+
 import type { Clock } from '../../base/ports.ts';
-import { readMasterFacts } from '../../framework/adoption/found-seats.ts';
+
+=======
+
+import { command, joinMessages, sentences } from '../../base/message.ts';
+
+>>>>>>> 4725a702 (Name commands and options as values in every message, and stop searching prose for them)
 import { refuseOldMesos } from '../../framework/adoption/mesos-version.ts';
+
 import { readAclText } from '../../local/master/access/acl-text.ts';
 import { ACL_OBJECTS, type Action, createAuthorizer } from '../../local/master/access/acls.ts';
 import { isAccessDenied } from '../../mesos/errors.ts';
@@ -26,9 +36,10 @@ const NO_ARTIFACT = {
   privateUris: [],
   warnings: [],
 } as const;
-const ACL_ADVICE =
-  'Add what `etcd-mesos permissions` prints for these options, before any entry that denies it. ' +
-  'If the master does not authenticate queries, the view_ entries need the principal ANY.';
+const ACL_ADVICE = joinMessages([
+  sentences`Add what \`${command('permissions')}\` prints for these options, before any entry that denies it. `,
+  'If the master does not authenticate queries, the view_ entries need the principal ANY.',
+]);
 
 export async function readMesos(options: SchedulerOptions, clock: Clock, signal: AbortSignal) {
   const access = await openMasterAccess(options, undefined);

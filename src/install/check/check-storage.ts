@@ -80,7 +80,7 @@ export async function checkPlace(
         judged(
           'failed',
           `${holds}, which is not this one`,
-          'Use an empty place, or recover that cluster with --bootstrap=restore.',
+          'Use an empty location, or recover that cluster with --bootstrap=restore.',
         ),
       ];
   }

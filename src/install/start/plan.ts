@@ -4,6 +4,7 @@ import type { PublishedView } from '../../protocol/api/view.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
 import { forbiddenChanges, oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
 import { type OptionKey, optionSpec, type SchedulerOptions } from '../../protocol/options/options.ts';
+import { WATCHING } from '../../protocol/released-sentences.ts';
 import { EXIT } from '../../runtime/exit-code.ts';
 import { SetupError } from '../setup/setup.ts';
 import { hasChangedFile } from './differences.ts';
@@ -320,7 +321,7 @@ export function differencesOf(
 
 /** Release 0.6 has this code also while it only watches. */
 export const livingWriterIn = ({ blocked }: PublishedView): string | undefined =>
-  blocked.find(({ code, message }) => code === 'archive-in-use' && !message.startsWith('watching'))?.message;
+  blocked.find(({ code, message }) => code === 'archive-in-use' && !message.startsWith(WATCHING))?.message;
 
 function restartReasons({ wanted, service, sighting }: Observation): readonly Difference[] {
   if (sighting.state === 'silent') return [];

@@ -179,7 +179,9 @@ export async function startProxy(request: ProxyRequest, waiter: Waiter): Promise
   const urls = listen.map(listenUrlOf).join();
   if (absence === null) say(`Clients connect to ${urls}`);
   else
-    say(`warning: ${name} listens at ${urls}, but the cluster is away. The proxy keeps trying.\n${absence}`);
+    say(
+      `warning: ${name} listens at ${urls}, but the cluster is unreachable. The proxy keeps trying.\n${absence}`,
+    );
   if (edits.length > 0 && !mayBeAway)
     say(`Copy ${request.folder} to each client’s host again, and run start there.`);
 }

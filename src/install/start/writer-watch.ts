@@ -43,8 +43,8 @@ export function watchStep(options: SchedulerOptions, taken: readonly string[], w
     if (options.takeOverEpoch === epoch) return;
     const report = waiter.createReport();
     const onWait: OnWait = (wait) => {
-      if (wait?.code === 'archive-in-use') writerSeen.abort(livingWriterError(wait.message));
-      else if (wait !== null) report([wait.message]);
+      if (wait?.code === 'archive-in-use') writerSeen.abort(livingWriterError(String(wait.message)));
+      else if (wait !== null) report([String(wait.message)]);
     };
     await withDeadline(clock, WATCH_MS_MAX, writerSeen.signal, (signal) =>
       awaitNoWriter({ archives, epoch, onWait, clock, log: SILENT }, signal),

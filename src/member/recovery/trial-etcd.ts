@@ -7,6 +7,7 @@ import { createExitReasonTracker, reportsPortCheck, reportsRejectedConnection } 
 import { securestClientUrlOf } from '../../protocol/launch.ts';
 import { extraScanMs } from '../../protocol/long-scans.ts';
 import { TRIAL_SERVES, type TrialJob } from '../../protocol/recovery/jobs.ts';
+import { quoteLastWords } from '../../protocol/released-sentences.ts';
 import { commandOn, setupOf } from '../etcd-command.ts';
 import type { MemberEtcdOptions } from '../member-etcd.ts';
 import { operatorFlagsOf } from '../operator-flags.ts';
@@ -56,7 +57,7 @@ export function trialRunner(options: MemberEtcdOptions): RunTrial {
 
 function describeExit({ code, signal }: ProcessExit, line: string): string {
   if (signal === 'SIGKILL') return 'etcd was killed, which usually means that it needs more memory (--mem)';
-  return `etcd exited with ${signal ?? `code ${code}`}: ${line}`;
+  return quoteLastWords('exited', `with ${signal ?? `code ${code}`}`, line);
 }
 
 /** Returns why the trial ends. */

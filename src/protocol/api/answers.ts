@@ -1,14 +1,24 @@
 import * as z from 'zod';
 import { prefixReportSchema } from '../orders.ts';
+import { partsSchema } from './message-parts.ts';
 
 /** The HTTP header that carries the operator's name for logging. The name is not authenticated. */
 export const OPERATOR_HEADER = 'x-etcd-mesos-operator';
+
+/** What the response to every accepted command has. */
+export const commandAnswerSchema = z.object({
+  message: z.string(),
+  parts: partsSchema,
+  hint: z.string().optional(),
+  hintParts: partsSchema,
+});
 
 /** The response to `POST /v1/pod/<slot>/<verb>` and `POST /v1/leader/move`. */
 export const commandReceiptSchema = z.object({
   /** `already` means that the request is a duplicate or that there is nothing to do. */
   outcome: z.enum(['done', 'already']),
   message: z.string(),
+  parts: partsSchema,
   /**
    * The ID of the disruption that this command started, or `null` if it started none. The command is complete once
    * `/v1/view` no longer shows this ID.
@@ -74,6 +84,3 @@ export type SpaceAnswer = z.infer<typeof spaceAnswerSchema>;
 export const alarmsAnswerSchema = z.array(
   z.object({ memberId: z.string(), alarm: z.string(), slot: z.string().nullable() }),
 );
-
-/** The activity log message for a completed defragmentation. The CLI matches this exact text. */
-export const DEFRAGMENTED = 'defragment its database';

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { wallMs } from '../identifiers.ts';
+import { partsSchema } from './message-parts.ts';
 
 /**
  * - `waiting`: the cluster has not formed yet.
@@ -71,6 +72,7 @@ const copyViewSchema = z.object({
   storage: storageSchema.optional(),
   state: z.enum(COPY_STATES),
   problem: z.string().nullable(),
+  problemParts: partsSchema,
   /** The newest revision of this epoch that a full backup and the log lead to in the copy, or 0 if none is known. */
   copiedRevision: z.string(),
   /** The age of the oldest revision of the cluster that is not copied yet. */
@@ -100,6 +102,7 @@ export const archiveViewSchema = z.object({
   state: z.enum(ARCHIVE_STATES),
   /** A human-readable description of the current problem, or `null` if there is none. */
   problem: z.string().nullable(),
+  problemParts: partsSchema,
   /** All revisions up to this one are durable in the archive. */
   archivedRevision: z.string(),
   /** The last revision that was received from a member. */

@@ -14,7 +14,8 @@ const duration = z.number().min(0);
 export const DRILL_PLACES = ['copy', 'live'] as const;
 export type DrillPlace = (typeof DRILL_PLACES)[number];
 
-export const describePlace = (place: string): string => (place === 'live' ? 'on this cluster' : 'on a copy');
+export const describePlace = (place: string): string =>
+  place === 'live' ? 'on this cluster' : 'on a drill cluster';
 
 /** The time from the fault to each event. An event that was not seen has `null`. */
 const drillTimesSchema = z.object({

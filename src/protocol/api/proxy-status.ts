@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { findRevokedProxies, NOT_CERTIFIED } from '../released-sentences.ts';
 
 /* Defines the response to the proxy's `GET /v1/status`. Clients ignore unknown fields. */
 
@@ -102,10 +103,10 @@ export function certificateProblemIn({
 }: Pick<ProxyStatus, 'tls' | 'warnings'>): CertificateProblem | null {
   if (tls?.problem?.revoked != null) return tls.problem;
 
-  // A proxy or a scheduler up to release 0.7 says this only in words, which therefore no longer change.
-  const warning = warnings.find((text) => text.startsWith('cannot get or renew the certificate'));
+  // A proxy or a scheduler up to release 0.7 says this only in words.
+  const warning = warnings.find((text) => text.startsWith(NOT_CERTIFIED));
   if (warning === undefined) return tls?.problem ?? null;
-  return { revoked: /the proxies of (\S+) were revoked/.exec(warning)?.[1] ?? null };
+  return { revoked: findRevokedProxies(warning) ?? null };
 }
 
 export function adviceForRevoked(name: string): readonly string[] {

@@ -10,6 +10,7 @@ import {
 } from '../record/recovery.ts';
 import { archivePointSchema } from '../recovery/jobs.ts';
 import { outlookSchema } from '../recovery/outlook.ts';
+import { partsSchema } from './message-parts.ts';
 
 /** A recovery that has not started its new epoch yet. */
 const runningRecoverySchema = z.object({
@@ -166,4 +167,8 @@ export const restorePreviewSchema = z.object({
 export type RestorePreview = z.infer<typeof restorePreviewSchema>;
 
 /** The response to `POST /v1/recover` and `POST /v1/restore`. */
-export const recoveryReceiptSchema = z.object({ message: z.string(), recovery: z.string().optional() });
+export const recoveryReceiptSchema = z.object({
+  message: z.string(),
+  parts: partsSchema,
+  recovery: z.string().optional(),
+});

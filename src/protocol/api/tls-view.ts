@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { wallMs } from '../identifiers.ts';
+import { partsSchema } from './message-parts.ts';
 
 /** The answer of `GET /v1/tls`, and the field `tls` of the view. */
 export const tlsViewSchema = z.object({
@@ -12,7 +13,7 @@ export const tlsViewSchema = z.object({
   /** Whether any member serves clients with TLS. */
   servesTls: z.boolean(),
   /** What an operator should know. Unlike warnings, notices ask for no action. */
-  notices: z.array(z.object({ code: z.string(), message: z.string() })),
+  notices: z.array(z.object({ code: z.string(), message: z.string(), parts: partsSchema })),
   /** The trusted CAs, oldest first. */
   authorities: z.array(
     z.object({

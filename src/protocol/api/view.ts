@@ -4,6 +4,7 @@ import { SUPERVISOR_PHASES } from '../member-status.ts';
 import { archiveViewSchema } from './archive-view.ts';
 import { drillsViewSchema } from './drill-routes.ts';
 import { endpointViewSchema } from './endpoint-view.ts';
+import { partsSchema } from './message-parts.ts';
 import { moveViewSchema } from './move.ts';
 import { namedFilesSchema } from './named-files.ts';
 import { NO_RECOVERY, recoveryViewSchema } from './recoveries.ts';
@@ -86,12 +87,14 @@ const blockedViewSchema = z.object({
   code: z.string(),
   slot: z.string().nullable(),
   message: z.string(),
+  parts: partsSchema,
 });
 
 /** A warning that requires operator action. `code` is stable across releases. */
 const viewWarningSchema = z.object({
   code: z.string(),
   message: z.string(),
+  parts: partsSchema,
   /** Present if each member has a warning of its own with this code. */
   slot: z.string().optional(),
 });
@@ -178,10 +181,20 @@ export const publishedPlanSchema = z.object({
       name: z.string(),
       status: planStatus,
       strategy: planStrategy,
-      steps: z.array(z.object({ id: z.string(), name: z.string(), status: planStatus, message: z.string() })),
+      steps: z.array(
+        z.object({
+          id: z.string(),
+          name: z.string(),
+          status: planStatus,
+          message: z.string(),
+          parts: partsSchema,
+        }),
+      ),
     }),
   ),
   errors: z.array(z.string()),
+  /** The parts of each error, if any error has some. */
+  errorParts: z.array(partsSchema).optional(),
   /** Who paused the plan and when. Absent if the plan is not paused. */
   paused: z.object({ by: z.string(), atMs: wallMs }).optional(),
   /** The command that the update waits for, without `etcd-mesos`. Absent up to release 0.7. */
@@ -207,6 +220,8 @@ export const publishedViewSchema = z.object({
     terms: count,
     /** Present if the scheduler runs from the DC/OS package. Up to release 0.5, it does not say so. */
     packaged: z.boolean().optional(),
+    /** Present if `start` has installed the scheduler. Up to release 0.7, it does not say so. */
+    hasDirectory: z.boolean().optional(),
     /** Present since release 0.7, if `--order-key-file` is set. */
     files: namedFilesSchema.optional(),
   }),

@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { ETCD_TUNING } from './etcd-tuning.ts';
 import { type Entry, type Findings, type Given, parseRawOption, withoutValue } from './option-reading.ts';
@@ -15,7 +16,7 @@ export function readFlags(
       code: 'unknown',
       where: 'the command line',
       message: `the command line has ${argv.length} arguments; the maximum is ${ARGUMENTS_MAX}`,
-      hint: 'See etcd-mesos scheduler --help.',
+      hint: sentences`See ${command('scheduler --help')}.`,
     });
     return [];
   }
@@ -54,7 +55,7 @@ export function splitFlags(argv: readonly string[], findings: Findings): readonl
         code: 'unknown',
         where: excerpt(word),
         message: `"${excerpt(word)}" is not an option`,
-        hint: 'Write options as --name value or --name=value. See etcd-mesos scheduler --help.',
+        hint: sentences`Write options as --name value or --name=value. See ${command('scheduler --help')}.`,
       });
       continue;
     }

@@ -1,4 +1,5 @@
 import { hideCredentials } from '../../base/hide-credentials.ts';
+import { command, type Message, sentences } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { nearest } from './near-name.ts';
@@ -13,7 +14,7 @@ export interface OptionProblem {
   /** The option as the user wrote it, such as `--disk`, `DISK_LIMIT` or `node.disk in scheduler.json`. */
   readonly where: string;
   readonly message: string;
-  readonly hint: string;
+  readonly hint: Message;
 }
 
 /** A combination of values that the scheduler refuses, with the parts of its {@link OptionProblem}. */
@@ -148,8 +149,8 @@ function noteUnknown({ source, name: spelled, where, text }: Given, { problems, 
     message: `unknown option ${where}`,
     hint:
       near === null
-        ? 'See etcd-mesos scheduler --help.'
-        : `Did you mean ${source === 'flag' ? `--${near}` : near}? See etcd-mesos scheduler --help.`,
+        ? sentences`See ${command('scheduler --help')}.`
+        : sentences`Did you mean ${source === 'flag' ? `--${near}` : near}? See ${command('scheduler --help')}.`,
   });
 }
 

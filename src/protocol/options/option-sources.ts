@@ -24,7 +24,7 @@ export class OptionsError extends CodedError<OptionProblem['code']> {
   readonly problems: readonly OptionProblem[];
   constructor(problems: readonly [OptionProblem, ...OptionProblem[]]) {
     super(problems[0].code, problems.map((problem) => problem.message).join('\n'), {
-      hint: [...new Set(problems.map((problem) => problem.hint))].join('\n'),
+      hint: [...new Set(problems.map((problem) => String(problem.hint)))].join('\n'),
     });
     this.problems = problems;
   }

@@ -14,6 +14,19 @@ export const FINGERPRINT_VARIABLE = 'ORDER_KEY_FINGERPRINT';
 export const isPackageApp = (environment: Readonly<Record<string, string | undefined>>): boolean =>
   environment['MARATHON_APP_LABEL_DCOS_PACKAGE_NAME'] === 'etcd';
 
+/** What a scheduler knows about how it was installed. */
+export interface Installation {
+  packaged?: boolean | undefined;
+  hasDirectory?: boolean | undefined;
+}
+
+export function readInstallation(environment: Readonly<Record<string, string | undefined>>): Installation {
+  const installation: Installation = {};
+  if (isPackageApp(environment)) installation.packaged = true;
+  if (environment[FINGERPRINT_VARIABLE]) installation.hasDirectory = true;
+  return installation;
+}
+
 /** What DC/OS has done to the scheduler's app. The scheduler needs it to tell a new install from a relaunch. */
 export interface Deployment {
   /** When Marathon got this version of the package's app. A relaunch of its task keeps the version. */

@@ -1,4 +1,5 @@
 import type { ClusterOrigin } from '../cluster-origin.ts';
+import { findMovedCluster } from '../released-sentences.ts';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { RecoveryReport } from './recovery.ts';
 
@@ -16,7 +17,6 @@ export function clusterOriginOf({
 function originIn({ kind, reason, result }: RecoveryReport): ClusterOrigin | undefined {
   if (result === null) return undefined;
   if (result.file.clusterOrigin !== undefined || kind !== 'move-in') return result.file.clusterOrigin;
-  // Release 0.6 keeps the ID only in these words.
-  const movedFrom = /^the old cluster ([0-9a-f]+) was fenced/.exec(reason)?.[1];
+  const movedFrom = findMovedCluster(reason);
   return movedFrom === undefined ? undefined : { movedFrom };
 }

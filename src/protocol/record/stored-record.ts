@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { CodedError } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
 import {
   type ClusterRecord,
   noRecoveryFields,
@@ -16,8 +17,7 @@ export const RECORD_BYTES_MAX = 512 * 1024;
 /** The cluster record cannot be read or stored. */
 export class RecordError extends CodedError<'corrupt' | 'newer-schema' | 'too-large'> {}
 
-const CORRUPT_HINT =
-  'Restore the record from a copy, or move the damaged record aside and start with --bootstrap=adopt.';
+const CORRUPT_HINT = sentences`Restore the record from a copy, or move the damaged record aside and start with ${option('--bootstrap', 'adopt')}.`;
 
 /** Parses a stored cluster record. Throws a {@link RecordError} rather than repairing an invalid record. */
 export function parseRecord(bytes: Uint8Array): ClusterRecord {

@@ -1,4 +1,6 @@
 import * as z from 'zod';
+import type { Message } from '../../base/message.ts';
+import { partsSchema } from '../api/message-parts.ts';
 import { slotName, uint64Text } from '../identifiers.ts';
 import { estimateSchema, lossSchema, SOURCE_CHOICES, seatlessVoterSchema } from '../record/recovery.ts';
 
@@ -29,6 +31,7 @@ export const outlookSchema = z.object({
    */
   state: z.enum(['waiting', 'asking', 'recovering', 'stuck']),
   message: z.string(),
+  parts: partsSchema,
   knownRevision: uint64Text,
   /** Whether etcd authentication was enabled. */
   authentication: z.boolean(),
@@ -80,4 +83,7 @@ export type RecoveryOutlook = z.infer<typeof outlookSchema>;
 export type RecoveryChoice = RecoveryOutlook['choices'][number];
 
 /** What the scheduler is doing about a lost quorum, or why it is doing nothing. */
-export type Situation = Pick<RecoveryOutlook, 'state' | 'message'>;
+export interface Situation {
+  readonly state: RecoveryOutlook['state'];
+  readonly message: Message;
+}

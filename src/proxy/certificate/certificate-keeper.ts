@@ -6,6 +6,7 @@ import { describeError, hasCode } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type Trust, trustSchema } from '../../protocol/api/api-trust.ts';
 import type { ProxyStatus } from '../../protocol/api/proxy-status.ts';
+import { NOT_CERTIFIED } from '../../protocol/released-sentences.ts';
 import type { Protocol } from '../gateway/member-socket.ts';
 import { ProxyError, RevokedError } from '../proxy-error.ts';
 
@@ -61,9 +62,6 @@ type Wanted = () => { readonly schedulers: readonly string[]; readonly framework
 
 /** Whether a member serves the holder of this identity, or with `null`, whether the members need none. */
 export type Accepts = (identity: Identity | null, signal: AbortSignal) => Promise<boolean>;
-
-/** `start` of release 0.7 looks for these words. */
-const NOT_CERTIFIED = 'cannot get or renew the certificate';
 
 const TICK_MS = 250;
 const ASK_EVERY_MS = 5_000;

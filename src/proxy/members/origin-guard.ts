@@ -12,7 +12,7 @@ const ASK_EVERY_MS = 2_000;
 const NO_ORIGIN =
   'and no scheduler has said where this cluster’s data came from. Let the proxy reach a scheduler. To serve this cluster ' +
   'as it is, remove --move-from.';
-const NOT_MOVED = `the proxy serves nobody: the old cluster at --move-from is not fenced, ${NO_ORIGIN}`;
+const NOT_MOVED = `the proxy serves nobody: the old cluster at --move-from is not read-only, ${NO_ORIGIN}`;
 const EMPTY = `the proxy serves nobody: this cluster is empty, the old cluster at --move-from does not answer or has no leader, ${NO_ORIGIN}`;
 /** The revision of a cluster that has never taken a write. */
 const FIRST_REVISION = 1n;

@@ -1,3 +1,4 @@
+import { command, joinMessages, option, sentences } from '../../base/message.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type Epoch, newEpoch } from '../../protocol/record/cluster-record.ts';
 import { type Seat, unknownOldData } from '../../protocol/record/seat.ts';
@@ -64,10 +65,9 @@ export function adopt(pass: Pass): void {
   else finishAdoption(pass, readings, { ...origin, clusterId });
 }
 
-const IF_LOST =
-  'If they are lost, restart the scheduler with --bootstrap=restore, and then run etcd-mesos recover';
+const IF_LOST = sentences`If they are lost, start with ${option('--bootstrap', 'restore')}, and then run ${command('recover')}`;
 /** Only an operator knows this. A disk from before a scale-up looks the same, and would serve as a second cluster. */
-const IF_NEVER_ADDED = 'If they were never added, restart it with the --cluster-size that the cluster had';
+const IF_NEVER_ADDED = sentences`If they were never added, set the ${option('--cluster-size')} that the cluster had`;
 
 /** A reservation or a backup of a later epoch shows that a recovery has replaced the data that was found (invariant S5). */
 function awaitLaterEpoch(pass: Pass, readings: readonly Reading[], found: number): void {
@@ -78,7 +78,12 @@ function awaitLaterEpoch(pass: Pass, readings: readonly Reading[], found: number
   if (awaitsSupervisor(pass, readings)) return;
 
   const message = `found only members of epoch ${found}, but the cluster has reached epoch ${pass.record.epoch.number}`;
-  block(pass, 'adoption-incomplete', null, `${message}; waiting for the agents of its members. ${IF_LOST}`);
+  block(
+    pass,
+    'adoption-incomplete',
+    null,
+    sentences`${message}; waiting for the agents of its members. ${IF_LOST}`,
+  );
 }
 
 /** A supervisor that is starting is about to show its volume, so nobody is advised to give members up meanwhile. */
@@ -96,7 +101,7 @@ function adoptLostEpoch(pass: Pass): void {
   const { epoch, seats } = pass.record;
   const tls = pass.spec.tlsOfLostEpoch;
   if (tls !== undefined && 'hint' in tls) {
-    block(pass, 'adoption-incomplete', null, `${tls.message}. ${tls.hint}`);
+    block(pass, 'adoption-incomplete', null, sentences`${tls.message}. ${tls.hint}`);
     return;
   }
   if (tls !== undefined) pass.record.tls = structuredClone(tls) as Draft<typeof tls>;
@@ -167,10 +172,11 @@ function startNewAttempt(pass: Pass, readings: readonly Reading[], unread: reado
   }
   const old = readings.find(({ seat }) => freshStatus(pass, seat)?.recovery?.hasOldEpochs === true)?.seat;
   if (old !== undefined && pass.spec.beginsAnew !== true) {
-    const message =
-      `no member is left, but ${nameOf(old)} holds data from before a recovery. Move the cluster record aside. Then ` +
-      'start with --bootstrap=restore to use the archive, or with --bootstrap=new and --initial-snapshot set to a ' +
-      'copy of epoch-N/data/member/snap/db from that volume';
+    const message = joinMessages([
+      `no member is left, but ${nameOf(old)} holds data from before a recovery. Move the cluster record aside. Then `,
+      sentences`start with ${option('--bootstrap', 'restore')} to use the archive, or with ${option('--bootstrap', 'new')} and ${option('--initial-snapshot')} set to a `,
+      'copy of epoch-N/data/member/snap/db from that volume',
+    ]);
     block(pass, 'adoption-contradiction', null, message);
     return;
   }
@@ -247,12 +253,12 @@ function isEnough(pass: Pass, readings: readonly Reading[], origin: ClusterOrigi
   else if (origin.number > 1 || slots + emptySlots(readings) >= all) startHeld(pass, held, origin);
   const where = held.map(({ seat }) => nameOf(seat)).join(', ');
   const message = `found ${slots} of ${all} members (${where}), but a quorum needs ${quorumOf(all)}`;
-  const advice = all > reserved ? `${IF_LOST}. ${IF_NEVER_ADDED}` : IF_LOST;
+  const advice = all > reserved ? sentences`${IF_LOST}. ${IF_NEVER_ADDED}` : IF_LOST;
   block(
     pass,
     'adoption-incomplete',
     null,
-    `${message}; waiting for the agents of the remaining members. ${advice}`,
+    sentences`${message}; waiting for the agents of the remaining members. ${advice}`,
   );
   return false;
 }
@@ -263,10 +269,17 @@ function reportUnread(pass: Pass, unread: readonly Reading[]): void {
   );
   const message =
     what.length === 0
-      ? 'All agents with member volumes are gone. Adoption will resume if one of them returns. To create an empty ' +
-        'cluster instead, start the scheduler with --bootstrap=new'
+      ? joinMessages([
+          'All agents with member volumes are gone. Adoption will resume if one of them returns. To create an empty ',
+          sentences`cluster instead, start with ${option('--bootstrap', 'new')}`,
+        ])
       : `Volumes not read yet: ${what.join('; ')}`;
-  block(pass, 'adopting', null, `the volumes must be read before the cluster can be adopted. ${message}`);
+  block(
+    pass,
+    'adopting',
+    null,
+    sentences`the volumes must be read before the cluster can be adopted. ${message}`,
+  );
 }
 
 /** Starts the members so that etcd reports its cluster ID. Used when none of the volumes has the ID stored. */

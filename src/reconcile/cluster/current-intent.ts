@@ -1,4 +1,5 @@
 import { formatAge } from '../../base/duration.ts';
+import { command, sentences } from '../../base/message.ts';
 import { peerUrlOf } from '../../protocol/launch.ts';
 import type { EtcdMember, MemberStatus } from '../../protocol/member-status.ts';
 import type { Intent } from '../../protocol/record/open-changes.ts';
@@ -96,7 +97,7 @@ export function continueIntent(pass: Pass, membership: Membership, intent: Draft
   const objection = objectionToChanging(pass, membership, removing?.id);
   if (objection !== null) {
     if (pass.blocked.every(({ code }) => code !== 'corrupt'))
-      block(pass, 'corrupt', null, `${objection}. ${HOW_TO_DECIDE}`);
+      block(pass, 'corrupt', null, sentences`${objection}. ${HOW_TO_DECIDE}`);
     return;
   }
   if (intent.add !== null && adding?.isLearner !== false && !makeSourceLead(pass, membership)) return;
@@ -128,7 +129,7 @@ function bringUpLearner(
   const { adding, addSeat, removing } = parties;
   if (laggingLearnerOf(pass, membership) !== undefined) {
     const message = lacksWrites(pass, membership, addSeat)
-      ? `the learner has the leader’s whole log, but not all of its writes. Run \`etcd-mesos pod replace ${intent.slot}\` first`
+      ? sentences`the learner has the leader’s whole log, but not all of its writes. Run \`${command('pod replace', intent.slot)}\` first`
       : `the learner has not caught up with the leader after ${formatAge(LEARNER_LAG_MS)}`;
     block(pass, 'learner-lags', intent.slot, message);
   }
@@ -155,7 +156,7 @@ function bringUpLearner(
   if (!isDead && removing !== undefined && isWorthWaiting) return;
   const objection = objectionToPromotion(membership.set, adding.id);
   if (objection !== null) {
-    block(pass, 'unsafe', intent.slot, `cannot promote the learner: ${objection}`);
+    block(pass, 'unsafe', intent.slot, sentences`cannot promote the learner: ${objection}`);
     return;
   }
   // A follower forwards a promotion without the certificate's user, and the leader then rejects it.
@@ -197,7 +198,7 @@ function remove(
 ): void {
   const objection = objectionToRemoval(membership.set, member.id);
   if (objection !== null) {
-    block(pass, 'unsafe', intent.slot, `cannot remove member ${member.id}: ${objection}`);
+    block(pass, 'unsafe', intent.slot, sentences`cannot remove member ${member.id}: ${objection}`);
     return;
   }
   // A member that scans counts as healthy, but cannot take this one's clients or its leadership.

@@ -1,3 +1,4 @@
+import { sentences } from '../../base/message.ts';
 import { extraScanMs } from '../../protocol/long-scans.ts';
 import type { Probe } from '../../protocol/member-status.ts';
 import { DEFRAGMENT_MS_MAX } from '../../protocol/orders.ts';
@@ -54,7 +55,7 @@ export function changeInProgress({ record: { intent, disruption } }: Pass): Obje
 export function riskToQuorum(pass: Pass, membership: Membership | null, seat: DraftSeat): Objection {
   if (cannotStart(pass, seat)) return null;
   if (membership === null) {
-    return `cannot verify that the other members form a quorum: ${whyMembersUnknown(pass)}`;
+    return sentences`cannot verify that the other members form a quorum: ${whyMembersUnknown(pass)}`;
   }
   const paused = pass.record.seats.find((other) => other.id !== seat.id && other.paused !== null);
   if (paused !== undefined) return `${paused.slot} is paused`;
@@ -202,7 +203,7 @@ function stopMember(
   }
   const objection = objectionNow(pass, membership, disruption, seat);
   if (objection !== null) {
-    block(pass, 'disruption-waits', seat.slot, `${what} is delayed: ${objection}`);
+    block(pass, 'disruption-waits', seat.slot, sentences`${what} is delayed: ${objection}`);
     return;
   }
   if (!disruption.begun && waitsForHandover(pass, membership, disruption, seat)) return;

@@ -1,6 +1,8 @@
+import { command, joinMessages, type Message, option, sentences } from '../../base/message.ts';
 import { SINGLE_TOKEN_NAME } from '../../protocol/api/api-tokens.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { ArchivedTls, TlsRecord } from '../../protocol/record/tls-record.ts';
+import { describeRevokedProxies } from '../../protocol/released-sentences.ts';
 import {
   CLIENTS_MAX,
   clientCountOf,
@@ -28,7 +30,7 @@ export type CertificateCommand = { readonly kind: 'certificate' } & (
 
 export const NO_TLS: CommandAnswer = refused(
   'this cluster does not use TLS',
-  'Start the scheduler with --tls=required.',
+  sentences`Set ${option('--tls', 'required')}.`,
 );
 
 /** Whether no person has given the command. */
@@ -74,7 +76,7 @@ function issue(
   const shared =
     entry.kind === 'proxy' ? issued.find((one) => one.kind === 'proxy' && one.name === name) : undefined;
   if (shared !== undefined && isBarred(shared)) {
-    return { answer: refused(`the proxies of ${name} were revoked`, howToLetBackIn(name)) };
+    return { answer: refused(describeRevokedProxies(name), howToLetBackIn(name)) };
   }
   // An abandoned authority may return with a corrected chain, and what it has signed is then valid again.
   const signers = [...authorities.map(({ id }) => id), ...abandoned];
@@ -85,7 +87,7 @@ function issue(
   const isClient = entry.kind === 'client';
   const isFull = kept.length >= ISSUED_MAX - (isClient ? RESERVED : 0);
   if (isFull || (isClient && clientCountOf(kept, entry.authority) >= CLIENTS_MAX)) {
-    const hint = 'A certificate is forgotten a week after its end, or after etcd-mesos tls rotate-ca.';
+    const hint = sentences`A certificate is forgotten a week after its end, or after ${command('tls rotate-ca')}.`;
     return { answer: refused(`the cluster already keeps track of ${kept.length} certificates`, hint) };
   }
   const listed =
@@ -102,7 +104,9 @@ function revoke(
 ): Outcome {
   const meant = selectForRevocation(issued, name, proxies);
   if (meant.length === 0) {
-    return { answer: refused(`no certificate of ${name} is known`, 'etcd-mesos tls status lists them.') };
+    return {
+      answer: refused(`no certificate of ${name} is known`, sentences`${command('tls status')} lists them.`),
+    };
   }
   const isSpared = issued.some((one) => one.name === name && !meant.includes(one) && !isBarred(one));
   const note = isSpared ? `; the proxies of ${name} keep theirs unless you add --proxies` : '';
@@ -113,9 +117,9 @@ function revoke(
   const warning =
     cutOff === undefined
       ? ''
-      : `; this cuts off the proxies of ${cutOff} and their clients. ${howToLetBackIn(cutOff)}`;
+      : sentences`; this cuts off the proxies of ${cutOff} and their clients. ${howToLetBackIn(cutOff)}`;
   return {
-    answer: done(`the certificates of ${name} are revoked${note}${warning}`),
+    answer: done(sentences`the certificates of ${name} are revoked${note}${warning}`),
     issued: issued.map((one) => (ending.includes(one) ? { ...one, revokedAtMs: nowMs } : one)),
   };
 }
@@ -124,11 +128,11 @@ function revoke(
  * Readmitting admits every token of that name, also a leaked one. A token with another name needs no readmitting, so
  * the proxies serve again while the leaked one stays locked out. The single token cannot have another name.
  */
-function howToLetBackIn(name: string): string {
-  const readmitCommand = `etcd-mesos tls readmit ${name}`;
+function howToLetBackIn(name: string): Message {
+  const readmitCommand = command('tls readmit', name);
   if (name === SINGLE_TOKEN_NAME)
-    return `If their token has leaked, replace it first. To let them back in, run ${readmitCommand}`;
-  return `If their token has leaked, give them a new one with another name, as in docs/proxy.md#replace-the-token. Otherwise run ${readmitCommand}`;
+    return sentences`If their token has leaked, replace it first. To let them back in, run ${readmitCommand}`;
+  return sentences`If their token has leaked, give them a new one with another name, as in docs/proxy.md#replace-the-token. Otherwise run ${readmitCommand}`;
 }
 
 /** The old serial number stays revoked, as an entry of no proxy. */
@@ -148,6 +152,8 @@ function readmit(issued: readonly Issued[], name: string): Outcome {
   if (kinds.includes('proxy') || kinds.includes('former-proxy'))
     return { answer: already(`the proxies of ${name} already get certificates. ${revoked}`) };
 
-  const forClient = kinds.length === 0 ? '' : ` For a client, run etcd-mesos tls issue ${name}`;
-  return { answer: refused(`no proxies with a token named ${name} are known`, revoked + forClient) };
+  const forClient = kinds.length === 0 ? '' : sentences` For a client, run ${command('tls issue', name)}`;
+  return {
+    answer: refused(`no proxies with a token named ${name} are known`, joinMessages([revoked, forClient])),
+  };
 }

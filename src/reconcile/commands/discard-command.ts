@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import {
   type AppliedCommand,
@@ -47,7 +48,7 @@ export function applyDiscardCommand(
     if (disk !== undefined && mayHoldLaterData(pass, membership, seat)) {
       return refused(
         'the cluster has no quorum, and nothing shows that this volume holds only old data',
-        'Recover the cluster first: see etcd-mesos status.',
+        sentences`Recover the cluster first: see ${command('status')}.`,
       );
     }
     for (const data of seat.oldData) data.discardedBy = by;

@@ -1,3 +1,4 @@
+import { command as cliCommand, type Message, sentences } from '../../base/message.ts';
 import type { LiveDrill, LiveDrillName } from '../../protocol/live-drill.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { openDisruption } from '../cluster/disruption.ts';
@@ -38,7 +39,10 @@ export function applyDrillCommand(
     }
     if (drill?.id === command.id && drill.ended === null)
       return breakMember(pass, membership, drill, command);
-    return refused(`the drill ${command.id} is not running`, 'Run etcd-mesos drill history to see why.');
+    return refused(
+      `the drill ${command.id} is not running`,
+      sentences`Run ${cliCommand('drill history')} to see why.`,
+    );
   });
 }
 
@@ -50,7 +54,7 @@ function open(
   const { record, seen } = pass;
   if (record.drill?.id === id && record.drill.name === name) return already(`the drill ${name} is open`);
   const refusal = refusalOfDrill(pass, membership, name);
-  if (refusal !== null) return refused(`cannot run the drill ${name}: ${refusal.why}`, refusal.hint);
+  if (refusal !== null) return refused(sentences`cannot run the drill ${name}: ${refusal.why}`, refusal.hint);
   record.drill = {
     id,
     name,
@@ -71,13 +75,13 @@ function breakMember(
   { slot }: { readonly slot: string },
 ): CommandAnswer {
   const { id, name, by, victim } = drill;
-  const reject = (why: string, hint: string): CommandAnswer =>
-    refused(`the drill ${name} cannot break ${slot}: ${why}`, hint);
+  const reject = (why: Message, hint: Message): CommandAnswer =>
+    refused(sentences`the drill ${name} cannot break ${slot}: ${why}`, hint);
   if (victim?.slot === slot) return already(`the drill has already broken ${slot}`);
   if (victim !== null) return reject(`it has already broken ${victim.slot}`, 'Run another drill.');
   const [seat] = seatsOf(pass, slot);
   if (seat === undefined)
-    return reject('there is no such member', 'Run etcd-mesos status to see the members.');
+    return reject('there is no such member', sentences`Run ${cliCommand('status')} to see the members.`);
   const refusal = unfitness(pass, membership) ?? refusalOfVictim(pass, membership, name, seat);
   if (refusal !== null) return reject(refusal.why, refusal.hint);
   const pid = freshStatus(pass, seat)?.etcd?.pid ?? 0;

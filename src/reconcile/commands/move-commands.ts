@@ -1,4 +1,5 @@
 import { SECOND_MS } from '../../base/duration.ts';
+import { command as cliCommand, option, sentences } from '../../base/message.ts';
 import type { CutOverRequest } from '../../protocol/api/move.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { ALARMS_MAX, type Move, newAlarmId } from '../../protocol/record/move.ts';
@@ -38,21 +39,24 @@ export function applyMoveCommand(
   return answerCommand(record, context, (pass) => {
     const { move, recovery } = pass.record;
     if (move === undefined)
-      return refused('there is no move', 'A move needs a new cluster whose scheduler has --move-from.');
+      return refused(
+        'there is no move',
+        sentences`A move needs a new cluster whose scheduler has ${option('--move-from')}.`,
+      );
     const stage = stageOf(move, recovery);
     const { verb, by } = command;
     if (stage.kind === 'committed' || stage.kind === 'moved') {
       if (verb !== 'continue')
         return refused(
           'the cut-over has been committed',
-          'If the new cluster does not serve, see etcd-mesos status. Once it has served, the only way back is a snapshot of it.',
+          sentences`If the new cluster does not serve, see ${cliCommand('status')}. Once it has served, the only way back is a snapshot of it.`,
         );
       return stage.kind === 'moved'
         ? already('the new members have been started')
         : startAnyway(pass, move, by);
     }
     if (verb === 'continue')
-      return refused('no cut-over has been committed', 'Run etcd-mesos move-in cut-over.');
+      return refused('no cut-over has been committed', sentences`Run ${cliCommand('move-in cut-over')}.`);
     if (verb !== 'abort') return begin(pass, move, command);
     if (stage.kind === 'waiting' || stage.kind === 'aborting')
       return already('neither a cut-over nor a rehearsal is in progress');
@@ -64,7 +68,7 @@ export function applyMoveCommand(
 function startAnyway(pass: Pass, move: Draft<Move>, by: string): CommandAnswer {
   const old = latestAnswer(pass)?.state;
   if (old != null && breachSinceCommit(pass, old) === null)
-    return already('the old cluster is fenced and unchanged, so the new members start by themselves');
+    return already('the old cluster is read-only and unchanged, so the new members start by themselves');
   move.state = 'moved';
   giveUpLaterWrites(pass, by);
   return done('the new members start with the data of the cut-over, at a raised revision');
@@ -76,7 +80,8 @@ function begin(pass: Pass, move: Draft<Move>, command: MoveCommand): CommandAnsw
     return refused('another try is in progress', WAIT_HINT);
   const isRehearsal = command.verb !== 'cut-over';
   const objection = objectionToTry(pass, move) ?? (isRehearsal ? null : objectionToProxies(pass, command));
-  if (objection !== null) return refused(objection, 'Nothing was changed. See etcd-mesos status.');
+  if (objection !== null)
+    return refused(objection, sentences`Nothing was changed. See ${cliCommand('status')}.`);
   const refusal = isRehearsal ? null : refusalByRehearsal(pass, move, command);
   if (refusal !== null) return refusal;
   const { id } = openRecovery(pass, [], { kind: isRehearsal ? 'move-rehearsal' : 'move-in', by: command.by });
@@ -107,7 +112,7 @@ function refusalByRehearsal(
   { accept = [], maxPauseMs }: CutOverRequest,
 ): CommandAnswer | null {
   const { rehearsal } = move;
-  const again = 'Run etcd-mesos move-in rehearse.';
+  const again = sentences`Run ${cliCommand('move-in rehearse')}.`;
   if (rehearsal === null) return refused('no rehearsal has passed', again);
   const outdated = objectionToRehearsal(pass, rehearsal);
   if (outdated !== null) return refused(outdated, again);

@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { command as cliCommand, type Message, sentences } from '../../base/message.ts';
 import type { ClusterRecord, PlanName } from '../../protocol/record/cluster-record.ts';
 import { conflictingOperation, objectionToDisruption } from '../cluster/disruption.ts';
 import {
@@ -65,7 +66,7 @@ function answerPlanCommand(pass: Pass, command: PlanCommand): CommandAnswer {
   }
   return refused(
     `cannot force or restart steps of the ${plan} plan; only the update plan supports this`,
-    'To keep new steps from starting, pause the plan. To move a member, run `etcd-mesos pod replace`.',
+    sentences`To keep new steps from starting, pause the plan. To move a member, run \`${cliCommand('pod replace SLOT')}\`.`,
   );
 }
 
@@ -117,7 +118,7 @@ function startUpdate(pass: Pass, { by, force }: PlanCommand): CommandAnswer {
   if (left.length === 0) return already('all members are up to date');
   if (record.epoch.phase !== 'formed') return refused('the cluster has not formed yet');
   const objection = objectionToTarget(pass, target);
-  if (objection !== null) return refused(`cannot update the members: ${objection}`);
+  if (objection !== null) return refused(sentences`cannot update the members: ${objection}`);
   const { rollout } = record;
   if (rollout?.scope === 'all' && (rollout.forced || !force)) {
     return already('the update has already been started');
@@ -143,7 +144,7 @@ function startUpdate(pass: Pass, { by, force }: PlanCommand): CommandAnswer {
 /**
  * Returns an error message if restarting a member would break the quorum of a small cluster. `force` skips this check.
  */
-function riskOf(pass: Pass, force: boolean): { readonly message: string; readonly hint: string } | null {
+function riskOf(pass: Pass, force: boolean): { readonly message: Message; readonly hint: string } | null {
   if (force) return null;
   const membership = membershipOf(pass);
   const [seat] = pass.record.seats.filter(({ lost }) => lost === null);
@@ -152,7 +153,7 @@ function riskOf(pass: Pass, force: boolean): { readonly message: string; readonl
   const message = objectionToDisruption(pass, membership, seat);
   if (message === null) return null;
   const hint = 'Use --force to update anyway. The cluster will not accept writes while a member restarts.';
-  return { message: `cannot update the members: ${message}`, hint };
+  return { message: sentences`cannot update the members: ${message}`, hint };
 }
 
 /** Resumes an update that paused after the first (canary) member or after a failure. */
@@ -207,7 +208,10 @@ function forceComplete(pass: Pass, command: PlanCommand): CommandAnswer {
   if (step === FULL_STEP && rollout !== null) return skipFullBackup(pass, command);
   const slot = slotsOf(record.size).find((one) => stepName(one) === step);
   if (rollout === null) {
-    return refused('no update is in progress', 'Run `etcd-mesos plan show update` to see the plan.');
+    return refused(
+      'no update is in progress',
+      sentences`Run \`${cliCommand('plan show update')}\` to see the plan.`,
+    );
   }
   if (slot === undefined)
     return refused('cannot force-complete the entire plan', 'Specify the phase and the step.');

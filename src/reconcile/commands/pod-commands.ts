@@ -1,3 +1,4 @@
+import { command as cliCommand, type Message, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import {
   conflictingOperation,
@@ -100,7 +101,7 @@ function restart(
     return already(`${slot} is being restarted, as requested by ${disruption.by}`, disruption.id);
   }
   if (paused !== null)
-    return refused(`${slot} is paused by ${paused.by}`, `Use etcd-mesos pod resume ${slot}.`);
+    return refused(`${slot} is paused by ${paused.by}`, sentences`Use ${cliCommand('pod resume', slot)}.`);
   if (seat.storage === 'sandbox') {
     const why = 'its data is stored in the task sandbox and would be lost';
     return refused(`cannot restart ${slot}: ${why}`, `Use pod replace ${slot}.`);
@@ -126,7 +127,7 @@ function pause(
   if (disruption?.kind === 'pause' && disruption.seat === seat.id) {
     return already(`${slot} is being paused, as requested by ${disruption.by}`, disruption.id);
   }
-  const message = `pausing ${slot}: etcd stays stopped until you run etcd-mesos pod resume ${slot}`;
+  const message = sentences`pausing ${slot}: etcd stays stopped until you run ${cliCommand('pod resume', slot)}`;
   return (
     objectionTo(pass, membership, seat, command) ??
     startDisruption(pass, membership, { seat, command, message })
@@ -150,11 +151,11 @@ function objectionTo(
   { verb, slot, force }: PodCommand,
 ): CommandAnswer | null {
   const obstacle = conflictingOperation(pass, seat);
-  if (obstacle !== null) return refused(`cannot ${verb} ${slot}: ${obstacle}`, WAIT_HINT);
+  if (obstacle !== null) return refused(sentences`cannot ${verb} ${slot}: ${obstacle}`, WAIT_HINT);
   const risk = riskToQuorum(pass, membership, seat);
   if (risk === null || force) return null;
   const cost = costOf(membership, seat, verb);
-  return refused(`cannot ${verb} ${slot}: ${risk}`, `Use --force to proceed anyway. ${cost}.`);
+  return refused(sentences`cannot ${verb} ${slot}: ${risk}`, `Use --force to proceed anyway. ${cost}.`);
 }
 
 function costOf(membership: Membership | null, seat: DraftSeat, verb: PodVerb): string {
@@ -172,7 +173,7 @@ function costOf(membership: Membership | null, seat: DraftSeat, verb: PodVerb): 
 function startDisruption(
   pass: Pass,
   membership: Membership | null,
-  request: { readonly seat: DraftSeat; readonly command: PodCommand; readonly message: string },
+  request: { readonly seat: DraftSeat; readonly command: PodCommand; readonly message: Message },
 ): CommandAnswer {
   const { seat, command, message } = request;
   const isForced = riskToQuorum(pass, membership, seat) !== null;
@@ -183,7 +184,7 @@ function startDisruption(
     forced: isForced,
   });
   const forced = isForced ? ', forced' : '';
-  return done(`${message}${forced}`, pass.record.disruption?.id);
+  return done(sentences`${message}${forced}`, pass.record.disruption?.id);
 }
 
 /**
@@ -218,7 +219,7 @@ function replace(
     return refused(`cannot replace ${slot}: the recovery plan is paused`, 'Resume the recovery plan first.');
   }
   const authObjection = authenticationObstacle(pass);
-  if (authObjection !== null) return refused(`cannot replace ${slot}: ${authObjection}`, WAIT_HINT);
+  if (authObjection !== null) return refused(sentences`cannot replace ${slot}: ${authObjection}`, WAIT_HINT);
   if (membership === null) {
     return refused(
       `cannot replace ${slot}: the quorum cannot be confirmed, and this member may hold data that the others lack`,
@@ -228,14 +229,15 @@ function replace(
   const member = memberOf(membership, seat);
   const serves = member !== undefined && membership.set.healthy.has(member.id);
   const doubt = serves ? objectionToChanging(pass, membership, member.id) : null;
-  if (doubt !== null) return refused(`cannot replace ${slot}: ${doubt}`, `${HOW_TO_DECIDE}.`);
+  if (doubt !== null)
+    return refused(sentences`cannot replace ${slot}: ${doubt}`, sentences`${HOW_TO_DECIDE}.`);
   const isParty = intent?.add?.seat === seat.id || intent?.remove?.seat === seat.id;
   const objection = serves
     ? objectionToMove(pass, membership)
     : isParty
       ? `a membership change is in progress: ${intent.reason}`
       : null;
-  if (objection !== null) return refused(`cannot replace ${slot}: ${objection}`, WAIT_HINT);
+  if (objection !== null) return refused(sentences`cannot replace ${slot}: ${objection}`, WAIT_HINT);
   abandonSeat(seat, { cause: 'moved', message: `${by} requested a replacement` });
   if (serves) return done(`replacing ${slot}: it remains a voter until its replacement is ready`);
   const safe = 'the other members form a quorum and have every acknowledged write';
@@ -256,7 +258,8 @@ function commandLeader(pass: Pass, membership: Membership | null, command: MoveL
 
 function moveLeader(pass: Pass, membership: Membership | null, { to, by }: MoveLeaderCommand): CommandAnswer {
   const { epoch, intent, disruption } = pass.record;
-  const reject = (why: string): CommandAnswer => refused(`cannot transfer leadership: ${why}`, WAIT_HINT);
+  const reject = (why: Message): CommandAnswer =>
+    refused(sentences`cannot transfer leadership: ${why}`, WAIT_HINT);
   if (epoch.phase !== 'formed') return reject('the cluster has not formed yet');
   if (membership === null || membership.leaderId === null) {
     return reject(authenticationObstacle(pass) ?? 'the cluster has no leader');
@@ -270,7 +273,7 @@ function moveLeader(pass: Pass, membership: Membership | null, { to, by }: MoveL
   if (membership.set.voters.size === 1) {
     return refused(
       'cannot transfer leadership: there is no other member',
-      'Add members with etcd-mesos scale 3.',
+      sentences`Add members with ${cliCommand('scale 3')}.`,
     );
   }
   if (to === leader.slot) return already(`${to} is already the leader`);

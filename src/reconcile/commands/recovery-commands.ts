@@ -1,3 +1,4 @@
+import { command as cliCommand, option, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Outage, Recovery, SourceChoice } from '../../protocol/record/recovery.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
@@ -63,7 +64,8 @@ export function applyRecoveryCommand(
 ): AppliedCommand {
   return answerCommand(record, context, (pass, membership) => {
     if (record.epoch.phase !== 'formed') return refused('the cluster has not formed yet', WAIT_HINT);
-    if (isPaused(record, 'recovery')) return refused(PAUSED, 'Run etcd-mesos plan resume recovery first.');
+    if (isPaused(record, 'recovery'))
+      return refused(PAUSED, sentences`Run ${cliCommand('plan resume recovery')} first.`);
     const contradiction = contradictionOf(pass);
     if (contradiction !== null) return refused(contradiction);
     if (command.kind === 'recover') delete pass.record.tls?.archivedAtMs;
@@ -81,7 +83,7 @@ function approveRecovery(pass: Pass, membership: Membership | null, command: Rec
   if (command.outage !== null && command.outage !== outage.id) {
     return refused(
       'the state of the cluster has changed since the choices were shown',
-      'Run etcd-mesos recover again.',
+      sentences`Run ${cliCommand('recover')} again.`,
     );
   }
   const refusal = vouchForHosts(pass, outage, command);
@@ -90,7 +92,7 @@ function approveRecovery(pass: Pass, membership: Membership | null, command: Rec
   if (!mayBeApproved(pass, fates)) {
     return refused(
       'members are still running that could form a quorum, or that the scheduler cannot stop',
-      'Run etcd-mesos status to see what they are waiting for.',
+      sentences`Run ${cliCommand('status')} to see what they are waiting for.`,
     );
   }
   if (command.source !== 'disks' && isArchiveUnread(pass)) {
@@ -146,11 +148,11 @@ function restore(pass: Pass, command: RestoreCommand): CommandAnswer {
   if (replaces !== record.epoch.number) {
     return refused(
       `the request is for epoch ${replaces}, but the cluster is in epoch ${record.epoch.number}`,
-      'Run etcd-mesos recovery list to see what has happened.',
+      sentences`Run ${cliCommand('recovery list')} to see what has happened.`,
     );
   }
   if (pass.seen.archive === null)
-    return refused('the scheduler has no archive', 'Start the scheduler with --archive.');
+    return refused('the scheduler has no archive', sentences`Set ${option('--archive')}.`);
   if (recovery?.kind === 'restore') {
     const isSame =
       recovery.point?.epoch === point.epoch &&
@@ -199,7 +201,7 @@ function vouchForHosts(pass: Pass, outage: Outage, { hostsOff, by }: Approval): 
     if (off.length === 0) {
       return refused(
         `the member on ${host} is still reported as running`,
-        'If the host has just failed, wait until etcd-mesos status shows it as unreachable.',
+        sentences`If the host has just failed, wait until ${cliCommand('status')} shows it as unreachable.`,
       );
     }
     for (const { seat } of off) vouchFor(pass, outage, seat, by);

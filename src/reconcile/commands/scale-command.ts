@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { objectionToSize, optionOf, scalingFrom } from '../cluster/scaling.ts';
 import {
@@ -44,7 +45,10 @@ function answerScaleCommand(
   }
   const objection = objectionToSize(pass, membership, size);
   if (objection !== null)
-    return refused(`cannot scale the cluster from ${record.size} to ${size} members: ${objection}`, HINT);
+    return refused(
+      sentences`cannot scale the cluster from ${record.size} to ${size} members: ${objection}`,
+      HINT,
+    );
   const message = `scaling the cluster from ${record.size} to ${size} members`;
   record.scaling = scalingFrom(record, by, seen.wallMs);
   record.size = size;
@@ -52,4 +56,4 @@ function answerScaleCommand(
   return done(message);
 }
 
-const HINT = 'Nothing was changed. `etcd-mesos status` shows what the scheduler is waiting for.';
+const HINT = sentences`Nothing was changed. \`${command('status')}\` shows what the scheduler is waiting for.`;

@@ -1,3 +1,4 @@
+import { command, type Message, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { riskToQuorum } from '../cluster/disruption.ts';
 import {
@@ -54,7 +55,8 @@ function defragment(
   membership: Membership | null,
   { slot, by, force }: DefragmentCommand,
 ): CommandAnswer {
-  const reject = (why: string, hint = WAIT_HINT): CommandAnswer => refused(`cannot defragment: ${why}`, hint);
+  const reject = (why: Message, hint = WAIT_HINT): CommandAnswer =>
+    refused(sentences`cannot defragment: ${why}`, hint);
   const { epoch, space } = pass.record;
   if (epoch.phase !== 'formed') return reject('the cluster has not formed yet');
   const refusal = authenticationObstacle(pass);
@@ -81,7 +83,9 @@ function defragment(
       return already(`${round.by} has already requested defragmentation of ${rest}`);
     // An operator's request replaces what the scheduler has planned by itself.
     if (round.by !== BY_SCHEDULER && !forcesAll) {
-      const hint = force ? 'To force it for all members, run etcd-mesos defragment --force.' : WAIT_HINT;
+      const hint = force
+        ? sentences`To force it for all members, run ${command('defragment --force')}.`
+        : WAIT_HINT;
       return reject(
         `an earlier defragmentation of ${rest} is still pending (requested by ${round.by})`,
         hint,
@@ -95,7 +99,7 @@ function defragment(
   }
   for (const seat of seats) {
     const risk = force ? null : riskToQuorum(pass, membership, seat);
-    if (risk !== null) return reject(`${seat.slot}: ${risk}`, FORCE_HINT);
+    if (risk !== null) return reject(sentences`${seat.slot}: ${risk}`, FORCE_HINT);
   }
   const slots = leaderLast(membership, seats).map((seat) => seat.slot);
   pass.record.space = {
@@ -112,8 +116,8 @@ function isSelected(membership: Membership | null, seat: DraftSeat, slot: string
 }
 
 function disarm(pass: Pass, membership: Membership | null, { alarm, by }: DisarmCommand): CommandAnswer {
-  const reject = (why: string): CommandAnswer =>
-    refused(`cannot disarm the ${alarm} alarm: ${why}`, WAIT_HINT);
+  const reject = (why: Message): CommandAnswer =>
+    refused(sentences`cannot disarm the ${alarm} alarm: ${why}`, WAIT_HINT);
   const { space } = pass.record;
   const refusal = authenticationObstacle(pass);
   if (refusal !== null) return reject(refusal);

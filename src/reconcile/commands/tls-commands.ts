@@ -1,3 +1,4 @@
+import { command, option, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
@@ -86,8 +87,8 @@ function answerWithoutTls({ spec }: Pass, { verb }: TlsCommand): CommandAnswer {
     : refused('the cluster does not use TLS', NEEDS_OPTION);
 }
 
-const NEEDS_OPTION = 'Restart the scheduler with --tls=required.';
-const FOLLOW = 'to follow it, run etcd-mesos plan show tls';
+const NEEDS_OPTION = sentences`Set ${option('--tls', 'required')}.`;
+const FOLLOW = sentences`to follow it, run ${command('plan show tls')}`;
 
 const ANSWERS: Readonly<
   Record<TlsCommand['verb'], (pass: Pass, tls: Draft<TlsRecord>, command: TlsCommand) => CommandAnswer>
@@ -104,12 +105,14 @@ const ANSWERS: Readonly<
 
 function disable(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
   if (pass.spec.tls?.isRequired === true)
-    return refused('the scheduler runs with --tls=required', 'Restart it with --tls=off first.');
+    return refused('the scheduler runs with --tls=required', sentences`Remove ${option('--tls')} first.`);
   if (tls.wanted === 'off') return already('the switch away from TLS has been started');
   if (pass.record.epoch.phase === 'adopting' || pass.record.recovery !== null)
     return refused('the cluster is being adopted or recovered', 'Repeat the command afterwards.');
   want(pass, 'off');
-  return done(`the switch away from TLS has been started, and opens the cluster to everyone; ${FOLLOW}`);
+  return done(
+    sentences`the switch away from TLS has been started, and opens the cluster to everyone; ${FOLLOW}`,
+  );
 }
 
 function close(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
@@ -121,18 +124,18 @@ function close(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
   if (boundSeats(pass).some((seat) => !serves(seat) || isRestarting(seat))) {
     return refused(
       `not all members serve ${next} yet, so clients cannot have moved`,
-      'Wait until etcd-mesos plan show tls asks for this command.',
+      sentences`Wait until ${command('plan show tls')} asks for this command.`,
     );
   }
   const lacksPassword = (seat: Seat): boolean => freshStatus(pass, seat)?.login?.passwordId == null;
   if (!isOn && pass.record.authentication && boundSeats(pass).some(lacksPassword)) {
     return refused(
       'etcd authentication is enabled, and without TLS the members need a password to repair and back up the cluster',
-      'Restart the scheduler with --etcd-password-file, or run `etcdctl auth disable`.',
+      sentences`Set ${option('--etcd-password-file')}, or run \`etcdctl auth disable\`.`,
     );
   }
   tls.keepsOldScheme = false;
-  return done(`the members stop serving ${old}, one at a time; ${FOLLOW}`);
+  return done(sentences`the members stop serving ${old}, one at a time; ${FOLLOW}`);
 }
 
 function rotate(pass: Pass, tls: Draft<TlsRecord>, command: TlsCommand): CommandAnswer {
@@ -158,7 +161,7 @@ function rotate(pass: Pass, tls: Draft<TlsRecord>, command: TlsCommand): Command
     ? lockOutNotice(pass.spec, tls)
     : 'the old ca.pem stops working, because its key is lost';
   return done(
-    `the certificate authority is being replaced; ${FOLLOW}${notice === null ? '' : `; ${notice}`}`,
+    sentences`the certificate authority is being replaced; ${FOLLOW}${notice === null ? '' : sentences`; ${notice}`}`,
   );
 }
 
@@ -185,30 +188,33 @@ function abandon(pass: Pass, tls: Draft<TlsRecord>): CommandAnswer {
   tls.authorities = [...earlier, ...(hasSigned ? later : []), former];
   tls.wantsAuthority = false;
   tls.dropsOld = false;
-  return done(`the cluster returns to the certificate authority ${former.id}; ${FOLLOW}`);
+  return done(sentences`the cluster returns to the certificate authority ${former.id}; ${FOLLOW}`);
 }
 
-const GIVE_ANOTHER = 'Restart the scheduler with a CA that has a new key in --tls-ca-certificate-file.';
+const GIVE_ANOTHER = sentences`Put a CA that has a new key in ${option('--tls-ca-certificate-file')}.`;
 
 /** The same key must not come in again, because the certificates that were revoked under it would be forgotten. */
 function objectionToNext(pass: Pass, tls: TlsRecord, { generate }: TlsCommand): CommandAnswer | null {
   const { given } = pass.spec.tls ?? {};
   if (given === undefined) {
     if (generate === true || tls.authorities.at(-1)?.isGiven !== true) return null;
-    const hint = `${GIVE_ANOTHER} To let the scheduler make the CA from now on, add --generate.`;
+    const hint = sentences`${GIVE_ANOTHER} To let the scheduler make the CA from now on, add --generate.`;
     return refused('the cluster has your own CA, and the scheduler was given no other', hint);
   }
   if (generate === true)
-    return refused('the scheduler was given a CA', 'Restart it without --tls-ca-certificate-file first.');
+    return refused(
+      'the scheduler was given a CA',
+      sentences`Remove ${option('--tls-ca-certificate-file')} first.`,
+    );
   if (given.problem != null)
     return refused(
       `the CA in --tls-ca-certificate-file cannot be used: ${given.problem}`,
-      'Restart the scheduler with a corrected file.',
+      sentences`Put a corrected CA in ${option('--tls-ca-certificate-file')}.`,
     );
   if (!isUnused(pass.spec, tls))
     return refused(
       'the CA in --tls-ca-certificate-file has the key of the present one',
-      `${GIVE_ANOTHER} A renewed certificate needs no rotation.`,
+      sentences`${GIVE_ANOTHER} A renewed certificate needs no rotation.`,
     );
   if (authorityEndOf(given) > timesOf(pass.seen).commonMs) return null;
   return refused('the CA in --tls-ca-certificate-file has expired', GIVE_ANOTHER);

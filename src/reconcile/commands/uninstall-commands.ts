@@ -1,3 +1,4 @@
+import { hintFields, type Message } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { type AppliedCommand, already, done, refused } from '../command-answers.ts';
 import { HOW_TO_CANCEL, HOW_TO_CONFIRM, isDestroying, REASON, REMOVE_OPTION } from '../seats/uninstall.ts';
@@ -35,19 +36,19 @@ export function requestUninstall(
     const message =
       'the uninstall is waiting for you to confirm that the data may be destroyed. Until then, members keep running ' +
       'and all commands still work';
-    return { record: next, answer: { ...answer(message), hint: HOW_TO_CONFIRM } };
+    return { record: next, answer: { ...answer(message), ...hintFields(HOW_TO_CONFIRM) } };
   }
   const message =
     'the service is being uninstalled: its members will be stopped and their data destroyed. ' +
     'All other commands are blocked during the uninstall';
-  return { record: next, answer: { ...answer(message), hint: nextStep(next) } };
+  return { record: next, answer: { ...answer(message), ...hintFields(nextStep(next)) } };
 }
 
 export function refuseWhileUninstalling(record: ClusterRecord): AppliedCommand {
   return { record, answer: refused(REASON, nextStep(record)) };
 }
 
-const nextStep = (record: ClusterRecord): string =>
+const nextStep = (record: ClusterRecord): Message =>
   isDestroying(record)
     ? 'The uninstall can no longer be cancelled because data is being destroyed.'
     : HOW_TO_CANCEL;

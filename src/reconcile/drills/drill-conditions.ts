@@ -1,3 +1,4 @@
+import { command, type Message, option, sentences } from '../../base/message.ts';
 import type { LiveDrillName } from '../../protocol/live-drill.ts';
 import { objectionToMove } from '../cluster/maintenance.ts';
 import { WAIT_HINT } from '../command-answers.ts';
@@ -10,14 +11,14 @@ import type { Objection } from '../quorum.ts';
 /* What must hold before a drill may break the running cluster. These conditions are stricter than S9. */
 
 export interface Refusal {
-  readonly why: string;
-  readonly hint: string;
+  readonly why: Message;
+  readonly hint: Message;
 }
 
 const VOTERS_MIN = 3;
 /** The share of the quota above which a drill could cause a NOSPACE alarm. */
 const FULL = 0.95;
-const ON_A_COPY = 'or run the drill on a copy, without --live';
+const ON_A_COPY = 'or run the drill on a drill cluster, without --live';
 
 /** Returns why a drill may not begin, or `null` if it may. */
 export function refusalOfDrill(
@@ -28,17 +29,17 @@ export function refusalOfDrill(
   const { spec, record, seen } = pass;
   if (spec.allowsDrills !== true) {
     const why = 'the scheduler does not allow drills on the running cluster';
-    return { why, hint: `Start every scheduler with --allow-drills, ${ON_A_COPY}.` };
+    return { why, hint: sentences`Set ${option('--allow-drills')} for every scheduler, ${ON_A_COPY}.` };
   }
   if (record.drill !== undefined) {
     const why = `the drill ${record.drill.name} of ${record.drill.by} has not finished`;
-    return { why, hint: 'Wait for it to finish, or run etcd-mesos drill abort.' };
+    return { why, hint: sentences`Wait for it to finish, or run ${command('drill abort')}.` };
   }
   const unfit = unfitness(pass, membership);
   if (unfit !== null) return unfit;
   if (seen.archive !== null && seen.archive.verifiedFull === null) {
     const why = 'no backup has been verified since this scheduler became active';
-    return { why, hint: 'Run etcd-mesos backup now, which takes a backup and verifies it.' };
+    return { why, hint: sentences`Run ${command('backup now')}, which takes a backup and verifies it.` };
   }
   return record.seats.map((seat) => inability(pass, name, seat)).find((found) => found !== null) ?? null;
 }
@@ -48,10 +49,10 @@ export function unfitness(pass: Pass, membership: Membership | null): Refusal | 
   const { size } = pass.record;
   if (size < VOTERS_MIN) {
     const why = `the cluster needs at least ${VOTERS_MIN} voters, but has ${size}`;
-    return { why, hint: `Add members with etcd-mesos scale ${VOTERS_MIN}, ${ON_A_COPY}.` };
+    return { why, hint: sentences`Add members with ${command('scale', String(VOTERS_MIN))}, ${ON_A_COPY}.` };
   }
   if (isPaused(pass.record, 'recovery')) {
-    return { why: 'the recovery plan is paused', hint: 'Run etcd-mesos plan resume recovery.' };
+    return { why: 'the recovery plan is paused', hint: sentences`Run ${command('plan resume recovery')}.` };
   }
   const why =
     membership === null
@@ -106,5 +107,5 @@ function inability(pass: Pass, name: LiveDrillName, seat: DraftSeat): Refusal | 
   const status = freshStatus(pass, seat);
   if (status === null || status.canCrash === true) return null;
   const why = `the supervisor of ${seat.slot} (build ${status.build}) is too old for this drill`;
-  return { why, hint: `Upgrade the supervisors with etcd-mesos update start, ${ON_A_COPY}.` };
+  return { why, hint: sentences`Upgrade the supervisors with ${command('update start')}, ${ON_A_COPY}.` };
 }

@@ -1,4 +1,5 @@
 import { formatDuration } from '../../base/duration.ts';
+import { sentences } from '../../base/message.ts';
 import { type LiveDrill, pauseLimitMs, SILENCE_MS_MAX } from '../../protocol/live-drill.ts';
 import { beginDisruption, closeDisruption, isServingAgain } from '../cluster/disruption.ts';
 import { reinstateSeat } from '../losses.ts';
@@ -107,7 +108,8 @@ function tendVictim(pass: Pass, membership: Membership | null, drill: Drill, vic
     const objection = objectionToKill(pass, membership, drill, seat);
     if (objection !== null) {
       // Once the order has been sent, the cluster looks unhealthy because the kill has worked.
-      if (!disruption.begun) block(pass, 'disruption-waits', seat.slot, `the drill is delayed: ${objection}`);
+      if (!disruption.begun)
+        block(pass, 'disruption-waits', seat.slot, sentences`the drill is delayed: ${objection}`);
       return;
     }
     beginDisruption(pass);

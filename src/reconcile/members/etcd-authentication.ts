@@ -1,3 +1,4 @@
+import { joinMessages, type Message, option, sentences } from '../../base/message.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
@@ -24,10 +25,10 @@ export function seatsHidingStatus(pass: Pass): readonly DraftSeat[] {
 export function authenticationObstacle(pass: Pass): Objection {
   const reporters = [...new Set(seatsNeedingUser(pass).map(({ seat }) => seat.slot))].join(', ');
   if (reporters === '') return null;
-  return (
-    `etcd authentication is enabled (reported by ${reporters}), but etcd-mesos cannot log in; ` +
-    'put the password of the user root in --etcd-password-file, or run `etcdctl auth disable`'
-  );
+  return joinMessages([
+    `etcd authentication is enabled (reported by ${reporters}), but etcd-mesos cannot log in; `,
+    sentences`put the password of the user root in ${option('--etcd-password-file')}, or run \`etcdctl auth disable\``,
+  ]);
 }
 
 interface SeatStatus {
@@ -50,7 +51,7 @@ function seatsNeedingUser(pass: Pass): readonly SeatStatus[] {
   return isOff ? [] : reporters.filter(({ status }) => status.needsUser !== null);
 }
 
-export function whyMembersUnknown(pass: Pass): string {
+export function whyMembersUnknown(pass: Pass): Message {
   return authenticationObstacle(pass) ?? 'no member can complete a linearizable read';
 }
 

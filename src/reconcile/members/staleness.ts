@@ -1,3 +1,4 @@
+import { option, sentences } from '../../base/message.ts';
 import { isNameTaskId } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type DraftSeat, everySeatOf, freshStatus, nameOf, type Pass } from '../pass.ts';
@@ -46,7 +47,6 @@ export function contradictionOf(pass: Pass): Objection {
   if (laterEpoch === null && running.length === 0)
     return placesOf(pass).flatMap((one) => (one.kind === 'holds' && one.rival) || [])[0] ?? null;
   const found = laterEpoch ?? `it does not contain the running task ${running[0]?.task}`;
-  const remedy =
-    'Start the scheduler with the current state, or move this state aside and use --bootstrap=adopt';
-  return `the cluster record is out of date: ${found}. ${remedy}`;
+  const remedy = sentences`Start the scheduler with the current state, or move this state aside and use ${option('--bootstrap', 'adopt')}`;
+  return sentences`the cluster record is out of date: ${found}. ${remedy}`;
 }

@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import { type DraftSeat, freshStatus, type Pass } from '../pass.ts';
 import type { Objection } from '../quorum.ts';
 import { verdictOf } from './comparison.ts';
@@ -6,8 +7,7 @@ import { type Membership, memberOf } from './membership.ts';
 
 /* A member that joins, or is far behind, gets the leader's database with any damage in it (rule E8). */
 
-export const HOW_TO_DECIDE =
-  'To decide yourself, name the member that you trust: `etcd-mesos leader move --to SLOT`';
+export const HOW_TO_DECIDE = sentences`To decide yourself, name the member that you trust: \`${command('leader move --to SLOT')}\``;
 
 /** Whether the member's data is in doubt, and has not been shown to be right. */
 export function isSuspected(pass: Pass, membership: Membership | null, { id, slot }: DraftSeat): boolean {

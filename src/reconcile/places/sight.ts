@@ -1,3 +1,4 @@
+import type { Message } from '../../base/message.ts';
 import type { PlaceName } from '../../protocol/record/recovery.ts';
 
 /** What was seen in a place that may hold data or a key. "Cannot read" is never "is not there" (rule E7). */
@@ -41,7 +42,7 @@ export interface Holdings {
   /** Whether `end` includes revisions that wait in the spool or in memory. */
   readonly hasWaiting: boolean;
   /** Describes a later epoch than the record's, which is no part of `epochs` or `end`, until an operator dismisses it. */
-  readonly rival?: string;
+  readonly rival?: Message;
 }
 
 export type SeenStore = { readonly name: PlaceName; readonly place: string } & Sight<Holdings>;
@@ -59,7 +60,7 @@ export interface Survey {
 
 export const PLACE_WORDS: Readonly<Record<SeenPlace['name'], string>> = {
   archive: 'the archive',
-  copy: 'the archive’s copy',
+  copy: 'the second backup location',
   spool: 'the spool',
 };
 

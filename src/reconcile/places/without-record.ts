@@ -1,3 +1,4 @@
+import { command, joinMessages, type Message, option, sentences } from '../../base/message.ts';
 import type { ArchivedTls } from '../../protocol/record/tls-record.ts';
 import { bestPlace } from './best-place.ts';
 import {
@@ -14,7 +15,7 @@ import {
 export interface Obstacle {
   readonly message: string;
   /** Says what to do. Absent if waiting may help. */
-  readonly hint?: string;
+  readonly hint?: Message;
 }
 
 /** Returns `null` only if every place is known to be empty. Anything else may be a cluster that must not be replaced. */
@@ -24,10 +25,11 @@ export function objectionToFirstStart(places: readonly SeenStore[]): Obstacle | 
     const found = one.kind === 'holds' ? describeHoldings(one) : `an archive: ${one.problem}`;
     return {
       message: `no cluster record is stored, but ${one.place} holds ${found}`,
-      hint:
-        'Start the scheduler with the state of the cluster that wrote this archive, ' +
-        'or with --bootstrap=restore to recover that cluster from the archive. ' +
-        `A new cluster needs a separate --archive${one.name === 'copy' ? '-copy' : ''}, even with --bootstrap=new.`,
+      hint: joinMessages([
+        'Start the scheduler with the state of the cluster that wrote this archive, ',
+        sentences`or with ${option('--bootstrap', 'restore')} to recover that cluster from the archive. `,
+        sentences`A new cluster needs a separate ${option(one.name === 'copy' ? '--archive-copy' : '--archive')}, even with ${option('--bootstrap', 'new')}.`,
+      ]),
     };
   }
   const silent = places.find((one) => one.kind === 'unreadable');
@@ -56,7 +58,9 @@ export function placeToRestore(places: readonly SeenStore[]): HoldingPlace | Req
   const isRefused = places.some((one) => one.kind === 'unreadable' && one.cause !== undefined);
   if (unreadable !== null && (best === undefined || isRefused)) {
     const without =
-      best === undefined ? '' : ` To restore from ${best.place} alone, give the other option an empty place.`;
+      best === undefined
+        ? ''
+        : ` To restore from ${best.place} alone, give the other option an empty location.`;
     return { message: unreadable, hint: `Nothing was changed. Correct this, and start again.${without}` };
   }
   if (best === undefined) {
@@ -64,13 +68,13 @@ export function placeToRestore(places: readonly SeenStore[]): HoldingPlace | Req
       message: places
         .map(({ place, kind }) => `${place} holds no ${kind === 'holds' ? 'usable full backup' : 'archive'}`)
         .join(', and '),
-      hint: 'Set --archive or --archive-copy to the backups of the lost cluster, and check that they are mounted.',
+      hint: sentences`Set ${option('--archive')} or ${option('--archive-copy')} to the backups of the lost cluster, and check that they are mounted.`,
     };
   }
   if (holding.every((one) => haveOneHistory(one, best))) return best;
   return {
-    message: `the places hold different histories: ${holding.map((one) => `${one.place} holds ${describeHoldings(one)}`).join('; ')}`,
-    hint: 'Choose one with etcd-mesos backup list, and give the other option an empty place.',
+    message: `the backup locations hold different histories: ${holding.map((one) => `${one.place} holds ${describeHoldings(one)}`).join('; ')}`,
+    hint: sentences`Choose one with ${command('backup list')}, and give the other option an empty location.`,
   };
 }
 

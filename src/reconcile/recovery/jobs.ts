@@ -1,3 +1,4 @@
+import { type Message, sentences } from '../../base/message.ts';
 import type { Job, JobResult } from '../../protocol/recovery/jobs.ts';
 import { type DraftSeat, nameOf, order, type Pass } from '../pass.ts';
 import { isTooOldForRecovery, pinSupervisor, withCurrentSupervisor } from '../versions/older-supervisors.ts';
@@ -21,7 +22,7 @@ export function runJob<J extends Job>(pass: Pass, seat: DraftSeat, id: string, j
   if (status === null)
     return { state: 'absent', problem: `${nameOf(seat)}: its supervisor is not responding` };
   if (status.recovery === undefined || isTooOldForRecovery(pass, status, seat))
-    return { state: 'stalled', problem: replaceSupervisor(pass, seat) };
+    return { state: 'stalled', problem: String(replaceSupervisor(pass, seat)) };
   const known = status.recovery.job?.id === id ? status.recovery.job : null;
   if (known?.state === 'done' && known.result?.kind === job.kind) {
     return { state: 'done', result: known.result as Extract<JobResult, { kind: J['kind'] }> };
@@ -58,10 +59,10 @@ const REASONS: Readonly<Record<Job['kind'], string>> = {
 };
 
 /** Relaunches a supervisor that is too old for recovery jobs. Returns a message for operators. */
-function replaceSupervisor(pass: Pass, seat: DraftSeat): string {
+function replaceSupervisor(pass: Pass, seat: DraftSeat): Message {
   const reason = `${nameOf(seat)}: its supervisor is too old to take part in a recovery`;
   const next = withCurrentSupervisor(pass, seat);
-  if ('objection' in next) return `${reason}: ${next.objection}`;
+  if ('objection' in next) return sentences`${reason}: ${next.objection}`;
   if (seat.storage === 'sandbox' && seat.data?.started === true) {
     return `${reason}, and relaunching it would destroy the data in its sandbox`;
   }

@@ -1,3 +1,4 @@
+import type { Message } from '../../base/message.ts';
 import {
   REPORTS_MAX,
   type Recovery,
@@ -81,8 +82,8 @@ export function startNextAttempt(pass: Pass, recovery: Recovery): void {
 }
 
 /** Cancels a recovery. Any members that were stopped for it are then restarted with their unchanged data. */
-export function cancelRecovery(pass: Pass, recovery: Recovery, reason: string): void {
-  closeRecovery(pass, recovery, { reason, result: null });
+export function cancelRecovery(pass: Pass, recovery: Recovery, reason: Message): void {
+  closeRecovery(pass, recovery, { reason: String(reason), result: null });
   // The scheduler would not notice if such a voter started again, so its confirmation ends with the recovery.
   for (const { id } of seatlessVotersOf(pass)) delete pass.record.outage?.stopped?.[id];
 }

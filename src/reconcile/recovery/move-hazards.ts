@@ -53,7 +53,7 @@ export function hazardsOf(
     hazards.push({
       name: 'indirect-addresses',
       message:
-        'no address in --move-from is one that an old member advertises. A fenced member fails its health check, so a load balancer would close the only way to lift the fence. Give the members’ own addresses',
+        'no address in --move-from is one that an old member advertises. A member with the cut-over’s alarm fails its health check, so a load balancer would close the only way to disarm the alarm. Give the members’ own addresses',
     });
   }
   return hazards;

@@ -1,4 +1,5 @@
 import { formatDuration } from '../../base/duration.ts';
+import { sentences } from '../../base/message.ts';
 import { isUninstalling } from '../../protocol/record/cluster-record.ts';
 import { type CutOver, isMoveAlarm, type Move } from '../../protocol/record/move.ts';
 import { type MoveTry, stageOf } from '../../protocol/record/move-stage.ts';
@@ -143,10 +144,10 @@ function explainWait(pass: Pass, move: Move): void {
   const objection = old === null ? problem : objectionToOld(old, null);
   if (move.cutOver !== null || (alarm !== undefined && move.alarms.includes(alarm))) {
     const why = old === null ? `: ${problem}` : '';
-    const message = `the old cluster may refuse writes until the alarm of the aborted cut-over is lifted${why}`;
+    const message = `the old cluster may refuse writes until the alarm of the aborted cut-over is disarmed${why}`;
     block(pass, 'old-cluster-fenced', null, `${message}. To do that by hand, ${HOW_TO_LIFT}`);
   } else if (alarm !== undefined) {
-    const message = `the old cluster was fenced by the move ${alarm}, of which this scheduler has no record`;
+    const message = `the old cluster was made read-only by the move ${alarm}, of which this scheduler has no record`;
     const advice = `If no new cluster has ever served its data, ${HOW_TO_LIFT}`;
     block(pass, 'old-cluster-fenced', null, `${message}. ${advice}`);
   } else if (pass.spec.moveFrom === undefined) {
@@ -183,7 +184,12 @@ function awaitStart(pass: Pass, move: Draft<Move>): Course {
   const objection = answer.state === null ? answer.problem : breachSinceCommit(pass, answer.state);
   if (objection === null) return 'continue';
   if (answer.state !== null) noteOldRevision(pass, answer.state.revision);
-  block(pass, 'move-needs-approval', null, `the new members are not started: ${objection}`);
+  block(
+    pass,
+    'move-needs-approval',
+    null,
+    sentences`the new members are not started: ${objection ?? 'the old cluster does not answer'}`,
+  );
   return 'halt';
 }
 

@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import type { Message } from '../../base/message.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { CutOver, Move, OldSurvey } from '../../protocol/record/move.ts';
 import { stageOf } from '../../protocol/record/move-stage.ts';
@@ -57,7 +58,7 @@ export function holdRequests(pass: Pass): StepOutcome {
 }
 
 /** Aborts, so that the next try begins with a rehearsal, which finds the cause without a pause for the clients. */
-function outdated(move: Draft<Move>, reason: string): StepOutcome {
+function outdated(move: Draft<Move>, reason: Message): StepOutcome {
   move.rehearsal = null;
   return cancelled(reason);
 }

@@ -88,5 +88,5 @@ export function objectionToOld(
 export function breachOf(state: OldState, alarm: string, revision: string = state.revision): Objection {
   if (state.revision !== revision)
     return `the old cluster has taken writes after revision ${revision}, and is at ${state.revision}`;
-  return state.alarms.includes(alarm) ? null : 'somebody has lifted the alarm of the old cluster';
+  return state.alarms.includes(alarm) ? null : 'somebody has disarmed the alarm of the old cluster';
 }

@@ -1,3 +1,4 @@
+import { command, option, sentences } from '../../base/message.ts';
 import { highestUint64 } from '../../protocol/identifiers.ts';
 import type { Outage } from '../../protocol/record/recovery.ts';
 import { shiftedOutage } from '../clock-jump.ts';
@@ -216,10 +217,15 @@ export function excuseExpired(pass: Pass): void {
     excuseAbsence(seat);
     if (outage !== null) outage.leaderlessMs = 0;
     const next = hasEnded(pass, tls?.signer?.id)
-      ? 'so has the CA; restart the scheduler with a renewed --tls-ca-certificate-file. If that has a new key, then run etcd-mesos tls rotate-ca --force'
+      ? sentences`so has the CA; put a renewed one in ${option('--tls-ca-certificate-file')}. If that has a new key, then run ${command('tls rotate-ca --force')}`
       : isKeyLost(pass, tls?.signer?.id)
-        ? 'cannot be renewed without the key of the certificate authority; run etcd-mesos tls rotate-ca --force'
+        ? sentences`cannot be renewed without the key of the certificate authority; run ${command('tls rotate-ca --force')}`
         : 'are being renewed';
-    block(pass, 'certificate-expired', seat.slot, `the member’s certificates have expired, and ${next}`);
+    block(
+      pass,
+      'certificate-expired',
+      seat.slot,
+      sentences`the member’s certificates have expired, and ${next}`,
+    );
   }
 }

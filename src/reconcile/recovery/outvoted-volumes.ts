@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type OldData, outvotedDataOf, unknownOldData } from '../../protocol/record/seat.ts';
 import { holdsEvidence } from '../destruction.ts';
@@ -72,7 +73,7 @@ export function orderMark(pass: Pass, seat: DraftSeat, epoch: number): void {
 export function explainLackOfRoom(pass: Pass, { id, hostname }: DraftSeat): void {
   const [slot] = pass.seen.mesos.refused ?? [];
   if (slot === undefined) return;
-  const remedy = `To free that disk space, copy what you need, and run \`etcd-mesos recovery discard ${id}\``;
+  const remedy = sentences`To free that disk space, copy what you need, and run \`${command('recovery discard', id)}\``;
   const cause = `no agent has room, and an outvoted volume is kept on ${hostname}`;
-  block(pass, 'old-disk-kept', slot, `${cause}. ${remedy}`);
+  block(pass, 'old-disk-kept', slot, sentences`${cause}. ${remedy}`);
 }

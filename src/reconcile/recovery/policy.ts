@@ -1,4 +1,5 @@
 import { formatAge } from '../../base/duration.ts';
+import { command, type Message, sentences } from '../../base/message.ts';
 import { untestedOf } from '../../protocol/etcd-versions.ts';
 import type { Outage, WriteLoss } from '../../protocol/record/recovery.ts';
 import type { Situation } from '../../protocol/recovery/outlook.ts';
@@ -32,11 +33,11 @@ export const PAUSED = 'the recovery plan is paused';
 
 /** Starts a recovery if the quorum is lost and no approval is needed. Otherwise, returns the reason for waiting. */
 export function considerRecovery(pass: Pass, outage: Outage, fates: readonly MemberFate[]): Situation {
-  const waiting = (message: string): Situation => ({ state: 'waiting', message });
+  const waiting = (message: Message): Situation => ({ state: 'waiting', message });
   requestSurvey(pass);
   if (!pass.seen.mesos.subscribed) return waiting('waiting for a Mesos master');
   if (isPaused(pass.record, 'recovery'))
-    return waiting(`${PAUSED}; to continue, run etcd-mesos plan resume recovery`);
+    return waiting(sentences`${PAUSED}; to continue, run ${command('plan resume recovery')}`);
   killFrozen(pass, outage, fates);
   const due = fates.filter((member) => isDueForFencing(pass, outage, member));
   const isStarting = fates.some(
@@ -87,12 +88,12 @@ export function considerRecovery(pass: Pass, outage: Outage, fates: readonly Mem
   return { state: 'recovering', message: 'starting a recovery' };
 }
 
-function describeWait(fates: readonly MemberFate[]): string {
+function describeWait(fates: readonly MemberFate[]): Message {
   const failing = fates.find(
     ({ fate, status }) => fate === 'present' && status !== null && isDisabled(status),
   );
   if (failing !== undefined) {
-    return `etcd keeps failing on ${nameOf(failing.seat)}; fix the cause before --volume-timeout expires, or run etcd-mesos recover`;
+    return sentences`etcd keeps failing on ${nameOf(failing.seat)}; fix the cause before --volume-timeout expires, or run ${command('recover')}`;
   }
   const awaited = fates.filter((member) => member.fate !== 'present' && !isBeyondRepair(member));
   if (awaited.length === 0) return 'waiting for the members to elect a leader';

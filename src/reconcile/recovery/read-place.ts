@@ -21,7 +21,7 @@ export function placeToRead(pass: Pass): Recovery['read'] {
     placesOf(pass).filter(({ name, kind }) => name !== 'archive' || kind === 'holds'),
   );
   const notes = [
-    ...(best.standsIn === undefined ? [] : [`The archive’s copy was read, because ${best.standsIn}`]),
+    ...(best.standsIn === undefined ? [] : [`The second backup location was read, because ${best.standsIn}`]),
     ...(best.hasWaiting ? ['The revisions that waited in the spool were read too'] : []),
     ...(unread === null ? [] : [`Not used: ${unread}`]),
   ].map((note) => note.slice(0, PROBLEM_LENGTH_MAX));

@@ -1,3 +1,4 @@
+import { type Message, sentences } from '../../base/message.ts';
 import type { Recovery, RecoveryStep } from '../../protocol/record/recovery.ts';
 import type { Situation } from '../../protocol/recovery/outlook.ts';
 import { mustRaiseRevision } from '../members/drafts.ts';
@@ -40,7 +41,10 @@ export function recover(pass: Pass, membership: Membership | null): void {
   const publish = ({ state, message }: Situation): void => {
     const isSettled = state === 'recovering' || (state === 'waiting' && fates.some(({ hasDisk }) => hasDisk));
     const earlier = isSettled ? null : describeEarlierDisks(pass);
-    publishSituation(pass, fates, { state, message: earlier === null ? message : `${message}. ${earlier}` });
+    publishSituation(pass, fates, {
+      state,
+      message: earlier === null ? message : sentences`${message}. ${earlier}`,
+    });
   };
   if (recovery !== null)
     publish(explainBadBuilder(pass, continueRecovery(pass, recovery, fates, membership)));
@@ -53,9 +57,9 @@ function continueRecovery(
   fates: readonly MemberFate[],
   membership: Membership | null,
 ): Situation {
-  const cancel = (reason: string): Situation => {
+  const cancel = (reason: Message): Situation => {
     cancelRecovery(pass, recovery, reason);
-    return { state: 'waiting', message: `the recovery was cancelled: ${reason}` };
+    return { state: 'waiting', message: sentences`the recovery was cancelled: ${reason}` };
   };
   const { steps, hasOldCluster, onStall } = rulesOf(recovery);
   if (hasOldCluster) {
@@ -84,7 +88,7 @@ function reasonToCancel(
   recovery: Recovery,
   fates: readonly MemberFate[],
   membership: Membership | null,
-): string | null {
+): Message | null {
   if (isPaused(pass.record, 'recovery')) return PAUSED;
   const returned = fates.find(
     ({ seat, hasDisk }) => hasDisk && recovery.members.some((one) => one.seat === seat.id && one.missing),

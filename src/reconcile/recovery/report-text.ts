@@ -1,7 +1,7 @@
 import { seatsOf } from '../../protocol/record/cluster-record.ts';
-import { MOVE_REMARKS } from '../../protocol/record/move-remarks.ts';
 import type { Recovery } from '../../protocol/record/recovery.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
+import { describeMovedCluster, MOVE_REMARKS } from '../../protocol/released-sentences.ts';
 import { describeSeatless, seatlessVotersOf } from '../cluster/voters.ts';
 import { mustRaiseRevision } from '../members/drafts.ts';
 import { nameOf, type Pass } from '../pass.ts';
@@ -55,7 +55,7 @@ function describeMove({ record }: Pass): string {
   const { clusterId, cutOver, survey } = record.move ?? {};
   const accepted = cutOver?.accepted ?? [];
   return [
-    `the old cluster ${clusterId} was fenced by the alarm ${cutOver?.alarm}, and had the same revision, hash and users`,
+    `${describeMovedCluster(clusterId)} by the alarm ${cutOver?.alarm}, and had the same revision, hash and users`,
     ...(survey === undefined ? [] : remarksOn(survey)),
     ...(survey?.voters === 1 ? [MOVE_REMARKS.onlyVoter] : []),
     ...(survey?.v2 === 'some' ? [MOVE_REMARKS.v2Left] : []),

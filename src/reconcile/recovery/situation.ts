@@ -1,3 +1,4 @@
+import { command, type Message, messageFields, sentences } from '../../base/message.ts';
 import { BOUND_ROUNDING_MS, type RecoveryChoice, type Situation } from '../../protocol/recovery/outlook.ts';
 import { seatlessAtLarge } from '../cluster/voters.ts';
 import { contradictionOf } from '../members/staleness.ts';
@@ -13,10 +14,10 @@ import { stoppedAtMsOf } from './stops.ts';
 import { choicesOf, knownRevisionOf } from './write-loss.ts';
 
 /** `next` means that the recovery has moved to another step or attempt. */
-export type StepResult = Situation | { readonly state: 'cancelled'; readonly message: string } | 'next';
+export type StepResult = Situation | { readonly state: 'cancelled'; readonly message: Message } | 'next';
 
-export const recovering = (message: string): Situation => ({ state: 'recovering', message });
-export const cancelled = (message: string): StepResult => ({ state: 'cancelled', message });
+export const recovering = (message: Message): Situation => ({ state: 'recovering', message });
+export const cancelled = (message: Message): StepResult => ({ state: 'cancelled', message });
 
 /** The recovery waits for a launch as it does for a silent member, but the operator must not take the host for dead. */
 const LAUNCHING = {
@@ -62,7 +63,12 @@ export function publishSituation(
 ): void {
   const { outage, authentication } = pass.record;
   if (state === 'asking') {
-    block(pass, 'recovery-needs-approval', null, `${message}. To see the choices, run etcd-mesos recover`);
+    block(
+      pass,
+      'recovery-needs-approval',
+      null,
+      sentences`${message}. To see the choices, run ${command('recover')}`,
+    );
   } else if (state === 'stuck') block(pass, 'recovery-impossible', null, message);
   else if (state === 'recovering') block(pass, 'recovering', null, message);
   else if (outage?.quorum === 'impossible' || outage?.quorum === 'serving')
@@ -74,7 +80,7 @@ export function publishSituation(
   pass.outlook = {
     outage: outage.id,
     state,
-    message,
+    ...messageFields(message),
     knownRevision: knownRevisionOf(pass),
     authentication,
     ...(dropsAuthentication(pass) ? { dropsAuthentication: true } : {}),

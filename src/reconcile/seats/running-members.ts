@@ -1,4 +1,5 @@
 import { formatAge } from '../../base/duration.ts';
+import { command, sentences } from '../../base/message.ts';
 import { taskIdOf } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { isDown, objectionToPausing } from '../cluster/disruption.ts';
@@ -71,8 +72,8 @@ function explainAbsence(pass: Pass, seat: DraftSeat): void {
     ? `in ${formatAge(Math.max(0, timeoutMs - seat.absentMs))}, after ${formatAge(timeoutMs)} in all`
     : `${formatAge(timeoutMs)} after Mesos reports the agent as unreachable`;
   const message = isReplacementPaused(pass, seat.slot)
-    ? `the member on ${seat.hostname} is away, and is not replaced while the recovery plan is paused`
-    : `unless the member on ${seat.hostname} comes back, it will be replaced ${when}. To skip the wait, run etcd-mesos pod replace ${seat.slot}`;
+    ? `the member on ${seat.hostname} is unreachable, and is not replaced while the recovery plan is paused`
+    : sentences`unless the member on ${seat.hostname} comes back, it will be replaced ${when}. To skip the wait, run ${command('pod replace', seat.slot)}`;
   block(pass, 'member-away', seat.slot, message);
 }
 
@@ -270,13 +271,13 @@ function keepStopped(pass: Pass, membership: Membership | null, seat: DraftSeat)
     pass,
     'member-paused',
     seat.slot,
-    `paused by ${by} at ${since}; to resume, run etcd-mesos pod resume ${seat.slot}`,
+    sentences`paused by ${by} at ${since}; to resume, run ${command('pod resume', seat.slot)}`,
   );
   if (isDown(pass, seat)) return;
   // Check the quorum again, because other members may have failed since the pause was requested.
   const objection = objectionToPausing(pass, membership, seat);
   if (objection !== null) {
-    block(pass, 'disruption-waits', seat.slot, `cannot stop etcd yet: ${objection}`);
+    block(pass, 'disruption-waits', seat.slot, sentences`cannot stop etcd yet: ${objection}`);
     return;
   }
   const body = { kind: 'stop', args: { graceMs: pass.spec.killGraceMs } } as const;

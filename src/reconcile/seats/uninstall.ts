@@ -1,3 +1,4 @@
+import { command, joinMessages, type Message, sentences } from '../../base/message.ts';
 import { compareUint64, highestUint64 } from '../../protocol/identifiers.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { areVotersKnown, mayHaveQuorumWithout } from '../cluster/voters.ts';
@@ -16,11 +17,11 @@ import { releaseLeavingSeats } from './release.ts';
  */
 
 export const REASON = 'the service is being uninstalled';
-export const HOW_TO_CONFIRM =
-  'To destroy the data and uninstall, run `etcd-mesos uninstall --destroy-data`. ' +
-  'To keep the service, run `etcd-mesos uninstall --cancel`.';
-export const HOW_TO_CANCEL =
-  'You can cancel with `etcd-mesos uninstall --cancel` until the first volume is destroyed.';
+export const HOW_TO_CONFIRM = joinMessages([
+  sentences`To destroy the data and uninstall, run \`${command('uninstall --destroy-data')}\`. `,
+  sentences`To keep the service, run \`${command('uninstall --cancel')}\`.`,
+]);
+export const HOW_TO_CANCEL = sentences`You can cancel with \`${command('uninstall --cancel')}\` until the first volume is destroyed.`;
 
 export const REMOVE_OPTION =
   'The scheduler is still configured to uninstall. Remove SDK_UNINSTALL or --uninstall from its options.';
@@ -32,7 +33,7 @@ export function isDestroying({ uninstall, seats }: Pick<ClusterRecord, 'uninstal
 }
 
 /** Returns instructions for the operator if an uninstall is unconfirmed or cancelled, and `null` otherwise. */
-export function pendingRequest({ uninstall, cancelledUninstall }: ClusterRecord): string | null {
+export function pendingRequest({ uninstall, cancelledUninstall }: ClusterRecord): Message | null {
   if (cancelledUninstall !== null)
     return `${cancelledUninstall.by} has cancelled the uninstall. ${REMOVE_OPTION}`;
   return uninstall?.confirmed === false ? HOW_TO_CONFIRM : null;
@@ -50,7 +51,7 @@ export function explainRequest(pass: Pass, membership: Membership | null): void 
       pass,
       'uninstall-waits',
       null,
-      `the uninstall needs confirmation because it destroys the members’ data. Note that ${archived}. ${message}`,
+      sentences`the uninstall needs confirmation because it destroys the members’ data. Note that ${archived}. ${message}`,
     );
   }
 }
@@ -64,7 +65,8 @@ function describeArchive({ seen, record }: Pass, membership: Membership | null):
   const { archivedRevision, isOnlyInCopy } = seen.archive;
   if (archivedRevision === '0') return 'the state of the archive is not known yet';
   const newest = membership === null ? 'not known' : membership.contact.probe.revision;
-  const place = isOnlyInCopy === true ? 'the archive takes no writes, and its copy' : 'the archive';
+  const place =
+    isOnlyInCopy === true ? 'the archive takes no writes, and the second backup location' : 'the archive';
   return `${place} ends at revision ${archivedRevision} (current revision: ${newest})`;
 }
 
@@ -149,7 +151,7 @@ function stopMembers(pass: Pass): void {
   for (const seat of [...seats, ...leaving.map((entry) => entry.seat)])
     if (evidenceOf(pass, seat.task)?.kind === 'alive') kill(pass, seat, REASON);
   wakeWithin(pass, 1000);
-  block(pass, 'uninstall-stops-members', null, `the members are being stopped. ${HOW_TO_CANCEL}`);
+  block(pass, 'uninstall-stops-members', null, sentences`the members are being stopped. ${HOW_TO_CANCEL}`);
 }
 
 /** Returns the reason to skip a seat that cannot be released, or `null` to keep waiting for an offer. */

@@ -1,3 +1,4 @@
+import { command, type Message, sentences } from '../../base/message.ts';
 import type { Doubt } from '../../protocol/record/open-changes.ts';
 import { abandonSeat, consequencesOf, isCorrupt } from '../losses.ts';
 import { type Verdict, verdictOf } from '../members/comparison.ts';
@@ -37,7 +38,12 @@ export function handleCorruption(pass: Pass, membership: Membership | null, spac
   }
   tendRefused(pass, membership, doubt, verdict);
   if (membership === null || verdict === null || verdict.sound.size === 0) {
-    block(pass, 'corrupt', null, `${describeCause(pass, doubt)}; ${describeWait(pass, doubt, verdict)}`);
+    block(
+      pass,
+      'corrupt',
+      null,
+      sentences`${describeCause(pass, doubt)}; ${describeWait(pass, doubt, verdict)}`,
+    );
     return;
   }
   const voters = pass.record.seats.filter((seat) => memberOf(membership, seat)?.isLearner === false);
@@ -45,9 +51,9 @@ export function handleCorruption(pass: Pass, membership: Membership | null, spac
     ({ id, lost }) => lost === null && (id in doubt.refused || !verdict.sound.has(id)),
   );
   if (unproven !== undefined) {
-    const remedy = `If that does not change, run \`etcd-mesos pod replace ${unproven.slot}\``;
+    const remedy = sentences`If that does not change, run \`${command('pod replace', unproven.slot)}\``;
     const message = `${describeCause(pass, doubt)}; a majority agrees, but ${unproven.slot} has not been shown to serve the same data`;
-    block(pass, 'corrupt', null, `${message}. ${remedy}`);
+    block(pass, 'corrupt', null, sentences`${message}. ${remedy}`);
   } else if (doubt.alarms.length > 0) endAlarm(pass, membership, verdict);
   else if (voters.every(({ id }) => verdict.sound.has(id)) && Object.keys(doubt.refused).length === 0)
     delete space.doubt;
@@ -108,8 +114,8 @@ function endAlarm(pass: Pass, membership: Membership, { sound }: Verdict): void 
     members.every(({ id }) => id !== memberId),
   );
   if (gone === undefined) {
-    const remedy = 'clear the alarm with `etcd-mesos alarm disarm CORRUPT`';
-    block(pass, 'corrupt', null, `a CORRUPT alarm is active, but all ${equal}; ${remedy}`);
+    const remedy = sentences`clear the alarm with \`${command('alarm disarm CORRUPT')}\``;
+    block(pass, 'corrupt', null, sentences`a CORRUPT alarm is active, but all ${equal}; ${remedy}`);
     return;
   }
   const args = { memberId: gone.memberId, alarm: 'CORRUPT' } as const;
@@ -124,13 +130,13 @@ function describeCause({ record }: Pass, { alarms: [alarm], refused }: Doubt): s
   return `${seat.slot} reports that its data is inconsistent with its peers`;
 }
 
-function describeWait(pass: Pass, { trusted = '' }: Doubt, verdict: Verdict | null): string {
+function describeWait(pass: Pass, { trusted = '' }: Doubt, verdict: Verdict | null): Message {
   const slot = seatById(pass, trusted)?.slot;
   if (slot !== undefined)
-    return `new members are filled from ${slot}. Replace each member that differs from it, first those that are down: \`etcd-mesos pod replace SLOT\``;
+    return sentences`new members are filled from ${slot}. Replace each member that differs from it, first those that are down: \`${command('pod replace SLOT')}\``;
   const why =
     verdict?.objection == null
       ? ' until a majority of the voters report the same data hash'
       : `, because ${verdict.objection}`;
-  return `cannot identify the corrupt member${why}. ${HOW_TO_DECIDE}`;
+  return sentences`cannot identify the corrupt member${why}. ${HOW_TO_DECIDE}`;
 }

@@ -11,6 +11,6 @@ export function noteMoveFence(pass: Pass, membership: Membership | null): void {
     else record.fencedBy = fence.memberId;
   }
   if (record.fencedBy === undefined) return;
-  const message = `this cluster has moved, or is moving: it is fenced by the move ${record.fencedBy}, and refuses writes`;
+  const message = `this cluster has moved, or is moving: it was made read-only by the move ${record.fencedBy}, and refuses writes`;
   block(pass, 'cluster-moved', null, message);
 }

@@ -1,4 +1,5 @@
 import { DAY_MS } from '../../base/duration.ts';
+import { sentences } from '../../base/message.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
 import { objectionToDisruption, openDisruption, withdrawDisruption } from '../cluster/disruption.ts';
 import { leaderLast, type Membership } from '../members/membership.ts';
@@ -56,7 +57,7 @@ export function defragmentNext(pass: Pass, membership: Membership | null, space:
     objectionToOrder(pass, next, 'defragment') ??
     (round.forced ? null : objectionToDisruption(pass, membership, next));
   if (objection !== null) {
-    block(pass, 'defragment-waits', next.slot, `cannot defragment ${next.slot} yet: ${objection}`);
+    block(pass, 'defragment-waits', next.slot, sentences`cannot defragment ${next.slot} yet: ${objection}`);
     return;
   }
   const { by, reason, forced } = round;

@@ -1,3 +1,4 @@
+import { command, joinMessages, option, sentences } from '../../base/message.ts';
 import { compareUint64 } from '../../protocol/identifiers.ts';
 import { extraScanMs } from '../../protocol/long-scans.ts';
 import type { SpaceRecord } from '../../protocol/record/open-changes.ts';
@@ -269,17 +270,19 @@ function blockNoSpace(pass: Pass, membership: Membership, why: string): void {
   const share = Math.round((100 * inUseBytes) / quotaBytes);
   const isRisky = usages.some((usage) => riskToQuorum(pass, membership, usage.witness.seat) !== null);
   const advice = isRisky
-    ? 'Delete the keys that you can spare, then run `etcd-mesos defragment --force`'
-    : 'Delete keys or raise --quota-backend-bytes, then run `etcd-mesos defragment`';
+    ? sentences`Delete the keys that you can spare, then run \`${command('defragment --force')}\``
+    : sentences`Delete keys or raise ${option('--quota-backend-bytes')}, then run \`${command('defragment')}\``;
   const alone =
     membership.set.voters.size === 1
-      ? '. Or raise --quota-backend-bytes, then run `etcd-mesos update start --force`'
+      ? sentences`. Or raise ${option('--quota-backend-bytes')}, then run \`${command('update start --force')}\``
       : '';
   block(
     pass,
     'no-space',
     witness.seat.slot,
-    `etcd refuses writes: ${share} % of the quota is in use, and ${why}. ` +
-      `\`etcd-mesos space\` shows the largest key prefixes. ${advice}${alone}`,
+    joinMessages([
+      `etcd refuses writes: ${share} % of the quota is in use, and ${why}. `,
+      sentences`\`${command('space')}\` shows the largest key prefixes. ${advice}${alone}`,
+    ]),
   );
 }

@@ -1,4 +1,5 @@
 import { HOUR_MS } from '../../base/duration.ts';
+import { command, sentences } from '../../base/message.ts';
 import { defragmentDefectOf } from '../../protocol/etcd-versions.ts';
 import { isWithin } from '../../protocol/options/daily-window.ts';
 import type { Membership } from '../members/membership.ts';
@@ -32,7 +33,8 @@ export function defragmentAtThreshold(pass: Pass, membership: Membership, space:
     const { slot } = usage.witness.seat;
     const objection = objectionTo(pass, membership, usage);
     if (objection === null) slots.push(slot);
-    else block(pass, 'defragment-waits', slot, `--defragment-threshold is not applied: ${objection}`);
+    else
+      block(pass, 'defragment-waits', slot, sentences`--defragment-threshold is not applied: ${objection}`);
   }
   if (slots.length === 0 || !isEveryVoterHealthy(membership.set)) return;
   space.round = newRound(pass, { by: BY_SCHEDULER, reason: REASON, forced: false, slots });
@@ -45,6 +47,6 @@ function isDue({ sizeBytes, inUseBytes, quotaBytes }: DbUsage, freeShare: number
 
 function objectionTo(pass: Pass, { set }: Membership, { witness: { seat, probe } }: DbUsage): Objection {
   if (set.voters.size < 3)
-    return 'clients would have to wait. To accept that, run etcd-mesos defragment --force';
+    return sentences`clients would have to wait. To accept that, run ${command('defragment --force')}`;
   return defragmentDefectOf(probe.version) ?? objectionToOrder(pass, seat, 'defragment');
 }

@@ -1,3 +1,4 @@
+import { command, joinMessages, sentences } from '../../base/message.ts';
 import type { ArchivedTls, TlsRecord } from '../../protocol/record/tls-record.ts';
 import type { Situation } from '../../protocol/recovery/outlook.ts';
 import { holdersOf, ISSUED_MAX, isBarred } from '../../protocol/tls/issued.ts';
@@ -71,9 +72,10 @@ export function needsNewAuthority(pass: Pass): boolean {
 /** Says why a recovery must stop no member yet, or returns `null`. */
 export function tlsObstacle(pass: Pass): Situation | null {
   if (needsNewAuthority(pass)) {
-    const message =
-      'a recovery needs the key of the CA, which is neither in the scheduler’s state nor in a backup location that can ' +
-      'be read. Put it back, or run etcd-mesos tls rotate-ca --force';
+    const message = joinMessages([
+      'a recovery needs the key of the CA, which is neither in the scheduler’s state nor in a backup location that can ',
+      sentences`be read. Put it back, or run ${command('tls rotate-ca --force')}`,
+    ]);
     return { state: 'stuck', message };
   }
   if (lacksAuthority(pass)) {
@@ -82,8 +84,9 @@ export function tlsObstacle(pass: Pass): Situation | null {
   }
   const atMs = pass.record.tls?.archivedAtMs;
   if (atMs === undefined) return null;
-  const message =
-    `only the archive knows the CA, and its last change there is from ${new Date(atMs).toISOString()}. ` +
-    'A recovery keeps that CA. Repeat any later etcd-mesos tls revoke first, or run etcd-mesos tls rotate-ca for a new CA';
+  const message = joinMessages([
+    `only the archive knows the CA, and its last change there is from ${new Date(atMs).toISOString()}. `,
+    sentences`A recovery keeps that CA. Repeat any later ${command('tls revoke NAME')} first, or run ${command('tls rotate-ca')} for a new CA`,
+  ]);
   return { state: 'asking', message };
 }

@@ -1,4 +1,5 @@
 import { DAY_MS } from '../../base/duration.ts';
+import { command, joinMessages, type Message, sentences } from '../../base/message.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { holdersOf } from '../../protocol/tls/issued.ts';
@@ -40,15 +41,16 @@ export function isUnused({ tls }: Pick<Spec, 'tls'>, { authorities }: TlsRecord)
 }
 
 /** Says when the rotation locks out the clients that keep their ca.pem, or returns `null` if it does not. */
-export function lockOutNotice({ tls: options }: Pick<Spec, 'tls'>, tls: TlsRecord): string | null {
+export function lockOutNotice({ tls: options }: Pick<Spec, 'tls'>, tls: TlsRecord): Message | null {
   const next = tls.wantsAuthority ? options?.given : tls.authorities.at(-1);
   if (!isRotating(tls) || next?.pki?.isIntermediate !== true || isTurningBack(tls)) return null;
   return OLD_BUNDLE_ENDS;
 }
 
-export const OLD_BUNDLE_ENDS: string =
-  'the old ca.pem stops working in the rotation’s last step, because the new CA is an intermediate. ' +
-  'Give its holders your root or the output of etcd-mesos tls ca; etcd-mesos plan pause tls gives you time';
+export const OLD_BUNDLE_ENDS: Message = joinMessages([
+  'the old ca.pem stops working in the rotation’s last step, because the new CA is an intermediate. ',
+  sentences`Give its holders your root or the output of ${command('tls ca')}; ${command('plan pause tls')} gives you time`,
+]);
 
 /** Whether the rotation leads away from an authority that was abandoned after it had signed. */
 export function isTurningBack({ authorities, abandoned = [] }: TlsRecord): boolean {
@@ -124,17 +126,17 @@ function awaitedSeats(facts: Facts, { change }: TlsRecord): readonly Seat[] {
 }
 
 /** Says what a rotation waits for, given that no restart is due. */
-export function whatRotationAwaits(facts: Facts, tls: TlsRecord): string | null {
+export function whatRotationAwaits(facts: Facts, tls: TlsRecord): Message | null {
   if (tls.authorities.length < 2) return null;
   const newest = tls.authorities.at(-1)?.id;
   if (isKeyLost(facts, newest))
-    return 'the key of the new authority is missing; run etcd-mesos tls rotate-ca';
+    return sentences`the key of the new authority is missing; run ${command('tls rotate-ca')}`;
   if (!canSign(facts, newest)) return READING_KEY;
   if (tls.signer?.id === newest && !tls.dropsOld) return whoNeedsOld(facts, tls);
   const leaving = leavingMember(facts);
   return leaving === undefined
     ? null
-    : `waiting for ${leaving.slot} to be replaced. To cut it off, run etcd-mesos tls rotate-ca --force`;
+    : sentences`waiting for ${leaving.slot} to be replaced. To cut it off, run ${command('tls rotate-ca --force')}`;
 }
 
 function doAllTrust(facts: Facts, tls: TlsRecord, isRight: (trusted: readonly string[]) => boolean): boolean {
@@ -148,7 +150,7 @@ function doAllTrust(facts: Facts, tls: TlsRecord, isRight: (trusted: readonly st
 const PROXIES_MS = 15_000;
 
 /** Says who would be locked out if only the signer were trusted, or returns `null`. */
-function whoNeedsOld(facts: Facts, tls: TlsRecord): string | null {
+function whoNeedsOld(facts: Facts, tls: TlsRecord): Message | null {
   const { signer, authorities, issued, change } = tls;
   const { wallMs } = facts.seen;
   const member = awaitedSeats(facts, tls).find(
@@ -162,8 +164,8 @@ function whoNeedsOld(facts: Facts, tls: TlsRecord): string | null {
     id === signer?.id ? [] : holdersOf(issued, id, earliestMs),
   );
   if (holders.length === 0 || change?.locksOut === true) return null;
-  return (
-    `waiting for ${holders.join(', ')} to get a certificate of the ${isTurningBack(tls) ? 'former' : 'new'} authority. For each name, run etcd-mesos tls ` +
-    'issue or etcd-mesos tls revoke. To lock them all out, run etcd-mesos tls rotate-ca --force'
-  );
+  return joinMessages([
+    `waiting for ${holders.join(', ')} to get a certificate of the ${isTurningBack(tls) ? 'former' : 'new'} authority. For each name, run `,
+    sentences`${command('tls issue NAME')} or ${command('tls revoke NAME')}. To lock them all out, run ${command('tls rotate-ca --force')}`,
+  ]);
 }

@@ -1,4 +1,5 @@
 import { YEAR_MS } from '../../base/duration.ts';
+import { option, sentences } from '../../base/message.ts';
 import type { OrderBody } from '../../protocol/orders.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
@@ -177,9 +178,9 @@ export function withoutEarlyStarts(pass: Pass, actions: readonly Action[]): Acti
     const { seat } = action;
     const why =
       freshStatus(pass, seat)?.tls === undefined
-        ? 'its supervisor is too old for TLS. Restart the scheduler with a tarball or image of its own release'
+        ? sentences`its supervisor is too old for TLS. Give the scheduler a tarball or image of its own release (${option('--artifact-uri')} or ${option('--artifact-image')})`
         : 'it has not got its certificates yet';
-    block(pass, 'tls-waits', seat.slot, `${nameOf(seat)} cannot start, because ${why}`);
+    block(pass, 'tls-waits', seat.slot, sentences`${nameOf(seat)} cannot start, because ${why}`);
     return false;
   });
 }

@@ -1,3 +1,4 @@
+import { joinMessages, sentences } from '../../base/message.ts';
 import { type EtcdVersion, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { authenticationObstacle, whyMembersUnknown } from '../members/etcd-authentication.ts';
 import { etcdVersionOf, type Membership, witnessesOf } from '../members/membership.ts';
@@ -69,8 +70,10 @@ export function reportLeftDowngrade(pass: Pass): void {
     pass,
     'downgrade-enabled',
     null,
-    `a downgrade to etcd ${left.probe.downgradeTo} is enabled in the cluster, but no update is in progress. ` +
-      `Run \`${updateCommandOf(pass.record)}\` to roll out the configured etcd version`,
+    joinMessages([
+      `a downgrade to etcd ${left.probe.downgradeTo} is enabled in the cluster, but no update is in progress. `,
+      sentences`Run \`${updateCommandOf(pass.record)}\` to roll out the configured etcd version`,
+    ]),
   );
 }
 

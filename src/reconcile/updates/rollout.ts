@@ -1,3 +1,4 @@
+import { sentences } from '../../base/message.ts';
 import { isSameArtifact, readPin } from '../../protocol/artifact-pin.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Rollout } from '../../protocol/record/open-changes.ts';
@@ -86,7 +87,8 @@ export function rollOut(pass: Pass, membership: Membership | null): void {
   retryStep(pass, rollout);
   stopAtRejectedFlag(pass, rollout);
   const cancelling = cancelUnwantedDowngrade(pass, membership, etcdIn(rollout));
-  if (cancelling !== null) block(pass, 'update-waits', null, `cannot update the members: ${cancelling}`);
+  if (cancelling !== null)
+    block(pass, 'update-waits', null, sentences`cannot update the members: ${cancelling}`);
   else if (rollout.step === null) beginStep(pass, membership, rollout);
   if (rollout.failed !== null) {
     const { slot, message } = rollout.failed;
@@ -246,7 +248,7 @@ function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rol
   if (seat === undefined) return;
   const objection = objectionToTarget(pass, rollout.target);
   if (rollout.scope === 'all' && objection !== null) {
-    block(pass, 'update-refused', null, `cannot update the members: ${objection}`);
+    block(pass, 'update-refused', null, sentences`cannot update the members: ${objection}`);
     return;
   }
   if (rollout.failed !== null) return;
@@ -274,7 +276,7 @@ function beginStep(pass: Pass, membership: Membership | null, rollout: Draft<Rol
     (needsMove(seat, rollout) ? authenticationObstacle(pass) : null) ??
     (rollout.forced ? conflictingOperation(pass, seat) : objectionToDisruption(pass, membership, seat));
   if (obstacle !== null) {
-    block(pass, 'update-waits', seat.slot, `cannot update this member yet: ${obstacle}`);
+    block(pass, 'update-waits', seat.slot, sentences`cannot update this member yet: ${obstacle}`);
     return;
   }
   recordFullBackup(pass, rollout, seat);

@@ -1,3 +1,4 @@
+import { command, sentences } from '../../base/message.ts';
 import type { Disruption } from '../../protocol/record/open-changes.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { peerSchemeOf, stageOf, type TlsSetup } from '../../protocol/tls/member-tls.ts';
@@ -87,7 +88,7 @@ export function rollTls(pass: Pass, membership: Membership | null): void {
   if (next !== undefined) restart(pass, membership, tls.change, next);
   else {
     const wait = membership === null ? whyMembersUnknown(pass) : whatRotationAwaits(pass, tls);
-    if (wait !== null) block(pass, 'tls-waits', null, `the tls plan cannot go on yet: ${wait}`);
+    if (wait !== null) block(pass, 'tls-waits', null, sentences`the tls plan cannot go on yet: ${wait}`);
   }
 }
 
@@ -100,7 +101,7 @@ function offerWayBack(pass: Pass, tls: TlsRecord): void {
     pass,
     'tls-waits',
     null,
-    `the new CA may not work: ${fault}. To return to the former one, run etcd-mesos tls rotate-ca --abandon`,
+    sentences`the new CA may not work: ${fault}. To return to the former one, run ${command('tls rotate-ca --abandon')}`,
   );
 }
 
@@ -180,7 +181,7 @@ function restart(pass: Pass, membership: Membership | null, change: Change, { se
     (forced ? null : objectionToRestart(pass, membership, seat));
   change.steadyMs = objection === null ? change.steadyMs + pass.seen.elapsedMs : 0;
   if (objection !== null)
-    block(pass, 'tls-waits', seat.slot, `cannot change the TLS setup yet: ${objection}`);
+    block(pass, 'tls-waits', seat.slot, sentences`cannot change the TLS setup yet: ${objection}`);
   if (change.steadyMs < STEADY_MS) return;
   change.steadyMs = 0;
   const reason = describeStep(seat, setup);
@@ -200,11 +201,11 @@ function objectionToSetup(pass: Pass, seat: DraftSeat, setup: TlsSetup): Objecti
   if (away !== undefined) return `waiting for ${away.slot} to return or to be replaced`;
   const old = seats.filter((one) => freshStatus(pass, one)?.tls === undefined).map(({ slot }) => slot);
   if (old.length > 0 && setup.stage !== 'open')
-    return `the supervisors of ${old.join(', ')} are too old for TLS; run ${updateCommandOf(pass.record)}`;
+    return sentences`the supervisors of ${old.join(', ')} are too old for TLS; run ${updateCommandOf(pass.record)}`;
   if (stageOf(seat) !== 'open' || canSign(pass, tls?.signer?.id)) return null;
   if (tls?.signer === null) return 'the certificate authority is being created';
   return isKeyLost(pass, tls?.signer.id)
-    ? 'the key of the certificate authority is missing; run etcd-mesos tls rotate-ca'
+    ? sentences`the key of the certificate authority is missing; run ${command('tls rotate-ca')}`
     : READING_KEY;
 }
 
@@ -214,10 +215,10 @@ function objectionToRestart(pass: Pass, membership: Membership | null, seat: Dra
   const { tls, size } = pass.record;
   if (tls === undefined || (membership !== null && size > 1 && canSign(pass, tls.signer?.id))) return risk;
   if (!isRotating(tls) && missedRenewalOf(pass, seat) !== undefined)
-    return `${risk}. To accept an interruption for the renewed CA, run etcd-mesos tls rotate-ca --interrupt`;
+    return sentences`${risk}. To accept an interruption for the renewed CA, run ${command('tls rotate-ca --interrupt')}`;
   // Without a quorum, a rotation must also leave the missing members behind.
   const option = isRotating(tls) && membership !== null ? '--interrupt' : '--force';
-  return `${risk}. To accept an interruption, run etcd-mesos tls ${verbOf(tls)} ${option}`;
+  return sentences`${risk}. To accept an interruption, run ${command(`tls ${verbOf(tls)} ${option}`)}`;
 }
 
 function verbOf(tls: TlsRecord): string {

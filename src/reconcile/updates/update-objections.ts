@@ -1,3 +1,4 @@
+import { type Message, sentences } from '../../base/message.ts';
 import { isSameArtifact, readPin } from '../../protocol/artifact-pin.ts';
 import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { Target } from '../../protocol/record/open-changes.ts';
@@ -7,7 +8,7 @@ import type { Objection } from '../quorum.ts';
 import { objectionToVersion } from '../versions/etcd-upgrades.ts';
 
 /** Returns why the members cannot be updated to the target tarball, or `null` if the update is allowed. */
-export function objectionToTarget(pass: Pass, target: Target): string | null {
+export function objectionToTarget(pass: Pass, target: Target): Message | null {
   const { etcd } = readPin(target.artifact);
   for (const seat of pass.record.seats) {
     if (seat.lost !== null || isSameArtifact(seat.pinned.artifact, target.artifact)) continue;
@@ -19,7 +20,7 @@ export function objectionToTarget(pass: Pass, target: Target): string | null {
       isUpdate: true,
       allowsUntested: pass.spec.allowsUntestedEtcd,
     });
-    if (objection !== null) return `${seat.slot}: ${objection}`;
+    if (objection !== null) return sentences`${seat.slot}: ${objection}`;
   }
   return objectionToMixing(pass, etcd);
 }

@@ -1,3 +1,4 @@
+import { type Message, sentences } from '../../base/message.ts';
 import {
   type ArtifactPin,
   describeArtifact,
@@ -29,7 +30,7 @@ export function launchable(
   pass: Pass,
   pinned: Pinned,
   isOnVolume = false,
-): Launchable | { readonly objection: string } {
+): Launchable | { readonly objection: Message } {
   const { spec } = pass;
   const current = { artifact: spec.artifact, etcd: pinned.etcd };
   if (isSameArtifact(pinned.artifact, spec.artifact)) return { run: current, instead: null };
@@ -51,7 +52,9 @@ export function launchable(
   const other = describeArtifact(spec.artifact);
   const hint =
     'Find the scheduler that built the missing tarball, and copy artifacts/ from its state directory';
-  return { objection: `${missing}. The scheduler cannot use ${other} instead: ${objection}. ${hint}` };
+  return {
+    objection: sentences`${missing}. The scheduler cannot use ${other} instead: ${objection}. ${hint}`,
+  };
 }
 
 /** Combines the etcd binary of `pin` with the current supervisor. Returns `null` unless agents can download both. */
@@ -72,7 +75,7 @@ export function hasNeverRun(pass: Pass, pinned: Pinned): boolean {
 }
 
 /** Returns why the scheduler's configured version may not run in place of `pinned`, or `null` if it may. */
-export function objectionToCurrent(pass: Pass, pinned: Pinned): string | null {
+export function objectionToCurrent(pass: Pass, pinned: Pinned): Message | null {
   if (isSameArtifact(pinned.artifact, pass.spec.artifact)) return null;
   const [from, to] = [readPin(pinned.artifact).etcd, readPin(pass.spec.artifact).etcd];
   const step = { from, to, cluster: clusterVersionOf(pass), full: pass.record.upgradeFull, isUpdate: false };

@@ -1,3 +1,4 @@
+import { command, joinMessages, type Message, option, sentences } from '../../base/message.ts';
 import { type EtcdVersion, objectionToUsing, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { UpgradeFull } from '../../protocol/record/cluster-record.ts';
 
@@ -50,10 +51,10 @@ export interface EtcdStep {
 }
 
 /** Returns why the version change is not allowed and what to do instead, or `null` if it is allowed. */
-export function objectionToVersion(step: EtcdStep): string | null {
+export function objectionToVersion(step: EtcdStep): Message | null {
   const [from, to] = [readEtcdVersion(step.from), readEtcdVersion(step.to)];
   if (to === null) {
-    return 'the etcd version in the tarball is unknown; specify it with --artifact-etcd-version';
+    return sentences`the etcd version in the tarball is unknown; specify it with ${option('--artifact-etcd-version')}`;
   }
   const refusal = objectionToUsing(step.to, step.allowsUntested);
   // Allow a buggy or untested etcd version if the member already runs it, so that etcd-mesos itself can still be updated.
@@ -72,10 +73,10 @@ export function objectionToVersion(step: EtcdStep): string | null {
       to.minor === 4
         ? `. Alternatively, use etcd ${name(4)}.${MIN_3_4_DOWNGRADE_PATCH} or later, which can read the existing data`
         : '';
-    return (
-      `the cluster version is already ${name(cluster.minor)}, which etcd ${step.to} does not support. ` +
-      `To downgrade, restore a pre-upgrade backup with the older etcd version${restoreHint(step.full, to)}${other}`
-    );
+    return joinMessages([
+      `the cluster version is already ${name(cluster.minor)}, which etcd ${step.to} does not support. `,
+      sentences`To downgrade, restore a pre-upgrade backup with the older etcd version${restoreHint(step.full, to)}${other}`,
+    ]);
   }
   if (to.minor > from.minor + 1) {
     return `etcd must be upgraded one minor version at a time: first to ${name(from.minor + 1)}, then to ${step.to}`;
@@ -94,7 +95,7 @@ export function objectionToVersion(step: EtcdStep): string | null {
   return null;
 }
 
-function restoreHint(full: UpgradeFull | null, to: EtcdVersion): string {
+function restoreHint(full: UpgradeFull | null, to: EtcdVersion): Message {
   if (full === null || readEtcdVersion(full.etcd)?.minor !== to.minor) return '';
-  return `: etcd-mesos restore --to ${new Date(full.atMs).toISOString()} (the full backup of etcd ${full.etcd})`;
+  return sentences`: ${command('restore --to', new Date(full.atMs).toISOString())} (the full backup of etcd ${full.etcd})`;
 }

@@ -1,3 +1,4 @@
+import type { Message } from '../../base/message.ts';
 import { isSameArtifact, readPin, withImageFailure } from '../../protocol/artifact-pin.ts';
 import type { Seat, TaskEnd } from '../../protocol/record/seat.ts';
 import type { Pinned } from '../decision.ts';
@@ -22,7 +23,7 @@ export function relaunchOf(
   pass: Pass,
   seat: DraftSeat,
   next: Pinned,
-): Launchable | { readonly objection: string } {
+): Launchable | { readonly objection: Message } {
   const chosen = tarballInsteadOfImage(pass, seat, next) ?? launchable(pass, next, hasVolumeCopy(seat, next));
   return 'objection' in chosen && isCopyRetryDue(seat, next, pass.seen.wallMs)
     ? launchable(pass, next, true)

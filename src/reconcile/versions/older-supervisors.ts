@@ -1,3 +1,4 @@
+import { joinMessages, type Message, option, sentences } from '../../base/message.ts';
 import { describeArtifact, isSameArtifact, readPin, writePin } from '../../protocol/artifact-pin.ts';
 import { NEWEST_MINOR, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
@@ -67,19 +68,21 @@ export function isTooOldForRecovery(
 export function withCurrentSupervisor(
   pass: Pass,
   seat: DraftSeat,
-): { artifact: string } | { objection: string } {
+): { artifact: string } | { objection: Message } {
   if (seat.storage === 'sandbox' && seat.data !== null && seat.taskEnd === null) {
     return {
-      objection:
-        'its supervisor is too old for a recovery, and a restart would delete the data in its sandbox. ' +
-        'Save the data with `etcdctl snapshot save`, and start a new cluster with --initial-snapshot',
+      objection: joinMessages([
+        'its supervisor is too old for a recovery, and a restart would delete the data in its sandbox. ',
+        sentences`Save the data with \`etcdctl snapshot save\`, and start a new cluster with ${option('--initial-snapshot')}`,
+      ]),
     };
   }
   if (hasOutdatedArtifact(pass, seat)) {
     return {
-      objection:
-        `the supervisor in ${describeArtifact(pass.spec.artifact)} is too old for a recovery. Restart the scheduler ` +
-        'with a tarball or image of its own release (--artifact-uri, --artifact-file or --artifact-image)',
+      objection: joinMessages([
+        `the supervisor in ${describeArtifact(pass.spec.artifact)} is too old for a recovery. Give the scheduler `,
+        sentences`a tarball or image of its own release (${option('--artifact-uri')}, ${option('--artifact-file')} or ${option('--artifact-image')})`,
+      ]),
     };
   }
   const current = readPin(pass.spec.artifact);
@@ -91,9 +94,10 @@ export function withCurrentSupervisor(
   if (next !== null) return { artifact: writePin({ ...next, replacesTask: seat.task }) };
   const wanted = etcd === null ? 'the member’s etcd version' : `etcd ${etcd}`;
   return {
-    objection:
-      `its supervisor is too old for a recovery, and this scheduler cannot launch a newer one with ${wanted}. ` +
-      'Restart the scheduler with that version or a later patch release, for example with --etcd-binary',
+    objection: joinMessages([
+      `its supervisor is too old for a recovery, and this scheduler cannot launch a newer one with ${wanted}. `,
+      sentences`Use that version or a later patch release, for example with ${option('--etcd-binary')}`,
+    ]),
   };
 }
 

@@ -1,3 +1,4 @@
+import { command, joinMessages, type Message, sentences } from '../../base/message.ts';
 import { readPin } from '../../protocol/artifact-pin.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Rollout, Target } from '../../protocol/record/open-changes.ts';
@@ -62,8 +63,10 @@ export function requestFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: Dra
     pass,
     'waits-for-full',
     seat.slot,
-    `the ${change} to etcd ${etcd} is waiting for a verified full backup; to skip the backup, run ` +
-      `etcd-mesos plan force-complete update etcd ${FULL_STEP}`,
+    joinMessages([
+      `the ${change} to etcd ${etcd} is waiting for a verified full backup; to skip the backup, run `,
+      command('plan force-complete update etcd', FULL_STEP),
+    ]),
   );
 }
 
@@ -72,7 +75,7 @@ export function requestFullBackup(pass: Pass, rollout: Draft<Rollout>, seat: Dra
  * upgrade requires a full backup that was verified since this scheduler started. If there is no such backup yet, this
  * function requests one and returns the reason for waiting.
  */
-export function objectionToSubstitute(pass: Pass, from: string | null, to: string | null): string | null {
+export function objectionToSubstitute(pass: Pass, from: string | null, to: string | null): Message | null {
   const { record, seen } = pass;
   if (seen.archive === null || !isMinorUpgrade(from, to)) return null;
   // A cluster that has not formed yet has no data to back up.
@@ -83,10 +86,10 @@ export function objectionToSubstitute(pass: Pass, from: string | null, to: strin
   const atMs = rollout?.scope === 'all' ? fullBackupTimeOf(pass, rollout) : newestAtMs;
   if (atMs === null) {
     pass.fullWanted = `before the upgrade to etcd ${to}`;
-    return (
-      'a minor version upgrade requires a verified full backup first; to skip the backup, run ' +
-      `${updateCommandOf(record)}, then etcd-mesos plan force-complete update etcd ${FULL_STEP}`
-    );
+    return joinMessages([
+      'a minor version upgrade requires a verified full backup first; to skip the backup, run ',
+      sentences`${updateCommandOf(record)}, then ${command('plan force-complete update etcd', FULL_STEP)}`,
+    ]);
   }
   // Record the rollback point only while no member has been upgraded. Later backups may come from the new etcd.
   const isFirst = record.seats.every((seat) => !isMinorUpgrade(from, etcdVersionOf(pass, seat)));

@@ -55,7 +55,7 @@ export async function copyArchive(
   const from = await openArchiveToChange(places.from, { readOnly: true }, signal);
   if (overlap(places.from, places.to)) {
     throw new ArchiveError('other-owner', `${place} is not apart from ${from.store.place}`, {
-      hint: 'Copy to a place that neither is the archive, nor contains it, nor lies within it.',
+      hint: 'Copy to a location that neither is the archive, nor contains it, nor lies within it.',
     });
   }
   const key = await readArchiveKey('--to-key-file', keyFile);

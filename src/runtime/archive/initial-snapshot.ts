@@ -13,6 +13,7 @@ import { sealedStore } from '../../backup/store/sealed-store.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import { passingOver } from '../../backup/store/unreadable-parts.ts';
 import { describeError } from '../../base/errors.ts';
+import { readHint } from '../../base/message.ts';
 import type { Clock, HttpTransport } from '../../base/ports.ts';
 import type { InitialSnapshot, RecoverySource } from '../../framework/recovery/recovery-ports.ts';
 import { OptionsError } from '../../protocol/options/option-sources.ts';
@@ -78,7 +79,7 @@ export function initialSnapshotOf(
 /** @param snapshot a file in the directory that was given */
 function unusable(place: string, error: unknown, snapshot: string | null): OptionsError {
   const message = `--initial-snapshot ${place} cannot be used: ${describeError(error)}`;
-  let ownHint = error instanceof UnusableSourceError ? error.hint : undefined;
+  let ownHint = error instanceof UnusableSourceError ? readHint(error) : undefined;
   if (snapshot !== null) ownHint = `Specify the snapshot in it, such as ${snapshot}.`;
   const hint =
     error instanceof ArchiveError && KEY_CODES.has(error.code)

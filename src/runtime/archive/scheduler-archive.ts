@@ -108,7 +108,7 @@ export function assertApart(options: SchedulerOptions): void {
   const second = placeOf(options.archiveCopy, options, 'archiveCopy');
   if (!overlap(second, placeOf(options.archive, options))) return;
   throw new StartError('archive-unusable', `--archive-copy ${second.archive} is not apart from --archive`, {
-    hint: 'Choose a place that neither is the archive, nor contains it, nor lies within it.',
+    hint: 'Choose a location that neither is the archive, nor contains it, nor lies within it.',
   });
 }
 

@@ -1,4 +1,5 @@
 import { formatDuration } from '../../base/duration.ts';
+import { command, joinMessages, type Message, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { quote } from '../../base/shell-quote.ts';
@@ -31,14 +32,15 @@ export function explainAbsence(
   return async (error, mayRepeat) => {
     const app = await appOf(cluster, name).catch(() => null);
     if (app === null) throw error;
-    const absent = (why: string, advice: string): SchedulerClientError =>
+    const absent = (why: string, advice: Message): SchedulerClientError =>
       new SchedulerClientError('unreachable', `no scheduler of ${name} answers: ${why}`, {
         cause: error,
-        hint:
-          advice +
-          (mayRepeat
+        hint: joinMessages([
+          advice,
+          mayRepeat
             ? ''
-            : '\nThe command may have been executed. Check etcd-mesos status before you retry.'),
+            : sentences`\nThe command may have been executed. Check ${command('status')} before you retry.`,
+        ]),
       });
     if (app.instances === 0) throw absent('its app is suspended', `Run: dcos marathon app start ${name}`);
     const running = app.tasks.filter(isRunning);
@@ -107,7 +109,7 @@ interface Failure {
   /** Whether the task has failed by itself, so that the next one will probably fail too. */
   readonly isOwnExit: boolean;
   readonly why: string;
-  readonly advice: string;
+  readonly advice: Message;
 }
 
 /** Marathon keeps the last failure after an update has mended it. */
@@ -119,8 +121,9 @@ export function failureOf(app: MarathonApp, clock: Clock): Failure | null {
   return {
     isOwnExit: /^TASK_(FAILED|ERROR)$/.test(state) && !/signal|status 1\d\d/.test(message),
     why: `its last task has ended with "${responseExcerpt(message)}", and Marathon keeps starting new ones`,
-    advice:
-      `For the reason, run: dcos task log --completed ${quote(taskId)} stderr\n` +
-      'To correct an option, run: etcd-mesos update start --options=FILE',
+    advice: joinMessages([
+      `For the reason, run: dcos task log --completed ${quote(taskId)} stderr\n`,
+      sentences`To correct an option, run: ${command('update start --options=FILE')}`,
+    ]),
   };
 }

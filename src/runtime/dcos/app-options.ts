@@ -57,7 +57,7 @@ export function withPackageKeys(
       const found = flag === undefined ? findOption('environment', name) : findOption('flag', flag);
       if (found === null) return name;
       if (found.option === 'archive') return 'the archive';
-      if (found.option === 'archiveCopy') return 'the archive’s copy';
+      if (found.option === 'archiveCopy') return 'the second backup location';
       const own = settings.filter(({ option }) => option === found.option);
       return (own.find(({ variable }) => variable === name) ?? own[0])?.key ?? name;
     });

@@ -59,11 +59,7 @@ export async function writeBugReport(
     ]),
   );
   const report = { createdAt, versions: ownVersions(), missing, ...Object.fromEntries(found) } as unknown;
-  const text = JSON.stringify(
-    report,
-    (_, value: unknown) => (typeof value === 'string' ? shareableText(value) : value),
-    2,
-  );
+  const text = JSON.stringify(report, shareableValue, 2);
   await writeFile(file, `${printableJson(text)}\n`, { flag: 'wx', mode: 0o600 }).catch((cause: unknown) => {
     throw new BugReportError('not-written', `${file} cannot be written: ${describeError(cause)}`, {
       cause,
@@ -107,4 +103,10 @@ async function readLogFile(file: string): Promise<ShareableLog> {
   const log = shareableOwnLog(text.trim().split('\n').slice(-SCHEDULER_LOG_LINES));
   if (log.some((entry) => 'event' in entry)) return log;
   throw new Error(`${file} does not end in log lines of a scheduler`);
+}
+
+function shareableValue(key: string, value: unknown): unknown {
+  // Parts repeat their message in pieces, in which a quotation or a URL would not be recognised.
+  if (key === 'parts' || key.endsWith('Parts')) return undefined;
+  return typeof value === 'string' ? shareableText(value) : value;
 }

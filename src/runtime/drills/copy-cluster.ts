@@ -98,5 +98,5 @@ async function awaitHealthy(trial: LocalTrial, limitMs: number, signal: AbortSig
   };
   await trial.follow(isDecided, AbortSignal.any([signal, AbortSignal.timeout(limitMs)]));
   signal.throwIfAborted();
-  if (problem !== null) throw new CopyError('not-started', `the copy did not start: ${problem}`);
+  if (problem !== null) throw new CopyError('not-started', `the drill cluster did not start: ${problem}`);
 }

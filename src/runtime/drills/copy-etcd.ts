@@ -19,7 +19,11 @@ export async function chooseEtcd(given: string | undefined, wanted: string | nul
   if (chosen !== undefined) return chosen;
   const versions = [...new Set(found.map(({ version }) => version))].join(' and ');
   const what = versions === '' ? 'there is no etcd in PATH' : `PATH has only etcd ${versions}`;
-  throw new EtcdBinaryError('not-found', `the copy needs etcd 3.${minor} like the cluster, but ${what}`, {
-    hint: `Set --etcd-binary to etcd ${wanted}.`,
-  });
+  throw new EtcdBinaryError(
+    'not-found',
+    `the drill cluster needs etcd 3.${minor} like the cluster, but ${what}`,
+    {
+      hint: `Set --etcd-binary to etcd ${wanted}.`,
+    },
+  );
 }

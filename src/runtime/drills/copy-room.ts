@@ -25,7 +25,7 @@ export async function assertRoom(within: string, { size, sizeBytes, quotaBytes }
   const neededBytes = size * (LOG_BYTES + quotaBytes + sizeBytes) + BACKUPS * sizeBytes + SPARED_BYTES;
   const freeBytes = await freeBytesAt(within);
   if (freeBytes >= neededBytes) return;
-  const copy = `a copy with ${countOf(size, 'member')} and ${sizeText(sizeBytes)} of data`;
+  const copy = `a drill cluster with ${countOf(size, 'member')} and ${sizeText(sizeBytes)} of data`;
   const message = `the disk containing ${within} has ${sizeText(freeBytes)} free, but ${copy} needs ${sizeText(neededBytes)}`;
   throw new CopyError('no-room', message, { hint: HINT });
 }

@@ -8,6 +8,7 @@ import { restoreAsRecovery } from '../../backup/restore/recovery-restore.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { checkSnapshotFile, readSnapshotFile } from '../../backup/restore/snapshot-check.ts';
 import { describeError, hintOf } from '../../base/errors.ts';
+import { command, joinMessages, sentences } from '../../base/message.ts';
 import { printable } from '../../base/printable-text.ts';
 import { isPath } from '../../protocol/stores/store-kinds.ts';
 import { type ArchiveLocation, openArchiveToRead } from '../archive/archive-place.ts';
@@ -50,11 +51,11 @@ export async function findSource(
   const isOwn = request.snapshot === undefined && location === original.archive?.archive;
   const unreadable = (cause: unknown): never => {
     signal.throwIfAborted();
-    const what = isOwn ? 'the cluster’s archive' : 'the data for the copy';
+    const what = isOwn ? 'the cluster’s archive' : 'the data for the drill cluster';
     const ways = 'Name the data with --archive or --snapshot, or run the drill with --empty.';
     throw new CopyError('source-unreadable', `cannot read ${what} at ${place}: ${describeError(cause)}`, {
       cause,
-      hint: `${hintOf(cause, '')} ${ways}`.trim(),
+      hint: joinMessages([hintOf(cause, ''), ways].filter(Boolean), ' '),
     });
   };
   const isArchive = request.snapshot === undefined;
@@ -141,7 +142,7 @@ async function withDamageErrors<T>(archive: Archive, work: () => Promise<T>): Pr
     const message = `the archive ${archive.store.place} does not restore to its end: ${describeError(cause)}`;
     throw new CopyError('archive-damaged', message, {
       cause,
-      hint: 'Run etcd-mesos backup verify to see the damage, and etcd-mesos backup now to take a new full backup.',
+      hint: sentences`Run ${command('backup verify')} to see the damage, and ${command('backup now')} to take a new full backup.`,
     });
   }
 }

@@ -63,7 +63,7 @@ export async function prepareCopy(
   const wanted = running ?? source?.etcdVersion ?? null;
   const etcd = await chooseEtcd(request.etcdBinary, wanted);
   if (wanted !== null && wanted !== etcd.version)
-    note(`the copy runs etcd ${etcd.version} instead of ${wanted}`);
+    note(`the drill cluster runs etcd ${etcd.version} instead of ${wanted}`);
   if (original.view !== null && original.view.drills === undefined)
     note('the scheduler is too old to tell its tuning and timeouts, so the defaults are assumed');
   const size = request.size ?? original.view?.size ?? DEFAULT_CLUSTER_SIZE;

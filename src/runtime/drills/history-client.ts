@@ -63,6 +63,6 @@ export async function viewWithDrills(api: SchedulerClient): Promise<PublishedVie
   const view = await api.view();
   if (view.drills !== undefined) return view;
   throw new SchedulerClientError('refused', `the scheduler, version ${view.build}, is too old for drills`, {
-    hint: 'Upgrade the scheduler. Until then, drills run only on a copy, and have no history.',
+    hint: 'Upgrade the scheduler. Until then, drills run only on a drill cluster, and have no history.',
   });
 }

@@ -93,7 +93,7 @@ export async function runDrillsOnCopy(
     const signal = AbortSignal.any([run.signal, copy.signal]);
     const timeouts = { production: original.timeouts, copy: shortened(original.timeouts, copy.about) };
     listener.note(
-      `starting a copy with ${countOf(copy.about.size, 'member')} of etcd ${etcdVersion}, from ${source}`,
+      `starting a drill cluster with ${countOf(copy.about.size, 'member')} of etcd ${etcdVersion}, from ${source}`,
     );
     const cluster = await copy.start({ schedulerArgs: schedulerArgsFor(timeouts.copy) }, signal);
     try {
@@ -134,7 +134,7 @@ function fitting<Offered extends Faults>(run: DrillRun<Offered>, size: number): 
   if (unfit.length === 0) return run.drills;
   const message = `a cluster of ${countOf(size, 'member')} is too small for ${unfit.join(', ')}`;
   if (!run.mayLeaveOut)
-    throw new DrillError('too-small', message, { hint: 'Run the drill on a copy with --size 3.' });
+    throw new DrillError('too-small', message, { hint: 'Run the drill on a drill cluster with --size 3.' });
   run.listener.note(message);
   return run.drills.filter(({ name }) => !unfit.includes(name));
 }

@@ -1,4 +1,5 @@
 import { readBody } from '../../base/body.ts';
+import { command, type Message, sentences } from '../../base/message.ts';
 import { HttpTransportError } from '../../base/ports.ts';
 import { TOKEN_HEADER } from '../../protocol/api/token-header.ts';
 import { IMAGE_LAYOUT } from '../../protocol/image-layout.ts';
@@ -57,7 +58,7 @@ interface DcosRequest {
 interface NoResponse {
   readonly reason: string;
   readonly cause: unknown;
-  readonly hint: string;
+  readonly hint: Message;
   readonly mayHaveArrived: boolean;
 }
 
@@ -95,7 +96,7 @@ export async function askDcos(
 /** Advice for an unexpected response from a component of DC/OS. */
 export function hintForStatus(status: number): string {
   return status >= 500
-    ? 'That part of DC/OS is down or restarting, as it is while ZooKeeper is away. Running tasks go on. Try again later.'
+    ? 'That part of DC/OS is down or restarting, as it is while ZooKeeper is unavailable. Running tasks go on. Try again later.'
     : 'Check that core.dcos_url is the cluster’s https:// URL.';
 }
 
@@ -126,10 +127,10 @@ function routerError(service: string, status: number, method: string): Scheduler
     const caution =
       method === 'GET'
         ? ''
-        : '\nThe command may have been executed. Check etcd-mesos status before you retry.';
+        : sentences`\nThe command may have been executed. Check ${command('status')} before you retry.`;
     const message = `DC/OS cannot reach the scheduler of ${service} (status ${status})`;
     return new SchedulerClientError('unreachable', message, {
-      hint: `The scheduler may still be starting. Try again in a minute, or run dcos marathon app show /${service}.${caution}`,
+      hint: sentences`The scheduler may still be starting. Try again in a minute, or run dcos marathon app show /${service}.${caution}`,
     });
   }
   if (status >= 300 && status < 400) {

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
 import { CodedError } from '../../base/errors.ts';
+import { joinMessages } from '../../base/message.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { askDcos, type DcosCluster, FIND_SERVICE, hintForStatus, notLoggedIn } from './admin-router.ts';
 
@@ -129,7 +130,7 @@ async function post(
     ({ reason, cause, hint, mayHaveArrived }) =>
       new CosmosError('unreachable', `cannot reach the DC/OS package manager at ${cluster.url}: ${reason}`, {
         cause,
-        hint: hint + (mayHaveArrived ? cautionFor(action) : ''),
+        hint: joinMessages([hint, mayHaveArrived ? cautionFor(action) : '']),
       }),
   );
 }

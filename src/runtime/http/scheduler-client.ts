@@ -3,9 +3,11 @@ import pRetry from 'p-retry';
 import type * as z from 'zod';
 import { readBody } from '../../base/body.ts';
 import { CodedError, describeError, hasCode, hintOf } from '../../base/errors.ts';
+import { command, joinMessages, type Message, readHint, readMessage, sentences } from '../../base/message.ts';
 import { HttpTransportError } from '../../base/ports.ts';
 import { responseExcerpt } from '../../base/printable-text.ts';
 import { OPERATOR_HEADER } from '../../protocol/api/answers.ts';
+import { partsSchema } from '../../protocol/api/message-parts.ts';
 import { type DebugOffers, debugOffersSchema } from '../../protocol/api/offer-report.ts';
 import { ROLE_HEADER } from '../../protocol/api/token-header.ts';
 import { type PublishedView, publishedViewSchema } from '../../protocol/api/view.ts';
@@ -68,7 +70,7 @@ export interface SchedulerRoute {
    * that the scheduler sent.
    */
   readonly hints: {
-    readonly unreachable: string;
+    readonly unreachable: Message;
     readonly untrusted?: string;
     readonly [status: number]: string;
   };
@@ -86,11 +88,12 @@ function directRoute(url: string, absenceAdvice: string | undefined): SchedulerR
     base: url.replace(/\/+$/, ''),
     headers: (token) => (token === null ? {} : { authorization: `Bearer ${token}` }),
     hints: {
-      unreachable:
-        (absenceAdvice === undefined ? '' : `${absenceAdvice}\n`) +
-        'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.\n' +
-        'If no scheduler is running, ask the members from its host: etcd-mesos status --direct\n' +
+      unreachable: joinMessages([
+        absenceAdvice === undefined ? '' : `${absenceAdvice}\n`,
+        'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.\n',
+        sentences`If no scheduler is running, ask the members from its host: ${command('status --direct')}\n`,
         'From another host, or with another --framework-name or --state-dir, add the scheduler’s options.',
+      ]),
       untrusted:
         'If the certificate is from the cluster’s CA, add --token-file: the token vouches for that CA.\n' +
         'For another CA, set NODE_EXTRA_CA_CERTS to its certificate.',
@@ -162,10 +165,15 @@ export function createSchedulerClient(
       });
     }
   };
+  const readView = async (): Promise<PublishedView> => {
+    const view = await read(VIEW_PATH, publishedViewSchema);
+    onLearned?.({ view });
+    return view;
+  };
   const post = async (path: string, body: unknown): Promise<string> => {
     // A router's 502 does not tell whether a change has arrived. So a query does the waiting, and the change is sent once.
     if (route.onAbsence !== undefined && tokenError === undefined)
-      await text(VIEW_PATH).catch((error: unknown) => {
+      await readView().catch((error: unknown) => {
         if (hasCode(error, 'unreachable')) throw error;
       });
     return await send({ method: 'POST', path, body: JSON.stringify(body) });
@@ -175,11 +183,7 @@ export function createSchedulerClient(
     read,
     post,
     assertAllowed: async (path) => void (await send({ method: 'OPTIONS', path, body: null })),
-    view: async () => {
-      const view = await read(VIEW_PATH, publishedViewSchema);
-      onLearned?.({ view });
-      return view;
-    },
+    view: readView,
     offers: async () => await read('/v1/debug/offers', debugOffersSchema),
   };
 }
@@ -326,15 +330,17 @@ function errorIn(
   { status, body }: ApiResponse,
 ): SchedulerClientError {
   try {
-    const { error, hint } = JSON.parse(body) as { error?: unknown; hint?: unknown };
+    const { error, parts, hint, hintParts } = JSON.parse(body) as Record<string, unknown>;
     if (typeof error === 'string') {
-      const advice = route.hints[status] ?? hint;
-      const options = typeof advice === 'string' ? { hint: advice } : {};
+      const message = readMessage({ message: error, parts: partsSchema.parse(parts) });
+      const sentHint =
+        typeof hint === 'string' ? readHint({ hint, hintParts: partsSchema.parse(hintParts) }) : undefined;
+      const options = { hint: route.hints[status] ?? sentHint };
       // Report `not-ready` only for `/v1/view`. On other paths, a status of 502 or higher can also mean that an
       // operation failed.
       if (request.path === VIEW_PATH && status >= 502)
-        return new SchedulerClientError('not-ready', error, options);
-      return new SchedulerClientError('refused', error, options);
+        return new SchedulerClientError('not-ready', message, options);
+      return new SchedulerClientError('refused', message, options);
     }
   } catch {
     // The body is not JSON, so the server is not a scheduler.

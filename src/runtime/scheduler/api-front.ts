@@ -19,6 +19,7 @@ import { type Closure, closureOf } from '../../framework/view/published-tls.ts';
 import { publishedViewOf } from '../../framework/view/published-view.ts';
 import { DIAGNOSTICS_PATH } from '../../protocol/api/diagnostics.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import type { Installation } from '../../protocol/options/package-app.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { parseRecord } from '../../protocol/record/stored-record.ts';
 import { sharedRead } from '../machine/shared-read.ts';
@@ -58,7 +59,7 @@ export interface ApiFrontOptions {
   readonly programOutputs: ProgramOutputs['list'];
   /** Whether the active scheduler is chosen by election. If false, this process is always active. */
   readonly isElected: boolean;
-  readonly isPackaged: boolean;
+  readonly installation: Installation;
   readonly relay: Relay;
   readonly clock: Clock;
   readonly log: Logger;
@@ -69,7 +70,7 @@ export interface ApiFrontOptions {
 }
 
 export function createApiFront(options: ApiFrontOptions): ApiFront {
-  const { isElected, isPackaged, security } = options;
+  const { isElected, installation, security } = options;
   const metrics = createMetrics();
   collectDefaultMetrics({ register: metrics.registry });
   let source: ApiSource | null = null;
@@ -99,7 +100,7 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
         elected: isElected,
         terms,
         files: options.monitoring.files(),
-        ...(isPackaged && { packaged: true }),
+        ...installation,
       },
       findings: [
         ...options.monitoring.warnings(snapshot.decision?.health.leader != null),

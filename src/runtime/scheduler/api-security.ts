@@ -48,7 +48,7 @@ export async function openApiSecurity(
   const warnings = (): readonly Finding[] => apiWarningsOf(tokens.problems(), certificates.problems());
   const refresh = async (port: number): Promise<void> => {
     await Promise.all([tokens.current(), certificates.refresh(), isClosed() && tokens.generate(port)]);
-    const messages = warnings().map(({ message }) => message);
+    const messages = warnings().map(({ message }) => String(message));
     for (const warning of messages) if (!logged.includes(warning)) log.warn('api', { warning });
     logged = messages;
   };

@@ -1,4 +1,5 @@
 import { BUILD, BUILD_ID, VERSION } from '../../base/build.ts';
+import { option, sentences } from '../../base/message.ts';
 import { type Clock, type HttpTransport, type Logger, StateStoreError } from '../../base/ports.ts';
 import type { ArchiveAccess } from '../../framework/archiving/archive-access.ts';
 import type { RecoveryPorts } from '../../framework/recovery/recovery-ports.ts';
@@ -9,7 +10,12 @@ import { EtcdBinaryError, objectionToUsing } from '../../protocol/etcd-versions.
 import { urlOf } from '../../protocol/launch.ts';
 import { type ResolvedOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
-import { type Deployment, isPackageApp, readDeployment } from '../../protocol/options/package-app.ts';
+import {
+  type Deployment,
+  type Installation,
+  readDeployment,
+  readInstallation,
+} from '../../protocol/options/package-app.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
 import { fingerprintOf } from '../../protocol/signature.ts';
 import { initialSnapshotOf } from '../archive/initial-snapshot.ts';
@@ -87,9 +93,9 @@ export async function runScheduler(inputs: SchedulerInputs): Promise<void> {
     const placed = await withFormerPath(options, inputs.environment, log, stop.signal);
     const sandbox = inputs.environment['MESOS_SANDBOX'];
     const hosted = { ...placed, isInSandbox: await isInSandbox(options.stateDir, sandbox) };
-    const isPackaged = isPackageApp(inputs.environment);
+    const installation = readInstallation(inputs.environment);
     const deployment = readDeployment(inputs.environment);
-    const given = { log, recentLog, wrapPorts, ownKey, sandbox, isPackaged, deployment };
+    const given = { log, recentLog, wrapPorts, ownKey, sandbox, installation, deployment };
     while ((await runWith(hosted, given, stop.signal)) === 'again')
       log.info('scheduler starts again after the uninstall');
   } catch (error) {
@@ -113,7 +119,7 @@ async function runWith(
   {
     sandbox,
     ...given
-  }: Pick<Parts, 'log' | 'recentLog' | 'wrapPorts' | 'isPackaged' | 'deployment' | 'ownKey'> & {
+  }: Pick<Parts, 'log' | 'recentLog' | 'wrapPorts' | 'installation' | 'deployment' | 'ownKey'> & {
     readonly sandbox: string | undefined;
   },
   signal: AbortSignal,
@@ -191,7 +197,7 @@ async function assertFitForNewCluster(
   if (refusal === null || bootstrap === 'adopt' || uninstall === 'true') return;
   if ((await store.load()) !== null || (await uninstallNote.load()) !== null) return;
   throw new EtcdBinaryError('refused', `${path} cannot be used for a new cluster: ${refusal}`, {
-    hint: 'Set --etcd-binary to another etcd version. If a running cluster has lost its record, add --bootstrap=adopt.',
+    hint: sentences`Set ${option('--etcd-binary')} to another etcd version. If a running cluster has lost its record, add ${option('--bootstrap', 'adopt')}.`,
   });
 }
 
@@ -199,7 +205,7 @@ interface Parts {
   readonly options: PlacedOptions;
   readonly log: Logger;
   readonly recentLog: RecentLines;
-  readonly isPackaged: boolean;
+  readonly installation: Installation;
   readonly deployment: Deployment;
   /** The order key that the options were written for, if they say so. */
   readonly ownKey: OrderKey | null;
@@ -232,7 +238,7 @@ async function serve(
   const monitoring = createMonitoring({ ...parts, connector: tls.connector });
   const front = createApiFront({
     isElected: state.election !== null,
-    isPackaged: parts.isPackaged,
+    installation: parts.installation,
     relay: memberTransport.relay,
     clock,
     log: log.child({ part: 'api' }),

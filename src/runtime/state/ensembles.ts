@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { describeError } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
 import type { Logger } from '../../base/ports.ts';
 import { isZooKeeperUrl, parseZooKeeperUrl, type ZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { SchedulerError } from '../../framework/scheduler-error.ts';
@@ -84,7 +85,7 @@ export async function awaitSession(
         `cannot determine which scheduler is active: ${describeError(cause)}`,
         {
           cause,
-          hint: 'Check --zk-framework-persist, or raise --master-timeout.',
+          hint: sentences`Check ${option('--zk-framework-persist')}, or raise ${option('--master-timeout')}.`,
         },
       );
     }

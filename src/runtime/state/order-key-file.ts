@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { link, rm, unlink } from 'node:fs/promises';
 import path from 'node:path';
 import { describeError, hasCode, hintOf } from '../../base/errors.ts';
+import { joinMessages, option, readHint, sentences } from '../../base/message.ts';
 import { replaceFile, syncDirectory, writeSynced } from '../../member/durable-file.ts';
 import { orderKeyFileIn } from '../../protocol/options/option-defaults.ts';
 import { createOrderKey, type OrderKey, OrderKeyError, parseOrderKey } from '../../protocol/signature.ts';
@@ -21,7 +22,7 @@ export async function openOrderKey(
     return parseOrderKey(await readTextFile(file));
   } catch (error) {
     if (error instanceof OrderKeyError) {
-      throw new OrderKeyError(error.code, `${file}: ${error.message}`, { hint: error.hint ?? '' });
+      throw new OrderKeyError(error.code, `${file}: ${error.message}`, { hint: readHint(error) ?? '' });
     }
     if (!hasCode(error, 'ENOENT')) throw unusable(file, error);
   }
@@ -30,9 +31,10 @@ export async function openOrderKey(
       'order-key-missing',
       `the order key ${file} is missing, but the existing cluster needs it`,
       {
-        hint:
-          'The members only accept orders that are signed with this key. Restore the file, or set --order-key-file to a copy. ' +
+        hint: joinMessages([
+          sentences`The members only accept orders that are signed with this key. Restore the file, or set ${option('--order-key-file')} to a copy. `,
           'If the key is lost, move the state directory aside, start again, and follow the message.',
+        ]),
       },
     );
   }
@@ -79,7 +81,7 @@ function unusable(file: string, cause: unknown): StartError {
     cause,
     hint: hintOf(
       cause,
-      'The scheduler must be able to write to the key’s directory. To use another file, set --order-key-file.',
+      sentences`The scheduler must be able to write to the key’s directory. To use another file, set ${option('--order-key-file')}.`,
     ),
   });
 }

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { CodedError, describeError, hasCode } from '../../base/errors.ts';
+import { joinMessages, option, sentences } from '../../base/message.ts';
 import { type Logger, StateStoreError } from '../../base/ports.ts';
 import { replaceFile } from '../../member/durable-file.ts';
 import { createOrderKey, type OrderKey, parseOrderKey } from '../../protocol/signature.ts';
@@ -114,7 +115,7 @@ async function withStateErrors<T>(work: () => Promise<T>): Promise<T> {
       {
         cause: error,
         hint: isCode(error, 'no-auth')
-          ? 'Access to the node was denied. Set --zk-auth-file to a file with the correct credentials.'
+          ? sentences`Access to the node was denied. Set ${option('--zk-auth-file')} to a file with the correct credentials.`
           : 'Check the ZooKeeper addresses, and that a majority of the servers are running.',
       },
     );
@@ -126,9 +127,10 @@ function missing(nodes: FrameworkNodes): StartError {
     'order-key-missing',
     `the existing cluster's order key ${nodes.orderKey} is missing from ZooKeeper`,
     {
-      hint:
-        'The members only accept orders that are signed with this key. Set --order-key-file to a copy of it. ' +
+      hint: joinMessages([
+        sentences`The members only accept orders that are signed with this key. Set ${option('--order-key-file')} to a copy of it. `,
         'If the key is lost, delete the cluster record from ZooKeeper, start again, and follow the message.',
+      ]),
     },
   );
 }

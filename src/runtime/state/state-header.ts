@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { joinMessages, option, sentences } from '../../base/message.ts';
 import { StateStoreError } from '../../base/ports.ts';
 
 /**
@@ -53,9 +54,10 @@ export function decodeUninstallNote(content: Uint8Array, path: string): Uint8Arr
 
 function corrupt(path: string, problem: string): StateStoreError {
   return new StateStoreError('corrupt', `the state file ${path} is damaged: ${problem}`, {
-    hint:
-      'Restore the file from a copy. If the members are still running, you can instead ' +
-      'move the file aside and start the scheduler with --bootstrap=adopt.',
+    hint: joinMessages([
+      'Restore the file from a copy. If the members are still running, you can instead ',
+      sentences`move the file aside and start with ${option('--bootstrap', 'adopt')}.`,
+    ]),
   });
 }
 

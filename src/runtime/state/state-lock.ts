@@ -11,6 +11,7 @@ import {
 } from 'node:fs';
 import { unlink } from 'node:fs/promises';
 import { hostname } from 'node:os';
+import { option, sentences } from '../../base/message.ts';
 import { StateStoreError } from '../../base/ports.ts';
 import { bootId, type FormerHolder, isFormerHolderAlive, startOf } from './former-state-lock.ts';
 
@@ -85,7 +86,7 @@ async function lockFile(file: number, path: string): Promise<boolean> {
     'unavailable',
     `${path} cannot be locked: ${problem.trim() || `flock exited with code ${code}`}`,
     {
-      hint: 'Use a --state-dir on a file system that supports locks, or keep the state in ZooKeeper (--zk-framework-persist).',
+      hint: sentences`Use a ${option('--state-dir')} on a file system that supports locks, or keep the state in ZooKeeper (${option('--zk-framework-persist')}).`,
     },
   );
 }

@@ -1,6 +1,7 @@
 import { backoffMs } from '../../base/backoff.ts';
 import { DeadlineError, orAborted, startDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
+import { option, readHint, sentences } from '../../base/message.ts';
 import {
   type Clock,
   type Ids,
@@ -303,12 +304,12 @@ function stateStoreError(path: string, error: unknown): unknown {
   if (isCode(error, 'no-auth', 'auth-failed')) {
     return new StateStoreError('unreadable', message, {
       cause: error,
-      hint: 'Access to the nodes was denied. Set --zk-auth-file to a file with the correct credentials.',
+      hint: sentences`Access to the nodes was denied. Set ${option('--zk-auth-file')} to a file with the correct credentials.`,
     });
   }
   return new StateStoreError('unavailable', message, {
     cause: error,
-    hint: error.hint ?? 'Check the ZooKeeper addresses, and that a majority of the servers are running.',
+    hint: readHint(error) ?? 'Check the ZooKeeper addresses, and that a majority of the servers are running.',
   });
 }
 
@@ -321,7 +322,7 @@ function conflict(path: string, expected: string | null, cause?: unknown): State
 
 function corrupt(path: string, problem: string): StateStoreError {
   return new StateStoreError('corrupt', `the node ${path} is damaged: ${problem}`, {
-    hint: 'Remove the node and its children, then start the scheduler with --bootstrap=adopt. Keep the members running.',
+    hint: sentences`Remove the node and its children, then start with ${option('--bootstrap', 'adopt')}. Keep the members running.`,
   });
 }
 

@@ -1,5 +1,6 @@
 import { createPrivateKey } from 'node:crypto';
 import { hasCode } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { createWorkQueue } from '../../base/work-queue.ts';
 import { createKeyPair } from '../../protocol/api/tls.ts';
@@ -82,7 +83,7 @@ export function createAuthorities(
         throw new AuthorityError(
           'ca-key-missing',
           `a new CA is wanted, but ${given.file} cannot be used: ${given.problem}`,
-          { hint: 'Restart the scheduler with another CA.' },
+          { hint: sentences`Put another CA in ${option('--tls-ca-certificate-file')}.` },
         );
       }
       if (previous !== null && previous === given?.id) {
@@ -90,7 +91,7 @@ export function createAuthorities(
           'ca-key-missing',
           `a new CA is wanted, but ${given.file} has the present one`,
           {
-            hint: 'Restart the scheduler with a CA that has a new key.',
+            hint: sentences`Put a CA that has a new key in ${option('--tls-ca-certificate-file')}.`,
           },
         );
       }

@@ -3,7 +3,6 @@ import { type CheckedCopy, copyAndCheck } from '../../../src/backup/copy/checked
 import { openCopy } from '../../../src/backup/copy/open-copy.ts';
 import { fullDataKey, segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { type Archive, beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
-import { FINAL_FULL_REASON } from '../../../src/backup/log/full.ts';
 import { allFulls } from '../../../src/backup/restore/single-backup.ts';
 import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
 import { archiveKeyOf } from '../../../src/backup/store/sealing.ts';
@@ -11,6 +10,7 @@ import type { ArchiveStore } from '../../../src/backup/store/store-port.ts';
 import { retain } from '../../../src/backup/upkeep/retention.ts';
 import { lengthenRule } from '../../../src/backup/upkeep/stored-rule.ts';
 import { verifyArchive } from '../../../src/backup/upkeep/verify.ts';
+import { FINAL_FULL_REASON } from '../../../src/protocol/released-sentences.ts';
 import { createSystemIds } from '../../../src/runtime/machine/ids.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { clock } from '../../wait.ts';

@@ -131,7 +131,9 @@ const TROUBLES: readonly (readonly [
   [
     'drill abort',
     async (command, cluster, work) => {
-      expect(await cluster.command('drill', 'abort', `--work-dir=${work}`)).toContain('1 drill on a copy');
+      expect(await cluster.command('drill', 'abort', `--work-dir=${work}`)).toContain(
+        '1 drill on a drill cluster',
+      );
       expect(await command.reports(130)).toMatchObject([{ outcome: 'aborted' }]);
     },
   ],

@@ -134,7 +134,7 @@ describe('a standby', () => {
   });
 
   test.each([
-    ['without an API token', null, 403, 'Start every scheduler with the same --api-token-file'],
+    ['without an API token', null, 403, 'Give every scheduler the same --api-token-file'],
     [
       'without the right token',
       'secret',

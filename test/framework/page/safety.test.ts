@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { assess } from '../../../src/assessment/assess.ts';
+import { withMessageFields } from '../../../src/base/message.ts';
 import type { PageData } from '../../../src/framework/page/page-data.ts';
 import { answersOf } from '../../../src/framework/page/safety.ts';
 import { statusPage } from '../../../src/framework/page/status-page.ts';
@@ -24,7 +25,7 @@ const health = (state: PublishedView['health']['state'], healthyVoters: number, 
 const archive = (changes: Parameters<typeof sampleArchive>[0]) =>
   provenPage({
     archive: sampleArchive(changes),
-    warnings: [...archiveWarningsOf(sampleArchive(changes), NOW_MS)],
+    warnings: archiveWarningsOf(sampleArchive(changes), NOW_MS).map(withMessageFields),
   });
 const drills = (...reports: Parameters<typeof sampleDrill>[0][]) =>
   provenPage(

@@ -52,7 +52,7 @@ test('a lost key is reported, and no CA takes its place unasked', async () => {
   authorities.loseKeys();
   expect(keeper.observe(stored)).toBeUndefined();
   expect(await pass(stored, [])).toEqual([]);
-  expect(keeper.problem()).toContain('etcd-mesos tls rotate-ca');
+  expect(String(keeper.problem())).toContain('etcd-mesos tls rotate-ca');
   expect(authorities.held()).toEqual([]);
 });
 

@@ -10,7 +10,7 @@ const LOCAL_MASTER = { ...REMOTE, master: 'http://127.0.0.1:5050' };
 
 function messagesFor(hosts: readonly string[], urls: typeof REMOTE, healthy = false): readonly string[] {
   const members = hosts.map((host, index) => sampleMember(index, { host, healthy }));
-  return loopbackWarningsOf(members, urls).map(({ message }) => message);
+  return loopbackWarningsOf(members, urls).map(({ message }) => String(message));
 }
 
 test('an agent with a loopback address is named if another member or the master is elsewhere', () => {

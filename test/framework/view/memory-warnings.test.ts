@@ -13,7 +13,7 @@ test('a heap that stays near its limit is a warning, but garbage is not', () => 
         `# TYPE\ngo_memstats_heap_alloc_bytes ${(mb * 1024 ** 2).toExponential()}\n` +
           `etcd_mvcc_db_total_size_in_use_in_bytes ${(databaseMb * 1024 ** 2).toExponential()}\n`,
       );
-    return watch.warnings().map(({ message }) => message);
+    return watch.warnings().map(({ message }) => String(message));
   };
   expect(after(880, 880, 450, 880, 880)).toEqual([]);
   expect(after(800, 850)).toEqual([

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { plainText } from '../../../src/assessment/phrase.ts';
 import { tlsLines } from '../../../src/assessment/tls-status.ts';
 import { createMetrics } from '../../../src/framework/view/metrics.ts';
 import { tlsViewOf } from '../../../src/framework/view/published-tls.ts';
@@ -27,9 +28,7 @@ function snapshotOf(changes: Partial<TlsRecord> | null, recorded: TlsStage, runn
 }
 
 const textOf = (...source: Parameters<typeof tlsViewOf>): readonly string[] =>
-  tlsLines(tlsViewOf(...source)).map(({ phrase }) =>
-    phrase.map((part) => (typeof part === 'string' ? part : part.text)).join(''),
-  );
+  tlsLines(tlsViewOf(...source)).map(({ phrase }) => plainText(phrase));
 const optionOf = (isRequired: boolean) => ({ tls: { isRequired, lifetimeMs: DAY_MS } });
 
 test('an open cluster has a notice, but no warning', () => {

@@ -19,7 +19,7 @@ async function warningsAfter(...intervals: readonly Interval[]): Promise<readonl
     sleep: async (_, signal) => {
       // Deadlines sleep on a signal of their own, and never pass here.
       if (signal !== stop.signal) return await new Promise(() => {});
-      if (seen.push(watch.warnings()[0]?.message ?? '') === intervals.length) stop.abort();
+      if (seen.push(watch.warnings()[0]?.message.toString() ?? '') === intervals.length) stop.abort();
     },
   } as Clock;
   const readMetrics = async (): Promise<string> => {

@@ -43,7 +43,7 @@ async function start(): Promise<Process> {
         Promise.resolve({ versions: { url }, options: {}, log: [], members: [], missing: [] }),
     },
     isElected: true,
-    isPackaged: false,
+    installation: {},
     relay: transport.relay,
     clock,
     log: silentLogger,

@@ -269,7 +269,7 @@ describe('HTTPS with the operator’s certificate', () => {
     const { port, security } = await start(files);
     await writeFile(files.apiCertificateFile, second?.certificate ?? '');
     await until('the warning', 10_000, () =>
-      security.warnings().some(({ message }) => message.includes('previous')),
+      security.warnings().some(({ message }) => String(message).includes('previous')),
     );
     await moveTrusting(port, first?.ca);
     await writeFile(files.apiKeyFile, second?.key ?? '');

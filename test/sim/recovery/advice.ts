@@ -9,6 +9,7 @@ import { replaceHardware, type Stage } from './disaster.ts';
 /* What the words that `status` prints in an outage mean to a person. */
 
 export interface Status extends NextStep {
+  readonly advice: string;
   readonly outlook: RecoveryOutlook;
 }
 

@@ -103,10 +103,12 @@ test('a site that was only cut off gets its backups going again', async () => {
 test('while the archive is away, a replaced scheduler wakes up, and two recoveries read the copy', async () => {
   const { story } = await expectSituation({ scenario: 'archive-away-twice', seed: 1 }, [
     /is paused/,
-    /straight to the copy/,
+    /straight to the second backup location/,
     /is resumed/,
   ]);
-  expect(story.filter((line) => /starting epoch.*copy was read/.test(line))).toHaveLength(2);
+  expect(story.filter((line) => /starting epoch.*second backup location was read/.test(line))).toHaveLength(
+    2,
+  );
 });
 
 test.for([

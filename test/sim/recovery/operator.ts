@@ -37,7 +37,10 @@ export function createOperator(stage: Stage, override: SourceChoice | null = nul
   const readStatus = (): Status | null => {
     const view = world.view();
     const outlook = view?.recovery.outlook ?? null;
-    return view === null || outlook === null ? null : { outlook, ...nextStepOf(view, outlook) };
+    if (view === null || outlook === null) return null;
+
+    const { advice, command } = nextStepOf(view, outlook);
+    return { outlook, advice: String(advice), command };
   };
   const keyOf = ({ outlook, advice, command }: Status): string => `${outlook.outage} ${advice} ${command}`;
 

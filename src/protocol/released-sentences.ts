@@ -1,0 +1,61 @@
+/*
+ * Sentences for people may change, except for these. A released program decides by them, or has stored or sent a fact
+ * only in these words. Give a new fact a field or a code instead.
+ */
+
+/** Begins the message of a restore that waits for a sign of life. Earlier releases gave it the code `archive-in-use`. */
+export const WATCHING = 'watching';
+
+/** The activity by which `defragment` knows that a member is done. */
+export const DEFRAGMENTED = 'defragment its database';
+
+/** Begins the plain-text answer to a plan's command that had no effect, as in DC/OS. */
+export const ALREADY_REPORTED = 'Command has already been reported or completed: ';
+
+/** Begins the stored reason of the full backup that is taken before a restore. */
+export const FINAL_FULL_REASON = 'the state before restore ';
+
+/** Begins a proxy's warning. Up to release 0.7, its status has no field for this. */
+export const NOT_CERTIFIED = 'cannot get or renew the certificate';
+
+export function describeRevokedProxies(name: string): string {
+  return `the proxies of ${name} were revoked`;
+}
+
+export function findRevokedProxies(text: string): string | undefined {
+  return /the proxies of (\S+) were revoked/.exec(text)?.[1];
+}
+
+/** Begins the reason in a move's report. Release 0.6 keeps the old cluster's ID nowhere else. */
+export function describeMovedCluster(clusterId: string | null): string {
+  return `the old cluster ${clusterId} was fenced`;
+}
+
+export function findMovedCluster(reason: string): string | undefined {
+  return /^the old cluster ([0-9a-f]+) was fenced/.exec(reason)?.[1];
+}
+
+/** A report's format has no fields for these facts. They are stored as words in its `reason`, so the words must stay. */
+export const MOVE_REMARKS = {
+  v2Left: 'the keys of the v2 API were left behind',
+  v2Unread: 'the v2 API could not be read, and any keys there were left behind',
+  onlyVoter: 'it had only one voter',
+  continued: 'It has the data of the cut-over, without what the old cluster has taken since',
+} as const;
+
+export function hasRemark(
+  { reason }: { readonly reason: string },
+  remark: keyof typeof MOVE_REMARKS,
+): boolean {
+  return reason.includes(MOVE_REMARKS[remark]);
+}
+
+/**
+ * How a supervisor introduces etcd's last words, which can quote keys. Released supervisors do so too, and the
+ * scheduler passes their sentences on in many of its own, so no field could mark the quotation.
+ */
+export const LAST_WORDS = /(etcd (?:exited|crashed) [^:]*: ).*/s;
+
+export function quoteLastWords(end: 'exited' | 'crashed', how: string, lastWords: string): string {
+  return `etcd ${end} ${how}: ${lastWords}`;
+}

@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest';
+import * as released from '../../src/protocol/released-sentences.ts';
+
+// The texts on the right are those of release 0.7. Never change one.
+test.for([
+  [released.WATCHING, 'watching'],
+  [released.DEFRAGMENTED, 'defragment its database'],
+  [released.ALREADY_REPORTED, 'Command has already been reported or completed: '],
+  [released.FINAL_FULL_REASON, 'the state before restore '],
+  [released.NOT_CERTIFIED, 'cannot get or renew the certificate'],
+  [released.describeRevokedProxies('edge'), 'the proxies of edge were revoked'],
+  [released.describeMovedCluster('1f'), 'the old cluster 1f was fenced'],
+  [released.MOVE_REMARKS.v2Left, 'the keys of the v2 API were left behind'],
+  [released.MOVE_REMARKS.v2Unread, 'the v2 API could not be read, and any keys there were left behind'],
+  [released.MOVE_REMARKS.onlyVoter, 'it had only one voter'],
+  [
+    released.MOVE_REMARKS.continued,
+    'It has the data of the cut-over, without what the old cluster has taken since',
+  ],
+  [released.quoteLastWords('exited', 'with code 1', 'panic'), 'etcd exited with code 1: panic'],
+])('a released program decides by "%s"', ([present, wording]) => {
+  expect(present).toBe(wording);
+});
+
+test('the facts in an earlier release’s words are recognised', () => {
+  expect(released.findRevokedProxies('refused: the proxies of edge were revoked')).toBe('edge');
+  expect(released.findMovedCluster('the old cluster 1f was fenced by the alarm 7')).toBe('1f');
+  expect('etcd crashed on a copy: a key'.replace(released.LAST_WORDS, '$1')).toBe('etcd crashed on a copy: ');
+});
