@@ -25,7 +25,8 @@ export type Options = Readonly<Record<string, string | Buffer | number | bigint 
 export function undoCommand(flags: HistoryFlags, scope: CommandScope, options: Options): string {
   const connection =
     options['endpoints'] === undefined ? missingOptions('backup undo', knownCircumstances()) : '';
-  return `etcd-mesos backup undo ${argumentsText(scope, { ...options, ...sourceOptions(flags) }, connection)}`;
+  const program = dcosMode()?.programFor('backup undo') ?? 'etcd-mesos';
+  return `${program} backup undo ${argumentsText(scope, { ...options, ...sourceOptions(flags) }, connection)}`;
 }
 
 function sourceOptions(flags: HistoryFlags): Options {
@@ -35,14 +36,7 @@ function sourceOptions(flags: HistoryFlags): Options {
     return { snapshot: shownLocation(snapshot) === snapshot ? snapshot : 'SNAPSHOT_URL' };
 
   const archive = flags.archive === process.env['ETCD_MESOS_ARCHIVE'] ? undefined : flags.archive;
-<<<<<<< HEAD
   return { archive, ...placeFlagsOf(flags) };
-=======
-  const archiveOptions: Options = { archive, ...placeFlagsOf(flags) };
-  const connection = missingOptions('backup undo', knownCircumstances());
-  const program = dcosMode()?.programFor('backup undo') ?? 'etcd-mesos';
-  return `${program} backup undo ${argumentsText(scope, { ...options, ...archiveOptions }, connection)}`;
->>>>>>> 4725a702 (Name commands and options as values in every message, and stop searching prose for them)
 }
 
 export function argumentsText({ kind, text }: CommandScope, options: Options, more = ''): string {

@@ -1,16 +1,9 @@
 import { describeError } from '../../base/errors.ts';
-
-<<<<<<< HEAD
-
+import { command, sentences } from '../../base/message.ts';
 import { openExternalTarget } from '../../runtime/history/external-target.ts';
-
-=======
-
-import type { GivenScope, } from '../../runtime/history/history.ts';
-
->>>>>>> 4725a702 (Name commands and options as values in every message, and stop searching prose for them)
+import type { GivenScope } from '../../runtime/history/history.ts';
+import { parseTarget } from '../../runtime/history/moments.ts';
 import { shownLocation } from '../../runtime/history/snapshot.ts';
-
 import {
   type ClusterPorts,
   fallsShort,
@@ -59,11 +52,7 @@ export async function undoKeys(scope: GivenScope, flags: UndoFlags): Promise<voi
     `stopped after ${done.written} of ${plan.count} keys: ${describeError(done.failure.cause)}`,
     {
       ...done.failure,
-<<<<<<< HEAD
-      hint: `To write the rest, run etcd-mesos backup undo again, with ${repetitionOf(scope, flags, momentOf(point))}.`,
-=======
-      hint: sentences`To write the rest, run ${command('backup undo')} again, with ${repeating(point)}.`,
->>>>>>> 4725a702 (Name commands and options as values in every message, and stop searching prose for them)
+      hint: sentences`To write the rest, run ${command('backup undo')} again, with ${repetitionOf(scope, flags, momentOf(point))}.`,
     },
   );
 }
@@ -73,8 +62,8 @@ async function openTarget(scope: GivenScope, flags: UndoFlags): Promise<UndoTarg
   if (access !== null) return await openExternalTarget(access, remark);
 
   const { to, epoch, snapshot } = flags;
-  const command = repetitionOf(scope, flags, { to, epoch, snapshot: snapshot && shownLocation(snapshot) });
-  return await openScheduledTarget(await connect(flags), command, flags.etcdPasswordFile);
+  const repetition = repetitionOf(scope, flags, { to, epoch, snapshot: snapshot && shownLocation(snapshot) });
+  return await openScheduledTarget(await connect(flags), repetition, flags.etcdPasswordFile);
 }
 
 async function undoInto(target: UndoTarget, scope: GivenScope, flags: UndoFlags): Promise<UndoReport | null> {
@@ -145,9 +134,9 @@ function dialogue(
 
   return {
     protect: (volumes) => {
-      const commands = retainCommands(volumes).filter((command) => !printed.has(command));
-      for (const command of commands) printed.add(command);
-      if (commands.length > 0) print([PROTECT_FIRST, ...commands.map((command) => `  ${command}`), '']);
+      const commands = retainCommands(volumes).filter((line) => !printed.has(line));
+      for (const line of commands) printed.add(line);
+      if (commands.length > 0) print([PROTECT_FIRST, ...commands.map((line) => `  ${line}`), '']);
     },
     previewStop: (planned) => print(stopPreviewLines(planned, flags)),
     confirmStop: () => questions.ask(`Stop this deletion in the cluster ${cluster} now?`),

@@ -1,17 +1,8 @@
-
 import { assert } from '../../base/assert.ts';
-
-<<<<<<< HEAD
-
-import type { Clock } from '../../base/ports.ts';
-
-=======
-
 import { command, joinMessages, sentences } from '../../base/message.ts';
-
->>>>>>> 4725a702 (Name commands and options as values in every message, and stop searching prose for them)
+import type { Clock } from '../../base/ports.ts';
+import { readMasterFacts } from '../../framework/adoption/found-seats.ts';
 import { refuseOldMesos } from '../../framework/adoption/mesos-version.ts';
-
 import { readAclText } from '../../local/master/access/acl-text.ts';
 import { ACL_OBJECTS, type Action, createAuthorizer } from '../../local/master/access/acls.ts';
 import { isAccessDenied } from '../../mesos/errors.ts';
