@@ -114,7 +114,9 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
 
       expect(await probe(addresses)).toMatchObject({ kind: 'serving', members: [{ url: urls[0] }] });
       await expectMistake(probe(addresses, TLS), 'wrong-scheme', 'does not use TLS');
-      await expectMistake(probe(peers), 'wrong-port', 'port for peers');
+      // Before 3.6, etcd serves its clients' API on that port too.
+      if (binary.version.minor < 6) expect(await probe(peers)).toMatchObject({ kind: 'serving' });
+      else await expectMistake(probe(peers), 'wrong-port', 'port for peers');
       await expectMistake(probe([metrics]), 'wrong-port', 'port for metrics');
       await expectMistake(probe([...urls, ...other.urls]), 'several-clusters', `${other.urls} is in cluster`);
 

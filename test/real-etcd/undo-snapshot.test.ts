@@ -100,7 +100,7 @@ test('every kind of file reads as etcd does, and a bad one is refused before any
 
   const altered = Buffer.from(bytes.toString('latin1').replaceAll('new', 'now'), 'latin1');
   for (const [text, bad, ...words] of [
-    ['hash', write(`${file}-altered`, altered)],
+    ['valid checksum', write(`${file}-altered`, altered)],
     ['is truncated', write(`${file}-cut`, bytes.subarray(0, 3 * 4096))],
     ['is not an etcd snapshot', write(`${file}-text`, 'apiVersion: v1\n')],
     [`Specify the snapshot in it, such as ${file}`, cluster.directory],
