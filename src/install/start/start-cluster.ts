@@ -134,7 +134,7 @@ async function applyClusterPlan(context: Context, planned: ClusterPlan): Promise
 
 function saySecondFailure(error: unknown): void {
   say(`After the failed backup, this has failed too: ${describeError(error)}`);
-  say(hintOf(error, 'Correct both causes, and repeat your command.'));
+  say(String(hintOf(error, 'Correct both causes, and repeat your command.')));
 }
 
 /** Takes the options for one start away again, and starts the proxy. Returns the last answer of a scheduler. */

@@ -52,7 +52,7 @@ function describeSource(pass: Pass, recovery: Recovery): string {
 }
 
 function describeMove({ record }: Pass): string {
-  const { clusterId, cutOver, survey } = record.move ?? {};
+  const { clusterId = null, cutOver, survey } = record.move ?? {};
   const accepted = cutOver?.accepted ?? [];
   return [
     `${describeMovedCluster(clusterId)} by the alarm ${cutOver?.alarm}, and had the same revision, hash and users`,
