@@ -75,6 +75,7 @@ export interface ArchiverOptions {
   readonly members: (signal: AbortSignal) => Promise<readonly ArchiveSource[]>;
   readonly connect: (url: string) => StreamClient;
   readonly spare?: SpareHasher | undefined;
+  readonly admitFull?: FullTakerOptions['admitFull'];
   readonly pace?: FullTakerOptions['pace'];
   readonly clock: Clock;
   readonly ids: Ids;

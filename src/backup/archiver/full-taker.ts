@@ -9,7 +9,7 @@ import { laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
 import type { Archive, Epoch } from '../log/archive.ts';
-import { dropFull, type Full, revisionOf, scanFulls, takeFull } from '../log/full.ts';
+import { dropFull, type Full, type FullOptions, revisionOf, scanFulls, takeFull } from '../log/full.ts';
 import { findHoles } from '../log/log-runs.ts';
 import { weightAfter } from '../log/log-weight.ts';
 import type { LogWriter } from '../log/log-writer.ts';
@@ -33,7 +33,7 @@ export interface FullRequest {
   readonly verify: boolean;
 }
 
-export interface FullTakerOptions {
+export interface FullTakerOptions extends Pick<FullOptions, 'admitFull'> {
   readonly archive: Archive;
   readonly epoch: Epoch;
   readonly generation: number;
@@ -347,7 +347,7 @@ export class FullTaker {
   }
 
   async #takeFromMember(reason: string, rest: Rest | undefined, signal: AbortSignal): Promise<Full> {
-    const { archive, epoch, generation, clock, member, connect } = this.#options;
+    const { member, connect } = this.#options;
     const url = await member(signal);
     if (url === null) throw new ArchiveError('missing', 'no member is available to take a snapshot from');
     const client = connect(url);
@@ -355,7 +355,7 @@ export class FullTaker {
       this.work = { what: 'reading a full backup', memberUrl: url, doneBytes };
     };
     try {
-      return await takeFull({ archive, epoch, generation, client, clock, reason, onProgress, rest }, signal);
+      return await takeFull({ ...this.#options, client, reason, onProgress, rest }, signal);
     } finally {
       client.close();
     }

@@ -6,27 +6,23 @@ import type { FollowedCluster } from './followed-cluster.ts';
  * A check before the request would prove nothing, because gRPC reconnects without a word, perhaps to a restored etcd.
  */
 export function checkedClient(client: StreamClient, url: string, cluster: FollowedCluster): StreamClient {
-  const watchAll: StreamClient['watchAll'] = async function* (start, signal, isWhole) {
-    let isChecked = false;
-
-    for await (const response of client.watchAll(start, signal, isWhole)) {
-      if (!isChecked) {
-        const continuesLog = start - 1n === cluster.end?.revision;
-        const { kind } = await cluster.verify(url, signal);
-        if (kind === 'unchecked' && continuesLog) break;
-        isChecked = true;
-      }
-      cluster.advance(response.events);
-      yield response;
-    }
-
-    // etcd may have compacted exactly up to `start`. One revision earlier, it cancels the watch, which records a gap.
-    if (!isChecked && start - 1n === cluster.end?.revision) yield* watchAll(start - 1n, signal, isWhole);
-  };
-
   return {
     ...client,
-    watchAll,
+    async *watchAll(start, signal, isWhole) {
+      let continuesLog: boolean | undefined;
+
+      for await (const response of client.watchAll(start, signal, isWhole)) {
+        continuesLog ??= await cluster.continuesAfter(url, start - 1n, signal);
+        if (!continuesLog && response.events.length > 0) {
+          // etcd may have compacted exactly up to `start`. A gap keeps what follows apart from the earlier backups.
+          yield { ...response, events: [], isFragment: false, cancelled: true, compactRevision: start };
+          return;
+        }
+
+        cluster.advance(response.events);
+        yield response;
+      }
+    },
     async *snapshot(signal) {
       let isChecked = false;
 

@@ -1,13 +1,13 @@
-import { CodedError, describeError } from '../../base/errors.ts';
+import { describeError, hasCode } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { isDamage } from '../errors.ts';
-import type { Archive } from '../log/archive.ts';
+import { type Archive, scanEpochs } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
+import { findBounds } from '../log/log-search.ts';
 import { changeRetention, isPinOf, type Pin, readRetention, withoutPins } from '../log/stored-retention.ts';
 import { findAncestry } from '../restore/ancestry.ts';
 import { lastRestorable } from '../restore/restore-plan.ts';
 import type { WorkDirectory } from '../restore/work-directory.ts';
-import { ArchiveStoreError } from '../store/store-port.ts';
 import { synthesizeFull } from '../upkeep/synthesis.ts';
 import { endPinName, selectEndPins } from './follower-names.ts';
 
@@ -31,8 +31,8 @@ export async function readEndPins(archive: Archive, signal: AbortSignal): Promis
 }
 
 /**
- * Pins a full backup of the epoch's last revision. If none can be built now, it pins the newest one, so that the next
- * epoch need not wait. {@link completeEndPins} then tries again. Safe to repeat.
+ * Pins a full backup of the epoch's last revision. The next epoch must not wait for room or for a repair, so this may pin
+ * an older backup, or none. {@link completeEndPins} then tries again. Safe to repeat.
  */
 export async function pinEpochEnd(options: EndPinOptions, epoch: number, signal: AbortSignal): Promise<void> {
   const { archive, log } = options;
@@ -41,22 +41,44 @@ export async function pinEpochEnd(options: EndPinOptions, epoch: number, signal:
   try {
     full = await buildLastFull(options, epoch, signal);
   } catch (error) {
-    if (error instanceof ArchiveStoreError || !(error instanceof CodedError)) throw error;
+    if (signal.aborted || hasCode(error, 'unavailable', 'other-owner')) throw error;
     log.error('cannot build a full backup at the end of an epoch', { epoch, problem: describeError(error) });
     full = (await findAncestry(archive, epoch, signal)).fulls.at(-1);
   }
 
-  if (full !== undefined) await movePin(options, full, { mayCreate: true }, signal);
+  try {
+    if (full !== undefined) await movePin(options, full, { mayCreate: true }, signal);
+  } catch (error) {
+    // Nothing is pruned while this damage lasts.
+    if (!isDamage(error)) throw error;
+    log.error('cannot pin the end of an epoch', { epoch, problem: describeError(error) });
+  }
 }
 
-/** Rejects unless each pin keeps its epoch's last revision. A pin keeps no log, so nothing may be pruned until then. */
+/**
+ * Rejects unless the last revision of each earlier epoch is pinned, or an operator has unpinned it. A pin keeps no log,
+ * so nothing may be pruned until then.
+ */
 export async function completeEndPins(
   options: EndPinOptions,
   current: number,
   signal: AbortSignal,
 ): Promise<void> {
-  for (const { epoch } of await readEndPins(options.archive, signal)) {
-    const full = epoch < current ? await buildLastFull(options, epoch, signal) : undefined;
+  const { archive } = options;
+  const { pins, unpinned } = await readRetention(archive, signal);
+
+  for (const epoch of (await scanEpochs(archive, signal)).sound) {
+    const number = epoch.document.epoch;
+    // An epoch without a log has been through here before its log was pruned.
+    if (number >= current || (await findBounds(archive, epoch, signal)) === null) continue;
+
+    const isEndPin = ({ name }: Pin): boolean => name === endPinName(number);
+    if (!pins.some(isEndPin)) {
+      if (unpinned.some(isEndPin)) continue;
+      await pinEpochEnd(options, number, signal);
+    }
+
+    const full = await buildLastFull(options, number, signal);
     if (full !== undefined) await movePin(options, full, { mayCreate: false }, signal);
   }
 }

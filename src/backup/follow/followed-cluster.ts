@@ -8,7 +8,13 @@ import { isScanLong } from '../../protocol/long-scans.ts';
 import type { ArchiveSource } from '../archiver/revision-watcher.ts';
 import { laterOf } from '../backend/revision-key.ts';
 import { readEvent } from '../format/events.ts';
-import { checkHistory, findContradiction, type HistoryVerdict, readCurrentStatus } from './history-check.ts';
+import {
+  checkHistory,
+  findContradiction,
+  type HistoryVerdict,
+  isCompacted,
+  readCurrentStatus,
+} from './history-check.ts';
 import { type HistoryEnd, keepLastEvents } from './history-end.ts';
 import type { RaftPosition } from './raft-position.ts';
 
@@ -97,15 +103,44 @@ export class FollowedCluster {
 
   /** Rejects with an {@link EtcdError} unless the member is seen to continue the history. */
   async verify(url: string, signal: AbortSignal): Promise<HistoryVerdict> {
-    const endpoint = this.#endpoints.find((one) => one.url === url);
-    if (endpoint === undefined || this.#history === null) {
-      throw new EtcdError('aborted', `${url} is not being archived`);
-    }
-
-    const verdict = await this.#check(endpoint, true, signal);
-    if (verdict.kind === 'other')
+    const verdict = await this.#check(this.#findEndpoint(url), true, signal);
+    if (verdict.kind === 'other') {
       throw new EtcdError('other', `${url} has another history: ${verdict.reason}`);
+    }
     return verdict;
+  }
+
+  /** Whether the member's later writes may follow this revision in a log without a gap. Rejects like {@link verify}. */
+  async continuesAfter(url: string, revision: bigint, signal: AbortSignal): Promise<boolean> {
+    const isEnd = revision === this.#history?.revision;
+    const { kind } = await this.verify(url, signal);
+    if (isEnd && kind === 'unchecked') return false;
+
+    // The end may be that of a full backup, or of the other location's log, from beyond an unchecked gap.
+    const endpoint = this.#findEndpoint(url);
+    return !(await this.#ask(endpoint, signal, (client, within) => isCompacted(client, revision, within)));
+  }
+
+  /**
+   * Adds the last events of a new full backup to the history, because no watch may have sent them. Rejects with an
+   * {@link EtcdError} if a member that is being archived has others.
+   */
+  async admit(events: readonly Uint8Array[], signal: AbortSignal): Promise<void> {
+    const history = this.#history;
+    if (history === null) throw new EtcdError('aborted', 'nothing is being archived');
+    this.advance(events);
+
+    const end = { ...history, events };
+    const checks = this.#select('serving').map((endpoint) =>
+      this.#ask(endpoint, signal, (client, within) => checkHistory(client, end, within)),
+    );
+
+    // A member that does not answer is compared when it returns.
+    for (const check of await Promise.allSettled(checks)) {
+      if (check.status === 'fulfilled' && check.value.kind === 'other') {
+        throw new EtcdError('other', `etcd’s history has changed during the backup: ${check.value.reason}`);
+      }
+    }
   }
 
   get end(): HistoryEnd | null {
@@ -156,6 +191,14 @@ export class FollowedCluster {
     }));
   }
 
+  #findEndpoint(url: string): Endpoint {
+    const endpoint = this.#endpoints.find((one) => one.url === url);
+    if (endpoint === undefined || this.#history === null) {
+      throw new EtcdError('aborted', `${url} is not being archived`);
+    }
+    return endpoint;
+  }
+
   #select(wanted: Endpoint['state']): readonly Endpoint[] {
     return this.#endpoints.filter(
       ({ state, checkedFor }) => state === wanted && checkedFor === this.#history,
@@ -167,15 +210,26 @@ export class FollowedCluster {
     const history = this.#history;
     const end = history && { ...history, events: [...history.events] };
     const isTrusted = !comparesKeys && this.#select('serving').includes(endpoint);
+
+    const verdict = await this.#ask(endpoint, signal, (client, within) =>
+      judge(client, end, isTrusted, within),
+    );
+    // A status alone must not overrule a comparison that has failed in the meantime.
+    const isOutdated = history !== this.#history || (isTrusted && endpoint.state !== 'serving');
+    if (!isOutdated) this.#noteVerdict(endpoint, verdict);
+    return verdict;
+  }
+
+  async #ask<T>(
+    endpoint: Endpoint,
+    signal: AbortSignal,
+    read: (client: HistoryClient, within: AbortSignal) => Promise<T>,
+  ): Promise<T> {
     endpoint.client ??= this.#options.connect(endpoint.url);
     const { client } = endpoint;
 
     try {
-      const verdict = await withDeadline(this.#options.clock, ANSWER_MS_MAX, signal, (within) =>
-        judge(client, end, isTrusted, within),
-      );
-      if (history === this.#history) this.#noteVerdict(endpoint, verdict);
-      return verdict;
+      return await withDeadline(this.#options.clock, ANSWER_MS_MAX, signal, (within) => read(client, within));
     } catch (cause) {
       if (!signal.aborted && client === endpoint.client) {
         client.close();

@@ -37,20 +37,34 @@ export async function checkHistory(
   // A member that has restarted between the read and the status may be behind.
   if (findContradiction(status, end) !== null) status = await readCurrentStatus(client, signal);
 
-  const reason = findContradiction(status, end) ?? (await findDifference(client, end, signal));
-  if (reason !== null) return { kind: 'other', reason, status };
-  if (end.revision === 0n) return { kind: 'same', status };
+  const contradiction = findContradiction(status, end);
+  if (contradiction !== null) return { kind: 'other', reason: contradiction, status };
 
-  // This comes last, so that it also sees a compaction during the comparison.
-  if ((await getUnlessCompacted(client, FIRST_KEY, end.revision, signal)) === 'compacted') {
-    const compacted = `etcd has compacted revision ${end.revision}, the last in the archive`;
-    return { kind: 'unchecked', reason: compacted, status };
+  const events = end.events.map(readEvent);
+  const results = await Promise.all(events.map((event) => compareEvent(client, event, signal)));
+  const different = events.findLast((_, index) => results[index] === 'different');
+  if (different !== undefined) {
+    const reason = `revision ${different.modRevision} has other writes than were archived`;
+    return { kind: 'other', reason, status };
   }
+
+  const last = results.filter((_, index) => events[index]?.modRevision === end.revision);
   // Every etcd begins at revision 1, with no keys.
-  if (end.events.length === 0 && end.revision > 1n) {
-    return { kind: 'unchecked', reason: `the archive has no writes of revision ${end.revision}`, status };
-  }
-  return { kind: 'same', status };
+  if (last.includes('equal') || end.revision <= 1n) return { kind: 'same', status };
+
+  const reason =
+    last.length === 0
+      ? `the archive has no writes of revision ${end.revision}`
+      : `etcd has compacted revision ${end.revision}, the last in the archive`;
+  return { kind: 'unchecked', reason, status };
+}
+
+export async function isCompacted(
+  client: HistoryClient,
+  revision: bigint,
+  signal: AbortSignal,
+): Promise<boolean> {
+  return (await getUnlessCompacted(client, FIRST_KEY, revision, signal)) === 'compacted';
 }
 
 /** @param status from {@link readCurrentStatus} */
@@ -77,32 +91,27 @@ export function findContradiction(status: EtcdStatus, end: HistoryEnd): string |
   return null;
 }
 
-export async function findDifference(
+async function compareEvent(
   client: HistoryClient,
-  { events }: HistoryEnd,
+  event: EtcdEvent,
   signal: AbortSignal,
-): Promise<string | null> {
-  const archived = events.map(readEvent);
-  const differences = await Promise.all(archived.map((event) => differs(client, event, signal)));
-
-  const different = archived.findLast((_, index) => differences[index]);
-  return different ? `revision ${different.modRevision} has other writes than were archived` : null;
-}
-
-async function differs(client: HistoryClient, event: EtcdEvent, signal: AbortSignal): Promise<boolean> {
+): Promise<'equal' | 'different' | 'compacted'> {
   const { key, modRevision } = event;
 
   const found = await getUnlessCompacted(client, key, modRevision, signal);
   if (found === 'compacted') {
     // A key that nobody has written since still shows its last write.
     const present = await client.get(key, PRESENT, signal);
-    return present !== null && present.modRevision <= modRevision && !isResult(present, event);
+    const differs = present !== null && present.modRevision <= modRevision && !isResult(present, event);
+    return differs ? 'different' : 'compacted';
   }
-  if (found !== null) return !isResult(found, event);
-  if (event.type === 'put') return true;
+  if (found !== null) return isResult(found, event) ? 'equal' : 'different';
+  if (event.type === 'put') return 'different';
 
-  // Only a key that exists can be deleted.
-  return (await getUnlessCompacted(client, key, modRevision - 1n, signal)) === null;
+  // A key is also absent from a history that never had it.
+  const before = await getUnlessCompacted(client, key, modRevision - 1n, signal);
+  if (before === 'compacted') return 'compacted';
+  return before === null ? 'different' : 'equal';
 }
 
 function isResult(found: KeyValueFields, event: EtcdEvent): boolean {

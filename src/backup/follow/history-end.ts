@@ -1,13 +1,15 @@
 import { decodeKeyValue } from '../../etcd/messages.ts';
 import { encodeFields } from '../../etcd/protobuf.ts';
 import { openBackend } from '../backend/backend.ts';
-import { isTombstone, revisionOf as revisionInKey } from '../backend/revision-key.ts';
+import { isTombstone, laterOf, revisionOf as revisionInKey } from '../backend/revision-key.ts';
+import { isDamage } from '../errors.ts';
 import { fullDataKey } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
 import { databaseFile } from '../log/full-data.ts';
+import type { LogRun } from '../log/log-runs.ts';
 import { isDataError } from '../recovery/unusable-source.ts';
-import { type Ancestry, findAncestry, isLogged, readLogs } from '../restore/ancestry.ts';
+import { type Ancestry, findAncestry, readLogs } from '../restore/ancestry.ts';
 import { type RaftPosition, readRaftPosition } from './raft-position.ts';
 
 /** What is known of the end of a history. A cluster that continues the history contradicts none of it. */
@@ -15,7 +17,7 @@ export interface HistoryEnd {
   readonly clusterId: string;
   /** 0 if nothing is archived. */
   readonly revision: bigint;
-  /** The last events up to `revision`, oldest first. */
+  /** The last events of the log, and of a full backup that reaches further. */
   readonly events: readonly Uint8Array[];
   readonly position: RaftPosition | null;
 }
@@ -55,13 +57,21 @@ async function readLastEvents(
   signal: AbortSignal,
 ): Promise<readonly Uint8Array[]> {
   const full = ancestry.fulls.at(-1);
+  const run = ancestry.runs.at(-1);
 
+  const logged = run ? await unlessDamaged(readLastLogged(archive, ancestry, run, signal)) : [];
+  const loggedRevision = run && logged.length > 0 ? run.last : 0n;
+  if (full === undefined || revisionOf(full) <= loggedRevision) return logged;
+
+  return [...logged, ...(await unlessDamaged(readLastInFull(archive, full, signal)))];
+}
+
+/** Damage must not stop the backups. Without events, the history counts as unchecked. */
+export async function unlessDamaged(reading: Promise<readonly Uint8Array[]>): Promise<readonly Uint8Array[]> {
   try {
-    if (isLogged(ancestry, ancestry.head)) return await readLastLogged(archive, ancestry, signal);
-    return full && revisionOf(full) === ancestry.head ? await readLastInFull(archive, full, signal) : [];
+    return await reading;
   } catch (error) {
-    // Damage must not stop the backups. Without events, the history counts as unchecked.
-    if (!isDataError(error)) throw error;
+    if (!isDataError(error) && !isDamage(error)) throw error;
     return [];
   }
 }
@@ -69,12 +79,17 @@ async function readLastEvents(
 async function readLastLogged(
   archive: Archive,
   ancestry: Ancestry,
+  run: LogRun,
   signal: AbortSignal,
 ): Promise<readonly Uint8Array[]> {
+  const from = laterOf(run.after, run.last - BigInt(EVENTS_MAX)) + 1n;
+
   const last: Uint8Array[] = [];
-  for await (const item of readLogs(archive, ancestry, ancestry.head, signal)) {
+  for await (const item of readLogs(archive, ancestry, from, signal)) {
     if (item.kind !== 'batch') continue;
-    for (const { events } of item.batch.revisions) keepLastEvents(last, events);
+    for (const { revision, events } of item.batch.revisions) {
+      if (revision >= from && revision <= run.last) keepLastEvents(last, events);
+    }
   }
   return last;
 }
@@ -91,7 +106,9 @@ export async function readLastInFull(
 
   const events: Uint8Array[] = [];
   for (let index = Math.max(0, leaf.count - EVENTS_MAX); index < leaf.count; index += 1) {
-    events.push(encodeAsEvent(leaf.key(index), leaf.value(index)));
+    const keyValue = leaf.value(index);
+    // A restore raises the revision with an empty record, and etcd refuses to read an empty key.
+    if (keyValue.length > 0) events.push(encodeAsEvent(leaf.key(index), keyValue));
   }
   return events;
 }

@@ -47,6 +47,8 @@ export interface FullOptions {
   readonly onProgress?: ((sizeBytes: number) => void) | undefined;
   /** Holds the snapshot back, after each chunk. */
   readonly rest?: (() => Promise<void>) | undefined;
+  /** Called when the data is stored. If it rejects, the data does not become a backup. */
+  readonly admitFull?: ((full: Full, signal: AbortSignal) => Promise<void>) | undefined;
 }
 
 /** How many bytes to receive before resetting the read timeout. A reset after every gRPC message would be too slow. */
@@ -58,7 +60,7 @@ const CHUNK_MS_MAX = 60_000;
  * cluster. See {@link putFull} for other errors.
  */
 export async function takeFull(options: FullOptions, signal: AbortSignal): Promise<Full> {
-  const { archive, epoch, generation, client, clock, reason } = options;
+  const { epoch, client, reason } = options;
   const status = await client.status(signal);
   assertCluster(epoch, status.clusterId, status.memberId);
   const { memberId, version: etcdVersion, revision: revisionAtLeast } = status;
@@ -66,11 +68,7 @@ export async function takeFull(options: FullOptions, signal: AbortSignal): Promi
     data: snapshotOf(options, signal),
     about: { memberId, etcdVersion, revisionAtLeast, reason, madeFrom: null },
   };
-  return await putFull(
-    { archive, epoch, generation, clock, onProgress: options.onProgress },
-    content,
-    signal,
-  );
+  return await putFull(options, content, signal);
 }
 
 /**
@@ -130,6 +128,7 @@ export async function putFull(
     finishedAtMs: clock.wallMs(),
     lineage: lineageOf(archive, epoch),
   };
+  await options.admitFull?.({ name, document }, signal);
   await store.put(fullKey(number, name), encodeDocument(document), { ifAbsent: true, signal });
   return { name, document };
 }

@@ -81,6 +81,8 @@ export async function findWriter(
     signal.throwIfAborted();
     const [atMs, traces] = [clock.monotonicMs(), await look()];
     if (traces.some(isSeen)) [sinceMs, untilMs] = [Math.min(sinceMs, atMs), atMs];
+    // While the store is away, a follower can leave no sign either, and its spool should not be passed over.
+    else if (alwaysSigns) sinceMs = Number.POSITIVE_INFINITY;
     const written = archives.find((_, at) => {
       first[at] = { ...traces[at], ...first[at] };
       return JSON.stringify({ ...first[at], ...traces[at] }) !== JSON.stringify(first[at]);

@@ -2,6 +2,7 @@ import type { HeadStart } from '../../backup/archiver/head-start.ts';
 import type { SpareHasher } from '../../backup/archiver/proof-taker.ts';
 import type { ArchiveSource } from '../../backup/archiver/revision-watcher.ts';
 import type { Archive, Epoch } from '../../backup/log/archive.ts';
+import type { FullOptions } from '../../backup/log/full.ts';
 import type { UninstallEnd } from '../../backup/log/uninstall-end.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
 import { orAborted } from '../../base/deadline.ts';
@@ -29,7 +30,7 @@ export interface ArchiveHost {
   confirmTime(signal: AbortSignal): Promise<number>;
 }
 
-export interface OpenedArchive {
+export interface OpenedArchive extends Pick<FullOptions, 'admitFull'> {
   readonly archive: Archive;
   readonly epoch: Epoch;
   /** Higher than that of every earlier writer of the epoch's log. */

@@ -139,7 +139,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
 
   /** @param own what depends on the role */
   startArchiver(
-    { archive, epoch, generation, restoredAt, headStart }: OpenedArchive,
+    { archive, epoch, generation, restoredAt, headStart, admitFull }: OpenedArchive,
     own: Pick<ArchiverOptions, 'spool'> & { readonly writer: string },
     signal: AbortSignal,
   ): Archiver {
@@ -149,7 +149,7 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
     const members: ArchiverOptions['members'] = () => Promise.resolve(passes.members);
     const restored =
       restoredAt === undefined ? undefined : { firstRevision: restoredAt, onFirstFull: fulls.add };
-    const from = { members, connect, spare, pace, restored, headStart };
+    const from = { members, connect, spare, pace, restored, headStart, admitFull };
     const to = { archive, epoch, generation, fullSchedule, testRestore, limits, ...this.upkeepOf(archive) };
     this.archiver = startArchiver({ ...from, ...to, ...own, clock, ids, logger }, signal);
     return this.archiver;

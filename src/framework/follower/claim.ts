@@ -5,7 +5,7 @@ import { pinEpochEnd } from '../../backup/follow/end-pins.ts';
 import { type HistoryEnd, readHistoryEnd } from '../../backup/follow/history-end.ts';
 import { putRaftPosition } from '../../backup/follow/raft-position.ts';
 import { type Archive, beginEpoch, type Epoch } from '../../backup/log/archive.ts';
-import { LogWriter } from '../../backup/log/log-writer.ts';
+import { LogWriter, type LogWriterOptions } from '../../backup/log/log-writer.ts';
 import { putSign } from '../../backup/log/sign-of-life.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
@@ -25,6 +25,8 @@ export interface Claim {
   readonly logEnd: bigint;
 }
 
+/** What the last writer appends late still counts while only one empty segment follows it. */
+const FENCE_SEGMENTS = 2;
 const COPY_MS_MAX = 10_000;
 
 /**
@@ -41,11 +43,24 @@ export async function claimEpoch(
   const archive = ownEpochsOf(whole, number);
   const generation = (header?.generation ?? 0) + 1;
 
-  const log = await LogWriter.open({ ...ARCHIVER_LIMITS, archive, epoch, generation, writer, clock }, signal);
-  await log.close();
+  const options = { ...ARCHIVER_LIMITS, archive, epoch, generation, writer, clock };
+  const logEnd = await addEmptySegments(options, FENCE_SEGMENTS, signal);
   await putSign(archive, { epoch: number, atMs: clock.wallMs(), hasEnded: false }, signal);
 
-  return { archive, epoch, generation, logEnd: log.position.lastRevision };
+  return { archive, epoch, generation, logEnd };
+}
+
+/** Returns the log's last revision. */
+async function addEmptySegments(
+  options: LogWriterOptions,
+  count: number,
+  signal: AbortSignal,
+): Promise<bigint> {
+  for (let added = 1; ; added += 1) {
+    const log = await LogWriter.open(options, signal);
+    await log.close();
+    if (added === count) return log.position.lastRevision;
+  }
 }
 
 /** The spool and the copy may reach further than the archive, and the cluster must continue all three. */

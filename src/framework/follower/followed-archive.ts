@@ -5,6 +5,7 @@ import type { SegmentHeader } from '../../backup/format/documents.ts';
 import { type Archive, createArchive, type Epoch, scanEpochs } from '../../backup/log/archive.ts';
 import { lastHeaderOf } from '../../backup/log/log-end.ts';
 import type { ArchiveStore } from '../../backup/store/store-port.ts';
+import { option, sentences } from '../../base/message.ts';
 import type { PlaceAccess } from '../archiving/archive-access.ts';
 import { preferredFormat } from '../archiving/format-choice.ts';
 import { archiveIn, openPlace, type Place } from '../archiving/places.ts';
@@ -60,7 +61,9 @@ export async function findNewestEpoch(archive: Archive, signal: AbortSignal): Pr
 }
 
 function schedulerError(message: string): FollowError {
-  return new FollowError('scheduler-archive', message, { hint: 'Give the follower a location of its own.' });
+  return new FollowError('scheduler-archive', message, {
+    hint: sentences`Give the follower its own ${option('--archive')}.`,
+  });
 }
 
 /** Returns the archive and its copy, as the writer of this epoch may see them. */

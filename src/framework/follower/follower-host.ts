@@ -1,6 +1,9 @@
 import { beginCopiedEpoch } from '../../backup/copy/epoch-copier.ts';
 import { openCopyAlone } from '../../backup/copy/open-copy.ts';
-import { type ArchiveHost, HostPasses } from '../archiving/host.ts';
+import { ArchiveError } from '../../backup/errors.ts';
+import { readLastInFull, unlessDamaged } from '../../backup/follow/history-end.ts';
+import { lastHeaderOf } from '../../backup/log/log-end.ts';
+import { type ArchiveHost, HostPasses, type OpenedArchive } from '../archiving/host.ts';
 import { openKnown, targetIn, writtenBy } from '../archiving/store-opening.ts';
 import { ownEpochsOf } from '../archiving/takeover.ts';
 import type { Claim } from './claim.ts';
@@ -27,19 +30,36 @@ export function createFollowerHost(
     alwaysSigns: true,
     openArchive: async (store, _isFirst, signal) => {
       const found = await openKnown(store, access.location, { ...archive, place: access.location }, signal);
-      return { archive: ownEpochsOf(found, number), epoch, generation };
+      return withCheckedFulls(context, { archive: ownEpochsOf(found, number), epoch, generation });
     },
     openCopy: async (place, signal) => {
       const target = await targetIn({ access, passes, clock }, place, signal);
       const copy = ownEpochsOf(await openCopyAlone({ ...archive, generation }, target, signal), number);
 
-      return {
+      return withCheckedFulls(context, {
         archive: copy,
         epoch: await beginCopiedEpoch(copy, epoch, signal),
         // The writers of a copy count their own generations.
         generation: (await writtenBy(copy, number, signal)) + 1,
-      };
+      });
     },
     confirmTime: async (signal) => Math.min(clock.wallMs(), await context.readOtherClocks(signal)),
   };
+}
+
+/** A full backup can end long after its snapshot was taken, when the log has another writer or etcd another history. */
+function withCheckedFulls({ cluster }: FollowerContext, opened: OpenedArchive): OpenedArchive {
+  const { archive, epoch, generation } = opened;
+
+  const admitFull: OpenedArchive['admitFull'] = async (full, signal) => {
+    const events = await unlessDamaged(readLastInFull(archive, full, signal));
+    signal.throwIfAborted();
+    await cluster.admit(events, signal);
+
+    const header = await lastHeaderOf(archive, epoch, signal);
+    if (header !== null && header.generation > generation) {
+      throw new ArchiveError('fenced', `another follower has taken over ${archive.store.place}`);
+    }
+  };
+  return { ...opened, admitFull };
 }

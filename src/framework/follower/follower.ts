@@ -11,6 +11,7 @@ import { backoffMs } from '../../base/backoff.ts';
 import { DeadlineError, orAborted, withDeadline } from '../../base/deadline.ts';
 import { formatAge } from '../../base/duration.ts';
 import { CodedError, describeError, hasCode } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { FollowerView } from '../../protocol/api/follower-view.ts';
 import { findWriter, WATCH_MS } from '../adoption/living-writer.ts';
@@ -28,6 +29,7 @@ import {
   type FollowerOptions,
   type FollowerState,
 } from './follower-ports.ts';
+import { setAsideStaleSpool } from './stale-spool.ts';
 import { WriterSession } from './writer-session.ts';
 
 /*
@@ -158,9 +160,10 @@ export class Follower {
     if (!(await this.#mayTakeOver(archive, newest, signal))) return null;
 
     const claim = await claimEpoch(context, archive, newest, signal);
-    const known = this.#ended?.epoch === epoch ? this.#ended.reason : null;
+    await setAsideStaleSpool(context, claim.archive, signal);
     const reason =
-      known ?? (await this.#findDivergence(await readClaimedEnd(context, claim, signal), signal));
+      this.#findKnownEnd(newest) ??
+      (await this.#findDivergence(await readClaimedEnd(context, claim, signal), signal));
     if (reason === null) return claim;
 
     const atMs = clock.wallMs();
@@ -207,7 +210,7 @@ export class Follower {
       );
     };
     const watch = { archives: [archive], epoch: epoch.document.epoch, clock, onWatch, alwaysSigns: true };
-    // While the store is away, the writer can leave no sign either. So a longer watch must begin again.
+    // The watch goes on for as long as the store is away, and the status must show that.
     const written = await withDeadline(clock, WATCH_MS + SIGN_MS, signal, (within) =>
       findWriter(watch, within),
     );
@@ -227,15 +230,24 @@ export class Follower {
     if (ours !== theirs) {
       const message = `another follower archives cluster ${theirs} to ${place}, but these endpoints belong to cluster ${ours}`;
       throw new FollowError('follows-other-cluster', message, {
-        hint: 'Use a separate archive for each cluster.',
+        hint: sentences`Use a separate ${option('--archive')} for each cluster.`,
       });
     }
     if (!capabilities.isConditional) {
       const message = `another follower writes to ${place}, and that store has no conditional writes`;
       throw new FollowError('second-follower', message, {
-        hint: 'Give each follower a location of its own.',
+        hint: sentences`Give each follower its own ${option('--archive')}.`,
       });
     }
+  }
+
+  /** The evidence of an earlier attempt may be gone, for example because etcd has compacted it since. */
+  #findKnownEnd({ epoch: { document }, header }: NewestEpoch): string | null {
+    if (header?.writer !== this.#context.writer) this.#ended = null;
+    if (this.#ended?.epoch === document.epoch) return this.#ended.reason;
+
+    const isPinned = this.#endPins.some(({ epoch }) => epoch === document.epoch);
+    return isPinned ? `the end of epoch ${document.epoch} is already pinned` : null;
   }
 
   /** Resolves with `null` once a member continues the history, or with the evidence that none does. */
@@ -274,7 +286,7 @@ export class Follower {
       if (found !== null) return found;
 
       const problems = cluster.view().map(({ url, problem }) => `${url}: ${problem}`);
-      if (this.#wait.state !== 'no-member') this.#show('no-member', problems.join('; '));
+      this.#show('no-member', problems.join('; '));
       await clock.sleep(CHECK_MS, signal);
     }
   }
@@ -310,8 +322,10 @@ export class Follower {
   #show(state: PublishedArchive['state'], problem: string | null): void {
     const { log } = this.#context;
     const isRoutine = state === 'starting' || state === 'waiting';
+    // The endpoints' errors may differ at each probe, and `FollowedCluster` logs their changes of state.
+    const isNew = state === 'no-member' ? state !== this.#wait.state : problem !== this.#wait.problem;
 
-    if (problem !== null && problem !== this.#wait.problem) {
+    if (problem !== null && isNew) {
       log[isRoutine ? 'info' : 'warn']('the follower waits', { reason: problem });
     }
     this.#wait = { state, problem };

@@ -1,6 +1,5 @@
 import { checkedClient } from '../../backup/follow/checked-client.ts';
 import { completeEndPins, readEndPins } from '../../backup/follow/end-pins.ts';
-import { readLastInFull } from '../../backup/follow/history-end.ts';
 import { readRaftPosition } from '../../backup/follow/raft-position.ts';
 import { reopenArchive } from '../../backup/log/archive.ts';
 import type { Pin } from '../../backup/log/stored-retention.ts';
@@ -28,8 +27,6 @@ export class WriterSession {
   readonly #claim: Claim;
   readonly #onPins: (pins: readonly Pin[]) => void;
   #isReplaced = false;
-  /** The last full backup whose last writes have been added to the history. */
-  #readFull: string | undefined;
 
   constructor(context: FollowerContext, claim: Claim, onPins: (pins: readonly Pin[]) => void) {
     this.#context = context;
@@ -37,7 +34,8 @@ export class WriterSession {
     this.#onPins = onPins;
 
     const access = { ...context.access, connect: this.#connect, retain: this.#retain };
-    this.upkeep = new Upkeep({ ...context, access }, createFollowerHost(context, claim));
+    const checked = { ...context, access };
+    this.upkeep = new Upkeep(checked, createFollowerHost(checked, claim));
   }
 
   /**
@@ -101,7 +99,6 @@ export class WriterSession {
       await this.#tryStore(STORE_MS_MAX, signal, async (within) => {
         await this.#renewPosition(within);
         this.#onPins(await readEndPins(archive, within));
-        await this.#readNewFull(within);
       });
     }
   }
@@ -133,17 +130,6 @@ export class WriterSession {
     const index = this.#context.cluster.end?.position?.index;
     const isCurrent = stored?.generation === generation && stored.position.index === index;
     if (!isCurrent && !this.#isFenced) await storePosition(this.#context, this.#claim, signal);
-  }
-
-  /** A full backup has writes that no watch has sent, above all if the cluster is idle. */
-  async #readNewFull(signal: AbortSignal): Promise<void> {
-    const full = this.upkeep.archive.role.numbers()?.lastFull;
-    if (full == null || full.name === this.#readFull) return;
-
-    const events = await readLastInFull(this.#claim.archive, full, signal);
-    signal.throwIfAborted();
-    this.#context.cluster.advance(events);
-    this.#readFull = full.name;
   }
 
   readonly #connect: ArchiveAccess['connect'] = (url) => {
