@@ -18,6 +18,8 @@ export type Configuration =
   | { readonly kind: 'own-flags' }
   /** A scheduler has them. It was started by hand, or does not say how. */
   | { readonly kind: 'scheduler-flags' }
+  /** `backup follow` has them, as flags or in its file. */
+  | { readonly kind: 'follower' }
   /** `start` applies this directory, under systemd, on Marathon or on DC/OS. */
   | { readonly kind: 'directory'; readonly directory: string }
   | { readonly kind: 'package'; readonly service: string };
@@ -92,6 +94,8 @@ export function howToApply(messages: readonly Message[], configuration: Configur
           : 'The scheduler reads an edited file by itself.',
         'If it has a configuration directory, edit that and run `start` instead.',
       ];
+    case 'follower':
+      return flags.length > 0 ? ['To change an option, restart the follower with it.'] : [];
     case 'directory':
       return applyDirectory(flags, configuration.directory);
     case 'package':

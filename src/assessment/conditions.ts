@@ -106,6 +106,15 @@ function planConditions(view: PublishedView, plan: PublishedPlan): readonly Cond
 function archiveConditions(view: PublishedView, isMeasured: boolean): readonly Condition[] {
   const { archive, atMs } = view;
   if (archive === null) return when(!isReported(view, 'no-archive'), 'no-archive', 'there are no backups');
+  return placeConditions(archive, atMs, isMeasured);
+}
+
+/** @param isMeasured whether the cluster's revision is known, without which the lag says nothing */
+export function placeConditions(
+  archive: PublishedArchive,
+  atMs: number,
+  isMeasured: boolean,
+): readonly Condition[] {
   const { copy } = archive;
   const isCurrent = (place: PublishedArchive | PublishedCopy, lagMsMax: number): boolean =>
     isMeasured &&

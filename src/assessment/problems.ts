@@ -2,6 +2,7 @@ import type { Message } from '../base/message.ts';
 import type { Tone } from './phrase.ts';
 import { type ProblemRow, row } from './problem-row.ts';
 import { ARCHIVE_PROBLEMS } from './problems/archive.ts';
+import { FOLLOWER_PROBLEMS } from './problems/follower.ts';
 import { MEMBER_PROBLEMS } from './problems/members.ts';
 import { MOVE_PROBLEMS } from './problems/move.ts';
 import { OPERATION_PROBLEMS } from './problems/operations.ts';
@@ -23,6 +24,7 @@ export const PROBLEMS = {
   tls: TLS_PROBLEMS,
   proxies: PROXY_PROBLEMS,
   move: MOVE_PROBLEMS,
+  follower: FOLLOWER_PROBLEMS,
 };
 
 type Topic = keyof typeof PROBLEMS;

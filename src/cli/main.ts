@@ -5,7 +5,7 @@ import { markAsError } from '../runtime/log/journal.ts';
 import { packagedFile } from '../runtime/machine/installation.ts';
 import { keepNewSpaceSmall } from '../runtime/machine/new-space.ts';
 import { COMMANDS, DCOS_COMMANDS, groupOf } from './commands.ts';
-import { noteCircumstances } from './common/advised-options.ts';
+import { knownCircumstances, noteCircumstances } from './common/advised-options.ts';
 import { acceptDirectory, applyDirectory } from './common/directory-defaults.ts';
 import { fail, surviveLostOutput } from './fatal-errors.ts';
 import { normalizeBooleanFlags } from './switches.ts';
@@ -47,8 +47,9 @@ async function main(args: readonly string[]): Promise<void> {
   const typed = words.find(
     (word, at) => !word.startsWith('-') && word !== 'help' && words[at - 1] !== '--name',
   );
+  const isFollower = typed === 'backup' && words[1] === 'follow';
   // Each of two mounts that hang can block three of Node's file threads. This counts only before the first file access.
-  if (typed === 'scheduler') process.env['UV_THREADPOOL_SIZE'] ??= '10';
+  if (typed === 'scheduler' || isFollower) process.env['UV_THREADPOOL_SIZE'] ??= '10';
   if (isDcos) (await import('./dcos/subcommand.ts')).becomeSubcommand(program, entries, typed);
   const loaded = await entries.find(({ name }) => name === typed)?.load();
   for (const entry of entries) {
@@ -57,7 +58,7 @@ async function main(args: readonly string[]): Promise<void> {
     acceptDirectory(command);
   }
   const isService = entries.some((entry) => entry.name === typed && entry.isService === true);
-  surviveLostOutput(isService);
+  surviveLostOutput(isService || isFollower);
   // Making this call here would slow down a service's startup. Services that need the call make it later.
   if (!isService) keepNewSpaceSmall();
   try {
@@ -74,11 +75,12 @@ async function main(args: readonly string[]): Promise<void> {
 /** A command that only opens the archive can still advise one that needs the scheduler, as `backup log` does. */
 function directoryOf(command: Command): string | undefined {
   const isTaken = (name: string): boolean => command.getOptionValueSource(name) === 'config';
-  const { config, scheduler, archive } = command.opts<Partial<Record<string, string>>>();
+  const { config, scheduler, tokenFile, archive } = command.opts<Partial<Record<string, string>>>();
   const opensOnlyArchive = scheduler === undefined && archive !== undefined;
+  const needsNoToken = knownCircumstances().isFollower === true && tokenFile === undefined;
   const isFromThere = opensOnlyArchive
     ? ['archive', 'keyFile'].some(isTaken)
-    : ['scheduler', 'tokenFile'].every(isTaken);
+    : isTaken('scheduler') && (isTaken('tokenFile') || needsNoToken);
   return isFromThere ? config : undefined;
 }
 

@@ -1,6 +1,6 @@
 import { CodedError } from '../base/errors.ts';
 
-/** The scheduler or a supervisor cannot start. Invalid options are reported with a different error class. */
+/** The scheduler, a follower or a supervisor cannot start. Invalid options are reported with a different error class. */
 export class StartError extends CodedError<
   /** The --config file cannot be read or parsed. */
   | 'config-unreadable'
@@ -20,7 +20,7 @@ export class StartError extends CodedError<
   | 'few-open-files'
   | 'port-in-use'
   | 'cannot-listen'
-  /** The --archive path is not a directory. */
+  /** The --archive path is not a directory, or a follower must not write there. */
   | 'archive-unusable'
   /** The tarball is unreadable or has the wrong checksum. */
   | 'artifact-unusable'

@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { archiveSummary } from '../../assessment/archive-status.ts';
 import { problemsAt } from '../../assessment/assess.ts';
 import { formatAge } from '../../base/duration.ts';
+import { hasCode } from '../../base/errors.ts';
 import { command, type Message, readMessage, sentences } from '../../base/message.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { formatBytes } from '../../base/quantities.ts';
@@ -16,9 +17,11 @@ import { addOperationOptions, type OperationFlags } from '../operations/operatio
 import { acrossRestart } from '../operations/scheduler-restart.ts';
 import { archiveLines } from '../status/archive-lines.ts';
 import { paintPhrase } from '../status/paint-phrase.ts';
+import { findArchiver } from './find-archiver.ts';
+import { showFollowerStatus } from './follower-status.ts';
 import { LINE_MS_MIN } from './progress.ts';
 
-/** Registers `backup now` and `backup status`, the two backup commands that need a running scheduler. */
+/** Registers `backup now` and `backup status`, the two backup commands that need a running scheduler or follower. */
 export function registerSchedulerCommands(command: Command): void {
   const now = command
     .command('now')
@@ -29,13 +32,19 @@ export function registerSchedulerCommands(command: Command): void {
     .action(takeNow);
   addQueryOptions(command.command('status'))
     .description('Show the archive’s state, lag and warnings')
-    .addHelpText('after', '\nExit code: 1 if there are warnings or no archive is configured, otherwise 0.')
+    .addHelpText(
+      'after',
+      '\nExit code: 1 if there are warnings, no archive is configured, or a follower is\nnot healthy, otherwise 0.',
+    )
     .action(showStatus);
 }
 
-async function takeNow(flags: OperationFlags & { readonly reason?: string }): Promise<void> {
+async function takeNow(
+  flags: OperationFlags & { readonly reason?: string },
+  running: Command,
+): Promise<void> {
   const { reason } = flags;
-  const client = await connect(flags);
+  const client = await connect({ ...flags, scheduler: await findArchiver(running) });
   let text = await client.post('/v1/backup', reason === undefined ? {} : { reason });
   let answer = parseAnswer(text);
   const clock = createSystemClock();
@@ -72,9 +81,14 @@ function describe(answer: BackupAnswer): Message {
   return `full backup ${name} was taken and verified: revision ${revision}, ${formatBytes(sizeBytes)}`;
 }
 
-async function showStatus(flags: QueryFlags): Promise<void> {
-  const client = await connect(flags);
-  const view = await client.view();
+async function showStatus(flags: QueryFlags, running: Command): Promise<void> {
+  const client = await connect({ ...flags, scheduler: await findArchiver(running) });
+  const view = await client.view().catch((error: unknown) => {
+    if (hasCode(error, 'is-follower')) return null;
+    throw error;
+  });
+  if (view === null) return await showFollowerStatus(client, flags);
+
   const text =
     flags.json === true
       ? await client.text('/v1/backup')

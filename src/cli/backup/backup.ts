@@ -3,11 +3,13 @@ import { describeError } from '../../base/errors.ts';
 import type { Finding, Problem, Verification } from '../../runtime/archive/archive-place.ts';
 import type { StartCheck } from '../../runtime/restore/run-start-check.ts';
 import { paintFor } from '../common/colours.ts';
+import { dcosMode } from '../common/dcos-mode.ts';
 import { parsePath } from '../common/option-values.ts';
 import { printResult } from '../common/output.ts';
 import { registerHistory } from '../history/history.ts';
 import { type ArchiveFlags, addArchiveOptions, parseEpoch, WORK_DIR } from './archive-flags.ts';
 import { registerCopy } from './backup-copy.ts';
+import { registerFollow } from './backup-follow.ts';
 import { registerSchedulerCommands } from './backup-now.ts';
 import { registerPins } from './backup-pins.ts';
 import { registerPrune } from './backup-prune.ts';
@@ -16,6 +18,7 @@ import { progressOn } from './progress.ts';
 /** Registers `etcd-mesos backup`. Most subcommands open the archive directly, without a scheduler or Mesos. */
 export function register(command: Command): void {
   registerSchedulerCommands(command);
+  if (dcosMode() === null) registerFollow(command);
   addArchiveOptions(command.command('list'))
     .description('List the full backups, and the revisions that can be restored')
     .option('--all', 'Look for missing segments in the whole log, however many requests that takes')

@@ -20,6 +20,8 @@ export interface Circumstances {
   /** The role that the scheduler grants this user. Absent if no scheduler has said it. */
   readonly role?: string;
   readonly view?: Pick<PublishedView, 'framework' | 'scheduler' | 'archive' | 'tls'>;
+  /** Whether the directory or the server is that of `backup follow`. */
+  readonly isFollower?: boolean;
   /** Where options are changed, unless the directory or the view tells. */
   readonly configuration?: Configuration | undefined;
 }

@@ -4,8 +4,9 @@ import { describeError } from '../../base/errors.ts';
 import { hideCredentials } from '../../base/hide-credentials.ts';
 import { printable } from '../../base/printable-text.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { noteCircumstances } from './advised-options.ts';
 import { dcosMode } from './dcos-mode.ts';
-import { type DirectoryPart, pathOf, useOf } from './directory-uses.ts';
+import { type DirectoryPart, partsForFollower, pathOf, useOf } from './directory-uses.ts';
 import { parseProxyValues } from './proxy-values.ts';
 
 /* With a cluster's directory, a command takes from there what neither a flag nor a variable has set. */
@@ -54,8 +55,13 @@ export async function applyDirectory(running: Command): Promise<void> {
   if (config === undefined) return;
   if (!isDirectory(config) && !parts.includes('options'))
     return isTyped(command) ? command.error(`error: --config ${config} is not a directory`) : undefined;
+
+  const { isFollowerDirectory } = await import('../../runtime/follower/follower-config.ts');
+  const isFollower = isFollowerDirectory(config);
+  noteCircumstances({ isFollower });
   try {
-    for (const part of parts) await TAKERS[part](command, config);
+    for (const part of isFollower ? partsForFollower(command, parts) : parts)
+      await TAKERS[part](command, config);
   } catch (error) {
     if (isTyped(command) || !RUN_WITHOUT_DIRECTORY.includes(pathOf(running))) throw error;
     note(`ETCD_MESOS_CONFIG is ignored: ${describeError(error)}`);
@@ -67,6 +73,9 @@ const TAKERS: Readonly<Record<DirectoryPart, (command: Command, directory: strin
   archive: takeArchive,
   'drill-archive': takeDrillArchive,
   'two-locations': takeTwoLocations,
+  follower: takeFollower,
+  'etcd-access': takeEtcdAccess,
+  'no-scheduler': (command) => Promise.resolve(offer(command, { scheduler: false })),
   proxy: takeProxy,
   options: takeOptions,
 };
@@ -87,6 +96,10 @@ async function takeConnection(command: Command, directory: string): Promise<void
       : unrooted(service.name) === unrooted(frameworkName);
   if (isOwn) offer(command, { etcdPasswordFile });
   else if (service !== undefined && isTyped(command)) noteOverride(`the service ${service.name}`, directory);
+  offerToken(command, tokenFile, directory);
+}
+
+function offerToken(command: Command, tokenFile: unknown, directory: string): void {
   if (!process.env['ETCD_MESOS_API_TOKEN'] || !isOpen(command, 'tokenFile')) offer(command, { tokenFile });
   else if (isTyped(command)) noteOverride('the token in ETCD_MESOS_API_TOKEN', directory);
 }
@@ -109,6 +122,27 @@ async function takeDrillArchive(command: Command, directory: string): Promise<vo
 async function takeTwoLocations(command: Command, directory: string): Promise<void> {
   const [from = '', to = '']: readonly string[] = command.processedArgs;
   offer(command, await (await loadDefaults()).copyDefaults(directory, { from, to }, command.opts()));
+}
+
+async function takeFollower(command: Command, directory: string): Promise<void> {
+  const { scheduler, tokenFile } = await (await loadDefaults()).followerDefaults(directory);
+  offer(command, { scheduler });
+
+  const isOwn = command.getOptionValue('scheduler') === scheduler;
+  noteCircumstances({ isFollower: isOwn });
+  if (isOwn) offerToken(command, tokenFile, directory);
+}
+
+async function takeEtcdAccess(command: Command, directory: string): Promise<void> {
+  const { endpoints, cert, etcdUser } = command.opts<{
+    endpoints: string[];
+    cert?: string;
+    etcdUser?: string;
+  }>();
+  const values = await (await loadDefaults()).etcdAccessDefaults(directory, endpoints);
+
+  // Another certificate or user would not fit the follower's key or password.
+  offer(command, (cert ?? etcdUser) === undefined ? values : { cacert: values['cacert'] });
 }
 
 async function takeProxy(command: Command, directory: string): Promise<void> {

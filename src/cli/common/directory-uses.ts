@@ -10,6 +10,12 @@ export type DirectoryPart =
   | 'drill-archive'
   /** The key and credentials of each of the two arguments, if it is one of the cluster's own locations. */
   | 'two-locations'
+  /** A follower's address and token. */
+  | 'follower'
+  /** A follower's certificate and user for etcd, if the typed endpoints are its own. */
+  | 'etcd-access'
+  /** That there is no scheduler to ask. */
+  | 'no-scheduler'
   /** The options in proxy.json. */
   | 'proxy'
   /** All options of the scheduler, which may also be in a file. */
@@ -56,6 +62,7 @@ export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
   uninstall: ['connection'],
   update: ['connection'],
   backup: ['archive'],
+  'backup follow': 'whole',
   'backup now': ['connection'],
   'backup status': ['connection'],
   'backup get': unlessSnapshot,
@@ -76,6 +83,18 @@ export const DIRECTORY_USES: Readonly<Record<string, DirectoryUse>> = {
   local: 'none',
   'run-member': 'none',
 };
+
+/** Fits the parts to a follower's directory. A command that keeps `connection` says that it needs a scheduler. */
+export function partsForFollower(
+  command: Command,
+  parts: readonly DirectoryPart[],
+): readonly DirectoryPart[] {
+  const path = pathOf(command);
+  if (path === 'backup now' || path === 'backup status') return ['follower'];
+  if (path === 'drill run' && !command.getOptionValue('live')) return ['no-scheduler', 'drill-archive'];
+
+  return command.getOptionValue('endpoints') ? ['etcd-access', ...parts] : parts;
+}
 
 /** Returns the words after `etcd-mesos`, such as `backup list`. */
 export function pathOf(command: Command): string {

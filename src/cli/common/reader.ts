@@ -21,7 +21,8 @@ export function currentReader(circumstances: Circumstances = knownCircumstances(
   return { configuration: chooseConfiguration(circumstances), commandLine };
 }
 
-function chooseConfiguration({ directory, view, configuration }: Circumstances): Configuration {
+function chooseConfiguration({ directory, view, configuration, isFollower }: Circumstances): Configuration {
+  if (isFollower) return { kind: 'follower' };
   if (directory !== undefined) return { kind: 'directory', directory };
   if (view === undefined) return configuration ?? { kind: 'own-flags' };
 

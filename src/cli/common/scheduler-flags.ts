@@ -86,17 +86,19 @@ export function etcdPasswordOption(): Option {
 
 /** Call this once in a command, because the token file may be a pipe. */
 export async function connect({ scheduler, tokenFile }: ConnectionFlags): Promise<SchedulerClient> {
-  const { createSchedulerClient } = await import('../../runtime/http/scheduler-client.ts');
+  const { createSchedulerClient, followerRoute } = await import('../../runtime/http/scheduler-client.ts');
   noteCircumstances({
     scheduler: unlessFoundAnyway(scheduler),
     tokenFile: tokenFile || undefined,
     configuration: { kind: 'scheduler-flags' },
   });
   const token = await tokenOf(tokenFile);
-  const target = (await dcosMode()?.route()) ?? scheduler;
-  const directory = knownCircumstances().directory;
+  const { directory, isFollower } = knownCircumstances();
+  const target = (await dcosMode()?.route()) ?? (isFollower ? followerRoute(scheduler) : scheduler);
   const absenceAdvice =
-    directory && (await (await import('../../install/setup/platform-name.ts')).absenceAdviceOf(directory));
+    directory && !isFollower
+      ? await (await import('../../install/setup/platform-name.ts')).absenceAdviceOf(directory)
+      : undefined;
   return createSchedulerClient(target, {
     retryDuringRestart: true,
     absenceAdvice,

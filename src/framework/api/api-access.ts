@@ -1,6 +1,7 @@
 import type { Handler, Hono, MiddlewareHandler } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { jsonOf } from '../../base/body.ts';
+import type { Logger } from '../../base/ports.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { type Gate, guardOf, roleTeller } from './api-guard.ts';
 import { type ApiEnvironment, type ApiRoute, json, problem } from './api-routes.ts';
@@ -48,6 +49,18 @@ export function mountRoutes(
   app.notFound((context) =>
     problem(context, 404, `there is no path ${new URL(context.req.url).pathname}`, 'GET / lists all paths.'),
   );
+}
+
+export function reportErrors(app: Hono<ApiEnvironment>, log: Logger): void {
+  app.onError((error, context) => {
+    log.error('api request failed', { path: context.req.path, error });
+    return problem(
+      context,
+      500,
+      'the request failed with an internal error',
+      'See the server’s log for details.',
+    );
+  });
 }
 
 function methodNotAllowed(path: string, routes: readonly ApiRoute[]): Handler<ApiEnvironment> {

@@ -12,8 +12,10 @@ import { type ApiContext, type ApiRoute, change, json, problem, status, withView
 import type { FullRequests } from './full-requests.ts';
 
 export interface BackupSource {
-  readonly view: () => PublishedView | null;
+  readonly view: () => Pick<PublishedView, 'archive'> | null;
   readonly fulls: FullRequests;
+  /** Only a follower's standby answers for itself. A scheduler's forwards the request. */
+  readonly isStandby?: () => boolean;
 }
 
 /** The body of a backup request. The optional `reason` is stored with the full backup. */
@@ -21,8 +23,9 @@ const bodySchema = z.strictObject({ reason: z.string().trim().min(1).max(200).op
 
 const NONE = 'no archive is configured';
 const NONE_HINT = sentences`Set ${option('--archive')}.`;
+const STANDBY = { message: 'this follower is a standby', hint: 'Ask the follower whose role is writer.' };
 
-export function backupRoutes({ view, fulls }: BackupSource): readonly ApiRoute[] {
+export function backupRoutes({ view, fulls, isStandby }: BackupSource): readonly ApiRoute[] {
   return [
     status(
       '/v1/backup',
@@ -37,7 +40,7 @@ export function backupRoutes({ view, fulls }: BackupSource): readonly ApiRoute[]
       withView(view, async (context, { archive }) => {
         const reason = await reasonOf(context);
         if (reason instanceof Response) return reason;
-        const objection = objectionTo(archive);
+        const objection = isStandby?.() ? STANDBY : objectionTo(archive);
         if (objection !== null) return problem(context, 409, objection.message, objection.hint);
         const id = fulls.ask(reason);
         if (id === null) {
@@ -80,7 +83,7 @@ function objectionTo(
       return null;
     case 'refused':
       return {
-        message: `the scheduler refuses to write to the archive ${archive.place}${why}`,
+        message: `writes to the archive ${archive.place} are suspended${why}`,
         hint: 'Fix this problem, then try again.',
       };
     case 'away':
@@ -104,7 +107,7 @@ async function respondWithOutcome(
 ): Promise<Response> {
   const outcome = await fulls.outcome(id);
   if (outcome === null) {
-    const hint = sentences`The scheduler may have restarted. Run ${command('backup status')} to see the latest full backup.`;
+    const hint = sentences`A restart forgets the requests. Run ${command('backup status')} to see the latest full backup.`;
     return problem(context, 404, `backup request ${id} was not found`, hint);
   }
   switch (outcome.kind) {

@@ -23,6 +23,8 @@ export interface AccessPolicy {
   readonly tls: Closure | 'required';
   /** Set while the roles file cannot be read, so that `tokens` is incomplete. */
   readonly isUnread?: true;
+  /** What refusals call this process. Default: `scheduler`. */
+  readonly server?: 'follower';
 }
 
 export interface Gate {
@@ -102,9 +104,10 @@ function refusalOf(
 }
 
 /** The answer to a caller without a known token, if the scheduler cannot tell whether it should be let in. */
-export function undecided(context: ApiContext, { tls, configured, isUnread }: AccessPolicy): Response | null {
+export function undecided(context: ApiContext, policy: AccessPolicy): Response | null {
+  const { tls, configured, isUnread, server = 'scheduler' } = policy;
   if (isUnread === true)
-    return problem(context, 503, 'the scheduler cannot read --api-roles-file', 'Try again in a moment.');
+    return problem(context, 503, `the ${server} cannot read --api-roles-file`, 'Try again in a moment.');
   if (tls !== 'unknown' || configured === 'roles' || !isLocal(context) || givenToken(context) !== undefined)
     return null;
   const message =
@@ -114,20 +117,21 @@ export function undecided(context: ApiContext, { tls, configured, isUnread }: Ac
 
 function withoutValidToken(
   context: ApiContext,
-  { configured, generated }: AccessPolicy,
+  policy: AccessPolicy,
   { trustsLoopback, ownUrl }: { readonly trustsLoopback: boolean; readonly ownUrl: string | null },
 ): Response {
-  const local = trustsLoopback ? `, or ${fromOwnHost(ownUrl)}` : '';
+  const { configured, generated, server = 'scheduler' } = policy;
+  const local = trustsLoopback ? `, or ${fromOwnHost(policy, ownUrl)}` : '';
   if (configured === 'none') {
     const consequence =
       trustsLoopback || generated !== null
-        ? 'so this path is only available from the scheduler’s host'
+        ? `so this path is only available from the ${server}’s host`
         : 'and this path needs one';
     const withGenerated =
       generated === null
         ? ''
-        : `, or ${fromOwnHost(ownUrl)} with the token in ${generated.file}. etcd-mesos reads that file by itself if it runs as the scheduler’s user`;
-    const hint = sentences`Give every scheduler the same ${option('--api-token-file')}${local || withGenerated}.`;
+        : `, or ${fromOwnHost(policy, ownUrl)} with the token in ${generated.file}. etcd-mesos reads that file by itself if it runs as the scheduler’s user`;
+    const hint = sentences`Give every ${server} the same ${option('--api-token-file')}${local || withGenerated}.`;
     return problem(context, 403, `no API token is configured, ${consequence}`, hint);
   }
   context.header('www-authenticate', 'Bearer');
@@ -166,8 +170,8 @@ export function givenToken({ req }: ApiContext): string | undefined {
 }
 
 /** The hint includes the active scheduler's URL, because the request may have been forwarded by a standby. */
-function fromOwnHost(ownUrl: string | null): string {
-  if (ownUrl === null) return 'send the request from the active scheduler’s host';
+function fromOwnHost({ server }: AccessPolicy, ownUrl: string | null): string {
+  if (ownUrl === null) return `send the request from the ${server ?? 'active scheduler'}’s host`;
   const loopbackUrl = new URL(ownUrl);
   loopbackUrl.hostname = loopbackUrl.hostname.startsWith('[') ? '[::1]' : '127.0.0.1';
   return `send the request to ${loopbackUrl.origin} from the active scheduler’s host (${ownUrl})`;

@@ -11,6 +11,7 @@ import {
   type ApiContext,
   type ApiEnvironment,
   type ApiRoute,
+  describeRoute,
   json,
   NOT_READY,
   status,
@@ -71,9 +72,3 @@ function prefersHtml(context: ApiContext): boolean {
   const supports = ['application/json', 'text/html'];
   return accepts(context, { header: 'Accept', supports, default: 'application/json' }) === 'text/html';
 }
-
-const describeRoute = (route: ApiRoute): unknown => ({
-  method: route.method.toUpperCase(),
-  path: route.path,
-  about: route.about,
-});

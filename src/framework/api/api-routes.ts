@@ -2,6 +2,7 @@ import type { Context, Handler } from 'hono';
 import { hintFields, type Message, messageFields } from '../../base/message.ts';
 import { printableJson } from '../../base/printable-text.ts';
 import type { ApiToken } from '../../protocol/api/api-tokens.ts';
+import type { MetricRegistry } from '../../protocol/api/metric-series.ts';
 import { type Access, RESTRICTED_ROUTES, USUAL_ACCESS } from '../../protocol/api/route-access.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 
@@ -67,12 +68,25 @@ export function restricted(
   return { method: method === 'GET' ? 'get' : 'post', path, access, about, query, handler };
 }
 
+export const describeRoute = (route: ApiRoute): unknown => ({
+  method: route.method.toUpperCase(),
+  path: route.path,
+  about: route.about,
+});
+
+export function metricsRoute<View>(metrics: MetricRegistry<View>, view: () => View | null): ApiRoute {
+  return status('/v1/metrics/prometheus', 'metrics in the Prometheus text format', async (context) => {
+    const text = await metrics.render(view());
+    return context.body(text, 200, { 'content-type': metrics.contentType });
+  });
+}
+
 export const NOT_READY = 'the scheduler has just started and is not ready yet';
 
 /** Passes the latest cluster status to the handler. Responds with 503 if the scheduler has not published one yet. */
-export function withView(
-  view: () => PublishedView | null,
-  handler: (context: ApiContext, view: PublishedView) => Response | Promise<Response>,
+export function withView<View>(
+  view: () => View | null,
+  handler: (context: ApiContext, view: View) => Response | Promise<Response>,
 ): ApiRoute['handler'] {
   return (context) => {
     const current = view();
@@ -84,7 +98,7 @@ export function withView(
 /** Like {@link withView}, but responds with 503 instead of an empty list until the members are known. */
 export function withMembers(
   view: () => PublishedView | null,
-  handler: Parameters<typeof withView>[1],
+  handler: Parameters<typeof withView<PublishedView>>[1],
 ): ApiRoute['handler'] {
   return withView(() => {
     const current = view();

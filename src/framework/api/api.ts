@@ -8,7 +8,7 @@ import type {
 } from '../../protocol/api/offer-report.ts';
 import type { ProgramOutput } from '../../protocol/api/view.ts';
 import type { Metrics } from '../view/metrics.ts';
-import { mountRoutes } from './api-access.ts';
+import { mountRoutes, reportErrors } from './api-access.ts';
 import { artifactRoute, type ServedArtifact } from './api-artifact.ts';
 import { auditRoute } from './api-audit.ts';
 import { type BackupSource, backupRoutes } from './api-backup.ts';
@@ -22,7 +22,15 @@ import { planRoutes } from './api-plans.ts';
 import { podRoutes } from './api-pods.ts';
 import { type RecoverySource, recoveryRoutes } from './api-recovery.ts';
 import { type PageSource, pageRoutes } from './api-root.ts';
-import { type ApiEnvironment, type ApiRoute, json, problem, status, withView } from './api-routes.ts';
+import {
+  type ApiEnvironment,
+  type ApiRoute,
+  json,
+  metricsRoute,
+  problem,
+  status,
+  withView,
+} from './api-routes.ts';
 import { scaleRoute } from './api-scale.ts';
 import { type SpaceSource, spaceRoutes } from './api-space.ts';
 import { type TlsSource, tlsRoutes } from './api-tls.ts';
@@ -31,7 +39,7 @@ import { undoRoute } from './api-undo.ts';
 
 export interface ApiOptions
   extends SpaceSource,
-    BackupSource,
+    Pick<BackupSource, 'fulls'>,
     DrillSource,
     EndpointSource,
     MonitoringSource,
@@ -79,15 +87,7 @@ export function createApi(options: ApiOptions): Hono<ApiEnvironment> {
     artifactRoute(options.artifacts),
   ];
   mountRoutes(app, routes, options.gate, () => options.liveness().leader);
-  app.onError((error, context) => {
-    options.logger.error('api request failed', { path: context.req.path, error });
-    return problem(
-      context,
-      500,
-      'the request failed with an internal error',
-      'See the scheduler log for details.',
-    );
-  });
+  reportErrors(app, options.logger);
   return app;
 }
 
@@ -115,10 +115,7 @@ function viewRoutes({ view, offers, metrics, gate, programOutputs }: ApiOptions)
           : json(context, [framework.id]);
       }),
     ),
-    status('/v1/metrics/prometheus', 'metrics in the Prometheus text format', async (context) => {
-      const text = await metrics.render(view());
-      return context.body(text, 200, { 'content-type': metrics.contentType });
-    }),
+    metricsRoute(metrics, view),
     status(
       '/v1/debug/offers',
       'why recent offers were accepted or rejected (oldest first), with a summary for each slot',

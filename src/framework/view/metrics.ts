@@ -1,23 +1,20 @@
 import { assess, type Problem, problemsAt } from '../../assessment/assess.ts';
 import { VERDICTS } from '../../assessment/safety.ts';
 import {
-  ARCHIVE_STATES,
-  gapsAfterFirstBackup,
-  type PublishedArchive,
-} from '../../protocol/api/archive-view.ts';
-import {
+  countByCode,
   createRegistry,
   labelled,
   type MetricRegistry,
   type MetricSeries,
   one,
   type Sample,
+  secondsOf,
 } from '../../protocol/api/metric-series.ts';
 import { CLUSTER_HEALTH_STATES, type PublishedMember, type PublishedView } from '../../protocol/api/view.ts';
 import { outlookSchema } from '../../protocol/recovery/outlook.ts';
 import { quorumOf } from '../../reconcile/quorum.ts';
 import { DRILL_SERIES } from '../drills/drill-metrics.ts';
-import { COPY_SERIES } from './copy-metrics.ts';
+import { ARCHIVE_SERIES } from './archive-metrics.ts';
 import { TLS_SERIES } from './tls-metrics.ts';
 
 /** The scheduler's metrics. Every scrape computes them from the latest published cluster status. */
@@ -254,57 +251,7 @@ export const SERIES: readonly Series[] = [
     'Number of times the supervisor has restarted etcd in the current task.',
     (entry) => entry.restarts,
   ),
-  one('gauge', 'archive_configured', '1 if an archive is configured.', (view) =>
-    Number(view.archive !== null),
-  ),
-  labelled(
-    'gauge',
-    'archive_state',
-    '1 for the current archive state, otherwise 0.',
-    ['state'],
-    ({ archive }) =>
-      archive === null ? [] : ARCHIVE_STATES.map((state) => [{ state }, Number(archive.state === state)]),
-  ),
-  archive('archived_revision', 'Revision up to which all changes have been archived.', (one) =>
-    Number(one.archivedRevision),
-  ),
-  archive('seen_revision', 'The last revision that the archiver has received.', (one) =>
-    Number(one.seenRevision),
-  ),
-  archive('lag_seconds', 'Age of the oldest revision waiting to be archived.', (one) => one.lagMs / 1000),
-  archive('waiting_bytes', 'Unarchived data buffered in memory.', (one) => one.waitingBytes),
-  archive('spooled_bytes', 'Unarchived data buffered on the local disk.', (one) => one.spooledBytes),
-  archive(
-    'last_full_timestamp_seconds',
-    'Unix time at which the latest full backup started, or 0 if there is no full backup.',
-    ({ lastFull }) => secondsOf(lastFull?.startedAtMs),
-  ),
-  archive(
-    'last_full_size_bytes',
-    'Size of the latest full backup.',
-    ({ lastFull }) => lastFull?.sizeBytes ?? 0,
-  ),
-  archive(
-    'last_proof_timestamp_seconds',
-    'Unix time at which a HashKV result was last recorded, or 0 if none has been recorded.',
-    ({ lastProof }) => secondsOf(lastProof?.atMs),
-  ),
-  archive(
-    'last_verification_timestamp_seconds',
-    'Unix time of the last archive verification (a test restore), or 0 if no verification has run.',
-    ({ lastVerification }) => secondsOf(lastVerification?.atMs),
-  ),
-  archive(
-    'last_verification_problems',
-    'Problems found by the last archive verification.',
-    ({ lastVerification }) => lastVerification?.problems.length ?? 0,
-  ),
-  archive(
-    'gaps',
-    'Number of recent gaps in the revision log. Only gaps found since the archiver started are counted.',
-    (one) => gapsAfterFirstBackup(one).length,
-  ),
-  ...COPY_SERIES,
+  ...ARCHIVE_SERIES,
   ...DRILL_SERIES,
   ...TLS_SERIES,
 ];
@@ -322,9 +269,7 @@ function counterBy(label: string, name: string, help: string, key: CounterOf<obj
 }
 
 function byCode(list: Problem['list'], help: string): Series {
-  return labelled('gauge', list, help, ['code'], (view) =>
-    [...Map.groupBy(problemsAt(view, list), ({ code }) => code)].map(([code, all]) => [{ code }, all.length]),
-  );
+  return labelled('gauge', list, help, ['code'], (view) => countByCode(problemsAt(view, list)));
 }
 
 /** Whether the cluster has ever formed and is not being uninstalled. */
@@ -347,13 +292,6 @@ function member(
     });
   return { name, help, type: 'gauge', labels: ['slot', 'seat', 'member'], samples };
 }
-
-/** Defines an archive gauge, which is 0 if no archive is configured or the value is unknown. */
-function archive(name: string, help: string, value: (archive: PublishedArchive) => number): Series {
-  return one('gauge', `archive_${name}`, help, (view) => (view.archive === null ? 0 : value(view.archive)));
-}
-
-const secondsOf = (wallMs: number | undefined): number => (wallMs ?? 0) / 1000;
 
 /** Prometheus values are floats, so revisions above 2^53 are rounded. */
 const numberOf = (text: string | null): number | null => (text === null ? null : Number(text));

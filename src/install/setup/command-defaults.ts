@@ -14,6 +14,7 @@ import {
   type Values,
   valuesOf,
 } from '../../protocol/options/directory-options.ts';
+import { endpointUrls } from '../../protocol/options/etcd-access-options.ts';
 import { givenOptions, type OptionInputs } from '../../protocol/options/option-sources.ts';
 import {
   type GivenOptions,
@@ -30,7 +31,8 @@ import {
 } from '../../protocol/stores/place-options.ts';
 import { isPath, schemeOf } from '../../protocol/stores/store-kinds.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
-import { placeOf, policyOf } from '../../runtime/archive/scheduler-places.ts';
+import { type LocationOptions, placeOf, policyOf } from '../../runtime/archive/scheduler-places.ts';
+import { isFollowerDirectory, readFollowOptions } from '../../runtime/follower/follower-config.ts';
 import { createLogger } from '../../runtime/log/logger.ts';
 import { isDirectory, readConfigFile, readJson } from '../../runtime/scheduler/config-file.ts';
 import { readSetup, readValues, SetupError } from './setup.ts';
@@ -57,9 +59,31 @@ export async function connectionDefaults(
   };
 }
 
+/** Returns the address and the token of the follower that has this directory. */
+export async function followerDefaults(directory: string): Promise<Values> {
+  const { listen, port, apiTokenFile } = await readFollowOptions(directory);
+  return { scheduler: localUrlOf({ listen, port, tls: 'off' }), tokenFile: apiTokenFile };
+}
+
+/** Only the follower's own endpoints get its certificate and its password. */
+export async function etcdAccessDefaults(directory: string, endpoints: readonly string[]): Promise<Values> {
+  const options = await readFollowOptions(directory);
+  const own = endpointUrls(options);
+  if (!endpointUrls({ ...options, endpoints }).every((url) => own.includes(url))) return {};
+
+  const { cacert, cert, key, etcdUser, etcdPasswordFile } = options;
+  return { cacert, cert, key, etcdUser, etcdPasswordFile };
+}
+
+async function readLocations(directory: string): Promise<LocationOptions> {
+  return isFollowerDirectory(directory)
+    ? await readFollowOptions(directory)
+    : (await readSetup(directory)).options;
+}
+
 /** Returns the directory's archive, and the key and credentials for the location that the command will open. */
 export async function archiveDefaults(directory: string, given: Partial<ArchiveLocation>): Promise<Values> {
-  const { options } = await readSetup(directory);
+  const options = await readLocations(directory);
   const archive = given.archive ?? options.archive;
   if (archive === null) return {};
   return { ...(await accessTo({ ...given, archive }, options)), archive: options.archive };
@@ -71,7 +95,7 @@ export async function copyDefaults(
   { from, to }: { readonly from: string; readonly to: string },
   given: PlaceValues & { readonly decrypt?: true },
 ): Promise<Values> {
-  const { options } = await readSetup(directory);
+  const options = await readLocations(directory);
   const target = await accessTo({ ...placeValuesOf(given, 'to'), archive: to }, options);
   return {
     ...(await accessTo({ ...given, archive: from }, options)),
@@ -81,7 +105,7 @@ export async function copyDefaults(
 }
 
 /** Only the cluster's own locations get its keys and credentials. */
-async function accessTo(location: ArchiveLocation, options: SchedulerOptions): Promise<PlaceValues> {
+async function accessTo(location: ArchiveLocation, options: LocationOptions): Promise<PlaceValues> {
   const [own] = await ownPlacesAt(location, options);
   return own === undefined ? {} : placeOf(location.archive, options, own);
 }
@@ -91,7 +115,7 @@ const OWN_PLACES: readonly PlacePrefix[] = ['archive', 'archiveCopy'];
 /** Returns both if their buckets have one name, and the location names no server. */
 async function ownPlacesAt(
   location: ArchiveLocation,
-  options: SchedulerOptions,
+  options: LocationOptions,
 ): Promise<readonly PlacePrefix[]> {
   const { archive } = placeOf(location.archive, options);
   // The links of the cluster's own paths are not followed, because one of those mounts may hang.
@@ -146,7 +170,7 @@ export async function configuredRetention(
   ];
   let own: readonly PlacePrefix[] = [];
   if (config && (await isDirectory(config))) {
-    const { options } = await readSetup(config);
+    const options = await readLocations(config);
     sources.push(options);
     own = await ownPlacesAt(location, options);
   } else if (config) {
@@ -172,7 +196,7 @@ export async function overriddenOptions(inputs: Omit<OptionInputs, 'file'>): Pro
     .map((name) => `--${name} ${used[name]}`);
 }
 
-export function localUrlOf({ listen, port, tls }: SchedulerOptions): string {
+export function localUrlOf({ listen, port, tls }: Pick<SchedulerOptions, 'listen' | 'port' | 'tls'>): string {
   const host = ['0.0.0.0', '::'].includes(listen) ? '127.0.0.1' : listen;
   return urlOf({ scheme: tls === 'required' ? 'https' : 'http', host, port });
 }

@@ -20,6 +20,8 @@ import {
   type SchedulerOptions,
 } from '../../protocol/options/options.ts';
 import { placeOf } from '../../runtime/archive/scheduler-places.ts';
+import { isFollowerDirectory } from '../../runtime/follower/follower-config.ts';
+import { followerError } from '../../runtime/http/scheduler-client.ts';
 import { readConfigFile, readJson } from '../../runtime/scheduler/config-file.ts';
 
 /** `init` or `start` cannot go on. */
@@ -46,6 +48,7 @@ export interface Setup {
 /** @param argv options that replace those of the directory. The environment does not count. */
 export async function readSetup(name: string, argv: readonly string[] = []): Promise<Setup> {
   const directory = path.resolve(name);
+  if (isFollowerDirectory(directory)) throw followerError(directory);
   if (existsSync(path.join(directory, PROXY_FILE)) && !existsSync(path.join(directory, OPTIONS_FILE))) {
     throw new SetupError('directory-incomplete', `${directory} is only the folder of a proxy`, {
       hint: `This command needs the cluster’s directory. To see the proxy, run: etcd-mesos proxy status --config ${quote(directory)}`,

@@ -14,7 +14,7 @@ const NEEDS: readonly (readonly [Need, RegExp | null])[] = [
     POST,
     /^((pod|plan|update|tls|leader|alarm|move-in) \w+|scale|defragment|backup now|drill abort|uninstall)\b/,
   ],
-  ['archive', /^(backup (?!copy)\w+|restore)\b/],
+  ['archive', /^(backup (?!copy|follow)\w+|restore)\b/],
 ];
 
 /** @param command the words after `etcd-mesos`, such as `pod resume etcd-1` */

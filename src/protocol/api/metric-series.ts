@@ -65,3 +65,9 @@ export function labelled<Status>(
 ): MetricSeries<Status> {
   return { name, help, type, labels, samples };
 }
+
+export function countByCode(problems: readonly { readonly code: string }[]): readonly Sample[] {
+  return [...Map.groupBy(problems, ({ code }) => code)].map(([code, all]) => [{ code }, all.length]);
+}
+
+export const secondsOf = (wallMs: number | undefined): number => (wallMs ?? 0) / 1000;

@@ -8,7 +8,7 @@ export const ACCESS_OPTIONS = {
   apiRolesFile: credentialFile(
     'api-roles-file',
     'File with further API tokens, one `TOKEN NAME ROLE` on each line. The roles are read, operate, destroy and proxy. ' +
-      'Changes to the file apply at once. With this file, clients on the scheduler’s host need a token too.',
+      'Changes to the file apply at once. With this file, clients on the same host need a token too.',
     'there is only one token, which has all rights',
   ),
   apiCertificateFile: credentialFile(

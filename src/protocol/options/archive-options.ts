@@ -146,7 +146,7 @@ export const ARCHIVE_OPTIONS = {
     kind: scheduleKind,
     initial: '47 4 * * 0',
     about:
-      'Schedule for test restores. The archive is restored to the scheduler’s disk and checked against hashes ' +
+      'Schedule for test restores. The archive is restored in --state-dir and checked against hashes ' +
       'from the members.',
   }),
   archiveSpoolBytes: option({

@@ -4,6 +4,8 @@ import { ARCHIVE_OPTIONS, type ArchiveOptionKey } from './archive-options.ts';
 import type { Rule } from './option-reading.ts';
 import type { GivenOptions } from './options.ts';
 
+type GivenPlaces = Partial<GivenOptions> & Pick<GivenOptions, PlacePrefix>;
+
 const KEYS = Object.keys(ARCHIVE_OPTIONS) as readonly ArchiveOptionKey[];
 const COPY_HINT = 'Correct --archive-copy, or remove this option.';
 
@@ -23,7 +25,7 @@ export function archiveRules(given: GivenOptions): readonly Rule[] {
   ];
 }
 
-function placeRules(given: GivenOptions): readonly Rule[] {
+export function placeRules(given: GivenPlaces): readonly Rule[] {
   const { archive, archiveCopy } = given;
   if (archive === null)
     return KEYS.map((key) => unused(given, key, '--archive is not', 'Set --archive, or remove this option.'));
@@ -46,7 +48,7 @@ function placeRules(given: GivenOptions): readonly Rule[] {
   ];
 }
 
-function otherKindRules(given: GivenOptions, place: PlacePrefix): readonly Rule[] {
+function otherKindRules(given: GivenPlaces, place: PlacePrefix): readonly Rule[] {
   const own = schemeOf(given[place]);
   const what = own === null ? 'a directory' : `${STORE_KINDS[own].title} location`;
   return PLACE_OPTIONS.flatMap(({ key, scheme }) => {
@@ -61,11 +63,13 @@ function otherKindRules(given: GivenOptions, place: PlacePrefix): readonly Rule[
 }
 
 /** A default that is spelled out asks for nothing, and `--initial-snapshot` is read with the options of the archive. */
-function unused(given: GivenOptions, key: ArchiveOptionKey, why: string, hint: string): Rule {
+function unused(given: GivenPlaces, key: ArchiveOptionKey, why: string, hint: string): Rule {
   const { name, initial } = ARCHIVE_OPTIONS[key];
   const row = PLACE_OPTIONS.find((one) => name.endsWith(`-${one.name}`));
   const isForSnapshot =
-    row?.scheme != null && row.scheme === schemeOf(given.initialSnapshot) && !key.startsWith('archiveCopy');
+    row?.scheme != null &&
+    row.scheme === schemeOf(given.initialSnapshot ?? null) &&
+    !key.startsWith('archiveCopy');
   const isAsked = given[key] !== initial && given[key] !== row?.usual && !isForSnapshot;
   return [isAsked, `--${name}`, `--${name} is set, but ${why}`, hint];
 }

@@ -38,7 +38,7 @@ export function readOptionFile(
     const where = name === '' ? fileName : `${excerpt(name)} in ${fileName}`;
     const found = findOption('file', name);
     const fromJson = found === null ? undefined : optionSpec(found.option).kind.fromJson;
-    const text = fromJson?.(value) ?? textOf(value);
+    const text = fromJson?.(value) ?? valueText(value);
     if (name === '' || text === null) {
       findings.problems.push({
         code: 'bad-value',
@@ -70,7 +70,7 @@ function collectLeaves(value: unknown, path: string, leaves: Leaf[], depth: numb
   }
 }
 
-function textOf(value: unknown): string | null {
+export function valueText(value: unknown): string | null {
   if (typeof value === 'string') return value;
   if (typeof value === 'boolean' || (typeof value === 'number' && Number.isFinite(value)))
     return String(value);

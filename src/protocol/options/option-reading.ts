@@ -5,7 +5,7 @@ import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { nearest } from './near-name.ts';
 import type { OptionKind } from './option-kinds.ts';
 import { findOption, findRetired, namesOf, type Source } from './option-names.ts';
-import { defaultOf, isRequired, type OptionAlias } from './option-spec.ts';
+import { defaultOf, isRequired, type OptionAlias, type OptionSpec } from './option-spec.ts';
 import { type OptionKey, optionSpec, variableOf } from './options.ts';
 
 /** An invalid option, or a conflict between several options. */
@@ -87,7 +87,7 @@ export function parseRawOption(given: Given, findings: Findings): Entry | null {
   const parsed = kind.parse(rewrite(text, alias, where, findings));
   const entry = { option, where, text, weak: alias?.weak === true };
   if (parsed !== null && 'value' in parsed) return { ...entry, value: parsed.value, problem: null };
-  const problem = badValue(option, where, text, parsed?.problem ?? null);
+  const problem = badValue(optionSpec(option), where, text, parsed?.problem ?? null);
   if (source === 'environment' && alias !== null) return { ...entry, value: null, problem };
   findings.problems.push(problem);
   return null;
@@ -222,8 +222,12 @@ function secretInFlag(option: OptionKey, where: string): OptionProblem {
   };
 }
 
-function badValue(option: OptionKey, where: string, text: string, problem: string | null): OptionProblem {
-  const spec = optionSpec(option);
+export function badValue(
+  spec: OptionSpec<unknown>,
+  where: string,
+  text: string,
+  problem: string | null,
+): OptionProblem {
   const isSecret = spec.kind.isSecret?.(text) === true;
   if (!isSecret && isZooKeeperUrl(text) && text.includes('@')) {
     return {

@@ -124,12 +124,7 @@ function credentialRules(options: SchedulerOptions): readonly Rule[] {
       '--api-token and --api-token-file are both set',
       'Remove one of the two options.',
     ],
-    [
-      options.apiKeyFile !== null && options.apiCertificateFile === null,
-      '--api-key-file',
-      '--api-key-file is set, but --api-certificate-file is not',
-      'Set both options, or neither.',
-    ],
+    apiKeyRule(options),
     [
       options.tlsCaKeyFile !== null && options.tlsCaCertificateFile === null,
       '--tls-ca-key-file',
@@ -220,4 +215,13 @@ function uninstallRules({ destroyData, uninstall }: SchedulerOptions): readonly 
   const message = '--destroy-data is set without --uninstall';
   const hint = 'Remove --destroy-data, or set --uninstall=true to uninstall the service.';
   return [[destroyData === 'true' && uninstall === 'false', '--destroy-data', message, hint]];
+}
+
+export function apiKeyRule(options: Pick<SchedulerOptions, 'apiKeyFile' | 'apiCertificateFile'>): Rule {
+  return [
+    options.apiKeyFile !== null && options.apiCertificateFile === null,
+    '--api-key-file',
+    '--api-key-file is set, but --api-certificate-file is not',
+    'Set both options, or neither.',
+  ];
 }

@@ -188,7 +188,7 @@ function oldName(name: string): { readonly beside?: string } | null {
   return findOption('environment', name)?.alias ?? findRetired('environment', name);
 }
 
-function throwIfAny(problems: readonly OptionProblem[]): void {
+export function throwIfAny(problems: readonly OptionProblem[]): void {
   const [first, ...others] = problems;
   if (first === undefined) return;
   const listed = others.slice(0, PROBLEMS_SHOWN_MAX - 1);

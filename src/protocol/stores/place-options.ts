@@ -10,8 +10,8 @@ const KEY_FILE: PlaceOption = {
   placeholder: 'file',
   archive: {
     about:
-      'File with the key that encrypts the archive: 32 bytes as 64 hexadecimal digits. All ' +
-      'schedulers and every restore need this key. If the key is lost, the archive cannot be read.',
+      'File with the key that encrypts the archive: 32 bytes as 64 hexadecimal digits. Every ' +
+      'writer and every restore needs this key. If the key is lost, the archive cannot be read.',
     whenAbsent: 'the archive is not encrypted',
     command: 'File with the key of an encrypted archive',
     secret: 'the key that encrypts the archive, as 64 hexadecimal digits. Every restore needs this key',

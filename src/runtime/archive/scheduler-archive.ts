@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
+import { ARCHIVER_LIMITS } from '../../backup/archiver/archiver-limits.ts';
 import { WorkFileError } from '../../backup/bolt/fill-work-file.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { type Full, verifyFull } from '../../backup/log/full.ts';
@@ -28,7 +29,14 @@ import { makeDirectory } from '../machine/make-directory.ts';
 import { StartError } from '../start-error.ts';
 import { overlap } from './copy-archive.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
-import { openerOf, placeOf, policyOf } from './scheduler-places.ts';
+import { type LocationOptions, openerOf, placeOf, policyOf } from './scheduler-places.ts';
+
+interface UpkeepOptions extends LocationOptions, Pick<SchedulerOptions, 'stateDir' | 'quotaBytes'> {
+  readonly archive: string;
+  readonly authMs?: number;
+}
+
+type EtcdConnector = Pick<Connector, 'etcd'> & Partial<Pick<Connector, 'http'>>;
 
 /** Subdirectories of the state directory. */
 const SPOOL_DIRECTORY = 'spool';
@@ -48,29 +56,48 @@ const SHORT_SEGMENTS = { segmentAgeMsMax: 60_000, segmentBytesMax: 16 * 1024 * 1
 /** The space that a test restore must leave for the scheduler's state and spool. */
 const SPARE_BYTES = 32 * 1024 * 1024;
 
-/**
- * Sets up access to the configured archive without opening it yet. Returns `null` if no archive is configured. Rejects
- * with a {@link StartError} if the encryption key is unreadable or the archive path is not a directory.
- * @param sandboxKey is given if the spool is in a sandbox, and encrypts it if the archive has no key
- */
+/** Adds a scheduler's restores and rehearsals to {@link createArchiveAccess}. Returns `null` without an archive. */
 export async function archiveAccessOf(
   options: SchedulerOptions,
   clock: Clock,
-  connector: Pick<Connector, 'etcd'> & Partial<Pick<Connector, 'http'>> = { etcd: (url) => ({ url }) },
+  connector: EtcdConnector = { etcd: (url) => ({ url }) },
   sandboxKey: (() => ArchiveKey) | null = null,
 ): Promise<ArchiveAccess | null> {
-  if (options.archive === null) return null;
-  const place = placeOf(options.archive, options);
-  const second = options.archiveCopy === null ? null : placeOf(options.archiveCopy, options, 'archiveCopy');
-  assertApart(options);
-  const own = options.rehearseInto === null ? null : placeOf(options.rehearseInto, options);
-  if (own !== null && [place, second].some((real) => real !== null && overlap(own, real))) {
+  const { archive, archiveCopy, rehearseInto } = options;
+  if (archive === null) return null;
+
+  const access: ArchiveAccess = {
+    ...(await createArchiveAccess({ ...options, archive }, clock, connector, sandboxKey)),
+    restoresWithNewCa: options.restoreWithNewCa === 'true',
+    takesOverEpoch: options.takeOverEpoch,
+  };
+  if (rehearseInto === null) return access;
+
+  const own = placeOf(rehearseInto, options);
+  if ([archive, archiveCopy].some((real) => real !== null && overlap(own, placeOf(real, options)))) {
     throw new StartError('archive-unusable', `--rehearse-into ${own.archive} is not apart from the backups`, {
       hint: 'Choose a directory that is outside --archive and --archive-copy.',
     });
   }
-  const { key, ...first } = await openerOf(place, 'archive', clock);
-  const access: ArchiveAccess = {
+  return { ...access, ...(await openerOf(own, 'archive', clock)), copy: undefined, rehearsed: access };
+}
+
+/**
+ * Sets up access to the archive without opening it yet. Rejects with a {@link StartError} if the encryption key is
+ * unreadable or the archive path is not a directory.
+ * @param sandboxKey is given if the spool is in a sandbox, and encrypts it if the archive has no key
+ */
+export async function createArchiveAccess(
+  options: UpkeepOptions,
+  clock: Clock,
+  connector: EtcdConnector,
+  sandboxKey: (() => ArchiveKey) | null = null,
+): Promise<ArchiveAccess & Required<Pick<PlaceAccess, 'withScratch'>>> {
+  assertApart(options);
+  const second = options.archiveCopy === null ? null : placeOf(options.archiveCopy, options, 'archiveCopy');
+  const { key, ...first } = await openerOf(placeOf(options.archive, options), 'archive', clock);
+
+  return {
     ...first,
     ...upkeepOf('archive', options, clock),
     copy:
@@ -82,8 +109,6 @@ export async function archiveAccessOf(
           },
     withScratch: async (sizeBytes, use) =>
       await workWithRoom(path.join(options.stateDir, PREVIEW_DIRECTORY), 'reading a backup', sizeBytes, use),
-    restoresWithNewCa: options.restoreWithNewCa === 'true',
-    takesOverEpoch: options.takeOverEpoch,
     givenUp: options.archiveGivenUp,
     format: ([1, 2, 3] as const).find((format) => format === options.archiveFormat),
     quotaBytes: options.quotaBytes,
@@ -98,12 +123,10 @@ export async function archiveAccessOf(
     isSpoolInSandbox: sandboxKey !== null,
     fullSchedule: scheduleOf(options.archiveFullSchedule),
   };
-  if (own === null) return access;
-  return { ...access, ...(await openerOf(own, 'archive', clock)), copy: undefined, rehearsed: access };
 }
 
 /** Throws a {@link StartError} if the archive and its copy overlap. */
-export function assertApart(options: SchedulerOptions): void {
+export function assertApart(options: LocationOptions): void {
   if (options.archive === null || options.archiveCopy === null) return;
   const second = placeOf(options.archiveCopy, options, 'archiveCopy');
   if (!overlap(second, placeOf(options.archive, options))) return;
@@ -114,7 +137,7 @@ export function assertApart(options: SchedulerOptions): void {
 
 function upkeepOf(
   name: PlaceName,
-  options: SchedulerOptions,
+  options: UpkeepOptions,
   clock: Clock,
 ): Pick<PlaceAccess, 'limits' | 'policy' | 'retain' | 'verification' | 'testRestore'> {
   const { archiveCopy, stateDir } = options;
@@ -127,6 +150,7 @@ function upkeepOf(
     limits: {
       segmentMs: Math.max(options.archiveSegmentIntervalMs, isCopy ? COPY_SEGMENT_MS_MIN : 0),
       proofMs: options.archiveProofIntervalMs,
+      authMs: options.authMs ?? ARCHIVER_LIMITS.authMs,
       logBytesPerFull: logBytesPerFullOf(options),
       ...(archiveCopy !== null && SHORT_SEGMENTS),
     },
@@ -237,7 +261,7 @@ function oldTestIn(directory: string, signal: AbortSignal, rest: Rest | undefine
  * Returns how many bytes of log trigger a full backup. The default is capped at half the quota, because a recovery must
  * fit the last full backup and all later log segments on a member's volume.
  */
-function logBytesPerFullOf({ archiveFullAfterBytes: bytes, quotaBytes }: SchedulerOptions): number {
+function logBytesPerFullOf({ archiveFullAfterBytes: bytes, quotaBytes }: UpkeepOptions): number {
   // Compare with the default value, because the DC/OS package sets this option even if the user did not.
   const isDefault = bytes === ARCHIVE_OPTIONS.archiveFullAfterBytes.initial;
   return isDefault ? Math.min(bytes, Math.floor(quotaBytes / 2)) : bytes;

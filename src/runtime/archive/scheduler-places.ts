@@ -23,13 +23,16 @@ import { type ArchiveLocation, openArchiveStore, readArchiveKey } from './archiv
 
 /* The archive and its copy have the same options, and are opened in the same way. */
 
+/** The options of the backup locations, which a scheduler and a follower share. */
+export type LocationOptions = Pick<SchedulerOptions, keyof SchedulerOptions & `archive${string}`>;
+
 const CALL_MS_MAX = 30_000;
 /** The start waits this long to learn whether a path is a file. */
 const CHECK_MS = 1_000;
 
 export function placeOf(
   archive: string,
-  options: SchedulerOptions,
+  options: LocationOptions,
   of: PlacePrefix = 'archive',
 ): ArchiveLocation {
   return {

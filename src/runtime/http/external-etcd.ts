@@ -22,6 +22,8 @@ export interface ExternalEtcd {
    * was restored hangs on a token from before. So replace a client whose calls time out.
    */
   readonly endpoint: (url: string) => Promise<EtcdEndpoint>;
+  /** Like `endpoint`, but does not wait for the files. */
+  readonly currentEndpoint: (url: string) => EtcdEndpoint;
   readonly openClient: (url: string) => Promise<EtcdClient>;
   readonly openStream: (url: string) => Promise<StreamClient>;
   close(): Promise<void>;
@@ -60,19 +62,23 @@ export async function openExternalEtcd(
   );
   const connector = createConnector({ identity: () => credentials.current().identity });
 
-  const endpoint = async (url: string): Promise<EtcdEndpoint> => {
-    await credentials.refresh();
+  const currentEndpoint = (url: string): EtcdEndpoint => {
     const login = createLogin(() => {
       const { password } = credentials.current();
       return password === null ? null : { user: options.etcdUser ?? ROOT_USER, password, voterUrl: null };
     }, clock);
     return { ...connector.etcd(url), login, logsInWithTls: true };
   };
+  const endpoint = async (url: string): Promise<EtcdEndpoint> => {
+    await credentials.refresh();
+    return currentEndpoint(url);
+  };
 
   return {
     urls,
     http: connector.http,
     endpoint,
+    currentEndpoint,
     openClient: async (url) => createEtcdClient(await endpoint(url), clock, connector.http),
     openStream: async (url) => createStreamClient(await endpoint(url), clock, connector.http),
     close: () => connector.close(),

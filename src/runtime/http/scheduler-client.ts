@@ -9,7 +9,7 @@ import { responseExcerpt } from '../../base/printable-text.ts';
 import { OPERATOR_HEADER } from '../../protocol/api/answers.ts';
 import { partsSchema } from '../../protocol/api/message-parts.ts';
 import { type DebugOffers, debugOffersSchema } from '../../protocol/api/offer-report.ts';
-import { ROLE_HEADER } from '../../protocol/api/token-header.ts';
+import { FOLLOWER_HEADER, ROLE_HEADER } from '../../protocol/api/token-header.ts';
 import { type PublishedView, publishedViewSchema } from '../../protocol/api/view.ts';
 import { secretProblem } from '../../text/secret-text.ts';
 import { readTextFile } from '../machine/text-file.ts';
@@ -37,6 +37,8 @@ export interface SchedulerClient {
 export class SchedulerClientError extends CodedError<
   | 'unreachable'
   | 'not-a-scheduler'
+  /** The command needs a scheduler, and `backup follow` has answered. */
+  | 'is-follower'
   | 'refused'
   /** The scheduler is starting, or no scheduler is active. */
   | 'not-ready'
@@ -63,6 +65,8 @@ export interface SchedulerRoute {
   /** The URL of the API, without a trailing slash. */
   readonly base: string;
   readonly tls?: HttpTransportOptions;
+  /** What messages call the server. Default: `scheduler`. */
+  readonly server?: 'follower';
   /** Returns the headers that authenticate a request, given the API token. */
   readonly headers: (token: string | null) => Readonly<Record<string, string>>;
   /**
@@ -101,6 +105,22 @@ function directRoute(url: string, absenceAdvice: string | undefined): SchedulerR
   };
 }
 
+export function followerRoute(url: string): SchedulerRoute {
+  const unreachable = 'Check that `backup follow` runs on this host. If it has ended, its log says why.';
+  return { ...directRoute(url, undefined), server: 'follower', hints: { unreachable } };
+}
+
+/** @param subject the follower's address or directory */
+export function followerError(subject: string): SchedulerClientError {
+  return new SchedulerClientError(
+    'is-follower',
+    `${subject} belongs to a follower, and this command needs a scheduler`,
+    {
+      hint: 'With a follower, you can use `backup`, `restore` to a file, and `drill run` on a copy. `backup undo` needs --endpoints.',
+    },
+  );
+}
+
 export interface SchedulerClientOptions {
   /** Whether to retry refused connections for two seconds, because the scheduler may be restarting. Default: false. */
   readonly retryDuringRestart?: boolean;
@@ -113,7 +133,9 @@ export interface SchedulerClientOptions {
   /** Why the user's token could not be read. Every change rejects with it, and so does a query that needs a token. */
   readonly tokenError?: Error;
   /** Is told each view, and the role that the scheduler grants this client. */
-  readonly onLearned?: (facts: { readonly role: string } | { readonly view: PublishedView }) => void;
+  readonly onLearned?: (
+    facts: { readonly role: string } | { readonly view: PublishedView } | { readonly isFollower: true },
+  ) => void;
 }
 
 /** @param target the scheduler's own URL, or a route through a proxy */
@@ -140,7 +162,9 @@ export function createSchedulerClient(
       throw error instanceof Error && isUntrusted(error.cause) ? (tokenError ?? error) : error;
     });
     if (response instanceof SchedulerClientError) return await again(response, false);
-    const { status, body, role, problem } = response;
+    const { status, body, role, isFollower, problem } = response;
+    if (isFollower) onLearned?.({ isFollower });
+    if (isFollower && status === 404 && !request.path.startsWith('/v1/backup')) throw followerError(base);
     if (role !== undefined) onLearned?.({ role });
     if (status === 200 || status === 202 || status === 208) return body;
     if (request.method === 'OPTIONS' && status !== 401 && status !== 403) return body;
@@ -192,6 +216,7 @@ interface ApiResponse {
   readonly status: number;
   readonly body: string;
   readonly role?: string | undefined;
+  readonly isFollower?: boolean;
 }
 
 interface ApiRequest {
@@ -238,7 +263,7 @@ async function sendWithRetries(
   request: ApiRequest,
   retries: number,
 ): Promise<ApiResponse & Pick<ApiChannel, 'problem'>> {
-  const { base, hints } = route;
+  const { base, hints, server = 'scheduler' } = route;
   try {
     return await pRetry(async () => await sendOnce(await channel(), route, request), {
       retries,
@@ -249,11 +274,11 @@ async function sendWithRetries(
     });
   } catch (cause) {
     if (cause instanceof HttpTransportError && cause.code === 'aborted') {
-      const message = `${base} did not respond within ${timeoutMsOf(request.path) / 1000} s, so it hangs or is not a scheduler`;
+      const message = `${base} did not respond within ${timeoutMsOf(request.path) / 1000} s, so it hangs or is not a ${server}`;
       const risk = request.method === 'GET' ? '' : ' The command may still be executed despite the timeout.';
       throw new SchedulerClientError('unreachable', message, {
         cause,
-        hint: `Check the address and the scheduler’s log.${risk}`,
+        hint: `Check the address and the ${server}’s log.${risk}`,
       });
     }
     const reason = cause instanceof HttpTransportError ? cause.cause : cause;
@@ -264,7 +289,7 @@ async function sendWithRetries(
     const usualHint = isUntrusted(cause) ? (hints.untrusted ?? hints.unreachable) : hints.unreachable;
     throw new SchedulerClientError(
       'unreachable',
-      `cannot reach a scheduler at ${base}: ${reasonOf(reason)}`,
+      `cannot reach a ${server} at ${base}: ${reasonOf(reason)}`,
       {
         cause,
         hint: hintOf(reason, usualHint),
@@ -306,7 +331,8 @@ async function sendOnce(
   });
   const { text, isComplete } = await readBody(response.body, RESPONSE_BYTES_MAX);
   if (!isComplete) throw new Error(`the response is longer than ${RESPONSE_BYTES_MAX} bytes`);
-  return { status: response.status, body: text, role: response.headers[ROLE_HEADER], problem };
+  const { status, headers } = response;
+  return { status, body: text, role: headers[ROLE_HEADER], isFollower: FOLLOWER_HEADER in headers, problem };
 }
 
 /** Returns `user@host` as a valid header value. The scheduler records this name but does not verify it. */

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import { homedir } from 'node:os';
 import path from 'node:path';
 import { BUILD, BUILD_ID, VERSION } from '../../base/build.ts';
 import { describeError } from '../../base/errors.ts';
@@ -16,6 +15,7 @@ import { createLogger, type LogLevel } from '../log/logger.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { fitConnections, readOpenFilesLimit } from '../machine/open-files.ts';
 import { readSecret } from '../machine/secret-file.ts';
+import { stateHome } from '../machine/state-home.ts';
 import { type ApiServer, startApiServer } from '../scheduler/api-server.ts';
 import { type ListenAddress, listenForClients } from './client-listeners.ts';
 import { openProxyMachine } from './proxy-machine.ts';
@@ -165,18 +165,9 @@ function savedViewPathOf({
 }: ProxyRoleOptions): string {
   const hash = shortHashOf([frameworkName, masterUrls.toSorted(), schedulers.toSorted(), discoverySrv]);
   const name = `${flattenFrameworkName(frameworkName ?? 'etcd').slice(0, 100)}-${hash}.view`;
-  return path.resolve(dataDir ?? path.join(stateHome(), 'etcd-mesos'), name);
+  return path.resolve(dataDir ?? stateHome(), name);
 }
 
 function shortHashOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 12);
-}
-
-function stateHome(): string {
-  try {
-    return process.env['XDG_STATE_HOME'] || path.join(homedir(), '.local/state');
-  } catch {
-    // A container can run under a user ID that has no home directory.
-    return '.';
-  }
 }

@@ -1,0 +1,37 @@
+import { commandName, option, sentences } from '../../base/message.ts';
+import { row } from '../problem-row.ts';
+
+const CHECK = { advice: 'To check the follower:', command: 'backup status' };
+
+export const FOLLOWER_PROBLEMS = {
+  'endpoint-away': row('warning', 'service', 'Warning', {
+    meaning: 'One endpoint does not serve the follower, which reads from another.',
+    remedy: sentences`Repair that member, or take it out of ${option('--endpoints')}.`,
+    next: CHECK,
+  }),
+  'endpoint-diverged': row('warning', 'data', 'Warning', {
+    meaning: 'An endpoint has another history than the archive, so its writes are not archived.',
+    remedy: 'Find out whether that member was emptied or restored alone, and whether clients use it.',
+    next: CHECK,
+  }),
+  // Another follower may have a member, so `EtcdMesosArchiveStalled` looks at all of them.
+  'etcd-away': row('grave', 'data', 'Warning', {
+    meaning: 'No endpoint serves the follower. Revisions are lost if etcd compacts them meanwhile.',
+    remedy: 'Fix the cause in the message. The follower then catches up.',
+    next: CHECK,
+  }),
+  'history-ended': row('warning', 'data', 'Warning', {
+    meaning: 'etcd was emptied, restored or replaced. A pin keeps its last state from before.',
+    remedy: sentences`If that was an accident, restore the pin. Then end the warning with ${commandName('backup unpin')}.`,
+    next: CHECK,
+  }),
+  'too-large-to-hash': row('notice', 'data', null, {
+    meaning: 'A hash of this database would delay its clients. So none is taken, and restores are unproven.',
+    next: CHECK,
+  }),
+  'users-unread': row('notice', 'data', null, {
+    meaning: 'The follower cannot see whether etcd’s users or roles change, as with etcd 3.4.',
+    remedy: sentences`Run ${commandName('backup now')} after each such change.`,
+    next: CHECK,
+  }),
+};

@@ -1,0 +1,60 @@
+import { type Command, Option } from 'commander';
+import {
+  FOLLOWER_FILE,
+  FOLLOWER_SPECS,
+  findEtcdctlVariable,
+} from '../../protocol/options/follower-options.ts';
+import { defaultOf, isRequired, type OptionSpec } from '../../protocol/options/option-spec.ts';
+import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
+import { configOption } from '../common/directory-defaults.ts';
+
+const HELP = `
+Every option can also be set in the environment, such as ETCD_MESOS_ARCHIVE for
+--archive. Flags override these variables, which override ${FOLLOWER_FILE}.
+etcdctl's variables count last.
+
+Example:
+  etcd-mesos backup follow --endpoints https://127.0.0.1:2379 \\
+    --cacert ca.crt --cert client.crt --key client.key --archive s3://bucket/etcd`;
+
+export function registerFollow(command: Command): void {
+  const follow = command
+    .command('follow')
+    .description('Back up every write of an etcd that already runs, without Mesos')
+    .addOption(configOption(`Directory with ${FOLLOWER_FILE}, whose keys are the names of these options`));
+
+  for (const [, spec] of FOLLOWER_SPECS) follow.addOption(createOption(spec));
+  follow.addHelpText('after', HELP).action(() => run(follow));
+}
+
+/** It has no parser, because the value may also come from the environment or the file. */
+function createOption(spec: OptionSpec<unknown>): Option {
+  const { name, kind, about } = spec;
+  const variable = findEtcdctlVariable(spec);
+  const facts = [about, isRequired(spec) ? 'Required.' : `Default: ${defaultOf(spec)}.`];
+  if (variable !== undefined) facts.push(`Environment: ${variable}.`);
+
+  const value = kind.whenAlone === undefined ? `<${kind.name.toLowerCase()}>` : '[true|false]';
+  return new Option(`--${name} ${value}`, facts.join(' '));
+}
+
+async function run(command: Command): Promise<void> {
+  const stop = new AbortController();
+  for (const name of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(name, () => stop.abort());
+
+  const given = command.opts<Partial<Record<string, string | true>>>();
+  const flags: Record<string, string | undefined> = {};
+  for (const option of command.options) flags[option.name()] = given[option.attributeName()]?.toString();
+
+  const { isFollowerDirectory, readFollowOptions } = await import(
+    '../../runtime/follower/follower-config.ts'
+  );
+  // During a move, ETCD_MESOS_CONFIG names the new cluster's directory.
+  const { config = '' } = flags;
+  const isOwn =
+    command.getOptionValueSource('config') === 'cli' || (config !== '' && isFollowerDirectory(config));
+  const options = await readFollowOptions(isOwn ? config : undefined, { flags, environment: process.env });
+
+  const { runFollower } = await import('../../runtime/follower/follower-role.ts');
+  await runFollower(options, stop.signal).finally(endDespiteHungFiles);
+}

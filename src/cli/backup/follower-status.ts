@@ -1,0 +1,46 @@
+import { archiveSummary } from '../../assessment/archive-status.ts';
+import { type Message, readMessage, sentences } from '../../base/message.ts';
+import { printableAll } from '../../base/printable-text.ts';
+import {
+  FOLLOWER_PATH,
+  type FollowerStatus,
+  followerStatusSchema,
+} from '../../protocol/api/follower-status.ts';
+import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
+import { knownCircumstances, noteCircumstances } from '../common/advised-options.ts';
+import type { Paint } from '../common/colours.ts';
+import { printResult } from '../common/output.ts';
+import { forReader } from '../common/reader.ts';
+import type { QueryFlags } from '../common/scheduler-flags.ts';
+import { archiveLines } from '../status/archive-lines.ts';
+import { paintPhrase } from '../status/paint-phrase.ts';
+
+/** `backup status` of a follower. */
+export async function showFollowerStatus(client: SchedulerClient, flags: QueryFlags): Promise<void> {
+  const status = await client.read(FOLLOWER_PATH, followerStatusSchema);
+  if (knownCircumstances().directory === undefined)
+    noteCircumstances({ location: { archive: status.archive.place } });
+
+  printResult(flags, status.archive, (paint) => renderFollower(printableAll(status), paint));
+  process.exitCode = status.healthy && status.warnings.length === 0 ? 0 : 1;
+}
+
+function renderFollower(status: FollowerStatus, paint: Paint): string {
+  const { role, epoch, healthy, endpoints, archive, atMs } = status;
+  const health = healthy ? paint('healthy', 'green') : paint('not healthy', 'red');
+  const lines: Message[] = [`follower ${role}, ${health}${epoch === null ? '' : `, epoch ${epoch}`}`];
+
+  for (const { url, state, revision } of endpoints)
+    lines.push(`etcd     ${url}: ${state}${revision === null ? '' : `, revision ${revision}`}`);
+
+  const summary =
+    role === 'standby' ? [`${archive.place}: another follower writes`] : archiveSummary(archive);
+  lines.push(`archive  ${paintPhrase(summary, paint)}`);
+  if (role === 'writer') lines.push(...archiveLines(archive, atMs, paint));
+
+  for (const warning of status.warnings)
+    lines.push(sentences`${paint(warning.code, 'yellow')}: ${readMessage(warning)}`);
+  for (const condition of status.conditions)
+    lines.push(sentences`${condition.code}: ${readMessage(condition)}`);
+  return lines.map((line) => `${forReader(line)}\n`).join('');
+}

@@ -1,0 +1,62 @@
+import { Hono } from 'hono';
+import type { Logger } from '../../base/ports.ts';
+import { FOLLOWER_PATH, type FollowerStatus } from '../../protocol/api/follower-status.ts';
+import type { MetricRegistry } from '../../protocol/api/metric-series.ts';
+import { FOLLOWER_HEADER } from '../../protocol/api/token-header.ts';
+import { mountRoutes, reportErrors } from './api-access.ts';
+import { auditRoute } from './api-audit.ts';
+import { backupRoutes } from './api-backup.ts';
+import type { Gate } from './api-guard.ts';
+import {
+  type ApiEnvironment,
+  type ApiRoute,
+  describeRoute,
+  json,
+  metricsRoute,
+  status,
+} from './api-routes.ts';
+import type { FullRequests } from './full-requests.ts';
+
+export interface FollowerApiOptions {
+  readonly view: () => FollowerStatus;
+  readonly fulls: FullRequests;
+  readonly metrics: MetricRegistry<FollowerStatus>;
+  readonly gate: Gate;
+  readonly auditLog: () => Promise<readonly string[]>;
+  readonly log: Logger;
+}
+
+/** The HTTP API of `backup follow`. */
+export function createFollowerApi(options: FollowerApiOptions): Hono<ApiEnvironment> {
+  const { view, fulls, metrics, gate, auditLog, log } = options;
+  const routes: readonly ApiRoute[] = [
+    status('/', 'this list', (context) => json(context, { routes: routes.map(describeRoute) })),
+    status('/v1/liveness', 'whether this process is alive', (context) =>
+      json(context, { role: view().role }),
+    ),
+    healthRoute(view),
+    status(FOLLOWER_PATH, 'everything that `backup status` shows', (context) => json(context, view())),
+    ...backupRoutes({ view, fulls, isStandby: () => view().role === 'standby' }),
+    metricsRoute(metrics, view),
+    auditRoute(auditLog),
+  ];
+
+  const app = new Hono<ApiEnvironment>();
+  app.use(async (context, next) => {
+    await next();
+    context.header(FOLLOWER_HEADER, 'true');
+  });
+  mountRoutes(app, routes, gate);
+  reportErrors(app, log);
+  return app;
+}
+
+function healthRoute(view: () => FollowerStatus): ApiRoute {
+  return status('/v1/health', 'whether etcd is being backed up, with reasons', (context) => {
+    const { healthy, role, warnings, archive } = view();
+    const reasons = warnings.map(({ message }) => message);
+    if (!healthy && reasons.length === 0) reasons.push(archive.problem ?? 'the follower is starting');
+
+    return json(context, { healthy, role, reasons }, healthy ? 200 : 503);
+  });
+}

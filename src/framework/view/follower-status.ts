@@ -1,0 +1,79 @@
+import { timeOf } from '../../assessment/archive-status.ts';
+import { placeConditions } from '../../assessment/conditions.ts';
+import { type Finding, kindOf } from '../../assessment/problems.ts';
+import { command, sentences, withMessageFields } from '../../base/message.ts';
+import type { FollowerStatus } from '../../protocol/api/follower-status.ts';
+import type { FollowerView } from '../../protocol/api/follower-view.ts';
+import { archiveWarningsOf } from './archive-warnings.ts';
+import { formatWarningsOf } from './format-warnings.ts';
+
+/** @param findings the warnings about the follower's own process */
+export function assessFollower(view: FollowerView, findings: readonly Finding[]): FollowerStatus {
+  const { role, archive } = view;
+  const warnings = [...endpointWarnings(view), ...placeWarnings(view), ...pinWarnings(view), ...findings];
+
+  const isGrave = warnings.some(({ code }) => kindOf(code).level === 'grave');
+  const lacksFull = archive.lastFull === null || warnings.some(({ code }) => code === 'archive-gap');
+  const healthy = isArchiving(view) && !isGrave && (role === 'standby' || !lacksFull);
+
+  return {
+    ...view,
+    healthy,
+    warnings: warnings.map(withMessageFields),
+    conditions: role === 'writer' ? writerConditions(view).map(withMessageFields) : [],
+  };
+}
+
+/** Whether new revisions reach the archive, through this follower or through the writer that it watches. */
+export function isArchiving(view: FollowerView): boolean {
+  return view.role === 'standby' || (view.archive.state === 'following' && hasMember(view));
+}
+
+function hasMember({ endpoints }: FollowerView): boolean {
+  return endpoints.some(({ state }) => state === 'serving');
+}
+
+function endpointWarnings({ endpoints }: FollowerView): readonly Finding[] {
+  if (endpoints.every(({ state }) => state === 'away')) {
+    const reasons = endpoints.map(({ url, problem }) => `${url}: ${problem}`);
+    return [{ code: 'etcd-away', message: `no endpoint of etcd serves: ${reasons.join('; ')}` }];
+  }
+
+  const found: Finding[] = [];
+  for (const { url, state, problem } of endpoints) {
+    if (state === 'away') found.push({ code: 'endpoint-away', message: `${url} does not serve: ${problem}` });
+    if (state === 'diverged')
+      found.push({ code: 'endpoint-diverged', message: `${url} has another history: ${problem}` });
+  }
+  return found;
+}
+
+function placeWarnings(view: FollowerView): readonly Finding[] {
+  const { archive, atMs } = view;
+  const found = [...formatWarningsOf([], archive), ...archiveWarningsOf(archive, atMs)];
+
+  // Without a member, the warnings about the endpoints say the same.
+  return found.filter(({ code }) => code !== 'archive-unfollowed' || hasMember(view));
+}
+
+function pinWarnings({ endPins }: FollowerView): readonly Finding[] {
+  return endPins.map(({ name, epoch, atMs }) => ({
+    code: 'history-ended',
+    message: sentences`at ${timeOf(atMs)}, etcd was found emptied, restored or replaced. The last state of epoch ${epoch} is kept as pin:${name}. Once you do not need it, run ${command('backup unpin', name)}`,
+  }));
+}
+
+function writerConditions(view: FollowerView): readonly Finding[] {
+  const { archive, atMs, usersProblem, isTooLargeToHash } = view;
+  const found: Finding[] = [...placeConditions(archive, atMs, hasMember(view))];
+
+  if (usersProblem !== null) {
+    const message = `the state of etcd’s users cannot be read, so their changes wait for the next full backup: ${usersProblem}`;
+    found.push({ code: 'users-unread', message });
+  }
+  if (isTooLargeToHash) {
+    const message = 'restores are unproven, because a hash of so large a database would delay its clients';
+    found.push({ code: 'too-large-to-hash', message });
+  }
+  return found;
+}

@@ -1,0 +1,17 @@
+import * as z from 'zod';
+import { followerViewSchema } from './follower-view.ts';
+import { partsSchema } from './message-parts.ts';
+
+export const FOLLOWER_PATH = '/v1/follower';
+
+const problemsSchema = z.array(z.object({ code: z.string(), message: z.string(), parts: partsSchema }));
+
+/** A follower's state with its assessment. `backup status`, the health route and the metrics only render it (E6). */
+export const followerStatusSchema = followerViewSchema.extend({
+  /** Whether it is a standby, or a writer whose archive can restore the present state. */
+  healthy: z.boolean(),
+  warnings: problemsSchema,
+  /** The other problems, and the missing proofs. */
+  conditions: problemsSchema,
+});
+export type FollowerStatus = z.infer<typeof followerStatusSchema>;

@@ -1,0 +1,72 @@
+import { URL_EXAMPLES } from '../stores/store-kinds.ts';
+import { ARCHIVE_OPTIONS, archiveLocationKind } from './archive-options.ts';
+import { ETCD_ACCESS_OPTIONS } from './etcd-access-options.ts';
+import { type OptionSpec, option } from './option-spec.ts';
+import { OPTIONS } from './options.ts';
+
+/** The options of `backup follow` in a configuration directory. */
+export const FOLLOWER_FILE = 'follower.json';
+export const FOLLOWER_PORT = 23_410;
+
+/** A follower restores no cluster. */
+const { rehearseInto: _, takeOverEpoch: __, restoreWithNewCa: ___, ...UPKEEP_OPTIONS } = ARCHIVE_OPTIONS;
+
+/** The options of `backup follow`. Those that the scheduler has too differ only in their defaults and descriptions. */
+export const FOLLOWER_OPTIONS = {
+  ...ETCD_ACCESS_OPTIONS,
+  etcdPasswordFile: {
+    ...OPTIONS.etcdPasswordFile,
+    about: 'File with the password of --etcd-user.',
+    otherwise: 'etcd has no users, or --cert names one',
+  },
+  ...UPKEEP_OPTIONS,
+  archive: option({
+    name: 'archive',
+    kind: archiveLocationKind,
+    about: `Where backups are stored: a directory, or ${URL_EXAMPLES}. Each cluster needs its own archive.`,
+  }),
+  archiveGivenUp: {
+    ...OPTIONS.archiveGivenUp,
+    about: 'ID of an archive that is lost. Setting this allows a new archive in its location.',
+    otherwise: 'the follower waits for a lost archive',
+  },
+  archiveFormat: {
+    ...OPTIONS.archiveFormat,
+    about: 'Format 2 is much smaller than 1, and 3 packs the log in S3. An upgrade cannot be undone.',
+  },
+  archiveSegmentIntervalMs: {
+    ...OPTIONS.archiveSegmentIntervalMs,
+    about: 'How long revisions are buffered before they are archived. A shorter time costs more CPU.',
+    otherwise: '800ms for a directory, 1s for S3',
+  },
+  stateDir: {
+    ...OPTIONS.stateDir,
+    about: 'Directory for the follower’s state, spool and test restores. It needs room for the database.',
+    otherwise: '~/.local/state/etcd-mesos/follower',
+  },
+  listen: { ...OPTIONS.listen, about: 'IP address on which the HTTP API listens.', initial: '127.0.0.1' },
+  port: { ...OPTIONS.port, initial: FOLLOWER_PORT },
+  apiTokenFile: OPTIONS.apiTokenFile,
+  apiRolesFile: OPTIONS.apiRolesFile,
+  apiCertificateFile: { ...OPTIONS.apiCertificateFile, otherwise: 'the API has no HTTPS' },
+  apiKeyFile: OPTIONS.apiKeyFile,
+  logLevel: OPTIONS.logLevel,
+};
+
+type Table = typeof FOLLOWER_OPTIONS;
+type Value<Spec> =
+  Spec extends OptionSpec<infer T> ? T | (Spec extends { readonly mayBeAbsent: true } ? null : never) : never;
+
+/** The options with all defaults applied. */
+export type FollowOptions = { readonly [Key in keyof Table]: Value<Table[Key]> };
+
+/** The rows with their value types erased, for code that handles all options alike. */
+export const FOLLOWER_SPECS = Object.entries(FOLLOWER_OPTIONS) as readonly [
+  keyof Table,
+  OptionSpec<unknown>,
+][];
+
+/** Returns the name of etcdctl's variable for this option. The other aliases are for the schedulers of old packages. */
+export function findEtcdctlVariable({ aliases }: OptionSpec<unknown>): string | undefined {
+  return aliases.find(({ name }) => name.startsWith('ETCDCTL_'))?.name;
+}

@@ -1,0 +1,34 @@
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import { OPTIONS_FILE } from '../../protocol/options/directory-options.ts';
+import { FOLLOWER_FILE, type FollowOptions } from '../../protocol/options/follower-options.ts';
+import { type FollowerInputs, resolveFollowOptions } from '../../protocol/options/follower-sources.ts';
+import type { OptionFile } from '../../protocol/options/option-file.ts';
+import { stateHome } from '../machine/state-home.ts';
+import { isDirectory, readJson } from '../scheduler/config-file.ts';
+import { StartError } from '../start-error.ts';
+
+export function isFollowerDirectory(directory: string): boolean {
+  return existsSync(path.join(directory, FOLLOWER_FILE)) && !existsSync(path.join(directory, OPTIONS_FILE));
+}
+
+/** Rejects with a {@link StartError} or an `OptionsError`. */
+export async function readFollowOptions(
+  directory: string | undefined,
+  given: Pick<FollowerInputs, 'flags' | 'environment'> = { flags: {}, environment: {} },
+): Promise<FollowOptions> {
+  const file = directory === undefined ? null : await readFollowerFile(directory);
+  return resolveFollowOptions({ ...given, file, defaultStateDir: path.join(stateHome(), 'follower') });
+}
+
+async function readFollowerFile(directory: string): Promise<OptionFile> {
+  const hint = `Write the options to ${FOLLOWER_FILE} in a directory of its own, and name that directory.`;
+  if (!(await isDirectory(directory)))
+    throw new StartError('config-unreadable', `--config ${directory} is not a directory`, { hint });
+  // The other commands could not tell which of the two archives is meant.
+  if (existsSync(path.join(directory, OPTIONS_FILE)))
+    throw new StartError('config-unreadable', `${directory} has a scheduler’s ${OPTIONS_FILE}`, { hint });
+
+  const name = path.join(directory, FOLLOWER_FILE);
+  return { name, content: await readJson(name) };
+}

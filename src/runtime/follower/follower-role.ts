@@ -1,0 +1,108 @@
+import { isKeyError } from '../../backup/errors.ts';
+import { BUILD_ID, VERSION } from '../../base/build.ts';
+import { CodedError } from '../../base/errors.ts';
+import { option, readHint, readMessage, sentences } from '../../base/message.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { createHistoryClient } from '../../etcd/history-client.ts';
+import { Follower } from '../../framework/follower/follower.ts';
+import type { FollowerOptions } from '../../framework/follower/follower-ports.ts';
+import type { FollowOptions } from '../../protocol/options/follower-options.ts';
+import { createArchiveAccess } from '../archive/scheduler-archive.ts';
+import { probeEtcd } from '../http/etcd-probe.ts';
+import { type ExternalEtcd, openExternalEtcd } from '../http/external-etcd.ts';
+import { createLogger } from '../log/logger.ts';
+import { createSystemClock } from '../machine/clock.ts';
+import { createSystemIds } from '../machine/ids.ts';
+import { StartError } from '../start-error.ts';
+import { openFileStateStore } from '../state/file-state-store.ts';
+import { startFollowerServer } from './follower-server.ts';
+import { loadFollowerState } from './follower-state.ts';
+import { createOtherClocks } from './other-clocks.ts';
+
+interface Parts {
+  readonly options: FollowOptions;
+  readonly etcd: ExternalEtcd;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** Each look at etcd's users goes through its Raft log. */
+const AUTH_MS = 15_000;
+const PROBE_AGAIN_MS = 2_000;
+
+/** Runs `etcd-mesos backup follow` until `signal` aborts. Use `exitCodeOf` to map a rejection to an exit code. */
+export async function runFollower(options: FollowOptions, signal: AbortSignal): Promise<void> {
+  const clock = createSystemClock();
+  const log = createLogger({ level: options.logLevel });
+  log.info('follower starts', { version: VERSION, build: BUILD_ID, node: process.version, pid: process.pid });
+
+  const etcd = await openExternalEtcd(options, clock, log);
+  try {
+    await serve({ options, etcd, clock, log }, signal);
+  } catch (error) {
+    if (error !== signal.reason) throw error;
+  } finally {
+    await etcd.close();
+  }
+  log.info('follower stopped');
+}
+
+async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
+  const { options, etcd, clock, log } = parts;
+  const access = await createAccess(parts);
+  const store = await openFileStateStore(options.stateDir);
+
+  try {
+    const ids = createSystemIds();
+    const follower = new Follower({
+      ...(await loadFollowerState(store, options.stateDir, ids)),
+      access,
+      endpoints: etcd.urls,
+      connect: (url) => createHistoryClient(etcd.currentEndpoint(url), clock),
+      readOtherClocks: createOtherClocks(etcd, access, clock),
+      ids,
+      clock,
+      log,
+    });
+
+    const server = await startFollowerServer(follower, options, { store, clock, log });
+    await follow(follower, parts, signal).finally(() => server.close());
+  } finally {
+    await store.close();
+  }
+}
+
+async function createAccess({ options, etcd, clock }: Parts): Promise<FollowerOptions['access']> {
+  const connector = { etcd: etcd.currentEndpoint, http: etcd.http };
+  const upkeep = { ...options, quotaBytes: 2 * 2 ** 30, authMs: AUTH_MS };
+  return await createArchiveAccess(upkeep, clock, connector);
+}
+
+/** If etcd is away, the follower checks the archive meanwhile. A wrong option for etcd still ends it once etcd is back. */
+async function follow(follower: Follower, { etcd, clock }: Parts, signal: AbortSignal): Promise<void> {
+  let found = await probeEtcd(etcd, clock, signal);
+
+  const ended = new AbortController();
+  const within = AbortSignal.any([signal, ended.signal]);
+  const running = follower.run(within).catch((error: unknown) => ended.abort(asStartError(error)));
+  try {
+    while (found.kind === 'away' && !within.aborted) {
+      await clock.sleep(PROBE_AGAIN_MS, within);
+      found = await probeEtcd(etcd, clock, within);
+    }
+  } catch (error) {
+    ended.abort(error);
+  }
+
+  await running;
+  ended.signal.throwIfAborted();
+}
+
+/** Other commands exit with 1 after these errors. For a service, they are wrong options. */
+function asStartError(error: unknown): unknown {
+  if (!(error instanceof CodedError)) return error;
+
+  const keyHint = sentences`Set ${option('--archive-key-file')} to the archive’s key, or remove it if the archive has none.`;
+  const hint = isKeyError(error) ? keyHint : readHint(error);
+  return new StartError('archive-unusable', readMessage(error), { hint });
+}

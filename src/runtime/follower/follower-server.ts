@@ -1,0 +1,45 @@
+import type { Clock, Logger, StateStore } from '../../base/ports.ts';
+import { createAudit } from '../../framework/api/api-audit.ts';
+import { createFollowerApi } from '../../framework/api/follower-api.ts';
+import { createFullRequests } from '../../framework/api/full-requests.ts';
+import type { Follower } from '../../framework/follower/follower.ts';
+import { FOLLOWER_SERIES } from '../../framework/view/follower-metrics.ts';
+import { assessFollower } from '../../framework/view/follower-status.ts';
+import { createRegistry } from '../../protocol/api/metric-series.ts';
+import { urlOf } from '../../protocol/launch.ts';
+import type { FollowOptions } from '../../protocol/options/follower-options.ts';
+import { openApiSecurity } from '../scheduler/api-security.ts';
+import { type ApiServer, startApiServer } from '../scheduler/api-server.ts';
+
+/** Far below any limit of open files, so that callers cannot take those of the archive. */
+const CONNECTIONS_MAX = 100;
+
+/** Serves a follower's API. Rejects with a `StartError`. */
+export async function startFollowerServer(
+  follower: Follower,
+  options: FollowOptions,
+  { store, clock, log }: { readonly store: StateStore; readonly clock: Clock; readonly log: Logger },
+): Promise<Pick<ApiServer, 'close'>> {
+  const security = await openApiSecurity(
+    { ...options, apiToken: null, tls: 'off' },
+    { identity: () => null, clock, log },
+  );
+  const audit = createAudit({ clock, log, append: (entry) => store.append('audit', entry) });
+  const app = createFollowerApi({
+    view: () => assessFollower(follower.view(), security.warnings()),
+    fulls: createFullRequests({ clock, fullNow: (reason) => follower.fullNow(reason) }),
+    metrics: createRegistry(FOLLOWER_SERIES),
+    gate: { policy: async () => ({ ...(await security.policy()), server: 'follower' }), audit },
+    auditLog: () => store.read('audit'),
+    log,
+  });
+
+  const { listen } = options;
+  const address = { listen, port: options.port, tlsOptions: security.tlsOptions };
+  const server = await startApiServer(() => app, address, CONNECTIONS_MAX);
+  const { port } = server;
+  await security.start(port);
+  log.info('api listens', { address: listen, port, url: urlOf({ host: listen, port }) });
+
+  return { close: () => server.close().finally(() => security.close()) };
+}

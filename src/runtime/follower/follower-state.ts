@@ -1,0 +1,38 @@
+import path from 'node:path';
+import * as z from 'zod';
+import { jsonOf } from '../../base/body.ts';
+import { describeError, hasCode } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
+import { type Ids, type StateStore, StateStoreError } from '../../base/ports.ts';
+import type { FollowerOptions, FollowerState } from '../../framework/follower/follower-ports.ts';
+
+const recordSchema = z.object({
+  follower: z.object({ id: z.string(), archive: z.object({ id: z.string(), place: z.string() }).nullable() }),
+});
+
+/** Rejects with a {@link StateStoreError} if the record is damaged, or is a scheduler's. */
+export async function loadFollowerState(
+  store: StateStore,
+  directory: string,
+  ids: Ids,
+): Promise<Pick<FollowerOptions, 'state' | 'saveState'>> {
+  const stored = await store.load().catch((cause: unknown) => {
+    if (!hasCode(cause, 'corrupt')) throw cause;
+    const hint = `Delete ${path.join(directory, 'record')}. That loses no backup.`;
+    throw new StateStoreError('corrupt', describeError(cause), { hint });
+  });
+
+  const saveState = async (follower: FollowerState): Promise<void> => {
+    // A save that has failed may still have raised the version. The lock keeps other writers out.
+    const version = (await store.load())?.version ?? null;
+    await store.save(Buffer.from(JSON.stringify({ follower })), version);
+  };
+  if (stored === null) return { state: { id: ids.uuid(), archive: null }, saveState };
+
+  const record = recordSchema.safeParse(jsonOf(Buffer.from(stored.bytes).toString()));
+  if (record.success) return { state: record.data.follower, saveState };
+
+  throw new StateStoreError('unreadable', `${directory} holds the state of a scheduler`, {
+    hint: sentences`Give the follower a ${option('--state-dir')} of its own.`,
+  });
+}
