@@ -68,6 +68,12 @@ export function joinMessages(messages: readonly Message[], separator = ''): Mess
   return new Sentences(parts.filter((part) => part !== ''));
 }
 
+/** Puts each message on a line of its own, and leaves out repetitions. */
+export function joinDistinctLines(messages: readonly Message[]): Message {
+  const byText = new Map(messages.map((message) => [String(message), message]));
+  return joinMessages([...byText.values()], '\n');
+}
+
 /** A command that the reader can paste. It gets the options that lead to the reader's cluster. */
 export function command(words: string, ...values: readonly string[]): Message {
   return new Sentences([{ command: words, values }]);

@@ -2,8 +2,11 @@ import type { Command } from 'commander';
 import { highlight, statusLine } from '../assessment/phrase.ts';
 import { sentences } from '../base/message.ts';
 import type { SetupCheck } from '../install/check/check-line.ts';
+import { configFileOf } from '../protocol/options/option-sources.ts';
 import { createSystemClock } from '../runtime/machine/clock.ts';
 import { endDespiteHungFiles } from '../runtime/machine/hung-files.ts';
+import { isDirectory } from '../runtime/scheduler/config-file.ts';
+import { noteCircumstances } from './common/advised-options.ts';
 import type { Paint } from './common/colours.ts';
 import { printResult } from './common/output.ts';
 import { labelledLines, textOf } from './common/text-layout.ts';
@@ -21,7 +24,13 @@ export function register(command: Command): void {
       const { checkSetup } = await import('../install/check/check-setup.ts');
       const { readOptions } = await import('../runtime/scheduler/scheduler-role.ts');
       const { signal } = new AbortController();
-      const { options } = await readOptions({ argv: command.args, environment: process.env }, signal);
+      const inputs = { argv: command.args, environment: process.env };
+      const { options } = await readOptions(inputs, signal);
+
+      const directory = configFileOf(inputs);
+      if (directory !== null && (await isDirectory(directory)))
+        noteCircumstances({ configuration: { kind: 'directory', directory } });
+
       const check = await checkSetup(options, createSystemClock(), signal).finally(endDespiteHungFiles);
       printResult({ json }, check, (paint) => renderSetupCheck(check, paint));
       if (!check.ok) process.exitCode = 1;

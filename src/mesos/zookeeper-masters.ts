@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { orAborted } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
 import { hostPort } from '../base/http-address.ts';
+import { readHint } from '../base/message.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import { isCode, isTransient, ZooKeeperError } from '../zookeeper/errors.ts';
 import { childPath } from '../zookeeper/nodes.ts';
@@ -159,7 +160,7 @@ function notReadable(path: string, cause: ZooKeeperError): MesosError {
     `cannot look up the leading Mesos master at ${path} in ZooKeeper: ${describeError(cause)}`,
     {
       cause,
-      ...(cause.hint === undefined ? {} : { hint: cause.hint }),
+      hint: readHint(cause),
     },
   );
 }

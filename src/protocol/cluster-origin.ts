@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { option, sentences } from '../base/message.ts';
 import { etcdId } from './identifiers.ts';
 
 /** Where a cluster's first data came from (rule M9). Wherever it is absent, it is unknown. */
@@ -13,8 +14,7 @@ export interface KnownCluster {
   readonly clusterId: string | null;
 }
 
-export const OTHER_ORIGIN_HINT =
-  'To keep this cluster’s data, remove --move-from. To move in, uninstall this cluster first, or choose another --framework-name.';
+export const OTHER_ORIGIN_HINT = sentences`To keep this cluster’s data, remove ${option('--move-from')}. To move in, uninstall this cluster first, or choose another ${option('--framework-name')}.`;
 
 /**
  * Says why `--move-from` cannot mean this cluster. Returns `null` unless that is known.

@@ -50,6 +50,22 @@ export function hasRemark(
   return reason.includes(MOVE_REMARKS[remark]);
 }
 
+/** A rehearsal stores only in this hazard which users it has warned of. `null` is a proxy without a certificate. */
+export function describeWeakerUser(user: string | null): string {
+  return user === null
+    ? 'clients without a password would lose their rights, because a proxy shows the new cluster no certificate. Use TLS, and give the proxy a token'
+    : `clients without a password will act as the user ${user}, who is missing or has fewer rights than the name in --move-from-certificate-file. Create that user with those roles in the old cluster`;
+}
+
+/** A record of schema 5 says only in the first words of a message why a member's data counts as lost. */
+export const SCHEMA_5_LOSSES = [
+  ['etcd says that this member was removed from its cluster', 'removed'],
+  ['the cluster does not list its member any more', 'removed'],
+  ['the cluster that was adopted does not list it', 'removed'],
+  ['its log lacks what its member had reported', 'cut'],
+  ['its data differs from that of', 'differs'],
+] as const;
+
 /**
  * How a supervisor introduces etcd's last words, which can quote keys. Released supervisors do so too, and the
  * scheduler passes their sentences on in many of its own, so no field could mark the quotation.

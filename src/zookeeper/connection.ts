@@ -1,5 +1,6 @@
 import { orAborted, startDeadline } from '../base/deadline.ts';
 import { describeError } from '../base/errors.ts';
+import { optionName, sentences } from '../base/message.ts';
 import type { Clock } from '../base/ports.ts';
 import { errorOfNumber, ZooKeeperError } from './errors.ts';
 import { readFrames } from './jute.ts';
@@ -129,7 +130,7 @@ async function authenticate(
   } catch (error) {
     const reason = new ZooKeeperError('auth-failed', `${connection.server} rejected the credentials`, {
       cause: error,
-      hint: 'Check the user name and password in --zk-auth-file.',
+      hint: sentences`Check the user name and password in ${optionName('--zk-auth-file')}.`,
     });
     connection.drop(reason);
     throw error instanceof ZooKeeperError && error.code === 'auth-failed' ? reason : error;

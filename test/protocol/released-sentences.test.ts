@@ -17,6 +17,14 @@ test.for([
     released.MOVE_REMARKS.continued,
     'It has the data of the cut-over, without what the old cluster has taken since',
   ],
+  [
+    released.describeWeakerUser(null),
+    'clients without a password would lose their rights, because a proxy shows the new cluster no certificate. Use TLS, and give the proxy a token',
+  ],
+  [
+    released.describeWeakerUser('edge'),
+    'clients without a password will act as the user edge, who is missing or has fewer rights than the name in --move-from-certificate-file. Create that user with those roles in the old cluster',
+  ],
   [released.quoteLastWords('exited', 'with code 1', 'panic'), 'etcd exited with code 1: panic'],
 ])('a released program decides by "%s"', ([present, wording]) => {
   expect(present).toBe(wording);
@@ -26,4 +34,14 @@ test('the facts in an earlier release’s words are recognised', () => {
   expect(released.findRevokedProxies('refused: the proxies of edge were revoked')).toBe('edge');
   expect(released.findMovedCluster('the old cluster 1f was fenced by the alarm 7')).toBe('1f');
   expect('etcd crashed on a copy: a key'.replace(released.LAST_WORDS, '$1')).toBe('etcd crashed on a copy: ');
+});
+
+test('a record of schema 5 is read by these words', () => {
+  expect(Object.fromEntries(released.SCHEMA_5_LOSSES)).toEqual({
+    'etcd says that this member was removed from its cluster': 'removed',
+    'the cluster does not list its member any more': 'removed',
+    'the cluster that was adopted does not list it': 'removed',
+    'its log lacks what its member had reported': 'cut',
+    'its data differs from that of': 'differs',
+  });
 });

@@ -65,7 +65,7 @@ test.for(['begun', 'finished'])(
     await trial.awaitArchived(BigInt(JSON.parse(written).header.revision));
     await trial.scheduler().kill();
     const direct = await runCli(['status', '--direct', `--master=${trial.mesos.masterUrl}`, ...old.flags]);
-    expect(direct.stdout).toMatch(/old cluster .*is\s+fenced/s);
+    expect(direct.stdout).toMatch(/old cluster .*was\s+made\s+read-only/s);
     await trial.mesos.close();
 
     const site = await startRecoveryTrial(context, { isOpen: true });

@@ -35,7 +35,9 @@ test('a lagging copy stands in for the archive, which later comes back', async (
   await server.start();
   await trial.hosts.replace(...members);
   await trial.awaitOutlook('asking');
-  expect(await trial.command('recover', '--yes')).toMatch(/reads\sthe\scopy\ss3:\/\/bucket\/copy/);
+  expect(await trial.command('recover', '--yes')).toMatch(
+    /reads\s+the\s+second\s+backup\s+location\s+s3:\/\/bucket\/copy/,
+  );
   await trial.settled('the new epoch', ({ epoch }) => epoch.number === 2);
   expect(await awaitWarning(trial, 'archive-refused')).toContain('set --archive to s3://bucket/copy');
 

@@ -35,7 +35,7 @@ test('start refuses --move-from for a cluster that began empty, and its advice l
   expect(succeeded(await start())).toContain('Next: etcd-mesos move-in rehearse');
   edit(without);
   edit(without, PROXY);
-  expect(failed(await start())).toContain('--move-from was removed before the end of the move');
+  expect(failed(await start())).toContain('"move-from" was removed before the end of the move');
 
   await run('etcd-mesos move-in cut-over --config etcd --yes --max-pause 2m');
   succeeded(await start());

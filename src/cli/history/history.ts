@@ -1,9 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { command, sentences } from '../../base/message.ts';
 import { snapshotLocationKind } from '../../protocol/options/recovery-options.ts';
 import type { GivenScope } from '../../runtime/history/history.ts';
 import { bytesOfArgument } from '../../runtime/machine/argument-bytes.ts';
 import { addArchiveOptions, MOMENT, parseEpoch, parseMoment, WORK_DIR } from '../backup/archive-flags.ts';
 import { parseNonEmpty, parsePath, parserOf } from '../common/option-values.ts';
+import { forReader } from '../common/reader.ts';
 import { addConnectionOptions, etcdPasswordOption } from '../common/scheduler-flags.ts';
 import { addEndpointOptions } from './endpoint-flags.ts';
 import {
@@ -118,7 +120,9 @@ function registerUndo(undo: Command): void {
       const scope = scopeOf(undo, key, flags) ?? undo.error('error: specify a key, --prefix or --namespace');
       if (scope.text.length === 0)
         undo.error(
-          'error: the prefix is empty. To take the whole cluster back, use etcd-mesos restore --into-cluster',
+          forReader(
+            sentences`error: the prefix is empty. To take the whole cluster back, use ${command('restore --into-cluster')}`,
+          ),
         );
       await (await import('./undo.ts')).undoKeys(scope, flags);
     });

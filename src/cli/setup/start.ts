@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { type Command, Option } from 'commander';
-import { anchoredProxyValues } from '../../install/setup/command-defaults.ts';
+import { anchoredProxyValues, proxyFolderOf } from '../../install/setup/command-defaults.ts';
 import type { Settings } from '../../install/start/platform.ts';
 import type { StartRequest } from '../../install/start/start-cluster.ts';
 import { PROXY_FILE } from '../../protocol/options/directory-options.ts';
@@ -9,6 +9,7 @@ import { urlKind } from '../../protocol/options/option-kinds.ts';
 import { OPTIONS, optionSpec } from '../../protocol/options/options.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import type { ProxyRoleOptions } from '../../runtime/proxy/proxy-role.ts';
+import { noteCircumstances } from '../common/advised-options.ts';
 import { confirm } from '../common/confirm.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { parserOf } from '../common/option-values.ts';
@@ -76,6 +77,10 @@ export function register(command: Command): void {
       command.error(
         'error: --yes needs --bootstrap=restore or --rehearse-into. In an outage, use etcd-mesos recover.',
       );
+
+    const directory = path.resolve(given.config);
+    if (proxyFolderOf(directory) !== directory)
+      noteCircumstances({ configuration: { kind: 'directory', directory: given.config } });
 
     const clock = createSystemClock();
     if (given.rehearseInto === undefined)

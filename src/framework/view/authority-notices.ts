@@ -1,5 +1,5 @@
 import type { Finding } from '../../assessment/problems.ts';
-import { command, type Message, sentences } from '../../base/message.ts';
+import { command, type Message, optionName, sentences } from '../../base/message.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
 import { EXPIRED_KEPT_MS } from '../../protocol/tls/issued.ts';
 import type { Observation, Spec } from '../../reconcile/observation.ts';
@@ -14,7 +14,7 @@ export function authorityNoticesOf(spec: Pick<Spec, 'tls'>, tls: TlsRecord, seen
   if (unused !== null)
     notices.push({
       code: 'ca-file-unused',
-      message: sentences`the CA in --tls-ca-certificate-file ${unused}`,
+      message: sentences`the CA in ${optionName('--tls-ca-certificate-file')} ${unused}`,
     });
   const outdated = lockOutNotice(spec, tls) ?? renewalNotice(tls, seen);
   if (outdated !== null) notices.push({ code: 'ca-pem-outdated', message: outdated });

@@ -1,6 +1,6 @@
 import { type Finding, kindOf } from '../../assessment/problems.ts';
 import { DAY_MS, formatAge } from '../../base/duration.ts';
-import { command, option, sentences } from '../../base/message.ts';
+import { command, option, optionName, sentences } from '../../base/message.ts';
 import type { PublishedMember } from '../../protocol/api/view.ts';
 import { readPin } from '../../protocol/artifact-pin.ts';
 import { refusalOf } from '../../protocol/etcd-versions.ts';
@@ -83,7 +83,7 @@ function unusedFlagsOf({ record, decision }: SchedulerSnapshot): readonly Findin
     if (pinned.etcd.flags === undefined || status == null || status.flagProblem === null) return [];
     const why =
       status.flagProblem ??
-      sentences`its supervisor is too old for --etcd-flags; run ${updateCommandOf(record)}`;
+      sentences`its supervisor is too old for ${optionName('--etcd-flags')}; run ${updateCommandOf(record)}`;
     return [{ code: 'flag-not-used', message: sentences`${slot}: ${why}`, slot }];
   });
 }

@@ -1,4 +1,5 @@
 import { stat } from 'node:fs/promises';
+import { option, sentences } from '../../base/message.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { covers } from '../../base/rights.ts';
 import { type Reached, reachOld, reachVoters } from '../../framework/recovery/old-members.ts';
@@ -34,7 +35,13 @@ export async function checkOldCluster(
     const { status } = first;
     const objection = objectionToOld({ ...status, alarms: alarmsIn(status.errors) }, null);
     if (objection !== null)
-      return [judged('failed', objection, 'See docs/migrate.md. After a move, remove --move-from.')];
+      return [
+        judged(
+          'failed',
+          objection,
+          sentences`See docs/migrate.md. After a move, remove ${option('--move-from')}.`,
+        ),
+      ];
     const { listed, reached, isDirect } = await reachVoters(ports, from, first, signal);
     const sizeBytes = Math.max(...reached.map((one) => one.status.dbSizeBytes));
     const refusals = [...judgeVersions(reached, version), ...judgeSize(sizeBytes, quotaBytes)];
@@ -48,7 +55,7 @@ export async function checkOldCluster(
     return [
       judged('passed', `the old cluster ${status.clusterId} runs etcd ${status.version}, and has a quorum`),
       ...(reached.length < quorumOf(listed.length)
-        ? [judged('warning', few, 'Name every member in --move-from.')]
+        ? [judged('warning', few, sentences`Name every member in ${option('--move-from')}.`)]
         : []),
       ...hazards.map(({ name, message }) =>
         judged('warning', message, `Otherwise the cut-over needs --accept ${name}.`),
@@ -69,7 +76,11 @@ function judgeSize(sizeBytes: number, quotaBytes: number): readonly Judged[] {
   if (sizeBytes <= quotaBytes) return [];
   const message = `the old cluster has ${formatBytes(sizeBytes)}, which exceeds the quota of ${formatBytes(quotaBytes)}`;
   return [
-    judged('failed', message, 'Raise --quota-backend-bytes, or compact and defragment the old cluster.'),
+    judged(
+      'failed',
+      message,
+      sentences`Raise ${option('--quota-backend-bytes')}, or compact and defragment the old cluster.`,
+    ),
   ];
 }
 

@@ -1,3 +1,4 @@
+import { option, sentences } from '../../base/message.ts';
 import { countOf } from '../../base/quantities.ts';
 import { findOurs } from '../../framework/adoption/found-seats.ts';
 import { ownerOf } from '../../framework/mesos/labels.ts';
@@ -16,7 +17,7 @@ import { type Judged, judged } from './check-line.ts';
 import type { SeenMesos } from './check-master.ts';
 
 const REJECTIONS_SHOWN_MAX = 3;
-const ADVICE = 'Add agents, or change --cpus, --mem, --disk or --placement.';
+const ADVICE = sentences`Add agents, or change ${option('--cpus')}, ${option('--mem')}, ${option('--disk')} or ${option('--placement')}.`;
 
 /** Lets the scheduler's own code place a whole cluster on what is free, and on what that cluster has already. */
 export function judgeRoom(mesos: SeenMesos): readonly Judged[] {

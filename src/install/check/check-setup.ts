@@ -1,5 +1,6 @@
 import { access, constants } from 'node:fs/promises';
 import { withDeadline } from '../../base/deadline.ts';
+import { option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { countOf } from '../../base/quantities.ts';
 import { memorySharesOf } from '../../framework/tasks/member-task.ts';
@@ -130,7 +131,7 @@ function judgeOptions(options: SchedulerOptions): readonly Judged[] {
       : judged(
           'warning',
           `${sizes}, but cache at most ${etcdMb}MiB`,
-          'Raise --mem, or lower --quota-backend-bytes.',
+          sentences`Raise ${option('--mem')}, or lower ${option('--quota-backend-bytes')}.`,
         ),
     ...mistakesOf(options).map(({ message, hint }) => judged('failed', message, hint)),
     ...warningsOf(options).map((text) => judged('warning', text)),
@@ -160,7 +161,7 @@ function judgeEtcd({ name, version }: MembersEtcd): readonly Judged[] {
       judged(
         'unknown',
         'the etcd version in the tarball or image was not read',
-        'Set --artifact-etcd-version.',
+        sentences`Set ${option('--artifact-etcd-version')}.`,
       ),
     ];
   const { refusal, warnings } = judgeVersion(version);

@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { describeError } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { findOurs } from '../../framework/adoption/found-seats.ts';
 import { ONLY_READS, placesIn } from '../../framework/archiving/places.ts';
@@ -55,7 +56,9 @@ export async function checkPlace(
   const given = options[of];
   const access = given === null ? null : await archiveAccessOf(options, clock);
   if (given === null || access === null)
-    return name === 'copy' ? [] : [judged('warning', 'no backups are made', 'Set --archive.')];
+    return name === 'copy'
+      ? []
+      : [judged('warning', 'no backups are made', sentences`Set ${option('--archive')}.`)];
   const record = await known.record.catch(() => null);
   const recordOf = record && access.rehearsed === undefined ? () => Promise.resolve(record) : null;
   const places = placesIn(access.rehearsed ?? access, clock, recordOf, ONLY_READS);
@@ -80,7 +83,7 @@ export async function checkPlace(
         judged(
           'failed',
           `${holds}, which is not this one`,
-          'Use an empty location, or recover that cluster with --bootstrap=restore.',
+          sentences`Use an empty location, or recover that cluster with ${option('--bootstrap', 'restore')}.`,
         ),
       ];
   }

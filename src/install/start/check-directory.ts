@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { sentences } from '../../base/message.ts';
 import { parseRolesFile } from '../../protocol/api/api-tokens.ts';
 import { ADMIN_TOKEN_FILE, OPTIONS_FILE, PROXY_FILE } from '../../protocol/options/directory-options.ts';
 import { FILE_KEYS } from '../../protocol/options/option-groups.ts';
@@ -37,7 +38,7 @@ export async function checkDirectory(
   for (const { observed } of warning) say(`warning: ${observed}`);
   const refusal = wouldNotWork(
     'the scheduler',
-    failed.map(({ observed, advice }) => `${observed}. ${advice}`),
+    failed.map(({ observed, advice }) => sentences`${observed}. ${advice ?? ''}`),
   );
   if (refusal !== null) throw refusal;
   // A proxy's unreadable files are named where it is started, and must not keep the scheduler down.

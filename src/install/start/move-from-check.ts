@@ -1,3 +1,4 @@
+import { type Message, option, sentences } from '../../base/message.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { type KnownCluster, OTHER_ORIGIN_HINT, whyOtherOrigin } from '../../protocol/cluster-origin.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
@@ -20,12 +21,12 @@ export async function schedulerOriginProblems(
   { hasState }: Pick<SchedulerService, 'hasState'>,
   sighting: Sighting,
   waiter: Waiter,
-): Promise<readonly string[]> {
+): Promise<readonly Message[]> {
   const view = sighting.state === 'answers' ? sighting.view : null;
   if (options.moveFrom === null) {
     return when(
       view?.uninstall?.confirmed !== true && (view?.move?.state ?? 'moved') !== 'moved',
-      '--move-from was removed before the end of the move. Set it again. To give the move up, uninstall this cluster.',
+      sentences`${option('--move-from')} was removed before the end of the move. Set it again. To give the move up, uninstall this cluster.`,
     );
   }
   const published = view && publishedIn(view);
@@ -45,13 +46,15 @@ export async function proxyOriginProblems(
 ): Promise<readonly string[]> {
   if (options.moveFrom === null) return [];
   const views = schedulers.map((url) => createSchedulerClient(url.replace(/^https:/, 'http:')).view());
-  return await problemsOf(
+  const problems = await problemsOf(
     options,
     await waiter
       .wait('for a scheduler to name its cluster’s origin', Promise.any(views))
       .then(publishedIn, () => null),
     waiter,
   );
+  // A proxy's options are not in options.json.
+  return problems.map(String);
 }
 
 function publishedIn({ uninstall, endpointView }: PublishedView): KnownCluster | null {
@@ -70,13 +73,13 @@ async function problemsOf(
   options: MoveOptions,
   cluster: KnownCluster | null,
   waiter: Waiter,
-): Promise<readonly string[]> {
+): Promise<readonly Message[]> {
   if (cluster?.origin === undefined) return [];
   const why = whyOtherOrigin(
     cluster,
     cluster.origin.movedFrom === null ? [] : await askNamed(options, waiter),
   );
-  return when(why !== null, `${why}. ${OTHER_ORIGIN_HINT}`);
+  return why === null ? [] : [sentences`${why}. ${OTHER_ORIGIN_HINT}`];
 }
 
 async function askNamed(options: MoveOptions, waiter: Waiter): Promise<readonly string[]> {

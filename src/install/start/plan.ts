@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { joinDistinctLines, type Message, sentences } from '../../base/message.ts';
 import type { NamedFiles } from '../../protocol/api/named-files.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { DEFAULT_CLUSTER_SIZE } from '../../protocol/identifiers.ts';
@@ -37,7 +38,7 @@ export interface Observation {
   /** Whether the scheduler accepts one of the directory's tokens, or `null` if none has told. */
   readonly acceptsToken: boolean | null;
   /** Why the directory's `--move-from`, or its absence, does not fit the cluster. */
-  readonly originProblems: readonly string[];
+  readonly originProblems: readonly Message[];
   /** The masters that the directory names, which `--master` has not changed yet. */
   readonly storedMasters: readonly string[];
 }
@@ -231,9 +232,9 @@ function wrongSite(
   );
 }
 
-export function wouldNotWork(name: string, problems: readonly string[]): SetupError | null {
+export function wouldNotWork(name: string, problems: readonly Message[]): SetupError | null {
   if (problems.length === 0) return null;
-  return new SetupError('check-failed', `${name} would not work:\n${[...new Set(problems)].join('\n')}`, {
+  return new SetupError('check-failed', sentences`${name} would not work:\n${joinDistinctLines(problems)}`, {
     hint: 'It was left as it is. Correct this, and repeat your command.',
   });
 }

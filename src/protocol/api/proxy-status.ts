@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { quote } from '../../base/shell-quote.ts';
 import { findRevokedProxies, NOT_CERTIFIED } from '../released-sentences.ts';
 
 /* Defines the response to the proxy's `GET /v1/status`. Clients ignore unknown fields. */
@@ -112,6 +113,6 @@ export function certificateProblemIn({
 export function adviceForRevoked(name: string): readonly string[] {
   return [
     'If their token has leaked, replace it first. See docs/proxy.md#replace-the-token.',
-    `Otherwise run this with the cluster’s directory: etcd-mesos tls readmit ${name}`,
+    `Otherwise run this with the cluster’s directory: etcd-mesos tls readmit ${quote(name)}`,
   ];
 }

@@ -1,5 +1,6 @@
 import { CodedError } from '../../base/errors.ts';
 import { hideCredentials } from '../../base/hide-credentials.ts';
+import { joinDistinctLines } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { withDefaults } from './option-defaults.ts';
 import { type OptionFile, readOptionFile } from './option-file.ts';
@@ -24,7 +25,7 @@ export class OptionsError extends CodedError<OptionProblem['code']> {
   readonly problems: readonly OptionProblem[];
   constructor(problems: readonly [OptionProblem, ...OptionProblem[]]) {
     super(problems[0].code, problems.map((problem) => problem.message).join('\n'), {
-      hint: [...new Set(problems.map((problem) => String(problem.hint)))].join('\n'),
+      hint: joinDistinctLines(problems.map((problem) => problem.hint)),
     });
     this.problems = problems;
   }

@@ -1,16 +1,8 @@
+import { SCHEMA_5_LOSSES } from '../released-sentences.ts';
 import type { ClusterRecord } from './cluster-record.ts';
 import { type Seat, unknownOldData } from './seat.ts';
 
 /* Converts the seats from and to schema 5, which has neither `seat.oldData` nor `seat.lost.proof`. */
-
-/** Schema 5 stated a proof in the first words of the message. */
-const PROOFS = [
-  ['etcd says that this member was removed from its cluster', 'removed'],
-  ['the cluster does not list its member any more', 'removed'],
-  ['the cluster that was adopted does not list it', 'removed'],
-  ['its log lacks what its member had reported', 'cut'],
-  ['its data differs from that of', 'differs'],
-] as const;
 
 /** Schema 5 stored no proof that old data was recovered, so a disk that it called `recovered` is examined again. */
 export function seatsFromSchema5(record: ClusterRecord): ClusterRecord {
@@ -20,7 +12,9 @@ export function seatsFromSchema5(record: ClusterRecord): ClusterRecord {
   );
   return withSeats({ ...record, oldDisks }, (seat) => {
     const { lost } = seat;
-    const proof = PROOFS.find(([words]) => lost?.cause === 'data' && lost.message.startsWith(words))?.[1];
+    const proof = SCHEMA_5_LOSSES.find(
+      ([words]) => lost?.cause === 'data' && lost.message.startsWith(words),
+    )?.[1];
     return {
       ...seat,
       ...(holders.has(seat.id) ? { oldData: unknownOldData() } : {}),

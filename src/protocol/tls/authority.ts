@@ -1,6 +1,6 @@
 import { createHash, X509Certificate } from 'node:crypto';
 import { CodedError } from '../../base/errors.ts';
-import { command, joinMessages, sentences } from '../../base/message.ts';
+import { command, joinMessages, optionName, sentences } from '../../base/message.ts';
 import type { Grant, TrustedAuthority } from './member-tls.ts';
 
 /** Common names that start like this belong to the framework. No client gets one. */
@@ -102,7 +102,7 @@ export class AuthorityError extends CodedError<
 export function missingKeyError(id: string, detail: string): AuthorityError {
   return new AuthorityError('ca-key-missing', `the key of the CA ${id} is lost: ${detail}`, {
     hint: joinMessages([
-      sentences`Put a copy of ca-${id}.pem into --state-dir. If there is none, run ${command('tls rotate-ca')}, `,
+      sentences`Put a copy of ca-${id}.pem into ${optionName('--state-dir')}. If there is none, run ${command('tls rotate-ca')}, `,
       'and give every client the new ca.pem and a new certificate.',
     ]),
   });

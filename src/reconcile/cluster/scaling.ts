@@ -1,4 +1,4 @@
-import { sentences } from '../../base/message.ts';
+import { optionName, sentences } from '../../base/message.ts';
 import { CLUSTER_SIZES } from '../../protocol/identifiers.ts';
 import type { EtcdMember } from '../../protocol/member-status.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
@@ -106,7 +106,7 @@ function applySizeOption(pass: Pass, membership: Membership | null): void {
   const isFree = option === record.size || record.epoch.phase === 'adopting';
   const objection = isFree ? null : objectionToSize(pass, membership, option);
   if (objection !== null) {
-    const message = sentences`--cluster-size is ${option}, but the cluster stays at ${record.size} members: ${objection}`;
+    const message = sentences`${optionName('--cluster-size')} is ${option}, but the cluster stays at ${record.size} members: ${objection}`;
     block(pass, 'size-waits', null, message);
     return;
   }

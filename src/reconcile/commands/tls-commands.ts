@@ -1,4 +1,4 @@
-import { command, option, sentences } from '../../base/message.ts';
+import { command, option, optionName, sentences } from '../../base/message.ts';
 import type { ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
 import type { TlsRecord } from '../../protocol/record/tls-record.ts';
@@ -208,14 +208,14 @@ function objectionToNext(pass: Pass, tls: TlsRecord, { generate }: TlsCommand): 
     );
   if (given.problem != null)
     return refused(
-      `the CA in --tls-ca-certificate-file cannot be used: ${given.problem}`,
+      sentences`the CA in ${optionName('--tls-ca-certificate-file')} cannot be used: ${given.problem}`,
       sentences`Put a corrected CA in ${option('--tls-ca-certificate-file')}.`,
     );
   if (!isUnused(pass.spec, tls))
     return refused(
-      'the CA in --tls-ca-certificate-file has the key of the present one',
+      sentences`the CA in ${optionName('--tls-ca-certificate-file')} has the key of the present one`,
       sentences`${GIVE_ANOTHER} A renewed certificate needs no rotation.`,
     );
   if (authorityEndOf(given) > timesOf(pass.seen).commonMs) return null;
-  return refused('the CA in --tls-ca-certificate-file has expired', GIVE_ANOTHER);
+  return refused(sentences`the CA in ${optionName('--tls-ca-certificate-file')} has expired`, GIVE_ANOTHER);
 }

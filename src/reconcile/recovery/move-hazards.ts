@@ -1,5 +1,6 @@
 import { formatBytes } from '../../base/quantities.ts';
 import type { Hazard, OldSurvey } from '../../protocol/record/move.ts';
+import { describeWeakerUser } from '../../protocol/released-sentences.ts';
 import type { Spec } from '../observation.ts';
 import type { Objection } from '../quorum.ts';
 
@@ -65,17 +66,14 @@ const NAMED_MAX = 8;
 export function hazardsOfUsers(users: readonly (string | null)[]): readonly Hazard[] {
   return [...new Set(users)].slice(0, NAMED_MAX).map((user) => ({
     name: 'proxy-users',
-    message:
-      user === null
-        ? 'clients without a password would lose their rights, because a proxy shows the new cluster no certificate. Use TLS, and give the proxy a token'
-        : `clients without a password will act as the user ${user}, who is missing or has fewer rights than the name in --move-from-certificate-file. Create that user with those roles in the old cluster`,
+    message: describeWeakerUser(user),
   }));
 }
 
 /** Whether the hazards name this user, or have no room for another name. */
 export function coversUser(hazards: readonly Hazard[], user: string | null): boolean {
   const named = hazards.filter(({ name }) => name === 'proxy-users').map(({ message }) => message);
-  return named.length >= NAMED_MAX || hazardsOfUsers([user]).every(({ message }) => named.includes(message));
+  return named.length >= NAMED_MAX || named.includes(describeWeakerUser(user));
 }
 
 export function objectionToHazards(hazards: readonly Hazard[], accepted: readonly string[]): Objection {

@@ -1,5 +1,5 @@
 import { formatAge } from '../../base/duration.ts';
-import { command, type Message, sentences } from '../../base/message.ts';
+import { command, type Message, optionName, sentences } from '../../base/message.ts';
 import { untestedOf } from '../../protocol/etcd-versions.ts';
 import type { Outage, WriteLoss } from '../../protocol/record/recovery.ts';
 import type { Situation } from '../../protocol/recovery/outlook.ts';
@@ -93,7 +93,7 @@ function describeWait(fates: readonly MemberFate[]): Message {
     ({ fate, status }) => fate === 'present' && status !== null && isDisabled(status),
   );
   if (failing !== undefined) {
-    return sentences`etcd keeps failing on ${nameOf(failing.seat)}; fix the cause before --volume-timeout expires, or run ${command('recover')}`;
+    return sentences`etcd keeps failing on ${nameOf(failing.seat)}; fix the cause before ${optionName('--volume-timeout')} expires, or run ${command('recover')}`;
   }
   const awaited = fates.filter((member) => member.fate !== 'present' && !isBeyondRepair(member));
   if (awaited.length === 0) return 'waiting for the members to elect a leader';

@@ -1,5 +1,5 @@
 import { HOUR_MS } from '../../base/duration.ts';
-import { command, sentences } from '../../base/message.ts';
+import { command, optionName, sentences } from '../../base/message.ts';
 import { defragmentDefectOf } from '../../protocol/etcd-versions.ts';
 import { isWithin } from '../../protocol/options/daily-window.ts';
 import type { Membership } from '../members/membership.ts';
@@ -34,7 +34,12 @@ export function defragmentAtThreshold(pass: Pass, membership: Membership, space:
     const objection = objectionTo(pass, membership, usage);
     if (objection === null) slots.push(slot);
     else
-      block(pass, 'defragment-waits', slot, sentences`--defragment-threshold is not applied: ${objection}`);
+      block(
+        pass,
+        'defragment-waits',
+        slot,
+        sentences`${optionName('--defragment-threshold')} is not applied: ${objection}`,
+      );
   }
   if (slots.length === 0 || !isEveryVoterHealthy(membership.set)) return;
   space.round = newRound(pass, { by: BY_SCHEDULER, reason: REASON, forced: false, slots });

@@ -15,6 +15,7 @@ import type { Rest } from '../../backup/upkeep/pace.ts';
 import { cautiousClock, retain } from '../../backup/upkeep/retention.ts';
 import { verifyNewest } from '../../backup/upkeep/scheduled-verification.ts';
 import { describeError } from '../../base/errors.ts';
+import { optionName, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { createStreamClient } from '../../etcd/stream-client.ts';
 import type { ArchiveAccess, PlaceAccess } from '../../framework/archiving/archive-access.ts';
@@ -76,7 +77,7 @@ export async function archiveAccessOf(
   const own = placeOf(rehearseInto, options);
   if ([archive, archiveCopy].some((real) => real !== null && overlap(own, placeOf(real, options)))) {
     throw new StartError('archive-unusable', `--rehearse-into ${own.archive} is not apart from the backups`, {
-      hint: 'Choose a directory that is outside --archive and --archive-copy.',
+      hint: sentences`Choose a directory that is outside ${optionName('--archive')} and ${optionName('--archive-copy')}.`,
     });
   }
   return { ...access, ...(await openerOf(own, 'archive', clock)), copy: undefined, rehearsed: access };

@@ -2,6 +2,7 @@ import { hash, randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { describeError } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
 import { type Fingerprint, fileChunks, fingerprint } from '../machine/file-hash.ts';
 import { makeDirectory } from '../machine/make-directory.ts';
 import { ArtifactError, type ArtifactParts, readContents } from './artifact-contents.ts';
@@ -113,7 +114,7 @@ async function createCache(directory: string): Promise<void> {
   } catch (cause) {
     throw new ArtifactError('pack-failed', `cannot create the tarball directory: ${describeError(cause)}`, {
       cause,
-      hint: 'The tarball is stored in --state-dir. Use a directory that this user can write to, such as the sandbox.',
+      hint: sentences`The tarball is stored in ${option('--state-dir')}. Use a directory that this user can write to, such as the sandbox.`,
     });
   }
 }

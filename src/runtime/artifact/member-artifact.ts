@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { BUILD_ID, VERSION } from '../../base/build.ts';
 import { describeError } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
 import { artifactPath, type ServedArtifact } from '../../framework/api/api-artifact.ts';
 import type { Artifact, ImageArtifact } from '../../framework/config.ts';
 import { type ArtifactPin, readPin, tarballId, writePin } from '../../protocol/artifact-pin.ts';
@@ -102,7 +103,7 @@ export async function prepareMemberArtifact(
       'artifact-unusable',
       `${file} has the SHA-256 ${sha256}, but --artifact-sha256 is ${options.artifactSha256}`,
       {
-        hint: 'The tarball is damaged, or --artifact-sha256 belongs to a different tarball.',
+        hint: sentences`The tarball is damaged, or ${option('--artifact-sha256')} belongs to a different tarball.`,
       },
     );
   }
@@ -200,7 +201,7 @@ async function inspect(file: string): Promise<CachedTarball & ManifestSummary> {
   } catch (cause) {
     throw new StartError('artifact-unusable', `the tarball ${file} cannot be read: ${describeError(cause)}`, {
       cause,
-      hint: 'Check --artifact-file.',
+      hint: sentences`Check ${option('--artifact-file')}.`,
     });
   }
 }

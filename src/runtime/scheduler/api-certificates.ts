@@ -1,6 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext, type TlsOptions } from 'node:tls';
 import { describeError } from '../../base/errors.ts';
+import { option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { TrustSource } from '../../framework/api/api-trust.ts';
 import { API_SERVER_NAME } from '../../protocol/api/api-trust.ts';
@@ -118,7 +119,7 @@ async function readOwn(
     const message = `the certificate in ${certFile} and the key in ${keyFile} cannot be used: ${describeError(cause)}`;
     throw new StartError('secret-unreadable', message, {
       cause,
-      hint: '--api-certificate-file needs a PEM certificate, followed by its chain. --api-key-file needs its PEM key, without a passphrase.',
+      hint: sentences`${option('--api-certificate-file')} needs a PEM certificate, followed by its chain. ${option('--api-key-file')} needs its PEM key, without a passphrase.`,
     });
   }
 }

@@ -2,6 +2,7 @@ import { createHash, createPrivateKey } from 'node:crypto';
 import { constants, readdir, realpath, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { describeError, hasCode } from '../../base/errors.ts';
+import { optionName, sentences } from '../../base/message.ts';
 import type { Logger } from '../../base/ports.ts';
 import { DRAFT_SUFFIX, replaceFile } from '../../member/durable-file.ts';
 import type { OrderKey } from '../../protocol/signature.ts';
@@ -112,7 +113,7 @@ async function lookIn(place: KeyPlace, id: string): Promise<Found> {
 
 function unavailable(detail: string): AuthorityError {
   return new AuthorityError('ca-store-unavailable', `the CA’s key is not available: ${detail}`, {
-    hint: 'Check --state-dir and ZooKeeper. The scheduler keeps trying.',
+    hint: sentences`Check ${optionName('--state-dir')} and ZooKeeper. The scheduler keeps trying.`,
   });
 }
 

@@ -469,7 +469,7 @@ describe('a restore of the cluster', () => {
     const away = () => Promise.reject(new ArchiveStoreError('unavailable', 'no answer'));
     expect(await placeFor('head', built.archive, away)).toBe(built.archive);
     await expect(placeFor('pin:audit', built.archive, away)).rejects.toThrow(
-      /no pin.*copy cannot be read: no answer/,
+      /no pin.*second backup location cannot be read: no answer/,
     );
   });
 });

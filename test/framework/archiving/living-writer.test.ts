@@ -108,7 +108,7 @@ test('an idle cluster notices a takeover of its copy alone, and names only that 
   const theirs = new Map(second.objects);
   await clock.runUntil(() => archiving.view().copy?.state === 'refused', MINUTE_MS);
   expect(archiving.view().state).toBe('following');
-  expect(archiving.view().copy?.problem).toMatch(/started epoch 2 .* with --archive-copy \/mnt\/copy-2 \(/);
+  expect(archiving.view().copy?.problem).toMatch(/started epoch 2 .* set --archive-copy \/mnt\/copy-2 \(/);
   expect(second.objects.get('life.json')).toBe(theirs.get('life.json'));
 });
 

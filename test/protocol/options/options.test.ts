@@ -26,11 +26,13 @@ const resolve = (
     file: file === undefined ? null : { name: 'scheduler.json', content: file },
   });
 
+/** Returns the problems with their hints as plain text. */
 function problemsOf(action: () => unknown): OptionsError['problems'] {
   try {
     action();
   } catch (error) {
-    if (error instanceof OptionsError) return error.problems;
+    if (error instanceof OptionsError)
+      return error.problems.map((problem) => ({ ...problem, hint: String(problem.hint) }));
     throw error;
   }
   throw new Error('no OptionsError was thrown');
