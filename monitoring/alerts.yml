@@ -1,4 +1,4 @@
-# Alerts for etcd-mesos. docs/monitoring.md says how to scrape the schedulers.
+# Alerts for etcd-mesos. docs/monitoring.md says how to scrape the schedulers and followers.
 #
 # Every condition is joined with etcd_mesos_cluster_installed, which names the cluster and is 0 after an uninstall.
 # Standbys report what the active scheduler does, so `max without (instance)` leaves one alert for each cluster.
@@ -22,7 +22,7 @@ groups:
           last_over_time(etcd_mesos:generation[1d])
           or (etcd_mesos:expected{framework!=""} and ignoring (framework, cluster_uuid) max without (instance) (up == 0))
           or ignoring (framework, cluster_uuid) group without (instance) (up{job=~"etcd-mesos-scheduler.*"})
-          or on () vector(1)
+          or on () absent(up{job=~"etcd-mesos-follower.*"})
 
       # What `status` shows, by code. `npm run docs` writes the patterns of codes below, from the table of problems.
       - record: etcd_mesos:problems
@@ -172,21 +172,29 @@ groups:
           description: Clients may read inconsistent data. Run etcd-mesos status --warnings.
           runbook_url: docs/troubleshoot.md#etcdmesosmembersdiffer
 
+      # The followers of a job are judged together, because one that writes is enough.
       - alert: EtcdMesosArchiveStalled
         expr: |
           max without (instance) (
             (
-              etcd_mesos_archive_lag_seconds > 60
-              or max without (state) (etcd_mesos_archive_state{state=~"away|refused"})
+              (
+                etcd_mesos_archive_lag_seconds > 60
+                or max without (state) (etcd_mesos_archive_state{state=~"away|refused"})
+              )
+              unless up{job=~"etcd-mesos-follower.*"}
             )
             * ignoring (framework, cluster_uuid) group_left (framework, cluster_uuid) etcd_mesos_cluster_installed
           ) > 0
-          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosArchiveStalled"}
+          or (
+            group without (instance) (up{job=~"etcd-mesos-follower.*"})
+            unless on (job) (etcd_mesos_follower_archiving == 1 and etcd_mesos_archive_lag_seconds <= 60)
+          )
+          or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosArchiveStalled", framework!=""}
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: 'New revisions of {{ $labels.framework }} are not being archived.'
+          summary: 'New revisions of {{ or $labels.framework $labels.job }} are not being archived.'
           description: They are lost if the disks are. Run etcd-mesos backup status.
           runbook_url: docs/troubleshoot.md#etcdmesosarchivestalled
 
@@ -201,6 +209,7 @@ groups:
               etcd_mesos_cluster_installed == 1
               and ignoring (framework, cluster_uuid) etcd_mesos_archive_last_verification_timestamp_seconds == 0
               and ignoring (framework, cluster_uuid) etcd_mesos_archive_configured == 1
+              unless on (job, instance) etcd_mesos_follower_role{role="writer"} == 0
             )
           )
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosTestRestoreFailed"}
@@ -340,7 +349,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.framework }} has the warning {{ $labels.code }}.'
-          description: Run etcd-mesos status --warnings.
+          description: Run etcd-mesos status --warnings, or for a follower, etcd-mesos backup status.
           runbook_url: docs/troubleshoot.md#etcdmesoswarning
 
       - alert: EtcdMesosBlocked

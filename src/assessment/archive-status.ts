@@ -84,7 +84,7 @@ export function archiveDetails(archive: PublishedArchive, atMs: number): readonl
   const { seenRevision, archivedRevision, waitingBytes, spooledBytes, fullWanted, nextFullAtMs } = archive;
   const buffered = [
     ...(waitingBytes === 0 ? [] : [`${formatBytes(waitingBytes)} in memory`]),
-    ...(spooledBytes === 0 ? [] : [`${formatBytes(spooledBytes)} on the scheduler's disk`]),
+    ...(spooledBytes === 0 ? [] : [`${formatBytes(spooledBytes)} in the spool`]),
   ];
   return [
     statusLine('received', seenRevision === archivedRevision ? '' : `up to revision ${seenRevision}`),

@@ -9,6 +9,7 @@ const TITLES: Readonly<Record<string, string>> = {
   archive: 'the archive',
   scheduler: 'the scheduler',
   tls: 'TLS',
+  follower: 'a follower',
 };
 const sorted = (rows: Readonly<Record<string, ProblemRow>>): readonly (readonly [string, ProblemRow])[] =>
   Object.entries(rows).toSorted(([left], [right]) => (left < right ? -1 : 1));

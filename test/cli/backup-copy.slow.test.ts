@@ -96,7 +96,7 @@ test('backup copy writes nothing to a location whose sign of life changes', asyn
 
   expect(code).toBe(1);
   expect(stderr).toContain(`watching ${at('second')} for 45s`);
-  expect(stderr).toContain(`a running scheduler writes to ${at('second')}`);
+  expect(stderr).toContain(`a running scheduler or follower writes to ${at('second')}`);
   expect(await meaningOf(second)).toEqual(expected);
 });
 

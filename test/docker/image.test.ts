@@ -102,7 +102,7 @@ describe.skipIf(missing !== null)('the image', () => {
       (await docker(['logs', container])).includes('ECONNREFUSED'),
     );
     const second = ['run', '--rm', '--network=none', '--user=4711:4711', `--volumes-from=${container}`];
-    await expect(docker([...second, IMAGE, ...WAITING])).rejects.toThrow('Stop the other scheduler');
+    await expect(docker([...second, IMAGE, ...WAITING])).rejects.toThrow('Stop that process');
     await docker(['stop', container]);
     expect(await inspect(container, '.State.ExitCode')).toBe(0);
   });

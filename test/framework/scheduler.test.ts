@@ -296,6 +296,25 @@ describe('a first start', () => {
     },
   );
 
+  it.each(['auto', 'new', 'restore'] as const)(
+    'refuses a follower’s archive, with --bootstrap=%s',
+    async (bootstrap) => {
+      const { clock, store, start } = world();
+      const archives = createMemoryArchiveStore();
+      const identity = { archiveId: 'a1', owner: 'follower-a1', atMs: 1 };
+      await createArchive(archives, identity, new AbortController().signal);
+
+      const { run } = start({ bootstrap }, archiveOn(archives));
+      await clock.runUntil(() => run.ended, 5_000);
+
+      expect(run.error).toMatchObject({
+        message: expect.stringContaining('/mnt/archive is a follower’s archive') as string,
+        hint: expect.stringContaining('--initial-snapshot') as string,
+      });
+      expect(store.history).toEqual([]);
+    },
+  );
+
   it('waits while the archive cannot be read, and the status says so', async () => {
     const { clock, master, store, start } = world();
     let isThere = false;

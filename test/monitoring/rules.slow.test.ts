@@ -1,3 +1,7 @@
+import { FOLLOWER_SERIES } from '../../src/framework/view/follower-metrics.ts';
+import type { FollowerStatus } from '../../src/protocol/api/follower-status.ts';
+import { createRegistry } from '../../src/protocol/api/metric-series.ts';
+import { AWAY, END_PIN, STANDBY, sampleFollower } from '../framework/sample-follower.ts';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,18 +18,20 @@ import { pathOf, RULES, textOf } from './shipped-files.ts';
 /* Runs the rules with their real durations in promtool, on the metrics that the scheduler renders for a status. */
 
 /**
- * What a scheduler shows for some minutes, or else a proxy's sample. `down`: the scrape fails. `removed`: the target is
+ * What a scheduler or follower shows for some minutes, or a proxy's sample. `down`: the scrape fails. `removed`: the target is
  * not configured.
  */
 type Phase = readonly [
   minutes: number,
-  state: Partial<PublishedView> | `etcd_mesos_proxy_${string}` | 'down' | 'removed',
+  state: Partial<PublishedView> | FollowerStatus | `etcd_mesos_proxy_${string}` | 'down' | 'removed',
 ];
 /** The keys are target labels. */
 type Targets = Readonly<Record<string, readonly Phase[]>>;
 
 const A = 'job="any",instance="a"';
 const B = 'job="any",instance="b"';
+const FOLLOWER_A = 'job="etcd-mesos-follower",instance="a"';
+const FOLLOWER_B = 'job="etcd-mesos-follower",instance="b"';
 const BASE = provenPage({ cluster: 'one' }).view;
 const OTHER = { cluster: 'two', framework: { ...BASE.framework, name: 'events' } };
 const NEXT = { framework: { ...BASE.framework, generation: BASE.framework.generation + 1 } };
@@ -38,10 +44,16 @@ const verified = (problems: string[] | null) => ({
   }),
 });
 
+async function render(state: Phase[1]): Promise<string> {
+  if (typeof state === 'string') return state;
+  if ('endPins' in state) return await createRegistry(FOLLOWER_SERIES).render(state);
+  return await createMetrics().render({ ...BASE, ...state });
+}
+
 async function seriesOf(target: string, phases: readonly Phase[]) {
   const scrapes: Map<string, string>[] = [];
   for (const [minutes, state] of phases) {
-    const text = typeof state === 'string' ? state : await createMetrics().render({ ...BASE, ...state });
+    const text = await render(state);
     const samples = [...text.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)].map(
       ([, name, labels = '', value = '']) => [`${name}{${target},${labels}}`, value] as const,
     );
@@ -61,7 +73,7 @@ async function expectFiring(targets: Targets, firing: Readonly<Record<number, re
     expr: 'count by (alertname, framework) (ALERTS{alertstate="firing"})',
     eval_time: `${minute}m`,
     exp_samples: alerts.map((alert) => {
-      const [name, framework = 'etcd'] = alert.split('/');
+      const [name, framework = 'etcd'] = alert.split(/\/(.*)/);
       const labels = `alertname="EtcdMesos${name}"${framework === '' ? '' : `,framework="${framework}"`}`;
       return { labels: `{${labels}}`, value: 1 };
     }),
@@ -233,6 +245,42 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
     await expectFiring(
       { [A]: [[6, {}]], 'job="proxies",instance="p"': proxy },
       { 0: [], 2: ['ProxyCutOff/'], 5: [] },
+    );
+  });
+
+  test('fire only while no follower of a job archives, for whichever reason', async () => {
+    const storeAway = sampleFollower({ archive: sampleArchive({ state: 'away' }) });
+    const second: Phase[] = [
+      [3, sampleFollower(STANDBY)],
+      [7, sampleFollower()],
+      [6, 'down'],
+      [1, sampleFollower({ endpoints: [AWAY] })],
+      [1, sampleFollower({ archive: sampleArchive({ lagMs: 61_000 }) })],
+      [2, sampleFollower()],
+    ];
+    await expectFiring(
+      {
+        [FOLLOWER_A]: [
+          [2, sampleFollower()],
+          [18, storeAway],
+        ],
+        [FOLLOWER_B]: second,
+      },
+      { ...during(0, 14), ...during(15, 17, 'ArchiveStalled/'), 18: [] },
+    );
+  });
+
+  test('fire for a follower’s failed test until it passes, and once for an end pin', async () => {
+    const endPins = [END_PIN];
+    await expectFiring(
+      {
+        [FOLLOWER_A]: [
+          [3, sampleFollower({ ...verified(['damaged']), endPins })],
+          [14, sampleFollower({ endPins })],
+        ],
+        [FOLLOWER_B]: [[17, sampleFollower({ ...STANDBY, endPins })]],
+      },
+      { 2: ['TestRestoreFailed//mnt/archive'], 4: [], 16: ['Warning//mnt/archive'] },
     );
   });
 

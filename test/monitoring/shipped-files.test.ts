@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { FOLLOWER_SERIES } from '../../src/framework/view/follower-metrics.ts';
 import { SERIES } from '../../src/framework/view/metrics.ts';
 import { ARCHIVE_STATES } from '../../src/protocol/api/archive-view.ts';
 import { outlookSchema } from '../../src/protocol/recovery/outlook.ts';
@@ -18,7 +19,7 @@ const found = (pattern: RegExp, text: string): string[] =>
 
 test('the rules and the dashboard use only metrics that exist', () => {
   const existing = [
-    ...[...SERIES, ...PROXY_SERIES].map(({ name }) => `etcd_mesos_${name}`),
+    ...[...SERIES, ...FOLLOWER_SERIES, ...PROXY_SERIES].map(({ name }) => `etcd_mesos_${name}`),
     ...RULES.map(({ record }) => record),
   ];
   const used = new Set(found(/\b(etcd_mesos[_:]\w+)/g, QUERIES));

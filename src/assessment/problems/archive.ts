@@ -7,7 +7,7 @@ const CHECK = { advice: 'To check the archive:', command: 'backup status' };
 export const ARCHIVE_PROBLEMS = {
   'archive-away': row('grave', 'data', 'ArchiveStalled', {
     meaning:
-      'The storage accepts no writes, or is [not suitable](s3.md#servers). New revisions wait in memory, and on the scheduler’s disk up to `--archive-spool-size`.',
+      'The storage accepts no writes, or is [not suitable](s3.md#servers). New revisions wait in memory, and in `--state-dir` up to `--archive-spool-size`.',
     remedy: 'Repair the storage.',
     next: CHECK,
   }),
@@ -62,7 +62,7 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-full-unverified': row('grave', 'data', 'NoUsableBackup', {
     meaning:
-      'The last full backup failed its test restore. It is kept, because the fault may lie with the scheduler’s disk.',
+      'The last full backup failed its test restore. It is kept, because the fault may lie with the disk of `--state-dir`.',
     remedy: 'Fix the cause in the message.',
     next: TEST_NOW,
   }),
@@ -113,7 +113,7 @@ export const ARCHIVE_PROBLEMS = {
     next: CHECK,
   }),
   'archive-unread': row('warning', 'data', 'Warning', {
-    meaning: 'The scheduler failed to list a backup location, so nothing there is known to be restorable.',
+    meaning: 'A backup location cannot be listed, so nothing there is known to be restorable.',
     remedy: 'Fix the cause in the message.',
     next: TEST_NOW,
   }),

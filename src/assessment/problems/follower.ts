@@ -14,10 +14,14 @@ export const FOLLOWER_PROBLEMS = {
     remedy: 'Find out whether that member was emptied or restored alone, and whether clients use it.',
     next: CHECK,
   }),
-  // Another follower may have a member, so `EtcdMesosArchiveStalled` looks at all of them.
-  'etcd-away': row('grave', 'data', 'Warning', {
+  'etcd-away': row('grave', 'data', 'ArchiveStalled', {
     meaning: 'No endpoint serves the follower. Revisions are lost if etcd compacts them meanwhile.',
     remedy: 'Fix the cause in the message. The follower then catches up.',
+    next: CHECK,
+  }),
+  'gap-unchecked': row('notice', 'data', null, {
+    meaning:
+      'etcd compacted revisions before a follower read them. If it was also restored then, nothing is pinned.',
     next: CHECK,
   }),
   'history-ended': row('warning', 'data', 'Warning', {

@@ -6,7 +6,7 @@ import { lastHeaderOf } from '../log/log-end.ts';
 import type { ArchiveStore } from '../store/store-port.ts';
 import { isCopied } from './copied-log.ts';
 
-const NO_COPY = 'is not a copy: a scheduler archives to it';
+const NO_COPY = 'is not a copy: a scheduler or follower archives to it';
 const EMPTY_PLACE = 'Copy to an empty location, or to an earlier copy of this archive.';
 
 type Identity = Pick<Archive, 'id' | 'owner' | 'createdAtMs'>;

@@ -21,7 +21,19 @@ export function selectEndPins(archive: Pick<Archive, 'owner'>, pins: readonly Pi
   return isFollowed(archive) ? pins.filter(({ name, epoch }) => name === endPinName(epoch)) : [];
 }
 
+export function describeEndPin({ name, epoch, atMs }: Pick<Pin, 'name' | 'epoch' | 'atMs'>): string {
+  const time = new Date(atMs).toISOString();
+  return `etcd was found emptied, restored or replaced at ${time}, and pin:${name} keeps the last state of epoch ${epoch}`;
+}
+
 /** A compaction that causes a gap also removes the revision by which a follower recognises the history (rule F2). */
-export function isUncheckedGap(archive: Pick<Archive, 'owner'>, { reason }: Pick<Gap, 'reason'>): boolean {
+export function isUncheckedGap(
+  archive: Pick<Archive, 'owner'>,
+  { reason }: { readonly reason: string },
+): boolean {
   return isFollowed(archive) && reason === 'compacted';
+}
+
+export function describeUncheckedGap({ from, to }: Pick<Gap, 'from' | 'to'>): string {
+  return `the gap of revisions ${from} to ${to} is unchecked: a restore of etcd in that time may have gone unnoticed`;
 }

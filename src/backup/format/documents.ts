@@ -214,7 +214,7 @@ export async function readDocument(
   const keyId = keyIdIn(bytes);
   if (keyId === null) return bytes;
   throw new ArchiveError('encrypted', `${key} in ${store.place} is encrypted with key ${keyId}`, {
-    hint: 'Specify the key file with --key-file. For the scheduler, use --archive-key-file.',
+    hint: 'Specify the key file with --key-file. For a scheduler or follower, use --archive-key-file.',
   });
 }
 

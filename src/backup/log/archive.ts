@@ -147,7 +147,7 @@ export async function openArchive(
     throw new ArchiveError('missing', `${store.place} holds no archive`, {
       hint:
         expected.archiveId === null
-          ? 'Specify the same location as in the scheduler’s --archive option.'
+          ? 'Specify the same location as in the --archive option of the scheduler or follower.'
           : `Archive ${expected.archiveId} is missing. Find out why before writing anything to this location.`,
     });
   }

@@ -1,13 +1,21 @@
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
-import type { SegmentHeader } from '../format/documents.ts';
+import type { Gap, SegmentHeader } from '../format/documents.ts';
 import { type LogBounds, segmentKey } from '../format/object-keys.ts';
 import { whyUnread } from '../store/unreadable-parts.ts';
 import type { Archive, Epoch } from './archive.ts';
 import { missingWithin, segmentFrom } from './log-listing.ts';
 import { type Moment, revisionByTime } from './log-moments.ts';
 import { readLog } from './log-reader.ts';
-import { boundsUpTo, firstReadable, lastNearStart, lastReadable, segmentOf, splitAt } from './log-search.ts';
+import {
+  boundsUpTo,
+  findBounds,
+  firstReadable,
+  lastNearStart,
+  lastReadable,
+  segmentOf,
+  splitAt,
+} from './log-search.ts';
 import { headerOf, type LogPosition, segmentItems } from './log-segments.ts';
 import { type LogPart, momentsAround } from './log-times.ts';
 import { remembering } from './segment-bytes.ts';
@@ -45,10 +53,7 @@ export async function listRuns(
     if (newest === null) break;
     if (newest.sequence < sequence)
       last = earlierOf(await lastRevisionOf(archive, epoch, newest.sequence, signal), ceiling);
-    // Each gap raises the base. Most logs have none but at their start.
-    const isEarly = (header: SegmentHeader): boolean => BigInt(header.base) < BigInt(newest.base);
-    const within = { ...bounds, last: newest.sequence, isEarly, search: lastNearStart };
-    const split = await splitAt(archive, epoch, within, signal);
+    const split = await splitAtBase(archive, epoch, bounds, newest, signal);
     const first = split.after ?? newest;
     const { base, firstRevision, gap, previous } = first;
     // If older segments were pruned or are unreadable, the range starts later than the header's `base`.
@@ -63,6 +68,34 @@ export async function listRuns(
     last = earlierOf(before, ceiling);
   }
   return runs;
+}
+
+/** Lists the gaps with which the log's ranges begin, oldest first. Like {@link listRuns}, it reads only a few headers. */
+export async function listGaps(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<readonly Gap[]> {
+  const bounds = await findBounds(archive, epoch, signal);
+  if (bounds === null) return [];
+
+  const gaps: Gap[] = [];
+  let newest = await lastReadable(archive, epoch, bounds, signal);
+  while (newest !== null) {
+    const { before, after } = await splitAtBase(archive, epoch, bounds, newest, signal);
+    if (after?.gap) gaps.unshift(after.gap);
+    newest = before;
+  }
+  return gaps;
+}
+
+/** Finds where the range of `newest` begins. Each gap raises the base. Most logs have none but at their start. */
+function splitAtBase(
+  archive: Archive,
+  epoch: Epoch,
+  bounds: LogBounds,
+  newest: SegmentHeader,
+  signal: AbortSignal,
+): ReturnType<typeof splitAt> {
+  const isEarly = (header: SegmentHeader): boolean => BigInt(header.base) < BigInt(newest.base);
+  const within = { ...bounds, last: newest.sequence, isEarly, search: lastNearStart };
+  return splitAt(archive, epoch, within, signal);
 }
 
 /** The revisions of consecutive segments that are missing. Even if there are none, the log cannot be read across. */

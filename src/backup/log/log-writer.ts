@@ -146,7 +146,7 @@ export class LogWriter {
     }
     throw new ArchiveStoreError(
       'unavailable',
-      `cannot write ${this.#keyOf(this.#nextSequence)} because other schedulers keep taking over the revision log`,
+      `cannot write ${this.#keyOf(this.#nextSequence)} because other writers keep taking over the revision log`,
     );
   }
 
@@ -279,8 +279,8 @@ function assertNotFenced(key: string, header: SegmentHeader, generation: number,
 function fenced(key: string, header: SegmentHeader, generation: number): ArchiveError {
   return new ArchiveError(
     'fenced',
-    `another scheduler has taken over: ${key} was written by generation ${header.generation} ` +
-      `(this scheduler is generation ${generation})`,
-    { hint: 'If that is a mistake, stop it, and restart this scheduler.' },
+    `another writer has taken over: ${key} was written by generation ${header.generation} ` +
+      `(this one is generation ${generation})`,
+    { hint: 'If that is a mistake, stop it, and restart this one.' },
   );
 }

@@ -7,6 +7,7 @@ import { checkTrailer } from '../backend/snapshot-file.ts';
 import type { EditableFile } from '../bolt/file-port.ts';
 import { fillWorkFile } from '../bolt/fill-work-file.ts';
 import { openBolt } from '../bolt/reader.ts';
+import { assertInitialArchive } from '../follow/ended-history.ts';
 import { createHashCheck } from '../log/full-data.ts';
 import { checkFileSize, lacksHash, NO_HASH_NOTE } from '../restore/snapshot-check.ts';
 import { ArchiveStoreError } from '../store/store-port.ts';
@@ -35,6 +36,8 @@ async function load(ports: BuildPorts, note: AddNote): Promise<SourceData> {
   const snapshot = await ports.initialSnapshot();
   if (snapshot.kind === 'archive') {
     const history = await openHistory(snapshot.store, null, ports, note);
+    // The follower may have begun an epoch since the scheduler's check.
+    await assertInitialArchive(history.archive, ports.signal);
     checkSize(history.ancestry.fulls.at(-1)?.document.sizeBytes ?? 0, ports.quotaBytes);
     return await fromHead(history, ports);
   }

@@ -163,7 +163,7 @@ export async function epochAtTime(
   if (running === undefined || next === undefined) return null;
   const isInOrder = epochs.slice(nextAt).every(({ createdAtMs }) => createdAtMs > atMs);
   if (isInOrder && next.epoch === running.epoch + 1) return running.epoch;
-  const why = isInOrder ? `epoch ${running.epoch + 1} is missing or damaged` : 'the scheduler’s clock jumped';
+  const why = isInOrder ? `epoch ${running.epoch + 1} is missing or damaged` : 'the writer’s clock jumped';
   throw new RestoreError(
     'bad-target',
     `cannot tell which epoch was running at ${timeText(atMs)}, because ${why}`,

@@ -316,7 +316,7 @@ function ambiguous(atMs: number, candidates: readonly Moment[]): RestoreError {
   const shown = candidates.map((each) => `${each.revision} (archived at ${timeText(each.atMs)})`).join(', ');
   return new RestoreError(
     'bad-target',
-    `${timeText(atMs)} is ambiguous because the scheduler's clock jumped at about that time`,
+    `${timeText(atMs)} is ambiguous because the writer's clock jumped at about that time`,
     {
       hint: `Specify a revision instead of a time. The time could mean any of these revisions, or a revision between them: ${shown}.`,
     },

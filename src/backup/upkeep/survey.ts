@@ -1,10 +1,11 @@
 import { isDamage } from '../errors.ts';
-import type { EpochDocument } from '../format/documents.ts';
+import { isFollowed, isUncheckedGap } from '../follow/follower-names.ts';
+import type { EpochDocument, Gap } from '../format/documents.ts';
 import { epochKey, logPrefix } from '../format/object-keys.ts';
 import { type Archive, type Epoch, type Epochs, scanEpochs } from '../log/archive.ts';
 import { type DamagedFull, type Full, scanFulls } from '../log/full.ts';
 import { findLogEnd, type TornTail } from '../log/log-end.ts';
-import { baseOfLog, describeHole } from '../log/log-runs.ts';
+import { baseOfLog, describeHole, listGaps } from '../log/log-runs.ts';
 import { findAncestry, withAllFulls } from '../restore/ancestry.ts';
 import { type OlderLog, withoutLosses } from '../restore/losses.ts';
 import { rangesIn } from '../restore/restore-plan.ts';
@@ -59,6 +60,8 @@ export interface LogSurvey {
   /** The generation of the scheduler that last wrote to the log. */
   readonly generation: number;
   readonly rest: TornTail | null;
+  /** Only in a follower's archive: the gaps during which etcd may have been restored without a trace (rule F2). */
+  readonly uncheckedGaps?: readonly Gap[];
 }
 /** An object that is damaged or missing. */
 export interface Problem {
@@ -144,13 +147,18 @@ async function surveyHistory(
 async function surveyLog(archive: Archive, epoch: Epoch, signal: AbortSignal): Promise<LogSurvey | null> {
   const { header, position, tornTail } = await findLogEnd(archive, epoch, signal);
   if (header === null) return null;
-  return {
+
+  const log: LogSurvey = {
     base: String(await baseOfLog(archive, epoch, header, position, signal)),
     lastRevision: String(position.lastRevision),
     segments: position.sequence,
     generation: header.generation,
     rest: tornTail,
   };
+  if (!isFollowed(archive)) return log;
+
+  const gaps = await listGaps(archive, epoch, signal);
+  return { ...log, uncheckedGaps: gaps.filter((gap) => isUncheckedGap(archive, gap)) };
 }
 
 export const damagedEpoch = ({ number, error }: Epochs['damaged'][number]): Problem => ({

@@ -150,11 +150,11 @@ function renderChange(
 ): string {
   const lines = [
     `the rule ${isConfirmed ? 'changes' : 'would change, with --yes,'} from ${formatThinning(stored)} to ${formatThinning(confirmed)}; ` +
-      'a scheduler with a longer --archive-keep-thinned lengthens it again',
+      'a scheduler or follower with a longer --archive-keep-thinned lengthens it again',
   ];
   if (isLonger(configured, confirmed))
     lines.push(
-      `the scheduler’s options still set archive-keep-thinned to ${formatThinning(configured)}, but the typed rule decides what is deleted now`,
+      `the options still set archive-keep-thinned to ${formatThinning(configured)}, but the typed rule decides what is deleted now`,
     );
   if (isLonger(stored, confirmed))
     lines.push('a second backup location keeps its longer rule until you prune it in the same way');

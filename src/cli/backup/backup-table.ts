@@ -2,12 +2,16 @@ import { command, sentences } from '../../base/message.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
 import { formatThinning, isThinning } from '../../protocol/options/thinning.ts';
-import type {
-  ArchiveSurvey,
-  Finding,
-  FullSurvey,
-  Problem,
-  Verification,
+import {
+  type ArchiveSurvey,
+  describeEndPin,
+  describeUncheckedGap,
+  type Finding,
+  type FullSurvey,
+  isUncheckedGap,
+  type Problem,
+  selectEndPins,
+  type Verification,
 } from '../../runtime/archive/archive-place.ts';
 import type { StartCheck } from '../../runtime/restore/run-start-check.ts';
 import type { Paint } from '../common/colours.ts';
@@ -38,6 +42,9 @@ export function renderSurvey(found: ArchiveSurvey, paint: Paint): string {
     `${object} ${paint(`cannot be used: ${problem}`, 'red')}`,
   ]);
   const lines = [...kept, ...epochs, ...damaged];
+  for (const pin of selectEndPins(survey, pins))
+    lines.push('', paint(`warning: ${describeEndPin(pin)}`, 'yellow'));
+
   return linesOf([
     head,
     ...(lines.length === 0 ? ['', 'the archive is empty'] : [paint(forReader(NOT_READ), 'dim'), ...lines]),
@@ -80,6 +87,7 @@ function epochLines(
       : [
           `  ${paint(`segments before revision ${listedFrom} were not listed, and may be missing: add --all`, 'yellow')}`,
         ]),
+    ...(log?.uncheckedGaps ?? []).map((gap) => `  ${paint(describeUncheckedGap(gap), 'yellow')}`),
     ...holes.map(({ problem }) => `  ${paint(problem, 'red')}`),
     ...(restorable.length === 0 ? [`  ${paint('nothing can be restored', 'red')}`] : []),
     ...restorable
@@ -111,10 +119,12 @@ export function renderFull(full: FullSurvey, paint: Paint): string {
 }
 
 /** Renders one finding. `etcd-mesos backup verify` prints each finding as soon as it is available. */
-export function renderFinding(found: Finding, paint: Paint): string {
+export function renderFinding(found: Finding, owner: string, paint: Paint): string {
   const finding = printableAll(found);
   return linesOf(
-    finding.kind === 'epoch' ? verifiedLines(finding.epoch, paint) : [problemLine(finding.problem, paint)],
+    finding.kind === 'epoch'
+      ? verifiedLines(finding.epoch, owner, paint)
+      : [problemLine(finding.problem, paint)],
   );
 }
 
@@ -147,14 +157,14 @@ export function renderVerdict(
 const problemLine = ({ object, problem }: Problem, paint: Paint): string =>
   `${paint(object, 'red')}: ${problem}`;
 
-function verifiedLines(verified: VerifiedEpoch, paint: Paint): readonly string[] {
+function verifiedLines(verified: VerifiedEpoch, owner: string, paint: Paint): readonly string[] {
   const { epoch, revisions, events, proofs, gaps, restorable } = verified;
   return [
     `${paint(`epoch ${epoch}`, 'bold')}: ${countOf(revisions, 'revision')}, ${countOf(events, 'event')}, ${countOf(proofs, 'hash', 'hashes')}`,
     ...gaps.map(({ from, to, reason }) =>
       reason === 'begin'
         ? `  the log begins after revision ${to}`
-        : `  ${paint(`missing from the log: revisions ${from} to ${to}`, 'yellow')} (${reason})`,
+        : `  ${paint(`missing from the log: revisions ${from} to ${to}`, 'yellow')} (${reason}${isUncheckedGap({ owner }, { reason }) ? ', unchecked' : ''})`,
     ),
     ...restorable.map(
       ({ full, fromRevision: from, toRevision: to, proofs: compared, isThinned }) =>

@@ -108,7 +108,7 @@ async function verify(flags: VerifyFlags): Promise<void> {
     else found.problems.push(finding.problem);
     if (flags.json === true) return;
     progress.end();
-    process.stdout.write(renderFinding(finding, paint));
+    process.stdout.write(renderFinding(finding, archive.owner, paint));
   };
   const conclude = (start: StartCheck | null, incomplete: string | null): void => {
     progress.end();

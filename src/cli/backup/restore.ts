@@ -131,7 +131,7 @@ async function run(command: Command, flags: Flags): Promise<void> {
       `error: --initial-cluster ${members} has no member named ${name}. Add that member, or change --name`,
     );
   }
-  const outcome = await restore(flags, output);
+  const outcome = await restore(command, flags, output);
   const { renderRestore } = await import('./restore-table.ts');
   printResult(flags, outcome, (paint) => renderRestore(outcome, flags.to, paint));
 }
@@ -159,17 +159,24 @@ function checkOptions(command: Command, { intoCluster }: Flags): void {
     command.error('error: --into-cluster needs --to, such as --to 2026-03-01T09:30:00Z');
 }
 
-async function restore(flags: Flags, output: RestoreRequest['output']): Promise<RestoreOutcome> {
-  const [{ openArchiveToRead }, { restoreTo, parseTarget }, { interruptible }] = await Promise.all([
-    import('../../runtime/archive/archive-place.ts'),
-    import('../../runtime/restore/run-restore.ts'),
-    import('../../runtime/restore/interruptible.ts'),
-  ]);
+async function restore(
+  command: Command,
+  flags: Flags,
+  output: RestoreRequest['output'],
+): Promise<RestoreOutcome> {
+  const [{ openArchiveToRead }, { assertDefaultTarget, restoreTo, parseTarget }, { interruptible }] =
+    await Promise.all([
+      import('../../runtime/archive/archive-place.ts'),
+      import('../../runtime/restore/run-restore.ts'),
+      import('../../runtime/restore/interruptible.ts'),
+    ]);
   const target = parseTarget(flags.to);
   const progress = progressOn(process.stderr, { isWanted: flags.json !== true });
   try {
     return await interruptible(async (signal) => {
       const archive = await openArchiveToRead(flags, signal);
+      if (command.getOptionValueSource('to') === 'default') await assertDefaultTarget(archive, signal);
+
       const { epoch, raiseBy, method, etcd, etcdutl, owner } = flags;
       const request: RestoreRequest = {
         ...{ archive, target, epoch, output, raiseBy, method, owner },

@@ -1,3 +1,4 @@
+import { isFollowed } from '../../backup/follow/follower-names.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { joinMessages, option, sentences } from '../../base/message.ts';
 import type { Clock, Ids, Logger } from '../../base/ports.ts';
@@ -87,7 +88,8 @@ export async function startFromArchive(
   const { rehearsed } = access;
   if (rehearsed) await assertUnused(access, clock, signal);
   const looks = await lookAtAll(rehearsed ?? access, clock, signal);
-  const source = placeToRestore(looks.map(({ seen }) => seen));
+  const found = looks.map(({ seen }) => seen);
+  const source = objectionToFollowed(found) ?? placeToRestore(found);
   if ('message' in source) throw cannotRestore(source);
   // The new epoch's number must be new to every place, even to one whose last epoch restores nothing.
   const { number, clusterId } = looks
@@ -159,6 +161,16 @@ const ORDER_KEY_HINT = joinMessages([
   sentences`start has created, and start again. If that key is lost for good or the CA is damaged, add ${option('--restore-with-new-ca')}.`,
 ]);
 
+export const FOLLOWED_HINT = sentences`Give the scheduler an empty backup location. To start with the follower’s data, name its archive in ${option('--initial-snapshot')}, without ${option('--bootstrap', 'restore')}.`;
+
+/** A scheduler's epoch would end the backups of the follower's etcd (rule F4). With a record, the owner is compared. */
+function objectionToFollowed(places: readonly Look['seen'][]): Required<Obstacle> | null {
+  const followed = places.find((one) => one.kind === 'holds' && isFollowed(one));
+  if (followed === undefined) return null;
+
+  return { message: `${followed.place} is a follower’s archive`, hint: FOLLOWED_HINT };
+}
+
 function cannotRestore({ message, hint }: Required<Obstacle>): SchedulerError {
   return new SchedulerError('nothing-to-adopt', `--bootstrap=restore is set, but ${message}`, { hint });
 }
@@ -220,7 +232,8 @@ export async function awaitEmptyPlaces(
   };
   tell();
   for (let tries = 1; ; tries += 1) {
-    const objection = objectionToFirstStart(await Promise.all(places.map(see)));
+    const found = await Promise.all(places.map(see));
+    const objection = objectionToFollowed(found) ?? objectionToFirstStart(found);
     signal.throwIfAborted();
     if (objection === null) return onProblem(null);
     const { message, hint } = objection;

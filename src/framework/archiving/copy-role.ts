@@ -159,7 +159,7 @@ export class CopyRole implements Role {
       if (!(error instanceof ArchiveError && error.code === 'fenced') || archiver.flush() === null)
         throw error;
       feed.fence = new ArchiveError('other-owner', `another writer has taken over ${access.location}`, {
-        hint: 'Stop the other scheduler or copier, and restart this scheduler.',
+        hint: 'Stop the other writer, and restart this one.',
       });
       throw feed.fence;
     } finally {

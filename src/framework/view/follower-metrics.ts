@@ -14,7 +14,7 @@ export const OWN_SERIES: readonly Series[] = [
   one(
     'gauge',
     'follower_archiving',
-    '1 while this follower archives new revisions, or is a standby and sees that another does.',
+    '1 while this follower archives new revisions. Always 0 for a standby.',
     (status) => Number(isArchiving(status)),
   ),
   labelled(

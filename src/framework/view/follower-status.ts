@@ -1,4 +1,9 @@
-import { timeOf } from '../../assessment/archive-status.ts';
+import {
+  describeEndPin,
+  describeUncheckedGap,
+  FOLLOWER_PREFIX,
+  isUncheckedGap,
+} from '../../backup/follow/follower-names.ts';
 import { placeConditions } from '../../assessment/conditions.ts';
 import { type Finding, kindOf } from '../../assessment/problems.ts';
 import { command, sentences, withMessageFields } from '../../base/message.ts';
@@ -14,7 +19,7 @@ export function assessFollower(view: FollowerView, findings: readonly Finding[])
 
   const isGrave = warnings.some(({ code }) => kindOf(code).level === 'grave');
   const lacksFull = archive.lastFull === null || warnings.some(({ code }) => code === 'archive-gap');
-  const healthy = isArchiving(view) && !isGrave && (role === 'standby' || !lacksFull);
+  const healthy = !isGrave && (role === 'standby' || (isArchiving(view) && !lacksFull));
 
   return {
     ...view,
@@ -24,9 +29,8 @@ export function assessFollower(view: FollowerView, findings: readonly Finding[])
   };
 }
 
-/** Whether new revisions reach the archive, through this follower or through the writer that it watches. */
 export function isArchiving(view: FollowerView): boolean {
-  return view.role === 'standby' || (view.archive.state === 'following' && hasMember(view));
+  return view.archive.state === 'following' && hasMember(view);
 }
 
 function hasMember({ endpoints }: FollowerView): boolean {
@@ -57,15 +61,18 @@ function placeWarnings(view: FollowerView): readonly Finding[] {
 }
 
 function pinWarnings({ endPins }: FollowerView): readonly Finding[] {
-  return endPins.map(({ name, epoch, atMs }) => ({
+  return endPins.map((pin) => ({
     code: 'history-ended',
-    message: sentences`at ${timeOf(atMs)}, etcd was found emptied, restored or replaced. The last state of epoch ${epoch} is kept as pin:${name}. Once you do not need it, run ${command('backup unpin', name)}`,
+    message: sentences`${describeEndPin(pin)}. Once you do not need it, run ${command('backup unpin', pin.name)}`,
   }));
 }
 
 function writerConditions(view: FollowerView): readonly Finding[] {
   const { archive, atMs, usersProblem, isTooLargeToHash } = view;
   const found: Finding[] = [...placeConditions(archive, atMs, hasMember(view))];
+
+  const gap = archive.gaps.findLast((one) => isUncheckedGap({ owner: FOLLOWER_PREFIX }, one));
+  if (gap !== undefined) found.push({ code: 'gap-unchecked', message: describeUncheckedGap(gap) });
 
   if (usersProblem !== null) {
     const message = `the state of etcd’s users cannot be read, so their changes wait for the next full backup: ${usersProblem}`;

@@ -1,3 +1,5 @@
+import { isFollowed } from '../../backup/follow/follower-names.ts';
+import { FOLLOWED_HINT } from '../../framework/adoption/initial-data.ts';
 import { rm } from 'node:fs/promises';
 import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
@@ -65,6 +67,8 @@ export async function checkPlace(
   const place = places[name === 'copy' ? 1 : 0];
   const [archive, takeover] = [await place?.open(signal), await place?.takeover(signal)];
   if (takeover) return [judged('failed', takeover.text, 'See docs/lost-site.md.')];
+  if (archive && isFollowed(archive))
+    return [judged('failed', `${given} is a follower’s archive`, FOLLOWED_HINT)];
   const holds = `${given} holds ${archive ? `the archive of the cluster ${archive.owner}` : 'no archive yet'}`;
   if (access.rehearsed)
     return [judged(archive ? 'passed' : 'warning', `${holds}. A rehearsal only reads it`)];

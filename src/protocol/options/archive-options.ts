@@ -71,7 +71,7 @@ export const ARCHIVE_OPTIONS = {
   }),
   archiveGivenUp: option({
     name: 'archive-given-up',
-    kind: textKind(/^[A-Za-z0-9-]{1,100}$/, 'an archive ID, as printed by the scheduler'),
+    kind: textKind(/^[A-Za-z0-9-]{1,100}$/, 'the ID of an archive'),
     whenAbsent: 'the scheduler refuses to replace a lost archive with a new one',
     about:
       'ID of an archive that is lost, or that another cluster has taken over by mistake. ' +

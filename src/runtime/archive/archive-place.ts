@@ -10,7 +10,7 @@ import type { PlaceValues } from '../../protocol/stores/place-options.ts';
 import { type Scheme, schemeOf } from '../../protocol/stores/store-kinds.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { withWorkDirectory } from '../machine/local-work-directory.ts';
-import { readSecret } from '../machine/secret-file.ts';
+import { readSecretText } from '../machine/secret-file.ts';
 import { StartError } from '../start-error.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
 
@@ -63,9 +63,15 @@ export async function openArchiveToChange(
 /** Returns `null` if no file is named. Rejects with a {@link StartError} (`secret-unreadable`). */
 export async function readArchiveKey(option: string, file: string | null = null): Promise<ArchiveKey | null> {
   if (file === null) return null;
-  const key = archiveKeyOf(await readSecret(option, file));
+
+  const text = await readSecretText(option, file);
+  const key = archiveKeyOf(text.trim());
   if (key !== null) return key;
-  throw new StartError('secret-unreadable', `${file} (${option}) does not contain a key`, {
+
+  const problem = text.includes('-----BEGIN ')
+    ? 'is a PEM file for TLS, not the key of an archive'
+    : 'does not contain a key';
+  throw new StartError('secret-unreadable', `${file} (${option}) ${problem}`, {
     hint: 'The file must contain 64 hex digits. To create a key, use `openssl rand -hex 32`.',
   });
 }
@@ -119,6 +125,12 @@ export async function synthesizeWithin(
   );
 }
 
+export {
+  describeEndPin,
+  describeUncheckedGap,
+  isUncheckedGap,
+  selectEndPins,
+} from '../../backup/follow/follower-names.ts';
 export { readReports } from '../../backup/log/recovery-reports.ts';
 export { readRetention } from '../../backup/log/stored-retention.ts';
 export { findFull, findPin } from '../../backup/restore/single-backup.ts';

@@ -8,7 +8,7 @@ import type { Clock } from '../../base/ports.ts';
 import { findWriter, WATCH_MS, WATCH_MS_MAX } from '../../framework/adoption/living-writer.ts';
 
 /**
- * Rejects if a running scheduler writes to the target of a copy (rule H8). Signs of life are not copied, so a target
+ * Rejects if a running scheduler or follower writes to the target of a copy (rule H8). Signs of life are not copied, so a target
  * that no scheduler has used needs no watch. The time in a sign decides nothing (rule H2).
  */
 export async function refuseIfInUse(
@@ -25,18 +25,24 @@ export async function refuseIfInUse(
   const { place } = target.store;
   const epoch = (await scanEpochs(target, signal)).sound.at(-1)?.document.epoch ?? 0;
   const onWatch = (): void =>
-    onWait(`watching ${place} for ${formatAge(WATCH_MS)}, in case a scheduler still writes there`);
+    onWait(
+      `watching ${place} for ${formatAge(WATCH_MS)}, in case a scheduler or follower still writes there`,
+    );
   const written = await withDeadline(clock, WATCH_MS_MAX, signal, (within) =>
     findWriter({ archives: [target], epoch, clock, onWatch }, within),
   ).catch((error: unknown) => {
     if (!(error instanceof DeadlineError)) throw error;
-    throw new ArchiveStoreError('unavailable', `cannot tell whether a scheduler writes to ${place}`, {
-      hint: 'The location has stopped answering. Repair it, and try again.',
-    });
+    throw new ArchiveStoreError(
+      'unavailable',
+      `cannot tell whether a scheduler or follower writes to ${place}`,
+      {
+        hint: 'The location has stopped answering. Repair it, and try again.',
+      },
+    );
   });
   if (written === null) return;
 
-  throw new ArchiveError('other-owner', `a running scheduler writes to ${place}`, {
-    hint: 'The scheduler keeps its backup locations up to date itself. Copy to another location, or stop the scheduler first.',
+  throw new ArchiveError('other-owner', `a running scheduler or follower writes to ${place}`, {
+    hint: 'It keeps its backup locations up to date itself. Copy to another location, or stop it first.',
   });
 }

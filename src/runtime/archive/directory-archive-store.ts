@@ -280,7 +280,7 @@ async function assertReadable(root: string): Promise<void> {
     if (!hasCode(error, 'ENOENT', 'ENOTDIR')) throw storeError(root, 'the archive cannot be used', error);
     const message = hasCode(error, 'ENOENT') ? `${root} does not exist` : `${root} is not a directory`;
     throw new ArchiveStoreError('not-found', message, {
-      hint: 'Use the directory that the scheduler writes to.',
+      hint: 'Use the directory that the scheduler or follower writes to.',
     });
   }
 }

@@ -1,4 +1,5 @@
 import { ArchiveError } from '../../backup/errors.ts';
+import { assertInitialArchive } from '../../backup/follow/ended-history.ts';
 import { openArchive } from '../../backup/log/archive.ts';
 import { checkSize } from '../../backup/recovery/suitability.ts';
 import { UnusableSourceError } from '../../backup/recovery/unusable-source.ts';
@@ -61,6 +62,7 @@ export function initialSnapshotOf(
     const file = await findSnapshotFile(location, transport);
     if (file !== null) return void (await checkFile(file, signal));
     const archive = await openArchive(await openStore(signal), { archiveId: null, owner: null }, signal);
+    await assertInitialArchive(archive, signal);
     const { fulls } = await planRestore(archive, { kind: 'head' }, { nowMs: clock.wallMs(), signal });
     checkSize(fulls[0]?.document.sizeBytes ?? 0, options.quotaBytes);
   };

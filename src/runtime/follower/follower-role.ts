@@ -1,3 +1,4 @@
+import { ETCD_QUOTA_DEFAULT_BYTES } from '../../etcd/quota.ts';
 import { isKeyError } from '../../backup/errors.ts';
 import { BUILD_ID, VERSION } from '../../base/build.ts';
 import { CodedError } from '../../base/errors.ts';
@@ -74,7 +75,8 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
 
 async function createAccess({ options, etcd, clock }: Parts): Promise<FollowerOptions['access']> {
   const connector = { etcd: etcd.currentEndpoint, http: etcd.http };
-  const upkeep = { ...options, quotaBytes: 2 * 2 ** 30, authMs: AUTH_MS };
+  // etcd may be away now. If its quota is larger, a full backup only yields less to the clients.
+  const upkeep = { ...options, quotaBytes: ETCD_QUOTA_DEFAULT_BYTES, authMs: AUTH_MS };
   return await createArchiveAccess(upkeep, clock, connector);
 }
 

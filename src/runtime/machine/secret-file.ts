@@ -33,7 +33,7 @@ export async function readPassword(file: string): Promise<string> {
     'secret-unreadable',
     `${file} (${PASSWORD_OPTION}) is empty, is too long or has several lines`,
     {
-      hint: 'The file must contain only the password of etcd’s user root.',
+      hint: 'The file must contain only the password of etcd’s user.',
     },
   );
 }

@@ -1,3 +1,6 @@
+import { isFollowed } from '../../backup/follow/follower-names.ts';
+import { formatBytes } from '../../base/quantities.ts';
+import { LONG_SCAN_BYTES } from '../../protocol/long-scans.ts';
 import path from 'node:path';
 import { minorOf, openBackend } from '../../backup/backend/backend.ts';
 import { membersIn } from '../../backup/recovery/data-directory.ts';
@@ -25,6 +28,7 @@ import {
 } from './restore-programs.ts';
 import { assertFreeSpace } from './restore-room.ts';
 
+export { assertDefaultTarget } from '../../backup/follow/ended-history.ts';
 export { disagreementText } from '../../backup/restore/restore-proofs.ts';
 export { distanceText, parseTarget, timeText } from '../../backup/restore/restore-target.ts';
 
@@ -57,6 +61,8 @@ export interface RestoreOutcome extends RestoreReport {
   readonly program: RestoreProgram | null;
   readonly notes: readonly string[];
 }
+
+const UNPROVEN = `this restore is unproven, because a follower asks etcd for no hash above ${formatBytes(LONG_SCAN_BYTES)}`;
 
 /**
  * Restores an archive into a file or data directory, which must be new or empty. A failed restore leaves nothing
@@ -91,7 +97,11 @@ export async function restoreTo(
       output.kind === 'snapshot'
         ? await writeSnapshot(open, options)
         : await writeDirectory(open, options, program, output);
-    return { ...written, output: name, notes: open.notes };
+
+    const notes = [...open.notes];
+    const lacksHash = written.proofs.newestAgreeing === null && written.sizeBytes >= LONG_SCAN_BYTES;
+    if (lacksHash && isFollowed(archive)) notes.push(UNPROVEN);
+    return { ...written, output: name, notes };
   } finally {
     await open.close();
   }

@@ -204,14 +204,14 @@ function unusable(directory: string, cause: unknown): StateStoreError {
       `no space left in the state directory ${directory}: ${describeError(cause)}`,
       {
         cause,
-        hint: 'Free some space on that disk, or raise the user’s quota. The scheduler then resumes automatically.',
+        hint: 'Free some space on that disk, or raise the user’s quota. etcd-mesos then resumes automatically.',
       },
     );
   }
   return new StateStoreError(
     'unavailable',
     `the state directory ${directory} cannot be used: ${describeError(cause)}`,
-    { cause, hint: 'The user that runs the scheduler must be able to write to the directory.' },
+    { cause, hint: 'The user that runs etcd-mesos must be able to write to the directory.' },
   );
 }
 

@@ -59,7 +59,7 @@ export async function takeStateLock(path: string): Promise<StateLock> {
     closeSync(file);
   }
   throw new StateStoreError('unavailable', `another process keeps replacing the lock file ${path}`, {
-    hint: 'Several schedulers are starting with the same state directory. Start only one.',
+    hint: 'Several processes are starting with the same state directory. Start only one.',
   });
 }
 
@@ -145,6 +145,6 @@ async function release(path: string, file: number): Promise<void> {
 function inUse(path: string, holder: LockHolder | null): StateStoreError {
   const who = holder === null ? 'another process' : `process ${holder.pid} on ${holder.host}`;
   return new StateStoreError('unavailable', `the state directory is in use by ${who} (lock ${path})`, {
-    hint: 'Stop the other scheduler to release the lock. Do not delete any files.',
+    hint: 'Stop that process to release the lock. Do not delete any files.',
   });
 }

@@ -313,7 +313,7 @@ describe('a copier leaves alone', () => {
     await expectRefusal(from, store, 'is the same archive');
     await copy(from, to);
     await expectRefusal(await openArchive(to, ANY, never), to, 'is the same archive');
-    await expectRefusal(await openArchive(to, ANY, never), store, 'a scheduler archives to it');
+    await expectRefusal(await openArchive(to, ANY, never), store, 'a scheduler or follower archives to it');
   });
 
   test('a copy that a scheduler has continued, whose original may then become its copy', async () => {
@@ -326,7 +326,7 @@ describe('a copier leaves alone', () => {
     const revisions = sampleRevisions(history.last + 1n, history.last + 4n);
     await moved.write({ atMs: 1e12, leases: [], revisions });
     await expect(running.copyAll()).rejects.toThrow(ArchiveError);
-    await expectRefusal(from, to, 'a scheduler archives to it');
+    await expectRefusal(from, to, 'a scheduler or follower archives to it');
     await copy(archive, store);
     expect(shown((await contentOf(history)).revisions.slice(-4))).toEqual(shown(revisions));
     expect(await problemsIn(store)).toEqual([]);

@@ -117,7 +117,7 @@ describe('POST /v1/backup', () => {
     [
       'refused',
       sampleArchive({ state: 'refused', problem: 'of web' }),
-      'the scheduler refuses to write to the archive /mnt/archive: of web',
+      'writes to the archive /mnt/archive are suspended: of web',
     ],
     ['away', sampleArchive({ state: 'away', problem: 'no route' }), 'is not accepting writes: no route'],
     ['not open yet', sampleArchive({ state: 'starting' }), 'is not open yet'],

@@ -51,7 +51,7 @@ describe('archiving', () => {
     member.write(10);
     await archived(second);
     await clock.runUntil(state(first, 'refused'), 60_000);
-    expect(first.archiving.view().problem).toContain('another scheduler has taken over');
+    expect(first.archiving.view().problem).toContain('another writer has taken over');
     await clock.advance(600_000);
     expect(first.archiving.view().state).toBe('refused');
     member.write(3);

@@ -131,7 +131,7 @@ test('backup copy refuses both locations of an idle scheduler, and takes them on
   };
 
   for (const target of [store, second])
-    expect(await outcomeFor(target)).toContain('a running scheduler writes');
+    expect(await outcomeFor(target)).toContain('a running scheduler or follower writes');
 
   kept.stop.abort();
   for (const target of [store, second]) expect(await outcomeFor(target)).toBe('taken after a watch');

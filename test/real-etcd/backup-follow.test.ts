@@ -1,0 +1,142 @@
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, type TestContext, test } from 'vitest';
+import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
+import { sampleArchive } from '../backup/sample-log.ts';
+import { runCli } from '../cli/run-cli.ts';
+import { freePorts, until } from '../wait.ts';
+import { scenarioEtcd } from './binaries.ts';
+import {
+  ACCIDENT,
+  BEFORE,
+  type ExternalCluster,
+  ONLY_MISSING_BACK,
+  startExternalCluster,
+} from './external-cluster.ts';
+
+/* The commands around a follower. test/follow has the faults, and compares the restored data. */
+
+const WAIT_MS = 60_000;
+const FOLLOWER_MS_MAX = 5 * 60_000;
+
+interface Site {
+  readonly etcd: ExternalCluster;
+  readonly url: string;
+  readonly path: (name: string) => string;
+  /** Runs a command with the follower's directory. Resolves with `exit CODE` and all output. */
+  readonly run: (line: string) => Promise<string>;
+  /** Starts the follower, and returns the function that stops it. */
+  readonly follow: () => () => Promise<void>;
+  readonly awaitAnswer: (route: string, expected: object) => Promise<unknown>;
+}
+
+async function runLine(line: string): Promise<string> {
+  const { code, stdout, stderr } = await runCli(line.split(' '));
+  return `exit ${code}\n${stdout}${stderr}`;
+}
+
+async function createSite(context: TestContext): Promise<Site> {
+  const etcd = await startExternalCluster(context, scenarioEtcd(), { hasTls: true });
+  const { ca, client } = etcd.pki ?? expect.unreachable();
+  const [port] = await freePorts(1);
+  const url = `http://127.0.0.1:${port}`;
+  const config = join(etcd.directory, 'config');
+  const path = (name: string): string => join(config, name);
+
+  const access = { endpoints: etcd.url, cacert: ca, cert: `${client}.crt`, key: `${client}.key` };
+  const files = {
+    archive: 'archive',
+    'archive-key-file': 'key',
+    'api-token-file': 'token',
+    'state-dir': 'state',
+  };
+  mkdirSync(config);
+  writeFileSync(path('follower.json'), JSON.stringify({ ...access, ...files, port }));
+  writeFileSync(path('key'), 'a1'.repeat(32));
+  writeFileSync(path('token'), 'b2'.repeat(32), { mode: 0o600 });
+
+  const follow: Site['follow'] = () => {
+    const { promise: when, resolve } = Promise.withResolvers<null>();
+    const ended = runCli(
+      ['backup', 'follow', '--config', config],
+      {},
+      { signal: 'SIGTERM', when },
+      FOLLOWER_MS_MAX,
+    );
+    const stop = async (): Promise<void> => {
+      resolve(null);
+      expect(await ended).toMatchObject({ code: 0, stderr: '' });
+    };
+    context.onTestFinished(stop);
+    return stop;
+  };
+  const awaitAnswer: Site['awaitAnswer'] = (route, expected) =>
+    until(JSON.stringify(expected), WAIT_MS, async () => {
+      const response = await fetch(`${url}/v1/${route}`, { signal: AbortSignal.timeout(WAIT_MS) });
+      const text = await response.text();
+      expect(JSON.parse(text), text).toMatchObject(expected);
+      return true;
+    });
+
+  return { etcd, url, path, follow, awaitAnswer, run: (line) => runLine(`${line} --config ${config}`) };
+}
+
+test.concurrent('one directory serves a follower and its commands', async (context) => {
+  const { etcd, url, run, follow, awaitAnswer } = await createSite(context);
+  follow();
+  await awaitAnswer('health', { healthy: true });
+  await etcd.run(...BEFORE, ...ACCIDENT);
+  await awaitAnswer('backup', { archivedRevision: '6' });
+
+  expect(await run('backup now')).toMatch(/^exit 0.*verified: revision 6/s);
+  expect(await run('backup status')).toMatch(/^exit 0.*follower writer, healthy/s);
+  expect(await run('status')).toMatch(/^exit 1.*needs a scheduler/s);
+  expect(await runLine(`pod list --scheduler ${url}`)).toMatch(/^exit 1.*needs a scheduler/s);
+
+  expect(await run(`backup undo --prefix /app/ --to 3 --yes --endpoints ${etcd.url}`)).toMatch(/^exit 0/);
+  expect(await etcd.content()).toBe(ONLY_MISSING_BACK);
+});
+
+test.concurrent('the readers are told of a gap and of an emptied etcd', async (context) => {
+  const { etcd, path, run, follow, awaitAnswer } = await createSite(context);
+  const stop = follow();
+  await awaitAnswer('health', { healthy: true });
+  await stop();
+  await etcd.run(...BEFORE, ...ACCIDENT, 'compact 6');
+
+  await etcd.kill(0);
+  follow();
+  await awaitAnswer('health', { healthy: false, reasons: [expect.stringContaining('no endpoint')] });
+  await etcd.start(0);
+  await awaitAnswer('backup', { lastFull: { revision: '6' }, gaps: [{ reason: 'compacted' }] });
+
+  await etcd.kill(0);
+  rmSync(etcd.dataDirectory, { recursive: true });
+  await etcd.start(0);
+  await awaitAnswer('follower', { healthy: true, epoch: 2 });
+
+  expect(await run('backup status')).toMatch(/^exit 1.*backup unpin end-of-epoch-1 --config/s);
+  expect(await run('backup list')).toMatch(/revisions 2 to \d is unchecked.*warning: .*pin:end-of-epoch-1/s);
+
+  const restore = `restore --snapshot-file ${path('restored.db')}`;
+  expect(await run(restore)).toMatch(/^exit 2.*--to pin:end-of-epoch-1.*--to head/s);
+  expect(await run(`${restore} --to pin:end-of-epoch-1`)).toMatch(/^exit 0.*revision 6/s);
+});
+
+test.concurrent('wrong options end a follower at its start', async (context) => {
+  const { etcd, path, run, follow, awaitAnswer } = await createSite(context);
+  const { ca, client } = etcd.pki ?? expect.unreachable();
+  const stop = follow();
+  await awaitAnswer('health', { healthy: true });
+  expect(await run('backup follow')).toMatch(/^exit 5.*in use/s);
+  await stop();
+
+  expect(await run(`backup follow --cacert ${client}.crt`)).toMatch(/^exit 2.*--cacert/s);
+  expect(await run(`backup follow --archive-key-file ${client}.key`)).toMatch(/^exit 2.*is a PEM file/s);
+  expect(await run(`backup follow --archive-key-file ${path('token')}`)).toMatch(/^exit 2.*archive’s key/s);
+
+  await sampleArchive(await openDirectoryArchiveStore(path('other')));
+  const access = `--endpoints ${etcd.url} --cacert ${ca} --cert ${client}.crt --key ${client}.key`;
+  const line = `backup follow ${access} --archive ${path('other')} --state-dir ${path('state')} --port 0`;
+  expect(await runLine(line)).toMatch(/^exit 2.*is a scheduler’s archive/s);
+});
