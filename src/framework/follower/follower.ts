@@ -11,7 +11,6 @@ import { backoffMs } from '../../base/backoff.ts';
 import { DeadlineError, orAborted, withDeadline } from '../../base/deadline.ts';
 import { formatAge } from '../../base/duration.ts';
 import { CodedError, describeError, hasCode } from '../../base/errors.ts';
-import { option, sentences } from '../../base/message.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { FollowerView } from '../../protocol/api/follower-view.ts';
 import { findWriter, WATCH_MS } from '../adoption/living-writer.ts';
@@ -30,6 +29,7 @@ import {
   type FollowerState,
 } from './follower-ports.ts';
 import { setAsideStaleSpool } from './stale-spool.ts';
+import { StandbyCheck } from './standby-check.ts';
 import { WriterSession } from './writer-session.ts';
 
 /*
@@ -61,6 +61,7 @@ const NOTHING_ARCHIVED: Omit<PublishedArchive, 'place' | 'id' | 'state' | 'probl
 /** `backup follow`: archives an etcd that somebody else runs. */
 export class Follower {
   readonly #context: FollowerContext;
+  readonly #standbyCheck: StandbyCheck;
   #state: FollowerState;
   #session: WriterSession | null = null;
   /** Why there is no session. The state `waiting` is a standby's. */
@@ -82,6 +83,7 @@ export class Follower {
       onChange: () => undefined,
       report: (text, reason) => log.info(text, { reason }),
     };
+    this.#standbyCheck = new StandbyCheck(this.#context);
   }
 
   /** Follows until `signal` aborts. Rejects only at the start, if the location is not one for this follower. */
@@ -203,7 +205,8 @@ export class Follower {
     if (!this.#hasStarted && header.writer.startsWith(`${FOLLOWER_PREFIX}${this.#state.id}-`)) return true;
 
     const onWatch = (): void => {
-      if (this.#wait.state === 'waiting') return;
+      // The result of the last watch stands until this one has another.
+      if (this.#wait.state === 'waiting' || this.#wait.state === 'refused') return;
       this.#show(
         'starting',
         `watching the archive for ${formatAge(WATCH_MS)}, in case another follower writes`,
@@ -216,29 +219,10 @@ export class Follower {
     );
     if (written === null) return cluster.present !== null;
 
-    await this.#assertMayStandBy(archive, signal);
+    await this.#standbyCheck.run(archive, signal);
     this.#hasStarted = true;
     this.#show('waiting', 'this is a standby, and another follower writes');
     return false;
-  }
-
-  async #assertMayStandBy(archive: Archive, signal: AbortSignal): Promise<void> {
-    const { place, capabilities } = archive.store;
-    const theirs = (await findNewestEpoch(archive, signal))?.epoch.document.clusterId;
-    const ours = this.#context.cluster.present?.clusterId ?? theirs;
-
-    if (ours !== theirs) {
-      const message = `another follower archives cluster ${theirs} to ${place}, but these endpoints belong to cluster ${ours}`;
-      throw new FollowError('follows-other-cluster', message, {
-        hint: sentences`Use a separate ${option('--archive')} for each cluster.`,
-      });
-    }
-    if (!capabilities.isConditional) {
-      const message = `another follower writes to ${place}, and that store has no conditional writes`;
-      throw new FollowError('second-follower', message, {
-        hint: sentences`Give each follower its own ${option('--archive')}.`,
-      });
-    }
   }
 
   /** The evidence of an earlier attempt may be gone, for example because etcd has compacted it since. */
