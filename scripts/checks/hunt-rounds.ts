@@ -17,6 +17,7 @@ const RANDOM_SCENARIOS = [
   'harm',
   'cure',
   'second-site',
+  'follower',
 ];
 
 /** `overload` is last, because one of its rounds can use up a short hunt. */

@@ -312,7 +312,7 @@ function headerOf(segment: Buffer): { readonly generation: number } {
 }
 
 /** The model's snapshots fit into one zstd frame. What cannot be decompressed is plain, or was damaged on purpose. */
-function snapshotIn(data: Buffer = Buffer.alloc(0)): Buffer {
+export function snapshotIn(data: Buffer = Buffer.alloc(0)): Buffer {
   try {
     return zstdDecompressSync(data);
   } catch {

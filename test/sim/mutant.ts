@@ -33,6 +33,11 @@ type Replacements<Module> = {
 export interface Modules {
   'src/assessment/outage-status.ts': typeof import('../../src/assessment/outage-status.ts');
   'src/backup/archiver/archiver.ts': typeof import('../../src/backup/archiver/archiver.ts');
+  'src/backup/follow/checked-client.ts': typeof import('../../src/backup/follow/checked-client.ts');
+  'src/backup/follow/end-pins.ts': typeof import('../../src/backup/follow/end-pins.ts');
+  'src/backup/follow/history-check.ts': typeof import('../../src/backup/follow/history-check.ts') & {
+    compareEvent(): Promise<string>;
+  };
   'src/backup/log/archive.ts': typeof import('../../src/backup/log/archive.ts');
   'src/backup/recovery/build.ts': typeof import('../../src/backup/recovery/build.ts');
   'src/backup/archiver/spool-overlay.ts': typeof import('../../src/backup/archiver/spool-overlay.ts');
@@ -43,9 +48,15 @@ export interface Modules {
   'src/etcd/log-line.ts': typeof import('../../src/etcd/log-line.ts');
   'src/framework/adoption/archived-epoch.ts': typeof import('../../src/framework/adoption/archived-epoch.ts');
   'src/framework/adoption/first-start.ts': typeof import('../../src/framework/adoption/first-start.ts');
+  'src/framework/adoption/living-writer.ts': { tracesIn(): Promise<object> };
   'src/framework/adoption/seats-found-in-offers.ts': typeof import('../../src/framework/adoption/seats-found-in-offers.ts');
   'src/framework/api/api-trust.ts': typeof import('../../src/framework/api/api-trust.ts');
   'src/framework/archiving/archive-opening.ts': typeof import('../../src/framework/archiving/archive-opening.ts');
+  'src/framework/follower/claim.ts': {
+    addEmptySegments(options: unknown, count: number, signal: AbortSignal): Promise<bigint>;
+  };
+  'src/framework/follower/follower-host.ts': { withCheckedFulls(context: unknown, opened: object): object };
+  'src/framework/follower/stale-spool.ts': typeof import('../../src/framework/follower/stale-spool.ts');
   'src/framework/mesos/mesos-view.ts': { withoutReturned(view: MesosView): MesosView['answered'] };
   'src/framework/mesos/offer-interest.ts': typeof import('../../src/framework/mesos/offer-interest.ts');
   'src/framework/mesos/task-states.ts': typeof import('../../src/framework/mesos/task-states.ts');

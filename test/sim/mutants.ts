@@ -1,4 +1,5 @@
 import type { DraftSeat, Pass } from '../../src/reconcile/pass.ts';
+import { FOLLOWER_MUTANTS } from './follower/mutants.ts';
 import type { Mutant } from './mutant.ts';
 import { ARCHIVE_MUTANTS } from './mutants-of-archives.ts';
 import { EVIDENCE_MUTANTS } from './mutants-of-evidence.ts';
@@ -369,6 +370,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RECOVERY_MUTANTS,
   ...TLS_MUTANTS,
   ...MOVE_MUTANTS,
+  ...FOLLOWER_MUTANTS,
 ];
 
 const NO_DETAILS = { source: '', reason: '', message: '' };

@@ -1,3 +1,4 @@
+import { runFollowers } from './follower/follower-run.ts';
 import { type RunSpec, replayOf, type SeedReport } from './report.ts';
 import { runScenario } from './scenario.ts';
 
@@ -9,7 +10,8 @@ export async function runSeed(
   output: { readonly debug?: boolean; readonly onLine?: (line: string) => void } = {},
 ): Promise<SeedReport> {
   const { seed, storage, scenario = 'faults', fault, disaster } = spec;
-  const outcome = await runScenario({ seed, storage, scenario, fault, disaster, ...output });
+  const run = scenario === 'follower' ? runFollowers : runScenario;
+  const outcome = await run({ seed, storage, scenario, fault, disaster, ...output });
   const { hash, plan, failure, virtualMs, steps } = outcome;
   return {
     seed,

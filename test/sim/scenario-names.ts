@@ -64,6 +64,7 @@ export type DisasterName = (typeof DISASTER_NAMES)[number];
  * `cure` has members that crash until an option changes, and hosts with new addresses. `damage` has members that run with
  * wrong data, and `outvoting` follows the volume of a member that differs from the majority. In `second-site`, a restore
  * elsewhere takes the places of a cluster that is only cut off. `move-in` disturbs a cut-over from a running etcd.
+ * `follower` runs `backup follow` on an etcd that is restored and emptied.
  * Every other name stands for one fixed course of events, in which the seed only varies the cluster and the timing.
  */
 export const SCENARIO_NAMES = [
@@ -76,6 +77,7 @@ export const SCENARIO_NAMES = [
   'outvoting',
   'second-site',
   'move-in',
+  'follower',
   'stray-reservation',
   'recovery-forgotten',
   'launches-lost',

@@ -80,7 +80,9 @@ describe('docs/contributing/spec', () => {
   it('quotes constants with their current values', () => {
     const quotes = pages.flatMap(constantsOf);
     const wrong = quotes.filter(({ file, quoted, value }) => {
-      const found = new RegExp(`^(?:export )?const ${quoted} = ([\\d_]+);`, 'm').exec(files.get(file) ?? '');
+      const found = new RegExp(`^(?:export )?const ${quoted} = ([\\d_]+)n?;`, 'm').exec(
+        files.get(file) ?? '',
+      );
       return found?.[1]?.replaceAll('_', '') !== value;
     });
     expect(wrong.map(({ where, file, quoted }) => `${where} ${quoted} in ${file}`)).toEqual([]);

@@ -1,0 +1,311 @@
+import { retentionKey } from '../../../src/backup/format/object-keys.ts';
+import { assert } from '../../../src/base/assert.ts';
+import type { History } from './followed-etcd.ts';
+import type { FollowerProcess } from './follower-process.ts';
+import type { FollowerWorld } from './follower-world.ts';
+
+/** It begins when `writer` has caught up. What it leaves stopped, frozen or cut off is mended after it. */
+type Fault = (world: FollowerWorld, writer: FollowerProcess) => Promise<void>;
+
+/** A standby takes over after 45 s without a sign of life. */
+const TAKEOVER_MS_MAX = 120_000;
+/** Long enough for a writer to store its Raft position, even in a bucket. */
+const RENEW_MS = 25_000;
+const SPOOL_MS = 25_000;
+
+function replaceHistory(world: FollowerWorld, history: History, how: string): void {
+  world.say(`${how}: ${history.name} begins at revision ${history.store.revision}`);
+  world.checks.replacements += 1;
+  world.etcd.serve(history);
+}
+
+/** Restores a cluster so young that its new Raft position has caught up before any follower looks. */
+function restoreUnseen(world: FollowerWorld, revision: number, writes: number): void {
+  const { etcd } = world;
+  const { term, index } = etcd.current;
+
+  replaceHistory(world, Object.assign(etcd.createRestored(revision), { term, index }), 'an unseen restore');
+  etcd.write(writes);
+}
+
+function emptyEtcd(world: FollowerWorld): void {
+  const { etcd, checks } = world;
+  checks.expectPin(etcd.current, etcd.revision);
+  replaceHistory(world, etcd.createEmpty(), 'the data directories are deleted');
+}
+
+function compact(world: FollowerWorld, revision: number): void {
+  if (revision > world.etcd.revision) return;
+
+  world.say(`a compaction at revision ${revision} of ${world.etcd.revision}`);
+  world.etcd.compact(revision);
+}
+
+/** What can happen to etcd as a whole. */
+const EVENTS: readonly ((world: FollowerWorld, snapshot: number) => void)[] = [
+  (world) => {
+    const { current } = world.etcd;
+    world.say('a restart, or --force-new-cluster');
+    current.term += 1;
+    current.index += 3;
+    world.etcd.serve(current);
+  },
+  (world, snapshot) => replaceHistory(world, world.etcd.createRestored(snapshot), 'a restore'),
+  (world, snapshot) => restoreUnseen(world, snapshot, world.random.integer(0, 20)),
+  (world, snapshot) => {
+    const history = world.etcd.createRestored(snapshot);
+    world.etcd.bump(history);
+    replaceHistory(world, history, 'a restore with --bump-revision');
+  },
+  (world) => replaceHistory(world, world.etcd.createEmpty(), 'the data directories are deleted'),
+];
+
+/** What the followers suffer meanwhile. */
+const ABSENCES: Readonly<Record<string, (world: FollowerWorld, follower: FollowerProcess) => void>> = {
+  running: () => undefined,
+  stopped: (_, follower) => follower.stop(),
+  killed: (_, follower) => follower.kill(),
+  frozen: (_, follower) => follower.freeze(),
+  'cut off from the archive': ({ network, archive }, { host }) => network.cut(host, archive.host),
+};
+
+const changeEtcd: Fault = async (world, writer) => {
+  const { etcd, random } = world;
+  const archived = etcd.revision;
+  if (random.chance(0.3)) world.requestFull();
+  await world.run(random.between(0, 200));
+
+  const [absence, begin] = random.pick(Object.entries(ABSENCES));
+  const affected = random.pick([world.followers, [writer]]);
+  world.say(`${affected.map(({ name }) => name).join(', ')}: ${absence}`);
+  for (const follower of affected) begin(world, follower);
+
+  for (let events = random.pick([1, 1, 2]); events > 0; events -= 1) {
+    await world.run(random.pick([300, 3_000, SPOOL_MS]), random.pick([0, 5]));
+    if (random.chance(0.5)) {
+      for (const member of etcd.members) etcd.restart(member, null);
+      await world.run(random.between(0, 10_000));
+    }
+
+    random.pick(EVENTS)(world, Math.max(1, etcd.revision - random.integer(0, 10)));
+    etcd.write(random.pick([0, 2, 40]));
+    if (random.chance(0.4)) compact(world, random.pick([archived, archived + 1, etcd.revision]));
+  }
+
+  for (const { crash } of random.chance(0.5) ? world.followers : []) {
+    crash.plan({
+      kind: 'any',
+      nth: random.integer(1, 16),
+      when: random.pick(['before', 'sent', 'after', 'held']),
+    });
+  }
+  await world.run(random.pick([1_000, 15_000, 70_000]), random.pick([0, 5]));
+  world.network.healAll();
+  world.startAll();
+  await world.run(15_000, 2);
+};
+
+/** Lets a standby take over from a writer that is away, if there is one. */
+async function awaitTakeover(world: FollowerWorld, writer: FollowerProcess): Promise<void> {
+  if (world.followers.length === 1) return;
+
+  const hasTakenOver = (): boolean => world.writers.some((other) => other !== writer);
+  await world.runUntil('F4: a standby takes over', hasTakenOver, TAKEOVER_MS_MAX);
+  await world.run(5_000);
+}
+
+/** Takes enough full backups for retention to push out all earlier ones. */
+export async function pushOutBackups(world: FollowerWorld): Promise<void> {
+  for (const pauseMs of [3_000, 31_000, 8_000]) {
+    world.requestFull();
+    await world.run(pauseMs, 1);
+  }
+}
+
+export const FOLLOWER_FAULTS: Readonly<Record<string, Fault>> = {
+  'etcd changes': changeEtcd,
+
+  'restore behind a compaction': async (world) => {
+    const { etcd, random } = world;
+    const archived = etcd.revision;
+    for (const follower of world.followers) follower.kill();
+
+    restoreUnseen(world, archived - 1, 30);
+    compact(world, archived + random.integer(-1, 2));
+    await world.run(1_000);
+  },
+
+  'restore of an old cluster': async (world) => {
+    const { etcd, checks } = world;
+    etcd.current.index += 1_000_000;
+    await world.run(RENEW_MS);
+    for (const follower of world.followers) follower.kill();
+
+    checks.expectPin(etcd.current, etcd.revision);
+    replaceHistory(world, etcd.createRestored(etcd.revision - 2), 'a restore');
+    etcd.write(30);
+    compact(world, etcd.revision);
+  },
+
+  'restore of an idle cluster': async (world) => {
+    const { etcd } = world;
+    emptyEtcd(world);
+    etcd.write(3);
+
+    // No watch has sent these writes. Only the new epoch's first backup has them.
+    let hasBegun = false;
+    world.onWritten = (key) => {
+      hasBegun ||= key.endsWith('/epoch.json');
+      if (!hasBegun || !key.endsWith('/full.json')) return;
+      world.onWritten = null;
+      restoreUnseen(world, 2, 10);
+    };
+    await world.run(30_000);
+  },
+
+  'another cluster': async (world) => {
+    const { etcd, checks } = world;
+    // A follower that started now would rightly refuse to stand by for a writer of the old cluster.
+    await world.run(2 * RENEW_MS);
+    checks.expectPin(etcd.current, etcd.revision);
+    replaceHistory(
+      world,
+      etcd.createEmpty(`b${etcd.histories.length}`),
+      'another cluster takes the addresses',
+    );
+  },
+
+  'members lag': async (world) => {
+    const { etcd, random } = world;
+    const stalledAt = structuredClone(etcd.current);
+    await world.run(5_000, 5);
+
+    for (const member of random.pick([etcd.members, [random.pick(etcd.members)]])) {
+      world.say(`${member.host} restarts, and is slow to apply its log`);
+      etcd.restart(member, etcd.current);
+      member.stalledAt = stalledAt;
+    }
+    await world.run(30_000, 5);
+  },
+
+  'one member emptied': async (world, writer) => {
+    const { etcd, random } = world;
+    const [emptied, ...others] = random.shuffle(etcd.members);
+    if (emptied === undefined || others.length === 0) return;
+
+    const stray = etcd.createEmpty();
+    etcd.write(random.pick([0, 100]), stray);
+    etcd.restart(emptied, stray);
+    for (const member of others) etcd.restart(member, null);
+    if (random.chance(0.5)) writer.kill();
+    writer.start();
+    await world.run(random.between(0, 10_000));
+
+    for (const member of others) etcd.restart(member, etcd.current);
+    await world.run(25_000, 5);
+    await world.awaitWriter();
+  },
+
+  'writer loses its members': async (world, writer) => {
+    for (const { host } of world.etcd.members) world.network.cut(writer.host, host);
+    await world.run(3_000, world.random.pick([0, 3]));
+    await awaitTakeover(world, writer);
+  },
+
+  'store away': async (world, writer) => {
+    const { network, archive, random } = world;
+    await world.run(random.between(0, 20_000));
+    network.isolate(random.pick([archive, archive, archive.copy ?? archive]).host);
+    await world.run(random.between(25_000, 70_000), 10);
+    network.healAll();
+
+    for (let seconds = 0; seconds < 50; seconds += 1) {
+      await world.run(1_000);
+      assert(
+        world.writers.every((one) => one === writer),
+        'F4 violated: a standby has replaced a living writer',
+      );
+      assert(
+        world.followers.every(({ follower }) => follower?.view().archive.state !== 'refused'),
+        'F4 violated: a standby objects to the writer of its own cluster',
+      );
+    }
+  },
+
+  'stale spool': async (world, writer) => {
+    const { etcd, network, archive } = world;
+    const archived = etcd.revision;
+    network.cut(writer.host, archive.host);
+    await world.run(1_000, 8);
+    await world.run(SPOOL_MS);
+    writer.kill();
+    network.healAll();
+
+    if (world.random.chance(0.7)) restoreUnseen(world, archived, 3);
+    await awaitTakeover(world, writer);
+    for (const follower of world.followers) follower.stop();
+    await world.run(15_000);
+    writer.start();
+    await world.run(10_000);
+  },
+
+  'late append': async (world, writer) => {
+    const { etcd } = world;
+    writer.crash.plan({ kind: 'archive append', nth: 1, when: 'held' });
+    etcd.write();
+    await world.run(100);
+    writer.freeze();
+    restoreUnseen(world, etcd.revision - 1, 5);
+
+    // The successor stores its position when it has checked the history, and has yet to open the log for its archiver.
+    world.onWritten = (key) => {
+      if (key === 'raft.json') writer.start();
+    };
+    await awaitTakeover(world, writer);
+  },
+
+  'late full backup': async (world, writer) => {
+    const { etcd } = world;
+    const archived = etcd.revision;
+    world.onWritten = (key) => {
+      if (!key.endsWith('/data')) return;
+      world.onWritten = null;
+      writer.freeze();
+    };
+    world.requestFull();
+    etcd.write(3);
+    await world.run(3_000);
+
+    restoreUnseen(world, archived, 10);
+    await awaitTakeover(world, writer);
+  },
+
+  'killed between pin and epoch': async (world, writer) => {
+    const { etcd } = world;
+    const before = etcd.current;
+    world.onWritten = (key) => {
+      if (key.startsWith('retention')) writer.kill('the pin is stored');
+    };
+    emptyEtcd(world);
+    await world.runUntil('F3: the end is pinned', () => writer.follower === null, 60_000);
+
+    if (world.random.chance(0.5)) replaceHistory(world, before, 'the old data directories are back');
+  },
+
+  'no room': async (world) => {
+    world.hasRoom = false;
+    emptyEtcd(world);
+    await world.awaitWriter();
+    await pushOutBackups(world);
+    world.hasRoom = true;
+  },
+
+  'damaged pins': async (world) => {
+    const { objects } = world.archive.storage;
+    const newest = retentionKey(1_000);
+    objects.set(newest, Buffer.from('damaged'));
+    emptyEtcd(world);
+    await world.awaitWriter();
+    objects.delete(newest);
+  },
+};

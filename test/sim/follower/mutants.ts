@@ -1,0 +1,76 @@
+import type { Mutant } from '../mutant.ts';
+
+const BUGS: readonly Mutant[] = [
+  {
+    name: 'follower-compares-no-writes',
+    about: 'a follower trusts every etcd whose numbers have not gone back (F2)',
+    fault: 'restore behind a compaction',
+    replace: { 'src/backup/follow/history-check.ts': { compareEvent: () => () => Promise.resolve('equal') } },
+  },
+  {
+    name: 'follower-logs-unchecked',
+    about: 'a follower continues its log although the last revision is compacted (F2)',
+    fault: 'restore behind a compaction',
+    replace: { 'src/backup/follow/checked-client.ts': { checkedClient: () => (client) => client } },
+  },
+  {
+    name: 'follower-ignores-raft',
+    about: 'a follower takes a restore for a compaction, although the Raft index has gone back (F2)',
+    fault: 'restore of an old cluster',
+    replace: {
+      'src/backup/follow/history-check.ts': {
+        findContradiction: (original) => (status, end) => original(status, { ...end, position: null }),
+      },
+    },
+  },
+  {
+    name: 'follower-takes-lag-for-loss',
+    about: 'a follower reads the status without a linearizable read (F2)',
+    fault: 'members lag',
+    replace: {
+      'src/backup/follow/history-check.ts': {
+        readCurrentStatus: () => (client, signal) => client.status(signal),
+      },
+    },
+  },
+  {
+    name: 'follower-admits-any-full',
+    about: 'a follower does not know the last writes of its own full backup (F2)',
+    fault: 'restore of an idle cluster',
+    replace: { 'src/framework/follower/follower-host.ts': { withCheckedFulls: () => (_, opened) => opened } },
+  },
+  {
+    name: 'follower-appends-stale-spool',
+    about: 'spooled writes that a restore has undone join the log that another follower has continued (F2)',
+    fault: 'stale spool',
+    replace: {
+      'src/framework/follower/stale-spool.ts': { setAsideStaleSpool: () => () => Promise.resolve() },
+    },
+  },
+  {
+    name: 'follower-prunes-before-pin',
+    about: 'the log of an ended epoch is pruned before there was room to build its last full backup (F3)',
+    fault: 'no room',
+    replace: { 'src/backup/follow/end-pins.ts': { completeEndPins: () => () => Promise.resolve() } },
+  },
+  {
+    name: 'standby-sees-no-writer',
+    about: 'a standby takes over from a writer that leaves signs of life (F4)',
+    fault: 'store away',
+    replace: {
+      'src/framework/adoption/living-writer.ts': { tracesIn: () => () => Promise.resolve({ sign: null }) },
+    },
+  },
+  {
+    name: 'follower-fences-once',
+    about: 'what a frozen writer appends after its successor has checked the history still counts (F4)',
+    fault: 'late append',
+    replace: {
+      'src/framework/follower/claim.ts': {
+        addEmptySegments: (original) => (options, _count, signal) => original(options, 1, signal),
+      },
+    },
+  },
+];
+
+export const FOLLOWER_MUTANTS: readonly Mutant[] = BUGS.map((bug) => ({ ...bug, scenario: 'follower' }));

@@ -1,0 +1,138 @@
+import { describe, expect, test } from 'vitest';
+import { ARCHIVER_LIMITS } from '../../../src/backup/archiver/archiver-limits.ts';
+import { beginEpoch, createArchive } from '../../../src/backup/log/archive.ts';
+import { LogWriter } from '../../../src/backup/log/log-writer.ts';
+import { assert } from '../../../src/base/assert.ts';
+import { FollowedEtcd } from './followed-etcd.ts';
+import type { FollowerProcess } from './follower-process.ts';
+import { FollowerWorld } from './follower-world.ts';
+
+const { signal } = new AbortController();
+
+function createPair(): { world: FollowerWorld; first: FollowerProcess; second: FollowerProcess } {
+  const world = new FollowerWorld({ seed: 1, members: 1, followers: 2, hasCopy: false });
+  const [first, second] = world.followers;
+  assert(first !== undefined && second !== undefined, 'there are two followers');
+  return { world, first, second };
+}
+
+async function startAs(world: FollowerWorld, process: FollowerProcess, role: string): Promise<void> {
+  process.start();
+  await world.runUntil(`it is a ${role}`, () => process.follower?.view().role === role, 60_000);
+}
+
+describe('a follower refuses to start', () => {
+  test.each([
+    { place: 'a scheduler’s archive', owner: 'cluster-1', text: 'is a scheduler’s archive' },
+    { place: 'a scheduler’s epoch', owner: 'follower-1', text: 'a scheduler has written epoch 1' },
+  ])('in $place, and changes nothing', async ({ owner, text }) => {
+    const { world, first } = createPair();
+    const { storage } = world.archive;
+    const archive = await createArchive(storage, { archiveId: 'theirs', owner, atMs: 1 }, signal);
+    const epoch = await beginEpoch(archive, { epoch: 1, clusterId: 'a1', parent: null, atMs: 1 }, signal);
+    const options = {
+      ...ARCHIVER_LIMITS,
+      archive,
+      epoch,
+      generation: 1,
+      writer: 'scheduler',
+      clock: world.clock,
+    };
+    const log = await LogWriter.open(options, signal);
+    await log.close();
+    const before = new Map(storage.objects);
+
+    first.start();
+
+    const error = { code: 'scheduler-archive', message: expect.stringContaining(text) };
+    await expect(world.run(1_000)).rejects.toMatchObject(error);
+    expect(storage.objects).toEqual(before);
+  });
+
+  test('beside a living writer of another cluster', async () => {
+    const { world, first, second } = createPair();
+    await startAs(world, first, 'writer');
+    second.etcd = new FollowedEtcd(1);
+    second.etcd.serve(second.etcd.createEmpty('b2'));
+
+    await expect(startAs(world, second, 'standby')).rejects.toMatchObject({ code: 'follows-other-cluster' });
+    expect(first.follower?.view()).toMatchObject({ role: 'writer', epoch: 1 });
+  });
+
+  test('beside a living writer in a store without conditional writes', async () => {
+    const { world, first, second } = createPair();
+    world.isConditional = false;
+    await startAs(world, first, 'writer');
+
+    await expect(startAs(world, second, 'standby')).rejects.toMatchObject({ code: 'second-follower' });
+    expect(first.isWriter).toBe(true);
+  });
+});
+
+test('a standby takes over within seconds from a writer that is stopped', async () => {
+  const { world, first, second } = createPair();
+  await startAs(world, first, 'writer');
+  await startAs(world, second, 'standby');
+
+  first.stop();
+  await world.run(8_000);
+
+  expect(second.isWriter).toBe(true);
+});
+
+test('a fenced writer becomes a standby, even if etcd is idle', async () => {
+  const { world, first, second } = createPair();
+  await startAs(world, first, 'writer');
+  await world.awaitWriter();
+
+  first.freeze();
+  await startAs(world, second, 'writer');
+  await startAs(world, first, 'standby');
+
+  expect(second.isWriter).toBe(true);
+});
+
+test('a standby reports that it is not archived while the writer’s only member is emptied', async () => {
+  const { world, first, second } = createPair();
+  const readState = (): unknown => second.follower?.view().archive.state;
+  first.etcd = new FollowedEtcd(1);
+  first.etcd.serve(world.etcd.current);
+  world.etcd.write(10);
+  await startAs(world, first, 'writer');
+  await startAs(world, second, 'standby');
+
+  world.checks.replacements += 1;
+  first.etcd.serve(world.etcd.createEmpty());
+  await world.runUntil('the standby objects', () => readState() === 'refused', 120_000);
+  for (let seconds = 0; seconds < 30; seconds += 1) {
+    await world.run(1_000);
+    expect(second.follower?.view().archive.problem).toContain('these endpoints are not archived');
+  }
+
+  world.checks.replacements += 1;
+  first.stop();
+  expect(await world.awaitWriter()).toBe(second);
+  await world.checks.assertAtEnd(world.archive, world.etcd.current);
+});
+
+test('a follower that waits for etcd shows the latest cause', async () => {
+  const { world, first } = createPair();
+  const { etcd, network } = world;
+  const readProblem = async (): Promise<unknown> => {
+    await world.run(3_000);
+    return first.follower?.view().archive.problem;
+  };
+
+  for (const member of etcd.members) {
+    network.cut(first.host, member.host);
+    etcd.restart(member, null);
+  }
+  first.start();
+  expect(await readProblem()).toContain('no route to the host');
+
+  network.healAll();
+  expect(await readProblem()).toContain('the connection broke');
+
+  etcd.serve(etcd.current);
+  expect(await readProblem()).toBeNull();
+});
