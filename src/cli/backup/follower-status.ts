@@ -1,5 +1,5 @@
 import { archiveSummary } from '../../assessment/archive-status.ts';
-import { type Message, readMessage, sentences } from '../../base/message.ts';
+import { command, type Message, readMessage, sentences } from '../../base/message.ts';
 import { printableAll } from '../../base/printable-text.ts';
 import {
   FOLLOWER_PATH,
@@ -42,5 +42,8 @@ function renderFollower(status: FollowerStatus, paint: Paint): string {
     lines.push(sentences`${paint(warning.code, 'yellow')}: ${readMessage(warning)}`);
   for (const condition of status.conditions)
     lines.push(sentences`${condition.code}: ${readMessage(condition)}`);
+  if (healthy && status.conditions.some(({ code }) => code === 'restore-unproven'))
+    lines.push(sentences`To take a full backup and test it: ${command('backup now')}`);
+
   return lines.map((line) => `${forReader(line)}\n`).join('');
 }

@@ -75,7 +75,7 @@ function writerConditions(view: FollowerView): readonly Finding[] {
   if (gap !== undefined) found.push({ code: 'gap-unchecked', message: describeUncheckedGap(gap) });
 
   if (usersProblem !== null) {
-    const message = `the state of etcd’s users cannot be read, so their changes wait for the next full backup: ${usersProblem}`;
+    const message = sentences`the state of etcd’s users cannot be read (${usersProblem}), so run ${command('backup now')} after you change a user or role`;
     found.push({ code: 'users-unread', message });
   }
   if (isTooLargeToHash) {

@@ -1,3 +1,5 @@
+import { createArchive } from '../../../src/backup/log/archive.ts';
+import { changeRetention } from '../../../src/backup/log/stored-retention.ts';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -222,4 +224,14 @@ test('the directory of another tool is refused with the name of its snapshot, an
 
   expect(await check(directory)).toContain(`such as ${full}`);
   expect([await check(full), await countLaterDeltas(full)]).toEqual(['usable', 1]);
+});
+
+test('refuses a follower’s archive with an end pin, and says how to make a file', async () => {
+  const location = join(dirname(await fileWith('')), 'archive');
+  const store = await openDirectoryArchiveStore(location);
+  const archive = await createArchive(store, { archiveId: 'a1', owner: 'follower-a1', atMs: 1 }, never);
+  const pins = [{ name: 'end-of-epoch-1', epoch: 1, full: '001767237420000-00000002', atMs: 1 }];
+  await changeRetention(archive, () => ({ pins }), never);
+
+  expect(await check(location)).toMatch(/was found emptied.*--snapshot-file.*--to pin:end-of-epoch-1/);
 });
