@@ -13,6 +13,7 @@ export const PAGES: readonly string[] = [
   'docs/lost-scheduler.md',
   'docs/lost-site.md',
   'docs/bare-hosts.md',
+  'docs/any-etcd.md',
 ];
 
 export interface CommandBlock {

@@ -117,9 +117,10 @@ test('docs/bare-hosts.md with etcd’s authentication, and the return to Mesos',
   const revision = await awaitArchived();
   await mesos.close();
 
-  const [disable, list, certificates, restore, etcd, check, save] = commandBlocks('docs/bare-hosts.md');
-  if (!disable || !list || !certificates || !restore || !etcd || !check || !save) expect.unreachable();
-  const [client, peer, scheduler] = await freePorts(3);
+  const [disable, list, certificates, restore, etcd] = commandBlocks('docs/bare-hosts.md');
+  if (!disable || !list || !certificates || !restore || !etcd) expect.unreachable();
+  const [client, peer, scheduler, follower] = await freePorts(4);
+  operator.places.set('backup follow', `backup follow --port ${follower}`);
   operator.places.set('10.0.0.', '127.0.0.').set(':2379', `:${client}`).set(':2380', `:${peer}`);
   operator.places.set('REVISION=81234', `REVISION=${revision}`).set('--port 23402', `--port ${scheduler}`);
   await operator.follow(disable, list, certificates);
@@ -127,7 +128,7 @@ test('docs/bare-hosts.md with etcd’s authentication, and the return to Mesos',
     const commands = restore.commands.replace('m0 ADDRESS=10.0.0.1', `m${host} ADDRESS=10.0.0.${host + 1}`);
     await operator.follow({ ...restore, commands }, etcd);
   }
-  await operator.follow(check);
+  await operator.follow(...blocksUnder('docs/bare-hosts.md', '4. Check the cluster'));
   const bare = 'etcdctl --endpoints https://10.0.0.3:2379';
   const as = (user: string): string => `ETCDCTL_CERT=${user}.crt ETCDCTL_KEY=${user}.key ${bare}`;
   await expectServed(operator, as('kubernetes'), 'authenticated');
@@ -139,8 +140,14 @@ test('docs/bare-hosts.md with etcd’s authentication, and the return to Mesos',
     operator.run(`unset ETCDCTL_CERT ETCDCTL_KEY; ${bare} --command-timeout 1s get greeting`),
   ).rejects.toThrow('deadline exceeded');
   await operator.run(`${as('kubernetes')} put greeting bare`);
+  await operator.follow({
+    mark: 'wait',
+    commands: 'etcd-mesos backup get greeting --values --archive /mnt/bare --key-file ~/etcd/archive.key',
+    output: '… greeting bare …',
+  });
 
-  await operator.follow(save);
+  await operator.follow(...blocksUnder('docs/bare-hosts.md', '5. Return to Mesos'));
+  await operator.kill('etcd-mesos backup follow');
   await operator.kill('etcd ');
   await startSite('10.1.0.1', 'second');
   await operator.follow(...blocksUnder('docs/recovery.md', 'Start a new cluster from existing data'));
