@@ -33,10 +33,12 @@ type Alert =
   | 'WritesMayBeLost';
 
 interface Description {
-  /** For docs/troubleshoot.md, in Markdown. */
+  /** For docs/reference/status-codes.md, in Markdown. Links start at docs/. */
   readonly meaning: string;
   /** What to do. `status` and the page show it too, so it has no links. */
   readonly remedy?: Message;
+  /** What to do, for the reference only, if `status` leaves that to the message and `next`. Written like `meaning`. */
+  readonly guidance?: string;
   /** It never destroys data, because an operator may paste it unread. */
   readonly next?: Step;
   /** It keeps the scheduler from looking at the cluster, so the cluster's health is unknown. */
@@ -59,7 +61,7 @@ export function row(
   level: Level,
   bearsOn: ProblemRow['bearsOn'],
   alert: Alert | null,
-  description: Description,
+  description: Description & ({ remedy: Message } | { guidance: string }),
 ): ProblemRow {
   return { level, bearsOn, alert, ...description };
 }

@@ -13,7 +13,7 @@ import { TLS_PROBLEMS } from './problems/tls.ts';
 
 /**
  * The table of problems, by topic. A code never changes once it is released. `npm run docs` writes the codes into
- * docs/troubleshoot.md and monitoring/alerts.yml.
+ * docs/reference/status-codes.md and monitoring/alerts.yml.
  */
 export const PROBLEMS = {
   members: MEMBER_PROBLEMS,

@@ -9,40 +9,44 @@ const TITLES: Readonly<Record<string, string>> = {
   archive: 'the archive',
   scheduler: 'the scheduler',
   tls: 'TLS',
+  move: 'moving in',
   follower: 'a follower',
 };
 const sorted = (rows: Readonly<Record<string, ProblemRow>>): readonly (readonly [string, ProblemRow])[] =>
   Object.entries(rows).toSorted(([left], [right]) => (left < right ? -1 : 1));
 const ROWS = sorted(Object.assign({}, ...Object.values(PROBLEMS)));
 
-function lineOf([code, { level, meaning, remedy, next, alert }]: readonly [string, ProblemRow]): string {
+function formatRow([code, row]: readonly [string, ProblemRow]): string {
+  const { level, meaning, remedy, guidance, next, alert } = row;
   const name = level === 'grave' ? `**\`${code}\`**` : `\`${code}\``;
-  const command = next && `\`${commandText(next, 'SLOT', 'URL')}\``;
-  const action = [remedy && fitRemedy(remedy), command].filter(Boolean).join(' ');
-  return `| <a id="${code}"></a>${name} | ${meaning} | ${action} | ${alert ?? 'none'} |`;
+  const action = remedy === undefined ? guidance : fitRemedy(remedy);
+  const command = next === undefined ? '' : `\`${commandText(next, 'SLOT', 'URL')}\``;
+
+  const line = `| <a id="${code}"></a>${name} | ${meaning} | ${action} | ${command} | ${alert ?? 'none'} |`;
+  return line.replaceAll('](', '](../').replaceAll('../reference/', '');
 }
 
-test('the codes in docs/troubleshoot.md are up to date', async () => {
-  const heading = '## Codes in `status`';
-  const [before] = textOf('docs/troubleshoot.md').split(heading);
+test('docs/reference/status-codes.md is up to date', async () => {
   const tables = Object.entries(PROBLEMS).flatMap(([topic, rows]) => [
-    `### Codes for ${TITLES[topic] ?? topic}`,
+    `## Codes for ${TITLES[topic] ?? topic}`,
     '',
-    '| code | meaning | what to do | alert |',
-    '| --- | --- | --- | --- |',
-    ...sorted(rows).map(lineOf),
+    '| code | meaning | what to do | next command | alert |',
+    '| --- | --- | --- | --- | --- |',
+    ...sorted(rows).map(formatRow),
     '',
   ]);
   const page = [
-    `${before}${heading}`,
+    '# Codes in `status`',
     '',
-    'A code in bold means that the data or the service is in danger now. Its message has the details, and',
-    '`status --warnings` prints the whole command, and how to [change an option](configure.md#change-an-option).',
-    '`npm run docs` generates these tables from `src/assessment/problems/`.',
+    'Generated from `src/assessment/problems/` by `npm run docs`. To start from a symptom or an alert, see',
+    '[Troubleshoot](../troubleshoot.md).',
+    '',
+    'A code in bold means that the data or the service is in danger now. `status --warnings` prints its message, which has',
+    'the details, and the complete next command. An option is named by its flag: see [Change an option](../configure.md#change-an-option).',
     '',
     ...tables,
   ];
-  await expect(page.join('\n')).toMatchFileSnapshot('../../docs/troubleshoot.md');
+  await expect(page.join('\n')).toMatchFileSnapshot('../../docs/reference/status-codes.md');
 });
 
 test('the codes in monitoring/alerts.yml are up to date', async () => {

@@ -8,6 +8,7 @@ export const PAGES: readonly string[] = [
   'docs/backup.md',
   'docs/undo.md',
   'docs/update.md',
+  'docs/upgrade.md',
   'docs/uninstall.md',
   'docs/lost-quorum.md',
   'docs/lost-scheduler.md',

@@ -82,30 +82,28 @@ test('docs/backup.md, a restore into the cluster, and docs/uninstall.md', async 
   for (const client of [ETCDCTL, AS_ALICE]) await expectServed(operator, client, 'last');
 });
 
-test('docs/update.md, from the last release', async (context) => {
+test('docs/upgrade.md from the last release, a changed option, and a newer etcd', async (context) => {
   const release = await releasedProgram(context, WITH_START);
   const { operator, directory, taskIds, view } = await startGuideCluster(context, release);
-  const expectAllRestarted = async (heading: string): Promise<void> => {
+  const expectAllRestarted = async (page: string, heading: string): Promise<void> => {
     const before = taskIds();
-    await operator.follow(
-      ...blocksUnder('docs/update.md', heading).filter(({ mark }) => mark !== 'not tested'),
-    );
+    await operator.follow(...blocksUnder(page, heading).filter(({ mark }) => mark !== 'not tested'));
     expect(taskIds().filter((id) => before.includes(id))).toEqual([]);
     for (const client of [ETCDCTL, AS_ALICE]) await expectServed(operator, client);
   };
   installBuild(directory);
-  await expectAllRestarted('Upgrade etcd-mesos');
+  await expectAllRestarted('docs/upgrade.md', 'Under systemd or Marathon');
   expect(await operator.run('etcd-mesos start --config ~/etcd')).not.toMatch(
     /older release|Start or restart/,
   );
 
-  await expectAllRestarted("Change resources or etcd's options");
+  await expectAllRestarted('docs/configure.md', 'Change an option');
 
   // Where no later etcd is installed, one more byte makes this another binary.
   const { path, version } = acceptedEtcds().at(-1) ?? expect.unreachable();
   await operator.run(`mkdir newer; cp ${quote(dirname(path))}/etcd* newer; echo >>newer/etcd`);
   operator.places.set('etcd-v3.7.4-linux-amd64', 'newer');
-  await expectAllRestarted('Upgrade etcd');
+  await expectAllRestarted('docs/update.md', 'Upgrade etcd');
   expect(new Set((await view()).members.map(({ etcdVersion }) => etcdVersion))).toEqual(
     new Set([version.text]),
   );

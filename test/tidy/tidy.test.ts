@@ -62,8 +62,10 @@ describe('the project', () => {
     for (const folder of foldersOf('test')) expect([...known, ...whole]).toContain(folder);
   });
 
-  it('explains each dependency in docs/dependencies.md', () => {
-    const rows = [...textOf('docs/dependencies.md').matchAll(/^\| `([^`]+)` \|/gm)].map((match) => match[1]);
+  it('explains each dependency in docs/contributing/dependencies.md', () => {
+    const rows = [...textOf('docs/contributing/dependencies.md').matchAll(/^\| `([^`]+)` \|/gm)].map(
+      (match) => match[1],
+    );
     const wanted = Object.keys(packageJson.devDependencies);
     expect(rows.toSorted()).toEqual(wanted.toSorted());
   });
@@ -80,7 +82,9 @@ describe('the project', () => {
 
   it('has one version', () => {
     expect(VERSION).toBe(packageJson.version);
-    expect(/^## (\d.*)$/m.exec(textOf('CHANGELOG.md'))?.[1]).toBe(VERSION.replace(/\.0$/, ''));
+    expect(/^## (\d\S*) \(\d{4}-\d\d-\d\d\)$/m.exec(textOf('CHANGELOG.md'))?.[1]).toBe(
+      VERSION.replace(/\.0$/, ''),
+    );
     const named = files
       .filter((file) => /^(README|docker\/Dockerfile|docs|package)/.test(file.path))
       .flatMap(

@@ -37,6 +37,8 @@ export const ARCHIVE_PROBLEMS = {
   'archive-copy-unproven': row('unproven', 'data', 'DataNotSafe', {
     meaning:
       'The second backup location is not known to be current and complete, or has no recent test restore.',
+    guidance:
+      'Wait until it has caught up and passed a [test restore](reference/archive.md#verification). If it has a warning too, deal with that.',
     next: CHECK,
   }),
   'archive-copy-used': row('warning', 'data', 'Warning', {
@@ -54,10 +56,12 @@ export const ARCHIVE_PROBLEMS = {
   'archive-format-unknown': row('grave', 'data', 'NoUsableBackup', {
     meaning:
       'The last full backup has a format that this release does not know. It may be intact, but only [replay](backup.md#restore) can restore it.',
+    guidance: '[Upgrade etcd-mesos](upgrade.md), or [downgrade etcd](update.md#downgrade-etcd).',
     next: CHECK,
   }),
   'archive-full-old': row('warning', 'data', 'NoUsableBackup', {
     meaning: 'There is no full backup, or a scheduled one is an hour overdue. `backup status` shows why.',
+    guidance: 'Fix that cause, and take a full backup.',
     next: TEST_NOW,
   }),
   'archive-full-unverified': row('grave', 'data', 'NoUsableBackup', {
@@ -69,6 +73,7 @@ export const ARCHIVE_PROBLEMS = {
   'archive-gap': row('warning', 'data', 'Warning', {
     meaning:
       'etcd compacted or skipped revisions before they were read. They cannot be restored. A new full backup starts by itself, and ends the warning.',
+    guidance: 'Wait for that backup, or take one yourself.',
     next: TEST_NOW,
   }),
   'archive-in-use': row('warning', 'data', 'SchedulerAbsent', {
@@ -81,6 +86,8 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-incomplete': row('grave', 'data', 'NoUsableBackup', {
     meaning: 'No full backup and log lead to the newest revision.',
+    guidance:
+      'Take a full backup at once. Then see [what is lost](reference/archive.md#damaged-or-missing-objects).',
     next: TEST_NOW,
   }),
   'archive-refused': row('grave', 'data', 'ArchiveStalled', {
@@ -101,15 +108,20 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-unfenced': row('notice', 'data', null, {
     meaning: 'The [S3 server](s3.md) cannot keep a second writer out.',
+    guidance:
+      'Use a [server that supports `If-None-Match`](s3.md#servers), or make sure that only one process writes there.',
     next: CHECK,
   }),
   'archive-unfollowed': row('warning', 'data', 'Warning', {
     meaning:
       'No member is healthy, the members are behind the archive, or the scheduler [cannot log in](authentication.md#etcd). Revisions are lost if etcd compacts them meanwhile.',
+    guidance:
+      'Bring a member back, or correct the login, as the message says. Archiving then resumes by itself.',
     next: CHECK,
   }),
   'archive-unproven': row('unproven', 'data', 'DataNotSafe', {
     meaning: 'The archive is not known to be current and complete.',
+    guidance: 'Wait until it has caught up and has a full backup. If it has a warning too, deal with that.',
     next: CHECK,
   }),
   'archive-unread': row('warning', 'data', 'Warning', {
@@ -140,6 +152,7 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'restore-unproven': row('unproven', 'data', 'DataNotSafe', {
     meaning: 'This epoch has no valid test restore from the last 30 days.',
+    guidance: 'Take a full backup by hand, which includes a test restore.',
     next: TEST_NOW,
   }),
 };

@@ -22,6 +22,8 @@ export const FOLLOWER_PROBLEMS = {
   'gap-unchecked': row('notice', 'data', null, {
     meaning:
       'etcd compacted revisions before a follower read them. If it was also restored then, nothing is pinned.',
+    guidance:
+      'If etcd was restored or emptied in that time, [pin](backup.md#pins) a full backup from before the gap.',
     next: CHECK,
   }),
   'history-ended': row('warning', 'data', 'Warning', {
@@ -31,6 +33,7 @@ export const FOLLOWER_PROBLEMS = {
   }),
   'too-large-to-hash': row('notice', 'data', null, {
     meaning: 'A hash of this database would delay its clients. So none is taken, and restores are unproven.',
+    guidance: 'You need not act. Restores are still checked against the archive’s own checksums.',
     next: CHECK,
   }),
   'users-unread': row('notice', 'data', null, {

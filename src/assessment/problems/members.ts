@@ -16,7 +16,7 @@ const MORE_MEMORY = {
 
 export const MEMBER_PROBLEMS = {
   'agent-draining': row('warning', 'data', 'Blocked', {
-    meaning: 'The member’s agent is [drained](#maintenance-and-drains).',
+    meaning: 'The member’s agent is [drained](operate.md#maintenance-and-drains).',
     remedy: 'Reactivate the drained agent. With a quorum, you can also wait for the replacement.',
     keepsMemberDown: true,
     next: REPAIR,
@@ -33,7 +33,7 @@ export const MEMBER_PROBLEMS = {
     keepsMemberDown: true,
   }),
   'disk-nearly-full': row('warning', 'service', 'DiskNearlyFull', {
-    meaning: 'A member’s disk has less room than etcd [may need](#etcdmesosdisknearlyfull).',
+    meaning: 'A member’s disk has less room than etcd [may need](troubleshoot.md#etcdmesosdisknearlyfull).',
     remedy: sentences`Free space on that disk, or move the member with ${commandName('pod replace')}.`,
   }),
   'disk-space-unknown': row('unproven', 'service', 'Notice', {
@@ -57,7 +57,11 @@ export const MEMBER_PROBLEMS = {
     meaning: 'The volume has another cluster’s data, and is kept.',
     remedy: 'Inspect it, then release it with Mesos’s `DESTROY_VOLUMES` and `UNRESERVE_RESOURCES`.',
   }),
-  forming: row('notice', 'service', 'Blocked', { meaning: 'The cluster is starting.', next: DEPLOYMENT }),
+  forming: row('notice', 'service', 'Blocked', {
+    meaning: 'The cluster is starting.',
+    guidance: 'Wait. If too few members become ready, `debug offers` says what the agents lack.',
+    next: DEPLOYMENT,
+  }),
   'host-holds-majority': row('warning', 'data', 'Warning', {
     meaning: 'One host has a majority of the members.',
     ...CROWDED,
@@ -87,7 +91,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'member-away': row('warning', 'data', 'Blocked', {
     meaning:
-      'The member’s host may be dead. The message says when [it will be replaced](#members-agents-and-disks).',
+      'The member’s host may be dead. The message says when [it will be replaced](reference/members.md#failures).',
     remedy: 'Bring the host back, or wait.',
     next: REPAIR,
   }),
@@ -102,6 +106,8 @@ export const MEMBER_PROBLEMS = {
   }),
   'member-unhealthy': row('warning', 'data', 'MemberDown', {
     meaning: 'The member does not [serve](operate.md#when-a-member-is-healthy).',
+    guidance:
+      'Look for the cause in the message and the member’s [logs](operate.md#read-the-logs). With a quorum, `pod replace` replaces it at once.',
     isPartOfOutage: true,
   }),
   'member-without-place': row('warning', 'data', 'Blocked', {
@@ -109,7 +115,7 @@ export const MEMBER_PROBLEMS = {
     remedy: sentences`It is replaced after ${optionName('--unreachable-timeout')}, even if it runs again.`,
   }),
   'members-differ': row('grave', 'data', 'MembersDiffer', {
-    meaning: '[Members have different data.](#members-have-different-data)',
+    meaning: '[Members have different data.](troubleshoot.md#members-have-different-data)',
     remedy: sentences`Compare their keys. Then ${commandName('leader move --to')} the member that you trust, and ${commandName('pod replace')} those that differ from it.`,
     next: { advice: 'Take a backup before you change anything:', command: 'backup now' },
   }),
@@ -132,10 +138,18 @@ export const MEMBER_PROBLEMS = {
     remedy: 'Add a larger agent, or ask for less.',
     next: OFFERS,
   }),
-  'order-failed': row('warning', 'data', 'Blocked', { meaning: 'A request to a supervisor keeps failing.' }),
-  'order-refused': row('warning', 'data', 'Blocked', { meaning: 'A supervisor refuses a request.' }),
+  'order-failed': row('warning', 'data', 'Blocked', {
+    meaning: 'A request to a supervisor keeps failing.',
+    guidance:
+      'Fix the cause in the message or the supervisor’s [log](operate.md#read-the-logs). The scheduler repeats the request.',
+  }),
+  'order-refused': row('warning', 'data', 'Blocked', {
+    meaning: 'A supervisor refuses a request.',
+    guidance: 'If it lasts, fix the cause in the message. The scheduler repeats the request.',
+  }),
   'order-unanswered': row('warning', 'data', 'Blocked', {
     meaning: 'A supervisor does not answer a request.',
+    guidance: 'Check the member’s host, and the network between the scheduler and the supervisor’s port.',
   }),
   'out-of-memory': row('warning', 'data', 'Warning', {
     meaning:
@@ -177,14 +191,19 @@ export const MEMBER_PROBLEMS = {
   }),
   'volume-may-be-needed': row('warning', 'service', 'Blocked', {
     meaning: 'An unused volume is kept, because it may hold the last copy of some writes.',
+    guidance:
+      'Bring the missing members back, or [recover the quorum](lost-quorum.md). Do not destroy the volume by hand.',
     next: { advice: 'To list the old disks:', command: 'recovery list' },
   }),
   'voters-missing': row('warning', 'data', 'MemberDown', {
     meaning: 'The cluster survives fewer failures than it should.',
+    guidance:
+      'Bring the missing members back, or wait for their replacement. Their own codes say what that waits for.',
     next: { advice: 'To see the members:', command: 'pod status' },
   }),
   'waits-for-name': row('notice', 'service', 'Blocked', {
     meaning: 'The member’s DNS name is being set up.',
+    guidance: 'Wait. If it lasts, check that the member’s agent is active and sends offers.',
   }),
   'waits-for-offers': row('warning', 'data', 'Blocked', {
     meaning: 'No offer fits the member.',
@@ -193,6 +212,7 @@ export const MEMBER_PROBLEMS = {
   }),
   'waits-for-successor': row('notice', 'data', 'Blocked', {
     meaning: 'A replacement is being prepared.',
+    guidance: 'Wait. If it lasts, `debug offers` says whether an agent has room.',
     next: REPAIR,
   }),
   'waits-for-volume': row('warning', 'data', 'Blocked', {

@@ -40,6 +40,8 @@ export const MOVE_PROBLEMS = {
   }),
   'move-waits': row('notice', 'service', 'Notice', {
     meaning: 'The members are empty until you [cut over](migrate.md) from the old cluster.',
+    guidance:
+      'Point all clients at proxies. Then [rehearse, and cut over](migrate.md#rehearse-and-cut-over).',
     next: {
       advice: 'Once all clients use a proxy, see what a cut-over would cost:',
       command: 'move-in rehearse',

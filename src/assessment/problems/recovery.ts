@@ -7,10 +7,12 @@ export const RECOVERY_PROBLEMS = {
   'drill-failed': row('warning', 'data', 'DrillFailed', {
     meaning:
       'A [drill](drills.md) has failed, and has not passed since in the same mode, live or on a drill cluster.',
+    guidance: 'Read the report with `drill show ID`, fix the cause, and repeat that drill.',
     next: { advice: 'To find its report:', command: 'drill history' },
   }),
   'drill-unproven': row('unproven', 'data', 'DataNotSafe', {
     meaning: 'For 30 days, no drill has passed live, or on a drill cluster with the data of the archive.',
+    guidance: 'Run a [drill](drills.md). One is enough.',
     next: {
       advice: 'To rehearse every failure on a drill cluster, which leaves this cluster alone:',
       command: 'drill run all',
@@ -18,6 +20,8 @@ export const RECOVERY_PROBLEMS = {
   }),
   'loss-possible': row('warning', 'data', 'WritesMayBeLost', {
     meaning: 'A recovery in the last three days [may have lost writes](recovery.md#what-may-be-lost).',
+    guidance:
+      'Tell the clients’ owners which period is at risk, and [restart the clients that need it](clients.md#after-a-recovery).',
     next: { advice: 'To see which writes were at risk:', command: 'recovery show' },
   }),
   'no-quorum': row('grave', 'data', 'NoQuorum', {
@@ -27,6 +31,8 @@ export const RECOVERY_PROBLEMS = {
   }),
   'old-data-kept': row('notice', 'service', 'Blocked', {
     meaning: 'Old data is kept until the recovered cluster is complete and archived.',
+    guidance:
+      'Wait. If it lasts, add an agent for a missing member, or find out with `backup status` why no backup is verified.',
     next: OLD_DISKS,
   }),
   'old-disk-kept': row('warning', 'data', 'Warning', {
@@ -37,10 +43,12 @@ export const RECOVERY_PROBLEMS = {
   }),
   'old-disk-unread': row('notice', 'data', 'Blocked', {
     meaning: 'A disk that has returned is being examined.',
+    guidance: 'Wait, and keep its agent running.',
     next: OLD_DISKS,
   }),
   recovering: row('warning', 'data', 'Blocked', {
     meaning: 'A [recovery](recovery.md) or restore is in progress.',
+    guidance: 'Wait. `plan show recovery` shows the steps, and what they wait for.',
     isPartOfOutage: true,
   }),
   'recovery-impossible': row('grave', 'data', 'RecoveryNeedsOperator', {
@@ -53,11 +61,13 @@ export const RECOVERY_PROBLEMS = {
   'recovery-needs-approval': row('grave', 'data', 'RecoveryNeedsOperator', {
     meaning:
       'The scheduler [does not recover by itself](recovery.md#when-the-scheduler-acts-and-when-it-asks).',
+    guidance: 'Follow the steps for a [lost quorum](lost-quorum.md).',
     next: { advice: 'It shows a preview and asks:', command: 'recover' },
     isPartOfOutage: true,
   }),
   'recovery-paused': row('warning', 'data', 'Blocked', {
     meaning: 'An operator has paused the repairs.',
+    guidance: 'Resume the plan when the reason for the pause is over.',
     next: { advice: 'Nothing is repaired until you resume the plan:', command: 'plan resume recovery' },
     isPartOfOutage: true,
   }),

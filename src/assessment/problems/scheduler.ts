@@ -14,10 +14,13 @@ const UNKNOWN = {
 export const SCHEDULER_PROBLEMS = {
   adopting: row('warning', 'data', 'Blocked', {
     meaning:
-      'The scheduler has [lost its state](#the-scheduler-has-lost-its-state), and is taking over the cluster.',
+      'The scheduler has [lost its state](troubleshoot.md#the-scheduler-has-lost-its-state), and is taking over the cluster.',
+    guidance: 'Wait. If the message names volumes that are not read yet, bring their agents back.',
   }),
   'adoption-contradiction': row('warning', 'data', 'Blocked', {
     meaning: 'What the scheduler finds during a takeover does not belong to one cluster.',
+    guidance:
+      'The message says what the volumes hold. Mount any missing disk. If they hold different clusters, decide which to keep.',
   }),
   'adoption-incomplete': row('warning', 'data', 'Blocked', {
     meaning: 'The scheduler has found too few members to take over.',
@@ -78,6 +81,8 @@ export const SCHEDULER_PROBLEMS = {
   }),
   'quorum-unconfirmed': row('grave', 'data', 'NoQuorum', {
     meaning: 'No majority of the voters is known to serve.',
+    guidance:
+      'If the members have a quorum, repair the scheduler’s connection to them. Otherwise [recover it](lost-quorum.md).',
     next: DIRECT,
   }),
   'record-in-doubt': row('warning', 'data', 'Blocked', {
@@ -105,6 +110,7 @@ export const SCHEDULER_PROBLEMS = {
   }),
   'taking-over': row('notice', 'service', 'Blocked', {
     meaning: 'The scheduler is taking over the members.',
+    guidance: 'Wait. If it lasts, check that the scheduler can reach a majority of the supervisors.',
   }),
   'unknown-reservations': row('warning', 'service', 'Blocked', {
     meaning: 'Some reservations of this cluster are not in the cluster record.',

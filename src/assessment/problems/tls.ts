@@ -13,11 +13,15 @@ export const TLS_PROBLEMS = {
   'ca-ending': row('warning', 'service', 'Warning', {
     meaning:
       'The CA expires within 180 days. It is [your own](security.md#your-own-ca), or its replacement has not come far enough.',
+    guidance:
+      '[Renew your own CA](security.md#renew-your-ca), or [replace the CA](security.md#replace-the-ca).',
     next: PLAN,
   }),
   'ca-file-unused': row('notice', 'service', 'Notice', {
     meaning:
       'The cluster does not use the file of [your own CA](security.md#your-own-ca). The message says why.',
+    guidance:
+      'Run `tls rotate-ca` to change to that CA. If the message names a fault of the file, correct the file.',
     next: CERTIFICATES,
   }),
   'ca-key-exposed': row('warning', 'data', 'Warning', {
@@ -27,11 +31,13 @@ export const TLS_PROBLEMS = {
   'ca-key-single': row('notice', 'service', 'Notice', {
     meaning:
       'The CA’s key exists only in `--state-dir`, or only in ZooKeeper. [The archive can keep a copy.](security.md#if-the-cas-key-is-lost)',
+    guidance: 'Set `--order-key-file` and `--archive`. If both are set, fix the cause in the message.',
     next: CERTIFICATES,
   }),
   'ca-pem-outdated': row('notice', 'service', 'Notice', {
     meaning:
       'Clients need a new `ca.pem`, because the CA was [renewed](security.md#renew-your-ca) or is being replaced.',
+    guidance: 'Give the output of `tls ca` to each client that uses no proxy.',
     next: CERTIFICATES,
   }),
   'certificate-ending': row('warning', 'service', 'Warning', {
@@ -46,17 +52,19 @@ export const TLS_PROBLEMS = {
     next: CERTIFICATES,
   }),
   'certificate-list-full': row('warning', 'service', 'Warning', {
-    meaning:
-      '`tls issue` will soon be refused, unless you shorten `--lifetime` or [replace the CA](security.md#replace-the-ca).',
+    meaning: 'The list of client certificates is nearly full, so `tls issue` will soon be refused.',
+    guidance:
+      'Issue certificates with a shorter `--lifetime`, or [replace the CA](security.md#replace-the-ca).',
     next: CERTIFICATES,
   }),
   'cluster-open': row('notice', 'service', 'Notice', {
-    meaning:
-      'Clients need no certificate until you [make the cluster TLS-only](security.md#close-an-open-cluster).',
+    meaning: 'Clients and peers need no certificate.',
+    guidance: '[Switch the cluster to TLS](security.md#switch-a-cluster-to-tls).',
     next: CERTIFICATES,
   }),
   'old-scheme-open': row('notice', 'service', 'Notice', {
     meaning: 'A [switch to or from TLS](security.md#close-an-open-cluster) is unfinished.',
+    guidance: 'When the members have restarted and all clients use the new URLs, run `tls close`.',
     next: CERTIFICATES,
   }),
   'renewal-overdue': row('warning', 'service', 'Warning', {
@@ -66,10 +74,12 @@ export const TLS_PROBLEMS = {
   }),
   'tls-option-off': row('notice', 'service', 'Notice', {
     meaning: 'The cluster has TLS, but the scheduler runs without `--tls=required`.',
+    guidance: 'Set `--tls=required`. To switch TLS off instead, run `tls disable`.',
     next: CERTIFICATES,
   }),
   'tls-waits': row('warning', 'service', 'Blocked', {
     meaning: 'A member’s certificates, a switch or [a new CA](security.md#replace-the-ca) must wait.',
+    guidance: 'Fix the cause in the message. If a new CA does not work, run `tls rotate-ca --abandon`.',
     next: PLAN,
   }),
 };
