@@ -14,7 +14,7 @@ export const TLS_PROBLEMS = {
     meaning:
       'The CA expires within 180 days. It is [your own](security.md#your-own-ca), or its replacement has not come far enough.',
     guidance:
-      '[Renew your own CA](security.md#renew-your-ca), or [replace the CA](security.md#replace-the-ca).',
+      '[Renew your own CA](reference/tls.md#renew-your-ca), or [replace the CA](security.md#replace-the-ca).',
     next: PLAN,
   }),
   'ca-file-unused': row('notice', 'service', 'Notice', {
@@ -36,7 +36,7 @@ export const TLS_PROBLEMS = {
   }),
   'ca-pem-outdated': row('notice', 'service', 'Notice', {
     meaning:
-      'Clients need a new `ca.pem`, because the CA was [renewed](security.md#renew-your-ca) or is being replaced.',
+      'Clients need a new `ca.pem`, because the CA was [renewed](reference/tls.md#renew-your-ca) or is being replaced.',
     guidance: 'Give the output of `tls ca` to each client that uses no proxy.',
     next: CERTIFICATES,
   }),

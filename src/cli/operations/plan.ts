@@ -121,7 +121,7 @@ function warnOfOtherRelease({ build }: PublishedView): void {
   if (build.split(' ')[0] === VERSION) return;
   process.stderr.write(
     `warning: the members follow the scheduler, which runs ${printable(build)}, but this command is ${VERSION}.\n` +
-      'To change their release, change the scheduler’s first. See docs/update.md.\n',
+      'To change their release, change the scheduler’s first. See docs/upgrade.md.\n',
   );
 }
 

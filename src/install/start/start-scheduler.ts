@@ -62,7 +62,7 @@ export async function startScheduler(
   for (const note of answer.notes) say(`warning: ${note}`);
   if (answer.view.build !== BUILD)
     say(
-      `warning: the scheduler runs ${answer.view.build}, and this program is ${BUILD}. See docs/update.md.`,
+      `warning: the scheduler runs ${answer.view.build}, and this program is ${BUILD}. See docs/upgrade.md.`,
     );
   if (answer.view.scheduler.files === undefined && service.copyLines !== null) {
     const names = Object.values(wanted.files).join(', ');

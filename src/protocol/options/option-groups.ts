@@ -38,7 +38,7 @@ export function forbiddenChanges(before: SchedulerOptions, after: SchedulerOptio
   return [
     ...changed.map((key) =>
       key === 'zkState' && old.zkState === null
-        ? `--${optionSpec(key).name} cannot be added while the cluster’s state is in ${old.stateDir}. See docs/high-availability.md#move-the-state-to-zookeeper`
+        ? `--${optionSpec(key).name} cannot be added while the cluster’s state is in ${old.stateDir}. See docs/reference/scheduler-state.md#move-the-state-to-zookeeper`
         : `--${optionSpec(key).name} cannot be changed from ${old[key]} to ${wanted[key]}`,
     ),
     ...removed.map(

@@ -61,7 +61,7 @@ const HINTS = new Map([
     'JsonSchemaMismatch',
     'Nothing was changed. To list the valid options, run dcos package describe etcd --config.',
   ],
-  ['VersionUpgradeNotSupportedInOpen', 'See “Update” in docs/dcos.md for how to install a new release.'],
+  ['VersionUpgradeNotSupportedInOpen', 'See “On DC/OS” in docs/upgrade.md for how to install a new release.'],
 ]);
 
 export async function describeService(service: DcosService): Promise<ServiceDescription> {
