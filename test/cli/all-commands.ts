@@ -8,8 +8,9 @@ export async function allCommands(): Promise<ReadonlyMap<string, Command>> {
     if (command.commands.length === 0) found.set(words, command);
     for (const inner of command.commands) add(`${words} ${inner.name()}`, inner);
   };
+  const program = new Command('etcd-mesos');
   for (const { name, load } of COMMANDS) {
-    const command = new Command(name);
+    const command = program.command(name);
     (await load()).register(command);
     add(name, command);
   }

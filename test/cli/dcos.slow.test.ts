@@ -71,20 +71,19 @@ describe.skipIf(lacks('openssl'))('through the Admin Router', () => {
       (await runCli(['--as-dcos-subcommand', '--name=/team/etcd', 'status', ...args], router.environment))
         .stdout;
     const framework = { ...sampleView().framework, name: '/team/etcd' };
-    const update = '`dcos etcd --name=/team/etcd update start --options=FILE`';
+    const update = '  dcos etcd --name=/team/etcd update start --options=FILE\n';
     api = apiOf(sampleView({ framework, warnings }));
     const [text, json] = await Promise.all([status('--warnings'), status('--json')]);
     expect(text).toContain('out-of-memory: etcd-0 needs more than --mem 512');
     expect(text).toContain('Raise `node.mem`.');
-    expect(text).toContain(
-      `${update}. To see which members have it: dcos etcd --name=/team/etcd update status\n`,
-    );
+    expect(text).toContain('To see which members have it: dcos etcd --name=/team/etcd update status\n');
+    expect(text).toContain(update);
     expect(json).not.toMatch(/node\.mem|packaged/);
 
     const outlook = { ...OUTLOOK, members: OUTLOOK.members.slice(0, 1) };
     api = apiOf({ ...viewWith({ outlook }), framework, warnings });
     const outage = await status();
-    expect(outage.replaceAll('\n', ' ')).toContain('a larger node.mem, which needs no quorum');
+    expect(outage.replaceAll('\n', ' ')).toContain('Raise node.mem, which needs no quorum');
     expect(outage).toContain(update);
     expect(outage).toMatch(/Then:\ndcos etcd --name=\/team\/etcd status\n$/);
   });

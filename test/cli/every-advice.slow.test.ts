@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { CURRENT_PROPERTIES } from '../../scripts/package/properties.ts';
 import { howToApply, renderMessage, renderPart } from '../../src/assessment/advice.ts';
 import { assess } from '../../src/assessment/assess.ts';
+import { FOLLOWER_PROBLEMS } from '../../src/assessment/problems/follower.ts';
 import { PROBLEMS } from '../../src/assessment/problems.ts';
 import { command, listParts, type OptionPart, option, sentences } from '../../src/base/message.ts';
 import { DCOS_COMMANDS } from '../../src/cli/commands.ts';
@@ -30,6 +31,13 @@ const STEPS = Object.values(PROBLEMS)
 const PARTS = [...WRITTEN.values, ...STEPS].flatMap(({ where, advice }) =>
   listParts(advice).flatMap((part) => (typeof part === 'string' ? [] : { where, part })),
 );
+
+const OPTIONS = PARTS.flatMap(({ where, part }) => ('option' in part ? { where, part } : []));
+
+/** @param where a source file, or a problem's code */
+function isForFollower(where: string): boolean {
+  return /\/follower\b/.test(where) || where in FOLLOWER_PROBLEMS;
+}
 
 const AWKWARD = `it's "my" --config $HOME; etcd-mesos status`;
 const REMOTE = { scheduler: 'https://scheduler:1', tokenFile: AWKWARD, role: 'destroy' };
@@ -120,7 +128,7 @@ describe.for(Object.entries(PLATFORMS))('for %s', ([, circumstances]) => {
   }
 
   test('each option of a problem or an error exists', () => {
-    const options = PARTS.flatMap(({ where, part }) => ('option' in part ? { where, part } : []));
+    const options = OPTIONS.filter(({ where }) => !isForFollower(where));
     expect(options.length).toBeGreaterThan(80);
     expect(options.filter(({ part }) => !exists(part))).toEqual([]);
   });
@@ -135,6 +143,14 @@ describe.for(Object.entries(PLATFORMS))('for %s', ([, circumstances]) => {
     expect(renderMessage(message, reader)).toBe(`${text}: ${line}`);
     expect(howToApply([message], reader.configuration)).toEqual([]);
   });
+});
+
+test('each option in a follower’s advice is one of backup follow', () => {
+  const flags = findCommand(['backup', 'follow']).found.options.map(({ long }) => long);
+  const advised = OPTIONS.filter(({ where }) => isForFollower(where)).map(({ part }) => part.option);
+
+  expect(advised).toContain('--endpoints');
+  expect(flags).toEqual(expect.arrayContaining(advised));
 });
 
 test('the start that applies a directory works as printed', () => {
@@ -162,7 +178,18 @@ test('a command that is only mentioned exists, and has the flags that are named'
 });
 
 /** These files name a command in text that no command of ours renders for a cluster. */
-const PLAIN_TEXT_FILES: readonly string[] = [];
+const PLAIN_TEXT_FILES: readonly string[] = [
+  // The name of a stored format.
+  'src/backup/log/uninstall-end.ts',
+  // Descriptions of routes.
+  'src/framework/api/api-undo.ts',
+  'src/framework/api/api.ts',
+  // Supervisors and proxies send plain text, and a proxy's host has no token for these commands.
+  'src/member/file-credentials.ts',
+  'src/protocol/api/proxy-status.ts',
+  'src/proxy/certificate/certificate-keeper.ts',
+  'src/proxy/members/old-members.ts',
+];
 
 test('no message has a command that needs options, or a restart with an option, as mere text', () => {
   const hasCommand = (text: string): boolean =>

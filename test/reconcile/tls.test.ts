@@ -457,7 +457,9 @@ describe('the operator’s authority', () => {
     expect(stops(world)).toHaveLength(3);
     expect(parseRecord(serializeRecord(world.record))).toEqual(world.record);
     for (const { authorities } of world.stored.values()) expect(authorities).toMatchObject(world.held);
-    expect(tlsWarningsOf(snapshotOf(world)).at(-1)?.message).toContain('the ca.pem that bob got ends in');
+    expect(String(tlsWarningsOf(snapshotOf(world)).at(-1)?.message)).toContain(
+      'the ca.pem that bob got ends in',
+    );
     expect(tlsViewOf(snapshotOf(world), world.spec).notices).toMatchObject([{ code: 'ca-pem-outdated' }]);
   });
 
@@ -479,7 +481,9 @@ describe('the operator’s authority', () => {
     expect(world.step().deliveries).toHaveLength(3);
     world.wait(20);
     expect(stops(world)).toEqual([]);
-    expect(tlsWarningsOf(snapshotOf(world))[0]?.message).toContain('the chain of your own CA ends in');
+    expect(String(tlsWarningsOf(snapshotOf(world))[0]?.message)).toContain(
+      'the chain of your own CA ends in',
+    );
   });
 
   it('is not rotated to with a problem, and announces the end of the old ca.pem otherwise', () => {

@@ -129,6 +129,7 @@ describe('uninstall --destroy-data', () => {
       outcome: 'refused',
       message: 'the service is being uninstalled',
       hint,
+      hintParts: expect.arrayContaining([{ command: 'uninstall --cancel', values: [] }]),
     });
     const resumed = world.tell({
       kind: 'plan',

@@ -41,7 +41,7 @@ test('members that are killed for memory get a larger --mem without a quorum, an
   await restartWith(trial, '--etcd-binary', program, '--mem', '64GiB');
   const advice = await awaitStatus(trial, 'has no room for 0.1 CPUs and 65536 MiB of memory');
   expect(advice).toContain('or ask for less');
-  expect(advice).not.toContain('a larger --mem');
+  expect(advice).not.toMatch(/Raise `?--mem/);
   // A recovery would not wait for the disks that are unmounted below.
   await restartWith(trial, '--etcd-binary', program, '--mem', '384', '--auto-reseed=false');
   expectSameMembers(before, await trial.settled('the cured members'));

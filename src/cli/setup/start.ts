@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { type Command, Option } from 'commander';
+import { command as advisedCommand, sentences } from '../../base/message.ts';
 import { anchoredProxyValues, proxyFolderOf } from '../../install/setup/command-defaults.ts';
 import type { Settings } from '../../install/start/platform.ts';
 import type { StartRequest } from '../../install/start/start-cluster.ts';
@@ -14,6 +15,7 @@ import { confirm } from '../common/confirm.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { parserOf } from '../common/option-values.ts';
 import { parseProxyValues } from '../common/proxy-values.ts';
+import { forReader } from '../common/reader.ts';
 import { conflictIn, type ProxyFlags, proxyOptions, roleOptionsOf } from '../proxy/proxy-flags.ts';
 
 interface Flags {
@@ -75,7 +77,9 @@ export function register(command: Command): void {
       given.rehearseInto === undefined
     )
       command.error(
-        'error: --yes needs --bootstrap=restore or --rehearse-into. In an outage, use etcd-mesos recover.',
+        forReader(
+          sentences`error: --yes needs --bootstrap=restore or --rehearse-into. In an outage, use ${advisedCommand('recover --config', given.config)}.`,
+        ),
       );
 
     const directory = path.resolve(given.config);

@@ -64,7 +64,9 @@ async function closedApi(otherTokens: readonly ApiToken[] = []) {
   };
   const issued = () => recordSchema.parse(stored).tls?.issued ?? [];
   const warnings = () =>
-    tlsWarningsOf({ record: stored, observation: null, atMs: clock.wallMs() }).map(({ message }) => message);
+    tlsWarningsOf({ record: stored, observation: null, atMs: clock.wallMs() }).map(({ message }) =>
+      String(message),
+    );
   return { member, clock, authorities, post, issued, warnings };
 }
 

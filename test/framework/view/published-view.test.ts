@@ -393,6 +393,7 @@ describe('the published view of a recovery', () => {
     expect(shown.warnings).toContainEqual({
       code: 'old-disk-kept',
       message: expect.stringContaining('recovery discard s1'),
+      parts: expect.arrayContaining([{ command: 'recovery discard', values: ['s1'] }]),
     });
   });
 

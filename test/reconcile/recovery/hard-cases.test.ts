@@ -319,7 +319,7 @@ test('the estimate and the advice use the master’s own ping timeout', () => {
   world.run(5_000);
   const outlook = world.last?.outlook;
   expect(outlook?.choices).toMatchObject([{ estimateMs: expect.closeTo(4.75 * 60_000, -5) }]);
-  expect(outlook && deadHostDelayText(outlook)).toContain('300 seconds on this cluster');
+  expect(outlook && String(deadHostDelayText(outlook))).toContain('300 seconds on this cluster');
 });
 
 test('a recovery stops asking for approval of a data file whose disk is gone', () => {
