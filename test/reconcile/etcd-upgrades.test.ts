@@ -66,7 +66,7 @@ test.for([
   ['an untested version', step('3.7.5', '3.8.0', '3.7.0'), '--allow-untested-etcd'],
   ['an unknown version', step('3.5.30', null, '3.5.0'), '--artifact-etcd-version'],
 ] as const)('%s is rejected', ([, of, why]) => {
-  expect(objectionToVersion(of)).toContain(why);
+  expect(String(objectionToVersion(of))).toContain(why);
 });
 
 test('an upgrade to 3.6 is rejected for exactly those patch versions that have a warning about it', () => {
@@ -82,7 +82,7 @@ test('an upgrade to 3.6 is rejected for exactly those patch versions that have a
 
 test('a rejected downgrade refers to the full backup from before the upgrade', () => {
   const full = { rollout: 'rollout-1', etcd: '3.4.23', atMs: Date.UTC(2026, 0, 2) };
-  expect(objectionToVersion({ ...step('3.5.30', '3.4.23', '3.5.0'), full })).toContain(
+  expect(String(objectionToVersion({ ...step('3.5.30', '3.4.23', '3.5.0'), full }))).toContain(
     'etcd-mesos restore --to 2026-01-02T00:00:00.000Z (the full backup of etcd 3.4.23)',
   );
 });

@@ -63,7 +63,8 @@ function apiOf(
   return { reasons, get, post };
 }
 const answerOf = async (response: Response) => [response.status, await response.json()];
-const problem = (error: string) => ({ error: expect.stringContaining(error), hint: expect.any(String) });
+const problem = (error: string) =>
+  expect.objectContaining({ error: expect.stringContaining(error), hint: expect.any(String) });
 
 describe('GET /v1/backup', () => {
   test('returns the archive status without authentication', async () => {

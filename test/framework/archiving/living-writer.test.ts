@@ -1,3 +1,4 @@
+import { withPlainMessages } from '../../plain-messages.ts';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Finding } from '../../../src/assessment/problems.ts';
 import { beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
@@ -65,7 +66,7 @@ test.for([
 ])('a restore beside $cluster asks', async ({ isBusy, cluster: _, ...options }) => {
   const { watch, keepWriting } = await living(options);
   if (isBusy) void keepWriting();
-  expect(await watch()).toMatchObject(ASKS);
+  expect(withPlainMessages(await watch())).toMatchObject(ASKS);
 });
 
 test('a restore goes on within a minute of a real loss, and says if the archive has no signs of life', async () => {
@@ -84,7 +85,7 @@ test('time in which no place can be read does not count as silence', async () =>
     if (clock.monotonicMs() < untilMs) throw new ArchiveStoreError('unavailable', 'no answer');
     yield* store.read(...call);
   }
-  expect(await watch({ ...store, read })).toMatchObject(ASKS);
+  expect(withPlainMessages(await watch({ ...store, read }))).toMatchObject(ASKS);
 });
 
 test('a restore does not watch after an uninstall, unless a later epoch has begun since', async () => {

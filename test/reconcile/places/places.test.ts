@@ -1,3 +1,4 @@
+import { withPlainMessages } from '../../plain-messages.ts';
 import { describe, expect, test } from 'vitest';
 import { describeOutcome } from '../../../src/assessment/recovery-status.ts';
 import { serializeRecord } from '../../../src/protocol/record/stored-record.ts';
@@ -32,14 +33,14 @@ describe('without a record', () => {
   test('only empty places permit a first start', () => {
     expect(objectionToFirstStart(both(null, null))).toBeNull();
     for (const found of [SILENT, WRONG_KEY, DENIED, endAt(1)]) {
-      expect(objectionToFirstStart(both(null, found))?.message).toContain('copy');
+      expect(objectionToFirstStart(both(null, found))?.message).toMatch(/copy|second backup location/);
       expect(objectionToFirstStart(both(found, null))).not.toBeNull();
     }
   });
 
   test.for([WRONG_KEY, DENIED])('a restore names what it cannot open: $problem', (copy) => {
     for (const archive of [null, endAt(2)]) {
-      expect(placeToRestore(both(archive, copy))).toEqual({
+      expect(withPlainMessages(placeToRestore(both(archive, copy)))).toEqual({
         message: expect.stringContaining(copy.problem),
         hint: expect.not.stringMatching(/new cluster|--bootstrap/),
       });
