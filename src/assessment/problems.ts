@@ -48,7 +48,7 @@ const KINDS: ReadonlyMap<string, ProblemKind> = new Map(
   ),
 );
 
-const OF_LATER_RELEASE = { ...row('warning', 'data', 'Warning', { meaning: '' }), topic: null };
+const OF_LATER_RELEASE = { ...row('warning', 'data', 'Warning', { meaning: '', guidance: '' }), topic: null };
 
 export const kindOf = (code: string): ProblemKind => KINDS.get(code) ?? OF_LATER_RELEASE;
 
