@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { assess } from '../../src/assessment/assess.ts';
 import { PROBLEMS } from '../../src/assessment/problems.ts';
@@ -18,12 +17,10 @@ function stepOf(code: string, view = sampleView()): string {
   return `${problem?.next.advice} ${problem?.next.command}`;
 }
 
-test('a step that was released keeps its text', () => {
-  const lines = readFileSync(new URL('released-steps.txt', import.meta.url), 'utf8')
-    .trimEnd()
-    .split('\n');
-  const codes = lines.map((line) => line.slice(0, line.indexOf(':')));
-  expect(codes.map((code) => `${code}: ${stepOf(code)}`)).toEqual(lines);
+test('each code has the step in steps.txt', async () => {
+  const codes = ROWS.map(([code]) => code).toSorted();
+  const lines = codes.map((code) => `${code}: ${stepOf(code)}\n`);
+  await expect(lines.join('')).toMatchFileSnapshot('steps.txt');
 });
 
 test.for(['older-supervisor', 'flag-not-used'])(

@@ -83,7 +83,7 @@ describe.skipIf(lacks('openssl'))('through the Admin Router', () => {
     const outlook = { ...OUTLOOK, members: OUTLOOK.members.slice(0, 1) };
     api = apiOf({ ...viewWith({ outlook }), framework, warnings });
     const outage = await status();
-    expect(outage.replaceAll('\n', ' ')).toContain('Raise node.mem, which needs no quorum');
+    expect(outage.replaceAll('\n', ' ')).toContain('Raise `node.mem`, which needs no quorum');
     expect(outage).toContain(update);
     expect(outage).toMatch(/Then:\ndcos etcd --name=\/team\/etcd status\n$/);
   });

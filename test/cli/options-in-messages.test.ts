@@ -14,6 +14,7 @@ const OTHER_OPTIONS = [
   '--bump-revision',
   '--cacert',
   '--cert',
+  '--cert-file',
   '--completed',
   '--endpoints',
   '--etcd-servers',
@@ -28,6 +29,7 @@ const OTHER_OPTIONS = [
   '--no-same-owner',
   '--no-same-permissions',
   '--output',
+  '--trusted-ca-file',
   '--wipe',
 ];
 

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { readPin, tarballId, writePin } from '../../src/protocol/artifact-pin.ts';
 import { type DraftSeat, freshStatus, startPass } from '../../src/reconcile/pass.ts';
 import { withCurrentSupervisor } from '../../src/reconcile/versions/older-supervisors.ts';
+import { withPlainMessages } from '../plain-messages.ts';
 import { SmallWorld } from './small-world.ts';
 
 const served = (digit: string, etcd: string): string =>
@@ -153,18 +154,22 @@ describe('a supervisor that is too old for a recovery', () => {
         ...runs,
         source: { from: 'scheduler' },
       });
-      expect(replace(world)).toEqual({ objection: expect.stringContaining('--artifact-uri') });
+      expect(withPlainMessages(replace(world))).toEqual({
+        objection: expect.stringContaining('--artifact-uri'),
+      });
     },
   );
 
   test.for(['3.5.29', '3.6.16'])('is kept if only etcd %s is available', (to) => {
-    expect(replace(upgraded({ to, has: [] }))).toEqual({ objection: expect.stringContaining('etcd 3.5.30') });
+    expect(withPlainMessages(replace(upgraded({ to, has: [] })))).toEqual({
+      objection: expect.stringContaining('etcd 3.5.30'),
+    });
   });
 
   test('is kept if its data is in the sandbox', () => {
     const world = new SmallWorld();
     world.storage = 'sandbox';
     world.until(() => world.isWhole());
-    expect(replace(world)).toEqual({ objection: expect.stringContaining('sandbox') });
+    expect(withPlainMessages(replace(world))).toEqual({ objection: expect.stringContaining('sandbox') });
   });
 });

@@ -53,7 +53,7 @@ describe('options that cannot change', () => {
         message: expect.stringContaining(
           `${option} cannot be changed from "${before}" to "${now}"`,
         ) as string,
-        hint: expect.stringContaining(`${option} ${before}`) as string,
+        hint: expect.stringMatching(`Set ${option}[ =]${before} again`) as string,
       });
     }
     await start(store, framework({ role: 'other' }), record());

@@ -1,4 +1,3 @@
-import { withPlainMessages } from '../../plain-messages.ts';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Finding } from '../../../src/assessment/problems.ts';
 import { beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
@@ -8,6 +7,7 @@ import type { ClusterRecord } from '../../../src/protocol/record/cluster-record.
 import { refuseIfInUse } from '../../../src/runtime/archive/copy-target.ts';
 import { never } from '../../backup/sample-log.ts';
 import { readBackOnly } from '../../backup/test-restores.ts';
+import { withPlainMessages } from '../../plain-messages.ts';
 import { silentLogger } from '../../silent-logger.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { FORMED, world } from './archiving-world.ts';

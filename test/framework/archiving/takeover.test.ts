@@ -7,6 +7,7 @@ import { lookAt, placesIn } from '../../../src/framework/archiving/places.ts';
 import { ownEpochsOf } from '../../../src/framework/archiving/takeover.ts';
 import { FAKE_CLUSTER } from '../../backup/fake-member.ts';
 import { never } from '../../backup/sample-log.ts';
+import { withPlainMessages } from '../../plain-messages.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { createVirtualClock } from '../../sim/virtual-clock.ts';
 import { FORMED, KNOWN } from './archiving-world.ts';
@@ -51,7 +52,10 @@ test('a look opens a place once, and does not count a rival’s unreadable epoch
   const access = { location: KNOWN.place, givenUp: null, open } as unknown as ArchiveAccess;
   const [place] = placesIn(access, clock, () => Promise.resolve(record));
   const { seen } = await lookAt(place, { clock, record }, never);
-  expect(seen).toMatchObject({ rival: expect.stringContaining('started epoch 2'), end: { newestEpoch: 1 } });
+  expect(withPlainMessages(seen)).toMatchObject({
+    rival: expect.stringContaining('started epoch 2'),
+    end: { newestEpoch: 1 },
+  });
   expect(seen).not.toHaveProperty('end.unread');
   expect(openings).toBe(1);
 });

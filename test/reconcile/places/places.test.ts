@@ -1,4 +1,3 @@
-import { withPlainMessages } from '../../plain-messages.ts';
 import { describe, expect, test } from 'vitest';
 import { describeOutcome } from '../../../src/assessment/recovery-status.ts';
 import { serializeRecord } from '../../../src/protocol/record/stored-record.ts';
@@ -9,6 +8,7 @@ import {
   objectionToFirstStart,
   placeToRestore,
 } from '../../../src/reconcile/places/without-record.ts';
+import { withPlainMessages } from '../../plain-messages.ts';
 import { RecoveryWorld } from '../recovery/recovery-world.ts';
 import { endAt, seenPlace } from './seen-places.ts';
 
