@@ -1,3 +1,4 @@
+import { noteCircumstances } from '../../src/cli/common/advised-options.ts';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -108,7 +109,7 @@ const TAKEN = new Map([
   ...each([`backup copy ${archive} s3://bucket/etcd`], { ...KEY, ...TO_COPY, toKeyFile: COPY.keyFile }),
   ...each([`backup copy ${archive} s3://bucket/etcd --decrypt`], { ...KEY, ...TO_COPY }),
   ...each(['proxy', 'proxy status'], PROXY),
-  ...each(['drill list', 'recovery get', 'describe', 'init', 'start'], {}),
+  ...each(['drill list', 'recovery get', 'describe', 'init', 'start', 'backup follow'], {}),
 ]);
 const AS_SCHEDULER = ['scheduler', 'check', 'permissions', 'status --direct', 'diagnostics --direct'];
 const paths = below(await programOf())
@@ -223,4 +224,26 @@ describe('the environment', () => {
       await expect(parsed(line, root)).rejects.toThrow('cannot be read');
     },
   );
+});
+
+describe('with a follower’s directory', () => {
+  const config = mkdtempSync(join(root, 'follower-'));
+  const options = { endpoints: 'https://127.0.0.1:4', cacert: '/ca', cert: '/cert', archive, port: 5, 'api-token-file': '/token' };
+  writeFileSync(join(config, 'follower.json'), JSON.stringify(options));
+  afterEach(() => noteCircumstances({ isFollower: false }));
+
+  test.for<[string, object]>([
+    ['backup now', { scheduler: 'http://127.0.0.1:5', tokenFile: '/token' }],
+    ['backup now --scheduler=http://127.0.0.1:6', {}],
+    ['drill run', { archive, scheduler: false }],
+    ['backup undo --to=1 --endpoints=https://127.0.0.1:4', { archive, cacert: '/ca', cert: '/cert' }],
+    ['backup undo --to=1 --endpoints=https://127.0.0.1:4 --cert=/other', { archive, cacert: '/ca' }],
+    ['backup undo --to=1 --endpoints=https://127.0.0.1:6', { archive }],
+  ])('%s gets only the credentials that are meant for its server', async ([line, expected]) => {
+    expect((await parsed(line, config)).taken).toEqual(expected);
+  });
+
+  test.for(['backup undo --to=1', 'drill run --live', 'restore --into-cluster'])('%s needs a scheduler', async (line) => {
+    await expect(parsed(line, config)).rejects.toThrow('needs a scheduler');
+  });
 });

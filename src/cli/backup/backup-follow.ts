@@ -34,7 +34,7 @@ function createOption(spec: OptionSpec<unknown>): Option {
   const facts = [about, isRequired(spec) ? 'Required.' : `Default: ${defaultOf(spec)}.`];
   if (variable !== undefined) facts.push(`Environment: ${variable}.`);
 
-  const value = kind.whenAlone === undefined ? `<${kind.name.toLowerCase()}>` : '[true|false]';
+  const value = kind.whenAlone === undefined ? `<${kind.name.toLowerCase()}>` : '[boolean]';
   return new Option(`--${name} ${value}`, facts.join(' '));
 }
 

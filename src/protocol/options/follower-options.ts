@@ -39,6 +39,14 @@ export const FOLLOWER_OPTIONS = {
     about: 'How long revisions are buffered before they are archived. A shorter time costs more CPU.',
     otherwise: '800ms for a directory, 1s for S3',
   },
+  archiveFullAfterBytes: {
+    ...OPTIONS.archiveFullAfterBytes,
+    about: 'Take a full backup whenever the revision log has grown by this size, to keep restores fast.',
+  },
+  archiveCopy: {
+    ...OPTIONS.archiveCopy,
+    about: `A second backup location, a directory or ${URL_EXAMPLES}, to which the archive is copied continuously.`,
+  },
   stateDir: {
     ...OPTIONS.stateDir,
     about: 'Directory for the follower’s state, spool and test restores. It needs room for the database.',
