@@ -172,7 +172,7 @@ groups:
           description: Clients may read inconsistent data. Run etcd-mesos status --warnings.
           runbook_url: docs/troubleshoot.md#etcdmesosmembersdiffer
 
-      # The followers of a job are judged together, because one that writes is enough.
+      # One follower of a job that writes is enough, unless another refuses the archive: its etcd may then have no backups.
       - alert: EtcdMesosArchiveStalled
         expr: |
           max without (instance) (
@@ -189,6 +189,7 @@ groups:
             group without (instance) (up{job=~"etcd-mesos-follower.*"})
             unless on (job) (etcd_mesos_follower_archiving == 1 and etcd_mesos_archive_lag_seconds <= 60)
           )
+          or group without (instance, state) (etcd_mesos_archive_state{job=~"etcd-mesos-follower.*", state="refused"} == 1)
           or ignoring (alertname) etcd_mesos:held{alertname="EtcdMesosArchiveStalled", framework!=""}
         for: 5m
         labels:

@@ -1,10 +1,10 @@
-import { noteCircumstances } from '../../src/cli/common/advised-options.ts';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { COMMANDS, DCOS_COMMANDS } from '../../src/cli/commands.ts';
+import { noteCircumstances } from '../../src/cli/common/advised-options.ts';
 import { acceptDirectory, applyDirectory } from '../../src/cli/common/directory-defaults.ts';
 import { DIRECTORY_USES, pathOf } from '../../src/cli/common/directory-uses.ts';
 
@@ -228,7 +228,14 @@ describe('the environment', () => {
 
 describe('with a follower’s directory', () => {
   const config = mkdtempSync(join(root, 'follower-'));
-  const options = { endpoints: 'https://127.0.0.1:4', cacert: '/ca', cert: '/cert', archive, port: 5, 'api-token-file': '/token' };
+  const options = {
+    endpoints: 'https://127.0.0.1:4',
+    cacert: '/ca',
+    cert: '/cert',
+    archive,
+    port: 5,
+    'api-token-file': '/token',
+  };
   writeFileSync(join(config, 'follower.json'), JSON.stringify(options));
   afterEach(() => noteCircumstances({ isFollower: false }));
 
@@ -243,7 +250,10 @@ describe('with a follower’s directory', () => {
     expect((await parsed(line, config)).taken).toEqual(expected);
   });
 
-  test.for(['backup undo --to=1', 'drill run --live', 'restore --into-cluster'])('%s needs a scheduler', async (line) => {
-    await expect(parsed(line, config)).rejects.toThrow('needs a scheduler');
-  });
+  test.for(['backup undo --to=1', 'drill run --live', 'restore --into-cluster'])(
+    '%s needs a scheduler',
+    async (line) => {
+      await expect(parsed(line, config)).rejects.toThrow('needs a scheduler');
+    },
+  );
 });

@@ -1,16 +1,16 @@
-import { FOLLOWER_SERIES } from '../../src/framework/view/follower-metrics.ts';
-import type { FollowerStatus } from '../../src/protocol/api/follower-status.ts';
-import { createRegistry } from '../../src/protocol/api/metric-series.ts';
-import { AWAY, END_PIN, STANDBY, sampleFollower } from '../framework/sample-follower.ts';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { FOLLOWER_SERIES } from '../../src/framework/view/follower-metrics.ts';
 import { createMetrics } from '../../src/framework/view/metrics.ts';
+import type { FollowerStatus } from '../../src/protocol/api/follower-status.ts';
+import { createRegistry } from '../../src/protocol/api/metric-series.ts';
 import type { PublishedView } from '../../src/protocol/api/view.ts';
 import { EVERY_PROBLEM } from '../assessment/every-problem.ts';
 import { provenPage } from '../framework/page/sample-page.ts';
+import { AWAY, END_PIN, STANDBY, sampleFollower } from '../framework/sample-follower.ts';
 import { emptySlot, sampleArchive } from '../framework/sample-view.ts';
 import { lacks } from '../needs.ts';
 import { pathOf, RULES, textOf } from './shipped-files.ts';
@@ -248,7 +248,7 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
     );
   });
 
-  test('fire only while no follower of a job archives, for whichever reason', async () => {
+  test('fire while no follower of a job archives, for whichever reason', async () => {
     const storeAway = sampleFollower({ archive: sampleArchive({ state: 'away' }) });
     const second: Phase[] = [
       [3, sampleFollower(STANDBY)],
@@ -267,6 +267,14 @@ describe.skipIf(lacks('promtool'))('the rules', { timeout: 120_000 }, () => {
         [FOLLOWER_B]: second,
       },
       { ...during(0, 14), ...during(15, 17, 'ArchiveStalled/'), 18: [] },
+    );
+  });
+
+  test('fire if a follower refuses the archive that another writes', async () => {
+    const refusing = sampleFollower({ role: 'starting', archive: sampleArchive({ state: 'refused' }) });
+    await expectFiring(
+      { [FOLLOWER_A]: [[7, sampleFollower()]], [FOLLOWER_B]: [[7, refusing]] },
+      { 4: [], 6: ['ArchiveStalled/'] },
     );
   });
 

@@ -1,11 +1,11 @@
+import { placeConditions } from '../../assessment/conditions.ts';
+import { type Finding, kindOf } from '../../assessment/problems.ts';
 import {
   describeEndPin,
   describeUncheckedGap,
   FOLLOWER_PREFIX,
   isUncheckedGap,
 } from '../../backup/follow/follower-names.ts';
-import { placeConditions } from '../../assessment/conditions.ts';
-import { type Finding, kindOf } from '../../assessment/problems.ts';
 import { command, sentences, withMessageFields } from '../../base/message.ts';
 import type { FollowerStatus } from '../../protocol/api/follower-status.ts';
 import type { FollowerView } from '../../protocol/api/follower-view.ts';

@@ -1,10 +1,10 @@
-import { ETCD_QUOTA_DEFAULT_BYTES } from '../../etcd/quota.ts';
 import { isKeyError } from '../../backup/errors.ts';
 import { BUILD_ID, VERSION } from '../../base/build.ts';
 import { CodedError } from '../../base/errors.ts';
 import { option, readHint, readMessage, sentences } from '../../base/message.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { createHistoryClient } from '../../etcd/history-client.ts';
+import { ETCD_QUOTA_DEFAULT_BYTES } from '../../etcd/quota.ts';
 import { Follower } from '../../framework/follower/follower.ts';
 import type { FollowerOptions } from '../../framework/follower/follower-ports.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';

@@ -1,8 +1,6 @@
-import { isFollowed } from '../../backup/follow/follower-names.ts';
-import { formatBytes } from '../../base/quantities.ts';
-import { LONG_SCAN_BYTES } from '../../protocol/long-scans.ts';
 import path from 'node:path';
 import { minorOf, openBackend } from '../../backup/backend/backend.ts';
+import { isFollowed } from '../../backup/follow/follower-names.ts';
 import { membersIn } from '../../backup/recovery/data-directory.ts';
 import {
   makeDataDirectory,
@@ -15,6 +13,8 @@ import { onlyReadableBy, planRestore } from '../../backup/restore/restore-plan.t
 import type { RestoreReport } from '../../backup/restore/restore-report.ts';
 import type { RestoreTarget } from '../../backup/restore/restore-target.ts';
 import { restoreBySplice } from '../../backup/restore/splice-restore.ts';
+import { formatBytes } from '../../base/quantities.ts';
+import { LONG_SCAN_BYTES } from '../../protocol/long-scans.ts';
 import { withRestoreErrors } from '../machine/local-work-directory.ts';
 import { writeDataDirectory } from '../recovery/write-data-directory.ts';
 import { assertAdvertised } from './advertised-urls.ts';

@@ -1,5 +1,3 @@
-import { createArchive } from '../../../src/backup/log/archive.ts';
-import { changeRetention } from '../../../src/backup/log/stored-retention.ts';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -8,6 +6,8 @@ import { buffer } from 'node:stream/consumers';
 import { crc32, deflateRawSync, deflateSync, gzipSync, zstdCompressSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
 import { compressSnapshot } from '../../../src/backup/format/compact-snapshot.ts';
+import { createArchive } from '../../../src/backup/log/archive.ts';
+import { changeRetention } from '../../../src/backup/log/stored-retention.ts';
 import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
 import { unpacked } from '../../../src/backup/store/unpack.ts';
 import { describeError, hintOf } from '../../../src/base/errors.ts';
