@@ -77,6 +77,7 @@ export function createFollowedClient(options: FollowedClientOptions): StreamClie
     },
     hashKv: async (revision, signal) => {
       const history = await arrive(signal);
+      etcd.isHashed = true;
       assertReadable(history, Number(revision));
 
       const { compactRevision } = history.store;

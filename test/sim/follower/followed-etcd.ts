@@ -32,6 +32,8 @@ export class FollowedEtcd {
   readonly members: readonly FollowedMember[];
   readonly histories: History[] = [];
   current: History;
+  /** Whether any member has been asked for a hash. */
+  isHashed = false;
   readonly #listeners = new Set<() => void>();
 
   constructor(size: number) {

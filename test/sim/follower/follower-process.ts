@@ -19,6 +19,8 @@ export class FollowerProcess {
   readonly name: string;
   readonly host: string;
   readonly crash: CrashPoint;
+  /** The calls at which a process was killed. */
+  readonly crashes: string[] = [];
   /** What `--endpoints` names at the next start. */
   etcd: FollowedEtcd;
   /** `null` while no process runs. */
@@ -38,7 +40,10 @@ export class FollowerProcess {
     this.#world = world;
     this.#state = { id: world.chance.ids(this.name).uuid(), archive: null };
     this.crash = createCrashPoint(
-      (why) => this.kill(why),
+      (why) => {
+        this.crashes.push(why);
+        this.kill(why);
+      },
       (why, call) => {
         this.freeze(why);
         this.#heldCall = call;

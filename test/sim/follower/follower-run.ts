@@ -28,8 +28,9 @@ export async function runFollowers(options: ScenarioOptions): Promise<Outcome> {
 
   const { story, plan, steps, clock } = world;
   const calls = new Set(world.followers.flatMap(({ crash }) => [...crash.kinds]));
+  const crashes = world.followers.flatMap((follower) => follower.crashes);
   const numbers = { seed, hash: story.hash(), virtualMs: clock.monotonicMs(), steps };
-  return { ...numbers, plan, faults, failure, story: story.lines(), calls, crashes: [] };
+  return { ...numbers, plan, faults, failure, story: story.lines(), calls, crashes };
 }
 
 async function play(world: FollowerWorld, faults: readonly string[]): Promise<void> {
