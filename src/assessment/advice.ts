@@ -21,8 +21,13 @@ export type Configuration =
   /** `backup follow` has them, as flags or in its file. */
   | { readonly kind: 'follower' }
   /** `start` applies this directory, under systemd, on Marathon or on DC/OS. */
-  | { readonly kind: 'directory'; readonly directory: string }
+  | DirectoryConfiguration
   | { readonly kind: 'package'; readonly service: string };
+
+interface DirectoryConfiguration extends Pick<Installation, 'isMarathonApp'> {
+  readonly kind: 'directory';
+  readonly directory: string;
+}
 
 export interface Reader {
   readonly configuration: Configuration;
@@ -38,9 +43,12 @@ const FLAGS_OF_START: readonly string[] = [
   '--rehearse-into',
 ];
 
-export function findConfiguration({ packaged, hasDirectory }: Installation, service: string): Configuration {
+export function findConfiguration(
+  { packaged, hasDirectory, isMarathonApp }: Installation,
+  service: string,
+): Configuration {
   // The next `start` would undo a change of the package's keys.
-  if (hasDirectory) return { kind: 'directory', directory: 'DIRECTORY' };
+  if (hasDirectory) return { kind: 'directory', directory: 'DIRECTORY', isMarathonApp };
   return packaged ? { kind: 'package', service } : { kind: 'scheduler-flags' };
 }
 
@@ -97,16 +105,19 @@ export function howToApply(messages: readonly Message[], configuration: Configur
     case 'follower':
       return flags.length > 0 ? ['To change an option, restart the follower with it.'] : [];
     case 'directory':
-      return applyDirectory(flags, configuration.directory);
+      return applyDirectory(flags, configuration);
     case 'package':
       return applyPackage(flags, hasFile, configuration.service);
   }
 }
 
-function applyDirectory(flags: readonly string[], directory: string): readonly string[] {
+function applyDirectory(
+  flags: readonly string[],
+  { directory, isMarathonApp }: DirectoryConfiguration,
+): readonly string[] {
   const lines = [
     'Change options in options.json. To apply any edit of the directory, run:',
-    `  etcd-mesos start --config ${quote(directory)}`,
+    `  etcd-mesos start --config ${quote(directory)}${isMarathonApp ? ' --marathon MARATHON_URL' : ''}`,
   ];
   for (const flag of flags) {
     if (FLAGS_OF_START.includes(flag))

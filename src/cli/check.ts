@@ -9,6 +9,7 @@ import { isDirectory } from '../runtime/scheduler/config-file.ts';
 import { noteCircumstances } from './common/advised-options.ts';
 import type { Paint } from './common/colours.ts';
 import { printResult } from './common/output.ts';
+import { readConfiguration } from './common/reader.ts';
 import { labelledLines, textOf } from './common/text-layout.ts';
 
 const TONES = { passed: 'good', warning: 'warning', unknown: 'warning', failed: 'bad' } as const;
@@ -29,7 +30,7 @@ export function register(command: Command): void {
 
       const directory = configFileOf(inputs);
       if (directory !== null && (await isDirectory(directory)))
-        noteCircumstances({ configuration: { kind: 'directory', directory } });
+        noteCircumstances({ configuration: readConfiguration(directory) });
 
       const check = await checkSetup(options, createSystemClock(), signal).finally(endDespiteHungFiles);
       printResult({ json }, check, (paint) => renderSetupCheck(check, paint));

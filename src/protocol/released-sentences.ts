@@ -75,3 +75,8 @@ export const LAST_WORDS = /(etcd (?:exited|crashed) [^:]*: ).*/s;
 export function quoteLastWords(end: 'exited' | 'crashed', how: string, lastWords: string): string {
   return `etcd ${end} ${how}: ${lastWords}`;
 }
+
+/** Only a member's problem tells a kill from outside from one by its supervisor. */
+export function wasKilled(problem: string): boolean {
+  return problem.includes('SIGKILL');
+}

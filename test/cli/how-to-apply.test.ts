@@ -1,6 +1,10 @@
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { type Message, option, sentences } from '../../src/base/message.ts';
 import { noteCircumstances } from '../../src/cli/common/advised-options.ts';
+import { applyLines } from '../../src/cli/common/reader.ts';
 import { reportFailure } from '../../src/cli/failure.ts';
 import { renderStatus } from '../../src/cli/status/status-table.ts';
 import { nextHtml } from '../../src/framework/page/page-parts.ts';
@@ -38,6 +42,14 @@ test('the hint of an error is followed by start', async () => {
   expect(write.mock.lastCall?.[0]).toContain(START);
 });
 
+test('start is advised with the address that a directory for Marathon needs', () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), 'etcd-mesos-advice-'));
+  writeFileSync(join(directory.path, 'marathon.json'), '{}');
+  noteCircumstances({ directory: directory.path });
+
+  expect(applyLines([option('--mem')]).at(-1)).toMatch(/ start --config .* --marathon MARATHON_URL$/);
+});
+
 test('the page says how an option is changed where this scheduler is installed', () => {
   const shown = (advice: Message, installation: Installation): string => {
     const view = sampleView({ scheduler: { ...sampleView().scheduler, ...installation } });
@@ -48,5 +60,6 @@ test('the page says how an option is changed where this scheduler is installed',
   expect(shown(advice, {})).toContain('restart the scheduler');
   expect(shown(advice, { packaged: true })).toContain('Raise node.mem.');
   expect(shown(advice, { packaged: true, hasDirectory: true })).toContain('options.json');
+  expect(shown(advice, { isMarathonApp: true, hasDirectory: true })).toContain('MARATHON_URL');
   expect(shown('Repair the storage.', { hasDirectory: true })).not.toContain('options.json');
 });

@@ -32,6 +32,7 @@ test.for([
 
 test('the facts in an earlier release’s words are recognised', () => {
   expect(released.findRevokedProxies('refused: the proxies of edge were revoked')).toBe('edge');
+  expect(released.wasKilled('etcd exited with SIGKILL: starting')).toBe(true);
   expect(released.findMovedCluster('the old cluster 1f was fenced by the alarm 7')).toBe('1f');
   expect('etcd crashed on a copy: a key'.replace(released.LAST_WORDS, '$1')).toBe('etcd crashed on a copy: ');
 });

@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs';
+import path from 'node:path';
 import {
   type Configuration,
   findConfiguration,
@@ -6,6 +8,7 @@ import {
   renderMessage,
 } from '../../assessment/advice.ts';
 import { type CommandPart, commandWords, type Message } from '../../base/message.ts';
+import { MARATHON_FILE } from '../../protocol/marathon-file.ts';
 import { type Circumstances, knownCircumstances, missingOptions } from './advised-options.ts';
 import { dcosMode } from './dcos-mode.ts';
 
@@ -23,12 +26,16 @@ export function currentReader(circumstances: Circumstances = knownCircumstances(
 
 function chooseConfiguration({ directory, view, configuration, isFollower }: Circumstances): Configuration {
   if (isFollower) return { kind: 'follower' };
-  if (directory !== undefined) return { kind: 'directory', directory };
+  if (directory !== undefined) return readConfiguration(directory);
   if (view === undefined) return configuration ?? { kind: 'own-flags' };
 
   // A scheduler of an earlier release does not say that it runs from the package.
   const packaged = view.scheduler.packaged === true || dcosMode() !== null;
   return findConfiguration({ ...view.scheduler, packaged }, view.framework.name);
+}
+
+export function readConfiguration(directory: string): Configuration {
+  return { kind: 'directory', directory, isMarathonApp: existsSync(path.join(directory, MARATHON_FILE)) };
 }
 
 /** Renders a message so that its commands run as printed. Do not use this on JSON or other data. */

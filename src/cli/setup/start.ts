@@ -15,7 +15,7 @@ import { confirm } from '../common/confirm.ts';
 import { configOption } from '../common/directory-defaults.ts';
 import { parserOf } from '../common/option-values.ts';
 import { parseProxyValues } from '../common/proxy-values.ts';
-import { forReader } from '../common/reader.ts';
+import { forReader, readConfiguration } from '../common/reader.ts';
 import { conflictIn, type ProxyFlags, proxyOptions, roleOptionsOf } from '../proxy/proxy-flags.ts';
 
 interface Flags {
@@ -84,7 +84,7 @@ export function register(command: Command): void {
 
     const directory = path.resolve(given.config);
     if (proxyFolderOf(directory) !== directory)
-      noteCircumstances({ configuration: { kind: 'directory', directory: given.config } });
+      noteCircumstances({ configuration: readConfiguration(given.config) });
 
     const clock = createSystemClock();
     if (given.rehearseInto === undefined)

@@ -2,6 +2,7 @@ import type { Finding } from '../../assessment/problems.ts';
 import { formatAge } from '../../base/duration.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
+import { wasKilled } from '../../protocol/released-sentences.ts';
 import { memorySharesOf } from '../tasks/member-task.ts';
 import type { SchedulerSnapshot } from './snapshot.ts';
 
@@ -35,7 +36,7 @@ function keepsBeingKilled({ etcd, problem, dataProblem }: MemberStatus): boolean
   if (problem === null || dataProblem !== null || etcd?.lastExit == null || etcd.restarts < 2) return false;
   // The last exit stays the problem until etcd serves clients, which it may not do for want of a quorum.
   if (etcd.servesPeers) return false;
-  return problem.includes('SIGKILL') || etcd.lastExit.line.includes('out of memory');
+  return wasKilled(problem) || etcd.lastExit.line.includes('out of memory');
 }
 
 /** The resident size says nothing, because it includes the mapped database, which the kernel can drop. */

@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
+import { option } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { parseRolesFile } from '../../protocol/api/api-tokens.ts';
 import { type OptionKey, optionSpec, type SchedulerOptions } from '../../protocol/options/options.ts';
@@ -69,7 +70,7 @@ export async function checkFiles(
       if (key === 'apiRolesFile') lines.push(...(await ignoredRolesIn(flag, file)));
       else await (OPENERS[key] ?? readSecretText)(flag, file, options, clock);
     } catch (error) {
-      lines.push(failureOf(error, flag));
+      lines.push(failureOf(error, option(flag)));
     }
   }
   return lines;

@@ -1,5 +1,5 @@
 import { describeError, hintOf } from '../../base/errors.ts';
-import type { Message } from '../../base/message.ts';
+import { type Message, sentences } from '../../base/message.ts';
 
 /** One line of `etcd-mesos check`. */
 export interface CheckLine {
@@ -28,8 +28,8 @@ export function judged(result: Judged['result'], observed: Message, advice: Mess
 const DCOS_NAME = /(ENOTFOUND|EAI_AGAIN) \S+\.(mesos|thisdcos\.directory)(?![\w.-])/;
 
 /** @param option what the error is about. A store's hints name its options without that prefix. */
-export function failureOf(error: unknown, option: string): Judged {
-  const hint = hintOf(error, `Check ${option}.`);
+export function failureOf(error: unknown, option: Message): Judged {
+  const hint = hintOf(error, sentences`Check ${option}.`);
   const advice = typeof hint === 'string' ? hint.replaceAll('--s3-', `${option}-s3-`) : hint;
   const cause = describeError(error);
   if (!DCOS_NAME.test(cause)) return judged('failed', cause, advice);

@@ -1,5 +1,6 @@
 import { access, constants } from 'node:fs/promises';
 import { withDeadline } from '../../base/deadline.ts';
+import type { Message } from '../../base/message.ts';
 import { option, sentences } from '../../base/message.ts';
 import type { Clock } from '../../base/ports.ts';
 import { countOf } from '../../base/quantities.ts';
@@ -40,15 +41,18 @@ export async function checkSetup(
 ): Promise<SetupCheck> {
   const bounded = <T>(work: (signal: AbortSignal) => Promise<T>, limitMs = TOPIC_MS_MAX): Promise<T> =>
     withDeadline(clock, limitMs, signal, work);
-  const about = async (topic: CheckLine['topic'], option: string, found: Promise<readonly Judged[]>) =>
-    (await found.catch((error) => [failureOf(error, option)])).map((one) => ({ topic, ...one }));
+  const about = async (topic: CheckLine['topic'], subject: Message, found: Promise<readonly Judged[]>) =>
+    (await found.catch((error) => [failureOf(error, subject)])).map((one) => ({ topic, ...one }));
   const mesos = bounded((within) => readMesos(options, clock, within));
   const record = bounded(() => readRecord(options), STATE_MS_MAX);
   const place = (name: 'archive' | 'copy') =>
     bounded((within) => checkPlace(name, options, { mesos, record }, clock, within));
   const unseen = () => [judged('unknown', 'not observed, because the master could not be asked')];
   const state = record.then((stored) => [judgeState(options, stored)]);
-  const stateOptions = options.zkState === null ? '--state-dir' : '--zk-framework-persist and --zk-auth-file';
+  const stateOptions =
+    options.zkState === null
+      ? option('--state-dir')
+      : sentences`${option('--zk-framework-persist')} and ${option('--zk-auth-file')}`;
   const etcd = bounded(() => findMembersEtcd(options));
   const version = etcd.then(
     (found) => found.version,
@@ -58,30 +62,34 @@ export async function checkSetup(
     about('options', 'the options', Promise.resolve(judgeOptions(options))),
     about(
       'options',
-      '--tls-ca-certificate-file',
+      option('--tls-ca-certificate-file'),
       bounded(() => checkGivenCa(options, record, clock)),
     ),
-    about('etcd', '--etcd-binary or --artifact-file', etcd.then(judgeEtcd)),
+    about(
+      'etcd',
+      sentences`${option('--etcd-binary')} or ${option('--artifact-file')}`,
+      etcd.then(judgeEtcd),
+    ),
     about(
       'options',
-      '--move-from and its files',
+      sentences`${option('--move-from')} and its files`,
       bounded(async (within) => checkOldCluster(options, { version: await version, fileKeys }, within)),
     ),
-    about('master', '--master, and that the masters run', mesos.then(judgeMaster)),
-    about('permissions', '--principal', mesos.then(judgePermissions, unseen)),
-    about('agents', '--placement', mesos.then(judgeRoom, unseen)),
+    about('master', sentences`${option('--master')}, and that the masters run`, mesos.then(judgeMaster)),
+    about('permissions', option('--principal'), mesos.then(judgePermissions, unseen)),
+    about('agents', option('--placement'), mesos.then(judgeRoom, unseen)),
     about('state', stateOptions, state),
-    about('archive', '--archive', place('archive')),
-    about('copy', '--archive-copy', place('copy')),
+    about('archive', option('--archive'), place('archive')),
+    about('copy', option('--archive-copy'), place('copy')),
     // A location that cannot be read has its own line.
     about(
       'archive',
-      '--archive',
+      option('--archive'),
       bounded(() => checkDisks(options)).catch(() => []),
     ),
     about(
       'options',
-      '--initial-snapshot',
+      option('--initial-snapshot'),
       bounded(() => checkDeltas(options)),
     ),
     about(

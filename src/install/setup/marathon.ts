@@ -5,8 +5,6 @@ import { agentCopyLines } from './agent-copy.ts';
 import { movedTo, ownFileKeysOf, type Setup } from './setup.ts';
 import { serviceOf } from './systemd.ts';
 
-export const MARATHON_FILE = 'marathon.json';
-
 /** Where the agents keep the files. It is mounted outside the sandbox, which an agent serves to others. */
 export const agentFolderOf = ({ options }: Setup): string =>
   `/etc/${serviceOf('scheduler', options.frameworkName)}`;

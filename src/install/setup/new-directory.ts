@@ -3,6 +3,7 @@ import { constants, mkdir, mkdtemp, readdir, realpath, rename, rm, stat } from '
 import path from 'node:path';
 import { hasCode } from '../../base/errors.ts';
 import { syncDirectory, writeSynced } from '../../member/durable-file.ts';
+import { MARATHON_FILE } from '../../protocol/marathon-file.ts';
 import {
   ADMIN_TOKEN_FILE,
   anchoredAt,
@@ -28,7 +29,7 @@ import { unlessAbsent } from '../../runtime/machine/unless-absent.ts';
 import { listenUrlOf } from '../../runtime/proxy/client-listeners.ts';
 import { type Facts, withChoices } from './choices.ts';
 import { DCOS_FILE, packageOptionsOf } from './dcos.ts';
-import { agentFolderOf, MARATHON_FILE, marathonAppOf } from './marathon.ts';
+import { agentFolderOf, marathonAppOf } from './marathon.ts';
 import { type ProxyAccess, proxyAddressesOf } from './proxy-access.ts';
 import { assertHoldsNoData, jsonText, readSetup, type Setup, SetupError } from './setup.ts';
 import { proxyUnitOf, schedulerUnitOf, serviceOf, unitOf } from './systemd.ts';

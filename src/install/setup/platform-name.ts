@@ -1,8 +1,8 @@
 import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { lineOf } from '../../base/shell-quote.ts';
+import { MARATHON_FILE } from '../../protocol/marathon-file.ts';
 import { DCOS_FILE, dcosEtcd } from './dcos.ts';
-import { MARATHON_FILE } from './marathon.ts';
 import { readSetup, type Setup, SetupError } from './setup.ts';
 import { serviceOf, unitFileOf } from './systemd.ts';
 

@@ -222,6 +222,8 @@ export const publishedViewSchema = z.object({
     packaged: z.boolean().optional(),
     /** Present if `start` has installed the scheduler. Up to release 0.7, it does not say so. */
     hasDirectory: z.boolean().optional(),
+    /** Present if Marathon runs it without the package. Up to release 0.7, it does not say so. */
+    isMarathonApp: z.boolean().optional(),
     /** Present since release 0.7, if `--order-key-file` is set. */
     files: namedFilesSchema.optional(),
   }),

@@ -1,14 +1,15 @@
-import type { OptionKind, ParsedValue } from './option-kinds.ts';
+import { option, sentences } from '../../base/message.ts';
+import type { Objection, OptionKind, ParsedValue } from './option-kinds.ts';
 
 /* Parses `--etcd-flags`. Whether etcd knows a flag depends on its version, so that is left to etcd. */
 
 /** The flags that are refused, by their names without `experimental-`. The first match gives the reason. */
-const REFUSED: readonly (readonly [names: RegExp, why: string])[] = [
+const REFUSED: readonly (readonly [names: RegExp, why: string, ownOption?: string])[] = [
   [
     /^(heartbeat-interval|election-timeout|quota-backend-bytes|snapshot-count)$/,
     'use the scheduler’s option of that name',
   ],
-  [/^auto-compaction-/, 'use the scheduler’s --auto-compaction-retention, which waits for the archive'],
+  [/^auto-compaction-/, 'it would not wait for the archive', '--auto-compaction-retention'],
   [/^(force-new-cluster.*|unsafe-.*|strict-reconfig-check|socket-reuse-port)$/, 'it endangers the data'],
   [/^(enable-v2.*|v2-deprecation)$/, 'data of the v2 API is neither archived nor recovered'],
   [/^max-(wals|snapshots)$/, 'the size of the volume relies on etcd’s default'],
@@ -53,8 +54,8 @@ function parseFlags(text: string): ParsedValue<string> {
     flags.set(name, value);
   }
   for (const [name, value] of flags) {
-    const why = objectionTo(name.replace(/^experimental-/, ''), value);
-    if (why !== null) return { problem: `--${name} is refused: ${why}` };
+    const objection = objectionTo(name.replace(/^experimental-/, ''), value);
+    if (objection !== null) return { ...objection, problem: `--${name} is refused: ${objection.problem}` };
   }
   return {
     value: [...flags]
@@ -64,14 +65,17 @@ function parseFlags(text: string): ParsedValue<string> {
   };
 }
 
-function objectionTo(name: string, value: string): string | null {
+function objectionTo(name: string, value: string): Objection | null {
   if (name === 'feature-gates' && /InitialCorruptCheck|AllAlpha/.test(value))
-    return 'the scheduler sets InitialCorruptCheck';
+    return { problem: 'the scheduler sets InitialCorruptCheck' };
   const { min, max } = REQUEST_BYTES;
   if (
     name === 'max-request-bytes' &&
     !(/^[1-9]\d*$/.test(value) && Number(value) >= min && Number(value) <= max)
   )
-    return `it must be a number from ${min} to ${max}`;
-  return REFUSED.find(([names]) => names.test(name))?.[1] ?? null;
+    return { problem: `it must be a number from ${min} to ${max}` };
+
+  const [, problem, ownOption] = REFUSED.find(([names]) => names.test(name)) ?? [];
+  if (problem === undefined) return null;
+  return { problem, hint: ownOption && sentences`Remove that flag, and set ${option(ownOption)}.` };
 }

@@ -83,7 +83,7 @@ function readOption(spec: OptionSpec<unknown>, inputs: FollowerInputs, problems:
 
   const parsed = spec.kind.parse(text);
   if (parsed === null || 'problem' in parsed) {
-    problems.push(badValue(spec, where, text, parsed?.problem ?? null));
+    problems.push(badValue(spec, where, text, parsed));
     return null;
   }
 

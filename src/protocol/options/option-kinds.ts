@@ -1,5 +1,6 @@
 import { DURATION_MS_MAX, formatDuration, parseDurationMs } from '../../base/duration.ts';
 import { baseOf, hasPort, parseHttpAddress } from '../../base/http-address.ts';
+import type { Message } from '../../base/message.ts';
 import { formatZooKeeperUrl, isZooKeeperUrl, parseZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import {
   formatPlacement,
@@ -44,7 +45,12 @@ export interface OptionKind<T> {
   format(value: T): string;
 }
 /** The parsed value, or a specific error message in `problem`. `null` means invalid input with no specific message. */
-export type ParsedValue<T> = { readonly value: T } | { readonly problem: string } | null;
+export type ParsedValue<T> = { readonly value: T } | Objection | null;
+
+export interface Objection {
+  readonly problem: string;
+  readonly hint?: Message | undefined;
+}
 
 export function textKind(pattern: RegExp, accepts: string): OptionKind<string> {
   return {

@@ -3,7 +3,7 @@ import { command, type Message, sentences } from '../../base/message.ts';
 import { excerpt } from '../../base/printable-text.ts';
 import { isZooKeeperUrl } from '../../base/zookeeper-url.ts';
 import { nearest } from './near-name.ts';
-import type { OptionKind } from './option-kinds.ts';
+import type { Objection, OptionKind } from './option-kinds.ts';
 import { findOption, findRetired, namesOf, type Source } from './option-names.ts';
 import { defaultOf, isRequired, type OptionAlias, type OptionSpec } from './option-spec.ts';
 import { type OptionKey, optionSpec, variableOf } from './options.ts';
@@ -87,7 +87,7 @@ export function parseRawOption(given: Given, findings: Findings): Entry | null {
   const parsed = kind.parse(rewrite(text, alias, where, findings));
   const entry = { option, where, text, weak: alias?.weak === true };
   if (parsed !== null && 'value' in parsed) return { ...entry, value: parsed.value, problem: null };
-  const problem = badValue(optionSpec(option), where, text, parsed?.problem ?? null);
+  const problem = badValue(optionSpec(option), where, text, parsed);
   if (source === 'environment' && alias !== null) return { ...entry, value: null, problem };
   findings.problems.push(problem);
   return null;
@@ -226,7 +226,7 @@ export function badValue(
   spec: OptionSpec<unknown>,
   where: string,
   text: string,
-  problem: string | null,
+  objection: Objection | null,
 ): OptionProblem {
   const isSecret = spec.kind.isSecret?.(text) === true;
   if (!isSecret && isZooKeeperUrl(text) && text.includes('@')) {
@@ -241,12 +241,13 @@ export function badValue(
   return {
     code: 'bad-value',
     where,
-    message: `${where} is ${shown}; ${problem === null ? 'it' : `${problem}. It`} must be ${spec.kind.accepts}`,
+    message: `${where} is ${shown}; ${objection === null ? 'it' : `${objection.problem}. It`} must be ${spec.kind.accepts}`,
     hint:
+      objection?.hint ??
       (isSecret ? '' : surplusIn(text.trim(), spec.kind)) +
-      (isRequired(spec)
-        ? `Correct ${where}.`
-        : `Correct ${where}, or remove it to use the default: ${defaultOf(spec)}.`),
+        (isRequired(spec)
+          ? `Correct ${where}.`
+          : `Correct ${where}, or remove it to use the default: ${defaultOf(spec)}.`),
   };
 }
 

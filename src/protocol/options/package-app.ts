@@ -18,11 +18,13 @@ export const isPackageApp = (environment: Readonly<Record<string, string | undef
 export interface Installation {
   packaged?: boolean | undefined;
   hasDirectory?: boolean | undefined;
+  isMarathonApp?: boolean | undefined;
 }
 
 export function readInstallation(environment: Readonly<Record<string, string | undefined>>): Installation {
   const installation: Installation = {};
   if (isPackageApp(environment)) installation.packaged = true;
+  else if (environment['MARATHON_APP_ID']) installation.isMarathonApp = true;
   if (environment[FINGERPRINT_VARIABLE]) installation.hasDirectory = true;
   return installation;
 }

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { jsonOf } from '../../base/body.ts';
+import { listParts, plainPart, readHint } from '../../base/message.ts';
 import { findOption } from '../../protocol/options/option-names.ts';
 import { OptionsError, type ResolvedOptions, resolveOptions } from '../../protocol/options/option-sources.ts';
 import { type JsonObject, renderTemplate } from './package-template.ts';
@@ -15,7 +16,11 @@ export function readAppOptions(
     return { options, warnings: warnings.map(reword) };
   } catch (error) {
     if (!(error instanceof OptionsError)) throw error;
-    return { problems: reword(`${error.message}\n${error.hint}`) };
+
+    const hint = listParts(readHint(error) ?? '').map((part) =>
+      typeof part === 'string' ? reword(part) : withPackageKeys(plainPart(part), template),
+    );
+    return { problems: `${reword(error.message)}\n${hint.join('')}` };
   }
 }
 
@@ -52,8 +57,8 @@ export function withPackageKeys(
   );
   return message
     .replaceAll(/ \(--\S+ is set by .*\)$|ETCD_MESOS_\w+ or /gm, '')
-    .replaceAll(NAME, (name, flag: string | undefined, at: number, text: string) => {
-      if (quoted.has(name) && !text.endsWith('the scheduler’s ', at)) return name;
+    .replaceAll(NAME, (name, flag: string | undefined) => {
+      if (quoted.has(name)) return name;
       const found = flag === undefined ? findOption('environment', name) : findOption('flag', flag);
       if (found === null) return name;
       if (found.option === 'archive') return 'the archive';

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { etcdArguments } from '../../../src/etcd/arguments.ts';
 import { etcdOptions } from '../../../src/protocol/launch.ts';
 import { etcdFlagsKind } from '../../../src/protocol/options/etcd-flags.ts';
+import { readAppOptions } from '../../../src/runtime/dcos/app-options.ts';
 
 test.for([4, 5, 6])(
   'of the flags that the supervisor gives etcd 3.%i, only --metrics can be changed',
@@ -20,7 +21,7 @@ test.for([4, 5, 6])(
 test.for([
   ['-unsafe-no-fsync', '--unsafe-no-fsync is refused: it endangers the data'],
   ['--force-new-cluster=true', '--force-new-cluster is refused'],
-  ['--auto-compaction-mode=revision', 'use the scheduler’s --auto-compaction-retention'],
+  ['--auto-compaction-mode=revision', 'it would not wait for the archive'],
   ['--config-file=/etc/etcd.yml', '--config-file is refused'],
   // The supervisor would take the exit code 0 for a removal.
   ['--version', '--version is refused'],
@@ -30,5 +31,14 @@ test.for([
   ['--max-request-bytes 10485760', '"10485760" does not have the form --name=value'],
   ['--max-txn-ops=1 --max-txn-ops=2', '--max-txn-ops is given twice'],
 ])('%s is refused', ([text = '', problem = '']) => {
-  expect(etcdFlagsKind.parse(text)).toEqual({ problem: expect.stringContaining(problem) });
+  expect(etcdFlagsKind.parse(text)).toMatchObject({ problem: expect.stringContaining(problem) });
+});
+
+test('the package quotes a refused flag as it was typed, and advises its own key', () => {
+  const template = '"ETCD_MESOS_AUTO_COMPACTION_RETENTION": "{{{etcd.retention}}}"';
+  const environment = { ETCD_MESOS_ETCD_FLAGS: '--auto-compaction-retention=1h' };
+
+  expect(readAppOptions(environment, template)).toEqual({
+    problems: expect.stringMatching(/ --auto-compaction-retention is refused.*and set etcd\.retention\./s),
+  });
 });
