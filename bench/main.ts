@@ -12,6 +12,7 @@ type Loaders = Readonly<Record<string, (builds: readonly Build[]) => Promise<Ben
 const COMPARING: Loaders = {
   archiving: async (builds) => (await import('./size/archiving.ts')).archivingOf(builds, sized(128, 300)),
   day: async (builds) => (await import('./size/day.ts')).dayOf(builds, sized(384, HALF_IDLE_RATE), skipped),
+  follow: async (builds) => (await import('./size/follow.ts')).benchFollow(builds, sized(32, 300)),
   largest: async (builds) => (await import('./size/benchmarks.ts')).largestOf(builds, sized(6144)),
   'move-in': async (builds) => (await import('./move-in.ts')).moveInOf(builds, sizesMib),
   pause: async (builds) => (await import('./pause.ts')).pauseOf(builds),
@@ -22,6 +23,7 @@ const COMPARING: Loaders = {
 const BENCHMARKS: Loaders = {
   ...COMPARING,
   'bad-day': async (builds) => (await import('./size/day.ts')).badDayOf(builds, sized(384, HALF_IDLE_RATE)),
+  'follow-large': async (builds) => (await import('./size/follow.ts')).benchFollowLarge(builds, sized(2048)),
   limits: async (builds) =>
     (await import('./size/benchmarks.ts')).limitsOf(
       builds,
@@ -85,8 +87,8 @@ if (!areNamesKnown || !areSizesValid || !areCountsValid || !arePartsKnown || !ca
       '         [--against CHECKOUT] [--profiles DIRECTORY] [--skip PART,…]\n' +
       `NAME is one of ${Object.keys(BENCHMARKS).join(', ')}; N is at least 1.\n` +
       `--sizes lists the store sizes for recovery, move-in and undo, each from 0 to ${SIZE_MIB_MAX} MiB.\n` +
-      '--size and --rate are the store size and the writes a second for archiving, day, bad-day, limits and largest.\n' +
-      '--size is also the largest store for stall.\n' +
+      '--size and --rate are the store size and the writes a second for archiving, day, bad-day, follow, limits and largest.\n' +
+      '--size is also the largest store for stall, and the store for follow-large.\n' +
       '--mem is the memory of each member for limits.\n' +
       '--against also measures the build in another checkout, and --profiles keeps CPU profiles.\n' +
       `  Both are for ${Object.keys(COMPARING).join(', ')}.\n` +
@@ -101,7 +103,9 @@ try {
   note(describeMachine());
   const builds = findBuilds(values, note);
   if (positionals.some((name) => name in COMPARING)) note(`etcd ${benchBinary().version.text}`);
-  if (positionals.some((name) => /^(archiv|recovery|move-in|undo|day|bad-day|limits|largest)/.test(name)))
+  if (
+    positionals.some((name) => /^(archiv|follow|recovery|move-in|undo|day|bad-day|limits|largest)/.test(name))
+  )
     await (await import('./kubernetes-writes.ts')).recordKubernetes(note);
   for (const load of loaders) {
     const benchmark = await load(builds);

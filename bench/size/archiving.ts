@@ -1,14 +1,14 @@
 import { clock } from '../../test/wait.ts';
 import { type Build, inTurn } from '../builds.ts';
 import { Figures } from '../figures.ts';
-import type { Benchmark, Comparison } from '../harness.ts';
+import type { Benchmark, Comparison, Note } from '../harness.ts';
 import { FOR_2_GIB, type OurCluster, type Shape, withOurClusters } from '../our-cluster.ts';
-import { FAILED, type SizeOptions, withData } from './load.ts';
-import { coreShareOf, startTable, usedBy } from './steps.ts';
+import { type Data, FAILED, type SizeOptions, withData } from './load.ts';
+import { coreShareOf, type Step, startTable, usedBy } from './steps.ts';
 
 /* The scheduler's CPU time for the archive. A single member leaves the cores idle enough for a steady rate of writes. */
 
-const FOLLOW_MS = 15_000;
+export const FOLLOW_MS = 15_000;
 
 export const archivingOf =
   (builds: readonly Build[], size: SizeOptions): Benchmark =>
@@ -34,18 +34,11 @@ export const archivingOf =
         figures.add(backupRow, build.name, usedBy(step, 'scheduler').cpuSeconds);
       };
       const follow = async (cluster: OurCluster): Promise<void> => {
-        const { build, containers, program } = cluster;
-        const load = await data.startLoad(containers, (await cluster.servingProxy()).url, '-keys=0');
-        const step = await program.profile('archiving writes', () =>
-          startTable(containers, note)('only writes', () => clock.sleep(FOLLOW_MS), load),
-        );
-        figures.add(FAILED, build.name, await load.stop());
-        await cluster.awaitArchived();
-        figures.add(logRow, build.name, coreShareOf(step, 'scheduler'));
+        const { step, failed } = await measureWrites(cluster, data, note);
+        figures.add(FAILED, cluster.build.name, failed);
+        figures.add(logRow, cluster.build.name, coreShareOf(step, 'scheduler'));
       };
-      const options = [`--initial-snapshot=${data.snapshot}`];
-      const shape: Shape = { ...FOR_2_GIB, members: 1, spareAgents: 0, cgroups: 'counting', options };
-      await withOurClusters(builds, shape, note, async (clusters) => {
+      await withOurClusters(builds, singleMember(data), note, async (clusters) => {
         await Promise.all(clusters.map((cluster) => cluster.awake(() => cluster.awaitArchived())));
         // The backups come first, because the writes enlarge the store.
         for (const measure of [backUp, follow])
@@ -54,3 +47,24 @@ export const archivingOf =
       });
       return figures.results();
     });
+
+export function singleMember({ snapshot }: Data): Shape {
+  const options = [`--initial-snapshot=${snapshot}`];
+  return { ...FOR_2_GIB, members: 1, spareAgents: 0, cgroups: 'counting', options };
+}
+
+export async function measureWrites(
+  cluster: OurCluster,
+  data: Data,
+  note: Note,
+): Promise<{ readonly step: Step; readonly failed: number }> {
+  const { containers, program } = cluster;
+  const load = await data.startLoad(containers, (await cluster.servingProxy()).url, '-keys=0');
+  const step = await program.profile('archiving writes', () =>
+    startTable(containers, note)('only writes', () => clock.sleep(FOLLOW_MS), load),
+  );
+
+  const failed = await load.stop();
+  await cluster.awaitArchived();
+  return { step, failed };
+}

@@ -5,7 +5,7 @@ import type { Containers } from './containers.ts';
 import { startIdleMeter } from './host.ts';
 import type { Load, Period } from './load.ts';
 
-const ROLES = ['etcd', 'supervisor', 'scheduler', 'proxy', 'load'] as const;
+const ROLES = ['etcd', 'supervisor', 'scheduler', 'follower', 'proxy', 'load'] as const;
 type Role = (typeof ROLES)[number];
 const SAMPLE_MS = 500;
 
