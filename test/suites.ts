@@ -205,6 +205,12 @@ export const SUITES: readonly Suite[] = [
   scenarios('archive', 'long', {
     covers: ['backup', 'cli/backup', 'framework/archiving', 'runtime/archive'],
   }),
+  scenarios('follow', 'long', {
+    timeoutMin: 30,
+    maxConcurrency: 3,
+    tools: ['kubernetes', 'ca-tools', 'systemd'],
+    covers: ['backup/follow', ...within('framework', 'archiving follower')],
+  }),
   scenarios('drills/cluster', 'long', {
     covers: ['drills', 'cli/drill', 'framework/drills', 'reconcile/drills', 'runtime/drills'],
   }),

@@ -27,7 +27,7 @@ test('everything that a suite covers exists', () => {
 
 test.for([
   ['src/backup/undo/write-order.ts', ['kubernetes', 'archive']],
-  ['test/start/boot-systemd.sh', ['manual', 'start']],
+  ['test/start/boot-systemd.sh', ['manual', 'start', 'follow']],
   ['docs/migrate.md', ['manual']],
   ['docs/glossary.md', []],
 ] as const)('%s is covered by %s', ([file, suites]) => {

@@ -42,6 +42,7 @@ describe('the project', () => {
       'data',
       'docker',
       'e2e',
+      'follow',
       'kubernetes',
       'manual',
       'monitoring',

@@ -1,0 +1,126 @@
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { expect, type TestContext, test } from 'vitest';
+import { type S3Server, s3ServerProgram, startS3Server } from '../contract/archive-store/s3-server.ts';
+import { skipUnless } from '../needs.ts';
+import type { FollowerProcess } from './follower-process.ts';
+import type { Flags } from './kubeadm.ts';
+import { readMoment } from './oracle.ts';
+import { startTrial, type Trial } from './trial.ts';
+
+test.concurrent('an empty mount point gets no archive, also over a restart, and the follower then catches up', async (context) => {
+  const trial = await startTrial(context);
+  const follower = await trial.follow();
+
+  renameSync(trial.archive, trial.path('unmounted'));
+  mkdirSync(trial.archive);
+  await trial.ledger.writeDuring(() => follower.awaitHealth(503));
+
+  await follower.stop();
+  follower.start();
+  await follower.awaitView('the empty mount point', ({ archive }) => archive.state === 'refused');
+  // Opening a directory tests in this folder whether it can be written.
+  expect(readdirSync(trial.archive)).toEqual(['.drafts']);
+
+  renameSync(trial.archive, trial.path('mount-point'));
+  renameSync(trial.path('unmounted'), trial.archive);
+  await trial.expectComplete(follower);
+  await follower.awaitHealth(200);
+});
+
+test.concurrent('while the store is away, the spool keeps what etcd compacts, also over a restart', async (context) => {
+  const trial = await startTrial(context);
+  const { s3, bucket } = await startBucket(context, trial);
+  const follower = await trial.follow(bucket);
+
+  s3.signal('SIGKILL');
+  await trial.ledger.writeDuring(() => follower.awaitHealth(503));
+  const during = await readMoment(trial.member, trial.ledger.writes);
+  await follower.awaitView('the writes', ({ archive }) => Number(archive.seenRevision) === during.revision);
+  await trial.compact();
+
+  await follower.stop();
+  follower.start();
+  await follower.awaitView('the missing store', ({ archive }) => archive.state === 'away');
+
+  await s3.start();
+  await trial.expectComplete(follower, bucket);
+  await trial.expectRestores(during, { ...bucket, to: String(during.revision) });
+  await follower.awaitHealth(200);
+});
+
+test.concurrent('an encrypted archive in S3 misses no write of an outage, in which the second location goes on', async (context) => {
+  const trial = await startTrial(context);
+  const { s3, bucket } = await startBucket(context, trial);
+  const copy = { archive: trial.archive, 'key-file': trial.path('archive.key') };
+  const follower = await trial.follow({ ...bucket, 'archive-copy': copy.archive });
+  await awaitCopied(follower, await trial.revision());
+
+  s3.signal('SIGKILL');
+  await trial.ledger.writeDuring(() => follower.awaitHealth(503));
+  const during = await readMoment(trial.member, trial.ledger.writes);
+  await awaitCopied(follower, during.revision);
+  await trial.expectRestores(during, copy);
+
+  await s3.start();
+  const before = await trial.expectComplete(follower, bucket);
+
+  // Both locations must also keep the end of a history.
+  const { member } = trial;
+  await member.stop();
+  member.deleteData();
+  trial.ledger.clear();
+  await member.start();
+  const after = await trial.writeAndArchive(follower, 2);
+  await awaitCopied(follower, after.revision);
+
+  for (const location of [bucket, copy]) {
+    await trial.expectRestores(before, { ...location, to: 'pin:end-of-epoch-1' });
+    await trial.expectRestores(after, { ...location, to: 'head' });
+  }
+  await expect(trial.run('backup list', { archive: copy.archive })).rejects.toThrow('encrypted');
+});
+
+test.concurrent('S3’s conditional writes fence a frozen writer', async (context) => {
+  const trial = await startTrial(context);
+  const { bucket } = await startBucket(context, trial);
+  const first = await trial.follow(bucket);
+  const second = await trial.launchFollower(bucket);
+
+  await trial.ledger.writeDuring(async () => {
+    await second.awaitRole('standby');
+    first.signal('SIGSTOP');
+    await trial.writeAndArchive(second);
+
+    first.signal('SIGCONT');
+    await first.awaitRole('standby');
+  });
+
+  await trial.expectComplete(second, bucket);
+});
+
+/** `bucket` has the flags of an encrypted archive there, for a follower and for the other commands. */
+async function startBucket(context: TestContext, trial: Trial): Promise<{ s3: S3Server; bucket: Flags }> {
+  const program = s3ServerProgram() ?? '';
+  skipUnless(context, program !== '', 'versitygw');
+  const s3 = await startS3Server(program);
+  context.onTestFinished(() => s3.close());
+  Object.assign(trial.env, s3.environment);
+
+  const options = {
+    endpoints: trial.member.url,
+    ...trial.setUp.client,
+    archive: `s3://${s3.bucket}/etcd`,
+    'archive-s3-endpoint': s3.front.endpoint,
+    'archive-s3-path-style': true,
+    'archive-key-file': 'archive.key',
+  };
+  writeFileSync(trial.path('archive.key'), randomBytes(32).toString('hex'), { mode: 0o600 });
+  writeFileSync(trial.path('follower.json'), JSON.stringify(options));
+
+  return { s3, bucket: { archive: options.archive, config: trial.setUp.directory } };
+}
+
+async function awaitCopied(follower: FollowerProcess, revision: number): Promise<void> {
+  await follower.awaitView('the copy', ({ archive }) => archive.copy?.copiedRevision === String(revision));
+}
