@@ -9,6 +9,7 @@ const UNAVAILABLE = 14;
 const UNIMPLEMENTED = 12;
 
 const EMPTY_USER_NAME = 'user name is empty';
+const EMPTY_GRPC_NOTE = /\. Resolution note: $/;
 
 /**
  * etcd's errors can be told apart only by their messages (`api/v3rpc/rpctypes/error.go`, identical in 3.4 to 3.7). The
@@ -55,14 +56,17 @@ const TEXTS: readonly (readonly [text: string, code: EtcdError['code']])[] = [
  */
 export function etcdErrorOf(call: string, code: number, detail: string, cause: unknown): EtcdError {
   const known = TEXTS.find(([text]) => detail.includes(text));
-  const reason = detail === '' ? `gRPC status ${code}` : detail;
+  const reason = detail === '' ? `gRPC status ${code}` : detail.replace(EMPTY_GRPC_NOTE, '');
   // Add an explanation, because etcd's own message ("user name is empty") does not state the cause.
   const why =
     known?.[1] === 'needs-user'
       ? 'etcd authentication is enabled, but etcd-mesos cannot log in as root: '
       : '';
   const message = `${call}: ${why}${reason}`;
-  return new EtcdError(known?.[1] ?? byStatus(code), message, { cause });
+
+  // gRPC's own error repeats the detail after the status, so `describeError` would show it twice.
+  const status = detail === '' ? cause : Object.assign(new Error(reason), { code });
+  return new EtcdError(known?.[1] ?? byStatus(code), message, { cause: status });
 }
 
 /**

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { etcdErrorOf, provesQuorum } from '../../src/etcd/error-texts.ts';
+import { describeError } from '../../src/base/errors.ts';
+import { etcdErrorOf, isUnimplemented, provesQuorum } from '../../src/etcd/error-texts.ts';
 
 test.for([
   [14, 'etcdserver: unhealthy cluster', 'unhealthy-cluster'],
@@ -33,6 +34,15 @@ test('explains the error that etcd returns for an anonymous request', () => {
   expect(error.message).toBe(
     'Snapshot: etcd authentication is enabled, but etcd-mesos cannot log in as root: auth: user name is empty',
   );
+});
+
+test('says once why a call has failed, and keeps its status', () => {
+  const detail = 'connect ECONNREFUSED. Resolution note: ';
+  const error = etcdErrorOf('Range', 14, detail, new Error(`14 UNAVAILABLE: ${detail}`));
+
+  expect(describeError(error)).toBe('Range: connect ECONNREFUSED');
+  expect(isUnimplemented(error)).toBe(false);
+  expect(isUnimplemented(etcdErrorOf('Range', 12, 'unknown service', null))).toBe(true);
 });
 
 test('a permission error proves that there is a quorum', () => {
