@@ -123,7 +123,7 @@ export class Follower {
       role: session === null ? waitingRole : 'writer',
       epoch: this.#epoch,
       endpoints: cluster.view(),
-      archive: session?.upkeep.view() ?? { place: access.location, id, ...this.#wait, ...NOTHING_ARCHIVED },
+      archive: session?.view() ?? { place: access.location, id, ...this.#wait, ...NOTHING_ARCHIVED },
       endPins: this.#endPins.map(({ name, epoch, atMs }) => ({ name, epoch, atMs })),
       usersProblem: session?.usersProblem ?? null,
       isTooLargeToHash: cluster.isTooLargeToHash,

@@ -5,6 +5,7 @@ import { reopenArchive } from '../../backup/log/archive.ts';
 import type { Pin } from '../../backup/log/stored-retention.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
+import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { ArchiveAccess } from '../archiving/archive-access.ts';
 import type { ClusterFacts } from '../archiving/host.ts';
 import { SIGN_MS } from '../archiving/life-keeper.ts';
@@ -27,6 +28,8 @@ export class WriterSession {
   readonly #claim: Claim;
   readonly #onPins: (pins: readonly Pin[]) => void;
   #isReplaced = false;
+  /** Why the last renewal of the Raft position has failed. */
+  #storeProblem: string | null = null;
 
   constructor(context: FollowerContext, claim: Claim, onPins: (pins: readonly Pin[]) => void) {
     this.#context = context;
@@ -59,6 +62,14 @@ export class WriterSession {
     stop.abort();
     await running;
     return divergence;
+  }
+
+  /** While etcd is idle, the archiver writes nothing, so only a renewal notices that the archive is gone. */
+  view(): PublishedArchive {
+    const view = this.upkeep.view();
+    if (view.state !== 'following' || this.#storeProblem === null) return view;
+
+    return { ...view, state: 'away', problem: this.#storeProblem };
   }
 
   get #isFenced(): boolean {
@@ -96,24 +107,31 @@ export class WriterSession {
       await this.#context.clock.sleep(archive.store.capabilities.isBilled ? SIGN_MS : RENEW_MS, signal);
       if (signal.aborted) return;
 
+      this.#storeProblem = await this.#tryStore(STORE_MS_MAX, signal, (within) =>
+        this.#renewPosition(within),
+      );
+      if (this.#storeProblem !== null) continue;
+
       await this.#tryStore(STORE_MS_MAX, signal, async (within) => {
-        await this.#renewPosition(within);
         this.#onPins(await readEndPins(archive, within));
       });
     }
   }
 
-  /** The archiver reports a store that fails. */
+  /** Resolves with the reason for a failure, or with `null`. */
   async #tryStore(
     limitMs: number,
     signal: AbortSignal,
     work: (within: AbortSignal) => Promise<void>,
-  ): Promise<void> {
+  ): Promise<string | null> {
     const { clock, log } = this.#context;
     try {
       await withDeadline(clock, limitMs, signal, work);
+      return null;
     } catch (error) {
-      log.debug('cannot renew the Raft position and the pins', { problem: describeError(error) });
+      const problem = describeError(error);
+      log.debug('cannot renew the Raft position and the pins', { problem });
+      return problem;
     }
   }
 

@@ -136,3 +136,24 @@ test('a follower that waits for etcd shows the latest cause', async () => {
   etcd.serve(etcd.current);
   expect(await readProblem()).toBeNull();
 });
+
+test('a writer notices that its archive is gone, even if etcd is idle', async () => {
+  const { world, first } = createPair();
+  const { objects } = world.archive.storage;
+  const readArchive = async (): Promise<unknown> => {
+    await world.run(25_000);
+    return first.follower?.view().archive;
+  };
+  await startAs(world, first, 'writer');
+  expect(await readArchive()).toMatchObject({ state: 'following' });
+
+  const before = new Map(objects);
+  objects.clear();
+  expect(await readArchive()).toMatchObject({
+    state: 'away',
+    problem: expect.stringContaining('holds no archive'),
+  });
+
+  for (const [key, bytes] of before) objects.set(key, bytes);
+  expect(await readArchive()).toMatchObject({ state: 'following', problem: null });
+});
