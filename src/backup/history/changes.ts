@@ -1,5 +1,6 @@
 import { command, sentences } from '../../base/message.ts';
 import { earlierOf, laterOf } from '../backend/revision-key.ts';
+import { isFollowed } from '../follow/follower-names.ts';
 import { receivedAtMs } from '../format/batch.ts';
 import { type EtcdEvent, readEvent } from '../format/events.ts';
 import type { Archive } from '../log/archive.ts';
@@ -91,6 +92,7 @@ export async function periodOf(
   const epoch =
     options.epoch ?? (to.kind === 'time' ? await epochAtTime(archive, to.atMs, signal) : (to.epoch ?? null));
   let ancestry = await findAncestry(archive, epoch, signal);
+  if (isFollowed(archive)) assertSameEpoch(ancestry, [from?.epoch, to.epoch]);
   if (from === null) ancestry = await withAllFulls(archive, ancestry, signal);
   if (to.kind !== 'revision') assertEndIsRead(archive, ancestry);
   const end = laterOf(ancestry.head, ancestry.branches.at(-1)?.end?.lastRevision ?? 0n);
@@ -134,6 +136,21 @@ export async function periodOf(
     from?.kind === 'time' && to.kind === 'time' ? from.atMs > to.atMs : to.kind !== 'head' && after > last;
   if (from !== null && isReversed) throw new RestoreError('bad-target', '--from is later than --to');
   return { ancestry, after: laterOf(after, 1n), last: earlierOf(last, end) };
+}
+
+/** A follower's epochs are unrelated, so the revision of a backup means nothing in another one. */
+function assertSameEpoch(ancestry: Ancestry, backupEpochs: readonly (number | undefined)[]): void {
+  const { epoch } = ancestry.epoch.document;
+  const other = backupEpochs.find((each) => each !== undefined && each !== epoch);
+  if (other === undefined) return;
+
+  throw new RestoreError(
+    'bad-target',
+    `that backup is of epoch ${other}, but the period is in epoch ${epoch}`,
+    {
+      hint: `Use --epoch ${other}, or a moment of epoch ${epoch}.`,
+    },
+  );
 }
 
 async function momentOf(

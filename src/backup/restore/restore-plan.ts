@@ -1,6 +1,7 @@
 import { command, sentences } from '../../base/message.ts';
 import { EtcdBinaryError, readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import { laterOf } from '../backend/revision-key.ts';
+import { describeEarlierEpoch } from '../follow/follower-names.ts';
 import { startOfFull } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
@@ -118,7 +119,7 @@ async function planWithLog(
   const fulls = usableIn(ancestry);
   const [newest] = fulls;
   if (revision === null || newest === undefined) {
-    throw unreachable(ancestry, target, revision, await restorableRanges(archive, ancestry, signal));
+    throw unreachable(archive, ancestry, target, revision, await restorableRanges(archive, ancestry, signal));
   }
   if (target.kind !== 'revision' && revision === ancestry.head) assertEndIsRead(archive, ancestry);
   const atMs = await timeOfRevision(archive, ancestry, revision, signal);
@@ -324,6 +325,7 @@ function ambiguous(atMs: number, candidates: readonly Moment[]): RestoreError {
 }
 
 function unreachable(
+  archive: Archive,
   ancestry: Ancestry,
   target: RestoreTarget,
   revision: bigint | null,
@@ -341,6 +343,8 @@ function unreachable(
   const nearest = isInGap
     ? `${nearestText(pointText(before.to, before.toMs), ranges[ranges.indexOf(before) + 1])} `
     : '';
+  const earlier = describeEarlierEpoch(archive, ancestry.epoch);
+  const otherwise = earlier === null ? '' : ` ${earlier}`;
   return new RestoreError(
     'unreachable',
     `${asked} of epoch ${epoch} cannot be restored: ${why}${holeText(ancestry)}`,
@@ -348,7 +352,7 @@ function unreachable(
       hint:
         possible === ''
           ? sentences`This epoch has no restorable revisions. Run \`${command('backup list')}\` to see the other epochs.`
-          : `${nearest}Restorable revisions: ${possible}. Specify a revision or time within these ranges.`,
+          : `${nearest}Restorable revisions: ${possible}. Specify a revision or time within these ranges.${otherwise}`,
     },
   );
 }

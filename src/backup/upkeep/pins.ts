@@ -1,6 +1,7 @@
 import { command, type Message, sentences } from '../../base/message.ts';
 import { FINAL_FULL_REASON } from '../../protocol/released-sentences.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
+import { END_PIN_PREFIX, isFollowed } from '../follow/follower-names.ts';
 import { fullKey, RETENTION_PREFIX } from '../format/object-keys.ts';
 import { type Archive, scanEpochs } from '../log/archive.ts';
 import { type Full, lossOfData, revisionOf } from '../log/full.ts';
@@ -35,6 +36,10 @@ export async function pinBackup(
   }: { readonly name: string; readonly full: string | null; readonly atMs: number },
   signal: AbortSignal,
 ): Promise<Full> {
+  // A follower would take such a pin for its own, and end the epoch.
+  if (isFollowed(archive) && name.startsWith(END_PIN_PREFIX))
+    throw refusal(`names that begin with ${END_PIN_PREFIX} are the follower’s own`, 'Choose another name.');
+
   const fulls = await allFulls(archive, signal);
   const full = wanted === null ? fulls.at(-1) : await findFull(archive, wanted, signal);
   if (full === undefined) throw new ArchiveError('missing', `${archive.store.place} has no full backup`);

@@ -1,5 +1,6 @@
 import { bytesText } from '../../base/printable-text.ts';
 import {
+  describeEarlierEpoch,
   findScope,
   type GivenScope,
   type HistoryItem,
@@ -12,7 +13,7 @@ import { createSystemClock } from '../../runtime/machine/clock.ts';
 import type { LogFlags } from './history-flags.ts';
 import { breakJson, breakText } from './history-text.ts';
 import { summaryOf } from './log-summary.ts';
-import { bytesField, jsonArray, printAll, remarkOnEnd } from './stream-output.ts';
+import { bytesField, jsonArray, printAll, remark, remarkOnEnd } from './stream-output.ts';
 
 /** Runs `etcd-mesos backup log`. It needs no temporary files, so a signal may simply end it. */
 export async function printLog(given: GivenScope, flags: LogFlags): Promise<void> {
@@ -36,6 +37,11 @@ export async function printLog(given: GivenScope, flags: LogFlags): Promise<void
   if (flags.summary === true) await printAll(summaryOf(items, { ...reading, ...found, period, flags }));
   else await printAll(flags.json === true ? jsonArray(jsonOf(items, flags)) : linesOf(items, flags));
   await remarkOnEnd(reading, { ancestry: period.ancestry, revision: period.last });
+
+  const { epoch } = period.ancestry;
+  const earlier = describeEarlierEpoch(reading.archive, epoch);
+  const beginsEarlier = from === null || (from.kind === 'time' && from.atMs < epoch.document.createdAtMs);
+  if (earlier !== null && beginsEarlier) remark(earlier);
 }
 
 async function* jsonOf(items: AsyncIterable<HistoryItem>, { values }: LogFlags): AsyncGenerator<object> {

@@ -10,7 +10,7 @@ import { limitDeadBuffers } from '../machine/dead-buffers.ts';
 import { interruptible } from '../restore/interruptible.ts';
 import { withPrivateFiles } from './private-files.ts';
 
-export { isFollowed } from '../../backup/follow/follower-names.ts';
+export { describeEarlierEpoch, isFollowed } from '../../backup/follow/follower-names.ts';
 export {
   type HistoryItem,
   historyOf,

@@ -3,6 +3,7 @@ import { assertDefaultTarget, assertInitialArchive } from '../../../src/backup/f
 import { RETENTION_PREFIX } from '../../../src/backup/format/object-keys.ts';
 import { type Archive, createArchive } from '../../../src/backup/log/archive.ts';
 import { changeRetention } from '../../../src/backup/log/stored-retention.ts';
+import { pinBackup } from '../../../src/backup/upkeep/pins.ts';
 import { createMemoryArchiveStore } from '../../sim/memory-archive-store.ts';
 import { never } from '../sample-log.ts';
 
@@ -35,4 +36,11 @@ test('damaged pins do not count as none', async () => {
     store.objects.set(key, Buffer.from('{'));
 
   await expect(assertDefaultTarget(archive, never)).rejects.toThrow('the pins cannot be read');
+});
+
+test('an operator cannot make an end pin', async () => {
+  const archive = await createPinned('follower-a1', 'release');
+  const pin = { name: 'end-of-epoch-1', full: null, atMs: 1 };
+
+  await expect(pinBackup(archive, pin, never)).rejects.toThrow('are the follower’s own');
 });
