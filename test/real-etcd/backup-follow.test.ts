@@ -93,6 +93,7 @@ test.concurrent('one directory serves a follower and its commands', async (conte
   expect(await run('status')).toMatch(/^exit 1.*needs a scheduler/s);
   expect(await runLine(`pod list --scheduler ${url}`)).toMatch(/^exit 1.*needs a scheduler/s);
 
+  expect(await run(`backup undo --prefix= --to 3 --endpoints ${etcd.url}`)).toMatch(/^exit 2.*any-etcd.md/s);
   expect(await run(`backup undo --prefix /app/ --to 3 --yes --endpoints ${etcd.url}`)).toMatch(/^exit 0/);
   expect(await etcd.content()).toBe(ONLY_MISSING_BACK);
 });
@@ -121,6 +122,10 @@ test.concurrent('the readers are told of a gap and of an emptied etcd', async (c
   const restore = `restore --snapshot-file ${path('restored.db')}`;
   expect(await run(restore)).toMatch(/^exit 2.*--to pin:end-of-epoch-1.*--to head/s);
   expect(await run(`${restore} --to pin:end-of-epoch-1`)).toMatch(/^exit 0.*revision 6/s);
+
+  expect(await run('backup get /app/a --at 6')).toMatch(/^exit 1.*--epoch\s+1/s);
+  expect(await run('backup log --summary')).toMatch(/^exit 0.*emptied.*--epoch\s+1/s);
+  expect(await run('backup log --from pin:end-of-epoch-1')).toMatch(/^exit 2.*is of epoch 1/s);
 });
 
 test.concurrent('wrong options end a follower at its start', async (context) => {
@@ -139,4 +144,7 @@ test.concurrent('wrong options end a follower at its start', async (context) => 
   const access = `--endpoints ${etcd.url} --cacert ${ca} --cert ${client}.crt --key ${client}.key`;
   const line = `backup follow ${access} --archive ${path('other')} --state-dir ${path('state')} --port 0`;
   expect(await runLine(line)).toMatch(/^exit 2.*is a scheduler’s archive/s);
+
+  writeFileSync(path('follower.json'), '{');
+  expect(await run('backup follow')).toMatch(/^exit 2.*docs\/any-etcd.md/s);
 });

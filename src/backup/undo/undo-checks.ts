@@ -101,7 +101,7 @@ export function checkQuota(
     `the keys may need ${formatBytes(neededBytes)}, but a member's database has ${formatBytes(tight.dbSizeBytes)} ` +
       `(${formatBytes(tight.dbSizeInUseBytes)} in use) of its quota of ${formatBytes(tight.quotaBytes)}`,
     {
-      hint: sentences`Nothing was changed. Undo a longer prefix at a time, or make room: see ${command('space')}.`,
+      hint: sentences`Nothing was changed. Undo a longer prefix at a time, or make room: see ${command('space')}. Without a scheduler, compact and defragment with etcdctl.`,
     },
   );
 }

@@ -118,12 +118,13 @@ function registerUndo(undo: Command): void {
     )
     .action(async (key: Buffer | undefined, flags: UndoFlags) => {
       const scope = scopeOf(undo, key, flags) ?? undo.error('error: specify a key, --prefix or --namespace');
-      if (scope.text.length === 0)
-        undo.error(
-          forReader(
-            sentences`error: the prefix is empty. To take the whole cluster back, use ${command('restore --into-cluster')}`,
-          ),
-        );
+      if (scope.text.length === 0) {
+        const way =
+          flags.endpoints === undefined
+            ? sentences`use ${command('restore --into-cluster')}`
+            : 'see docs/any-etcd.md';
+        undo.error(forReader(sentences`error: the prefix is empty. To take the whole cluster back, ${way}`));
+      }
       await (await import('./undo.ts')).undoKeys(scope, flags);
     });
 }

@@ -7,6 +7,7 @@ import {
   OPTIONS_FILE,
   unlessRehearsed,
 } from '../../protocol/options/directory-options.ts';
+import { FOLLOWER_FILE } from '../../protocol/options/follower-options.ts';
 import type { OptionFile } from '../../protocol/options/option-file.ts';
 import { configFileOf, type OptionInputs } from '../../protocol/options/option-sources.ts';
 import { parseLenientJson } from '../../text/json-text.ts';
@@ -34,12 +35,11 @@ export async function readJson(name: string, signal?: AbortSignal): Promise<unkn
     return parseLenientJson(await readTextFile(name, signal));
   } catch (cause) {
     signal?.throwIfAborted();
+    const example =
+      path.basename(name) === FOLLOWER_FILE ? 'docs/any-etcd.md' : 'docs/reference/options.jsonc';
     throw new StartError('config-unreadable', `${name} cannot be read: ${describeError(cause)}`, {
       cause,
-      hint: hintOf(
-        cause,
-        'The file must contain a JSON object with option names as keys, as in docs/reference/options.jsonc.',
-      ),
+      hint: hintOf(cause, `The file must contain a JSON object with option names as keys, as in ${example}.`),
     });
   }
 }
