@@ -48,7 +48,7 @@ export async function rehearse(
     },
   };
   try {
-    const result = await awaitServing(scheduler, { isConfirmed, needsMaster: true }, waiter);
+    const result = await awaitServing(scheduler, { directory, isConfirmed, needsMaster: true }, waiter);
     if (isExit(result)) {
       throw new SetupError('not-serving', `the scheduler has ended:\n${result.report}`, {
         hint: `See ${logFile}, and then repeat your command.`,

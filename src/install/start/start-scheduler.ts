@@ -46,7 +46,11 @@ export async function startScheduler(
     if (plan.withdraw.length > 0) await assertKnowsToken(platform, seen, answer);
     if (answer.view.mesos.subscribed) await apply(pending.splice(0), waiter);
   };
-  const waiting = { isConfirmed: request.isConfirmed, needsMaster: restarts || request.movesSite };
+  const waiting = {
+    directory: wanted.directory,
+    isConfirmed: request.isConfirmed,
+    needsMaster: restarts || request.movesSite,
+  };
   const answer = await carryOut(
     plan,
     (values) => awaitServing(platform, values === 'new' ? { ...waiting, onAnswer } : waiting, waiter),

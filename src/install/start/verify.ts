@@ -1,4 +1,7 @@
+import { type Reader, renderMessage } from '../../assessment/advice.ts';
 import { MINUTE_MS } from '../../base/duration.ts';
+import { plainPart, readMessage } from '../../base/message.ts';
+import { needOf } from '../../protocol/api/command-needs.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
 import { attempt } from '../../runtime/machine/run-program.ts';
 import { SetupError } from '../setup/setup.ts';
@@ -19,6 +22,7 @@ const SERVING_MS_MAX = 30 * MINUTE_MS;
 const ARCHIVE_MS_MAX = 2 * MINUTE_MS;
 
 export interface Waiting {
+  readonly directory: string;
   /** Whether a recovery's question is answered with yes. */
   readonly isConfirmed: boolean;
   /** A new scheduler exits unless a master accepts it. */
@@ -34,6 +38,7 @@ export async function awaitServing(
 ): Promise<Answer | Exit> {
   const { clock } = waiter;
   const report = waiter.createReport();
+  const reader = createReader(scheduler, waiting.directory);
   let last = '';
   const show = (causes: readonly string[]): void => {
     report(causes);
@@ -61,7 +66,7 @@ export async function awaitServing(
     if (view.health.state === 'degraded') degradedAtMs ??= clock.monotonicMs();
     const hasWaited = degradedAtMs !== null && clock.monotonicMs() - degradedAtMs > DEGRADED_MS_MAX;
     if (serves(view, hasWaited) && (view.mesos.subscribed || !waiting.needsMaster)) return sighting;
-    show(obstaclesIn(view));
+    show(obstaclesIn(view, reader));
     if (view.recovery.outlook?.state !== 'asking') continue;
     await runCommand(scheduler, 'recover', ...when(waiting.isConfirmed, '--yes'));
     // The question and the recovery may have used up the time.
@@ -72,9 +77,22 @@ export async function awaitServing(
   });
 }
 
+/** Without its options, a pasted command would fail, or act on the real cluster during a rehearsal. */
+function createReader(scheduler: Scheduler, directory: string): Reader {
+  return {
+    configuration: { kind: 'directory', directory },
+    commandLine(part) {
+      const need = needOf(part.command);
+      if (need === null) return plainPart(part);
+      if (need === 'archive') return plainPart({ ...part, values: [...part.values, '--config', directory] });
+      return scheduler.command(...part.command.split(' '), ...part.values).typed;
+    },
+  };
+}
+
 /** Never empty, so that no wait is silent. */
-function obstaclesIn({ mesos, blocked, health }: PublishedView): readonly string[] {
-  const obstacles = blocked.map(({ message }) => message);
+function obstaclesIn({ mesos, blocked, health }: PublishedView, reader: Reader): readonly string[] {
+  const obstacles = blocked.map((obstacle) => renderMessage(readMessage(obstacle), reader));
   if (mesos.problem !== null) obstacles.unshift(`Mesos: ${mesos.problem}`);
   if (obstacles.length > 0) return obstacles;
 

@@ -1,5 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MINUTE_MS } from '../../../src/base/duration.ts';
+import { command, messageFields, option, sentences } from '../../../src/base/message.ts';
+import { lineOf } from '../../../src/base/shell-quote.ts';
 import type { Answer } from '../../../src/install/start/platform.ts';
 import { awaitServing } from '../../../src/install/start/verify.ts';
 import { createWaiter, type Waiter } from '../../../src/install/start/waiting.ts';
@@ -48,12 +50,19 @@ test('a wait that has failed leaves no timer behind', async () => {
   expect(clock.pending).toBe(0);
 });
 
-function awaitCluster(state: PublishedView['health']['state']): Promise<unknown> {
+function awaitCluster(
+  state: PublishedView['health']['state'],
+  blocked: PublishedView['blocked'] = [],
+): Promise<unknown> {
   const healthy = sampleView();
-  const view = { ...healthy, blocked: [], health: { ...healthy.health, state } };
+  const view = { ...healthy, blocked, health: { ...healthy.health, state } };
   const answer: Answer = { state: 'answers', view, tasks: new Map(), notes: [] };
-  const scheduler = { look: async () => answer, command: () => ({ run: [], typed: '' }) };
-  return clock.during(awaitServing(scheduler, { isConfirmed: false, needsMaster: false }, waiter));
+  const scheduler = {
+    look: async () => answer,
+    command: (...words: readonly string[]) => ({ run: [], typed: lineOf(['dcos', 'etcd', ...words]) }),
+  };
+  const waiting = { directory: 'my etcd', isConfirmed: false, needsMaster: false };
+  return clock.during(awaitServing(scheduler, waiting, waiter));
 }
 
 test('the wait for a cluster ends after 30 minutes, and is not silent if the scheduler names no obstacle', async () => {
@@ -69,4 +78,13 @@ test('a cluster that lacks a member is accepted after a minute', async () => {
   await expect(awaitCluster('degraded')).resolves.toMatchObject({ state: 'answers' });
 
   expect((clock.monotonicMs() - startMs) / MINUTE_MS).toBeCloseTo(1, 1);
+});
+
+test('an obstacle names the directory’s keys, and commands that reach this cluster', async () => {
+  const message = sentences`lower ${option('--mem')}, run ${command('pod replace', 'a b')}, or see ${command('backup list')}`;
+  await awaitCluster('degraded', [{ code: 'no-offer', slot: null, ...messageFields(message) }]);
+
+  expect(printed).toEqual([
+    `waiting: lower "mem", run dcos etcd pod replace 'a b', or see etcd-mesos backup list --config 'my etcd'`,
+  ]);
 });
