@@ -110,7 +110,8 @@ function discoveryOf(
 function notFormed(context: ApiContext, view: PublishedView): Response {
   if (view.uninstall?.done === true) {
     const message = 'the service is uninstalled, so it has no endpoints';
-    return problem(context, 503, message, 'Restart the scheduler to create a new cluster.');
+    const hint = sentences`For a new cluster, run ${command('uninstall --forget')}.`;
+    return problem(context, 503, message, hint);
   }
   const [blocked] = view.blocked;
   const why = blocked === undefined ? '' : sentences`: ${readMessage(blocked)}`;

@@ -84,6 +84,15 @@ describe('endpoints', () => {
     expect((await get(view, '/v1/endpoints')).status).toBe(503);
   });
 
+  test('are missing after an uninstall, with the command that allows a new cluster', async () => {
+    const view = sampleView({ ...FORMING, uninstall: { confirmed: true, done: true, skipped: [] } });
+    const answer = await get(view, '/v1/endpoints/client');
+
+    expect(await answer.json()).toMatchObject({
+      hint: 'For a new cluster, run etcd-mesos uninstall --forget.',
+    });
+  });
+
   test('are missing before the cluster has formed, with the reason', async () => {
     const view = sampleView({
       ...FORMING,
