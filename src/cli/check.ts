@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { highlight, statusLine } from '../assessment/phrase.ts';
 import { sentences } from '../base/message.ts';
+import { printable } from '../base/printable-text.ts';
 import type { SetupCheck } from '../install/check/check-line.ts';
 import { configFileOf } from '../protocol/options/option-sources.ts';
 import { createSystemClock } from '../runtime/machine/clock.ts';
@@ -9,7 +10,7 @@ import { isDirectory } from '../runtime/scheduler/config-file.ts';
 import { noteCircumstances } from './common/advised-options.ts';
 import type { Paint } from './common/colours.ts';
 import { printResult } from './common/output.ts';
-import { readConfiguration } from './common/reader.ts';
+import { applyLines, readConfiguration } from './common/reader.ts';
 import { labelledLines, textOf } from './common/text-layout.ts';
 
 const TONES = { passed: 'good', warning: 'warning', unknown: 'warning', failed: 'bad' } as const;
@@ -47,5 +48,9 @@ export function renderSetupCheck({ lines }: SetupCheck, paint: Paint): string {
       advice ? sentences` ${advice}` : '',
     ),
   );
-  return textOf(labelledLines(rows, paint));
+  const text = [...labelledLines(rows, paint)];
+
+  const applying = applyLines(lines.flatMap(({ advice }) => advice ?? []));
+  if (applying.length > 0) text.push('', ...applying.map((line) => printable(line)));
+  return textOf(text);
 }
