@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { constants, mkdir, mkdtemp, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { hasCode } from '../../base/errors.ts';
+import { command, sentences } from '../../base/message.ts';
 import { syncDirectory, writeSynced } from '../../member/durable-file.ts';
 import { MARATHON_FILE } from '../../protocol/marathon-file.ts';
 import {
@@ -57,7 +58,7 @@ export async function assertUnused(directory: string): Promise<void> {
   // The directory is replaced as a whole, which a shell that is in it would not notice.
   if (names.length === 0 && directory !== process.cwd()) return;
   throw new SetupError('directory-exists', `${directory} is in use, and init overwrites nothing`, {
-    hint: `Name a new directory. To change a cluster, edit its ${OPTIONS_FILE} and run etcd-mesos start.`,
+    hint: sentences`Name a new directory. If this one is a cluster’s, edit its ${OPTIONS_FILE} and run: ${command('start --config', directory)}`,
   });
 }
 

@@ -131,7 +131,10 @@ describe('a new directory', () => {
       writeFileSync(join(directory, 'roles'), 'mine');
     };
     await expect(init(NEEDED, {}, appear)).rejects.toThrow('ENOTEMPTY');
-    await expect(assertUnused(directory)).rejects.toThrow('overwrites nothing');
+    await expect(assertUnused(directory)).rejects.toMatchObject({
+      message: expect.stringContaining('overwrites nothing'),
+      hintParts: expect.arrayContaining([{ command: 'start --config', values: [directory] }]),
+    });
     expect(readdirSync(parent, { recursive: true })).toEqual([ODD, `${ODD}/roles`]);
     expect(textOf('roles')).toBe('mine');
   });
