@@ -59,7 +59,7 @@ test('the page says how an option is changed where this scheduler is installed',
 
   expect(shown(advice, {})).toContain('restart the scheduler');
   expect(shown(advice, { packaged: true })).toContain('Raise node.mem.');
-  expect(shown(advice, { packaged: true, hasDirectory: true })).toContain('options.json');
+  expect(shown(advice, { packaged: true, hasDirectory: true })).toMatch(/Raise .*options\.json/);
   expect(shown(advice, { isMarathonApp: true, hasDirectory: true })).toContain('MARATHON_URL');
   expect(shown('Repair the storage.', { hasDirectory: true })).not.toContain('options.json');
 });

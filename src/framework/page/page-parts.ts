@@ -72,7 +72,7 @@ export function nextHtml(view: PageView, next: NextStep): Html {
   // A line must not break within an option.
   const wordsOf = (line: string) =>
     line.split(' ').map((word, at) => html`${at > 0 && ' '}<span>${word}</span>`);
-  return html`${applying.map(note)}${note(advice)}<div class="command" data-for="${next.command}"><code class="plain">${wordsOf(plain)}</code><code class="dcos">${wordsOf(dcos)}</code><button type="button" aria-live="polite">Copy</button></div>`;
+  return html`${note(advice)}<div class="command" data-for="${next.command}"><code class="plain">${wordsOf(plain)}</code><code class="dcos">${wordsOf(dcos)}</code><button type="button" aria-live="polite">Copy</button></div>${applying.map(note)}`;
 }
 
 export const dayOf = (ms: number): string => timeOf(ms).slice(0, 10);
