@@ -1,8 +1,12 @@
+import { existsSync } from 'node:fs';
+import path from 'node:path';
 import type { Command } from 'commander';
+import type { Configuration } from '../assessment/advice.ts';
 import { highlight, statusLine } from '../assessment/phrase.ts';
 import { sentences } from '../base/message.ts';
 import { printable } from '../base/printable-text.ts';
 import type { SetupCheck } from '../install/check/check-line.ts';
+import { ADMIN_TOKEN_FILE } from '../protocol/options/directory-options.ts';
 import { configFileOf } from '../protocol/options/option-sources.ts';
 import { createSystemClock } from '../runtime/machine/clock.ts';
 import { endDespiteHungFiles } from '../runtime/machine/hung-files.ts';
@@ -31,12 +35,18 @@ export function register(command: Command): void {
 
       const directory = configFileOf(inputs);
       if (directory !== null && (await isDirectory(directory)))
-        noteCircumstances({ configuration: readConfiguration(directory) });
+        noteCircumstances({ configuration: findDirectoryToEdit(directory) });
 
       const check = await checkSetup(options, createSystemClock(), signal).finally(endDespiteHungFiles);
       printResult({ json }, check, (paint) => renderSetupCheck(check, paint));
       if (!check.ok) process.exitCode = 1;
     });
+}
+
+/** `check` also takes a service's copy of the directory, which `start` overwrites. That copy lacks the operator's token. */
+function findDirectoryToEdit(directory: string): Configuration {
+  if (existsSync(path.join(directory, ADMIN_TOKEN_FILE))) return readConfiguration(directory);
+  return { kind: 'directory', directory: 'DIRECTORY' };
 }
 
 export function renderSetupCheck({ lines }: SetupCheck, paint: Paint): string {

@@ -209,6 +209,15 @@ test('an app of release 0.6 is known by a token, and Marathon’s refusal or abs
   expect(read('etcd/options.json')).not.toContain('127.0.0.1:2');
 });
 
+test('check advises start with the directory, but not with a service’s copy of it', async () => {
+  const { at, cli } = await newDirectory();
+  const flags = ['--master=127.0.0.1:1', `--state-dir=${at('state')}`, '--mem=1GiB'];
+  expect((await cli('check', ...flags)).stdout).toContain(`etcd-mesos start --config ${at('etcd')}\n`);
+
+  rmSync(at('etcd/admin.token'));
+  expect((await cli('check', ...flags)).stdout).toContain('etcd-mesos start --config DIRECTORY\n');
+});
+
 test('check opens every file, and warns of backups on this disk', async () => {
   const { at, cli } = await newDirectory();
   rmSync(at('etcd/roles'));
