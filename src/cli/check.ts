@@ -8,6 +8,8 @@ import { printable } from '../base/printable-text.ts';
 import type { SetupCheck } from '../install/check/check-line.ts';
 import { ADMIN_TOKEN_FILE } from '../protocol/options/directory-options.ts';
 import { configFileOf } from '../protocol/options/option-sources.ts';
+import { isFollowerDirectory } from '../runtime/follower/follower-config.ts';
+import { followerError } from '../runtime/http/scheduler-client.ts';
 import { createSystemClock } from '../runtime/machine/clock.ts';
 import { endDespiteHungFiles } from '../runtime/machine/hung-files.ts';
 import { isDirectory } from '../runtime/scheduler/config-file.ts';
@@ -31,9 +33,10 @@ export function register(command: Command): void {
       const { readOptions } = await import('../runtime/scheduler/scheduler-role.ts');
       const { signal } = new AbortController();
       const inputs = { argv: command.args, environment: process.env };
-      const { options } = await readOptions(inputs, signal);
-
       const directory = configFileOf(inputs);
+      if (directory !== null && isFollowerDirectory(directory)) throw followerError(directory);
+
+      const { options } = await readOptions(inputs, signal);
       if (directory !== null && (await isDirectory(directory)))
         noteCircumstances({ configuration: findDirectoryToEdit(directory) });
 

@@ -82,7 +82,7 @@ async function createSite(context: TestContext): Promise<Site> {
 }
 
 test.concurrent('one directory serves a follower and its commands', async (context) => {
-  const { etcd, url, run, follow, awaitAnswer } = await createSite(context);
+  const { etcd, url, path, run, follow, awaitAnswer } = await createSite(context);
   follow();
   await awaitAnswer('health', { healthy: true });
   await etcd.run(...BEFORE, ...ACCIDENT);
@@ -91,11 +91,17 @@ test.concurrent('one directory serves a follower and its commands', async (conte
   expect(await run('backup now')).toMatch(/^exit 0.*verified: revision 6/s);
   expect(await run('backup status')).toMatch(/^exit 0.*follower writer, healthy/s);
   expect(await run('status')).toMatch(/^exit 1.*needs a scheduler/s);
+  expect(await run('check')).toMatch(/^exit 1.*needs a scheduler/s);
   expect(await runLine(`pod list --scheduler ${url}`)).toMatch(/^exit 1.*needs a scheduler/s);
 
   expect(await run(`backup undo --prefix= --to 3 --endpoints ${etcd.url}`)).toMatch(/^exit 2.*any-etcd.md/s);
   expect(await run(`backup undo --prefix /app/ --to 3 --yes --endpoints ${etcd.url}`)).toMatch(/^exit 0/);
   expect(await etcd.content()).toBe(ONLY_MISSING_BACK);
+
+  writeFileSync(path('key'), 'c3'.repeat(32));
+  await awaitAnswer('follower', { warnings: [{ code: 'key-file-changed' }] });
+  writeFileSync(path('key'), `${'a1'.repeat(32)}\r\n`);
+  await awaitAnswer('follower', { warnings: [] });
 });
 
 test.concurrent('the readers are told of a gap and of an emptied etcd', async (context) => {
@@ -118,6 +124,8 @@ test.concurrent('the readers are told of a gap and of an emptied etcd', async (c
 
   expect(await run('backup status')).toMatch(/^exit 1.*backup unpin end-of-epoch-1 --config/s);
   expect(await run('backup list')).toMatch(/revisions 2 to \d is unchecked.*warning: .*pin:end-of-epoch-1/s);
+
+  expect(await run('backup diff pin:end-of-epoch-1 head')).toContain('ends at revision 1 of epoch 2');
 
   const restore = `restore --snapshot-file ${path('restored.db')}`;
   expect(await run(restore)).toMatch(/^exit 2.*--to pin:end-of-epoch-1.*--to head/s);

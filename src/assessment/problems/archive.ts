@@ -13,7 +13,7 @@ export const ARCHIVE_PROBLEMS = {
   }),
   'archive-behind': row('grave', 'data', 'ArchiveStalled', {
     meaning: 'A revision that a member reported over a minute ago is not archived yet.',
-    remedy: 'Check the speed of the storage, and the scheduler’s connection to the members.',
+    remedy: 'Check the speed of the storage, and the connection to the members.',
     next: CHECK,
   }),
   'archive-copy-behind': row('warning', 'data', 'CopyStalled', {

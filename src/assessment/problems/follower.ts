@@ -31,6 +31,12 @@ export const FOLLOWER_PROBLEMS = {
     remedy: sentences`If that was an accident, restore the pin. Then end the warning with ${commandName('backup unpin')}.`,
     next: CHECK,
   }),
+  'key-file-changed': row('warning', 'data', 'Warning', {
+    meaning:
+      'The file of the archive’s key was changed or lost. No backup can be read without the former key.',
+    remedy: sentences`Put the former file back. If you have no copy, choose a new ${option('--archive')} for the new key.`,
+    next: CHECK,
+  }),
   'too-large-to-hash': row('notice', 'data', null, {
     meaning: 'A hash of this database would delay its clients. So none is taken, and restores are unproven.',
     guidance: 'You need not act. Restores are still checked against the archive’s own checksums.',

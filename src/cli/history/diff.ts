@@ -34,7 +34,11 @@ export async function printDiff(
     const found = differences(await history.keysAt(from, selection), await history.keysAt(to, selection));
     const heading = `from  ${pointText(from)}\nto    ${pointText(to)}\n`;
     await printAll(flags.json === true ? jsonArray(jsonOf(found, flags)) : linesOf(heading, found, flags));
-    await remarkOnEnd(history, from.revision > to.revision ? from : to);
+
+    // The revisions of a follower's next epoch may begin again at 1.
+    const laterEpochs = to.ancestry.epoch.document.epoch - from.ancestry.epoch.document.epoch;
+    const isBackwards = laterEpochs === 0 ? from.revision > to.revision : laterEpochs < 0;
+    await remarkOnEnd(history, isBackwards ? from : to);
   });
 }
 

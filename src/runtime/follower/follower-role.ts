@@ -18,6 +18,7 @@ import { StartError } from '../start-error.ts';
 import { openFileStateStore } from '../state/file-state-store.ts';
 import { startFollowerServer } from './follower-server.ts';
 import { loadFollowerState } from './follower-state.ts';
+import { openKeyFiles } from './key-files.ts';
 import { createOtherClocks } from './other-clocks.ts';
 
 interface Parts {
@@ -51,7 +52,11 @@ export async function runFollower(options: FollowOptions, signal: AbortSignal): 
 async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
   const { options, etcd, clock, log } = parts;
   const access = await createAccess(parts);
+  const keyFiles = await openKeyFiles([options.archiveKeyFile, options.archiveCopyKeyFile], clock, log);
   const store = await openFileStateStore(options.stateDir);
+
+  const stop = new AbortController();
+  const watching = keyFiles.watch(stop.signal);
 
   try {
     const ids = createSystemIds();
@@ -66,10 +71,11 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
       log,
     });
 
-    const server = await startFollowerServer(follower, options, { store, clock, log });
+    const server = await startFollowerServer(follower, options, { store, keyFiles, clock, log });
     await follow(follower, parts, signal).finally(() => server.close());
   } finally {
-    await store.close();
+    stop.abort();
+    await Promise.all([watching, store.close()]);
   }
 }
 

@@ -10,6 +10,14 @@ import { urlOf } from '../../protocol/launch.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
 import { openApiSecurity } from '../scheduler/api-security.ts';
 import { type ApiServer, startApiServer } from '../scheduler/api-server.ts';
+import type { KeyFiles } from './key-files.ts';
+
+interface ServerParts {
+  readonly store: StateStore;
+  readonly keyFiles: KeyFiles;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
 
 /** Far below any limit of open files, so that callers cannot take those of the archive. */
 const CONNECTIONS_MAX = 100;
@@ -18,7 +26,7 @@ const CONNECTIONS_MAX = 100;
 export async function startFollowerServer(
   follower: Follower,
   options: FollowOptions,
-  { store, clock, log }: { readonly store: StateStore; readonly clock: Clock; readonly log: Logger },
+  { store, keyFiles, clock, log }: ServerParts,
 ): Promise<Pick<ApiServer, 'close'>> {
   const security = await openApiSecurity(
     { ...options, apiToken: null, tls: 'off' },
@@ -26,7 +34,7 @@ export async function startFollowerServer(
   );
   const audit = createAudit({ clock, log, append: (entry) => store.append('audit', entry) });
   const app = createFollowerApi({
-    view: () => assessFollower(follower.view(), security.warnings()),
+    view: () => assessFollower(follower.view(), [...keyFiles.warnings(), ...security.warnings()]),
     fulls: createFullRequests({ clock, fullNow: (reason) => follower.fullNow(reason) }),
     metrics: createRegistry(FOLLOWER_SERIES),
     gate: { policy: async () => ({ ...(await security.policy()), server: 'follower' }), audit },
