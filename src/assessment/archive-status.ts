@@ -1,5 +1,5 @@
 import { DAY_MS, formatAge } from '../base/duration.ts';
-import { command, type Message, sentences } from '../base/message.ts';
+import { command, type Message, option, sentences } from '../base/message.ts';
 import { countOf, formatBytes } from '../base/quantities.ts';
 import {
   gapsAfterFirstBackup,
@@ -123,11 +123,11 @@ function lastFullOf({ lastFull, state, fullWanted }: PublishedArchive, atMs: num
   return `${name}, revision ${revision}, ${formatBytes(sizeBytes)}, ${ageOf(atMs, startedAtMs)}${verified}`;
 }
 
-function savingOf({ format, saving }: PublishedArchive): string {
+function savingOf({ format, saving }: PublishedArchive): Message {
   if (saving === undefined) return '';
   const percent = (share: number): string => `${Math.max(0, Math.floor(100 - 100 * share))}%`;
   const log = saving.logShare === null ? '' : ` and ${percent(saving.logShare)} of the log`;
-  return `${format}; --archive-format 2 would save about ${percent(saving.fullShare)} of a full backup${log}`;
+  return sentences`${String(format)}; ${option('--archive-format', '2')} would save about ${percent(saving.fullShare)} of a full backup${log}`;
 }
 
 function lastHashOf({ lastProof }: PublishedArchive, atMs: number): string {
