@@ -132,7 +132,7 @@ describe('restore --to', () => {
     const archive = await archiveOf([1, 2, 62, 63, 5, 6]);
     await expect(planned(archive, time(3))).rejects.toMatchObject({
       code: 'bad-target',
-      message: expect.stringContaining("2026-12-18T12:03:00.000Z is ambiguous because the scheduler's clock"),
+      message: expect.stringContaining("2026-12-18T12:03:00.000Z is ambiguous because the writer's clock"),
       hint: expect.stringMatching(
         / between them: 13 \(archived at 2026-12-18T12:02:00.000Z\), 15 \(archived at .*13:03/,
       ),
