@@ -92,6 +92,9 @@ function inPlainEtcd(
 async function measureFollower(run: Run, { pid, program, awaitArchived }: RunningFollower): Promise<void> {
   const { etcd, figures, note } = run;
 
+  // Unlike the scheduler, each follower is a new process, whose code V8 has yet to optimise.
+  await sendWrites({ ...run, figures: new Figures(() => undefined) }, 'this build');
+
   const busy = await program.profile('follow writes', () => sendWrites(run, 'this build'));
   figures.add(CPU, 'this build', coreShareOf(busy, 'follower'));
   figures.add(RESIDENT, 'this build', (await usageOf(pid)).residentMb);

@@ -47,7 +47,10 @@ export async function withFollower(
   writeFileSync(join(directory, 'follower.json'), JSON.stringify(options));
 
   const program = profiledProgram(build, note);
-  const child = startServer([process.execPath, program.entry, 'backup', 'follow', `--config=${directory}`]);
+  // The launcher has settings that save memory, but it cannot load the profiler.
+  const launcher = join(build.entry, '../etcd-mesos');
+  const command = build.profiles === null ? [launcher] : [process.execPath, program.entry];
+  const child = startServer([...command, 'backup', 'follow', `--config=${directory}`]);
   const { pid = Number.NaN } = child;
   containers.enter('follower', pid);
 
