@@ -177,7 +177,7 @@ describe.skipIf(lacks('openssl'))('with the DC/OS package manager', () => {
   test('a message quotes the user’s value as it is, and advises in the package’s words', async (context) => {
     const file = optionsFile(context, '{"etcd": {"flags": "--auto-compaction-retention=1h"}}');
     expect((await dcosEtcd('update', 'start', file)).stderr).toMatch(
-      /etcd\.flags is "--auto-compaction-retention=1h"; --auto-compaction-retention is refused: use the scheduler’s etcd\.\w+/,
+      /etcd\.flags is "--auto-compaction-retention=1h"; --auto-compaction-retention is refused: .* and set etcd\.auto_compaction_retention_hours/s,
     );
   });
 
