@@ -124,7 +124,9 @@ describe.for(Object.entries(PLATFORMS))('for %s', ([, circumstances]) => {
 
     const property = CURRENT_PROPERTIES[/\w+\.\w+/.exec(name)?.[0] ?? ''];
     const { value = ANY_VALUE } = part;
-    return property !== undefined && (value === ANY_VALUE || property.enum?.includes(value) === true);
+    return (
+      property !== undefined && (value === ANY_VALUE || property.enum?.map(String).includes(value) === true)
+    );
   }
 
   test('each option of a problem or an error exists', () => {
