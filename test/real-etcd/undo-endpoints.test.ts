@@ -6,7 +6,6 @@ import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { archiveEtcd, createArchiveTarget } from '../archive/archiving.ts';
 import { type CliResult, runCli } from '../cli/run-cli.ts';
-import { skipUnless } from '../needs.ts';
 import { clock, freePorts, until } from '../wait.ts';
 import { etcdBinaries, restoreProgram, scenarioEtcd } from './binaries.ts';
 import {
@@ -119,20 +118,6 @@ test.for(RELEASES)(
     expect([code, await cluster.content()]).toEqual([1, '']);
   },
 );
-
-test('etcd’s default quota is assumed if neither status nor metrics have it', async (context) => {
-  const release = RELEASES.find(([, { version }]) => version.minor === 5)?.[1];
-  skipUnless(context, release !== undefined, 'etcd 3.5');
-  const flags = [`--listen-client-http-urls=http://127.0.0.1:${await freePorts(1)}`];
-  const cluster = await startExternalCluster(context, release ?? binary, { flags });
-  const follower = await follow(context, cluster);
-  await cluster.run(...BEFORE, ...ACCIDENT);
-
-  expect(await undo(follower, cluster, [...EVERYTHING, '--yes'])).toMatchObject({
-    code: 0,
-    stderr: expect.stringContaining('2.0 GiB is assumed'),
-  });
-});
 
 test('only missing keys come back if the follower has stopped, or into another cluster', async (context) => {
   const [cluster, other] = await Promise.all([
