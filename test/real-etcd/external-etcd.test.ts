@@ -5,6 +5,7 @@ import { type AddressInfo, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
+import { createStreamClient } from '../../src/etcd/stream-client.ts';
 import type { EtcdAccessOptions } from '../../src/protocol/options/etcd-access-options.ts';
 import { type ProbeResult, probeEtcd } from '../../src/runtime/http/etcd-probe.ts';
 import { type ExternalEtcd, openExternalEtcd } from '../../src/runtime/http/external-etcd.ts';
@@ -211,7 +212,7 @@ describe.for(etcdBinaries().map((binary) => [binary.version.text, binary] as con
         'user grant-role nobody reader',
       ];
       for (const line of reader) await etcdctl(`--user=root:of-root ${line}`);
-      const stream = await etcd.openStream(urls[0] ?? '');
+      const stream = createStreamClient(await etcd.endpoint(urls[0] ?? ''), clock, etcd.http);
       onTestFinished(() => stream.close());
       expect(Buffer.concat(await Array.fromAsync(stream.snapshot(never))).includes('guest')).toBe(true);
     });

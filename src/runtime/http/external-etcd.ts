@@ -1,8 +1,6 @@
 import type { Clock, HttpTransport, Logger } from '../../base/ports.ts';
-import { createEtcdClient } from '../../etcd/client.ts';
 import { createLogin } from '../../etcd/login.ts';
-import type { ClientIdentity, EtcdClient, EtcdEndpoint, StreamClient } from '../../etcd/port.ts';
-import { createStreamClient } from '../../etcd/stream-client.ts';
+import type { ClientIdentity, EtcdEndpoint } from '../../etcd/port.ts';
 import { type EtcdAccessOptions, endpointUrls } from '../../protocol/options/etcd-access-options.ts';
 import { ROOT_USER } from '../../protocol/tls/authority.ts';
 import { openRenewable } from '../machine/renewable.ts';
@@ -12,7 +10,7 @@ import { createConnector } from './connector.ts';
 import { EtcdAccessError } from './etcd-access-error.ts';
 import { trustSystem } from './trusted-certificates.ts';
 
-/** Holds the credentials for the etcd at `--endpoints`. Whoever opens a client closes it. */
+/** Holds the credentials for the etcd at `--endpoints`. */
 export interface ExternalEtcd {
   readonly urls: readonly string[];
   /** For etcd's HTTP routes. */
@@ -24,8 +22,6 @@ export interface ExternalEtcd {
   readonly endpoint: (url: string) => Promise<EtcdEndpoint>;
   /** Like `endpoint`, but does not wait for the files. */
   readonly currentEndpoint: (url: string) => EtcdEndpoint;
-  readonly openClient: (url: string) => Promise<EtcdClient>;
-  readonly openStream: (url: string) => Promise<StreamClient>;
   close(): Promise<void>;
 }
 
@@ -79,8 +75,6 @@ export async function openExternalEtcd(
     http: connector.http,
     endpoint,
     currentEndpoint,
-    openClient: async (url) => createEtcdClient(await endpoint(url), clock, connector.http),
-    openStream: async (url) => createStreamClient(await endpoint(url), clock, connector.http),
     close: () => connector.close(),
   };
 }
