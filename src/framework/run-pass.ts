@@ -4,6 +4,7 @@ import { pinOf } from '../protocol/members-port.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { isRoutine } from '../reconcile/commands/certificate-commands.ts';
 import { decide } from '../reconcile/decide.ts';
+import { unknownTasks } from '../reconcile/members/unknown-tasks.ts';
 import type { Observation, Spec } from '../reconcile/observation.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import type { AfterPass, StoredPass } from './after-pass.ts';
@@ -66,14 +67,22 @@ export function createPass(parts: PassParts): (spec: Spec, signal: AbortSignal) 
   const guard = createDecisionGuard(parts);
   const following = partsAfterPass(parts);
   const bornMs = clock.monotonicMs();
+  let unknownTaskSeenMs = Number.NEGATIVE_INFINITY;
 
   const settleOffers = ({ seen, offers }: Observed, match: Match): number => {
+    const nowMs = clock.monotonicMs();
+    if (unknownTasks({ record: match.record, seen }).length > 0) unknownTaskSeenMs = nowMs;
+
     const { isConfirmed } = firstStartCheck;
     const kept = isConfirmed
       ? [...keptOffers(seen, match.record, offers), ...match.awaitHistory]
       : match.unused;
     return mesos.settleOffers({
-      wanted: wantedKeys(match, seen, { isConfirmed, ageMs: clock.monotonicMs() - bornMs }),
+      wanted: wantedKeys(match, seen, {
+        isConfirmed,
+        ageMs: nowMs - bornMs,
+        sinceUnknownTaskMs: nowMs - unknownTaskSeenMs,
+      }),
       unused: match.unused,
       kept: new Set(kept),
     });

@@ -17,11 +17,14 @@ export function wantedKeys(
   {
     isConfirmed,
     ageMs,
+    sinceUnknownTaskMs = Number.POSITIVE_INFINITY,
   }: {
     /** `false` during a first start, until the scheduler has ruled out an existing cluster with the same name. */
     readonly isConfirmed: boolean;
     /** The scheduler's uptime, measured with the monotonic clock. */
     readonly ageMs: number;
+    /** The time since a task that the record lacks was last seen running. It is 0 while one runs. */
+    readonly sinceUnknownTaskMs?: number;
   },
 ): ReadonlySet<string> {
   const wants = match.unmatched.map((want) =>
@@ -38,7 +41,9 @@ export function wantedKeys(
   const stopped = isUninstalling(match.record)
     ? match.record.seats.map(({ id, task }) => `stopped:${id}:${seen.mesos.tasks.get(task)?.kind === 'over'}`)
     : [];
-  const isScanning = !isConfirmed || scansForStrays(match.record, ageMs);
+  // Such a task may hold a reservation that the record lacks too, and Mesos offers it only after the task has ended.
+  const hasUnknownTaskEnded = sinceUnknownTaskMs > 0 && sinceUnknownTaskMs < RESCAN_DURATION_MS;
+  const isScanning = !isConfirmed || hasUnknownTaskEnded || scansForStrays(match.record, ageMs);
   return new Set([...wants, ...leaving, ...stopped, ...(isScanning ? ['look-around'] : [])]);
 }
 

@@ -1,9 +1,10 @@
 import { isNameTaskId } from '../../protocol/identifiers.ts';
-import { seatsOf as allSeatsOf } from '../../protocol/record/cluster-record.ts';
+import { seatsOf as allSeatsOf, type ClusterRecord } from '../../protocol/record/cluster-record.ts';
 import { OLD_DISKS_MAX } from '../../protocol/record/recovery.ts';
 import { unknownOldData } from '../../protocol/record/seat.ts';
 import { objectionToDestroying } from '../destruction.ts';
-import { block, evidenceOf, kill, type Pass, wakeWithin } from '../pass.ts';
+import type { Observation } from '../observation.ts';
+import { block, kill, type Pass, wakeWithin } from '../pass.ts';
 import { isEveryVoterHealthy } from '../quorum.ts';
 import { setAside } from '../seats.ts';
 import type { Membership } from './membership.ts';
@@ -55,16 +56,16 @@ export function removeUnknown(pass: Pass, membership: Membership | null): void {
 }
 
 /** Returns this framework's running or unreachable tasks that are missing from the cluster record. */
-export function unknownTasks(pass: Pass, kind: 'alive' | 'unreachable' = 'alive'): readonly UnknownTask[] {
+export function unknownTasks(
+  { record, seen }: { readonly record: ClusterRecord; readonly seen: Observation },
+  kind: 'alive' | 'unreachable' = 'alive',
+): readonly UnknownTask[] {
   const known = new Set(
-    allSeatsOf(pass.record).flatMap(({ task, nameTask }) =>
-      nameTask === null ? [task] : [task, nameTask.task],
-    ),
+    allSeatsOf(record).flatMap(({ task, nameTask }) => (nameTask === null ? [task] : [task, nameTask.task])),
   );
-  return [...pass.seen.mesos.tasks.keys()].flatMap((task) => {
-    const evidence = evidenceOf(pass, task);
-    return evidence?.kind === kind && !known.has(task) ? [{ task, agentId: evidence.agentId }] : [];
-  });
+  return [...seen.mesos.tasks].flatMap(([task, evidence]) =>
+    evidence.kind === kind && !known.has(task) ? [{ task, agentId: evidence.agentId }] : [],
+  );
 }
 
 export interface UnknownTask {

@@ -57,3 +57,15 @@ it.each([
   );
   expect(looks).toEqual(expected);
 });
+
+it('offers are requested for a minute after the end of a task that the record does not list', () => {
+  const seen = { wallMs: 0, mesos: { tasks: new Map() } } as never;
+  const match = { record: record({}), unmatched: [] } as never;
+
+  const looks = [0, 1, 59_000, 60_000].map(
+    (sinceUnknownTaskMs) =>
+      wantedKeys(match, seen, { isConfirmed: true, ageMs: 0, sinceUnknownTaskMs }).size > 0,
+  );
+
+  expect(looks).toEqual([false, true, true, false]);
+});
