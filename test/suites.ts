@@ -230,6 +230,7 @@ export const SUITES: readonly Suite[] = [
   onMesos('recovery-real-mesos', ['recovery/{disasters,old-epoch,policy,restoring,sources}']),
   onMesos('proxy-real-mesos', ['proxy/cluster/*'], { tools: ['strace'] }),
   onMesos('kubernetes-real-mesos', ['kubernetes/*'], { tools: ['kubernetes'] }),
+  onMesos('manual-real-mesos', ['manual/first-cluster'], { timeoutMin: 30, tools: ['systemd'] }),
 
   scenarios('conformance', 'named', { exclusive: 'machine', timeoutMin: 300 }),
   scenarios('soak', 'named', { exclusive: 'machine', paths: ['../bench/soak'], timeoutMin: 60 }),
