@@ -63,8 +63,8 @@ test('the package offers an update from our releases, and none from revisions 0 
   expect(json('package.json')).toMatchObject({
     name: 'etcd',
     packagingVersion: '4.0',
-    upgradesFrom: ['0.1.0-3.6.17', '0.4.0-3.6.17', '0.5.0-3.6.18'],
-    downgradesTo: ['0.1.0-3.6.17', '0.4.0-3.6.17', '0.5.0-3.6.18'],
+    upgradesFrom: ['0.1.0-3.6.17', '0.4.0-3.6.17', '0.5.0-3.6.18', '0.7.0-3.6.18'],
+    downgradesTo: ['0.1.0-3.6.17', '0.4.0-3.6.17', '0.5.0-3.6.18', '0.7.0-3.6.18'],
   });
 });
 

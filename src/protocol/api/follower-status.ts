@@ -8,7 +8,7 @@ const problemsSchema = z.array(z.object({ code: z.string(), message: z.string(),
 
 /** A follower's state with its assessment. `backup status`, the health route and the metrics only render it (E6). */
 export const followerStatusSchema = followerViewSchema.extend({
-  /** Whether it is a standby, or a writer whose archive can restore the present state. */
+  /** Whether it is a standby, or a writer that follows, has a full backup and knows of no grave problem. */
   healthy: z.boolean(),
   warnings: problemsSchema,
   /** The other problems, and the missing proofs. */
