@@ -48,12 +48,13 @@ export async function claimPorts(begin: number, end: number): Promise<PortRange 
 
 /**
  * Finds a free port. Ephemeral ports are avoided because an outgoing connection could take such a port while the server
- * is restarting. Rejects with code `no-free-ports` if no port is available.
+ * is restarting. So are the ranges that a local cluster has claimed. Rejects with code `no-free-ports` if no port is available.
  */
 export async function findFreePort(random: Random): Promise<number> {
   for (let attempt = 0; attempt < TRIES_MAX; attempt += 1) {
     const port = FIRST_PORT + Math.floor(random.next() * (LAST_PORT - FIRST_PORT + 1));
-    if (await isPortFree(port)) return port;
+    const isClaimed = ownerOf(claimFile(Math.floor(port / 100))) !== null;
+    if (!isClaimed && (await isPortFree(port))) return port;
   }
   throw noFreePorts(1);
 }
