@@ -100,7 +100,8 @@ export function createLocalMaster(options: LocalMasterOptions, world: LocalMaste
     },
     isLeading: async () => {
       if (identity === null || !isAlive(identity)) return false;
-      const answer = await ask('GET', '/slaves', null, LEADING_MS_MAX).catch(() => null);
+      // Apache Mesos serves its pages as soon as it is elected, but its APIs only once it has recovered its registry.
+      const answer = await ask('POST', '/api/v1', { type: 'GET_MASTER' }, LEADING_MS_MAX).catch(() => null);
       return answer !== null && isFromLeader(answer);
     },
     ask,

@@ -115,7 +115,7 @@ export async function createLocalMasters(
     address: zookeeper ?? masterAt(0).url,
     start: async () => {
       await Promise.all(masters.map((master) => master.start()));
-      if (zookeeper !== undefined) await awaitLeader();
+      await awaitLeader();
     },
     leading,
     awaitLeader,
