@@ -66,17 +66,7 @@ export function explainUnplaced(unplaced: Unplaced): Blocked {
   if (agents.length === 0) {
     return { code: 'waits-for-offers', slot, message: 'no agent has offered anything yet' };
   }
-  const lacking = [
-    shortfall('cpus', '', cpus, agents, (agent) => agent.cpus),
-    shortfall('memory', ' MB', memMb, agents, (agent) => agent.memMb),
-    onMount
-      ? shortfall('MOUNT disk', ' MB', diskMb, agents, (agent) => agent.mountMb)
-      : shortfall('disk', ' MB', diskMb, agents, (agent) => agent.diskMb),
-    shortfall('ports', '', SEAT_PORTS, agents, (agent) => agent.ports),
-  ].filter((text) => text !== null);
-  if (lacking.length > 0) {
-    return { code: 'offers-never-fit', slot, message: `no agent is large enough: ${lacking.join('; ')}` };
-  }
+
   const held = new Set(record.seats.filter((seat) => seat.lost === null).map((seat) => seat.hostname));
   const vacant = rules.isOnePerHost ? agents.filter((agent) => !held.has(agent.hostname)) : agents;
   const down = new Set([...unplaced.agentsDown].map((id) => capacity.get(id)));
@@ -94,6 +84,22 @@ export function explainUnplaced(unplaced: Unplaced): Blocked {
       message: `all ${hosts} known hosts already have a member, and only one member per host is allowed`,
     };
   }
+
+  // An agent that has a member offers only what that member leaves, which says nothing about its size.
+  const lacking = [
+    shortfall('cpus', '', cpus, free, (agent) => agent.cpus),
+    shortfall('memory', ' MB', memMb, free, (agent) => agent.memMb),
+    onMount
+      ? shortfall('MOUNT disk', ' MB', diskMb, free, (agent) => agent.mountMb)
+      : shortfall('disk', ' MB', diskMb, free, (agent) => agent.diskMb),
+    shortfall('ports', '', SEAT_PORTS, free, (agent) => agent.ports),
+  ].filter((text) => text !== null);
+  if (lacking.length > 0) {
+    const candidates = free.length < agents.length ? 'free agent' : 'agent';
+    const message = `no ${candidates} is large enough: ${lacking.join('; ')}`;
+    return { code: 'offers-never-fit', slot, message };
+  }
+
   const failure = [...capacity]
     .map(([id, agent]) => (free.includes(agent) ? unplaced.failures.get(id) : undefined))
     .find((one) => one !== undefined && (one.pauseMs > 0 || unplaced.causeOf(one.seat) !== ''));

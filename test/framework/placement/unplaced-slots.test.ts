@@ -30,6 +30,18 @@ describe('the reason why a slot has no seat', () => {
     });
   });
 
+  it('is no lack of memory on an agent that a member fills, because it could take no second one', () => {
+    const ours = record({ seats: [seat()] });
+    const filled = offer({ mem: 200 });
+
+    expect(why([filled], ours)).toMatchObject({ code: 'no-free-host' });
+    expect(why([filled, offer({ agent: 'S2', mem: 100, hostname: 'small' })], ours)).toMatchObject({
+      code: 'offers-never-fit',
+      message:
+        'no free agent is large enough: memory: 288 MB needed, at most 100 MB on small, 188 MB missing',
+    });
+  });
+
   it('distinguishes agents that are too small from offers that may still come', () => {
     expect(why([])).toMatchObject({ code: 'waits-for-offers' });
     expect(why([offer({ mem: 100 }), offer({ agent: 'S2', mem: 200, hostname: 'big' })])).toEqual({
