@@ -9,6 +9,7 @@ import { type Pass, slotsOf, startPass, updateNeedsForce } from '../../reconcile
 import { objectionToTarget } from '../../reconcile/updates/update-objections.ts';
 import {
   describeUpdate,
+  differenceOf,
   forcedStep,
   isBehind,
   seatsToUpdate,
@@ -155,6 +156,9 @@ function stepOf(record: ClusterRecord, slot: string, { pass, target, waits }: Pl
   if (behind === undefined)
     return step(name, rollout !== null && seats.length === 0 ? 'PENDING' : 'COMPLETE', slot);
   const what = describeUpdate(pass, behind, { target, scope: 'all' });
+  if (waits === null && rollout?.scope === 'options' && differenceOf(behind, target).artifact)
+    return step(name, 'PENDING', sentences`${what}; the new version waits for ${command('update start')}`);
+
   const lacksArchive =
     pass !== null && pass.seen.archive === null && changesMemberMinor(pass, behind, target);
   const full = lacksArchive ? ['no full backup will be taken because no archive is configured'] : [];

@@ -81,6 +81,15 @@ test('waits for an operator before changing the tarball, and warns that there wi
   `);
 });
 
+test('does not promise the new tarball while only new options roll out', () => {
+  const spec = { ...SPEC, etcd: { ...SPEC.etcd, flags: '--a=b' } };
+  const ours = cluster([], { rollout: rollout({ scope: 'options', target: targetOf(spec) }) });
+
+  const [first] = planOf(ours, 'update', { spec }).phases[0]?.steps ?? [];
+
+  expect(first?.message).toMatch(/changed etcd options; the new version waits for etcd-mesos update start$/);
+});
+
 test('shows the full backup before an upgrade if there is an archive', () => {
   const told = (ours: ClusterRecord, finishedAtMs: number | null): string[] => {
     const verifiedFull = finishedAtMs === null ? null : { finishedAtMs, rollout: 'backed-up' };
