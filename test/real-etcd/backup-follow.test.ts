@@ -94,6 +94,11 @@ test.concurrent('one directory serves a follower and its commands', async (conte
   expect(await run('check')).toMatch(/^exit 1.*needs a scheduler/s);
   expect(await runLine(`pod list --scheduler ${url}`)).toMatch(/^exit 1.*needs a scheduler/s);
 
+  const summary = await run('backup log --summary');
+  const [, proposed = summary] = /etcd-mesos (backup undo .*)/.exec(summary) ?? [];
+  expect(await runLine(`${proposed} --dry-run`)).toMatch(/^exit 0.*will be put back/s);
+  expect(await run('backup list')).toContain('the first backup');
+
   expect(await run(`backup undo --prefix= --to 3 --endpoints ${etcd.url}`)).toMatch(/^exit 2.*any-etcd.md/s);
   expect(await run(`backup undo --prefix /app/ --to 3 --yes --endpoints ${etcd.url}`)).toMatch(/^exit 0/);
   expect(await etcd.content()).toBe(ONLY_MISSING_BACK);
@@ -155,4 +160,6 @@ test.concurrent('wrong options end a follower at its start', async (context) => 
 
   writeFileSync(path('follower.json'), '{');
   expect(await run('backup follow')).toMatch(/^exit 2.*docs\/any-etcd.md/s);
+  rmSync(path('follower.json'));
+  expect(await run('backup follow')).toMatch(/^exit 2.*Check the path/s);
 });

@@ -130,11 +130,9 @@ export class FullTaker {
     if (fulls.some(isMet)) return;
     // After a restore, the members may still be starting. `needFirst` schedules the first backup later.
     if (newest === undefined && this.#options.onFirstFull !== undefined) return;
-    this.#need({
-      reason: 'the revision log cannot be restored without a new full backup',
-      verify: false,
-      isMet,
-    });
+    // The reason stays with the backup, so it must not read as a fault of the archive later.
+    const reason = newest === undefined ? 'the first backup' : 'a new base for the revision log';
+    this.#need({ reason, verify: false, isMet });
   }
 
   /** Schedules the first full backup of a restored epoch, if there is none yet. Call this once a member is serving. */

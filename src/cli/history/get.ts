@@ -61,7 +61,8 @@ export async function printDiskKeys(directory: string, flags: DiskRequest & Form
 
 function remarkOnCount({ count }: PastKeys, point: string, { values }: FormatFlags): void {
   const hidden = values === true || count === 0 ? '' : ' To see the values, add --values.';
-  if (process.stdout.isTTY) remark(`${countOf(count, 'key')} at ${point}.${hidden}`);
+  // A person who redirects the value must still learn that the key was not found.
+  if (process.stderr.isTTY) remark(`${countOf(count, 'key')} at ${point}.${hidden}`);
 }
 
 async function* partsOf(

@@ -1,6 +1,7 @@
 import { DAY_MS, formatDuration, MINUTE_MS } from '../../base/duration.ts';
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
+import { readFollowOptions } from '../../runtime/follower/follower-config.ts';
 import {
   type FoundScope,
   type Group,
@@ -17,8 +18,9 @@ import {
   timeOfRevision,
 } from '../../runtime/history/history.ts';
 import { timeText } from '../../runtime/history/moments.ts';
+import { knownCircumstances } from '../common/advised-options.ts';
 import type { LogFlags } from './history-flags.ts';
-import { type Break, breakJson, breakText, undoCommand } from './history-text.ts';
+import { type Break, breakJson, breakText, type Options, undoCommand } from './history-text.ts';
 import { bytesField, jsonArray } from './stream-output.ts';
 import { PROTECT_FIRST, retainCommands } from './volume-patches.ts';
 
@@ -27,6 +29,11 @@ interface Context
     Pick<FoundScope, 'selection' | 'etcdPrefixes'> {
   readonly period: Period;
   readonly flags: LogFlags;
+}
+
+interface UndoContext extends Context {
+  /** The options with which an undo reaches an etcd that has no scheduler. */
+  readonly target: Options | null;
 }
 
 interface DeletionRow extends ListedDeletion {
@@ -66,14 +73,26 @@ export async function* summaryOf(
   const toMs = await timeOfRevision(archive, ancestry, period.last, signal);
   const spanMs = fromMs === null || toMs === null ? DAY_MS : toMs - fromMs;
   const intervalMs = INTERVALS_MS.find((each) => spanMs <= each * INTERVALS_MAX) ?? DAY_MS;
-  const rows = rowsOf(items, intervalMs, context);
-  yield* flags.json === true ? jsonArray(jsonOf(rows, intervalMs)) : linesOf(rows, intervalMs, context);
+  const target = await findFollowedEtcd(context);
+  const rows = rowsOf(items, intervalMs, { ...context, target });
+
+  if (flags.json === true) yield* jsonArray(jsonOf(rows, intervalMs));
+  else yield* linesOf(rows, intervalMs, isFollowed(archive) && target === null);
+}
+
+/** Returns `null` unless the archive was opened with the directory of the follower that writes it. */
+async function findFollowedEtcd({ archive }: Context): Promise<Options | null> {
+  const { directory, isFollower } = knownCircumstances();
+  if (directory === undefined || isFollower !== true || !isFollowed(archive)) return null;
+
+  const { endpoints } = await readFollowOptions(directory);
+  return { endpoints: endpoints.join(','), config: directory };
 }
 
 async function* rowsOf(
   items: AsyncIterable<HistoryItem>,
   intervalMs: number,
-  context: Context,
+  context: UndoContext,
 ): AsyncGenerator<Row> {
   const { period, selection, etcdPrefixes, flags } = context;
   const summary = new Summary(intervalMs, etcdPrefixes);
@@ -96,7 +115,10 @@ async function* rowsOf(
 }
 
 /** Returns `null` if no prefix that can be typed selects the keys. */
-function commandFor(deletion: ListedDeletion, { flags, period, etcdPrefixes }: Context): string | null {
+function commandFor(
+  deletion: ListedDeletion,
+  { flags, period, etcdPrefixes, target }: UndoContext,
+): string | null {
   const { group, origin, isRoutine, underWay } = deletion;
   const options = {
     cascade: deletion.hasDependents || undefined,
@@ -106,6 +128,7 @@ function commandFor(deletion: ListedDeletion, { flags, period, etcdPrefixes }: C
     'before-deletion': !isRoutine || undefined,
     // A revision alone means the newest epoch, but a time in `--to` may have selected another.
     epoch: flags.epoch ?? (flags.to === 'head' ? undefined : period.ancestry.epoch.document.epoch),
+    ...target,
   };
 
   const typedPrefix = flags.etcdPrefix === '' ? '/' : flags.etcdPrefix;
@@ -159,7 +182,7 @@ async function* jsonOf(rows: AsyncIterable<Row>, intervalMs: number): AsyncGener
 async function* linesOf(
   rows: AsyncIterable<Row>,
   intervalMs: number,
-  { archive }: Context,
+  lacksEndpoints: boolean,
 ): AsyncGenerator<string> {
   const line = (time: string, counts: readonly (string | number)[], keys: string): string =>
     `${time.padEnd(17)}${counts.map((count) => String(count).padStart(9)).join('')}  ${keys}\n`;
@@ -189,7 +212,7 @@ async function* linesOf(
     else yield breakText(row);
   }
   if (heading === null) yield '\nThe archive shows no deletion of these keys in this period.\n';
-  else if (isFollowed(archive)) yield `\n${NO_SCHEDULER}\n`;
+  else if (lacksEndpoints) yield `\n${NO_SCHEDULER}\n`;
 }
 
 function deletionText(deletion: ListedDeletion, command: string | null): string {

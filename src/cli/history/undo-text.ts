@@ -23,7 +23,7 @@ const PLANNED: Readonly<Record<Treatment, string>> = {
   terminating: 'left out, because Kubernetes was already deleting them (choose an earlier --to)',
   notArchived: 'NOT reverted or deleted, because only missing keys can come back',
   unsafe: 'LEFT OUT, because they do not fit the cluster as it is now (see below)',
-  same: 'as they were',
+  same: 'already as they were, so nothing is written',
 };
 
 /** If only missing keys can come back, no option helps with these. */

@@ -1,6 +1,6 @@
 import { stat } from 'node:fs/promises';
 import path from 'node:path';
-import { describeError, hintOf } from '../../base/errors.ts';
+import { describeError, hasCode, hintOf } from '../../base/errors.ts';
 import {
   anchoredAt,
   isValues,
@@ -37,9 +37,12 @@ export async function readJson(name: string, signal?: AbortSignal): Promise<unkn
     signal?.throwIfAborted();
     const example =
       path.basename(name) === FOLLOWER_FILE ? 'docs/any-etcd.md' : 'docs/reference/options.jsonc';
+    const hint = hasCode(cause, 'ENOENT')
+      ? 'Check the path of the directory or the file.'
+      : `The file must contain a JSON object with option names as keys, as in ${example}.`;
     throw new StartError('config-unreadable', `${name} cannot be read: ${describeError(cause)}`, {
       cause,
-      hint: hintOf(cause, `The file must contain a JSON object with option names as keys, as in ${example}.`),
+      hint: hintOf(cause, hint),
     });
   }
 }
