@@ -6,6 +6,8 @@ import { join } from 'node:path';
 /* Removes the cgroups and work directory mounts that a killed agent with linux isolation leaves behind. */
 
 const HIERARCHIES = '/sys/fs/cgroup';
+const EXIT_MS_MAX = 30_000;
+const POLL_MS = 20;
 
 /** Whether this machine has cgroups v1 with one hierarchy per controller, as Mesos requires. */
 export function hasControlGroups(): boolean {
@@ -37,5 +39,16 @@ function removeControlGroup(path: string): void {
   for (const entry of readdirSync(path, { withFileTypes: true })) {
     if (entry.isDirectory()) removeControlGroup(join(path, entry.name));
   }
+  awaitEmpty(path);
   rmdirSync(path);
+}
+
+/** A killed process shows no environment any more, and so counts as gone, before its last thread leaves the cgroup. */
+function awaitEmpty(path: string): void {
+  const endMs = performance.now() + EXIT_MS_MAX;
+  const neverNotified = new Int32Array(new SharedArrayBuffer(4));
+
+  while (readFileSync(join(path, 'tasks'), 'utf8') !== '' && performance.now() < endMs) {
+    Atomics.wait(neverNotified, 0, 0, POLL_MS);
+  }
 }
