@@ -109,7 +109,8 @@ function agentFlags(agent: AgentSettings, { home, isolation, path }: ApacheMesos
     ...(isolation === 'linux' ? { cgroups_root: controlGroupOf(workDirectory) } : {}),
     isolation: isolators.join(','),
     systemd_enable_support: false,
-    switch_user: false,
+    // Only root can switch. Without the switch, the fetcher runs as the task's user and cannot write to the sandbox.
+    switch_user: process.getuid?.() === 0,
     registration_backoff_factor: '100ms',
     resources: `cpus:${agent.cpus};mem:${agent.memMb};disk:${agent.diskMb};ports:[${begin}-${end}]`,
     executor_environment_variables: JSON.stringify(environment),
