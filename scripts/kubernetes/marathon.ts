@@ -191,8 +191,7 @@ function taskInfoOf(
     HOST: hostname,
     MARATHON_APP_RESOURCE_CPUS: app.cpus.toFixed(3),
     MARATHON_APP_RESOURCE_MEM: app.mem.toFixed(1),
-    // Apache Mesos sets these two.
-    LIBPROCESS_IP: host.address,
+    // Apache Mesos sets this.
     MESOS_SLAVE_ID: offer.agent_id.value,
     ...(isolated ? { KUBE_NODE_DIR: host.directory, KUBE_PAUSE_IMAGE: IMAGE } : {}),
   };
@@ -204,12 +203,14 @@ function taskInfoOf(
     ),
     [isolated ? image : null, 'busybox.image'] as const,
   ];
+  // Apache Mesos sets this too. Its executor gets the task's variables, and would try to listen on this address.
+  const withAddress = ['env', `LIBPROCESS_IP=${host.address}`];
   const steps = [
     'mkdir secrets',
     ...files.flatMap(([source, name]) => (source === null ? [] : `ln -s ${quoted(source)} ${quoted(name)}`)),
     // In an image, Mesos does not start a task in its sandbox.
     'cd /',
-    `exec ${[...host.enter, 'sh', '-c', app.cmd].map(quoted).join(' ')}`,
+    `exec ${[...host.enter, ...withAddress, 'sh', '-c', app.cmd].map(quoted).join(' ')}`,
   ];
   const name = partsOf(app.id).toReversed().join('.');
   return {
