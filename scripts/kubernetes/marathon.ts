@@ -141,7 +141,8 @@ function subscribe(masterUrl: string, onEvent: (event: ConnectionEvent) => void)
       user: 'root',
       name: 'marathon',
       roles: ['*'],
-      // As with Marathon, the tasks outlive a master that hangs.
+      // As with Marathon, the agents record the tasks, which outlive a master that hangs.
+      checkpoint: true,
       failover_timeout: 7 * 24 * 3600,
       capabilities: capabilities.map((type) => ({ type })),
     }),
