@@ -10,7 +10,7 @@ const config = { ...CONFIG, artifact: { kind: 'uri', uri, sha256: 'a'.repeat(64)
 const failed = (reason: string): Seat =>
   seat({ taskEnd: { state: 'TASK_FAILED', reason, message: 'Failed' } as Seat['taskEnd'] });
 const DOWNLOAD =
-  /agent-1 must be able to download https:\/\/files\.example\/etcd\.tgz: .*stderr of the task etcd-0__one$/;
+  /agent-1 must be able to download https:\/\/files\.example\/etcd\.tgz: .*stderr of the task etcd-0__one\. .*--no-switch_user/;
 
 function explain(seats: readonly Seat[], blocked: readonly object[], abandoned?: Seat, more: object = {}) {
   const wants = abandoned ? [{ kind: 'seat', slot: 'etcd-0' }] : [];
