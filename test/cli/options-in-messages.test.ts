@@ -28,6 +28,7 @@ const OTHER_OPTIONS = [
   '--max_agent_ping_timeouts',
   '--no-same-owner',
   '--no-same-permissions',
+  '--no-switch_user',
   '--output',
   '--trusted-ca-file',
   '--wipe',
