@@ -71,7 +71,9 @@ export function createPass(parts: PassParts): (spec: Spec, signal: AbortSignal) 
 
   const settleOffers = ({ seen, offers }: Observed, match: Match): number => {
     const nowMs = clock.monotonicMs();
-    if (unknownTasks({ record: match.record, seen }).length > 0) unknownTaskSeenMs = nowMs;
+    // A name task leaves the record in every repair, before it is killed.
+    const unknown = unknownTasks({ record: match.record, seen });
+    if (unknown.some(({ task }) => !isNameTaskId(task))) unknownTaskSeenMs = nowMs;
 
     const { isConfirmed } = firstStartCheck;
     const kept = isConfirmed

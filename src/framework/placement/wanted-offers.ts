@@ -23,7 +23,7 @@ export function wantedKeys(
     readonly isConfirmed: boolean;
     /** The scheduler's uptime, measured with the monotonic clock. */
     readonly ageMs: number;
-    /** The time since a task that the record lacks was last seen running. It is 0 while one runs. */
+    /** The time since a member's task that the record lacks was last seen running. It is 0 while one runs. */
     readonly sinceUnknownTaskMs?: number;
   },
 ): ReadonlySet<string> {
