@@ -92,6 +92,30 @@ test('a task is launched and killed, and each of its states is reported', async 
   await scheduler.awaitUpdate('t2', { state: 'TASK_FAILED', message: 'Command exited with status 9' });
 });
 
+test('a task’s LIBPROCESS_IP reaches its executor, which crashes if the address is not its host’s', async () => {
+  await start();
+
+  // RFC 5737 reserves this address for documents.
+  await scheduler.launch('foreign', 'a.example', 'true', [{ name: 'LIBPROCESS_IP', value: '203.0.113.77' }]);
+  await scheduler.launch('own', 'b.example', 'true', [{ name: 'LIBPROCESS_IP', value: '127.0.0.1' }]);
+
+  await scheduler.awaitUpdate('foreign', { source: 'SOURCE_AGENT', reason: 'REASON_EXECUTOR_TERMINATED' });
+  expect(scheduler.statesOf('foreign')).toEqual(['TASK_FAILED']);
+  await scheduler.awaitUpdate('own', { state: 'TASK_FINISHED' });
+});
+
+test('an agent keeps no record of a task whose framework asks for no checkpoints', async () => {
+  await start();
+  await scheduler.close();
+  const careless = startScheduler(cluster.masterUrl, null, { checkpoint: false, name: 'careless' });
+  cleanups.unshift(careless.close);
+
+  await careless.launch('t1', 'a.example', SLEEP);
+  await careless.awaitUpdate('t1', { state: 'TASK_RUNNING' });
+
+  expect(cluster.tasks(0)).toEqual([]);
+});
+
 test('an agent that stops responding becomes unreachable, and reconnects with its task still running', async () => {
   await start(300);
   await scheduler.launch('t1', 'a.example', SLEEP);

@@ -78,7 +78,12 @@ export function startScheduler(
       .catch(() => undefined);
   }
 
-  async function launch(taskId: string, hostname: string, command: string): Promise<number> {
+  async function launch(
+    taskId: string,
+    hostname: string,
+    command: string,
+    variables: readonly { name: string; value: string }[] = [],
+  ): Promise<number> {
     const offer = await until(`an offer of ${hostname}`, () =>
       [...offers.values()].find((candidate) => candidate.hostname === hostname),
     );
@@ -105,7 +110,7 @@ export function startScheduler(
                   task_id: { value: taskId },
                   agent_id: offer.agent_id,
                   resources: [scalar('cpus', 0.1), scalar('mem', 32)],
-                  command: { shell: true, value: command },
+                  command: { shell: true, value: command, environment: { variables } },
                 },
               ],
             },

@@ -63,9 +63,13 @@ function agentArguments(agent: AgentSettings): string[] {
   return args;
 }
 
+/** Mesos writes a task to the disk only if its framework asks for checkpoints. */
 function readTasks(directory: string): readonly LocalTask[] {
-  const tasks = readStoredAgent(directory)?.checkpoint.tasks ?? [];
-  return tasks.map(({ task, containerId, executorId, executorPid }) => {
+  const { tasks = [], frameworks = [] } = readStoredAgent(directory)?.checkpoint ?? {};
+  const asking = frameworks.filter(({ checkpoint }) => checkpoint === true).map(({ id }) => id?.value);
+  const recorded = tasks.filter(({ frameworkId }) => asking.includes(frameworkId));
+
+  return recorded.map(({ task, containerId, executorId, executorPid }) => {
     const parent = parentContainer(containerId);
     const path = join(directory, 'containers', parent ?? containerId, EXECUTOR_JOURNAL);
     const started = createJournalReader(path)().find(

@@ -1,4 +1,6 @@
 import { CodedError } from '../../base/errors.ts';
 
 /** Thrown if a task cannot be started. The framework receives the error message in the task's status update. */
-export class ContainerError extends CodedError<'executor-start-failed' | 'bad-volume' | 'too-many-uris'> {}
+export class ContainerError extends CodedError<
+  'executor-start-failed' | 'executor-crashed' | 'bad-volume' | 'too-many-uris'
+> {}

@@ -1,6 +1,6 @@
 import { mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { describeError } from '../../base/errors.ts';
+import { describeError, hasCode } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { ContainerError } from './container-error.ts';
 import {
@@ -229,9 +229,13 @@ function launch(
   void deliver().catch((error: unknown) => {
     if (signal.aborted) return;
     runtime.options.logger.warn('container launch failed', { container: container.id, error });
-    const message = `Failed to launch container: ${describeError(error)}`;
-    cancel(runtime, container, launching, { kind: 'fetch-failed', message });
+    cancel(runtime, container, launching, eventOfFailure(error));
   });
+}
+
+function eventOfFailure(error: unknown): ContainerEvent {
+  if (hasCode(error, 'executor-crashed')) return { kind: 'executor-terminated' };
+  return { kind: 'fetch-failed', message: `Failed to launch container: ${describeError(error)}` };
 }
 
 async function startExecutor(runtime: Runtime, container: Container): Promise<void> {

@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { appendFileSync, mkdirSync, statSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { join, normalize } from 'node:path';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, HttpTransport } from '../../base/ports.ts';
@@ -30,7 +32,26 @@ export async function prepareTask(
 ): Promise<PreparedTask> {
   const sandbox = makeSandbox(options, spec);
   assertVolumes(spec.volumes);
-  return await prepareIn(sandbox, options, spec, signal);
+  const prepared = await prepareIn(sandbox, options, spec, signal);
+  await assertExecutorCanListen(prepared);
+  return prepared;
+}
+
+/** Mesos gives a command's variables to its executor too, which crashes if it cannot listen on `LIBPROCESS_IP`. */
+async function assertExecutorCanListen({ spec, sandbox }: PreparedTask): Promise<void> {
+  const variables = spec.command.environment?.variables ?? [];
+  const host = variables.findLast(({ name }) => name === 'LIBPROCESS_IP')?.value;
+  if (host === undefined) return;
+
+  const server = createServer().listen({ host, port: 0 });
+  try {
+    await once(server, 'listening');
+  } catch (error) {
+    appendFileSync(join(sandbox, 'stderr'), `Failed to initialize: ${describeError(error)}\n`);
+    throw new ContainerError('executor-crashed', `the executor cannot listen on ${host}`);
+  } finally {
+    server.close();
+  }
 }
 
 /** Creates the sandboxes for a task group's executor and for each task in the group. */

@@ -72,6 +72,10 @@ const UNSUPPORTED: readonly Unsupported[] = [
     answer: 'The master sends an ERROR event with the missing capability, then closes the stream',
   },
   {
+    what: 'Ending the tasks of a framework without `checkpoint` when their agent stops',
+    answer: 'They keep running, and the restarted agent recovers them',
+  },
+  {
     what: 'A persistent registry for a standalone master',
     answer:
       'A restarted master has a new ID and accepts agents and frameworks that reconnect. The master loses the ' +
