@@ -46,7 +46,7 @@ export async function copyAndCheck(options: CheckedCopyOptions, signal: AbortSig
   const last =
     failure === null ? await lastRestorable(to, await findAncestry(to, null, signal), signal) : undefined;
   return {
-    fullsCopied: fresh.size,
+    fullsCopied: check.fullsCopied,
     fullsPruned: check.fullsPruned,
     restorable: last === undefined ? null : { revision: String(last.to), atMs: last.toMs },
     problems: problems.length > 0 ? problems : check.originalProblems.slice(0, PROBLEMS_MAX),

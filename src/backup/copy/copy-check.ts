@@ -26,6 +26,8 @@ export interface CopyCheck {
   readonly copyProblems: readonly string[];
   /** The original's damage. It is looked for only if an intact copy lacks something. */
   readonly originalProblems: readonly string[];
+  /** How many of the fresh backups the copy lists. A damaged `full.json` is never replaced, so it hides one. */
+  readonly fullsCopied: number;
   readonly fullsPruned: number;
 }
 
@@ -42,9 +44,11 @@ export async function checkCopiedArchive(options: CopyCheckOptions): Promise<Cop
   const unpruned = new Set(found.map(({ full }) => full.name));
 
   const { lacks, fullsPruned } = findShortfall({ original, copy, unpruned, retention }, nowMs);
+  const listed = copy.epochs.flatMap(({ fulls }) => fulls);
+  const fullsCopied = listed.filter(({ name }) => options.fresh.has(name)).length;
   if (problems.length > 0 || lacks.length === 0) {
     const copyProblems = [...problems.map(describeProblem), ...lacks.map(describeLack)];
-    return { copyProblems, originalProblems: [], fullsPruned };
+    return { copyProblems, originalProblems: [], fullsCopied, fullsPruned };
   }
 
   // A listing shows no altered bytes, so the original may restore less than it seemed to.
@@ -52,6 +56,7 @@ export async function checkCopiedArchive(options: CopyCheckOptions): Promise<Cop
   return {
     copyProblems: lacks.filter((lack) => holds(verified, lack)).map(describeLack),
     originalProblems: verified.problems.map(describeProblem),
+    fullsCopied,
     fullsPruned,
   };
 }

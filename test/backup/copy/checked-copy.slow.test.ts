@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type CheckedCopy, copyAndCheck } from '../../../src/backup/copy/checked-copy.ts';
 import { openCopy } from '../../../src/backup/copy/open-copy.ts';
-import { fullDataKey, segmentKey } from '../../../src/backup/format/object-keys.ts';
+import { fullDataKey, fullKey, segmentKey } from '../../../src/backup/format/object-keys.ts';
 import { type Archive, beginEpoch, openArchive } from '../../../src/backup/log/archive.ts';
 import { allFulls } from '../../../src/backup/restore/single-backup.ts';
 import { sealedStore } from '../../../src/backup/store/sealed-store.ts';
@@ -106,6 +106,19 @@ test.for([{ lost: [0] }, { lost: [1] }, { lost: [0, 1] }])(
     expect(await meaningOf(await opened(store))).toEqual(await meaningOf(from));
   },
 );
+
+test('a backup whose document is empty in the copy does not count as copied', async () => {
+  const { from } = await lived();
+  const newest = (await allFulls(from, never)).at(-1) ?? expect.unreachable();
+  const store = createMemoryArchiveStore();
+  await copy(from, store);
+  store.objects.set(fullKey(newest.document.epoch, newest.name), Buffer.alloc(0));
+
+  const { fullsCopied, copyProblems } = await copy(from, store);
+
+  expect(copyProblems.join('\n')).toContain(newest.name);
+  expect(fullsCopied).toBe(0);
+});
 
 test('a damaged backup of the original fails every run, and is copied once it is repaired', async () => {
   const { store, from } = await lived();
