@@ -41,7 +41,7 @@ export interface RevisionWatcherStatus {
   readonly url: string | null;
   /** The last revision that was received. */
   readonly seenRevision: bigint;
-  /** The reason why the last watch failed, or `null` while a watch is active. */
+  /** The reason why the last watch failed, once it has failed on every member. One that restarts is no problem. */
   readonly problem: string | null;
 }
 
@@ -77,6 +77,7 @@ export class RevisionWatcher {
   #lastEvents: readonly Uint8Array[] = [];
   #url: string | null = null;
   #problem: string | null = null;
+  #failuresInARow = 0;
   #hasWatched = false;
   /** The revision from which a response was too large without fragments. */
   #tooLargeAt: bigint | null = null;
@@ -113,14 +114,15 @@ export class RevisionWatcher {
 
   /** Runs until `signal` aborts. The promise rejects only if there is a bug. */
   async run(signal: AbortSignal): Promise<void> {
-    const { members, clock, logger, restoredAt } = this.#options;
+    const { members, clock, restoredAt } = this.#options;
     let failures = 1;
     for (let turn = 0; !signal.aborted; turn += 1) {
       const before = this.#next;
       const watch = new AbortController();
       this.#watch = watch;
+      let sources: readonly ArchiveSource[] = [];
       try {
-        const sources = await members(signal);
+        sources = await members(signal);
         const source = sources[turn % Math.max(1, sources.length)];
         if (source === undefined)
           throw new EtcdError('unavailable', 'there is no known member to read revisions from');
@@ -131,8 +133,7 @@ export class RevisionWatcher {
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof EtcdError)) throw error;
-        this.#problem = describeError(watch.signal.reason instanceof EtcdError ? watch.signal.reason : error);
-        logger.debug('the watch on a member failed', { problem: this.#problem });
+        this.#noteFailure(watch.signal.reason instanceof EtcdError ? watch.signal.reason : error, sources);
       } finally {
         watch.abort();
       }
@@ -143,6 +144,14 @@ export class RevisionWatcher {
         signal,
       );
     }
+  }
+
+  #noteFailure(error: EtcdError, sources: readonly ArchiveSource[]): void {
+    const problem = describeError(error);
+    this.#options.logger.debug('the watch on a member failed', { problem });
+
+    this.#failuresInARow += 1;
+    if (this.#failuresInARow >= sources.length) this.#problem = problem;
   }
 
   /**
@@ -186,7 +195,7 @@ export class RevisionWatcher {
         ? client.watchAll(start, signal, true)
         : this.#fragments(client, start, signal);
       for await (const response of responses) {
-        [this.#url, this.#problem] = [url, null];
+        [this.#url, this.#problem, this.#failuresInARow] = [url, null, 0];
         if (!this.#hasWatched) this.#options.onFirstWatch?.();
         this.#hasWatched = true;
         const { revisions, leases, ending } = assembly.take(response);

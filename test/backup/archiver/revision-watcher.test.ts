@@ -98,6 +98,29 @@ test('no hash is recorded if a different cluster listens on the member’s addre
   expect(await proofTakerOf('def').take(never)).toBeNull();
 });
 
+test('a problem is reported only when the watch has failed on every member', async () => {
+  const fake = createFakeMember().connect('http://m0');
+  const over = new AbortController();
+  const problemsAtConnect: (string | null)[] = [];
+
+  const watcher: RevisionWatcher = new RevisionWatcher({
+    clusterId: FAKE_CLUSTER,
+    start: 2n,
+    members: () => Promise.resolve(['m0', 'm1', 'm2'].map((url) => ({ url }))),
+    connect: (url) => {
+      if (problemsAtConnect.push(watcher.status().problem) === 4) over.abort();
+      return { ...fake, status: () => Promise.reject(new EtcdError('unavailable', `${url} is down`)) };
+    },
+    queue: sampleQueue({}),
+    clock,
+    logger: silentLogger,
+    onGap: () => expect.fail('there is none'),
+  });
+  await watcher.run(over.signal);
+
+  expect(problemsAtConnect).toEqual([null, null, null, 'm2 is down']);
+});
+
 test('fragments are asked for only from a response that was too large until the watch has caught up', async () => {
   let aheadMs = 0;
   const watches: unknown[] = [];
