@@ -4,7 +4,7 @@ import { pinOf } from '../protocol/members-port.ts';
 import type { ClusterRecord } from '../protocol/record/cluster-record.ts';
 import { isRoutine } from '../reconcile/commands/certificate-commands.ts';
 import { decide } from '../reconcile/decide.ts';
-import { unknownTasks } from '../reconcile/members/unknown-tasks.ts';
+import { unknownMemberTasks } from '../reconcile/members/unknown-tasks.ts';
 import type { Observation, Spec } from '../reconcile/observation.ts';
 import type { FirstStartCheck } from './adoption/first-start-check.ts';
 import type { AfterPass, StoredPass } from './after-pass.ts';
@@ -71,9 +71,7 @@ export function createPass(parts: PassParts): (spec: Spec, signal: AbortSignal) 
 
   const settleOffers = ({ seen, offers }: Observed, match: Match): number => {
     const nowMs = clock.monotonicMs();
-    // A name task leaves the record in every repair, before it is killed.
-    const unknown = unknownTasks({ record: match.record, seen });
-    if (unknown.some(({ task }) => !isNameTaskId(task))) unknownTaskSeenMs = nowMs;
+    if (unknownMemberTasks({ record: match.record, seen }).length > 0) unknownTaskSeenMs = nowMs;
 
     const { isConfirmed } = firstStartCheck;
     const kept = isConfirmed

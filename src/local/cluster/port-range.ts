@@ -34,8 +34,8 @@ export async function claimPortRange(count: number, random: Random): Promise<Por
 
 /** Reserves the given port range. Returns `null` if any port in the range is in use or already reserved. */
 export async function claimPorts(begin: number, end: number): Promise<PortRange | null> {
-  // Each lock file covers a block of 100 ports. Lock every block that the range touches, to prevent overlaps.
-  const lockFiles = range(Math.floor(begin / 100), Math.floor(end / 100)).map(claimFile);
+  // Lock every block that the range touches, to prevent overlaps.
+  const lockFiles = range(blockOf(begin), blockOf(end)).map(claimFile);
   const claimed: string[] = [];
   const release = () => {
     for (const path of claimed) rmSync(path, { force: true });
@@ -48,12 +48,13 @@ export async function claimPorts(begin: number, end: number): Promise<PortRange 
 
 /**
  * Finds a free port. Ephemeral ports are avoided because an outgoing connection could take such a port while the server
- * is restarting. So are the ranges that a local cluster has claimed. Rejects with code `no-free-ports` if no port is available.
+ * is restarting. So are the ranges that a local cluster has claimed. Rejects with code `no-free-ports` if no port is
+ * available.
  */
 export async function findFreePort(random: Random): Promise<number> {
   for (let attempt = 0; attempt < TRIES_MAX; attempt += 1) {
     const port = FIRST_PORT + Math.floor(random.next() * (LAST_PORT - FIRST_PORT + 1));
-    const isClaimed = ownerOf(claimFile(Math.floor(port / 100))) !== null;
+    const isClaimed = ownerOf(claimFile(blockOf(port))) !== null;
     if (!isClaimed && (await isPortFree(port))) return port;
   }
   throw noFreePorts(1);
@@ -71,6 +72,9 @@ export function isPortFree(port: number): Promise<boolean> {
     server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
   });
 }
+
+/** Each lock file covers a block of 100 ports. */
+const blockOf = (port: number): number => Math.floor(port / 100);
 
 /** Returns a lock file path in the system's temporary directory, so that the lock applies to all users. */
 const claimFile = (hundred: number): string => join(tmpdir(), `etcd-mesos-local-ports-${hundred}`);

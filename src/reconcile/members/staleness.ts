@@ -1,10 +1,9 @@
 import { option, sentences } from '../../base/message.ts';
-import { isNameTaskId } from '../../protocol/identifiers.ts';
 import type { MemberStatus } from '../../protocol/member-status.ts';
 import { type DraftSeat, everySeatOf, freshStatus, nameOf, type Pass } from '../pass.ts';
 import { placesOf } from '../places/survey.ts';
 import type { Objection } from '../quorum.ts';
-import { type UnknownTask, unknownTasks } from './unknown-tasks.ts';
+import { type UnknownTask, unknownMemberTasks } from './unknown-tasks.ts';
 
 /** The evidence that the cluster record is older than the cluster, strongest first. */
 export interface Staleness {
@@ -23,13 +22,11 @@ export function staleness(pass: Pass): Staleness {
   const { number } = pass.record.epoch;
   const seats = everySeatOf(pass);
   const ahead = seats.find((seat) => (freshStatus(pass, seat)?.fence.epoch ?? 0) > number);
-  const isMember = ({ task, agentId }: UnknownTask): boolean =>
-    !isNameTaskId(task) && !pass.seen.mesos.agentsGone.has(agentId ?? '');
   return {
     startedSince: seats.filter((seat) => isStartedSince(pass, freshStatus(pass, seat)?.identity ?? null)),
     laterEpoch: ahead === undefined ? null : `${nameOf(ahead)} belongs to a later epoch`,
-    running: unknownTasks(pass).filter(isMember),
-    unreachable: unknownTasks(pass, 'unreachable').filter(isMember),
+    running: unknownMemberTasks(pass),
+    unreachable: unknownMemberTasks(pass, 'unreachable'),
   };
 }
 

@@ -57,7 +57,7 @@ export function removeUnknown(pass: Pass, membership: Membership | null): void {
 
 /** Returns this framework's running or unreachable tasks that are missing from the cluster record. */
 export function unknownTasks(
-  { record, seen }: { readonly record: ClusterRecord; readonly seen: Observation },
+  { record, seen }: RecordAndSeen,
   kind: 'alive' | 'unreachable' = 'alive',
 ): readonly UnknownTask[] {
   const known = new Set(
@@ -66,6 +66,22 @@ export function unknownTasks(
   return [...seen.mesos.tasks].flatMap(([task, evidence]) =>
     evidence.kind === kind && !known.has(task) ? [{ task, agentId: evidence.agentId }] : [],
   );
+}
+
+/** Leaves out the name tasks, which leave the record in every repair before they are killed, and the tasks of gone agents. */
+export function unknownMemberTasks(
+  state: RecordAndSeen,
+  kind: 'alive' | 'unreachable' = 'alive',
+): readonly UnknownTask[] {
+  const { agentsGone } = state.seen.mesos;
+  return unknownTasks(state, kind).filter(
+    ({ task, agentId }) => !isNameTaskId(task) && !agentsGone.has(agentId ?? ''),
+  );
+}
+
+interface RecordAndSeen {
+  readonly record: ClusterRecord;
+  readonly seen: Observation;
 }
 
 export interface UnknownTask {
