@@ -43,7 +43,7 @@ test('a cluster is switched to TLS and back under a writer, with the scheduler k
   await trial.command('tls', 'close');
   kills += await crashUntil(trial, 'closed', ...on);
   expect(await servedBy(trial)).toEqual({ clients: ['https'], peers: ['https'] });
-  expect((await trial.cli('tls', 'disable')).stderr).toContain('--tls=off');
+  expect((await trial.cli('tls', 'disable')).stderr).toContain('Remove --tls first');
 
   await restart(trial, ...off);
   expect(trial.record().tls, 'a forgotten option').toMatchObject({ wanted: 'required', change: null });
