@@ -138,6 +138,7 @@ export function createApiFront(options: ApiFrontOptions): ApiFront {
     },
     noteRecord(newest) {
       record = newest;
+      void security.noteRecord();
     },
     endElection() {
       hasElection = false;

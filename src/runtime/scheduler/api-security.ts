@@ -14,6 +14,8 @@ export interface ApiSecurity extends Pick<ApiCertificates, 'tlsOptions' | 'trust
   readonly policy: () => Promise<AccessPolicy>;
   /** A cluster keeps its TLS if the option is forgotten, so the cluster record counts too. */
   followRecord(closure: () => Closure): void;
+  /** The record may show that the cluster is closed, and the next command needs the generated token. Never rejects. */
+  noteRecord(): Promise<void>;
   readonly secureRelay: () => Relay | 'unverifiable' | null;
   warnings(): readonly Finding[];
   /** Begins to follow the files. Call it once the API's port is bound. */
@@ -36,6 +38,8 @@ export async function openApiSecurity(
   const certificates = await openApiCertificates(options, identity, clock);
   const stop = new AbortController();
   let following = Promise.resolve();
+  let apiPort: number | null = null;
+  let generating: Promise<void> | null = null;
   let closure = (): Closure => 'open';
   let logged: readonly string[] = [];
   let peer: { readonly trust: string; readonly transport: ClosableHttpTransport } | null = null;
@@ -46,14 +50,21 @@ export async function openApiSecurity(
   };
   const isClosed = (): boolean => ['closed', 'required'].includes(tlsState());
   const warnings = (): readonly Finding[] => apiWarningsOf(tokens.problems(), certificates.problems());
-  const refresh = async (port: number): Promise<void> => {
-    await Promise.all([tokens.current(), certificates.refresh(), isClosed() && tokens.generate(port)]);
+  const generateToken = async (): Promise<void> => {
+    if (apiPort === null || !isClosed() || stop.signal.aborted) return;
+    generating ??= tokens.generate(apiPort).finally(() => {
+      generating = null;
+    });
+    await generating;
+  };
+  const refresh = async (): Promise<void> => {
+    await Promise.all([tokens.current(), certificates.refresh(), generateToken()]);
     const messages = warnings().map(({ message }) => String(message));
     for (const warning of messages) if (!logged.includes(warning)) log.warn('api', { warning });
     logged = messages;
   };
-  const follow = async (port: number): Promise<void> => {
-    for await (const _ of setInterval(REFRESH_MS, null, { signal: stop.signal })) await refresh(port);
+  const follow = async (): Promise<void> => {
+    for await (const _ of setInterval(REFRESH_MS, null, { signal: stop.signal })) await refresh();
   };
 
   return {
@@ -64,6 +75,7 @@ export async function openApiSecurity(
     followRecord(known) {
       closure = known;
     },
+    noteRecord: generateToken,
     secureRelay() {
       const options = certificates.peerTrust();
       if (options === null) return isClosed() ? 'unverifiable' : null;
@@ -73,13 +85,14 @@ export async function openApiSecurity(
       return peer.transport.relay;
     },
     async start(port) {
-      await refresh(port);
+      apiPort = port;
+      await refresh();
       // Only the abort ends the loop, because `refresh` never rejects.
-      following = follow(port).catch(() => undefined);
+      following = follow().catch(() => undefined);
     },
     async close() {
       stop.abort();
-      await following;
+      await Promise.all([following, generating]);
       await Promise.all([tokens.close(), peer?.transport.close()]);
     },
   };

@@ -154,6 +154,18 @@ describe('a closed scheduler without a configured token', () => {
     await expect(stat(generatedTokenFile(port))).rejects.toMatchObject({ code: 'ENOENT' });
   });
 
+  test('serves the CLI as soon as the record shows that the cluster is closed', async () => {
+    await inOwnTemporaryDirectory();
+    const { url, security } = await start({ tls: 'off' });
+
+    security.followRecord(() => 'closed');
+    await Promise.all([security.noteRecord(), security.noteRecord()]);
+
+    await move(url, null);
+    expect((await fetch(url + MOVE, { method: 'POST' })).status).toBe(403);
+    expect(security.warnings()).toEqual([]);
+  });
+
   test('writes no token into a directory that others can enter', async () => {
     await inOwnTemporaryDirectory();
     await chmod(dirname(generatedTokenFile((await start({ tls: 'required' })).port)), 0o755);
