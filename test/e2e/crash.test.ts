@@ -95,6 +95,7 @@ const MAY_HAPPEN: readonly string[] = [
 
 const SIZE = 3;
 const AGENTS = 5;
+const KILLS_MAX = 3;
 /** The timeout for one phase. Dozens of schedulers may be killed during a phase. */
 const PHASE_MS_MAX = 420_000;
 
@@ -147,7 +148,10 @@ test('after every crash, the next scheduler completes the interrupted operation'
   await until('a scheduler was killed after it suppressed offers', PHASE_MS_MAX, () =>
     hasCrashedAt('after call SUPPRESS'),
   );
-  const relaunched = await killTask(formed, 'etcd-1');
+  let relaunched = await killTask(formed, 'etcd-1');
+  // Another crash point can end the scheduler while this call is under way, and Mesos launches the task all the same.
+  for (let kills = 1; kills < KILLS_MAX && !hasCrashedAt('after call ACCEPT, relaunch'); kills += 1)
+    relaunched = await killTask(relaunched, `etcd-${(1 + kills) % SIZE}`);
   const replaced = await loseHost(relaunched, 'etcd-2');
   const { record } = await loseAgentForAWhile(replaced, await leaderOf(replaced));
 
