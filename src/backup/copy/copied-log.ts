@@ -19,6 +19,8 @@ export interface CopiedLogOptions {
   readonly epoch: Epoch;
   readonly clock: Clock;
   readonly ids: Ids;
+  /** Given by a writer that has already taken the log over. It then fences nobody who has come since. */
+  readonly author?: Pick<SegmentHeader, 'generation' | 'writer'>;
 }
 
 /**
@@ -117,7 +119,10 @@ export class CopiedLog {
   }
 
   async #takeOver(): Promise<LogWriter> {
-    const author = { generation: this.#generation + 1, writer: WRITER_PREFIX + this.#options.ids.uuid() };
+    const author = this.#options.author ?? {
+      generation: this.#generation + 1,
+      writer: WRITER_PREFIX + this.#options.ids.uuid(),
+    };
     this.#writer = await LogWriter.open({ ...ARCHIVER_LIMITS, ...this.#options, ...author }, this.#signal);
     const { sequence, lastRevision } = this.#writer.position;
     await this.#readTail(lastRevision, this.#writer.base);
