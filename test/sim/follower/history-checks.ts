@@ -152,14 +152,18 @@ export class HistoryChecks {
   }
 }
 
-/** An epoch may go on with another history only if that has compacted the revision which would have shown it. */
+/**
+ * An epoch may go on with another history only if that has compacted the revision which would have shown it. Each step is
+ * judged by itself: a later restore may bring that history back without its compaction, and lose nothing.
+ */
 function assertUncheckedOnlyIfCompacted(restorables: readonly Restorable[]): void {
   for (const earlier of restorables) {
     const fits = (history: History): boolean =>
       earlier.histories.includes(history) || history.store.compactRevision >= earlier.to;
 
-    for (const { epoch, to, histories } of restorables) {
-      if (epoch !== earlier.epoch || to <= earlier.to) continue;
+    const later = restorables.filter(({ epoch, to }) => epoch === earlier.epoch && to > earlier.to);
+    const nextEnd = Math.min(...later.map(({ to }) => to));
+    for (const { epoch, histories } of later.filter(({ to }) => to === nextEnd)) {
       assert(histories.some(fits), `F2 violated: epoch ${epoch} has another history after ${earlier.to}`);
     }
   }
