@@ -47,6 +47,7 @@ const PROBE_AGAIN_MS = 500;
 const ANSWER_MS_MAX = 5_000;
 /** One member may have been emptied while the others elect a leader. They get this long to show the old history. */
 const OTHERS_MS_MAX = 15_000;
+const VERDICT_RANKS = { same: 0, unchecked: 1, other: 2 };
 
 /** Probes the endpoints of an etcd that somebody else runs, and holds each against the archived history (rule F2). */
 export class FollowedCluster {
@@ -85,6 +86,24 @@ export class FollowedCluster {
   expect(end: HistoryEnd | null): void {
     this.#history = end && { ...end, events: [...end.events] };
     this.#divergedAtMs = null;
+  }
+
+  /** Like {@link expect}, and resolves with the best verdict of any endpoint, or with `null` if none answers. */
+  async compare(end: HistoryEnd, signal: AbortSignal): Promise<HistoryVerdict | null> {
+    this.expect(end);
+
+    for (;;) {
+      const checks = this.#endpoints.map((endpoint) => this.#check(endpoint, true, signal));
+      const results = await Promise.allSettled(checks);
+      signal.throwIfAborted();
+
+      const verdicts = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
+      const [best] = verdicts.toSorted((one, other) => VERDICT_RANKS[one.kind] - VERDICT_RANKS[other.kind]);
+      if (best === undefined) return null;
+      if (best.kind !== 'other' || this.divergence !== null) return best;
+
+      await this.#options.clock.sleep(PROBE_AGAIN_MS, signal);
+    }
   }
 
   /** Moves the end of the history past events that a checked member has sent. */

@@ -1,7 +1,7 @@
 import { decodeKeyValue } from '../../etcd/messages.ts';
 import { encodeFields } from '../../etcd/protobuf.ts';
 import { openBackend } from '../backend/backend.ts';
-import { isTombstone, laterOf, revisionOf as revisionInKey } from '../backend/revision-key.ts';
+import { earlierOf, isTombstone, laterOf, revisionOf as revisionInKey } from '../backend/revision-key.ts';
 import { isDamage } from '../errors.ts';
 import { fullDataKey } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
@@ -66,6 +66,20 @@ async function readLastEvents(
   return [...logged, ...(await unlessDamaged(readLastInFull(archive, full, signal)))];
 }
 
+/** Returns the last events that the epoch's log has up to this revision. */
+export async function readLoggedUpTo(
+  archive: Archive,
+  { epoch, revision }: { readonly epoch: number; readonly revision: bigint },
+  signal: AbortSignal,
+): Promise<readonly Uint8Array[]> {
+  const ancestry = await findAncestry(archive, epoch, signal);
+  const run = ancestry.runs.findLast(({ after }) => after < revision);
+  if (run === undefined) return [];
+
+  const part = { ...run, last: earlierOf(run.last, revision) };
+  return await unlessDamaged(readLastLogged(archive, ancestry, part, signal));
+}
+
 /** Damage must not stop the backups. Without events, the history counts as unchecked. */
 export async function unlessDamaged(reading: Promise<readonly Uint8Array[]>): Promise<readonly Uint8Array[]> {
   try {
@@ -88,7 +102,8 @@ async function readLastLogged(
   for await (const item of readLogs(archive, ancestry, from, signal)) {
     if (item.kind !== 'batch') continue;
     for (const { revision, events } of item.batch.revisions) {
-      if (revision >= from && revision <= run.last) keepLastEvents(last, events);
+      if (revision > run.last) return last;
+      if (revision >= from) keepLastEvents(last, events);
     }
   }
   return last;

@@ -1,7 +1,7 @@
 import type { Archiver } from '../../backup/archiver/archiver.ts';
 import { belongsTo, gapBefore, readSpoolFiles, type Stretch } from '../../backup/archiver/spool-files.ts';
-import { CopiedLog } from '../../backup/copy/copied-log.ts';
-import { type Archive, type Epoch, scanEpochs } from '../../backup/log/archive.ts';
+import { CopiedLog, type CopiedLogOptions } from '../../backup/copy/copied-log.ts';
+import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { revisionOf } from '../../backup/log/full.ts';
 import { findAncestry, withoutAncestors } from '../../backup/restore/ancestry.ts';
 import { withoutLosses } from '../../backup/restore/losses.ts';
@@ -93,7 +93,7 @@ async function archivedOf(
   for (const epoch of stretches.length === 0 ? [] : (await scanEpochs(archive, signal)).sound) {
     const own = stretches.filter((stretch) => belongsTo(epoch, stretch));
     if (own.length === 0) continue;
-    if (epoch.document.epoch < options.epoch) await append(options, epoch, own, signal);
+    if (epoch.document.epoch < options.epoch) await appendStretches({ ...options, epoch }, own, signal);
     const found = withoutAncestors(await findAncestry(archive, epoch.document.epoch, signal));
     const { runs, fulls } = await withoutLosses(archive, { ...found, fulls: found.fulls.slice(-1) }, signal);
     const reached = fulls
@@ -105,13 +105,13 @@ async function archivedOf(
   return archived;
 }
 
-async function append(
-  options: KeptSpoolOptions,
-  epoch: Epoch,
+/** Adds what the epoch's log lacks of these stretches. Safe to repeat. */
+export async function appendStretches(
+  options: CopiedLogOptions,
   stretches: readonly Stretch[],
   signal: AbortSignal,
 ): Promise<void> {
-  const log = await CopiedLog.open({ ...options, epoch }, signal);
+  const log = await CopiedLog.open(options, signal);
   try {
     for (const stretch of stretches.toSorted((one, other) => Number(one.after - other.after))) {
       let revision = stretch.after;

@@ -34,19 +34,30 @@ const COPY_MS_MAX = 10_000;
  * read. The history is checked only afterwards, when its end can no longer move.
  */
 export async function claimEpoch(
+  context: FollowerContext,
+  whole: Archive,
+  newest: NewestEpoch,
+  signal: AbortSignal,
+): Promise<Claim> {
+  const claim = await fenceLog(context, whole, newest, signal);
+
+  const sign = { epoch: claim.epoch.document.epoch, atMs: context.clock.wallMs(), hasEnded: false };
+  await putSign(claim.archive, sign, signal);
+  return claim;
+}
+
+/** Like {@link claimEpoch}, but leaves no sign of life, so that no standby waits for this follower. */
+export async function fenceLog(
   { writer, clock }: FollowerContext,
   whole: Archive,
   { epoch, header }: NewestEpoch,
   signal: AbortSignal,
 ): Promise<Claim> {
-  const number = epoch.document.epoch;
-  const archive = ownEpochsOf(whole, number);
+  const archive = ownEpochsOf(whole, epoch.document.epoch);
   const generation = (header?.generation ?? 0) + 1;
 
   const options = { ...ARCHIVER_LIMITS, archive, epoch, generation, writer, clock };
   const logEnd = await addEmptySegments(options, FENCE_SEGMENTS, signal);
-  await putSign(archive, { epoch: number, atMs: clock.wallMs(), hasEnded: false }, signal);
-
   return { archive, epoch, generation, logEnd };
 }
 

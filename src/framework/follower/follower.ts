@@ -2,7 +2,6 @@ import { ArchiveError, isKeyError } from '../../backup/errors.ts';
 import { readEndPins } from '../../backup/follow/end-pins.ts';
 import { FollowedCluster } from '../../backup/follow/followed-cluster.ts';
 import { FOLLOWER_PREFIX } from '../../backup/follow/follower-names.ts';
-import type { HistoryEnd } from '../../backup/follow/history-end.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import type { Full } from '../../backup/log/full.ts';
 import type { Pin } from '../../backup/log/stored-retention.ts';
@@ -28,6 +27,7 @@ import {
   type FollowerOptions,
   type FollowerState,
 } from './follower-ports.ts';
+import { LeftSpool } from './left-spool.ts';
 import { setAsideStaleSpool } from './stale-spool.ts';
 import { StandbyCheck } from './standby-check.ts';
 import { WriterSession } from './writer-session.ts';
@@ -62,6 +62,7 @@ const NOTHING_ARCHIVED: Omit<PublishedArchive, 'place' | 'id' | 'state' | 'probl
 export class Follower {
   readonly #context: FollowerContext;
   readonly #standbyCheck: StandbyCheck;
+  readonly #spool: LeftSpool;
   #state: FollowerState;
   #session: WriterSession | null = null;
   /** Why there is no session. The state `waiting` is a standby's. */
@@ -84,6 +85,7 @@ export class Follower {
       report: (text, reason) => log.info(text, { reason }),
     };
     this.#standbyCheck = new StandbyCheck(this.#context);
+    this.#spool = new LeftSpool(this.#context);
   }
 
   /** Follows until `signal` aborts. Rejects only at the start, if the location is not one for this follower. */
@@ -123,7 +125,13 @@ export class Follower {
       role: session === null ? waitingRole : 'writer',
       epoch: this.#epoch,
       endpoints: cluster.view(),
-      archive: session?.view() ?? { place: access.location, id, ...this.#wait, ...NOTHING_ARCHIVED },
+      archive: session?.view() ?? {
+        place: access.location,
+        id,
+        ...this.#wait,
+        ...NOTHING_ARCHIVED,
+        ...this.#spool.view(),
+      },
       endPins: this.#endPins.map(({ name, epoch, atMs }) => ({ name, epoch, atMs })),
       usersProblem: session?.usersProblem ?? null,
       isTooLargeToHash: cluster.isTooLargeToHash,
@@ -151,22 +159,37 @@ export class Follower {
     const { cluster, clock, log } = context;
     cluster.expect(null);
 
+    await this.#spool.look(signal);
     const archive = await this.#openArchive(signal);
-    await this.#awaitCluster(() => cluster.present, signal);
+    if (cluster.present === null) await cluster.probe(signal);
+    if (cluster.present === null) {
+      await this.#goWithoutCluster(archive, signal);
+      return null;
+    }
+
     const newest = await findNewestEpoch(archive, signal);
     if (newest === null) return await this.#beginEpoch(archive, 1, clock.wallMs(), signal);
 
     const { epoch } = newest.epoch.document;
     this.#epoch = epoch;
     this.#endPins = await readEndPins(archive, signal);
-    if (!(await this.#mayTakeOver(archive, newest, signal))) return null;
+    if (await this.#findsWriter(archive, newest, signal)) {
+      await this.#standBy(archive, epoch, signal);
+      return null;
+    }
+    if (cluster.present === null) return null;
 
     const claim = await claimEpoch(context, archive, newest, signal);
     await setAsideStaleSpool(context, claim.archive, signal);
-    const reason =
-      this.#findKnownEnd(newest) ??
-      (await this.#findDivergence(await readClaimedEnd(context, claim, signal), signal));
-    if (reason === null) return claim;
+    this.#spool.forget();
+
+    let reason = this.#findKnownEnd(newest);
+    if (reason === null) {
+      const verdict = await cluster.compare(await readClaimedEnd(context, claim, signal), signal);
+      if (verdict === null) return null;
+      if (verdict.kind !== 'other') return claim;
+      ({ reason } = verdict);
+    }
 
     const atMs = clock.wallMs();
     log.warn('etcd has another history, so a new epoch begins', { epoch: epoch + 1, reason });
@@ -194,15 +217,32 @@ export class Follower {
     return archive;
   }
 
-  /** Rule F4. It resolves with `false` at each sign of another writer, so a standby calls it again and again. */
-  async #mayTakeOver(
+  /** Rule F8. etcd may never return, and the spool may have the only copy of its last writes. */
+  async #goWithoutCluster(archive: Archive, signal: AbortSignal): Promise<void> {
+    const { cluster } = this.#context;
+    const newest = await findNewestEpoch(archive, signal);
+
+    if (newest !== null) {
+      await this.#spool.settle(archive, newest.epoch.document.epoch, signal);
+
+      if (await this.#spool.continues(archive, newest.epoch, signal)) {
+        const hasWriter = await this.#findsWriter(archive, newest, signal);
+        if (!hasWriter) await this.#spool.store(archive, newest, signal);
+        return;
+      }
+    }
+    await this.#awaitCluster(() => cluster.present, signal);
+  }
+
+  /** Rule F4. It resolves at each sign of another writer, so a standby calls it again and again. */
+  async #findsWriter(
     archive: Archive,
     { epoch, header }: NewestEpoch,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { cluster, writer, clock } = this.#context;
-    if (header === null || header.writer === writer) return true;
-    if (!this.#hasStarted && header.writer.startsWith(`${FOLLOWER_PREFIX}${this.#state.id}-`)) return true;
+    const { writer, clock } = this.#context;
+    if (header === null || header.writer === writer) return false;
+    if (!this.#hasStarted && header.writer.startsWith(`${FOLLOWER_PREFIX}${this.#state.id}-`)) return false;
 
     const onWatch = (): void => {
       // The result of the last watch stands until this one has another.
@@ -217,12 +257,14 @@ export class Follower {
     const written = await withDeadline(clock, WATCH_MS + SIGN_MS, signal, (within) =>
       findWriter(watch, within),
     );
-    if (written === null) return cluster.present !== null;
+    return written !== null;
+  }
 
+  async #standBy(archive: Archive, epoch: number, signal: AbortSignal): Promise<void> {
+    await this.#spool.settle(archive, epoch, signal);
     await this.#standbyCheck.run(archive, signal);
     this.#hasStarted = true;
     this.#show('waiting', 'this is a standby, and another follower writes');
-    return false;
   }
 
   /** The evidence of an earlier attempt may be gone, for example because etcd has compacted it since. */
@@ -232,15 +274,6 @@ export class Follower {
 
     const isPinned = this.#endPins.some(({ epoch }) => epoch === document.epoch);
     return isPinned ? `the end of epoch ${document.epoch} is already pinned` : null;
-  }
-
-  /** Resolves with `null` once a member continues the history, or with the evidence that none does. */
-  async #findDivergence(end: HistoryEnd, signal: AbortSignal): Promise<string | null> {
-    const { cluster } = this.#context;
-    cluster.expect(end);
-
-    await this.#awaitCluster(() => cluster.members[0] ?? cluster.divergence, signal);
-    return cluster.divergence;
   }
 
   async #beginEpoch(archive: Archive, epoch: number, atMs: number, signal: AbortSignal): Promise<Claim> {
@@ -285,6 +318,7 @@ export class Follower {
     });
     const reason = await this.#session.run(signal);
     this.#session = null;
+    this.#spool.forget();
 
     this.#ended = reason === null ? null : { epoch: claim.epoch.document.epoch, reason };
   }

@@ -1,5 +1,6 @@
 import { belongsTo, readSpoolFiles, type Stretch } from '../../backup/archiver/spool-files.ts';
-import { readHistoryEnd } from '../../backup/follow/history-end.ts';
+import { laterOf } from '../../backup/backend/revision-key.ts';
+import { readHistoryEnd, readLoggedUpTo } from '../../backup/follow/history-end.ts';
 import { type EtcdEvent, readEvent } from '../../backup/format/events.ts';
 import { type Archive, scanEpochs } from '../../backup/log/archive.ts';
 import { lookAtSpool } from '../archiving/places.ts';
@@ -19,12 +20,16 @@ export async function setAsideStaleSpool(
 
   for (const epoch of (await scanEpochs(archive, signal)).sound) {
     const isInEpoch = (stretch: Stretch): boolean => belongsTo(epoch, stretch);
-    if (!stretches.some(isInEpoch)) continue;
+    const own = stretches.filter(isInEpoch);
+    if (own.length === 0) continue;
 
-    const { events } = await readHistoryEnd(archive, epoch.document.epoch, signal);
-    if (await contradicts(stretches.filter(isInEpoch), events.map(readEvent), signal)) {
-      await renameFiles(context, isInEpoch, signal);
-    }
+    // The log may end within the spool, or have passed it long ago.
+    const spoolEnd = { epoch: epoch.document.epoch, revision: own.map(({ last }) => last).reduce(laterOf) };
+    const { events: atLogEnd } = await readHistoryEnd(archive, spoolEnd.epoch, signal);
+    const atSpoolEnd = await readLoggedUpTo(archive, spoolEnd, signal);
+
+    const archived = [...atLogEnd, ...atSpoolEnd].map(readEvent);
+    if (await contradicts(own, archived, signal)) await renameFiles(context, isInEpoch, signal);
   }
 }
 
