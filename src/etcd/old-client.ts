@@ -17,7 +17,7 @@ export function createOldClient(
   endpoint: EtcdEndpoint,
   clock: Clock,
   transport: HttpTransport,
-): ReturnType<typeof createEtcdClient> & Pick<StreamClient, 'snapshot'> & V2Client {
+): ReturnType<typeof createEtcdClient> & Pick<StreamClient, 'snapshot' | 'quotaBytes'> & V2Client {
   const old: EtcdEndpoint = { ...endpoint, logsInWithTls: true };
   const client = createEtcdClient(old, clock, transport);
   return {
@@ -30,6 +30,14 @@ export function createOldClient(
       const { text } = await readBody(body, V2_BYTES_MAX);
       if (status !== 200) return status === 404 ? 'off' : 'unreadable';
       return text.includes('"nodes":[{') ? 'some' : 'none';
+    },
+    async quotaBytes(signal) {
+      const stream = createStreamClient(old, clock, transport);
+      try {
+        return (await stream.quotaBytes?.(signal)) ?? null;
+      } finally {
+        stream.close();
+      }
     },
     async *snapshot(signal) {
       const stream = createStreamClient(old, clock);

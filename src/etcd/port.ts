@@ -135,6 +135,10 @@ export interface StreamClient {
    * fails with `answer-too-large` if its unread responses need too much memory. The client itself splits a huge one.
    */
   watchAll(startRevision: bigint, signal: AbortSignal, isWhole?: boolean): AsyncIterable<WatchResponse>;
+  /** Returns the member's quota, or `null` if it does not tell. */
+  quotaBytes?(signal: AbortSignal): Promise<number | null>;
+  /** Whether the member's later writes may follow this revision in a log. Absent if its history is known to be the log's. */
+  continuesAfter?(revision: bigint, signal: AbortSignal): Promise<boolean>;
   /** Returns the granted TTL of a lease in seconds, or `null` if the lease does not exist. */
   leaseTtl(leaseId: bigint, signal: AbortSignal): Promise<bigint | null>;
   /** See {@link EtcdClient.hashKv}. */

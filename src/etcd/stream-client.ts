@@ -16,6 +16,7 @@ import {
   uint64Of,
   visitFields,
 } from './protobuf.ts';
+import { fetchQuotaMetric, quotaMethod } from './quota.ts';
 
 /**
  * The HTTP/2 flow-control window. The window also limits how much data is buffered for a slow reader. The default of 64
@@ -32,7 +33,7 @@ const WATCH_PATH = '/etcdserverpb.Watch/Watch';
 /** Using this value as both the key and the range end selects all keys. */
 const EVERY_KEY = new Uint8Array([0]);
 
-/** Creates a client for a single member. The client connects on the first call. Only `authState` needs `transport`. */
+/** Creates a client for a single member. The client connects on the first call. Only `authState` and `quotaBytes` use `transport`. */
 export function createStreamClient(
   endpoint: EtcdEndpoint,
   clock: Clock,
@@ -88,6 +89,10 @@ export function createStreamClient(
     },
     // `leaseTtlMethod` wraps the nullable TTL in an object, because grpc-js treats `null` as a missing response.
     leaseTtl: async (leaseId, signal) => (await call(leaseTtlMethod, leaseId, signal)).grantedSeconds,
+    quotaBytes: async (signal) => {
+      const { quotaBytes } = await call(quotaMethod, null, signal);
+      return quotaBytes ?? (transport && (await fetchQuotaMetric(transport, endpoint.url, signal)));
+    },
     hashKv: (revision, signal) => requestHashKv(call, revision, signal),
     authState: async (signal) => await requestAuthState({ call, transport, url: endpoint.url }, signal),
     close,

@@ -34,7 +34,6 @@ test('on a host that stays busy, a scheduled backup and its test restore end', a
     members: () => [url],
     connect: access.connect,
     isUrgent: () => false,
-    quotaBytes: options.quotaBytes,
     clock,
     ended: over.signal,
   });

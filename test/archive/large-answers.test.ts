@@ -36,7 +36,9 @@ test('a watch misses nothing of a response that is too large, or of a huge delet
       return createStreamClient({ url }, clock);
     },
     queue: {
+      hasRoom: true,
       room: () => Promise.resolve(),
+      ampleRoom: () => Promise.resolve(),
       addRevisions: ({ revisions }) => {
         received += revisions.length;
         lastEvents = [...(revisions.at(-1)?.events ?? [])].length;

@@ -5,6 +5,8 @@ export interface ArchiverLimits {
   readonly batchBytesMax: number;
   /** The size of the memory buffer. When the buffer is full, entries spill to disk or the watch is paused. */
   readonly waitingBytesMax: number;
+  /** A backlog of fewer revisions is always replayed. */
+  readonly backlogMin: number;
   /** The segment size at which the log writer stops appending and starts a new segment. */
   readonly segmentBytesMax: number;
   /** The segment age at which the log writer stops appending and starts a new segment. */
@@ -25,6 +27,7 @@ export const ARCHIVER_LIMITS: ArchiverLimits = {
   segmentMs: 1000,
   batchBytesMax: 4 * 1024 * 1024,
   waitingBytesMax: 64 * 1024 * 1024,
+  backlogMin: 3_000,
   segmentBytesMax: 64 * 1024 * 1024,
   segmentAgeMsMax: 10 * 60 * 1000,
   proofMs: 5 * 60 * 1000,

@@ -11,6 +11,7 @@ import { ArchiveStoreError } from '../store/store-port.ts';
 import { ARCHIVER_LIMITS, type ArchiverLimits } from './archiver-limits.ts';
 import { type ArchiverStatus, backlogOf, createLagMeter } from './archiver-status.ts';
 import { watchAuth } from './auth-watch.ts';
+import { CatchUp } from './catch-up.ts';
 import { FullTaker, type FullTakerOptions } from './full-taker.ts';
 import type { HeadStart } from './head-start.ts';
 import { LeaseGrants } from './lease-grants.ts';
@@ -34,7 +35,8 @@ import { StoreRetry } from './store-retry.ts';
  *                                               Spool on the local disk
  *
  * The watcher adds complete revisions to the queue. An entry leaves the queue only after it is durably archived. While
- * the queue is full, the watcher stops reading from the member. If etcd compacts unread revisions during that time,
+ * the queue is full, the watcher closes its watch. A long backlog is read from a snapshot, by {@link CatchUp}.
+ * If etcd compacts unread revisions during that time,
  * the archiver records a gap in the log and takes a full backup.
  */
 export interface Archiver {
@@ -77,6 +79,8 @@ export interface ArchiverOptions {
   readonly spare?: SpareHasher | undefined;
   readonly admitFull?: FullTakerOptions['admitFull'];
   readonly pace?: FullTakerOptions['pace'];
+  /** Without it, a slow store holds the snapshot for as long as etcd can bear that, and every backlog is replayed. */
+  readonly createSnapshotFile?: FullTakerOptions['createSnapshotFile'];
   readonly clock: Clock;
   readonly ids: Ids;
   readonly logger: Logger;
@@ -116,6 +120,7 @@ class RunningArchiver implements Archiver {
   readonly #shutdown: Shutdown;
   readonly #store: StoreRetry;
   readonly #fulls: FullTaker;
+  readonly #catchUp: CatchUp;
   readonly #proofs: ProofTaker;
   readonly #pruner: Pruner;
   readonly #tester: RestoreTester;
@@ -162,6 +167,13 @@ class RunningArchiver implements Archiver {
         this.#proofs.soon();
         this.#pruner.soon(within);
       },
+    });
+    this.#catchUp = new CatchUp({
+      ...options,
+      clusterId: epoch.document.clusterId,
+      fulls: this.#fulls,
+      limits,
+      stopping: shutdown.stopping,
     });
     this.#lagOf = createLagMeter(clock);
     this.ended = shutdown.limit(this.#run());
@@ -256,7 +268,7 @@ class RunningArchiver implements Archiver {
         queue.addProof(proof);
         this.#fulls.needReadableBy(proof.etcdVersion);
       }, stopping),
-      this.#fulls.run(stopping),
+      this.#catchUp.fullDelayMs(watcher.status().seenRevision).then((ms) => this.#fulls.run(stopping, ms)),
       this.#watchAuth(),
       this.#tester.run(stopping),
     ];
@@ -321,6 +333,7 @@ class RunningArchiver implements Archiver {
       start: after === 0n ? 0n : after + 1n,
       queue,
       leases,
+      catchUp: this.#catchUp,
       onGap: (gap) => this.#onGap(gap),
       restoredAt: this.#options.restored?.firstRevision,
       onFirstWatch: () => this.#fulls.needFirst(),

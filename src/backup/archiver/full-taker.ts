@@ -3,34 +3,49 @@ import { CodedError, describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { StreamClient } from '../../etcd/port.ts';
 import type { ArchiveWork } from '../../protocol/api/archive-view.ts';
-import { readEtcdVersion } from '../../protocol/etcd-versions.ts';
 import type { Schedule } from '../../protocol/options/schedule.ts';
 import { laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
 import type { Archive, Epoch } from '../log/archive.ts';
-import { dropFull, type Full, type FullOptions, revisionOf, scanFulls, takeFull } from '../log/full.ts';
+import {
+  dropFull,
+  type Full,
+  type FullOptions,
+  type MemberSnapshot,
+  putSnapshot,
+  revisionOf,
+  scanFulls,
+  takeFull,
+} from '../log/full.ts';
 import { findHoles } from '../log/log-runs.ts';
 import { weightAfter } from '../log/log-weight.ts';
 import type { LogWriter } from '../log/log-writer.ts';
 import { remembering } from '../log/segment-bytes.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
+import type { CreateSnapshotFile } from '../snapshot/local-snapshot.ts';
+import { AbandonedSnapshotError } from '../snapshot/snapshot-stream.ts';
 import { forReading } from '../store/unreadable-parts.ts';
 import type { Pace, Rest } from '../upkeep/pace.ts';
+import {
+  afterAuthChange,
+  afterDamage,
+  afterGap,
+  type FullRequest,
+  forLeases,
+  type Need,
+  REPEAT,
+  readableBy,
+  withAuthentication,
+} from './full-needs.ts';
 import type { RestoreTester } from './restore-tester.ts';
+import { SnapshotHoldoff } from './snapshot-holdoff.ts';
 
 export interface KnownFull extends Full {
   /** When the backup passed a test restore, or `null` if it has not. */
   readonly verifiedAtMs: number | null;
   /** Set if the backup failed its test restore. */
   readonly failedTest?: { readonly atMs: number; readonly problem: string } | undefined;
-}
-
-export interface FullRequest {
-  /** A human-readable reason for the backup. */
-  readonly reason: string;
-  /** Whether to verify the backup with a test restore. */
-  readonly verify: boolean;
 }
 
 export interface FullTakerOptions extends Pick<FullOptions, 'admitFull'> {
@@ -54,6 +69,7 @@ export interface FullTakerOptions extends Pick<FullOptions, 'admitFull'> {
     onProgress: NonNullable<RestoreOptions['onProgress']>,
   ) => Promise<string | null>;
   readonly pace?: Pace | undefined;
+  readonly createSnapshotFile?: CreateSnapshotFile | undefined;
   readonly tester: Pick<RestoreTester, 'add' | 'testOf'>;
   /** See `ArchiverOptions.restored`. */
   readonly onFirstFull?: ((full: Full) => void) | undefined;
@@ -75,22 +91,20 @@ const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 5 * 60_000;
 /** The maximum time between checks of the backup schedule, so that a wall-clock jump is noticed quickly. */
 const CLOCK_CHECK_MS_MAX = 60_000;
-const REASON_CHARACTERS_MAX = 300;
 
-/** A condition that requires a full backup. Backups are retried until the condition is satisfied. */
-interface Need extends FullRequest {
-  /** Whether `full` satisfies this condition. `isLater` is true if `full` started after the condition arose. */
-  readonly isMet: (full: Full, isLater: boolean) => boolean;
-}
 /** An explicit backup request. If the backup fails, it is not retried. */
 interface PendingRequest extends FullRequest {
   readonly settle: (result: Full | Error) => void;
+  /** A snapshot that somebody else has opened, and will close. */
+  readonly snapshot?: MemberSnapshot;
 }
 
 /** Takes full backups one at a time, whether on a schedule, on request, or because the archive is incomplete. */
 export class FullTaker {
   work: ArchiveWork | undefined;
   readonly #options: FullTakerOptions;
+  readonly #holdoff: SnapshotHoldoff;
+  #isTaking = false;
   #lastFull: Full | null = null;
   #needs: readonly Need[] = [];
   #requests: PendingRequest[] = [];
@@ -105,6 +119,7 @@ export class FullTaker {
 
   constructor(options: FullTakerOptions) {
     this.#options = options;
+    this.#holdoff = new SnapshotHoldoff(options);
   }
 
   status(): FullTakerStatus {
@@ -141,56 +156,32 @@ export class FullTaker {
     this.#need({ reason: 'the cluster was restored', verify: true, isMet: () => true });
   }
 
-  /** Schedules a full backup to cover revisions that are missing from the log. */
-  needAfterGap({ reason, from, to }: Gap): void {
-    this.#need({
-      reason: `revisions ${from} to ${to} are not in the log: ${reason}`,
-      verify: false,
-      isMet: (full) => revisionOf(full) >= BigInt(to),
-    });
+  needAfterGap(gap: Gap): void {
+    this.#need(afterGap(gap));
   }
 
-  /** Schedules a full backup that has the leases which were used up to `revision`. */
   needForLeases(revision: bigint): void {
-    const reason = 'the log lacks the TTLs of some leases';
-    this.#needs = this.#needs.filter((need) => need.reason !== reason);
-    this.#need({ reason, verify: false, isMet: (full) => revisionOf(full) >= revision });
+    const need = forLeases(revision);
+    this.#needs = this.#needs.filter(({ reason }) => reason !== need.reason);
+    this.#need(need);
   }
 
-  /** Schedules a full backup after a change to users or roles, because the log does not record those changes. */
   needAfterAuthChange(authRevision: bigint): void {
-    this.#need({
-      reason: `users or roles were changed (the auth revision is now ${authRevision})`,
-      verify: false,
-      isMet: ({ document }, isLater) =>
-        document.authRevision === null ? isLater : BigInt(document.authRevision) >= authRevision,
-    });
+    this.#need(afterAuthChange(authRevision));
   }
 
-  /** Schedules a full backup from which a cluster with authentication can be restored. */
   needWithAuthentication(): void {
-    this.#need({
-      reason: 'etcd’s authentication is enabled',
-      verify: false,
-      isMet: (_full, isLater) => isLater,
-    });
+    this.#need(withAuthentication());
   }
 
-  /** Schedules a full backup after a downgrade, because etcd cannot start from the data of a newer minor version. */
   needReadableBy(etcdVersion: string): void {
-    const reason = `etcd ${etcdVersion} cannot start from the last full backup`;
-    if (this.#lastFull === null || this.#needs.some((need) => need.reason === reason)) return;
-    const isMet = ({ document }: Full, isLater: boolean): boolean =>
-      isLater ||
-      (readEtcdVersion(document.etcdVersion)?.minor ?? 0) <=
-        (readEtcdVersion(etcdVersion)?.minor ?? Number.POSITIVE_INFINITY);
-    this.#need({ reason, verify: true, isMet });
+    const need = readableBy(etcdVersion);
+    if (this.#lastFull !== null && !this.#needs.some(({ reason }) => reason === need.reason))
+      this.#need(need);
   }
 
-  /** Schedules a full backup after a failed verification. */
   needAfterDamage(problem: string): void {
-    const reason = `a verification found: ${problem}`.slice(0, REASON_CHARACTERS_MAX);
-    this.#need({ reason, verify: true, isMet: (_full, isLater) => isLater });
+    this.#need(afterDamage(problem));
   }
 
   /** While the log catches up, it grows by revisions that the last full backup already contains. They do not count. */
@@ -203,7 +194,7 @@ export class FullTaker {
   }
 
   /** Takes a full backup as soon as possible. Rejects if that attempt fails, or when `signal` aborts. */
-  async now(request: FullRequest, signal: AbortSignal): Promise<Full> {
+  async now(request: Omit<PendingRequest, 'settle'>, signal: AbortSignal): Promise<Full> {
     return await new Promise<Full>((resolve, reject) => {
       const settle = (result: Full | Error): void => {
         signal.removeEventListener('abort', onAbort);
@@ -218,9 +209,22 @@ export class FullTaker {
     });
   }
 
-  /** Takes full backups until `signal` aborts. Failed backups are retried, so the promise rejects only on a bug. */
-  async run(signal: AbortSignal): Promise<void> {
+  /** Makes a full backup of a snapshot that is being taken anyway, unless one is under way. Never rejects. */
+  async takeAlong(snapshot: MemberSnapshot, reason: string, signal: AbortSignal): Promise<void> {
+    if (!this.#isTaking) await this.now({ reason, verify: false, snapshot }, signal).catch(() => undefined);
+  }
+
+  /**
+   * Takes full backups until `signal` aborts. Failed backups are retried, so the promise rejects only on a bug.
+   * @param delayMs how long a backup that is due waits for {@link takeAlong}
+   */
+  async run(signal: AbortSignal, delayMs = 0): Promise<void> {
     const { clock, onTaken } = this.#options;
+    if (delayMs > 0 && this.#requests.length === 0) {
+      this.#wake = new AbortController();
+      await clock.sleep(delayMs, AbortSignal.any([signal, this.#wake.signal]));
+    }
+
     for (let failures = 0; !signal.aborted; ) {
       this.#wake = new AbortController();
       const reason = this.#dueReason();
@@ -238,7 +242,7 @@ export class FullTaker {
         if (signal.aborted) return;
         if (!(error instanceof CodedError)) throw error;
         failures += 1;
-        const pauseMs = backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);
+        const pauseMs = this.#holdoff.pauseMs ?? backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);
         // A new backup request interrupts the backoff.
         await clock.sleep(pauseMs, AbortSignal.any([signal, this.#wake.signal]));
       }
@@ -303,8 +307,9 @@ export class FullTaker {
     const verify =
       hasFailed || onFirst !== undefined || [...neededBefore, ...requests].some((one) => one.verify);
     const bytesBefore = this.#logBytes;
+    this.#isTaking = true;
     try {
-      const full = await this.#takeFromMember(reason, requests.length > 0 ? undefined : this.#rest(), signal);
+      const full = await this.#take(reason, requests, signal);
       // Keep a backup that fails its test restore. The fault may lie with the scheduler's disk or with this release.
       const failure = verify ? await this.#verify(full, signal) : null;
       const isVerified = verify && failure === null;
@@ -330,12 +335,30 @@ export class FullTaker {
       throw error;
     } finally {
       this.work = undefined;
+      this.#isTaking = false;
+    }
+  }
+
+  async #take(reason: string, requests: readonly PendingRequest[], signal: AbortSignal): Promise<Full> {
+    const snapshot = requests.find((request) => request.snapshot !== undefined)?.snapshot;
+
+    try {
+      if (snapshot !== undefined) return await putSnapshot({ ...this.#options, reason }, snapshot, signal);
+
+      if (this.#holdoff.pauseMs !== null) await this.#holdoff.lift(signal);
+      return await this.#takeFromMember(reason, requests.length > 0 ? undefined : this.#rest(), signal);
+    } catch (error) {
+      const isAbandoned = error instanceof AbandonedSnapshotError;
+      const isRepeated = isAbandoned || snapshot !== undefined;
+      if (isRepeated && !this.#needs.includes(REPEAT)) this.#needs = [...this.#needs, REPEAT];
+
+      throw isAbandoned ? this.#holdoff.begin(error) : error;
     }
   }
 
   /** A routine backup goes to full speed as soon as somebody waits for one, or the archive needs one. */
   #rest(): Rest | undefined {
-    const rest = this.#options.pace?.forSnapshot();
+    const rest = this.#options.pace?.rest;
     return (
       rest &&
       (async () => {

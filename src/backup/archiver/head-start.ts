@@ -3,11 +3,11 @@ import type { Arrival } from './log-queue.ts';
 import { RevisionWatcher, type RevisionWatcherOptions } from './revision-watcher.ts';
 
 /**
- * Collects the first revisions of a restored epoch in memory. The old archiver has to stop and the archive has to be
- * opened before they can be written. By then, a client that compacts every few seconds may have removed them.
+ * Collects revisions in memory that cannot be written yet: those of a restored epoch until its archive is open, and those
+ * that follow a backlog. By then, a client that compacts every few seconds may have removed them.
  */
 export interface HeadStart {
-  /** Stops collecting and hands over the revisions, which follow the epoch's first revision without a gap. */
+  /** Stops collecting and hands over the revisions, which follow `firstRevision` without a gap. */
   take(): readonly Arrival[];
 }
 
@@ -17,6 +17,8 @@ export interface HeadStartOptions
   /** Collecting stops at this size. */
   readonly bytesMax: number;
 }
+
+const ALWAYS_ROOM = { hasRoom: true, room: () => Promise.resolve(), ampleRoom: () => Promise.resolve() };
 
 export function startHeadStart(options: HeadStartOptions, signal: AbortSignal): HeadStart {
   const { firstRevision, bytesMax, logger } = options;
@@ -33,12 +35,12 @@ export function startHeadStart(options: HeadStartOptions, signal: AbortSignal): 
     start: firstRevision + 1n,
     restoredAt: firstRevision,
     // The archiver finds the same gap again, and records it.
-    queue: { addRevisions, addGap: () => stop.abort(), room: () => Promise.resolve() },
+    queue: { ...ALWAYS_ROOM, addRevisions, addGap: () => stop.abort() },
     onGap: () => undefined,
   });
   watcher
     .run(AbortSignal.any([signal, stop.signal]))
-    .catch((error: unknown) => logger.error('failed to watch the new epoch', { error }));
+    .catch((error: unknown) => logger.error('failed to watch the newest revisions', { error }));
   return {
     take: () => {
       stop.abort();

@@ -60,7 +60,7 @@ const AWAY_CHECKS = 5;
 /**
  * A FIFO queue of the entries that were received from a member but are not yet durably archived. New entries are
  * buffered in memory. If the buffer fills up or the archive store stays unavailable, the oldest entries move to an
- * on-disk spool. If the spool is also full, {@link room} applies backpressure to the watch.
+ * on-disk spool. If the spool is also full, the watch is closed until there is room again.
  */
 export class LogQueue {
   readonly #options: LogQueueOptions;
@@ -86,9 +86,18 @@ export class LogQueue {
     this.#lastRevision = options.spooling?.after ?? 0n;
   }
 
-  /** Resolves when the queue has room for more entries, or when `signal` aborts. */
-  async room(signal: AbortSignal): Promise<void> {
-    await this.#until(() => this.#hasRoom, signal);
+  get hasRoom(): boolean {
+    return this.#itemsBytes < this.#options.bytesMax;
+  }
+
+  /** Resolves when the queue has room for more entries, when `signal` aborts, or after `waitMsMax`. */
+  async room(signal: AbortSignal, waitMsMax: number): Promise<void> {
+    await this.#untilOrAfter(waitMsMax, () => this.hasRoom, signal);
+  }
+
+  /** Resolves when half of the memory buffer is free, or when `signal` aborts. */
+  async ampleRoom(signal: AbortSignal): Promise<void> {
+    await this.#until(() => this.#itemsBytes <= this.#options.bytesMax / 2, signal);
   }
 
   /**
@@ -179,9 +188,9 @@ export class LogQueue {
     let awayChecks = 0;
     for (let isStuck = false; !signal.aborted; ) {
       const isWaiting = isStuck;
-      await this.#untilOrAfter(CHECK_MS, () => !isWaiting && !this.#hasRoom, signal);
+      await this.#untilOrAfter(CHECK_MS, () => !isWaiting && !this.hasRoom, signal);
       awayChecks = spooling.isStoreAway() ? awayChecks + 1 : 0;
-      const isNecessary = !this.#hasRoom || this.#isSpooled || awayChecks >= AWAY_CHECKS;
+      const isNecessary = !this.hasRoom || this.#isSpooled || awayChecks >= AWAY_CHECKS;
       if (!isNecessary) this.#problem = null;
       isStuck = isNecessary && !signal.aborted && !(await this.#spillAll(spooling));
     }
@@ -244,10 +253,6 @@ export class LogQueue {
   /** A description of the current spool error, or `null` if the spool is working. */
   get problem(): string | null {
     return this.#problem;
-  }
-
-  get #hasRoom(): boolean {
-    return this.#itemsBytes < this.#options.bytesMax;
   }
 
   get #isSpooled(): boolean {

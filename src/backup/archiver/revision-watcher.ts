@@ -1,10 +1,12 @@
+import { assert } from '../../base/assert.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { DeadlineError, startDeadline, withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { etcdErrorOf } from '../../etcd/error-texts.ts';
-import { EtcdError, type StreamClient, type WatchResponse } from '../../etcd/port.ts';
+import { EtcdError, type EtcdStatus, type StreamClient, type WatchResponse } from '../../etcd/port.ts';
 import type { Gap } from '../format/documents.ts';
+import type { RevisionEvents } from '../format/events.ts';
 import type { LeaseGrants } from './lease-grants.ts';
 import type { Arrival, LogQueue } from './log-queue.ts';
 import { createWatchAssembly, type WatchEnding } from './watch-assembly.ts';
@@ -17,6 +19,25 @@ export interface ArchiveSource {
   readonly revision?: bigint | undefined;
 }
 
+/** The revisions that a member has and the queue has not. */
+export interface Backlog {
+  readonly url: string;
+  readonly status: EtcdStatus;
+  /** The first revision that is missing now, and the events of the one before it, if they are known. */
+  position(): { readonly next: bigint; readonly lastEvents: readonly Uint8Array[] };
+  /** Queues the revisions from `next` on, and resolves when the queue has room for more. */
+  add(arrival: Arrival): Promise<void>;
+  skip(gap: Gap): void;
+}
+
+/** Gets a backlog without a watch. */
+export interface BacklogReader {
+  /** Whether that costs etcd less than a replay. `sample` is some of the backlog. */
+  isCheaper(next: bigint, newest: bigint, dbSizeBytes: number, sample?: readonly RevisionEvents[]): boolean;
+  /** Never rejects. What it could not read is replayed. */
+  read(backlog: Backlog, signal: AbortSignal): Promise<void>;
+}
+
 export interface RevisionWatcherOptions {
   readonly clusterId: string;
   /** The first revision to read. Use 0 to start at the member's next revision. */
@@ -24,7 +45,9 @@ export interface RevisionWatcherOptions {
   /** Lists the members that can be watched, in order of preference. */
   readonly members: (signal: AbortSignal) => Promise<readonly ArchiveSource[]>;
   readonly connect: (url: string) => StreamClient;
-  readonly queue: Pick<LogQueue, 'room' | 'addRevisions' | 'addGap'>;
+  readonly queue: Pick<LogQueue, 'hasRoom' | 'room' | 'ampleRoom' | 'addRevisions' | 'addGap'>;
+  /** Without it, every backlog is replayed. */
+  readonly catchUp?: BacklogReader | undefined;
   /** If set, revisions reach the queue through it, and the TTLs of their leases follow. */
   readonly leases?: Pick<LeaseGrants, 'addRevisions' | 'clear'>;
   readonly clock: Clock;
@@ -45,6 +68,9 @@ export interface RevisionWatcherStatus {
   readonly problem: string | null;
 }
 
+/** What follows a watch: one on the same member (`again` if only the use of fragments changes), or on the next. */
+type Outcome = 'again' | 'anew' | 'ended';
+
 /** The gRPC status code for unclassified errors. */
 const UNKNOWN = 2;
 /** The initial delay before trying the next member. The delay doubles after each failure. */
@@ -64,6 +90,8 @@ const WHOLE_BEHIND_MAX = 500n;
 const FRAGMENTS_MS_MIN = 10_000;
 /** It is also replaced after this much silence, in which etcd is either idle or splitting a huge revision. */
 const FRAGMENT_MS_MAX = 5_000;
+/** A watch is closed if it waits this long for the queue, because etcd keeps what it cannot send (rule H11). */
+const ROOM_MS_MAX = 5_000;
 
 /** Watches the entire keyspace on a single member, and queues each revision once all its events have arrived. */
 export class RevisionWatcher {
@@ -128,8 +156,8 @@ export class RevisionWatcher {
           throw new EtcdError('unavailable', 'there is no known member to read revisions from');
         const within = AbortSignal.any([signal, watch.signal]);
         this.#rejectIfBehind(source, within).catch((error: unknown) => watch.abort(error));
-        for (let behindMax: bigint | null = WHOLE_BEHIND_MAX; ; behindMax = null)
-          if ((await this.#follow(source, behindMax, within)) === 'ended') break;
+        for (let outcome: Outcome = 'anew'; outcome !== 'ended'; )
+          outcome = await this.#follow(source, outcome === 'anew' ? WHOLE_BEHIND_MAX : null, within);
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof EtcdError)) throw error;
@@ -174,19 +202,18 @@ export class RevisionWatcher {
     }
   }
 
-  /**
-   * Watches one member, and rejects if it fails. Resolves when a new watch is needed, with `again` if only the use of
-   * fragments has to change.
-   */
-  async #follow(
-    { url }: ArchiveSource,
-    behindMax: bigint | null,
-    signal: AbortSignal,
-  ): Promise<'again' | 'ended'> {
-    const { clusterId, connect, queue, leases: entrance = queue, clock } = this.#options;
+  /** Watches one member, and rejects if it fails. Resolves when a new watch is needed. */
+  async #follow({ url }: ArchiveSource, behindMax: bigint | null, signal: AbortSignal): Promise<Outcome> {
+    const { clusterId, connect, queue, leases: entrance = queue, catchUp, clock } = this.#options;
     const client = connect(url);
     try {
-      const newest = await this.#checkedRevision(client, signal);
+      const status = await this.#checkedStatus(client, signal);
+      const newest = BigInt(status.revision);
+      if (!queue.hasRoom || catchUp?.isCheaper(this.#next, newest, status.dbSizeBytes)) {
+        await this.#goOnWithoutWatch(url, status, signal);
+        return 'anew';
+      }
+
       const isWhole = this.#mayBeWhole && (behindMax === null || newest - this.#next < behindMax);
       const wholeAgainMs = isWhole ? Number.POSITIVE_INFINITY : clock.monotonicMs() + FRAGMENTS_MS_MIN;
       const assembly = createWatchAssembly(clusterId, this.#next, this.#lastEvents);
@@ -211,7 +238,9 @@ export class RevisionWatcher {
           this.#handleEnding(ending);
           return 'ended';
         }
-        await queue.room(signal);
+        if (!queue.hasRoom) await queue.room(signal, ROOM_MS_MAX);
+        const isFarBehind = catchUp?.isCheaper(this.#next, response.revision, status.dbSizeBytes, revisions);
+        if (!queue.hasRoom || isFarBehind) return 'anew';
         if (!isWhole && assembly.isNextHuge) {
           // Its fragments would keep all later writes waiting for minutes. The gap leads to a full backup.
           if (!this.#mayBeWhole)
@@ -232,6 +261,38 @@ export class RevisionWatcher {
       this.#url = null;
       client.close();
     }
+  }
+
+  /** The member counts as watched meanwhile, because it is not the reason for the delay. */
+  async #goOnWithoutWatch(url: string, status: EtcdStatus, signal: AbortSignal): Promise<void> {
+    const { queue, catchUp } = this.#options;
+    this.#url = url;
+    this.#problem = null;
+
+    if (queue.hasRoom) await catchUp?.read(this.#createBacklog(url, status, signal), signal);
+    else await queue.ampleRoom(signal);
+  }
+
+  #createBacklog(url: string, status: EtcdStatus, signal: AbortSignal): Backlog {
+    const { queue } = this.#options;
+
+    return {
+      url,
+      status,
+      position: () => ({ next: this.#next, lastEvents: this.#lastEvents }),
+      add: async (arrival) => {
+        signal.throwIfAborted();
+        const revisions = arrival.revisions.filter(({ revision }) => revision >= this.#next);
+        assert((revisions[0]?.revision ?? this.#next) === this.#next, 'a backlog must be read in order');
+
+        this.adopt([{ ...arrival, revisions }]);
+        if (!queue.hasRoom) await queue.ampleRoom(signal);
+      },
+      skip: (gap) => {
+        signal.throwIfAborted();
+        this.#skip(gap);
+      },
+    };
   }
 
   get #mayBeWhole(): boolean {
@@ -258,10 +319,10 @@ export class RevisionWatcher {
   }
 
   /**
-   * Returns the member's revision, or throws if it is behind the archive. Such a member would accept the watch without
+   * Returns the member's status, or throws if it is behind the archive. Such a member would accept the watch without
    * an error, but its later events might not continue the archived history.
    */
-  async #checkedRevision(client: StreamClient, signal: AbortSignal): Promise<bigint> {
+  async #checkedStatus(client: StreamClient, signal: AbortSignal): Promise<EtcdStatus> {
     const deadline = startDeadline(this.#options.clock, REQUEST_TIMEOUT_MS, signal);
     const status = await client.status(deadline.signal).finally(() => deadline.release());
     if (status.clusterId !== this.#options.clusterId) throw this.#otherCluster(status.clusterId);
@@ -276,7 +337,7 @@ export class RevisionWatcher {
         `the member is only at revision ${revision}, but the archive has already reached revision ${this.#next - 1n}`,
       );
     }
-    return revision;
+    return status;
   }
 
   #handleEnding(ending: WatchEnding): void {

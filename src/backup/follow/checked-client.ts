@@ -32,6 +32,7 @@ export function checkedClient(client: StreamClient, url: string, cluster: Follow
         yield part;
       }
     },
+    continuesAfter: (revision, signal) => cluster.continuesAfter(url, revision, signal),
     hashKv: async (revision, signal) => {
       const hash = await client.hashKv(revision, signal);
       await cluster.verify(url, signal);

@@ -14,7 +14,7 @@ import {
 } from '../format/compact-snapshot.ts';
 import type { ArchiveFormat, FullDocument } from '../format/documents.ts';
 import { ContentReader } from '../store/content-reader.ts';
-import { type ArchiveStore, readRange } from '../store/store-port.ts';
+import { type ArchiveStore, type PutOptions, readRange } from '../store/store-port.ts';
 
 /* Writes and reads the `data` object of a full backup, in either format. */
 
@@ -28,9 +28,10 @@ export async function putData(
   key: string,
   snapshot: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
+  onSent?: PutOptions['onSent'],
 ): Promise<Pick<Stored, 'compressed'>> {
   if (format === 1) {
-    await store.put(key, snapshot, { ifAbsent: true, signal });
+    await store.put(key, snapshot, { ifAbsent: true, signal, onSent });
     return {};
   }
   const hash = createHash('sha256');
@@ -40,7 +41,7 @@ export async function putData(
       yield part;
     }
   };
-  const { sizeBytes } = await store.put(key, hashed(), { ifAbsent: true, signal });
+  const { sizeBytes } = await store.put(key, hashed(), { ifAbsent: true, signal, onSent });
   return { compressed: { sizeBytes, sha256: hash.digest('hex') } };
 }
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import { withDeadline } from '../../base/deadline.ts';
+import { orAborted } from '../../base/deadline.ts';
 import { mapAhead } from '../../base/map-ahead.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { StreamClient } from '../../etcd/port.ts';
+import type { EtcdStatus, StreamClient } from '../../etcd/port.ts';
 import { openBackend } from '../backend/backend.ts';
 import { BackendError, hasUnknownFormat } from '../backend/backend-error.ts';
 import { BoltError } from '../bolt/bolt-error.ts';
@@ -10,7 +10,8 @@ import type { ReadableFile } from '../bolt/file-port.ts';
 import { ArchiveError, isDamage } from '../errors.ts';
 import { encodeDocument, type FullDocument, fullDocumentSchema } from '../format/documents.ts';
 import { fullDataKey, fullKey, fullName, fullOf, fullsPrefix, thinnedKey } from '../format/object-keys.ts';
-import { isNotFound, type ListedObject } from '../store/store-port.ts';
+import { SnapshotStream, type SnapshotStreamOptions } from '../snapshot/snapshot-stream.ts';
+import { isNotFound, type ListedObject, type PutOptions } from '../store/store-port.ts';
 import { damageOf, isUnread } from '../store/unreadable-parts.ts';
 import { type Archive, type Epoch, lineageOf, loadDocument } from './archive.ts';
 import { createHashCheck, databaseFile, putData, readData, storedBytesOf } from './full-data.ts';
@@ -41,34 +42,51 @@ export interface FullOptions {
   readonly archive: Archive;
   readonly epoch: Epoch;
   readonly generation: number;
-  readonly client: StreamClient;
   readonly clock: Clock;
   readonly reason: string;
   readonly onProgress?: ((sizeBytes: number) => void) | undefined;
-  /** Holds the snapshot back, after each chunk. */
-  readonly rest?: (() => Promise<void>) | undefined;
   /** Called when the data is stored. If it rejects, the data does not become a backup. */
   readonly admitFull?: ((full: Full, signal: AbortSignal) => Promise<void>) | undefined;
 }
 
-/** How many bytes to receive before resetting the read timeout. A reset after every gRPC message would be too slow. */
-const CHUNK_BYTES = 1024 * 1024;
-const CHUNK_MS_MAX = 60_000;
+export interface MemberSnapshot {
+  /** From just before the snapshot. */
+  readonly status: EtcdStatus;
+  readonly stream: SnapshotStream;
+}
 
 /**
  * Takes a full backup of a member. Rejects with {@link ArchiveError} (`other-owner`) if the member belongs to another
- * cluster. See {@link putFull} for other errors.
+ * cluster. See {@link putSnapshot} for other errors.
  */
-export async function takeFull(options: FullOptions, signal: AbortSignal): Promise<Full> {
-  const { epoch, client, reason } = options;
-  const status = await client.status(signal);
-  assertCluster(epoch, status.clusterId, status.memberId);
-  const { memberId, version: etcdVersion, revision: revisionAtLeast } = status;
-  const content = {
-    data: snapshotOf(options, signal),
-    about: { memberId, etcdVersion, revisionAtLeast, reason, madeFrom: null },
-  };
-  return await putFull(options, content, signal);
+export async function takeFull(
+  options: FullOptions &
+    Pick<SnapshotStreamOptions, 'createSnapshotFile' | 'rest'> & { readonly client: StreamClient },
+  signal: AbortSignal,
+): Promise<Full> {
+  const status = await options.client.status(signal);
+  const stream = new SnapshotStream({ ...options, status }, signal);
+
+  try {
+    return await putSnapshot(options, { status, stream }, signal);
+  } finally {
+    stream.close();
+  }
+}
+
+/** Rejects like {@link putFull}, and with an `AbandonedSnapshotError` even while the store still hangs. */
+export async function putSnapshot(
+  options: FullOptions,
+  { status, stream }: MemberSnapshot,
+  signal: AbortSignal,
+): Promise<Full> {
+  const { clusterId, memberId, version: etcdVersion, revision: revisionAtLeast } = status;
+  assertCluster(options.epoch, clusterId, memberId);
+
+  const about = { memberId, etcdVersion, revisionAtLeast, reason: options.reason, madeFrom: null };
+  const content = { data: stream.parts(), onSent: stream.noteProgress, about };
+  const within = AbortSignal.any([signal, stream.abandoned]);
+  return await orAborted(stream.abandoned, putFull(options, content, within));
 }
 
 /**
@@ -78,9 +96,10 @@ export async function takeFull(options: FullOptions, signal: AbortSignal): Promi
  * Rejects with {@link ArchiveError} (`corrupt`) if the hash is wrong or the revision is below `revisionAtLeast`.
  */
 export async function putFull(
-  options: Omit<FullOptions, 'client' | 'reason' | 'rest'>,
+  options: Omit<FullOptions, 'reason'>,
   content: {
     readonly data: AsyncIterable<Uint8Array>;
+    readonly onSent?: PutOptions['onSent'];
     readonly about: Pick<
       FullDocument,
       'memberId' | 'etcdVersion' | 'revisionAtLeast' | 'reason' | 'madeFrom'
@@ -103,7 +122,8 @@ export async function putFull(
     }
     hashes.assertSealed();
   };
-  const stored = { ...(await putData(archive, key, checked(), signal)), sizeBytes: hashes.sizeBytes };
+  const form = await putData(archive, key, checked(), signal, content.onSent);
+  const stored = { ...form, sizeBytes: hashes.sizeBytes };
   const revisions = await revisionsIn(databaseFile(store, key, stored, signal));
   const { revisionAtLeast } = content.about;
   if (revisions.revision !== null && BigInt(revisions.revision) < BigInt(revisionAtLeast)) {
@@ -351,36 +371,6 @@ export async function* readFull(
   }
   hashes.assertSealed();
   if (hashes.sha256() !== sha256) throw new ArchiveError('corrupt', `${key} has changed since it was stored`);
-}
-
-/** Streams a member's snapshot. For speed, the gRPC message buffers are yielded without being copied. */
-async function* snapshotOf(
-  { client, clock, rest }: FullOptions,
-  signal: AbortSignal,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  const stop = new AbortController();
-  const messages = client.snapshot(AbortSignal.any([signal, stop.signal]))[Symbol.asyncIterator]();
-  const nextChunk = async (): Promise<readonly Uint8Array[]> => {
-    const parts: Uint8Array[] = [];
-    for (let sizeBytes = 0; sizeBytes < CHUNK_BYTES; ) {
-      const { done, value } = await messages.next();
-      if (done === true) break;
-      parts.push(value);
-      sizeBytes += value.byteLength;
-    }
-    return parts;
-  };
-  try {
-    for (;;) {
-      const parts = await withDeadline(clock, CHUNK_MS_MAX, signal, nextChunk);
-      if (parts.length === 0) return;
-      yield* parts;
-      if (rest !== undefined) await rest();
-    }
-  } finally {
-    stop.abort();
-    await messages.return?.();
-  }
 }
 
 function assertCluster(epoch: Epoch, clusterId: string, memberId: string): void {

@@ -42,6 +42,8 @@ export interface ArchiveStore {
 export type ObjectContent = Uint8Array | AsyncIterable<Uint8Array>;
 export interface PutOptions {
   readonly ifAbsent: boolean;
+  /** Called whenever some bytes have left. A slow store takes its content in parts that are far larger. */
+  readonly onSent?: (() => void) | undefined;
   readonly signal: AbortSignal;
 }
 export interface ReadOptions {

@@ -17,7 +17,6 @@ export interface PaceOptions {
   readonly connect: (url: string) => Pick<StreamClient, 'status' | 'close'>;
   /** Nothing rests while a recovery may be waiting. */
   readonly isUrgent: () => boolean;
-  readonly quotaBytes: number;
   readonly clock: Clock;
   readonly ended: AbortSignal;
 }
@@ -32,15 +31,11 @@ const PROBE_MS = 50;
 const SLOW_MS = 5;
 /** After a slow answer, the rests shrink to nothing in this time. */
 const CALM_MS = 5_000;
-/** The part of the room below the quota that a snapshot's rests may cost. */
-const GROWTH_SHARE = 0.1;
 
 interface Watched {
   readonly client: ReturnType<PaceOptions['connect']>;
   bestMs: number;
   raftIndex: string;
-  /** 0 until it has answered. */
-  sizeBytes: number;
 }
 
 /** All routine work of a scheduler shares one, so that two jobs take no more than one. */
@@ -74,21 +69,6 @@ export class Pace {
     [this.#resting, this.#sliceFromMs] = [null, clock.monotonicMs()];
   };
 
-  /** etcd reuses no page while a snapshot is open. So this stops resting before that could fill the quota. */
-  forSnapshot(): Rest {
-    const firstBytes = new Map<string, number>();
-    const hasRoom = ([url, { sizeBytes }]: [string, Watched]): boolean => {
-      const first = firstBytes.get(url) || sizeBytes;
-      firstBytes.set(url, first);
-      return sizeBytes - first <= GROWTH_SHARE * (this.#options.quotaBytes - first);
-    };
-    let mayRest = true;
-    return async () => {
-      mayRest &&= [...this.#watched].every(hasRoom);
-      if (mayRest) await this.rest();
-    };
-  }
-
   /** Asks the members in turn, for as long as there is routine work. */
   async #watch(): Promise<void> {
     const { clock, members, ended } = this.#options;
@@ -111,18 +91,17 @@ export class Pace {
         client: connect(url),
         bestMs: CALM_MS,
         raftIndex: '0',
-        sizeBytes: 0,
       };
       this.#watched.set(url, member);
       const askedAtMs = clock.monotonicMs();
       this.#overdueAtMs = askedAtMs + member.bestMs + SLOW_MS;
-      const { raftIndex, raftAppliedIndex, dbSizeBytes } = await member.client.status(ended);
+      const { raftIndex, raftAppliedIndex } = await member.client.status(ended);
       const nowMs = clock.monotonicMs();
       // A member that waits for its disk may still answer, but has not applied what it knew at its last turn.
       if (nowMs > this.#overdueAtMs || BigInt(raftAppliedIndex) < BigInt(member.raftIndex))
         this.#slowAtMs = nowMs;
       member.bestMs = Math.min(member.bestMs, nowMs - askedAtMs);
-      [member.raftIndex, member.sizeBytes] = [raftIndex, dbSizeBytes];
+      member.raftIndex = raftIndex;
     } catch {
       this.#slowAtMs = clock.monotonicMs();
     }

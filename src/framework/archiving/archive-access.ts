@@ -57,8 +57,10 @@ export interface ArchiveAccess extends PlaceAccess {
   readonly givenUp: string | null;
   /** The format from `--archive-format`. See `format-choice.ts`. */
   readonly format?: ArchiveFormat | undefined;
-  /** The members' quota. Without it, routine work does not yield to clients. */
-  readonly quotaBytes?: number;
+  /** Set if routine work yields to clients. */
+  readonly isPaced?: true;
+  /** Takes what the store cannot keep up with, and the snapshot that a backlog is read from. */
+  readonly createSnapshotFile?: ArchiverOptions['createSnapshotFile'];
   /** Connects to a member's client port. */
   readonly connect: ArchiverOptions['connect'];
   /**

@@ -145,11 +145,14 @@ export class PlaceKeeper<R extends Role = Role> implements KeptPlace {
   ): Archiver {
     signal.throwIfAborted();
     const { access, passes, fulls, spare, pace, clock, ids, log: logger } = this.shared;
-    const [{ connect, fullSchedule }, { testRestore, limits }] = [access, this.place.access];
+    const [{ connect, createSnapshotFile, fullSchedule }, { testRestore, limits }] = [
+      access,
+      this.place.access,
+    ];
     const members: ArchiverOptions['members'] = () => Promise.resolve(passes.members);
     const restored =
       restoredAt === undefined ? undefined : { firstRevision: restoredAt, onFirstFull: fulls.add };
-    const from = { members, connect, spare, pace, restored, headStart, admitFull };
+    const from = { members, connect, createSnapshotFile, spare, pace, restored, headStart, admitFull };
     const to = { archive, epoch, generation, fullSchedule, testRestore, limits, ...this.upkeepOf(archive) };
     this.archiver = startArchiver({ ...from, ...to, ...own, clock, ids, logger }, signal);
     return this.archiver;

@@ -34,13 +34,13 @@ export class Upkeep {
 
   constructor(options: ArchivingOptions, host: ArchiveHost) {
     const { passes, places } = host;
-    const { connect, quotaBytes } = options.access;
+    const { connect, isPaced } = options.access;
     const ended = this.#ended.signal;
 
     const fulls = new VerifiedFulls({ ...options, passes, take: this.#takeFull });
     const members = (): string[] => passes.members.map(({ url }) => url);
     const pacing = { connect, members, isUrgent: () => passes.calm.aborted, clock: options.clock, ended };
-    const pace = quotaBytes === undefined ? undefined : new Pace({ ...pacing, quotaBytes });
+    const pace = isPaced ? new Pace(pacing) : undefined;
     const shared: Shared = { ...options, ...host, fulls, pace, ended };
 
     const archive = new PlaceKeeper(shared, places[0], (keeper) => new ArchiveRole(keeper));

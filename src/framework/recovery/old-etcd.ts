@@ -1,3 +1,4 @@
+import { SnapshotStream } from '../../backup/snapshot/snapshot-stream.ts';
 import { alarmsIn } from '../../protocol/record/move.ts';
 import type { OldAnswer, OldEtcdRequest, OldState, OldTarget } from '../../reconcile/recovery/requests.ts';
 import { describeOldError, type OldEtcdPorts, type Reached, reachOld } from './old-members.ts';
@@ -57,5 +58,12 @@ export async function* oldSnapshot(
   target: OldTarget,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  yield* (await reachOld(ports, target, signal)).client.snapshot(signal);
+  const { client, status } = await reachOld(ports, target, signal);
+  const snapshot = new SnapshotStream({ client, status, clock: ports.clock }, signal);
+
+  try {
+    yield* snapshot.parts();
+  } finally {
+    snapshot.close();
+  }
 }

@@ -36,6 +36,7 @@ export interface OldMember {
       readonly errors: readonly string[];
     }
   >;
+  quotaBytes?(signal: AbortSignal): Promise<number | null>;
   confirmQuorum(signal: AbortSignal): Promise<unknown>;
   members(signal: AbortSignal): Promise<readonly EtcdMember[]>;
   v2Keys(signal: AbortSignal): Promise<OldSurvey['v2']>;

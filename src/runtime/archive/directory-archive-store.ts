@@ -159,7 +159,7 @@ class ObjectDirectory {
   async put(file: string, content: AsyncIterable<Uint8Array>, options: PutOptions): Promise<number> {
     const draft = path.join(this.#drafts, randomUUID());
     try {
-      const sizeBytes = await writeNewFile(draft, content, options.signal);
+      const sizeBytes = await writeNewFile(draft, content, options);
       await giveTo(this.#owner, draft);
       await this.#publishDraft(draft, file, options.ifAbsent);
       return sizeBytes;

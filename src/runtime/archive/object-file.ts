@@ -1,6 +1,11 @@
 import { constants, type Stats } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
-import { assertWithin, type ReadOptions, throwIfAborted } from '../../backup/store/store-port.ts';
+import {
+  assertWithin,
+  type PutOptions,
+  type ReadOptions,
+  throwIfAborted,
+} from '../../backup/store/store-port.ts';
 import { writeAll } from '../machine/write-all.ts';
 
 /** Reads and writes the files that store an archive's objects. File system errors are passed on unchanged. */
@@ -16,7 +21,7 @@ const SYNC_BYTES = 16 * 1024 * 1024;
 export async function writeNewFile(
   path: string,
   content: AsyncIterable<Uint8Array>,
-  signal: AbortSignal,
+  { signal, onSent }: Pick<PutOptions, 'signal' | 'onSent'>,
 ): Promise<number> {
   const file = new NewFile(await open(path, 'wx', FILE_MODE));
   let sizeBytes = 0;
@@ -24,7 +29,10 @@ export async function writeNewFile(
     for await (const part of content) {
       throwIfAborted(signal);
       sizeBytes += part.byteLength;
-      await file.write(part);
+      for (let at = 0; at < part.byteLength; at += WRITE_BYTES) {
+        await file.write(part.subarray(at, at + WRITE_BYTES));
+        onSent?.();
+      }
     }
     throwIfAborted(signal);
     await file.finish();

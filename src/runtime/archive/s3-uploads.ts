@@ -61,13 +61,14 @@ export class S3Uploads {
     }
   }
 
-  async #putWhole(key: string, bytes: Uint8Array, { ifAbsent, signal }: PutOptions): Promise<number> {
+  async #putWhole(key: string, bytes: Uint8Array, options: PutOptions): Promise<number> {
+    const { ifAbsent, signal } = options;
     const input = { ...this.#bucket.at(key), ...withChecksum(bytes), ...conditionOf(ifAbsent) };
     let tries = 0;
     try {
       await this.#bucket.request(`${key} could not be stored`, signal, async () => {
         tries += 1;
-        await this.#send(new PutObjectCommand(input), bytes, tries, signal);
+        await this.#send(new PutObjectCommand(input), bytes, tries, options);
       });
     } catch (error) {
       const exists = error instanceof ArchiveStoreError && error.code === 'exists';
@@ -82,7 +83,7 @@ export class S3Uploads {
     command: PutObjectCommand | UploadPartCommand,
     bytes: Uint8Array,
     tries: number,
-    signal: AbortSignal,
+    { signal, onSent }: PutOptions,
   ): Promise<{ readonly ETag?: string | undefined }> {
     const [{ client }, upload] = [this.#bucket, command as PutObjectCommand];
     if (bytes.byteLength <= SLICE_BYTES) return await client.send(upload, { abortSignal: signal });
@@ -92,6 +93,8 @@ export class S3Uploads {
     const slices = function* (): Generator<Uint8Array, void, undefined> {
       for (let at = 0; at < bytes.byteLength; at += SLICE_BYTES) {
         timer.refresh();
+        // A server that fails would otherwise look alive, because each try fills the socket's buffers again.
+        if (tries === 1) onSent?.();
         yield bytes.subarray(at, at + SLICE_BYTES);
       }
     };
@@ -145,7 +148,7 @@ export class S3Uploads {
         const PartNumber = done.length + 1;
         const input = { ...upload, PartNumber, ...withChecksum(part.subarray(0, filled)) };
         const { ETag } = await request((tries) =>
-          this.#send(new UploadPartCommand(input), input.Body, tries, signal),
+          this.#send(new UploadPartCommand(input), input.Body, tries, options),
         );
         done.push({ PartNumber, ETag });
         sizeBytes += filled;

@@ -31,6 +31,7 @@ import { StartError } from '../start-error.ts';
 import { overlap } from './copy-archive.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
 import { type LocationOptions, openerOf, placeOf, policyOf } from './scheduler-places.ts';
+import { createSnapshotFile } from './snapshot-file.ts';
 
 interface UpkeepOptions extends LocationOptions, Pick<SchedulerOptions, 'stateDir' | 'quotaBytes'> {
   readonly archive: string;
@@ -112,7 +113,8 @@ export async function createArchiveAccess(
       await workWithRoom(path.join(options.stateDir, PREVIEW_DIRECTORY), 'reading a backup', sizeBytes, use),
     givenUp: options.archiveGivenUp,
     format: ([1, 2, 3] as const).find((format) => format === options.archiveFormat),
-    quotaBytes: options.quotaBytes,
+    isPaced: true,
+    createSnapshotFile: (sizeBytes) => createSnapshotFile(options, sizeBytes),
     connect: (url) => createStreamClient(connector.etcd(url), clock, connector.http),
     openSpool: async () => {
       const store = await openDirectoryArchiveStore(path.join(options.stateDir, SPOOL_DIRECTORY));

@@ -193,7 +193,13 @@ test.each([
           await time.sleep(600_000, signal);
         },
       }),
-      queue: { room: () => Promise.resolve(), addRevisions: () => undefined, addGap: () => undefined },
+      queue: {
+        hasRoom: true,
+        room: () => Promise.resolve(),
+        ampleRoom: () => Promise.resolve(),
+        addRevisions: () => undefined,
+        addGap: () => undefined,
+      },
       clock: time,
       logger: silentLogger,
       onGap: (gap) => seen.gaps.push(gap),

@@ -35,7 +35,6 @@ function setUp() {
       };
     },
     isUrgent: () => state.isUrgent,
-    quotaBytes: 2000,
     clock,
     ended: ended.signal,
   });
@@ -83,17 +82,4 @@ test('work does not rest in an outage, nor if it waits for its store anyway', as
   expect(await slowdown(pace.rest, 500)).toBe(1);
   state.isUrgent = true;
   expect(await slowdown()).toBe(1);
-});
-
-test.for([
-  { sizeBytes: 1000, grownBytes: 100, yields: true },
-  { sizeBytes: 1000, grownBytes: 101, yields: false },
-  { sizeBytes: 1900, grownBytes: 11, yields: false },
-])('a snapshot yields only while it costs a tenth of the room below the quota: %j', async (given) => {
-  const { state, pace, slowdown, slowly } = setUp();
-  state.trouble = async (asked) => ({
-    ...(await slowly(asked)),
-    dbSizeBytes: given.sizeBytes + (asked > 3 ? given.grownBytes : 0),
-  });
-  expect(await slowdown(pace.forSnapshot())).toBeCloseTo(given.yields ? 5 : 1, 0);
 });

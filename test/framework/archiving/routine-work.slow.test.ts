@@ -34,7 +34,7 @@ function setUp() {
   };
   const upkeep = { limits: { segmentMs: 0 }, retain: null, verification: null, testRestore: readBackOnly };
   const { archiving } = begin(FORMED, {
-    quotaBytes: 2 ** 31,
+    isPaced: true,
     // Compression runs on other threads, for which the virtual clock does not wait.
     format: 1,
     fullSchedule: scheduleOf('* * * * *'),
