@@ -1,13 +1,21 @@
 const GRACE_MS = 3_000;
 
+function hasPendingFiles(): boolean {
+  return process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq') || name === 'CloseReq');
+}
+
 /**
  * Call this when the program's work has ended. Node.js cannot exit while a file operation hangs, as it does on a dead
- * mount. Only a signal ends the process then.
+ * mount, because it waits for that thread. A signal would lose the exit code, so a new program takes over the process.
  */
 export function endDespiteHungFiles(): void {
+  process.once('exit', (code) => {
+    if (hasPendingFiles())
+      process.execve?.(process.execPath, ['node', '--eval', `process.exit(${code})`], {});
+  });
+
   setTimeout(() => {
-    if (!process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq'))) return;
-    process.removeAllListeners('SIGTERM');
-    process.kill(process.pid, 'SIGTERM');
+    // A slow reader of the output must still get all of it.
+    if (hasPendingFiles()) process.stdout.write('', () => process.exit());
   }, GRACE_MS).unref();
 }
