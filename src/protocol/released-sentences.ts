@@ -15,6 +15,17 @@ export const ALREADY_REPORTED = 'Command has already been reported or completed:
 /** Begins the stored reason of the full backup that is taken before a restore. */
 export const FINAL_FULL_REASON = 'the state before restore ';
 
+/** The stored reason of a synthesized backup. It outlives the log, and `full.json` has no field for this time. */
+export function describeSynthesis(source: string, lastWriteMs: number | null): string {
+  const end = lastWriteMs === null ? '' : ` up to ${new Date(lastWriteMs).toISOString()}`;
+  return `built from full backup ${source} and the log${end}`;
+}
+
+export function findLastWriteMs(reason: string): number | null {
+  const time = / and the log up to (\S+)$/.exec(reason)?.[1];
+  return time === undefined ? null : Date.parse(time);
+}
+
 /** Begins a proxy's warning. Up to release 0.7, its status has no field for this. */
 export const NOT_CERTIFIED = 'cannot get or renew the certificate';
 

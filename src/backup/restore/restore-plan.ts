@@ -21,6 +21,7 @@ import {
 } from './ancestry.ts';
 import type { RestoreProgram } from './data-directory.ts';
 import { findGapAfter } from './gap-at-time.ts';
+import { timeOfLastWrite } from './last-write.ts';
 import { withoutLosses } from './losses.ts';
 import { RestoreError } from './restore-error.ts';
 import { type MomentTarget, type RestoreTarget, timeText } from './restore-target.ts';
@@ -78,7 +79,7 @@ export async function planRestore(
   const { nowMs, signal } = options;
   if (target.kind === 'full' || target.kind === 'pin') {
     const full = await backupOf(archive, target, options);
-    return planOf(full, await findAncestry(archive, full.document.epoch, signal));
+    return await planOf(archive, await findAncestry(archive, full.document.epoch, signal), full, signal);
   }
   if (target.kind === 'time' && target.atMs > nowMs) {
     throw new RestoreError('bad-target', `${timeText(target.atMs)} is in the future`, {
@@ -90,12 +91,19 @@ export async function planRestore(
   const recent = await findAncestry(archive, epoch, signal);
   const known = hasBackupBy(recent, target) ? recent : await withAllFulls(archive, recent, signal);
   const thinned = await thinnedBackupAt(archive, known, target, signal);
-  return thinned === null ? await planWithLog(archive, known, target, options) : planOf(thinned, known);
+  if (thinned !== null) return await planOf(archive, known, thinned, signal);
+  return await planWithLog(archive, known, target, options);
 }
 
-function planOf(only: Full, ancestry: Ancestry): RestorePlan {
-  const atMs = only.document.finishedAtMs;
-  return { ancestry, revision: revisionOf(only), atMs, fulls: [only], skipped: [], only };
+async function planOf(
+  archive: Archive,
+  ancestry: Ancestry,
+  only: Full,
+  signal: AbortSignal,
+): Promise<RestorePlan> {
+  const revision = revisionOf(only);
+  const atMs = await timeOfLastWrite(archive, { ...ancestry, fulls: [only] }, revision, signal);
+  return { ancestry, revision, atMs, fulls: [only], skipped: [], only };
 }
 
 async function planWithLog(
@@ -122,7 +130,7 @@ async function planWithLog(
     throw unreachable(archive, ancestry, target, revision, await restorableRanges(archive, ancestry, signal));
   }
   if (target.kind !== 'revision' && revision === ancestry.head) assertEndIsRead(archive, ancestry);
-  const atMs = await timeOfRevision(archive, ancestry, revision, signal);
+  const atMs = await timeOfLastWrite(archive, ancestry, revision, signal);
   if (target.kind === 'time' && atMs !== target.atMs)
     await refuseGap(archive, ancestry, { revision, atMs: target.atMs }, signal);
   const older = async (): Promise<readonly Full[]> =>

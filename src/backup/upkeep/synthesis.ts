@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/ports.ts';
+import { describeSynthesis } from '../../protocol/released-sentences.ts';
 import type { ReadableFile } from '../bolt/file-port.ts';
 import { ArchiveError } from '../errors.ts';
 import { type Full, putFull, revisionOf } from '../log/full.ts';
@@ -40,7 +41,7 @@ export async function synthesizeFull(options: SynthesisOptions): Promise<Synthes
     const source = await sourceOf(report, plan);
     const { memberId, etcdVersion, generation } = source.document;
     const about = { memberId, etcdVersion, revisionAtLeast: report.revision, madeFrom: source.name };
-    const reason = `built from full backup ${source.name} and the log`;
+    const reason = describeSynthesis(source.name, plan.atMs);
     const full = await putFull(
       { archive, epoch: plan.ancestry.epoch, generation, clock },
       { data: piecesOf(file), about: { ...about, reason } },
