@@ -16,6 +16,7 @@ import {
 import type { StartCheck } from '../../runtime/restore/run-start-check.ts';
 import type { Paint } from '../common/colours.ts';
 import { forReader } from '../common/reader.ts';
+import { CHECKSUMS_ONLY } from './restore-table.ts';
 
 type EpochSurvey = ArchiveSurvey['epochs'][number];
 type VerifiedEpoch = Verification['epochs'][number];
@@ -176,7 +177,7 @@ function verifiedLines(verified: VerifiedEpoch, owner: string, paint: Paint): re
 function comparisonText(proofs: VerifiedEpoch['restorable'][number]['proofs']): string {
   if (proofs === null) return '';
   const { agreeing, newestAgreeing } = proofs;
-  if (newestAgreeing === null) return '; no recorded hash to check them against';
+  if (newestAgreeing === null) return `; verified ${CHECKSUMS_ONLY}`;
   return `; ${countOf(agreeing, 'hash', 'hashes')} matched, up to revision ${newestAgreeing}`;
 }
 

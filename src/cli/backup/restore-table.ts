@@ -9,6 +9,9 @@ import {
 } from '../../runtime/restore/run-restore.ts';
 import type { Paint } from '../common/colours.ts';
 
+/** Follows the word "verified", wherever data was restored but could not be compared with a hash from etcd. */
+export const CHECKSUMS_ONLY = 'against checksums only (unproven: no hash from etcd covers this data)';
+
 type Line = readonly [label: string, text: string];
 
 /** The output of `etcd-mesos restore`. @param target the value of `--to` */
@@ -49,6 +52,7 @@ export function renderRestore(restored: RestoreOutcome, target: string, paint: P
               unknownLeases.join(', '),
           ] as const,
         ]),
+    ...tokenLines(outcome),
     ['result', `${outcome.output} (${formatBytes(outcome.sizeBytes)})`],
     ...outcome.notes.map((note): Line => ['note', paint(note, 'yellow')]),
     ...(program === null
@@ -60,6 +64,11 @@ export function renderRestore(restored: RestoreOutcome, target: string, paint: P
           ] as const,
         ]),
   ]);
+}
+
+function tokenLines({ clusterToken }: RestoreOutcome): readonly Line[] {
+  if (clusterToken === undefined) return [];
+  return [['token', `${clusterToken}: only members with this same cluster token can form the cluster`]];
 }
 
 /** The output of `etcd-mesos backup synthesize`. */
@@ -85,7 +94,7 @@ function hashLines({ proofs }: Pick<RestoreOutcome, 'proofs'>, paint: Paint): re
   const countHashes = (count: number): string => countOf(count, 'hash', 'hashes');
   const verified =
     newestAgreeing === null
-      ? paint('no (the archive has no usable hash for this data)', 'yellow')
+      ? paint(CHECKSUMS_ONLY, 'yellow')
       : paint(
           `against ${countHashes(agreeing)} reported by members, up to revision ${newestAgreeing}`,
           'green',

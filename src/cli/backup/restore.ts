@@ -19,7 +19,7 @@ interface Flags extends ArchiveFlags, ApprovalFlags {
   readonly dataDir?: string;
   readonly name: string;
   readonly initialCluster?: string;
-  readonly initialClusterToken: string;
+  readonly initialClusterToken?: string;
   readonly initialAdvertisePeerUrls: string;
   readonly etcdutl?: string;
   readonly method: RestoreRequest['method'];
@@ -59,7 +59,10 @@ export function register(command: Command): void {
       'With --data-dir: same as the etcd flag; default: only this member',
       parseInitialCluster,
     )
-    .option('--initial-cluster-token <token>', 'With --data-dir: same as the etcd flag', 'etcd-cluster')
+    .option(
+      '--initial-cluster-token <token>',
+      'With --data-dir: same as the etcd flag; default: for several members, one that stands for the restored data, otherwise "etcd-cluster"',
+    )
     .option(
       '--initial-advertise-peer-urls <urls>',
       'With --data-dir: same as the etcd flag',

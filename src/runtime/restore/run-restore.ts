@@ -2,6 +2,7 @@ import path from 'node:path';
 import { minorOf, openBackend } from '../../backup/backend/backend.ts';
 import { isFollowed } from '../../backup/follow/follower-names.ts';
 import { membersIn } from '../../backup/recovery/data-directory.ts';
+import { deriveClusterToken } from '../../backup/restore/cluster-token.ts';
 import {
   makeDataDirectory,
   type NewDataDirectory,
@@ -51,18 +52,23 @@ export interface SnapshotOutput {
   readonly kind: 'snapshot';
   readonly file: string;
 }
-export interface DataDirectoryOutput extends NewDataDirectory {
+export interface DataDirectoryOutput extends Omit<NewDataDirectory, 'token'> {
   readonly kind: 'data-directory';
+  /** By default, several members get a token that stands for their data. */
+  readonly token?: string | undefined;
 }
 export interface RestoreOutcome extends RestoreReport {
   /** The absolute path of the restored file or data directory. */
   readonly output: string;
   /** The program that replayed into the data directory, or for whose etcd version it was written. Otherwise `null`. */
   readonly program: RestoreProgram | null;
+  /** Present if the restore has made the cluster token. */
+  readonly clusterToken?: string;
   readonly notes: readonly string[];
 }
 
-const UNPROVEN = `this restore is unproven, because a follower asks etcd for no hash above ${formatBytes(LONG_SCAN_BYTES)}`;
+const ETCD_DEFAULT_TOKEN = 'etcd-cluster';
+const NO_HASH = `a follower asks etcd for no hash above ${formatBytes(LONG_SCAN_BYTES)}, because that would delay its clients`;
 
 /**
  * Restores an archive into a file or data directory, which must be new or empty. A failed restore leaves nothing
@@ -100,7 +106,7 @@ export async function restoreTo(
 
     const notes = [...open.notes];
     const lacksHash = written.proofs.newestAgreeing === null && written.sizeBytes >= LONG_SCAN_BYTES;
-    if (lacksHash && isFollowed(archive)) notes.push(UNPROVEN);
+    if (lacksHash && isFollowed(archive)) notes.push(NO_HASH);
     return { ...written, output: name, notes };
   } finally {
     await open.close();
@@ -129,11 +135,16 @@ async function writeDirectory(
   const directory = open.newDataDirectory;
   const { file, report } = await restoreSnapshot(options, restoreAsRecovery);
   try {
+    const members = membersIn(output.initialCluster);
+    const needsToken = output.token === undefined && members.length > 1;
+    const clusterToken = needsToken ? await deriveClusterToken({ file, report }) : undefined;
+    const token = output.token ?? clusterToken ?? ETCD_DEFAULT_TOKEN;
+
     // A replayed snapshot may have a format that only etcd's own tool knows.
     const tool = report.method === 'replay' ? (await options.findPrograms()).restore : null;
     if (tool === null) {
       const etcdMinor = named?.minor ?? minorOf(await openBackend(file));
-      const founder = { ...output, members: membersIn(output.initialCluster), etcdMinor };
+      const founder = { ...output, token, members, etcdMinor };
       const target = { dataDirectory: directory, logDirectory: null };
       await file.close();
       await withRestoreErrors(
@@ -145,13 +156,13 @@ async function writeDirectory(
       await makeDataDirectory(
         tool,
         file.path,
-        { ...output, directory },
+        { ...output, token, directory },
         { processes: host.processes, signal },
       );
     }
     signal.throwIfAborted();
     await open.keepDataDirectory();
-    return { ...report, program: tool ?? named };
+    return { ...report, program: tool ?? named, ...(clusterToken !== undefined && { clusterToken }) };
   } finally {
     await file.remove();
   }
