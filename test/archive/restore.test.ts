@@ -12,6 +12,7 @@ import { BoltWriter } from '../../src/backup/bolt/writer.ts';
 import { encodeDocument } from '../../src/backup/format/documents.ts';
 import { fullDataKey, fullKey } from '../../src/backup/format/object-keys.ts';
 import { listFulls, readFull } from '../../src/backup/log/full.ts';
+import { planRestore } from '../../src/backup/restore/restore-plan.ts';
 import type { RestoreTarget } from '../../src/backup/restore/restore-target.ts';
 import { verifyNewest } from '../../src/backup/upkeep/scheduled-verification.ts';
 import { openLocalFile } from '../../src/runtime/machine/local-file.ts';
@@ -59,7 +60,7 @@ describe.for(restorableBinaries())('an archive of etcd $version.text', (binary) 
     await restoreTo(
       {
         archive,
-        target,
+        plan: await planRestore(archive, target, { nowMs: Date.now(), signal: never }),
         raiseBy,
         method,
         programs: { etcdutl: restoreProgram(binary) ?? undefined, etcd: binary.path },

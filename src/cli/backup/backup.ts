@@ -10,6 +10,7 @@ import { registerHistory } from '../history/history.ts';
 import { type ArchiveFlags, addArchiveOptions, parseEpoch, WORK_DIR } from './archive-flags.ts';
 import { registerCopy } from './backup-copy.ts';
 import { registerFollow } from './backup-follow.ts';
+import type { ListFlags } from './backup-list.ts';
 import { registerSchedulerCommands } from './backup-now.ts';
 import { registerPins } from './backup-pins.ts';
 import { registerPrune } from './backup-prune.ts';
@@ -22,10 +23,8 @@ export function register(command: Command): void {
   addArchiveOptions(command.command('list'))
     .description('List the full backups, and the revisions that can be restored')
     .option('--all', 'Look for missing segments in the whole log, however many requests that takes')
-    .action(async (flags: ArchiveFlags & { readonly all?: true }) => {
-      const [archive, { surveyArchive, renderSurvey }] = await open(flags);
-      const survey = await surveyArchive(archive, never, flags.all ? 'all' : []);
-      printResult(flags, survey, (paint) => renderSurvey(survey, paint));
+    .action(async (flags: ListFlags, running: Command) => {
+      await (await import('./backup-list.ts')).listBackups(flags, running);
     });
   addArchiveOptions(command.command('show'))
     .description('Show the details of a full backup')

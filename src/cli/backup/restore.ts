@@ -1,4 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { parseTarget } from '../../runtime/history/moments.ts';
+import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
+import type { PlacesRequest } from '../../runtime/restore/restore-from-places.ts';
 import type {
   DataDirectoryOutput,
   RestoreOutcome,
@@ -6,7 +9,7 @@ import type {
 } from '../../runtime/restore/run-restore.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import { parseNonEmpty, parsePath } from '../common/option-values.ts';
-import { printResult } from '../common/output.ts';
+import { printNote, printResult } from '../common/output.ts';
 import { type ApprovalFlags, addApprovalOptions } from '../recovery/approval.ts';
 import { type ArchiveFlags, addArchiveOptions, MOMENT, parseEpoch, parseMoment } from './archive-flags.ts';
 import { progressOn } from './progress.ts';
@@ -106,6 +109,9 @@ export function register(command: Command): void {
     .addHelpText(
       'after',
       `
+With --config and without --archive, both backup locations are read. The first
+is used, unless only the second has the target, or has more up to it.
+
 If clients may have seen revisions after the restore point, use
 --raise-by 1000000000. Otherwise they will treat stale data as current.
 --into-cluster always raises the revision.
@@ -134,7 +140,18 @@ async function run(command: Command, flags: Flags): Promise<void> {
       `error: --initial-cluster ${members} has no member named ${name}. Add that member, or change --name`,
     );
   }
-  const outcome = await restore(command, flags, output);
+
+  const notes: string[] = [];
+  const restored = await restore(command, flags, output, (note) => notes.push(note)).catch(
+    (error: unknown) => {
+      for (const note of notes) printNote(note);
+      throw error;
+    },
+  );
+  // A program reads the JSON, but these are for the person who runs it.
+  if (flags.json === true) for (const note of notes) printNote(note);
+
+  const outcome: RestoreOutcome = { ...restored, notes: [...notes, ...restored.notes] };
   const { renderRestore } = await import('./restore-table.ts');
   printResult(flags, outcome, (paint) => renderRestore(outcome, flags.to, paint));
 }
@@ -166,33 +183,34 @@ async function restore(
   command: Command,
   flags: Flags,
   output: RestoreRequest['output'],
+  onNote: (note: string) => void,
 ): Promise<RestoreOutcome> {
-  const [{ openArchiveToRead }, { assertDefaultTarget, restoreTo, parseTarget }, { interruptible }] =
-    await Promise.all([
-      import('../../runtime/archive/archive-place.ts'),
-      import('../../runtime/restore/run-restore.ts'),
-      import('../../runtime/restore/interruptible.ts'),
-    ]);
-  const target = parseTarget(flags.to);
-  const progress = progressOn(process.stderr, { isWanted: flags.json !== true });
-  try {
-    return await interruptible(async (signal) => {
-      const archive = await openArchiveToRead(flags, signal);
-      if (command.getOptionValueSource('to') === 'default') await assertDefaultTarget(archive, signal);
+  const [{ findBackupPlaces }, { restoreFromPlaces }, { interruptible }] = await Promise.all([
+    import('../../install/setup/configured-places.ts'),
+    import('../../runtime/restore/restore-from-places.ts'),
+    import('../../runtime/restore/interruptible.ts'),
+  ]);
 
-      const { epoch, raiseBy, method, etcd, etcdutl, owner } = flags;
-      const request: RestoreRequest = {
-        ...{ archive, target, epoch, output, raiseBy, method, owner },
-        acceptsMismatch: flags.acceptMismatch,
-        proofsMax: flags.allHashes === true ? undefined : HASHES_MAX,
-        programs: { etcd, etcdutl },
-        workDirectory: flags.workDir,
-        checksRoom: flags.ignoreFreeSpace !== true,
-      };
-      return await restoreTo(request, { onProgress: progress.step, signal });
-    });
+  const { epoch, raiseBy, method, etcd, etcdutl, owner } = flags;
+  const request: PlacesRequest = {
+    ...{ epoch, output, raiseBy, method, owner },
+    target: parseTarget(flags.to),
+    isDefaultTarget: command.getOptionValueSource('to') === 'default',
+    places: await findBackupPlaces(flags, command.getOptionValueSource('archive') === 'cli'),
+    acceptsMismatch: flags.acceptMismatch,
+    proofsMax: flags.allHashes === true ? undefined : HASHES_MAX,
+    programs: { etcd, etcdutl },
+    workDirectory: flags.workDir,
+    checksRoom: flags.ignoreFreeSpace !== true,
+  };
+
+  const progress = progressOn(process.stderr, { isWanted: flags.json !== true });
+  const control = { onProgress: progress.step, onNote, onCandidate: printNote };
+  try {
+    return await interruptible((signal) => restoreFromPlaces(request, { ...control, signal }));
   } finally {
     progress.end();
+    endDespiteHungFiles();
   }
 }
 

@@ -2,11 +2,11 @@ import { statSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { describeError } from '../../base/errors.ts';
 import { hideCredentials } from '../../base/hide-credentials.ts';
-import { printable } from '../../base/printable-text.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { noteCircumstances } from './advised-options.ts';
 import { dcosMode } from './dcos-mode.ts';
 import { type DirectoryPart, partsForFollower, pathOf, useOf } from './directory-uses.ts';
+import { printNote } from './output.ts';
 import { parseProxyValues } from './proxy-values.ts';
 
 /* With a cluster's directory, a command takes from there what neither a flag nor a variable has set. */
@@ -64,7 +64,7 @@ export async function applyDirectory(running: Command): Promise<void> {
       await TAKERS[part](command, config);
   } catch (error) {
     if (isTyped(command) || !RUN_WITHOUT_DIRECTORY.includes(pathOf(running))) throw error;
-    note(`ETCD_MESOS_CONFIG is ignored: ${describeError(error)}`);
+    printNote(`ETCD_MESOS_CONFIG is ignored: ${describeError(error)}`);
   }
 }
 
@@ -198,9 +198,5 @@ function offer(command: Command, values: object): void {
 }
 
 function noteOverride(used: string, directory: string): void {
-  note(`using ${hideCredentials(used)}, which overrides --config ${directory}`);
-}
-
-function note(text: string): void {
-  process.stderr.write(`Note: ${printable(text)}\n`);
+  printNote(`using ${hideCredentials(used)}, which overrides --config ${directory}`);
 }

@@ -8,6 +8,11 @@ export function printLine(line: Message): void {
   process.stdout.write(`${printable(forReader(line))}\n`);
 }
 
+/** Tells the person something in one line on stderr. */
+export function printNote(text: string): void {
+  process.stderr.write(`Note: ${printable(text)}\n`);
+}
+
 export function prettyJson(value: unknown): string {
   return printableJson(JSON.stringify(value, null, 2));
 }

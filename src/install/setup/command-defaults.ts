@@ -75,7 +75,9 @@ export async function etcdAccessDefaults(directory: string, endpoints: readonly 
   return { cacert, cert, key, etcdUser, etcdPasswordFile };
 }
 
-async function readLocations(directory: string): Promise<LocationOptions> {
+export async function readLocations(
+  directory: string,
+): Promise<LocationOptions & Pick<SchedulerOptions, 'stateDir'>> {
   return isFollowerDirectory(directory)
     ? await readFollowOptions(directory)
     : (await readSetup(directory)).options;
@@ -113,13 +115,16 @@ async function accessTo(location: ArchiveLocation, options: LocationOptions): Pr
 const OWN_PLACES: readonly PlacePrefix[] = ['archive', 'archiveCopy'];
 
 /** Returns both if their buckets have one name, and the location names no server. */
-async function ownPlacesAt(
+export async function ownPlacesAt(
   location: ArchiveLocation,
   options: LocationOptions,
 ): Promise<readonly PlacePrefix[]> {
   const { archive } = placeOf(location.archive, options);
   // The links of the cluster's own paths are not followed, because one of those mounts may hang.
-  const names = isPath(archive) ? [archive, await realpath(archive).catch(() => archive)] : [archive];
+  const isOwnName = OWN_PLACES.some(
+    (place) => options[place] !== null && isSame(archive, placeOf(options[place], options).archive),
+  );
+  const names = isPath(archive) && !isOwnName ? [await realpath(archive).catch(() => archive)] : [archive];
   const servers = PLACE_OPTIONS.filter(
     ({ key, scheme, namesServer }) =>
       namesServer && scheme === schemeOf(archive) && location[key] !== undefined,

@@ -7,6 +7,8 @@ import { OPTIONS } from './options.ts';
 /** The options of `backup follow` in a configuration directory. */
 export const FOLLOWER_FILE = 'follower.json';
 export const FOLLOWER_PORT = 23_410;
+/** The state directory that the unit in `examples/follower/` sets. */
+export const UNIT_STATE_DIR = '/var/lib/etcd-mesos-follower';
 
 /** A follower restores no cluster. */
 const { rehearseInto: _, takeOverEpoch: __, restoreWithNewCa: ___, ...UPKEEP_OPTIONS } = ARCHIVE_OPTIONS;

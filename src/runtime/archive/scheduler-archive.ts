@@ -30,7 +30,7 @@ import { makeDirectory } from '../machine/make-directory.ts';
 import { StartError } from '../start-error.ts';
 import { overlap } from './copy-archive.ts';
 import { openDirectoryArchiveStore } from './directory-archive-store.ts';
-import { type LocationOptions, openerOf, placeOf, policyOf } from './scheduler-places.ts';
+import { type LocationOptions, openerOf, placeOf, policyOf, SPOOL_DIRECTORY } from './scheduler-places.ts';
 import { createSnapshotFile } from './snapshot-file.ts';
 
 interface UpkeepOptions extends LocationOptions, Pick<SchedulerOptions, 'stateDir' | 'quotaBytes'> {
@@ -40,9 +40,7 @@ interface UpkeepOptions extends LocationOptions, Pick<SchedulerOptions, 'stateDi
 
 type EtcdConnector = Pick<Connector, 'etcd'> & Partial<Pick<Connector, 'http'>>;
 
-/** Subdirectories of the state directory. */
-const SPOOL_DIRECTORY = 'spool';
-/** For the tests of the newest revision, and of new full backups. */
+/** Subdirectories of the state directory, for the tests of the newest revision, and of new full backups. */
 const TEST_DIRECTORIES = {
   archive: ['verification', 'test-restore'],
   copy: ['copy-verification', 'copy-test-restore'],

@@ -26,6 +26,9 @@ import { type ArchiveLocation, openArchiveStore, readArchiveKey } from './archiv
 /** The options of the backup locations, which a scheduler and a follower share. */
 export type LocationOptions = Pick<SchedulerOptions, keyof SchedulerOptions & `archive${string}`>;
 
+/** The spool's folder in the state directory. */
+export const SPOOL_DIRECTORY = 'spool';
+
 const CALL_MS_MAX = 30_000;
 /** The start waits this long to learn whether a path is a file. */
 const CHECK_MS = 1_000;

@@ -18,7 +18,11 @@ export async function readFollowOptions(
   given: Pick<FollowerInputs, 'flags' | 'environment'> = { flags: {}, environment: {} },
 ): Promise<FollowOptions> {
   const file = directory === undefined ? null : await readFollowerFile(directory);
-  return resolveFollowOptions({ ...given, file, defaultStateDir: path.join(stateHome(), 'follower') });
+  return resolveFollowOptions({ ...given, file, defaultStateDir: defaultFollowerStateDir() });
+}
+
+export function defaultFollowerStateDir(): string {
+  return path.join(stateHome(), 'follower');
 }
 
 async function readFollowerFile(directory: string): Promise<OptionFile> {

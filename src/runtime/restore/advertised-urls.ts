@@ -8,7 +8,11 @@ import { RestoreError } from '../../backup/restore/restore-error.ts';
  * Rejects unless the member advertises the URLs that the initial cluster lists for it. Otherwise the directory was
  * probably meant for another member. As in etcd, host names are equal if they lead to the same address.
  */
-export async function assertAdvertised({ name, initialCluster, peerUrls }: NewDataDirectory): Promise<void> {
+export async function assertAdvertised({
+  name,
+  initialCluster,
+  peerUrls,
+}: Omit<NewDataDirectory, 'token'>): Promise<void> {
   const listed = membersIn(initialCluster).find((member) => member.name === name)?.peerUrl ?? '';
   if (peerUrlsIn(listed).join() === peerUrlsIn(peerUrls).join()) return;
   if ((await withAddresses(listed)) === (await withAddresses(peerUrls))) return;

@@ -10,9 +10,8 @@ import {
 } from '../../backup/restore/data-directory.ts';
 import { restoreAsRecovery } from '../../backup/restore/recovery-restore.ts';
 import { restoreSnapshot, type SnapshotOptions } from '../../backup/restore/restore.ts';
-import { onlyReadableBy, planRestore } from '../../backup/restore/restore-plan.ts';
+import { onlyReadableBy } from '../../backup/restore/restore-plan.ts';
 import type { RestoreReport } from '../../backup/restore/restore-report.ts';
-import type { RestoreTarget } from '../../backup/restore/restore-target.ts';
 import { restoreBySplice } from '../../backup/restore/splice-restore.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { LONG_SCAN_BYTES } from '../../protocol/long-scans.ts';
@@ -29,15 +28,11 @@ import {
 } from './restore-programs.ts';
 import { assertFreeSpace } from './restore-room.ts';
 
-export { assertDefaultTarget } from '../../backup/follow/ended-history.ts';
 export { disagreementText } from '../../backup/restore/restore-proofs.ts';
 export { distanceText, parseTarget, timeText } from '../../backup/restore/restore-target.ts';
 
 export interface RestoreRequest
-  extends Pick<SnapshotOptions, 'archive' | 'method' | 'raiseBy' | 'acceptsMismatch' | 'proofsMax'> {
-  readonly target: RestoreTarget;
-  /** The epoch to restore. See `planRestore` for the default. */
-  readonly epoch?: number | undefined;
+  extends Pick<SnapshotOptions, 'archive' | 'plan' | 'method' | 'raiseBy' | 'acceptsMismatch' | 'proofsMax'> {
   readonly programs: NamedPrograms;
   readonly output: SnapshotOutput | DataDirectoryOutput;
   /** The owner of the restored files, as `USER` or `USER:GROUP`. Defaults to the destination directory's owner. */
@@ -67,6 +62,8 @@ export interface RestoreOutcome extends RestoreReport {
   readonly notes: readonly string[];
 }
 
+export type RestoreControl = Required<Pick<SnapshotOptions, 'onProgress' | 'signal'>>;
+
 const ETCD_DEFAULT_TOKEN = 'etcd-cluster';
 const NO_HASH = `a follower asks etcd for no hash above ${formatBytes(LONG_SCAN_BYTES)}, because that would delay its clients`;
 
@@ -76,17 +73,16 @@ const NO_HASH = `a follower asks etcd for no hash above ${formatBytes(LONG_SCAN_
  */
 export async function restoreTo(
   request: RestoreRequest,
-  { onProgress, signal }: Required<Pick<SnapshotOptions, 'onProgress' | 'signal'>>,
+  { onProgress, signal }: RestoreControl,
 ): Promise<RestoreOutcome> {
-  const { archive, target, epoch, output, programs } = request;
+  const { archive, output, programs } = request;
   const name = path.resolve(output.kind === 'snapshot' ? output.file : output.directory);
   const place = await findOutputPlace(output.kind, name);
   if (output.kind === 'data-directory') await assertAdvertised(output);
   // A data directory needs no etcdutl. If one is named, the directory is written for that etcd version.
   const isNamed = output.kind === 'data-directory' && programs.etcdutl !== undefined;
   const program = isNamed ? await findRestoreProgram(programs.etcdutl) : null;
-  const found = await planRestore(archive, target, { epoch, nowMs: Date.now(), signal });
-  const plan = program === null ? found : await onlyReadableBy(program, found);
+  const plan = program === null ? request.plan : await onlyReadableBy(program, request.plan);
   const open = await openOutput(place, request);
   try {
     if (request.checksRoom) await assertFreeSpace(plan, output.kind, open.written);

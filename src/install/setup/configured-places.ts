@@ -1,0 +1,43 @@
+import path from 'node:path';
+import { UNIT_STATE_DIR } from '../../protocol/options/follower-options.ts';
+import { placeValuesOf } from '../../protocol/stores/place-options.ts';
+import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
+import { placeOf } from '../../runtime/archive/scheduler-places.ts';
+import { defaultFollowerStateDir } from '../../runtime/follower/follower-config.ts';
+import type { BackupPlaces } from '../../runtime/restore/backup-places.ts';
+import { isDirectory } from '../../runtime/scheduler/config-file.ts';
+import { ownPlacesAt, readLocations } from './command-defaults.ts';
+
+/**
+ * Lists where a command must look for the cluster's writes.
+ * @param given the command's location, with what the directory has added to it
+ * @param isTyped whether `--archive` is on the command line. The command then reads no other location.
+ */
+export async function findBackupPlaces(
+  given: ArchiveLocation & { readonly config?: string },
+  isTyped: boolean,
+): Promise<BackupPlaces> {
+  const alone: BackupPlaces = {
+    first: given,
+    second: null,
+    isNamed: true,
+    stateDir: null,
+    followerStateDirs: [defaultFollowerStateDir(), UNIT_STATE_DIR],
+    spoolKeyFile: given.keyFile,
+  };
+  if (given.config === undefined || !(await isDirectory(given.config))) return alone;
+
+  const options = await readLocations(given.config);
+  const stateDir = path.resolve(options.stateDir);
+  const isFirst = (await ownPlacesAt(given, options)).includes('archive');
+  if (!isFirst) return { ...alone, stateDir, spoolKeyFile: options.archiveKeyFile ?? given.keyFile };
+  if (isTyped) return { ...alone, stateDir };
+  if (options.archiveCopy === null) return { ...alone, stateDir, isNamed: false };
+
+  // The second location inherits a key or credentials that were typed, as it does those in the directory.
+  const second: ArchiveLocation = {
+    ...placeOf(options.archiveCopy, options, 'archiveCopy'),
+    ...placeValuesOf(options, 'archiveCopy', given),
+  };
+  return { ...alone, stateDir, second, isNamed: false };
+}

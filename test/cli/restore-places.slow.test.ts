@@ -1,0 +1,227 @@
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { describe, expect, test } from 'vitest';
+import { fullName } from '../../src/backup/format/object-keys.ts';
+import { UNIT_STATE_DIR } from '../../src/protocol/options/follower-options.ts';
+import type { CliResult } from './run-cli.ts';
+import { pinEnd, TwoLocations, timeOf } from './two-locations.ts';
+
+const FIRST_FULL = fullName(timeOf(1, 11), 1);
+
+function at(epoch: number, revision: number): string {
+  return new Date(timeOf(epoch, revision)).toISOString();
+}
+
+function reportOf({ code, stdout, stderr }: CliResult): unknown {
+  expect(code, stderr).toBe(0);
+  return JSON.parse(stdout);
+}
+
+/** Opening a pipe that has no writer blocks a thread, as a dead mount does. */
+function hang(directory: string): void {
+  mkdirSync(directory);
+  execFileSync('mkfifo', [`${directory}/archive.json`]);
+}
+
+function damageFulls(directory: string): void {
+  const files = globSync(`${directory}/**/fulls/*/*`).filter((file) => !file.endsWith('full.json'));
+  expect(files).not.toEqual([]);
+  for (const file of files) writeFileSync(file, readFileSync(file).reverse());
+}
+
+describe('the choice between two locations', () => {
+  test.for(['follower', 'scheduler'] as const)(
+    'a %s’s second location is used where it has more',
+    async (host, context) => {
+      const site = new TwoLocations(context, host);
+      await site.write('first', 20);
+      await site.write('second', 30);
+      const [first, second] = [site.path('first'), site.path('second')];
+
+      const head = await site.restore();
+      expect(head.stdout).toContain('restored     revision 30 ');
+      expect(head.stdout).toContain(
+        `${second}, is used, because the first only reaches revision 20 of epoch 1`,
+      );
+
+      for (const [to, revision, place] of [
+        ['15', '15', first],
+        ['25', '25', second],
+        [at(1, 15), '15', first],
+        [at(1, 25), '25', second],
+        [FIRST_FULL, '11', first],
+      ] as const) {
+        expect(reportOf(await site.restore('--json', '--to', to))).toMatchObject({ revision, place });
+      }
+
+      expect(reportOf(await site.restore('--json', '--archive', first))).toMatchObject({
+        revision: '20',
+        notes: [],
+      });
+    },
+  );
+
+  test('the first is used if the second lags, and a failure names both', async (context) => {
+    const site = new TwoLocations(context);
+    await site.write('first', 30);
+    await site.write('second', 20);
+
+    expect(reportOf(await site.restore('--json'))).toMatchObject({ place: site.path('first'), notes: [] });
+
+    const { code, stderr } = await site.restore('--to', '31');
+    expect(code).toBe(1);
+    expect(stderr).toContain('the archive ends at revision 30');
+    expect(stderr).toMatch(/second backup location.*the archive ends at revision 20/);
+  });
+
+  test('a later epoch wins over a higher revision, and an end pin in the second location counts', async (context) => {
+    const site = new TwoLocations(context);
+    await site.write('first', 30);
+    await pinEnd(await site.write('second', 30), FIRST_FULL);
+    await site.write('second', 15, { epoch: 2 });
+
+    const refused = await site.restore();
+    expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining('--to is required')]);
+
+    const second = site.path('second');
+    expect(reportOf(await site.restore('--json', '--to', 'head'))).toMatchObject({
+      epoch: 2,
+      revision: '15',
+    });
+    expect(reportOf(await site.restore('--json', '--to', 'pin:end-of-epoch-1'))).toMatchObject({
+      place: second,
+    });
+    expect((await site.restore('--to', '14')).stderr).toContain('add --epoch 2');
+  });
+
+  test('another archive is named, and never used', async (context) => {
+    const site = new TwoLocations(context);
+    await site.write('first', 20);
+    await pinEnd(await site.write('second', 30, { archiveId: 'a2' }), FIRST_FULL);
+
+    const notes = [expect.stringContaining('holds archive a2, not a1')];
+    expect(reportOf(await site.restore('--json'))).toMatchObject({ revision: '20', notes });
+    expect((await site.restore('--to', '25')).code).toBe(1);
+    expect((await site.run('backup', 'list')).stdout).not.toContain('to 30');
+  });
+
+  test('damage that shows only in the data leads to the second location, if that has the same', async (context) => {
+    const site = new TwoLocations(context);
+    await site.write('first', 30);
+    await site.write('second', 20);
+    damageFulls(site.path('first'));
+
+    expect(reportOf(await site.restore('--json', '--to', '20'))).toMatchObject({
+      place: site.path('second'),
+    });
+
+    const head = await site.restore();
+    expect([head.code, head.stderr]).toEqual([1, expect.stringContaining('has revision 20 of epoch 1')]);
+  });
+});
+
+describe('a location that fails', () => {
+  test('an absent one is told from one that cannot be read', async (context) => {
+    const site = new TwoLocations(context);
+    await site.write('second', 20);
+    expect((await site.restore()).stdout).toContain(`${site.path('first')}, is empty or not mounted`);
+
+    await site.write('first', 30);
+    writeFileSync(site.path('config/first.key'), 'ab'.repeat(32));
+    const restored = await site.restore('--json');
+    expect(reportOf(restored)).toMatchObject({ revision: '20' });
+    expect(restored.stderr).toContain(`${site.path('first')}, cannot be read, and may have more`);
+  });
+
+  test('a hung mount is named, and each command still ends with its exit code', async (context) => {
+    const site = new TwoLocations(context);
+    hang(site.path('first'));
+    await site.write('second', 20);
+
+    const results = await Promise.all([
+      site.restore(),
+      site.restore('--to', '21'),
+      site.run('backup', 'list'),
+    ]);
+    expect(results.map(({ code }) => code)).toEqual([0, 1, 1]);
+    for (const { stdout, stderr } of results) {
+      expect(stdout + stderr).toContain(`${site.path('first')} did not respond within 5000 ms`);
+      expect(stdout + stderr).toMatch(/revision 20|to 20/);
+    }
+  });
+
+  test('a silent S3 server is named', async (context) => {
+    const server = createServer((socket) => socket.resume().on('error', () => undefined)).listen(
+      0,
+      '127.0.0.1',
+    );
+    context.onTestFinished(() => void server.close());
+    await once(server, 'listening');
+
+    const site = new TwoLocations(context, 'follower', {
+      'archive-copy': 's3://bucket/etcd',
+      'archive-copy-s3-endpoint': `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    });
+    await site.write('first', 20);
+
+    for (const { code, stdout } of await Promise.all([site.restore(), site.run('backup', 'list')])) {
+      expect([code, stdout]).toEqual([0, expect.stringContaining('s3://bucket/etcd did not respond')]);
+    }
+  });
+});
+
+test('`backup list` keeps its JSON, and adds the second location', async (context) => {
+  const site = new TwoLocations(context);
+  await site.write('first', 20);
+  await site.write('second', 30);
+
+  const alone = reportOf(await site.run('backup', 'list', '--json', '--archive', site.path('first')));
+  const copy = reportOf(await site.run('backup', 'list', '--json', '--archive', site.path('second')));
+  const notes = [expect.stringContaining('has more than the first: it reaches revision 30 of epoch 1')];
+  expect(reportOf(await site.run('backup', 'list', '--json'))).toEqual({ ...(alone as object), copy, notes });
+
+  expect((await site.run('backup', 'list')).stdout).toMatch(/to 20 .*second backup location\n.*to 30 /s);
+});
+
+describe('a spool on this host', () => {
+  test.for([
+    ['follower', 'state', 'start the follower'],
+    ['follower', 'home/.local/state/etcd-mesos/follower', 'start the follower'],
+    ['scheduler', 'state', 'Only the scheduler'],
+  ] as const)('of a %s in %s is named if it has more', async ([host, stateDir, remedy], context) => {
+    const site = new TwoLocations(context, host);
+    await site.spool(stateDir, await site.write('first', 20), 21, 25);
+
+    const sentence = `the spool ${site.path(stateDir)}/spool has writes that are not archived, up to revision 25 of epoch 1`;
+    for (const { stdout, stderr } of [
+      await site.restore(),
+      await site.restore('--to', '25'),
+      await site.run('backup', 'list'),
+    ]) {
+      expect(stdout + stderr).toContain(sentence);
+      expect(stdout + stderr).toContain(remedy);
+    }
+
+    await site.write('second', 25);
+    expect((await site.restore()).stdout).not.toContain('the spool');
+  });
+
+  test('of another archive is ignored, but one that cannot be read is named', async (context) => {
+    const site = new TwoLocations(context);
+    await site.write('first', 20);
+    await site.spool('state', await site.write('second', 20, { archiveId: 'a2' }), 21, 25);
+    expect((await site.restore()).stdout).not.toContain('the spool');
+
+    writeFileSync(site.path('state/spool/0000000002'), 'x'.repeat(1000));
+    expect((await site.restore()).stdout).toContain(
+      `${site.path('state/spool')} cannot be read, and may have more`,
+    );
+  });
+
+  test('is looked for where the unit keeps it', () => {
+    const unit = readFileSync('examples/follower/etcd-mesos-follower.service', 'utf8');
+    expect(unit).toContain(`--state-dir ${UNIT_STATE_DIR}\n`);
+  });
+});
