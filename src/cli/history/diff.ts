@@ -11,7 +11,7 @@ import {
 } from '../../runtime/history/history.ts';
 import type { HistoryFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
-import { bytesField, jsonArray, printAll, reading, remarkOnEnd } from './stream-output.ts';
+import { bytesField, jsonArray, printAll, reading, remarkOnEnd, remarkOnEpochs } from './stream-output.ts';
 
 interface Difference {
   readonly change: Change;
@@ -27,6 +27,8 @@ export async function printDiff(
   flags: HistoryFlags,
 ): Promise<void> {
   await reading(flags, async (history) => {
+    for (const moment of moments) await remarkOnEpochs(history, [moment], flags);
+
     const from = await history.plan(moments[0], flags.epoch);
     const to = await history.plan(moments[1], flags.epoch);
     const scope = await findScope(given, history, { ...from, needsPrefixes: false });

@@ -12,7 +12,7 @@ import { findSnapshotScope } from '../../runtime/history/snapshot.ts';
 import type { DiskKeys, DiskRequest } from '../../runtime/recovery/disk-keys.ts';
 import type { FormatFlags, GetFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
-import { printAll, reading, readingSnapshot, remark, remarkOnEnd } from './stream-output.ts';
+import { printAll, reading, readingSnapshot, remark, remarkOnEnd, remarkOnEpochs } from './stream-output.ts';
 
 /** The parts of one of etcdctl's formats for a RangeResponse. The archive does not know a member ID or a Raft term. */
 interface Format {
@@ -26,6 +26,7 @@ export async function printKeys(given: GivenScope, flags: GetFlags): Promise<voi
   if (flags.snapshot !== undefined) return await printSnapshotKeys(flags.snapshot, given, flags);
 
   await reading(flags, async (history) => {
+    await remarkOnEpochs(history, [flags.at], flags);
     const plan = await history.plan(flags.at, flags.epoch);
     const { selection } = await findScope(given, history, { ...plan, needsPrefixes: false });
     const keys = await history.keysAt(plan, selection);

@@ -13,13 +13,15 @@ import { createSystemClock } from '../../runtime/machine/clock.ts';
 import type { LogFlags } from './history-flags.ts';
 import { breakJson, breakText } from './history-text.ts';
 import { summaryOf } from './log-summary.ts';
-import { bytesField, jsonArray, printAll, remark, remarkOnEnd } from './stream-output.ts';
+import { bytesField, jsonArray, printAll, remark, remarkOnEnd, remarkOnEpochs } from './stream-output.ts';
 
 /** Runs `etcd-mesos backup log`. It needs no temporary files, so a signal may simply end it. */
 export async function printLog(given: GivenScope, flags: LogFlags): Promise<void> {
   const { signal } = new AbortController();
   const [from, to] = [flags.from === undefined ? null : parseTarget(flags.from), parseTarget(flags.to)];
   const reading = await openReading(flags, signal);
+  await remarkOnEpochs(reading, [flags.to, flags.from], flags);
+
   const period = await periodOf({
     ...reading,
     from,

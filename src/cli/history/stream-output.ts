@@ -1,12 +1,14 @@
 import { isUtf8 } from 'node:buffer';
 import { printableJson } from '../../base/printable-text.ts';
 import {
+  describeAmbiguities,
   type History,
   type PastKeys,
   type RestorePlan,
   timeOfRevision,
   withHistory,
 } from '../../runtime/history/history.ts';
+import { parseTarget } from '../../runtime/history/moments.ts';
 import {
   NO_HASH_NOTE,
   type Snapshot,
@@ -14,6 +16,7 @@ import {
   withSnapshot,
 } from '../../runtime/history/snapshot.ts';
 import { progressOn } from '../backup/progress.ts';
+import { printNote } from '../common/output.ts';
 import { paragraph, textOf } from '../common/text-layout.ts';
 import type { HistoryFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
@@ -67,6 +70,16 @@ export async function remarkOnEnd(
   if (revision < ancestry.head) return;
   const atMs = await timeOfRevision(archive, ancestry, ancestry.head, signal);
   remark(`The archive ends at ${pointText({ ancestry, revision: ancestry.head, atMs })}.`);
+}
+
+/** Names the other epochs that have a typed revision number. The first moment decides the epoch of the others. */
+export async function remarkOnEpochs(
+  { archive, signal }: Pick<History, 'archive' | 'signal'>,
+  moments: readonly (string | undefined)[],
+  { epoch }: Pick<HistoryFlags, 'epoch'>,
+): Promise<void> {
+  const targets = moments.filter((moment) => moment !== undefined).map(parseTarget);
+  for (const sentence of await describeAmbiguities(archive, targets, epoch, signal)) printNote(sentence);
 }
 
 /** Opens the archive. On a terminal, shows progress while a full backup is read. */

@@ -27,7 +27,7 @@ import type { UndoFlags } from './history-flags.ts';
 import { leftOutLines, leftOutOf } from './left-out.ts';
 import { otherValuesJson } from './other-values.ts';
 import { RELAPSE, stopPreviewLines, stoppedLines } from './stop-text.ts';
-import { reading, readingSnapshot, remark } from './stream-output.ts';
+import { reading, readingSnapshot, remark, remarkOnEpochs } from './stream-output.ts';
 import { inverseOf, momentOf, repetitionOf } from './undo-commands.ts';
 import { countsJson, previewLines, resultLines } from './undo-text.ts';
 import { PROTECT_FIRST, retainCommands } from './volume-patches.ts';
@@ -100,9 +100,12 @@ async function undoInto(target: UndoTarget, scope: GivenScope, flags: UndoFlags)
       withPorts(snapshot.signal, (ports) => runSnapshotUndo(request, snapshot, ports)),
     );
   }
-  return await reading(flags, (history) =>
-    withPorts(history.signal, (ports) => runUndo(request, { ...ports, history, checkContinuity })),
-  );
+  return await reading(flags, async (history) => {
+    await remarkOnEpochs(history, [flags.to, flags.until], flags);
+    return await withPorts(history.signal, (ports) =>
+      runUndo(request, { ...ports, history, checkContinuity }),
+    );
+  });
 }
 
 function requestOf(scope: GivenScope, flags: UndoFlags): UndoRequest {

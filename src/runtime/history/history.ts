@@ -33,6 +33,7 @@ export { type Interval, type ListedDeletion, Summary } from '../../backup/histor
 export type { VolumeSearch, VolumesAtStake } from '../../backup/history/volumes-at-stake.ts';
 export { timeOfRevision } from '../../backup/restore/ancestry.ts';
 export type { RestorePlan } from '../../backup/restore/restore-plan.ts';
+export { describeAmbiguities } from '../../backup/restore/revision-candidates.ts';
 export { encodeFields } from '../../etcd/protobuf.ts';
 
 export async function openReading(place: ArchiveLocation, signal: AbortSignal): Promise<Reading> {
