@@ -40,8 +40,9 @@ export async function checkHistory(
   const contradiction = findContradiction(status, end);
   if (contradiction !== null) return { kind: 'other', reason: contradiction, status };
 
-  const events = end.events.map(readEvent);
-  const results = await Promise.all(events.map((event) => compareEvent(client, event, signal)));
+  const all = end.events.map(readEvent);
+  const events = selectFinalEvents(all);
+  const results = await Promise.all(events.map((event) => compareEvent(client, event, all, signal)));
   const different = events.findLast((_, index) => results[index] === 'different');
   if (different !== undefined) {
     const reason = `revision ${different.modRevision} has other writes than were archived`;
@@ -52,11 +53,19 @@ export async function checkHistory(
   // Every etcd begins at revision 1, with no keys.
   if (last.includes('equal') || end.revision <= 1n) return { kind: 'same', status };
 
-  const reason =
-    last.length === 0
-      ? `the archive has no writes of revision ${end.revision}`
-      : `etcd has compacted revision ${end.revision}, the last in the archive`;
+  const reason = last.includes('compacted')
+    ? `etcd has compacted revision ${end.revision}, the last in the archive`
+    : `the archive has no writes of revision ${end.revision} that can be compared`;
   return { kind: 'unchecked', reason, status };
+}
+
+/** One transaction can delete a range and write a key in it, in either order. A read shows only the key's last event. */
+function selectFinalEvents(events: readonly EtcdEvent[]): readonly EtcdEvent[] {
+  return events.filter((event, index) => !events.slice(index + 1).some((later) => hasSameKeyAndRevision(later, event)));
+}
+
+function hasSameKeyAndRevision(one: EtcdEvent, other: EtcdEvent): boolean {
+  return one.modRevision === other.modRevision && Buffer.compare(one.key, other.key) === 0;
 }
 
 export async function isCompacted(
@@ -94,8 +103,9 @@ export function findContradiction(status: EtcdStatus, end: HistoryEnd): string |
 async function compareEvent(
   client: HistoryClient,
   event: EtcdEvent,
+  known: readonly EtcdEvent[],
   signal: AbortSignal,
-): Promise<'equal' | 'different' | 'compacted'> {
+): Promise<'equal' | 'different' | 'compacted' | 'unknown'> {
   const { key, modRevision } = event;
 
   const found = await getUnlessCompacted(client, key, modRevision, signal);
@@ -111,7 +121,10 @@ async function compareEvent(
   // A key is also absent from a history that never had it.
   const before = await getUnlessCompacted(client, key, modRevision - 1n, signal);
   if (before === 'compacted') return 'compacted';
-  return before === null ? 'different' : 'equal';
+  if (before !== null) return 'equal';
+
+  // The same transaction may have created it, with an event that is not among the known ones.
+  return known.some((other) => other.type === 'put' && hasSameKeyAndRevision(other, event)) ? 'equal' : 'unknown';
 }
 
 function isResult(found: KeyValueFields, event: EtcdEvent): boolean {

@@ -76,8 +76,8 @@ describe('the last archived writes', () => {
 
     const verdict = await checkHistory(client, { ...end, events: end.events.slice(-1) }, signal);
     expect(verdict).toMatchObject({
-      kind: 'other',
-      reason: 'revision 3 has other writes than were archived',
+      kind: 'unchecked',
+      reason: 'the archive has no writes of revision 3 that can be compared',
     });
   });
 
@@ -88,7 +88,10 @@ describe('the last archived writes', () => {
       signal,
     );
 
-    expect(verdict).toMatchObject({ kind: 'unchecked', reason: 'the archive has no writes of revision 3' });
+    expect(verdict).toMatchObject({
+      kind: 'unchecked',
+      reason: 'the archive has no writes of revision 3 that can be compared',
+    });
   });
 
   test('a read that fails gives no verdict', async () => {
@@ -98,6 +101,37 @@ describe('the last archived writes', () => {
       revision === 0n ? client.get(key, revision, signal) : Promise.reject(error);
 
     await expect(checkHistory({ ...client, get }, createEnd([A]), signal)).rejects.toBe(error);
+  });
+});
+
+describe('a transaction that changes one key twice', () => {
+  /** The model has one write in each revision, so these are moved into revision 3 by hand. */
+  function createTransaction(writes: readonly Write[]): { etcd: FollowedEtcd; end: HistoryEnd } {
+    const etcd = createEtcd([A, B]);
+    const all = etcd.current.writes;
+    all.splice(1, 1, ...writes.map(([key, value]) => ({ revision: 3, key, value })));
+
+    const events = all.flatMap((write) => [...eventsOf(write).events]);
+    return { etcd, end: { ...createEnd([A, B]), events } };
+  }
+
+  test.each<[string, Write[]]>([
+    ['deletes a key, and puts it again', [DELETE_A, ['a', 'new']]],
+    ['puts a key, and deletes it', [['a', 'new'], DELETE_A]],
+    ['creates a key, and deletes it', [B, ['b', null]]],
+  ])('is recognised if it %s', async (_, writes) => {
+    const { etcd, end } = createTransaction(writes);
+    expect(await checkHistory(connect(etcd), end, signal)).toMatchObject({ kind: 'same' });
+
+    const onlyLast = { ...end, events: end.events.slice(-1) };
+    expect(await checkHistory(connect(etcd), onlyLast, signal)).not.toMatchObject({ kind: 'other' });
+  });
+
+  test('still shows another history by the key’s last event', async () => {
+    const { end } = createTransaction([DELETE_A, ['a', 'new']]);
+    const { etcd } = createTransaction([DELETE_A, ['a', 'other']]);
+
+    expect(await checkHistory(connect(etcd), end, signal)).toMatchObject({ kind: 'other' });
   });
 });
 
