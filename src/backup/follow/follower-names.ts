@@ -8,6 +8,25 @@ import type { Pin } from '../log/stored-retention.ts';
 export const FOLLOWER_PREFIX = 'follower-';
 export const END_PIN_PREFIX = 'end-of-epoch-';
 
+/** The limit of a segment's header. */
+const WRITER_LENGTH_MAX = 100;
+const PROCESS_ID_LENGTH = 12;
+
+/** The ID of a writer names its state, its process and its host. All processes of one state share this beginning. */
+export function writerPrefix(stateId: string): string {
+  return `${FOLLOWER_PREFIX}${stateId}-`;
+}
+
+export function writerName(stateId: string, processUuid: string, host: string): string {
+  const name = `${writerPrefix(stateId)}${processUuid.slice(-PROCESS_ID_LENGTH)}@${host}`;
+  return name.slice(0, WRITER_LENGTH_MAX);
+}
+
+/** `null` for a writer of release 0.8. */
+export function hostOfWriter(writer: string): string | null {
+  return writer.split('@')[1] ?? null;
+}
+
 export function isFollowed({ owner }: Pick<Archive, 'owner'>): boolean {
   return owner.startsWith(FOLLOWER_PREFIX);
 }

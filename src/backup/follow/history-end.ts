@@ -39,7 +39,14 @@ export async function readHistoryEnd(
   number: number | null,
   signal: AbortSignal,
 ): Promise<HistoryEnd> {
-  const ancestry = await findAncestry(archive, number, signal);
+  return await readEndOfAncestry(archive, await findAncestry(archive, number, signal), signal);
+}
+
+export async function readEndOfAncestry(
+  archive: Archive,
+  ancestry: Ancestry,
+  signal: AbortSignal,
+): Promise<HistoryEnd> {
   const { clusterId, epoch } = ancestry.epoch.document;
   const stored = await readRaftPosition(archive, signal);
 

@@ -1,6 +1,8 @@
 import { archiveSummary } from '../../assessment/archive-status.ts';
+import { formatAge } from '../../base/duration.ts';
 import { command, type Message, readMessage, sentences } from '../../base/message.ts';
 import { printableAll } from '../../base/printable-text.ts';
+import { formatBytes } from '../../base/quantities.ts';
 import {
   FOLLOWER_PATH,
   type FollowerStatus,
@@ -33,10 +35,14 @@ function renderFollower(status: FollowerStatus, paint: Paint): string {
   for (const { url, state, revision } of endpoints)
     lines.push(`etcd     ${url}: ${state}${revision === null ? '' : `, revision ${revision}`}`);
 
-  const summary =
-    role === 'standby' ? [`${archive.place}: another follower writes`] : archiveSummary(archive);
-  lines.push(`archive  ${paintPhrase(summary, paint)}`);
+  if (role === 'standby') lines.push(...standbyLines(status));
+  else lines.push(`archive  ${paintPhrase(archiveSummary(archive), paint)}`);
+
   if (role === 'writer') lines.push(...archiveLines(archive, atMs, paint));
+  else if (archive.spooledBytes > 0)
+    lines.push(
+      `spool    ${formatBytes(archive.spooledBytes)} on this host, up to revision ${archive.seenRevision}`,
+    );
 
   for (const warning of status.warnings)
     lines.push(sentences`${paint(warning.code, 'yellow')}: ${readMessage(warning)}`);
@@ -46,4 +52,18 @@ function renderFollower(status: FollowerStatus, paint: Paint): string {
     lines.push(sentences`To take a full backup and test it: ${command('backup now')}`);
 
   return lines.map((line) => `${forReader(line)}\n`).join('');
+}
+
+function standbyLines({ archive, writer, atMs }: FollowerStatus): readonly string[] {
+  const other = writer?.host ? `the follower on ${writer.host}` : 'another follower';
+  const summary = `archive  ${archive.place}: ${other} writes`;
+  if (writer === undefined) return [summary];
+
+  const { archivedRevision, lastFull: full } = writer;
+  const lastFull =
+    full && `${full.name}, revision ${full.revision}, ${formatAge(atMs - full.startedAtMs)} ago`;
+  return [
+    `${summary}, and had archived up to revision ${archivedRevision} at its last sign of life`,
+    `  last full backup   ${lastFull ?? 'none'}`,
+  ];
 }

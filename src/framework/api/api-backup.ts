@@ -11,11 +11,16 @@ import { operatorOf } from './api-commands.ts';
 import { type ApiContext, type ApiRoute, change, json, problem, status, withView } from './api-routes.ts';
 import type { FullRequests } from './full-requests.ts';
 
+export interface Objection {
+  readonly message: string;
+  readonly hint: Message;
+}
+
 export interface BackupSource {
   readonly view: () => Pick<PublishedView, 'archive'> | null;
   readonly fulls: FullRequests;
   /** Only a follower's standby answers for itself. A scheduler's forwards the request. */
-  readonly isStandby?: () => boolean;
+  readonly standbyObjection?: () => Objection | null;
 }
 
 /** The body of a backup request. The optional `reason` is stored with the full backup. */
@@ -23,9 +28,8 @@ const bodySchema = z.strictObject({ reason: z.string().trim().min(1).max(200).op
 
 const NONE = 'no archive is configured';
 const NONE_HINT = sentences`Set ${option('--archive')}.`;
-const STANDBY = { message: 'this follower is a standby', hint: 'Ask the follower whose role is writer.' };
 
-export function backupRoutes({ view, fulls, isStandby }: BackupSource): readonly ApiRoute[] {
+export function backupRoutes({ view, fulls, standbyObjection }: BackupSource): readonly ApiRoute[] {
   return [
     status(
       '/v1/backup',
@@ -40,7 +44,7 @@ export function backupRoutes({ view, fulls, isStandby }: BackupSource): readonly
       withView(view, async (context, { archive }) => {
         const reason = await reasonOf(context);
         if (reason instanceof Response) return reason;
-        const objection = isStandby?.() ? STANDBY : objectionTo(archive);
+        const objection = standbyObjection?.() ?? objectionTo(archive);
         if (objection !== null) return problem(context, 409, objection.message, objection.hint);
         const id = fulls.ask(reason);
         if (id === null) {
@@ -71,9 +75,7 @@ async function reasonOf(context: ApiContext): Promise<string | Response> {
   return body.data.reason === undefined ? by : `${body.data.reason} (${by})`;
 }
 
-function objectionTo(
-  archive: PublishedArchive | null,
-): { readonly message: string; readonly hint: Message } | null {
+function objectionTo(archive: PublishedArchive | null): Objection | null {
   if (archive === null) return { message: NONE, hint: NONE_HINT };
   if (archive.copy?.isFed === true && isInUse(archive.copy)) return null;
   const why = archive.problem === null ? '' : `: ${archive.problem}`;

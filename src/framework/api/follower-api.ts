@@ -5,7 +5,7 @@ import type { MetricRegistry } from '../../protocol/api/metric-series.ts';
 import { FOLLOWER_HEADER } from '../../protocol/api/token-header.ts';
 import { mountRoutes, reportErrors } from './api-access.ts';
 import { auditRoute } from './api-audit.ts';
-import { backupRoutes } from './api-backup.ts';
+import { backupRoutes, type Objection } from './api-backup.ts';
 import type { Gate } from './api-guard.ts';
 import {
   type ApiEnvironment,
@@ -36,7 +36,7 @@ export function createFollowerApi(options: FollowerApiOptions): Hono<ApiEnvironm
     ),
     healthRoute(view),
     status(FOLLOWER_PATH, 'everything that `backup status` shows', (context) => json(context, view())),
-    ...backupRoutes({ view, fulls, isStandby: () => view().role === 'standby' }),
+    ...backupRoutes({ view, fulls, standbyObjection: () => objectAsStandby(view()) }),
     metricsRoute(metrics, view),
     auditRoute(auditLog),
   ];
@@ -49,6 +49,13 @@ export function createFollowerApi(options: FollowerApiOptions): Hono<ApiEnvironm
   mountRoutes(app, routes, gate);
   reportErrors(app, log);
   return app;
+}
+
+function objectAsStandby({ role, writer }: FollowerStatus): Objection | null {
+  if (role !== 'standby') return null;
+
+  const other = writer?.host ? `on ${writer.host}, which writes the backups` : 'whose role is writer';
+  return { message: 'this follower is a standby', hint: `Ask the follower ${other}.` };
 }
 
 function healthRoute(view: () => FollowerStatus): ApiRoute {

@@ -30,7 +30,23 @@ export async function openFollowedArchive(
   if (found !== null && !isFollowed(found)) throw schedulerError(`${store.place} is a scheduler’s archive`);
   if (known === null || known.id === found?.id) return found;
 
-  return await openKnown(store, known.place, { ...known, owner: null }, signal);
+  return await openKnownArchive(store, known, signal);
+}
+
+/** Rejects with an `ArchiveError` if the location is empty, or holds another archive. */
+export async function openKnownArchive(
+  store: ArchiveStore,
+  known: NonNullable<FollowerState['archive']>,
+  signal: AbortSignal,
+): Promise<Archive> {
+  const found = await archiveIn(store, signal);
+  if (found === null) return await openKnown(store, known.place, { ...known, owner: null }, signal);
+  if (found.id === known.id) return found;
+
+  const message = `${store.place} holds archive ${found.id}, but this follower has used archive ${known.id} there`;
+  throw new ArchiveError('other-archive', message, {
+    hint: sentences`If the wrong file system is mounted, mount the right one. If the follower was first started without the mount, its first backups now lie under the mount point. To go on with the archive that is there now, restart it with ${option('--archive-given-up', known.id)}.`,
+  });
 }
 
 /** Rejects with an `ArchiveError` if another follower was faster. */

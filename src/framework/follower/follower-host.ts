@@ -4,10 +4,10 @@ import { ArchiveError } from '../../backup/errors.ts';
 import { readLastInFull, unlessDamaged } from '../../backup/follow/history-end.ts';
 import { lastHeaderOf } from '../../backup/log/log-end.ts';
 import { type ArchiveHost, HostPasses, type OpenedArchive } from '../archiving/host.ts';
-import { openKnown, targetIn, writtenBy } from '../archiving/store-opening.ts';
+import { targetIn, writtenBy } from '../archiving/store-opening.ts';
 import { ownEpochsOf } from '../archiving/takeover.ts';
 import type { Claim } from './claim.ts';
-import { createPlaces } from './followed-archive.ts';
+import { createPlaces, openKnownArchive } from './followed-archive.ts';
 import type { FollowerContext } from './follower-ports.ts';
 
 /** A follower hosts the upkeep anew for each claim, so its epoch and its generation never change. */
@@ -29,7 +29,7 @@ export function createFollowerHost(
     spare: { isLarge, isNeeded: isLarge, proofAt: () => Promise.resolve(null) },
     alwaysSigns: true,
     openArchive: async (store, _isFirst, signal) => {
-      const found = await openKnown(store, access.location, { ...archive, place: access.location }, signal);
+      const found = await openKnownArchive(store, { id: archive.id, place: access.location }, signal);
       return withCheckedFulls(context, { archive: ownEpochsOf(found, number), epoch, generation });
     },
     openCopy: async (place, signal) => {

@@ -11,6 +11,10 @@ export interface FollowerState {
   readonly id: string;
   /** The archive that it has last opened. An empty mount point is then not taken for a new location. */
   readonly archive: { readonly id: string; readonly place: string } | null;
+  /** The last epoch whose history its etcd was seen to have (rule F7). */
+  readonly followed?: { readonly archiveId: string; readonly epoch: number } | undefined;
+  /** The archive in which it has found another cluster's living writer (rule F7). */
+  readonly foreignArchiveId?: string | undefined;
 }
 
 export interface FollowerOptions extends FollowedClusterOptions {
@@ -20,6 +24,8 @@ export interface FollowerOptions extends FollowedClusterOptions {
   readonly saveState: (state: FollowerState) => Promise<void>;
   /** Resolves with the earliest time on any clock but this process's (rule H2). Rejects if none answers. */
   readonly readOtherClocks: (signal: AbortSignal) => Promise<number>;
+  /** A standby shows the name of the writer's host. */
+  readonly hostName: string;
   readonly ids: Ids;
 }
 
@@ -34,8 +40,10 @@ export interface FollowerContext extends FollowerOptions, Omit<ArchivingOptions,
 export class FollowError extends CodedError<
   /** A scheduler has written the archive, or its newest epoch. */
   | 'scheduler-archive'
-  /** A running follower archives another cluster there. */
+  /** A follower was seen to archive a cluster with another ID there. */
   | 'follows-other-cluster'
+  /** A follower was seen to archive another history there. This one keeps running, and is not healthy. */
+  | 'other-history'
   /** Another follower writes there, and the store has no conditional writes. */
   | 'second-follower'
 > {}

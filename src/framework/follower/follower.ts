@@ -1,14 +1,14 @@
 import { ArchiveError, isKeyError } from '../../backup/errors.ts';
 import { readEndPins } from '../../backup/follow/end-pins.ts';
 import { FollowedCluster } from '../../backup/follow/followed-cluster.ts';
-import { FOLLOWER_PREFIX } from '../../backup/follow/follower-names.ts';
+import { writerName, writerPrefix } from '../../backup/follow/follower-names.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import type { Full } from '../../backup/log/full.ts';
 import type { Pin } from '../../backup/log/stored-retention.ts';
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { DeadlineError, orAborted, withDeadline } from '../../base/deadline.ts';
-import { formatAge } from '../../base/duration.ts';
+import { formatAge, MINUTE_MS } from '../../base/duration.ts';
 import { CodedError, describeError, hasCode } from '../../base/errors.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { FollowerView } from '../../protocol/api/follower-view.ts';
@@ -21,12 +21,8 @@ import {
   type NewestEpoch,
   openFollowedArchive,
 } from './followed-archive.ts';
-import {
-  FollowError,
-  type FollowerContext,
-  type FollowerOptions,
-  type FollowerState,
-} from './follower-ports.ts';
+import { FollowerMemory } from './follower-memory.ts';
+import { FollowError, type FollowerContext, type FollowerOptions } from './follower-ports.ts';
 import { LeftSpool } from './left-spool.ts';
 import { setAsideStaleSpool } from './stale-spool.ts';
 import { StandbyCheck } from './standby-check.ts';
@@ -43,6 +39,11 @@ import { WriterSession } from './writer-session.ts';
 const RETRY_FIRST_MS = 500;
 const RETRY_MAX_MS = 10_000;
 const CHECK_MS = 100;
+/** Each new epoch costs etcd a snapshot. If they follow each other within the longest pause, the pauses double. */
+const EPOCH_PAUSE_FIRST_MS = 1_000;
+const EPOCH_PAUSE_MAX_MS = 5 * MINUTE_MS;
+/** No sign of life has this epoch. */
+const NO_EPOCH = 0;
 
 const NOTHING_ARCHIVED: Omit<PublishedArchive, 'place' | 'id' | 'state' | 'problem'> = {
   archivedRevision: '0',
@@ -63,11 +64,15 @@ export class Follower {
   readonly #context: FollowerContext;
   readonly #standbyCheck: StandbyCheck;
   readonly #spool: LeftSpool;
-  #state: FollowerState;
+  readonly #memory: FollowerMemory;
   #session: WriterSession | null = null;
   /** Why there is no session. The state `waiting` is a standby's. */
   #wait: Pick<PublishedArchive, 'state' | 'problem'> = { state: 'starting', problem: null };
+  /** When the attempt began that has found the store away. */
+  #awaySinceMs = 0;
   #epoch: number | null = null;
+  /** How many sessions in a row have soon ended because etcd had another history. */
+  #shortSessions = 0;
   #endPins: readonly Pin[] = [];
   /** Whether this process has been a writer or a standby. Its options have worked then, so no error ends it. */
   #hasStarted = false;
@@ -75,16 +80,16 @@ export class Follower {
   #ended: { readonly epoch: number; readonly reason: string } | null = null;
 
   constructor(options: FollowerOptions) {
-    const { state, ids, log } = options;
-    this.#state = state;
+    const { state, hostName, ids, log } = options;
     this.#context = {
       ...options,
       cluster: new FollowedCluster(options),
-      writer: `${FOLLOWER_PREFIX}${state.id}-${ids.uuid()}`,
+      writer: writerName(state.id, ids.uuid(), hostName),
       onChange: () => undefined,
       report: (text, reason) => log.info(text, { reason }),
     };
-    this.#standbyCheck = new StandbyCheck(this.#context);
+    this.#memory = new FollowerMemory(options);
+    this.#standbyCheck = new StandbyCheck(this.#context, this.#memory);
     this.#spool = new LeftSpool(this.#context);
   }
 
@@ -104,6 +109,7 @@ export class Follower {
         } catch (error) {
           if (signal.aborted) return;
           this.#onFailure(error);
+          this.#spool.offerToCopy(signal);
           failures += 1;
           await clock.sleep(backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS), signal);
         }
@@ -115,23 +121,18 @@ export class Follower {
   }
 
   view(): FollowerView {
-    const { access, cluster, clock } = this.#context;
+    const { cluster, clock } = this.#context;
     const session = this.#session;
-    const waitingRole = this.#wait.state === 'waiting' ? 'standby' : 'starting';
-    const id = this.#knownArchive?.id ?? null;
+    const isStandby = session === null && this.#wait.state === 'waiting';
+    const waitingRole = isStandby ? 'standby' : 'starting';
 
     return {
       atMs: clock.wallMs(),
       role: session === null ? waitingRole : 'writer',
       epoch: this.#epoch,
       endpoints: cluster.view(),
-      archive: session?.view() ?? {
-        place: access.location,
-        id,
-        ...this.#wait,
-        ...NOTHING_ARCHIVED,
-        ...this.#spool.view(),
-      },
+      archive: session?.view() ?? this.#viewWithoutSession(),
+      ...(isStandby && { writer: this.#standbyCheck.view() }),
       endPins: this.#endPins.map(({ name, epoch, atMs }) => ({ name, epoch, atMs })),
       usersProblem: session?.usersProblem ?? null,
       isTooLargeToHash: cluster.isTooLargeToHash,
@@ -147,17 +148,20 @@ export class Follower {
     );
   }
 
-  get #knownArchive(): FollowerState['archive'] {
-    const { location, givenUp } = this.#context.access;
-    const { archive } = this.#state;
-    return archive?.place === location && archive.id !== givenUp ? archive : null;
+  #viewWithoutSession(): PublishedArchive {
+    const { access, clock } = this.#context;
+    const named = { place: access.location, id: this.#memory.knownArchive?.id ?? null };
+    const awayMs = Math.max(clock.monotonicMs() - this.#awaySinceMs, this.#spool.ageMs);
+    const lagMs = this.#wait.state === 'away' ? awayMs : 0;
+
+    return { ...named, ...this.#wait, ...NOTHING_ARCHIVED, ...this.#spool.view(), lagMs };
   }
 
   /** Resolves with `null` if another follower writes, or if what it has seen is out of date. */
   async #becomeWriter(signal: AbortSignal): Promise<Claim | null> {
     const context = this.#context;
     const { cluster, clock, log } = context;
-    cluster.expect(null);
+    if (this.#wait.state !== 'away') this.#awaySinceMs = clock.monotonicMs();
 
     await this.#spool.look(signal);
     const archive = await this.#openArchive(signal);
@@ -173,11 +177,7 @@ export class Follower {
     const { epoch } = newest.epoch.document;
     this.#epoch = epoch;
     this.#endPins = await readEndPins(archive, signal);
-    if (await this.#findsWriter(archive, newest, signal)) {
-      await this.#standBy(archive, epoch, signal);
-      return null;
-    }
-    if (cluster.present === null) return null;
+    if (!(await this.#mayTakeOver(archive, newest, signal))) return null;
 
     const claim = await claimEpoch(context, archive, newest, signal);
     await setAsideStaleSpool(context, claim.archive, signal);
@@ -200,20 +200,16 @@ export class Follower {
   }
 
   async #openArchive(signal: AbortSignal): Promise<Archive> {
-    const { access, cluster, saveState } = this.#context;
+    const { access, cluster } = this.#context;
     const store = await access.open(signal);
 
-    let archive = await openFollowedArchive(store, this.#knownArchive, signal);
+    let archive = await openFollowedArchive(store, this.#memory.knownArchive, signal);
     if (archive === null) {
       await this.#awaitCluster(() => cluster.present, signal);
       archive = await createFollowedArchive(this.#context, store, signal);
     }
 
-    if (archive.id !== this.#knownArchive?.id) {
-      const state = { ...this.#state, archive: { id: archive.id, place: access.location } };
-      await saveState(state);
-      this.#state = state;
-    }
+    await this.#memory.noteOpened(archive);
     return archive;
   }
 
@@ -226,7 +222,7 @@ export class Follower {
       await this.#spool.settle(archive, newest.epoch.document.epoch, signal);
 
       if (await this.#spool.continues(archive, newest.epoch, signal)) {
-        const hasWriter = await this.#findsWriter(archive, newest, signal);
+        const hasWriter = !this.#isLastWriter(newest) && (await this.#findsWriter(archive, newest, signal));
         if (!hasWriter) await this.#spool.store(archive, newest, signal);
         return;
       }
@@ -234,15 +230,34 @@ export class Follower {
     await this.#awaitCluster(() => cluster.present, signal);
   }
 
-  /** Rule F4. It resolves at each sign of another writer, so a standby calls it again and again. */
-  async #findsWriter(
-    archive: Archive,
-    { epoch, header }: NewestEpoch,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    const { writer, clock } = this.#context;
-    if (header === null || header.writer === writer) return false;
-    if (!this.#hasStarted && header.writer.startsWith(`${FOLLOWER_PREFIX}${this.#state.id}-`)) return false;
+  /** Rules F4 and F7. It resolves with `false` at each sign of another writer, so a standby calls it again and again. */
+  async #mayTakeOver(archive: Archive, newest: NewestEpoch, signal: AbortSignal): Promise<boolean> {
+    if (this.#isLastWriter(newest) && !this.#memory.isForeign(archive)) return true;
+
+    await this.#spool.settle(archive, newest.epoch.document.epoch, signal);
+    const before = await this.#standbyCheck.beforeWatch(archive, newest, signal);
+    if (before === null) return false;
+    if (!(await this.#findsWriter(archive, newest, signal))) return this.#context.cluster.present !== null;
+
+    if (await this.#standbyCheck.afterSign(archive, before, signal)) {
+      this.#hasStarted = true;
+      this.#show('waiting', 'this is a standby, and another follower writes');
+    } else {
+      this.#show('starting', 'another follower is at work, and this etcd is not known to have its history');
+    }
+    return false;
+  }
+
+  /** Also if the epoch has had no writer. */
+  #isLastWriter({ header }: NewestEpoch): boolean {
+    const { writer, state } = this.#context;
+    if (header === null || header.writer === writer) return true;
+
+    return !this.#hasStarted && header.writer.startsWith(writerPrefix(state.id));
+  }
+
+  async #findsWriter(archive: Archive, { epoch }: NewestEpoch, signal: AbortSignal): Promise<boolean> {
+    const { clock } = this.#context;
 
     const onWatch = (): void => {
       // The result of the last watch stands until this one has another.
@@ -252,19 +267,14 @@ export class Follower {
         `watching the archive for ${formatAge(WATCH_MS)}, in case another follower writes`,
       );
     };
-    const watch = { archives: [archive], epoch: epoch.document.epoch, clock, onWatch, alwaysSigns: true };
+    // A rival's resignation does not cut the watch short, because that follower may only be restarting.
+    const resignedEpoch = this.#standbyCheck.hasRival ? NO_EPOCH : epoch.document.epoch;
+    const watch = { archives: [archive], epoch: resignedEpoch, clock, onWatch, alwaysSigns: true };
     // The watch goes on for as long as the store is away, and the status must show that.
     const written = await withDeadline(clock, WATCH_MS + SIGN_MS, signal, (within) =>
       findWriter(watch, within),
     );
     return written !== null;
-  }
-
-  async #standBy(archive: Archive, epoch: number, signal: AbortSignal): Promise<void> {
-    await this.#spool.settle(archive, epoch, signal);
-    await this.#standbyCheck.run(archive, signal);
-    this.#hasStarted = true;
-    this.#show('waiting', 'this is a standby, and another follower writes');
   }
 
   /** The evidence of an earlier attempt may be gone, for example because etcd has compacted it since. */
@@ -309,26 +319,44 @@ export class Follower {
   }
 
   async #write(claim: Claim, signal: AbortSignal): Promise<void> {
+    const { cluster, clock } = this.#context;
+    const { epoch } = claim.epoch.document;
     await storePosition(this.#context, claim, signal);
+    await this.#memory.noteFollowed(claim.archive, epoch);
     this.#hasStarted = true;
+    this.#standbyCheck.hasRival = false;
     this.#show('starting', null);
 
+    const startMs = clock.monotonicMs();
     this.#session = new WriterSession(this.#context, claim, (pins) => {
       this.#endPins = pins;
     });
     const reason = await this.#session.run(signal);
     this.#session = null;
     this.#spool.forget();
+    cluster.expect(null);
 
-    this.#ended = reason === null ? null : { epoch: claim.epoch.document.epoch, reason };
+    this.#ended = reason === null ? null : { epoch, reason };
+    const wasShort = reason !== null && clock.monotonicMs() - startMs < EPOCH_PAUSE_MAX_MS;
+    await this.#pauseBetweenEpochs(wasShort, signal);
+  }
+
+  async #pauseBetweenEpochs(wasShort: boolean, signal: AbortSignal): Promise<void> {
+    this.#shortSessions = wasShort ? this.#shortSessions + 1 : 0;
+    const pauseMs = backoffMs(this.#shortSessions - 1, EPOCH_PAUSE_FIRST_MS, EPOCH_PAUSE_MAX_MS);
+    if (pauseMs === 0) return;
+
+    this.#show('starting', `etcd’s history has changed again, so the next epoch waits ${formatAge(pauseMs)}`);
+    await this.#context.clock.sleep(pauseMs, signal);
   }
 
   #onFailure(error: unknown): void {
     if (!(error instanceof CodedError)) throw error;
 
     // A location that has worked before is only away, for example while its mount is missing.
-    const isUnusable = this.#knownArchive === null && hasCode(error, 'denied', 'unsuitable');
-    const isMistake = error instanceof FollowError || isKeyError(error) || isUnusable;
+    const isUnusable = this.#memory.knownArchive === null && hasCode(error, 'denied', 'unsuitable');
+    const isForeign = error instanceof FollowError && error.code !== 'other-history';
+    const isMistake = isForeign || isKeyError(error) || isUnusable;
     if (isMistake && !this.#hasStarted) throw error;
 
     const problem = describeError(error);

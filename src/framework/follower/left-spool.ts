@@ -12,9 +12,12 @@ import { backoffMs } from '../../base/backoff.ts';
 import { HOUR_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
+import { findWriter } from '../adoption/living-writer.ts';
 import { appendStretches, settleSpool } from '../archiving/kept-spool.ts';
+import { archiveIn } from '../archiving/places.ts';
+import { ownEpochsOf } from '../archiving/takeover.ts';
 import { fenceLog } from './claim.ts';
-import type { NewestEpoch } from './followed-archive.ts';
+import { findNewestEpoch, type NewestEpoch } from './followed-archive.ts';
 import type { FollowerContext } from './follower-ports.ts';
 import { setAsideStaleSpool } from './stale-spool.ts';
 
@@ -29,27 +32,33 @@ export class LeftSpool {
   /** Why files are left that the archive lacks. */
   #whyKept: string | null = null;
   #settled = { tries: 0, againAtMs: 0 };
+  #copying: AbortController | null = null;
 
   constructor(context: FollowerContext) {
     this.#context = context;
   }
 
+  /** The age of its oldest revision. */
+  get ageMs(): number {
+    const nowMs = this.#context.clock.wallMs();
+    const oldestMs = this.#files.find(({ atMs }) => atMs !== null)?.atMs ?? nowMs;
+    return nowMs - oldestMs;
+  }
+
   view(): Partial<PublishedArchive> {
     if (this.#files.length === 0) return {};
 
-    const nowMs = this.#context.clock.wallMs();
-    const oldestMs = this.#files.find(({ atMs }) => atMs !== null)?.atMs ?? nowMs;
     const revisions = this.#files.map(({ stretch }) => stretch?.last ?? 0n);
     return {
       spooledBytes: this.#files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
       seenRevision: String(revisions.reduce(laterOf)),
-      lagMs: Math.max(0, nowMs - oldestMs),
       ...(this.#whyKept !== null && { keptSpool: this.#whyKept }),
     };
   }
 
   /** Says that somebody else may have changed the spool. */
   forget(): void {
+    this.#copying?.abort();
     this.#isCurrent = false;
     this.#whyKept = null;
     this.#settled = { tries: 0, againAtMs: 0 };
@@ -60,9 +69,7 @@ export class LeftSpool {
     if (this.#isCurrent) return;
 
     try {
-      const spool = await this.#context.access.openSpool();
-      this.#files = spool === null ? [] : (await readSpoolFiles(spool.store, signal)).files;
-      this.#isCurrent = true;
+      await this.#read(signal);
     } catch (error) {
       this.#context.log.warn('cannot read the spool', { problem: describeError(error) });
     }
@@ -106,14 +113,61 @@ export class LeftSpool {
     const { writer, log } = context;
     const { archive, epoch, generation, logEnd } = await fenceLog(context, whole, newest, signal);
 
-    await setAsideStaleSpool(context, archive, signal);
     this.forget();
-    await this.look(signal);
+    await this.#setAsideStale(archive, signal);
 
     const stretches = this.#selectAfter(epoch, logEnd);
     if (stretches.length === 0) return;
     await appendStretches({ ...context, archive, epoch, author: { generation, writer } }, stretches, signal);
     log.info('the spool is archived, although etcd is away', { revision: String(stretches.at(-1)?.last) });
+  }
+
+  /** Adds to the second location's log in the background, for as long as the first cannot take the spool. */
+  offerToCopy(signal: AbortSignal): void {
+    if (this.#files.length === 0 || this.#copying !== null) return;
+
+    this.#copying = new AbortController();
+    void this.#storeInCopy(AbortSignal.any([signal, this.#copying.signal]))
+      .catch((error: unknown) => {
+        this.#context.log.debug('cannot add the spool to the copy', { problem: describeError(error) });
+      })
+      .finally(() => {
+        this.#copying = null;
+      });
+  }
+
+  async #storeInCopy(signal: AbortSignal): Promise<void> {
+    const context = this.#context;
+    const { access, clock, log } = context;
+    const store = await access.copy?.open(signal);
+    const copy = store && (await archiveIn(store, signal));
+    const newest = copy && (await findNewestEpoch(copy, signal));
+    if (!copy || !newest || !(await this.continues(copy, newest.epoch, signal))) return;
+
+    const { epoch } = newest;
+    const number = epoch.document.epoch;
+    const watch = { archives: [copy], epoch: number, clock, onWatch: () => undefined, alwaysSigns: true };
+    if ((await findWriter(watch, signal)) !== null) return;
+
+    await this.#setAsideStale(copy, signal);
+    const { position } = await findLogEnd(copy, epoch, signal);
+    const stretches = this.#selectAfter(epoch, position.lastRevision);
+    if (stretches.length === 0) return;
+
+    await appendStretches({ ...context, archive: ownEpochsOf(copy, number), epoch }, stretches, signal);
+    log.info('the second backup location has the spool', { revision: String(stretches.at(-1)?.last) });
+  }
+
+  /** Rejects unless it then knows which files are left. */
+  async #setAsideStale(archive: Archive, signal: AbortSignal): Promise<void> {
+    await setAsideStaleSpool(this.#context, archive, signal);
+    await this.#read(signal);
+  }
+
+  async #read(signal: AbortSignal): Promise<void> {
+    const spool = await this.#context.access.openSpool();
+    this.#files = spool === null ? [] : (await readSpoolFiles(spool.store, signal)).files;
+    this.#isCurrent = true;
   }
 
   /** A file that does not follow on is left out, because etcd may still have the revisions in between. */

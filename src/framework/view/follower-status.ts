@@ -19,11 +19,11 @@ export function assessFollower(view: FollowerView, findings: readonly Finding[])
 
   const isGrave = warnings.some(({ code }) => kindOf(code).level === 'grave');
   const lacksFull = archive.lastFull === null || warnings.some(({ code }) => code === 'archive-gap');
-  const healthy = !isGrave && (role === 'standby' || (isArchiving(view) && !lacksFull));
+  const doesItsPart = role === 'standby' ? hasMember(view) : isArchiving(view) && !lacksFull;
 
   return {
     ...view,
-    healthy,
+    healthy: !isGrave && doesItsPart,
     warnings: warnings.map(withMessageFields),
     conditions: role === 'writer' ? writerConditions(view).map(withMessageFields) : [],
   };

@@ -8,7 +8,7 @@ const problemsSchema = z.array(z.object({ code: z.string(), message: z.string(),
 
 /** A follower's state with its assessment. `backup status`, the health route and the metrics only render it (E6). */
 export const followerStatusSchema = followerViewSchema.extend({
-  /** Whether it is a standby, or a writer that follows, has a full backup and knows of no grave problem. */
+  /** Whether it knows of no grave problem, as a standby with the archived history or a writer with a full backup. */
   healthy: z.boolean(),
   warnings: problemsSchema,
   /** The other problems, and the missing proofs. */

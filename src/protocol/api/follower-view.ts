@@ -18,6 +18,15 @@ const endpointSchema = z.object({
 });
 export type FollowedEndpoint = z.infer<typeof endpointSchema>;
 
+/** What a standby has read in the archive at the writer's last sign of life. */
+const otherWriterSchema = z.object({
+  /** `null` if the writer has release 0.8. */
+  host: z.string().nullable(),
+  archivedRevision: z.string(),
+  lastFull: z.object({ name: z.string(), revision: z.string(), startedAtMs: wallMs }).nullable(),
+});
+export type OtherWriter = z.infer<typeof otherWriterSchema>;
+
 /** The state of `backup follow`. */
 export const followerViewSchema = z.object({
   atMs: wallMs,
@@ -25,8 +34,10 @@ export const followerViewSchema = z.object({
   /** The archive's newest epoch, or `null` until it is known. */
   epoch: z.number().int().nullable(),
   endpoints: z.array(endpointSchema),
-  /** Only a writer knows more than `place`, `id`, `state` and `problem`. */
+  /** Only a writer knows more than `place`, `id`, `state`, `problem` and what the spool holds. */
   archive: archiveViewSchema,
+  /** Present for a standby. */
+  writer: otherWriterSchema.optional(),
   /** The pins that keep the end of a history which etcd no longer has. */
   endPins: z.array(z.object({ name: z.string(), epoch: z.number().int(), atMs: wallMs })),
   /** Why changes of etcd's users and roles go unnoticed until the next full backup. */

@@ -11,7 +11,7 @@ export const FOLLOWER_PORT = 23_410;
 export const UNIT_STATE_DIR = '/var/lib/etcd-mesos-follower';
 
 /** A follower restores no cluster. */
-const { rehearseInto: _, takeOverEpoch: __, restoreWithNewCa: ___, ...UPKEEP_OPTIONS } = ARCHIVE_OPTIONS;
+const { rehearseInto: _, restoreWithNewCa: __, ...UPKEEP_OPTIONS } = ARCHIVE_OPTIONS;
 
 /** The options of `backup follow`. Those that the scheduler has too differ only in their defaults and descriptions. */
 export const FOLLOWER_OPTIONS = {
@@ -31,6 +31,12 @@ export const FOLLOWER_OPTIONS = {
     ...OPTIONS.archiveGivenUp,
     about: 'ID of an archive that is lost. Setting this allows a new archive in its location.',
     otherwise: 'the follower waits for a lost archive',
+  },
+  takeOverEpoch: {
+    ...OPTIONS.takeOverEpoch,
+    about:
+      'Lets a follower that was refused take the archive from the etcd of this epoch, once nobody writes there.',
+    otherwise: 'an archive stays with its cluster',
   },
   archiveFormat: {
     ...OPTIONS.archiveFormat,

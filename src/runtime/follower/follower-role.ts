@@ -1,3 +1,4 @@
+import { hostname } from 'node:os';
 import { isKeyError } from '../../backup/errors.ts';
 import { BUILD_ID, VERSION } from '../../base/build.ts';
 import { CodedError } from '../../base/errors.ts';
@@ -66,6 +67,7 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
       endpoints: etcd.urls,
       connect: (url) => createHistoryClient(etcd.currentEndpoint(url), clock),
       readOtherClocks: createOtherClocks(etcd, access, clock),
+      hostName: hostname(),
       ids,
       clock,
       log,
@@ -83,7 +85,9 @@ async function createAccess({ options, etcd, clock }: Parts): Promise<FollowerOp
   const connector = { etcd: etcd.currentEndpoint, http: etcd.http };
   // etcd may be away now. If its quota is larger, a full backup only yields less to the clients.
   const upkeep = { ...options, quotaBytes: ETCD_QUOTA_DEFAULT_BYTES, authMs: AUTH_MS };
-  return await createArchiveAccess(upkeep, clock, connector);
+  const access = await createArchiveAccess(upkeep, clock, connector);
+
+  return { ...access, takesOverEpoch: options.takeOverEpoch };
 }
 
 /** If etcd is away, the follower checks the archive meanwhile. A wrong option for etcd still ends it once etcd is back. */

@@ -7,7 +7,13 @@ import { type Ids, type StateStore, StateStoreError } from '../../base/ports.ts'
 import type { FollowerOptions, FollowerState } from '../../framework/follower/follower-ports.ts';
 
 const recordSchema = z.object({
-  follower: z.object({ id: z.string(), archive: z.object({ id: z.string(), place: z.string() }).nullable() }),
+  follower: z.object({
+    id: z.string(),
+    archive: z.object({ id: z.string(), place: z.string() }).nullable(),
+    // Release 0.8 writes neither, and ignores both.
+    followed: z.object({ archiveId: z.string(), epoch: z.number().int() }).optional(),
+    foreignArchiveId: z.string().optional(),
+  }),
 });
 
 /** Rejects with a {@link StateStoreError} if the record is damaged, or is a scheduler's. */

@@ -102,6 +102,7 @@ export class FollowerProcess {
         return Promise.resolve();
       },
       readOtherClocks: () => Promise.resolve(clock.wallMs()),
+      hostName: this.host,
       clock,
       ids: world.chance.ids(this.name),
       log: world.story.logger(this.name),

@@ -1,0 +1,64 @@
+import type { Archive } from '../../backup/log/archive.ts';
+import { describeError } from '../../base/errors.ts';
+import type { FollowerOptions, FollowerState } from './follower-ports.ts';
+
+type Identified = Pick<Archive, 'id'>;
+
+/** What a follower remembers of its archive, also over a restart. */
+export class FollowerMemory {
+  readonly #options: FollowerOptions;
+  #state: FollowerState;
+
+  constructor(options: FollowerOptions) {
+    this.#options = options;
+    this.#state = options.state;
+  }
+
+  /** The archive that the location must hold, or `null` if any will do. */
+  get knownArchive(): FollowerState['archive'] {
+    const { location, givenUp } = this.#options.access;
+    const { archive } = this.#state;
+    return archive?.place === location && archive.id !== givenUp ? archive : null;
+  }
+
+  /** The last epoch of this archive whose history the follower's etcd was seen to have. */
+  followedEpoch({ id }: Identified): number | null {
+    const { followed } = this.#state;
+    return followed?.archiveId === id ? followed.epoch : null;
+  }
+
+  isForeign({ id }: Identified): boolean {
+    return this.#state.foreignArchiveId === id;
+  }
+
+  async noteOpened({ id }: Identified): Promise<void> {
+    if (id === this.knownArchive?.id) return;
+
+    const state = { ...this.#state, archive: { id, place: this.#options.access.location } };
+    await this.#options.saveState(state);
+    this.#state = state;
+  }
+
+  async noteFollowed(archive: Identified, epoch: number): Promise<void> {
+    if (this.followedEpoch(archive) === epoch && !this.isForeign(archive)) return;
+
+    const foreignArchiveId = this.isForeign(archive) ? undefined : this.#state.foreignArchiveId;
+    await this.#remember({ followed: { archiveId: archive.id, epoch }, foreignArchiveId });
+  }
+
+  async noteForeign(archive: Identified): Promise<void> {
+    if (!this.isForeign(archive)) await this.#remember({ foreignArchiveId: archive.id });
+  }
+
+  /** A full disk must not stop the backups, so this process goes on with what it could not save. */
+  async #remember(change: Partial<FollowerState>): Promise<void> {
+    const { saveState, log } = this.#options;
+    this.#state = { ...this.#state, ...change };
+
+    try {
+      await saveState(this.#state);
+    } catch (error) {
+      log.error('cannot save the follower’s state', { problem: describeError(error) });
+    }
+  }
+}
