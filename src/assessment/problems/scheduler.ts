@@ -40,7 +40,7 @@ export const SCHEDULER_PROBLEMS = {
   }),
   'backups-on-own-disk': row('warning', 'data', 'DataNotSafe', {
     meaning:
-      'All backups are in memory, or on the disk of the scheduler’s state or operating system, and would be lost with its host.',
+      'All backups are in memory, or on the disk of the scheduler’s or follower’s state or operating system, and would be lost with its host.',
     remedy: 'Keep one backup location on a network file system, or in S3.',
   }),
   'backups-share-disk': row('warning', 'data', 'DataNotSafe', {

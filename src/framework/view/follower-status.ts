@@ -12,10 +12,16 @@ import type { FollowerView } from '../../protocol/api/follower-view.ts';
 import { archiveWarningsOf } from './archive-warnings.ts';
 import { formatWarningsOf } from './format-warnings.ts';
 
+/** An operator may have chosen such a location, as for a trial, so these do not make `backup status` fail. */
+const CHOSEN_RISKS: ReadonlySet<Finding['code']> = new Set(['backups-on-own-disk', 'backups-share-disk']);
+
 /** @param findings the warnings about the follower's own process */
 export function assessFollower(view: FollowerView, findings: readonly Finding[]): FollowerStatus {
   const { role, archive } = view;
-  const warnings = [...endpointWarnings(view), ...placeWarnings(view), ...pinWarnings(view), ...findings];
+  const risks = findings.filter(({ code }) => CHOSEN_RISKS.has(code));
+  const faults = findings.filter(({ code }) => !CHOSEN_RISKS.has(code));
+  const warnings = [...endpointWarnings(view), ...placeWarnings(view), ...pinWarnings(view), ...faults];
+  const conditions = [...risks, ...(role === 'writer' ? writerConditions(view) : [])];
 
   const isGrave = warnings.some(({ code }) => kindOf(code).level === 'grave');
   const lacksFull = archive.lastFull === null || warnings.some(({ code }) => code === 'archive-gap');
@@ -25,7 +31,7 @@ export function assessFollower(view: FollowerView, findings: readonly Finding[])
     ...view,
     healthy: !isGrave && doesItsPart,
     warnings: warnings.map(withMessageFields),
-    conditions: role === 'writer' ? writerConditions(view).map(withMessageFields) : [],
+    conditions: conditions.map(withMessageFields),
   };
 }
 

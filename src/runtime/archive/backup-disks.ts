@@ -1,5 +1,6 @@
 import path from 'node:path';
 import type { Finding } from '../../assessment/problems.ts';
+import type { Clock } from '../../base/ports.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import { isPath } from '../../protocol/stores/store-kinds.ts';
 import { disksUnder, MEMORY } from '../machine/disks.ts';
@@ -18,11 +19,29 @@ export interface BackupDisk {
   readonly missingMount: string | null;
 }
 
+type DiskOptions = Pick<SchedulerOptions, 'archive' | 'archiveCopy' | 'stateDir' | 'rehearseInto'>;
+
+const LOOK_AGAIN_MS = 10_000;
+
 const overlap = (one: readonly string[], other: readonly string[]): boolean =>
   one.some((disk) => other.includes(disk));
 
+/** Reports again and again, until `signal` aborts. Never rejects, but hangs while a mount does. */
+export async function watchBackupDisks(
+  options: DiskOptions,
+  clock: Clock,
+  onDisks: (disks: readonly BackupDisk[]) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  while (!signal.aborted) {
+    // The archiver reports a location that cannot be read.
+    await observeBackupDisks(options).then(onDisks, () => undefined);
+    await clock.sleep(LOOK_AGAIN_MS, signal);
+  }
+}
+
 /** Hangs while a mount does. */
-export async function observeBackupDisks(options: SchedulerOptions): Promise<readonly BackupDisk[]> {
+export async function observeBackupDisks(options: DiskOptions): Promise<readonly BackupDisk[]> {
   const { archive, archiveCopy, stateDir, rehearseInto } = options;
   if (rehearseInto !== null) return [];
 
@@ -46,7 +65,10 @@ async function observeFolder(location: string, stateDir: string): Promise<Backup
   return { location, disks, isOwn: isLocal && overlap(disks, own), missingMount: await missingMountOf(real) };
 }
 
-export function diskWarningsOf(disks: readonly BackupDisk[]): readonly Finding[] {
+export function diskWarningsOf(
+  disks: readonly BackupDisk[],
+  writer: 'scheduler' | 'follower' = 'scheduler',
+): readonly Finding[] {
   const unmounted = disks.filter(({ missingMount }) => missingMount !== null);
   if (unmounted.length > 0) {
     return unmounted.map(({ location, missingMount }) => ({
@@ -59,8 +81,8 @@ export function diskWarningsOf(disks: readonly BackupDisk[]): readonly Finding[]
   if (archive === undefined) return [];
   if (disks.every(({ isOwn }) => isOwn)) {
     const where = disks.every((one) => one.disks.includes(MEMORY))
-      ? 'in the scheduler’s memory, and a reboot erases them'
-      : 'on the scheduler’s own disk';
+      ? `in the ${writer}’s memory, and a reboot erases them`
+      : `on the ${writer}’s own disk`;
     return [{ code: 'backups-on-own-disk', message: `the backups in ${names} are ${where}` }];
   }
   if (copy !== undefined && overlap(archive.disks, copy.disks)) {

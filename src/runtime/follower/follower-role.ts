@@ -1,4 +1,5 @@
 import { hostname } from 'node:os';
+import type { Finding } from '../../assessment/problems.ts';
 import { isKeyError } from '../../backup/errors.ts';
 import { BUILD_ID, VERSION } from '../../base/build.ts';
 import { CodedError } from '../../base/errors.ts';
@@ -9,6 +10,7 @@ import { ETCD_QUOTA_DEFAULT_BYTES } from '../../etcd/quota.ts';
 import { Follower } from '../../framework/follower/follower.ts';
 import type { FollowerOptions } from '../../framework/follower/follower-ports.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
+import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/backup-disks.ts';
 import { createArchiveAccess } from '../archive/scheduler-archive.ts';
 import { probeEtcd } from '../http/etcd-probe.ts';
 import { type ExternalEtcd, openExternalEtcd } from '../http/external-etcd.ts';
@@ -58,6 +60,8 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
 
   const stop = new AbortController();
   const watching = keyFiles.watch(stop.signal);
+  const diskFindings = watchDisks(parts, stop.signal);
+  const findings = (): readonly Finding[] => [...keyFiles.warnings(), ...diskFindings()];
 
   try {
     const ids = createSystemIds();
@@ -73,12 +77,27 @@ async function serve(parts: Parts, signal: AbortSignal): Promise<void> {
       log,
     });
 
-    const server = await startFollowerServer(follower, options, { store, keyFiles, clock, log });
+    const server = await startFollowerServer(follower, options, { store, findings, clock, log });
     await follow(follower, parts, signal).finally(() => server.close());
   } finally {
     stop.abort();
     await Promise.all([watching, store.close()]);
   }
+}
+
+/** A first start on an empty mount point makes an archive on this host's own disk, and nothing else would show that. */
+function watchDisks({ options, clock, log }: Parts, signal: AbortSignal): () => readonly Finding[] {
+  let findings: readonly Finding[] = [];
+
+  const onDisks = (disks: readonly BackupDisk[]): void => {
+    const known = new Set(findings.map(({ code }) => code));
+    findings = diskWarningsOf(disks, 'follower');
+    for (const { code, message } of findings) {
+      if (!known.has(code)) log.warn('check the paths and the mounts', { problem: String(message) });
+    }
+  };
+  void watchBackupDisks({ ...options, rehearseInto: null }, clock, onDisks, signal);
+  return () => findings;
 }
 
 async function createAccess({ options, etcd, clock }: Parts): Promise<FollowerOptions['access']> {

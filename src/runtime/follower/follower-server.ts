@@ -1,3 +1,4 @@
+import type { Finding } from '../../assessment/problems.ts';
 import type { Clock, Logger, StateStore } from '../../base/ports.ts';
 import { createAudit } from '../../framework/api/api-audit.ts';
 import { createFollowerApi } from '../../framework/api/follower-api.ts';
@@ -10,11 +11,11 @@ import { urlOf } from '../../protocol/launch.ts';
 import type { FollowOptions } from '../../protocol/options/follower-options.ts';
 import { openApiSecurity } from '../scheduler/api-security.ts';
 import { type ApiServer, startApiServer } from '../scheduler/api-server.ts';
-import type { KeyFiles } from './key-files.ts';
 
 interface ServerParts {
   readonly store: StateStore;
-  readonly keyFiles: KeyFiles;
+  /** About the follower's own host. */
+  readonly findings: () => readonly Finding[];
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -26,7 +27,7 @@ const CONNECTIONS_MAX = 100;
 export async function startFollowerServer(
   follower: Follower,
   options: FollowOptions,
-  { store, keyFiles, clock, log }: ServerParts,
+  { store, findings, clock, log }: ServerParts,
 ): Promise<Pick<ApiServer, 'close'>> {
   const security = await openApiSecurity(
     { ...options, apiToken: null, tls: 'off' },
@@ -34,7 +35,7 @@ export async function startFollowerServer(
   );
   const audit = createAudit({ clock, log, append: (entry) => store.append('audit', entry) });
   const app = createFollowerApi({
-    view: () => assessFollower(follower.view(), [...keyFiles.warnings(), ...security.warnings()]),
+    view: () => assessFollower(follower.view(), [...findings(), ...security.warnings()]),
     fulls: createFullRequests({ clock, fullNow: (reason) => follower.fullNow(reason) }),
     metrics: createRegistry(FOLLOWER_SERIES),
     gate: { policy: async () => ({ ...(await security.policy()), server: 'follower' }), audit },

@@ -11,7 +11,7 @@ import { pinOf } from '../../protocol/members-port.ts';
 import { oneStartFlagsOf } from '../../protocol/options/option-groups.ts';
 import type { SchedulerOptions } from '../../protocol/options/options.ts';
 import type { Seat } from '../../protocol/record/seat.ts';
-import { diskWarningsOf, observeBackupDisks } from '../archive/backup-disks.ts';
+import { type BackupDisk, diskWarningsOf, watchBackupDisks } from '../archive/backup-disks.ts';
 import { collectDiagnostics } from '../diagnostics/own-diagnostics.ts';
 import type { Connector } from '../http/connector.ts';
 import type { RecentLines } from '../log/recent-lines.ts';
@@ -27,8 +27,6 @@ export interface Monitoring {
   follow(seats: () => readonly Seat[]): void;
   stop(): void;
 }
-
-const BACKUP_DISKS_MS = 10_000;
 
 export function createMonitoring(parts: {
   readonly options: SchedulerOptions;
@@ -52,12 +50,8 @@ export function createMonitoring(parts: {
   });
   const proxies = createProxyReports(clock);
   let ofBackupDisks: readonly Finding[] = [];
-  const watchBackupDisks = async (): Promise<void> => {
-    while (!stop.signal.aborted) {
-      // The archiver reports a location that cannot be read.
-      ofBackupDisks = await observeBackupDisks(options).then(diskWarningsOf, () => ofBackupDisks);
-      await clock.sleep(BACKUP_DISKS_MS, stop.signal);
-    }
+  const onBackupDisks = (found: readonly BackupDisk[]): void => {
+    ofBackupDisks = diskWarningsOf(found);
   };
   return {
     warnings: (hasLeader) => [
@@ -82,7 +76,7 @@ export function createMonitoring(parts: {
       seats = current;
       void disks.run(stop.signal);
       void fileWatch?.run(stop.signal);
-      void watchBackupDisks();
+      void watchBackupDisks(options, clock, onBackupDisks, stop.signal);
     },
     stop: () => stop.abort(),
   };
