@@ -5,7 +5,7 @@ import { ArchiveStoreError, throwIfAborted } from '../../backup/store/store-port
 import { CLEANING_MS_MAX, S3Bucket } from './s3-bucket.ts';
 import type { S3Connection, S3Location } from './s3-client.ts';
 import { listBucket } from './s3-listing.ts';
-import { LEFTOVER_AGE_MS, S3Uploads } from './s3-uploads.ts';
+import { LEFTOVER_AGE_MS, PART_BYTES, S3Uploads } from './s3-uploads.ts';
 
 const PROBE = '.probe-';
 /** In the order of writing, which is not that of a listing. An archive has folders too. */
@@ -32,7 +32,7 @@ export async function proveS3(
   signal: AbortSignal,
 ): Promise<boolean> {
   const bucket = new S3Bucket(connection, location, `${PROBE}${randomUUID()}/`);
-  const uploads = new S3Uploads(bucket);
+  const uploads = new S3Uploads(bucket, PART_BYTES, 'a test object');
   let confirmed = 0;
   try {
     for (const key of KEYS) {

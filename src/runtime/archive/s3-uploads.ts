@@ -38,8 +38,11 @@ const UNSEEN_BYTES_PER_MS = 125;
 export class S3Uploads {
   readonly #bucket: S3Bucket;
   readonly #partBytes: number;
+  readonly #subject: string | undefined;
 
-  constructor(bucket: S3Bucket, partBytes: number = PART_BYTES) {
+  /** @param subject stands for a small object's key in errors, if that key would mean nothing to an operator */
+  constructor(bucket: S3Bucket, partBytes: number = PART_BYTES, subject?: string) {
+    this.#subject = subject;
     this.#bucket = bucket;
     this.#partBytes = partBytes;
   }
@@ -66,7 +69,7 @@ export class S3Uploads {
     const input = { ...this.#bucket.at(key), ...withChecksum(bytes), ...conditionOf(ifAbsent) };
     let tries = 0;
     try {
-      await this.#bucket.request(`${key} could not be stored`, signal, async () => {
+      await this.#bucket.request(`${this.#subject ?? key} could not be stored`, signal, async () => {
         tries += 1;
         await this.#send(new PutObjectCommand(input), bytes, tries, options);
       });
