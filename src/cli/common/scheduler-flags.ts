@@ -85,7 +85,10 @@ export function etcdPasswordOption(): Option {
 }
 
 /** Call this once in a command, because the token file may be a pipe. */
-export async function connect({ scheduler, tokenFile }: ConnectionFlags): Promise<SchedulerClient> {
+export async function connect(
+  { scheduler, tokenFile }: ConnectionFlags,
+  ifAbsent?: string,
+): Promise<SchedulerClient> {
   const { createSchedulerClient, followerRoute } = await import('../../runtime/http/scheduler-client.ts');
   noteCircumstances({
     scheduler: unlessFoundAnyway(scheduler),
@@ -98,7 +101,7 @@ export async function connect({ scheduler, tokenFile }: ConnectionFlags): Promis
   const absenceAdvice =
     directory && !isFollower
       ? await (await import('../../install/setup/platform-name.ts')).absenceAdviceOf(directory)
-      : undefined;
+      : ifAbsent;
   return createSchedulerClient(target, {
     retryDuringRestart: true,
     absenceAdvice,

@@ -5,7 +5,7 @@ import { FOLLOWER_FILE, type FollowOptions } from '../../protocol/options/follow
 import { type FollowerInputs, resolveFollowOptions } from '../../protocol/options/follower-sources.ts';
 import type { OptionFile } from '../../protocol/options/option-file.ts';
 import { stateHome } from '../machine/state-home.ts';
-import { isDirectory, readJson } from '../scheduler/config-file.ts';
+import { assertMayEnter, isDirectory, readJson } from '../scheduler/config-file.ts';
 import { StartError } from '../start-error.ts';
 
 export function isFollowerDirectory(directory: string): boolean {
@@ -29,6 +29,7 @@ async function readFollowerFile(directory: string): Promise<OptionFile> {
   const hint = `Write the options to ${FOLLOWER_FILE} in a directory of its own, and name that directory.`;
   if (!(await isDirectory(directory)))
     throw new StartError('config-unreadable', `--config ${directory} is not a directory`, { hint });
+  await assertMayEnter(directory);
   // The other commands could not tell which of the two archives is meant.
   if (existsSync(path.join(directory, OPTIONS_FILE)))
     throw new StartError('config-unreadable', `${directory} has a scheduler’s ${OPTIONS_FILE}`, { hint });

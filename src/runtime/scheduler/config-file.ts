@@ -1,4 +1,4 @@
-import { stat } from 'node:fs/promises';
+import { access, constants, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { describeError, hasCode, hintOf } from '../../base/errors.ts';
 import {
@@ -22,9 +22,23 @@ export async function readConfigFile(
   const given = configFileOf(inputs);
   if (given === null) return null;
   if (!(await isDirectory(given))) return { name: given, content: await readJson(given, signal) };
+  await assertMayEnter(given);
   const name = path.join(given, OPTIONS_FILE);
   const content = await readJson(name, signal);
   return { name, content: isValues(content) ? unlessRehearsed(anchoredAt(given, content), inputs) : content };
+}
+
+/** Whoever cannot enter the directory cannot tell a scheduler's from a follower's, so the message names no file. */
+export async function assertMayEnter(directory: string): Promise<void> {
+  try {
+    await access(directory, constants.X_OK);
+  } catch (cause) {
+    const hint = 'Run the command as root, or as the owner of that directory.';
+    throw new StartError('config-unreadable', `${directory} cannot be read: ${describeError(cause)}`, {
+      cause,
+      hint,
+    });
+  }
 }
 
 export const isDirectory = async (name: string): Promise<boolean> =>
