@@ -1,6 +1,8 @@
+import { hostname } from 'node:os';
 import { expect, test } from 'vitest';
+import { freePorts } from '../wait.ts';
 import type { FollowerProcess } from './follower-process.ts';
-import { initialCluster } from './member.ts';
+import { initialCluster, Member } from './member.ts';
 import { expectServes } from './oracle.ts';
 import { startTrial, type Trial } from './trial.ts';
 
@@ -98,4 +100,44 @@ test.concurrent('three emptied members are restored from the pin, while both fol
   const raised = { ...before, revision: before.revision + 1_000_000_000, writes: [] };
   for (const member of members) await expectServes(member, raised);
   await trial.expectRestores(await trial.writeAndArchive(writer, 3), { to: 'head' });
+});
+
+test.concurrent('another cluster stays refused while the writer is away, until --take-over-epoch lifts that', async (context) => {
+  const trial = await startTrial(context);
+  const writer = await trial.follow();
+  const stranger = await Member.create(context, trial.setUp);
+  await stranger.start();
+
+  const [port] = await freePorts(1);
+  const own = { endpoints: stranger.url, 'state-dir': trial.path('stranger') };
+  const flags = { ...own, ...trial.setUp.client, archive: trial.archive, port: String(port) };
+  const refusal = { code: 2, stderr: expect.stringMatching(/separate\s+--archive.*--take-over-epoch\s+1/s) };
+  await expect(trial.run('backup follow', flags)).rejects.toMatchObject(refusal);
+
+  const before = await trial.writeAndArchive(writer);
+  await writer.stop();
+  await expect(trial.run('backup follow', flags)).rejects.toMatchObject(refusal);
+
+  const successor = await trial.launchFollower({ ...own, 'take-over-epoch': '1' });
+  await successor.awaitArchived(1, 2);
+  await trial.expectRestores(before, { to: 'pin:end-of-epoch-1' });
+});
+
+test.concurrent('a standby shows the backups and their writer, and is not healthy once its member runs alone', async (context) => {
+  const trial = await startTrial(context, { size: 3 });
+  const { second } = await startPair(trial);
+  const status = await trial.run('backup status', { scheduler: second.url });
+  expect(status).toContain(`the follower on ${hostname().slice(0, 40)}`);
+  expect(status).toMatch(/last full backup +\d{15}/);
+
+  const member = trial.members.at(-1) ?? expect.unreachable();
+  await member.stop();
+  member.deleteData();
+  await member.start();
+
+  await second.awaitView(
+    'the objection',
+    ({ archive }) => archive.problem?.includes('are not archived') === true,
+  );
+  await second.awaitHealth(503);
 });

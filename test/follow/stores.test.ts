@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { expect, type TestContext, test } from 'vitest';
+import type { FollowerView } from '../../src/protocol/api/follower-view.ts';
 import { type S3Server, s3ServerProgram, startS3Server } from '../contract/archive-store/s3-server.ts';
 import { skipUnless } from '../needs.ts';
 import type { FollowerProcess } from './follower-process.ts';
@@ -47,6 +48,57 @@ test.concurrent('while the store is away, the spool keeps what etcd compacts, al
   await trial.expectComplete(follower, bucket);
   await trial.expectRestores(during, { ...bucket, to: String(during.revision) });
   await follower.awaitHealth(200);
+});
+
+test.concurrent('after a crash of the host, the spool is shown and archived without etcd', async (context) => {
+  const trial = await startTrial(context);
+  const { s3, bucket } = await startBucket(context, trial);
+  const follower = await trial.follow(bucket);
+
+  s3.signal('SIGKILL');
+  await trial.ledger.write(10);
+  const last = await readMoment(trial.member, trial.ledger.writes);
+  const isSpooled = ({ archive }: FollowerView): boolean =>
+    Number(archive.seenRevision) === last.revision && archive.spooledBytes > 0 && archive.waitingBytes === 0;
+  await follower.awaitView('the spool', isSpooled);
+
+  await trial.member.stop();
+  await follower.kill();
+  follower.start();
+  const { archive } = await follower.awaitView(
+    'the missing store',
+    (view) => view.archive.state === 'away' && isSpooled(view),
+  );
+  expect(archive.problem).toContain('a test object could not be stored');
+  expect(await trial.run('backup status', { scheduler: follower.url }).catch(readOutput)).toMatch(
+    /spool +.* on this host/,
+  );
+
+  await s3.start();
+  await follower.awaitView('an empty spool', (view) => view.archive.spooledBytes === 0);
+  await trial.expectRestores(last, bucket);
+});
+
+test.concurrent('a first start without the mount is reported, and the advice leads to the real archive', async (context) => {
+  const trial = await startTrial(context);
+  const first = await trial.follow();
+  await first.stop();
+  renameSync(trial.archive, trial.path('unmounted'));
+  mkdirSync(trial.archive);
+
+  const flags = { 'state-dir': trial.path('second-host') };
+  const second = await trial.follow(flags);
+  expect(await trial.run('backup status', { scheduler: second.url })).toContain('backups-on-own-disk');
+
+  renameSync(trial.archive, trial.path('mount-point'));
+  renameSync(trial.path('unmounted'), trial.archive);
+  await trial.ledger.write(3);
+  const advice = /without the mount.*--archive-given-up (\S+)\./;
+  const { archive } = await second.awaitView('the advice', (view) => advice.test(view.archive.problem ?? ''));
+  const [, givenUp = ''] = advice.exec(archive.problem ?? '') ?? [];
+
+  await second.stop();
+  await trial.expectComplete(await trial.follow({ ...flags, 'archive-given-up': givenUp }));
 });
 
 test.concurrent('an encrypted archive in S3 misses no write of an outage, in which the second location goes on', async (context) => {
@@ -123,4 +175,9 @@ async function startBucket(context: TestContext, trial: Trial): Promise<{ s3: S3
 
 async function awaitCopied(follower: FollowerProcess, revision: number): Promise<void> {
   await follower.awaitView('the copy', ({ archive }) => archive.copy?.copiedRevision === String(revision));
+}
+
+/** What a command has printed that has exited with an error. */
+function readOutput({ stdout }: { readonly stdout: string }): string {
+  return stdout;
 }

@@ -56,14 +56,16 @@ export interface Modules {
     addEmptySegments(options: unknown, count: number, signal: AbortSignal): Promise<bigint>;
   };
   'src/framework/follower/follower-host.ts': { withCheckedFulls(context: unknown, opened: object): object };
+  'src/framework/follower/left-spool.ts': { selectAfter(): readonly unknown[] };
   'src/framework/follower/stale-spool.ts': typeof import('../../src/framework/follower/stale-spool.ts');
+  'src/framework/follower/standby-check.ts': { isRefused(): boolean };
   'src/framework/mesos/mesos-view.ts': { withoutReturned(view: MesosView): MesosView['answered'] };
   'src/framework/mesos/offer-interest.ts': typeof import('../../src/framework/mesos/offer-interest.ts');
   'src/framework/mesos/task-states.ts': typeof import('../../src/framework/mesos/task-states.ts');
   'src/framework/observe.ts': typeof import('../../src/framework/observe.ts');
   'src/framework/record-keeper.ts': typeof import('../../src/framework/record-keeper.ts');
   'src/framework/take-over.ts': typeof import('../../src/framework/take-over.ts');
-  'src/framework/archiving/kept-spool.ts': { append(): Promise<void> };
+  'src/framework/archiving/kept-spool.ts': { appendStretches(): Promise<void> };
   'src/framework/archiving/takeover.ts': typeof import('../../src/framework/archiving/takeover.ts');
   'src/framework/view/warnings.ts': { stallWarnings(snapshot: SchedulerSnapshot): readonly unknown[] };
   'src/member/cluster-orders.ts': { promote(): Promise<void> };

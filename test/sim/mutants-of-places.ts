@@ -70,7 +70,7 @@ export const PLACE_MUTANTS: readonly Mutant[] = [
     about: 'the spool of an epoch that has ended is deleted, and not archived',
     scenario: 'spool-left-behind',
     replace: {
-      'src/framework/archiving/kept-spool.ts': { append: () => () => Promise.resolve() },
+      'src/framework/archiving/kept-spool.ts': { appendStretches: () => () => Promise.resolve() },
       'src/reconcile/places/last-copies.ts': { objectionToDroppingSpool: () => () => null },
     },
   },

@@ -40,7 +40,7 @@ export interface FollowerContext extends FollowerOptions, Omit<ArchivingOptions,
 export class FollowError extends CodedError<
   /** A scheduler has written the archive, or its newest epoch. */
   | 'scheduler-archive'
-  /** A follower was seen to archive a cluster with another ID there. */
+  /** A follower was seen to archive a cluster with another ID there. Each cluster needs its own archive. */
   | 'follows-other-cluster'
   /** A follower was seen to archive another history there. This one keeps running, and is not healthy. */
   | 'other-history'

@@ -104,7 +104,7 @@ export class LeftSpool {
     if (this.#files.length === 0) return false;
 
     const { position } = await findLogEnd(archive, epoch, signal);
-    return this.#selectAfter(epoch, position.lastRevision).length > 0;
+    return selectAfter(this.#files, epoch, position.lastRevision).length > 0;
   }
 
   /** Takes the log over, and adds those revisions. The caller has seen that no other follower writes. */
@@ -116,7 +116,7 @@ export class LeftSpool {
     this.forget();
     await this.#setAsideStale(archive, signal);
 
-    const stretches = this.#selectAfter(epoch, logEnd);
+    const stretches = selectAfter(this.#files, epoch, logEnd);
     if (stretches.length === 0) return;
     await appendStretches({ ...context, archive, epoch, author: { generation, writer } }, stretches, signal);
     log.info('the spool is archived, although etcd is away', { revision: String(stretches.at(-1)?.last) });
@@ -151,7 +151,7 @@ export class LeftSpool {
 
     await this.#setAsideStale(copy, signal);
     const { position } = await findLogEnd(copy, epoch, signal);
-    const stretches = this.#selectAfter(epoch, position.lastRevision);
+    const stretches = selectAfter(this.#files, epoch, position.lastRevision);
     if (stretches.length === 0) return;
 
     await appendStretches({ ...context, archive: ownEpochsOf(copy, number), epoch }, stretches, signal);
@@ -169,17 +169,17 @@ export class LeftSpool {
     this.#files = spool === null ? [] : (await readSpoolFiles(spool.store, signal)).files;
     this.#isCurrent = true;
   }
+}
 
-  /** A file that does not follow on is left out, because etcd may still have the revisions in between. */
-  #selectAfter(epoch: Epoch, logEnd: bigint): readonly Stretch[] {
-    const selected: Stretch[] = [];
+/** A file that does not follow on is left out, because etcd may still have the revisions in between. */
+function selectAfter(files: readonly FoundFile[], epoch: Epoch, logEnd: bigint): readonly Stretch[] {
+  const selected: Stretch[] = [];
 
-    for (const { stretch } of this.#files) {
-      if (stretch === null || !belongsTo(epoch, stretch)) continue;
+  for (const { stretch } of files) {
+    if (stretch === null || !belongsTo(epoch, stretch)) continue;
 
-      const end = selected.at(-1)?.last ?? logEnd;
-      if (stretch.before <= end && end < stretch.last) selected.push(stretch);
-    }
-    return selected;
+    const end = selected.at(-1)?.last ?? logEnd;
+    if (stretch.before <= end && end < stretch.last) selected.push(stretch);
   }
+  return selected;
 }

@@ -68,8 +68,7 @@ export class StandbyCheck {
    */
   async beforeWatch(archive: Archive, newest: NewestEpoch, signal: AbortSignal): Promise<Comparison | null> {
     const comparison = await this.#compare(archive, newest, signal);
-    const isLifted = this.#context.access.takesOverEpoch === newest.epoch.document.epoch;
-    if (comparison === null || isLifted || !this.#memory.isForeign(archive)) return comparison;
+    if (comparison === null || !isRefused(this.#context, this.#memory, archive, newest)) return comparison;
 
     const { verdict } = comparison;
     const evidence = verdict.kind === 'other' ? verdict.reason : 'its history has differed before';
@@ -151,6 +150,15 @@ export class StandbyCheck {
     const followedEpoch = this.#memory.followedEpoch(archive);
     return { archive, epoch: newest.epoch, clusterId, followedEpoch, evidence };
   }
+}
+
+function isRefused(
+  { access }: FollowerContext,
+  memory: FollowerMemory,
+  archive: Archive,
+  { epoch }: NewestEpoch,
+): boolean {
+  return memory.isForeign(archive) && access.takesOverEpoch !== epoch.document.epoch;
 }
 
 /**

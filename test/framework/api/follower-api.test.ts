@@ -66,9 +66,13 @@ test.for<[string, Partial<FollowerView>, number, string[]]>([
 test('a full backup needs the token and the writer', async () => {
   expect((await ask({}, '/v1/backup', { method: 'POST' })).status).toBe(401);
 
-  const refused = await ask(STANDBY, '/v1/backup', {
+  const writer = { host: 'cp2', archivedRevision: '9', lastFull: null };
+  const refused = await ask({ ...STANDBY, writer }, '/v1/backup', {
     method: 'POST',
     headers: { authorization: 'Bearer secret' },
   });
-  expect(await refused.json()).toMatchObject({ error: 'this follower is a standby' });
+  expect(await refused.json()).toMatchObject({
+    error: 'this follower is a standby',
+    hint: expect.stringContaining('on cp2'),
+  });
 });

@@ -81,6 +81,13 @@ export class FollowedEtcd {
     return history;
   }
 
+  /** Returns another etcd of one member. Its history is among this one's, so that the two make different writes. */
+  createSeparate(clusterId: string): FollowedEtcd {
+    const separate = new FollowedEtcd(1);
+    separate.serve(this.createEmpty(clusterId));
+    return separate;
+  }
+
   /** `etcdutl snapshot restore` of a snapshot that was taken at this revision. */
   createRestored(revision: number): History {
     const history = this.createEmpty();

@@ -1,7 +1,7 @@
 import { retentionKey } from '../../../src/backup/format/object-keys.ts';
 import { assert } from '../../../src/base/assert.ts';
 import type { History } from './followed-etcd.ts';
-import type { FollowerProcess } from './follower-process.ts';
+import { FollowerProcess } from './follower-process.ts';
 import type { FollowerWorld } from './follower-world.ts';
 
 /** It begins when `writer` has caught up. What it leaves stopped, frozen or cut off is mended after it. */
@@ -165,14 +165,62 @@ export const FOLLOWER_FAULTS: Readonly<Record<string, Fault>> = {
 
   'another cluster': async (world) => {
     const { etcd, checks } = world;
-    // A follower that started now would rightly refuse to stand by for a writer of the old cluster.
-    await world.run(2 * RENEW_MS);
     checks.expectPin(etcd.current, etcd.revision);
     replaceHistory(
       world,
       etcd.createEmpty(`b${etcd.histories.length}`),
       'another cluster takes the addresses',
     );
+  },
+
+  'foreign follower': async (world) => {
+    const { etcd, random } = world;
+    const stranger = new FollowerProcess(world, 100 + etcd.histories.length);
+    stranger.etcd = etcd.createSeparate(random.pick([etcd.current.clusterId, 'foreign']));
+    stranger.etcd.write(random.pick([0, 5, 200]));
+    world.say(
+      `${stranger.name} is given the archive, for a cluster with the ID ${stranger.etcd.current.clusterId}`,
+    );
+
+    const runBeside = async (seconds: number): Promise<void> => {
+      for (let left = seconds; left > 0; left -= 5) {
+        stranger.start();
+        await world.run(5_000);
+        assert(!stranger.isWriter, 'F7 violated: another cluster has taken the archive');
+        assert(!stranger.isHealthy, 'F7 violated: a follower is healthy, and its etcd has no backup');
+      }
+    };
+    await runBeside(50);
+
+    for (const follower of world.followers)
+      random.pick([ABSENCES['stopped'], ABSENCES['killed']])?.(world, follower);
+    if (random.chance(0.5)) stranger.kill();
+    await runBeside(60);
+    stranger.kill();
+  },
+
+  'spool without etcd': async (world, writer) => {
+    const { etcd, archive, checks, random } = world;
+    archive.fillUp(true);
+    await world.run(1_000, 8);
+    await world.run(SPOOL_MS);
+    const { epoch, archive: shown } = writer.follower?.view() ?? {};
+    const isSpooled = shown?.waitingBytes === 0 && shown.spooledBytes > 0;
+
+    writer.kill();
+    for (const member of etcd.members) etcd.restart(member, null);
+    if (random.chance(0.5)) writer.start();
+    await world.run(random.between(0, 60_000));
+    archive.fillUp(false);
+    writer.start();
+    await world.run(TAKEOVER_MS_MAX);
+
+    const end = await checks.findEnd(archive, epoch ?? 0);
+    assert(
+      !isSpooled || end >= Number(shown.seenRevision),
+      `F8 violated: the spool has more than revision ${end}`,
+    );
+    if (end === etcd.revision && random.chance(0.5)) emptyEtcd(world);
   },
 
   'members lag': async (world) => {

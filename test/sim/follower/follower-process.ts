@@ -1,7 +1,9 @@
+import { CodedError } from '../../../src/base/errors.ts';
 import type { Clock } from '../../../src/base/ports.ts';
 import type { HistoryClient } from '../../../src/etcd/history-client.ts';
 import { Follower } from '../../../src/framework/follower/follower.ts';
 import type { FollowerOptions, FollowerState } from '../../../src/framework/follower/follower-ports.ts';
+import { assessFollower } from '../../../src/framework/view/follower-status.ts';
 import { type CrashPoint, createCrashPoint } from '../crash-point.ts';
 import { createKillableProcess, type KillableProcess } from '../killable-process.ts';
 import { archiveOf } from '../process-archive.ts';
@@ -23,9 +25,13 @@ export class FollowerProcess {
   readonly crashes: string[] = [];
   /** What `--endpoints` names at the next start. */
   etcd: FollowedEtcd;
+  /** `--take-over-epoch` at the next start. */
+  takesOverEpoch: number | null = null;
+  /** Whether a scenario expects that a process may end by itself. */
+  mayBeRefused = false;
   /** `null` while no process runs. */
   follower: Follower | null = null;
-  /** Why a process has ended by itself. */
+  /** Why the last process has ended by itself. */
   error: Error | null = null;
   readonly #world: Surroundings;
   #state: FollowerState;
@@ -53,6 +59,19 @@ export class FollowerProcess {
 
   get isWriter(): boolean {
     return this.#process?.paused === false && this.follower?.view().role === 'writer';
+  }
+
+  get isHealthy(): boolean {
+    return this.follower !== null && assessFollower(this.follower.view(), []).healthy;
+  }
+
+  /** What an operator reads in its status or at its exit, if it refuses the archive. */
+  get refusal(): string | null {
+    const { error, follower } = this;
+    if (error instanceof CodedError) return `${error.message}. ${error.hint}`;
+
+    const archive = follower?.view().archive;
+    return archive?.state === 'refused' ? archive.problem : null;
   }
 
   /** Starts a process, or lets a frozen one go on. */
@@ -90,12 +109,14 @@ export class FollowerProcess {
     const killable = createKillableProcess(world.clock);
     const { clock } = killable;
     const access = world.createAccess(this, clock);
+    const { takesOverEpoch } = this;
     world.story.add(this.name, 'starts');
+    this.error = null;
 
     const follower = new Follower({
       endpoints: this.etcd.members.map(({ host }) => `http://${host}:2379`),
       connect: (url) => killable.port(world.connect(this, url)),
-      access: { ...archiveOf(access, killable, this.crash), withScratch: access.withScratch },
+      access: { ...archiveOf(access, killable, this.crash), withScratch: access.withScratch, takesOverEpoch },
       state: this.#state,
       saveState: (state) => {
         this.#state = state;

@@ -81,7 +81,7 @@ export class FollowerWorld {
       this.steps += 1;
       assert(this.steps < STEPS_MAX, 'the run does not end');
     }
-    for (const { error } of this.followers) if (error !== null) throw error;
+    for (const { error, mayBeRefused } of this.followers) if (error !== null && !mayBeRefused) throw error;
   }
 
   async runUntil(what: string, condition: () => boolean, limitMs: number): Promise<void> {

@@ -62,6 +62,12 @@ export class HistoryChecks {
     this.#evidentEnds.push({ history, revision });
   }
 
+  /** Returns the last revision of the epoch that one location can restore. */
+  async findEnd({ storage }: SimArchive, epoch: number): Promise<number> {
+    const restorables = await this.#read(clone(storage), 'a location');
+    return Math.max(0, ...restorables.filter((one) => one.epoch === epoch).map(({ to }) => to));
+  }
+
   /** Throws at the first violation. The followers must have caught up with `current`. */
   async assertAtEnd(places: SimArchive, current: History): Promise<void> {
     const last = this.record(places);

@@ -62,6 +62,18 @@ const BUGS: readonly Mutant[] = [
     },
   },
   {
+    name: 'follower-forgets-refusal',
+    about: 'a refused follower takes the archive as soon as its writer is away (F7)',
+    fault: 'foreign follower',
+    replace: { 'src/framework/follower/standby-check.ts': { isRefused: () => () => false } },
+  },
+  {
+    name: 'follower-spool-waits-for-etcd',
+    about: 'a follower archives its spool only once etcd is back (F8)',
+    fault: 'spool without etcd',
+    replace: { 'src/framework/follower/left-spool.ts': { selectAfter: () => () => [] } },
+  },
+  {
     name: 'follower-fences-once',
     about: 'what a frozen writer appends after its successor has checked the history still counts (F4)',
     fault: 'late append',
