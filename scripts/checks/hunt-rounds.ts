@@ -18,6 +18,7 @@ const RANDOM_SCENARIOS = [
   'cure',
   'second-site',
   'follower',
+  'slow-store',
 ];
 
 /** `overload` is last, because one of its rounds can use up a short hunt. */

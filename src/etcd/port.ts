@@ -139,6 +139,8 @@ export interface StreamClient {
   quotaBytes?(signal: AbortSignal): Promise<number | null>;
   /** Whether the member's later writes may follow this revision in a log. Absent if its history is known to be the log's. */
   continuesAfter?(revision: bigint, signal: AbortSignal): Promise<boolean>;
+  /** Tells a client with `continuesAfter` of events that were read from its snapshot, as if a watch had sent them. */
+  noteEvents?(events: Iterable<Uint8Array>): void;
   /** Returns the granted TTL of a lease in seconds, or `null` if the lease does not exist. */
   leaseTtl(leaseId: bigint, signal: AbortSignal): Promise<bigint | null>;
   /** See {@link EtcdClient.hashKv}. */

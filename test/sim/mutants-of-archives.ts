@@ -49,6 +49,33 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: 'snapshot-waits-for-store',
+    about: 'the rest of a snapshot never goes to the local disk (H11)',
+    scenario: 'slow-store',
+    replace: {
+      'src/backup/archiver/archiver.ts': {
+        startArchiver: (original) => (options, signal) =>
+          original({ ...options, createSnapshotFile: undefined }, signal),
+      },
+    },
+  },
+  {
+    name: 'snapshot-never-closed',
+    about: 'a snapshot that was given up stays open in etcd (H11)',
+    scenario: 'slow-store',
+    replace: {
+      'src/backup/archiver/archiver.ts': {
+        startArchiver: (original) => (options, signal) => {
+          const connect: typeof options.connect = (url) => ({
+            ...options.connect(url),
+            snapshot: () => options.connect(url).snapshot(signal),
+          });
+          return original({ ...options, connect }, signal);
+        },
+      },
+    },
+  },
+  {
     name: 'first-start-over-archive',
     about: 'a new cluster starts without a check that the archive is empty',
     replace: {

@@ -169,7 +169,7 @@ function scriptOf(
   { scenario = 'faults', seed, storage, fault, disaster }: ScenarioOptions,
   chance: Chance,
 ): Script {
-  assert(scenario !== 'follower', 'followers have a world of their own');
+  assert(scenario !== 'follower' && scenario !== 'slow-store', 'that scenario has a world of its own');
   const random = chance.stream('scenario');
   const worldOf = (name: DisasterName): Script['world'] => {
     const world = worldFor(name, random);

@@ -4,7 +4,7 @@ import { testSeed } from './seeds.ts';
 /** Beyond the seeds that are tried for planted bugs, so that the first tier has not run them. */
 const SEEDS = Array.from({ length: 10 }, (_, at) => 1001 + at);
 
-describe.for(['faults', 'disasters'] as const)('a cluster survives the %s', (scenario) => {
+describe.for(['faults', 'disasters', 'slow-store'] as const)('a cluster survives the %s', (scenario) => {
   test.for(SEEDS)('of seed %i', async (seed) => {
     await testSeed(seed, 'persistent', scenario);
   });

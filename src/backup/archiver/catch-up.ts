@@ -41,7 +41,7 @@ const PLAIN_RESPONSE = { created: false, cancelled: false, cancelReason: '', com
 /**
  * Reads a long backlog from a snapshot, because the cost of a replay grows with the square of its length (rule H11).
  *
- *     snapshot ─► the local disk ─┬─► the missed revisions ─► the queue, then those that a second watch has collected
+ *     snapshot ─► the local disk ─┬─► the missed revisions ─► the queue, then what a watch has collected meanwhile
  *                                 └─► a full backup
  *
  * The revisions do not wait for the backup, so they reach the spool even if the store hangs.
@@ -104,7 +104,13 @@ export class CatchUp implements BacklogReader {
         stopping,
       );
 
-      await this.#queueFrom(snapshot, backlog, continuesLog, signal);
+      const backend = await openSaved(await orAborted(signal, snapshot.saved()), BigInt(status.revision));
+      await noteLastRevision(backend, client);
+
+      const gapEnd = continuesLog ? backend.compactRevision : laterOf(backend.compactRevision, next);
+      if (gapEnd >= next) backlog.skip({ reason: 'compacted', from: span.from, to: String(gapEnd) });
+
+      await this.#queueAndWatch(backend, backlog, signal);
       this.#failedRevision = 0n;
     } catch (error) {
       this.#failedRevision = BigInt(status.revision);
@@ -118,37 +124,19 @@ export class CatchUp implements BacklogReader {
     });
   }
 
-  async #queueFrom(
-    snapshot: SnapshotStream,
-    backlog: Backlog,
-    continuesLog: boolean,
-    signal: AbortSignal,
-  ): Promise<void> {
+  /** The queue may take the missed revisions slowly, and a new backlog must not build up meanwhile. */
+  async #queueAndWatch(backend: EtcdBackend, backlog: Backlog, signal: AbortSignal): Promise<void> {
     const { limits, clock } = this.#options;
-    const newest = BigInt(backlog.status.revision);
-    // The missed revisions must not get a later time than those that the watch collects meanwhile.
-    const returnedAtMs = clock.wallMs();
+    // The missed revisions must not get a later time than those that follow them.
+    const atMs = clock.wallMs();
 
     const members = (): Promise<readonly ArchiveSource[]> => Promise.resolve([{ url: backlog.url }]);
-    const watch = { ...this.#options, members, firstRevision: newest, bytesMax: limits.waitingBytesMax };
-    const headStart = startHeadStart(watch, signal);
+    const watch = { members, firstRevision: backend.revision, bytesMax: limits.waitingBytesMax };
+    const headStart = startHeadStart({ ...this.#options, ...watch }, signal);
 
     try {
-      const backend = await openSaved(await orAborted(signal, snapshot.saved()));
-      if (backend.revision < newest) {
-        throw new ArchiveError(
-          'corrupt',
-          `the snapshot ends at revision ${backend.revision}, before ${newest}`,
-        );
-      }
-
-      const { next } = backlog.position();
-      const gapEnd = continuesLog ? backend.compactRevision : laterOf(backend.compactRevision, next);
-      if (gapEnd >= next) backlog.skip({ reason: 'compacted', from: String(next), to: String(gapEnd) });
-
-      await queueStored(backend, backlog, newest, returnedAtMs);
+      await queueStored(backend, backlog, atMs);
       for (const arrival of headStart.take()) await backlog.add(arrival);
-      await queueStored(backend, backlog, backend.revision, clock.wallMs());
     } finally {
       headStart.take();
     }
@@ -156,25 +144,31 @@ export class CatchUp implements BacklogReader {
 }
 
 /** Reads the file back, so that its hash covers the disk as well as the network. */
-async function openSaved(file: LocalSnapshot): Promise<EtcdBackend> {
+async function openSaved(file: LocalSnapshot, revisionMin: bigint): Promise<EtcdBackend> {
   const hashes = createHashCheck('the snapshot');
   for await (const part of file.parts()) hashes.update(part);
   hashes.assertSealed();
 
   const readAt: LocalSnapshot['readAt'] = (target, offset) => file.readAt(target, offset);
-  return await openBackend({ sizeBytes: file.sizeBytes - HASH_BYTES, readAt });
+  const backend = await openBackend({ sizeBytes: file.sizeBytes - HASH_BYTES, readAt });
+  if (backend.revision >= revisionMin) return backend;
+
+  throw new ArchiveError(
+    'corrupt',
+    `the snapshot ends at revision ${backend.revision}, before ${revisionMin}`,
+  );
 }
 
-/** Queues the revisions up to `last`, with the checks of a watch. Rejects if one is missing, or contradicts the log. */
-async function queueStored(
-  backend: EtcdBackend,
-  backlog: Backlog,
-  last: bigint,
-  atMs: number,
-): Promise<void> {
+/** Each later watch must continue the snapshot, and not only the log before it (rule F2). */
+async function noteLastRevision(backend: EtcdBackend, client: StreamClient): Promise<void> {
+  const from = laterOf(backend.revision, backend.compactRevision + 1n);
+  for await (const events of readStoredEvents(backend, from)) client.noteEvents?.(events);
+}
+
+/** Queues the missed revisions, with the checks of a watch. Rejects if one is missing, or contradicts the log. */
+async function queueStored(backend: EtcdBackend, backlog: Backlog, atMs: number): Promise<void> {
   const { status } = backlog;
   const { next, lastEvents } = backlog.position();
-  if (next > last) return;
 
   const isComparable = lastEvents.length > 0 && next - 1n > backend.compactRevision;
   const assembly = createWatchAssembly(status.clusterId, next, lastEvents);
@@ -182,7 +176,7 @@ async function queueStored(
     ...PLAIN_RESPONSE,
     clusterId: status.clusterId,
     memberId: status.memberId,
-    revision: last,
+    revision: backend.revision,
   };
 
   const add = async (events: readonly Uint8Array[], isFragment: boolean): Promise<void> => {
@@ -192,7 +186,7 @@ async function queueStored(
     await backlog.add({ atMs, leases, revisions });
   };
 
-  for await (const events of readStoredEvents(backend, isComparable ? next - 1n : next, last))
+  for await (const events of readStoredEvents(backend, isComparable ? next - 1n : next))
     await add(events, true);
 
   // Like a progress notification, this completes the last revision, and shows whether one is missing.

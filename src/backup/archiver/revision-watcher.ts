@@ -1,4 +1,3 @@
-import { assert } from '../../base/assert.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { DeadlineError, startDeadline, withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
@@ -25,7 +24,7 @@ export interface Backlog {
   readonly status: EtcdStatus;
   /** The first revision that is missing now, and the events of the one before it, if they are known. */
   position(): { readonly next: bigint; readonly lastEvents: readonly Uint8Array[] };
-  /** Queues the revisions from `next` on, and resolves when the queue has room for more. */
+  /** Queues the next revisions, and resolves when the queue has room for more. */
   add(arrival: Arrival): Promise<void>;
   skip(gap: Gap): void;
 }
@@ -282,10 +281,7 @@ export class RevisionWatcher {
       position: () => ({ next: this.#next, lastEvents: this.#lastEvents }),
       add: async (arrival) => {
         signal.throwIfAborted();
-        const revisions = arrival.revisions.filter(({ revision }) => revision >= this.#next);
-        assert((revisions[0]?.revision ?? this.#next) === this.#next, 'a backlog must be read in order');
-
-        this.adopt([{ ...arrival, revisions }]);
+        this.adopt([arrival]);
         if (!queue.hasRoom) await queue.ampleRoom(signal);
       },
       skip: (gap) => {

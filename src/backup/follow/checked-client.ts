@@ -33,6 +33,7 @@ export function checkedClient(client: StreamClient, url: string, cluster: Follow
       }
     },
     continuesAfter: (revision, signal) => cluster.continuesAfter(url, revision, signal),
+    noteEvents: (events) => cluster.advance(events),
     hashKv: async (revision, signal) => {
       const hash = await client.hashKv(revision, signal);
       await cluster.verify(url, signal);

@@ -72,6 +72,8 @@ export class SnapshotStream {
   #file: LocalSnapshot | null = null;
   #saving: Promise<Overflow> | null = null;
   #receivedBytes = 0;
+  /** When the last chunk came, or the disk began to take them. */
+  #receivedAtMs = 0;
   #movedAtMs = 0;
   #behindMs = 0;
   /** Set while the reader has a chunk that came straight from etcd. */
@@ -151,6 +153,7 @@ export class SnapshotStream {
         this.#etcd = isLast ? 'free' : 'waiting';
         if (isLast) freed.abort();
         this.#receivedBytes += chunk.sizeBytes;
+        this.#receivedAtMs = this.#clock.monotonicMs();
         this.noteProgress();
 
         yield chunk;
@@ -193,12 +196,14 @@ export class SnapshotStream {
 
   /** Returns why the snapshot must be given up, or `null`. */
   #findHarm(): string | null {
-    const stalledMs = this.#etcd === 'sending' ? 0 : this.#clock.monotonicMs() - this.#movedAtMs;
+    const nowMs = this.#clock.monotonicMs();
+    const stalledMs = this.#etcd === 'sending' ? 0 : nowMs - this.#movedAtMs;
     const stallMsMax = this.#etcd === 'free' ? LOCAL_STALL_MS_MAX : STALL_MS_MAX;
     if (stalledMs >= stallMsMax) return `nothing of it could be sent for ${formatAge(stallMsMax)}`;
 
-    // A disk that is being written frees etcd sooner than a new snapshot would.
-    if (this.#etcd === 'free' || this.#disk !== 'done') return null;
+    const isDiskHelping = this.#disk === 'writing' && nowMs - this.#receivedAtMs < BEHIND_MS_MAX;
+    const isDiskComing = this.#disk === 'untried' || this.#disk === 'opening';
+    if (this.#etcd === 'free' || isDiskComing || isDiskHelping) return null;
 
     if (this.#cost.share >= CLOSE_SHARE) return 'it had cost etcd half the room below its quota';
     const isBlocked = (this.#cost.blockedMs ?? 0) >= STALL_MS_MAX;
@@ -237,6 +242,7 @@ export class SnapshotStream {
   #startWriting(file: LocalSnapshot): void {
     this.#file = file;
     this.#disk = 'writing';
+    this.#receivedAtMs = this.#clock.monotonicMs();
     this.#saving = this.#writeRest(file).finally(() => {
       this.#disk = 'done';
     });

@@ -7,13 +7,12 @@ const DELETE = 1n;
 const GROUP_BYTES = 1024 * 1024;
 
 /**
- * Yields the events of the revisions `from` to `to` in groups, with the bytes that a watch would send. A revision may
+ * Yields the events from this revision on in groups, with the bytes that a watch would send. A revision may
  * span groups. `from` must lie above the compaction, which leaves only some events of a revision.
  */
 export async function* readStoredEvents(
   { keys }: EtcdBackend,
   from: bigint,
-  to: bigint,
 ): AsyncGenerator<readonly Uint8Array[], void, undefined> {
   let events: Uint8Array[] = [];
   let sizeBytes = 0;
@@ -22,7 +21,6 @@ export async function* readStoredEvents(
     for (let index = 0; index < leaf.count; index += 1) {
       const position = leaf.key(index);
       checkRevisionKey(position);
-      if (revisionOf(position) > to) return yield events;
 
       const event = encodeEvent(position, leaf.value(index));
       events.push(event);
