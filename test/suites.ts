@@ -10,6 +10,7 @@ export type Tier = 'first' | 'integration' | 'long' | 'named';
 /** What scripts/lib/test-tools.sh can install. */
 export type Tool =
   | 'auger'
+  | 'bindfs'
   | 'ca-tools'
   | 'clients'
   | 'debian-etcd'
@@ -204,6 +205,11 @@ export const SUITES: readonly Suite[] = [
   }),
   scenarios('archive', 'long', {
     covers: ['backup', 'cli/backup', 'framework/archiving', 'runtime/archive'],
+  }),
+  scenarios('archive/ailing-locations', 'long', {
+    maxConcurrency: 2,
+    tools: ['bindfs'],
+    covers: [...within('backup', 'archiver snapshot'), 'runtime/archive'],
   }),
   scenarios('follow', 'long', {
     timeoutMin: 30,

@@ -24,6 +24,7 @@ note_missing() { MISSING_TOOLS="${MISSING_TOOLS:+$MISSING_TOOLS, }$1"; }
 
 note_packages_of() {
   case $1 in
+  bindfs) note_lacking bindfs bindfs ;;
   ca-tools) note_lacking golang-cfssl cfssl ;;
   clients)
     note_lacking default-jdk-headless javac
