@@ -1,4 +1,5 @@
-import type { StreamClient } from '../../etcd/port.ts';
+import type { StreamClient, WatchResponse } from '../../etcd/port.ts';
+import { readEvent } from '../format/events.ts';
 import type { FollowedCluster } from './followed-cluster.ts';
 
 /**
@@ -19,7 +20,7 @@ export function checkedClient(client: StreamClient, url: string, cluster: Follow
           return;
         }
 
-        cluster.advance(response.events);
+        cluster.advance(response.isFragment ? selectFinished(response) : response.events);
         yield response;
       }
     },
@@ -40,4 +41,16 @@ export function checkedClient(client: StreamClient, url: string, cluster: Follow
       return hash;
     },
   };
+}
+
+/** Leaves out a revision that goes on in the next fragment, where it may change the same keys again. */
+function* selectFinished({ events }: WatchResponse): Generator<Uint8Array> {
+  let last: Uint8Array | undefined;
+  for (const event of events) last = event;
+  const unfinished = last && readEvent(last).modRevision;
+
+  for (const event of events) {
+    if (readEvent(event).modRevision === unfinished) return;
+    yield event;
+  }
 }

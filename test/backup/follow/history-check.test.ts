@@ -1,12 +1,18 @@
+import { Readable } from 'node:stream';
 import { describe, expect, test } from 'vitest';
+import { checkedClient } from '../../../src/backup/follow/checked-client.ts';
+import { FollowedCluster } from '../../../src/backup/follow/followed-cluster.ts';
 import { checkHistory } from '../../../src/backup/follow/history-check.ts';
 import type { HistoryEnd } from '../../../src/backup/follow/history-end.ts';
 import { assert } from '../../../src/base/assert.ts';
 import type { HistoryClient } from '../../../src/etcd/history-client.ts';
-import { EtcdError, type EtcdStatus } from '../../../src/etcd/port.ts';
+import { EtcdError, type EtcdStatus, type StreamClient, type WatchResponse } from '../../../src/etcd/port.ts';
+import { silentLogger } from '../../silent-logger.ts';
 import { createFollowedClient } from '../../sim/follower/followed-client.ts';
 import { FollowedEtcd } from '../../sim/follower/followed-etcd.ts';
 import { eventsOf } from '../../sim/model-backend.ts';
+import { createVirtualClock } from '../../sim/virtual-clock.ts';
+import { watchAnswer } from '../watch-answer.ts';
 
 /** A key, and its value or `null` for a deletion. */
 type Write = readonly [string, string | null];
@@ -25,7 +31,7 @@ function createEtcd(writes: readonly Write[]): FollowedEtcd {
   return etcd;
 }
 
-function connect(etcd: FollowedEtcd): HistoryClient {
+function connect(etcd: FollowedEtcd): StreamClient & HistoryClient {
   const [member] = etcd.members;
   assert(member !== undefined, 'the cluster has a member');
 
@@ -132,6 +138,29 @@ describe('a transaction that changes one key twice', () => {
     const { etcd } = createTransaction([DELETE_A, ['a', 'other']]);
 
     expect(await checkHistory(connect(etcd), end, signal)).toMatchObject({ kind: 'other' });
+  });
+
+  test('is not compared before its last fragment has arrived', async () => {
+    const { etcd, end } = createTransaction([DELETE_A, ['a', 'new']]);
+    const client = connect(etcd);
+    const header = { clusterId: end.clusterId, memberId: '1', revision: 3n };
+    const fragments = [
+      watchAnswer(header, end.events.slice(0, 2), { isFragment: true }),
+      watchAnswer(header, end.events.slice(2)),
+    ];
+    const watchAll = (): AsyncIterable<WatchResponse> => Readable.from(fragments);
+    const ports = { connect: () => client, clock: createVirtualClock(), log: silentLogger };
+    const cluster = new FollowedCluster({ endpoints: ['member'], ...ports });
+    cluster.expect(createEnd([]));
+
+    const seen: unknown[] = [];
+    for await (const _ of checkedClient({ ...client, watchAll }, 'member', cluster).watchAll(2n, signal)) {
+      seen.push([cluster.end?.revision, (await cluster.verify('member', signal)).kind]);
+    }
+    expect(seen).toEqual([
+      [2n, 'same'],
+      [3n, 'same'],
+    ]);
   });
 });
 
