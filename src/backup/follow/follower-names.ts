@@ -12,14 +12,16 @@ export const END_PIN_PREFIX = 'end-of-epoch-';
 const WRITER_LENGTH_MAX = 100;
 const PROCESS_ID_LENGTH = 12;
 
-/** The ID of a writer names its state, its process and its host. All processes of one state share this beginning. */
-export function writerPrefix(stateId: string): string {
-  return `${FOLLOWER_PREFIX}${stateId}-`;
+/** The ID of a writer names its state, its process and its host. */
+export function writerName(stateId: string, processUuid: string, host: string): string {
+  const name = `${FOLLOWER_PREFIX}${stateId}-${processUuid.slice(-PROCESS_ID_LENGTH)}@${host}`;
+  return name.slice(0, WRITER_LENGTH_MAX);
 }
 
-export function writerName(stateId: string, processUuid: string, host: string): string {
-  const name = `${writerPrefix(stateId)}${processUuid.slice(-PROCESS_ID_LENGTH)}@${host}`;
-  return name.slice(0, WRITER_LENGTH_MAX);
+/** Whether `writer` was an earlier process of the follower that is now `own`. A cloned machine has the same state. */
+export function isPredecessor(writer: string, own: string, stateId: string): boolean {
+  const host = hostOfWriter(writer);
+  return writer.startsWith(`${FOLLOWER_PREFIX}${stateId}-`) && (host === null || host === hostOfWriter(own));
 }
 
 /** `null` for a writer of release 0.8. */

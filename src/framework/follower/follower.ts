@@ -1,14 +1,14 @@
 import { ArchiveError, isKeyError } from '../../backup/errors.ts';
 import { readEndPins } from '../../backup/follow/end-pins.ts';
 import { FollowedCluster } from '../../backup/follow/followed-cluster.ts';
-import { writerName, writerPrefix } from '../../backup/follow/follower-names.ts';
+import { isPredecessor, writerName } from '../../backup/follow/follower-names.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import type { Full } from '../../backup/log/full.ts';
 import type { Pin } from '../../backup/log/stored-retention.ts';
 import { ArchiveStoreError } from '../../backup/store/store-port.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { DeadlineError, orAborted, withDeadline } from '../../base/deadline.ts';
-import { formatAge, MINUTE_MS } from '../../base/duration.ts';
+import { formatAge } from '../../base/duration.ts';
 import { CodedError, describeError, hasCode } from '../../base/errors.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { FollowerView } from '../../protocol/api/follower-view.ts';
@@ -34,6 +34,8 @@ import { WriterSession } from './writer-session.ts';
  *   │                                            ▼                                      ▼                  │     │
  *   ├───────────────────────────────────────  standby                   pin its end, begin an epoch ───────┘     │
  *   └──────────────────────────────────────────────────────────── fenced, or etcd has another history ◄──────────┘
+ *
+ * While etcd is away, a follower with a spool also watches and fences, stores the spool, and starts again.
  */
 
 const RETRY_FIRST_MS = 500;
@@ -41,7 +43,7 @@ const RETRY_MAX_MS = 10_000;
 const CHECK_MS = 100;
 /** Each new epoch costs etcd a snapshot. If they follow each other within the longest pause, the pauses double. */
 const EPOCH_PAUSE_FIRST_MS = 1_000;
-const EPOCH_PAUSE_MAX_MS = 5 * MINUTE_MS;
+const EPOCH_PAUSE_MAX_MS = 300_000;
 /** No sign of life has this epoch. */
 const NO_EPOCH = 0;
 
@@ -253,7 +255,7 @@ export class Follower {
     const { writer, state } = this.#context;
     if (header === null || header.writer === writer) return true;
 
-    return !this.#hasStarted && header.writer.startsWith(writerPrefix(state.id));
+    return !this.#hasStarted && isPredecessor(header.writer, writer, state.id);
   }
 
   async #findsWriter(archive: Archive, { epoch }: NewestEpoch, signal: AbortSignal): Promise<boolean> {

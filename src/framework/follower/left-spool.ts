@@ -8,7 +8,9 @@ import { laterOf } from '../../backup/backend/revision-key.ts';
 import { completeEndPins } from '../../backup/follow/end-pins.ts';
 import type { Archive, Epoch } from '../../backup/log/archive.ts';
 import { findLogEnd } from '../../backup/log/log-end.ts';
+import { boundedStore } from '../../backup/store/bounded-store.ts';
 import { backoffMs } from '../../base/backoff.ts';
+import { withDeadline } from '../../base/deadline.ts';
 import { HOUR_MS } from '../../base/duration.ts';
 import { describeError } from '../../base/errors.ts';
 import type { PublishedArchive } from '../../protocol/api/archive-view.ts';
@@ -22,6 +24,7 @@ import type { FollowerContext } from './follower-ports.ts';
 import { setAsideStaleSpool } from './stale-spool.ts';
 
 const SETTLE_AGAIN_MS = 5_000;
+const CALL_MS_MAX = 30_000;
 
 /** What an earlier writer has left in this host's spool, while no archiver looks after it (rule F8). */
 export class LeftSpool {
@@ -165,8 +168,11 @@ export class LeftSpool {
   }
 
   async #read(signal: AbortSignal): Promise<void> {
-    const spool = await this.#context.access.openSpool();
-    this.#files = spool === null ? [] : (await readSpoolFiles(spool.store, signal)).files;
+    const { access, clock } = this.#context;
+    const spool = await withDeadline(clock, CALL_MS_MAX, signal, access.openSpool);
+    const found = spool && (await readSpoolFiles(boundedStore(spool.store, clock, CALL_MS_MAX), signal));
+
+    this.#files = found?.files ?? [];
     this.#isCurrent = true;
   }
 }

@@ -176,7 +176,7 @@ export const FOLLOWER_FAULTS: Readonly<Record<string, Fault>> = {
   'foreign follower': async (world) => {
     const { etcd, random } = world;
     const stranger = new FollowerProcess(world, 100 + etcd.histories.length);
-    stranger.etcd = etcd.createSeparate(random.pick([etcd.current.clusterId, 'foreign']));
+    stranger.etcd = etcd.createSeparate(random.pick([etcd.current.clusterId, 'f0']));
     stranger.etcd.write(random.pick([0, 5, 200]));
     world.say(
       `${stranger.name} is given the archive, for a cluster with the ID ${stranger.etcd.current.clusterId}`,

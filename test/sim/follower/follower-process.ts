@@ -33,8 +33,9 @@ export class FollowerProcess {
   follower: Follower | null = null;
   /** Why the last process has ended by itself. */
   error: Error | null = null;
+  /** What its disk holds. */
+  state: FollowerState;
   readonly #world: Surroundings;
-  #state: FollowerState;
   #process: KillableProcess | null = null;
   #stop = new AbortController();
   #heldCall: (() => void) | null = null;
@@ -44,7 +45,7 @@ export class FollowerProcess {
     this.host = `10.0.1.${number}`;
     this.etcd = world.etcd;
     this.#world = world;
-    this.#state = { id: world.chance.ids(this.name).uuid(), archive: null };
+    this.state = { id: world.chance.ids(this.name).uuid(), archive: null };
     this.crash = createCrashPoint(
       (why) => {
         this.crashes.push(why);
@@ -117,9 +118,9 @@ export class FollowerProcess {
       endpoints: this.etcd.members.map(({ host }) => `http://${host}:2379`),
       connect: (url) => killable.port(world.connect(this, url)),
       access: { ...archiveOf(access, killable, this.crash), withScratch: access.withScratch, takesOverEpoch },
-      state: this.#state,
+      state: this.state,
       saveState: (state) => {
-        this.#state = state;
+        this.state = state;
         return Promise.resolve();
       },
       readOtherClocks: () => Promise.resolve(clock.wallMs()),

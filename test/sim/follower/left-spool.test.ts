@@ -83,7 +83,7 @@ test('a living writer is not fenced for a spool', async () => {
   const other = world.followers[1] ?? expect.unreachable();
 
   // The other's etcd has lost the spooled writes, so its log never reaches them.
-  other.etcd = etcd.createSeparate('unused');
+  other.etcd = etcd.createSeparate('a1');
   const { term, index } = etcd.current;
   other.etcd.serve(Object.assign(etcd.createRestored(archived), { term, index }));
   archive.fillUp(false);

@@ -142,6 +142,16 @@ test('a twin that has compacted the evidence is refused because the writer stays
   expect(stranger.isWriter).toBe(false);
 });
 
+test('a cloned machine does not take the writer for its own last process', async () => {
+  const { world, writer } = await startWorld();
+  const clone = createStranger(world, 'a1');
+  clone.state = writer.state;
+  clone.start();
+
+  await awaitRefusal(world, clone);
+  expect(writer.follower?.view()).toMatchObject({ role: 'writer', epoch: 1 });
+});
+
 test('a history that cannot be compared contradicts nothing', async () => {
   const { world, writer } = await startWorld(2);
   const standby = world.followers[1] ?? expect.unreachable();
@@ -163,7 +173,7 @@ describe('a standby of the archived cluster', () => {
   ): Promise<{ standby: FollowerProcess; own: FollowedEtcd }> {
     const standby = world.followers[1];
     assert(standby !== undefined, 'there are two followers');
-    standby.etcd = world.etcd.createSeparate('unused');
+    standby.etcd = world.etcd.createSeparate('a1');
     standby.etcd.serve(world.etcd.current);
     standby.start();
 
