@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { Command } from 'commander';
 import { expect, onTestFinished, test } from 'vitest';
-import { findArchiver } from '../../src/cli/backup/find-archiver.ts';
+import { describeLocalFollower, findArchiver } from '../../src/cli/backup/find-archiver.ts';
 import { freePorts } from '../wait.ts';
 
 async function listenAt(url: string): Promise<void> {
@@ -23,4 +23,13 @@ test('a follower is asked only if no scheduler is named or listens', async () =>
 
   await listenAt(scheduler);
   expect(await find('default')).toBe(scheduler);
+});
+
+test('`status` can name the follower that runs instead of a scheduler', async () => {
+  const [scheduler = '', follower = ''] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+  const command = new Command().setOptionValueWithSource('scheduler', scheduler, 'default');
+  expect(await describeLocalFollower(command, follower)).toBeUndefined();
+
+  await listenAt(follower);
+  expect(await describeLocalFollower(command, follower)).toMatch(new RegExp(`${follower}.*backup status`));
 });

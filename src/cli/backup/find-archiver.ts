@@ -18,3 +18,14 @@ export async function findArchiver(
   };
   return (await isClosed(scheduler)) && !(await isClosed(follower)) ? follower : scheduler;
 }
+
+/** For a command that needs a scheduler. `undefined` unless it will find none on this host, where a follower runs. */
+export async function describeLocalFollower(
+  command: Command,
+  follower?: string,
+): Promise<string | undefined> {
+  const archiver = await findArchiver(command, follower);
+  if (archiver === command.opts<ConnectionFlags>().scheduler) return undefined;
+
+  return `A backup follower runs at ${archiver}. To see its state, run: etcd-mesos backup status`;
+}

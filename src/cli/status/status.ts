@@ -3,7 +3,7 @@ import { assess, assessed } from '../../assessment/assess.ts';
 import { baseOf, hasPort, parseHttpAddress } from '../../base/http-address.ts';
 import type { SchedulerClient } from '../../runtime/http/scheduler-client.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
-import { findArchiver } from '../backup/find-archiver.ts';
+import { describeLocalFollower } from '../backup/find-archiver.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import { printResult } from '../common/output.ts';
 import { commandLineFor } from '../common/own-command.ts';
@@ -46,7 +46,7 @@ export function register(command: Command): void {
     .action(async (flags: Flags) => {
       if (flags.direct === true) return await printDirectStatus(command, flags);
       if (flags.member !== undefined) command.error('error: --member needs --direct');
-      const client = await connect(flags, await describeLocalFollower(command, flags));
+      const client = await connect(flags, await describeLocalFollower(command));
       const view = await settledView(client);
       const { renderStatus } = await import('./status-table.ts');
       printResult(flags, view, (paint) =>
@@ -58,14 +58,6 @@ export function register(command: Command): void {
       );
       process.exitCode = view.health.state === 'healthy' && !assess(view).isSplit ? 0 : 1;
     });
-}
-
-/** `undefined` unless the command will find no scheduler on this host, where a follower runs. */
-async function describeLocalFollower(command: Command, { scheduler }: Flags): Promise<string | undefined> {
-  const archiver = await findArchiver(command);
-  if (archiver === scheduler) return undefined;
-
-  return `A backup follower runs at ${archiver}. To see its state, run: etcd-mesos backup status`;
 }
 
 /** How many seconds a scheduler that has just started gets to find or form its cluster. */

@@ -1,4 +1,4 @@
-import { access, constants, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import path from 'node:path';
 import { describeError, hasCode, hintOf } from '../../base/errors.ts';
 import {
@@ -31,7 +31,7 @@ export async function readConfigFile(
 /** Whoever cannot enter the directory cannot tell a scheduler's from a follower's, so the message names no file. */
 export async function assertMayEnter(directory: string): Promise<void> {
   try {
-    await access(directory, constants.X_OK);
+    await stat(`${directory}/.`);
   } catch (cause) {
     const hint = 'Run the command as root, or as the owner of that directory.';
     throw new StartError('config-unreadable', `${directory} cannot be read: ${describeError(cause)}`, {
