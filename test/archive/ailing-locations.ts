@@ -32,6 +32,7 @@ const USUAL_BYTES_PER_MS = (16 * MIB) / 1_000;
 const CRAWL_BYTES_PER_MS = MIB / 2 / 1_000;
 const DISK_BYTES = 2_048 * MIB;
 const WAIT_MS = 30_000;
+const ARRIVING_MS = 2_000;
 const run = promisify(execFile);
 
 /** A mount whose server can be stopped and killed, as that of a network file system. */
@@ -95,12 +96,15 @@ export async function mountDirectory(context: TestContext, parent: string): Prom
   };
 
   const drafts = join(source, '.drafts');
-  const isLarge = (name: string): boolean =>
-    (statSync(join(drafts, name), { throwIfNoEntry: false })?.size ?? 0) >= MIB;
+  const isArriving = (name: string): boolean => {
+    const { size = 0, mtimeMs = 0 } = statSync(join(drafts, name), { throwIfNoEntry: false }) ?? {};
+    // A server that was killed leaves its draft behind.
+    return size >= MIB && Date.now() - mtimeMs < ARRIVING_MS;
+  };
   return {
     flags: (prefix) => ({ [prefix]: mountPoint }),
     environment: {},
-    isReceiving: () => readdirSync(drafts).some(isLarge),
+    isReceiving: () => readdirSync(drafts).some(isArriving),
     ail: (ailment) => ailments[ailment](),
   };
 }
