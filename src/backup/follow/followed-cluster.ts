@@ -33,6 +33,8 @@ interface Endpoint extends Omit<FollowedEndpoint, 'revision'> {
   status: EtcdStatus | null;
   /** The history that `state` refers to. */
   checkedFor: History | null;
+  /** Where it was when it last served the expected history. */
+  position: RaftPosition | null;
 }
 
 /** The end of the history that is being archived. It moves on with what the members send. */
@@ -65,6 +67,7 @@ export class FollowedCluster {
       problem: 'it has not answered yet',
       status: null,
       checkedFor: null,
+      position: null,
     }));
   }
 
@@ -86,6 +89,7 @@ export class FollowedCluster {
   expect(end: HistoryEnd | null): void {
     this.#history = end && { ...end, events: [...end.events] };
     this.#divergedAtMs = null;
+    for (const endpoint of this.#endpoints) endpoint.position = null;
   }
 
   /** Like {@link expect}, and resolves with the best verdict of any endpoint, or with `null` if none answers. */
@@ -263,14 +267,30 @@ export class FollowedCluster {
     const { status } = verdict;
     if (verdict.kind === 'other') {
       this.#note(endpoint, { state: 'diverged', problem: verdict.reason, status });
+      this.#withdrawPosition(endpoint, status);
       return;
     }
 
     this.#note(endpoint, { state: 'serving', problem: null, status });
+    endpoint.position = toPosition(status);
     const history = this.#history;
     if (history !== null && BigInt(status.raftAppliedIndex) > BigInt(history.position?.index ?? -1)) {
-      history.position = toPosition(status);
+      history.position = endpoint.position;
     }
+  }
+
+  /**
+   * A member that is replaced between two probes passes the second by its status alone. The position that it has given
+   * then must not count against the other members.
+   */
+  #withdrawPosition(diverged: Endpoint, status: EtcdStatus): void {
+    const history = this.#history;
+    if (history?.position !== diverged.position || findContradiction(status, history) !== null) return;
+
+    const [furthest] = this.#endpoints
+      .flatMap((endpoint) => (endpoint === diverged ? [] : (endpoint.position ?? [])))
+      .toSorted((one, other) => Number(BigInt(other.index) - BigInt(one.index)));
+    history.position = furthest ?? history.position;
   }
 
   #note(endpoint: Endpoint, found: Pick<Endpoint, 'state' | 'problem' | 'status'>): void {
