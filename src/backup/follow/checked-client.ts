@@ -1,6 +1,7 @@
-import type { StreamClient, WatchResponse } from '../../etcd/port.ts';
+import type { StreamClient } from '../../etcd/port.ts';
 import { readEvent } from '../format/events.ts';
 import type { FollowedCluster } from './followed-cluster.ts';
+import { keepLastEvents } from './history-end.ts';
 
 /**
  * Lets no data through before the member is seen to continue the history (rule F2). Each check follows the first answer.
@@ -11,6 +12,7 @@ export function checkedClient(client: StreamClient, url: string, cluster: Follow
     ...client,
     async *watchAll(start, signal, isWhole) {
       let continuesLog: boolean | undefined;
+      const recent: Uint8Array[] = [];
 
       for await (const response of client.watchAll(start, signal, isWhole)) {
         continuesLog ??= await cluster.continuesAfter(url, start - 1n, signal);
@@ -20,7 +22,9 @@ export function checkedClient(client: StreamClient, url: string, cluster: Follow
           return;
         }
 
-        cluster.advance(response.isFragment ? selectFinished(response) : response.events);
+        if (response.isFragment) cluster.advance(selectFinished([...recent, ...response.events]));
+        keepLastEvents(recent, response.events);
+        if (!response.isFragment) cluster.advance(recent.splice(0));
         yield response;
       }
     },
@@ -44,13 +48,10 @@ export function checkedClient(client: StreamClient, url: string, cluster: Follow
 }
 
 /** Leaves out a revision that goes on in the next fragment, where it may change the same keys again. */
-function* selectFinished({ events }: WatchResponse): Generator<Uint8Array> {
-  let last: Uint8Array | undefined;
-  for (const event of events) last = event;
+function selectFinished(events: readonly Uint8Array[]): readonly Uint8Array[] {
+  const last = events.at(-1);
   const unfinished = last && readEvent(last).modRevision;
 
-  for (const event of events) {
-    if (readEvent(event).modRevision === unfinished) return;
-    yield event;
-  }
+  const firstUnfinished = events.findIndex((event) => readEvent(event).modRevision === unfinished);
+  return events.slice(0, firstUnfinished);
 }

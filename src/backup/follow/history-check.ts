@@ -3,7 +3,7 @@ import type { HistoryClient } from '../../etcd/history-client.ts';
 import type { KeyValueFields } from '../../etcd/messages.ts';
 import type { EtcdStatus } from '../../etcd/port.ts';
 import { type EtcdEvent, readEvent } from '../format/events.ts';
-import type { HistoryEnd } from './history-end.ts';
+import { EVENTS_MAX, type HistoryEnd } from './history-end.ts';
 
 /*
  * Rule F2. A restore from a snapshot and a deleted data directory both keep the cluster ID, so the ID does not identify
@@ -15,6 +15,8 @@ export type HistoryVerdict = { readonly status: EtcdStatus } & (
   /** `unchecked`: nothing contradicts, but the last revision cannot be compared. */
   | { readonly kind: 'unchecked' | 'other'; readonly reason: string }
 );
+
+type Comparison = 'equal' | 'different' | 'compacted' | 'unknown';
 
 const FIRST_KEY = new Uint8Array([0]);
 const PRESENT = 0n;
@@ -42,7 +44,11 @@ export async function checkHistory(
 
   const all = end.events.map(readEvent);
   const events = selectFinalEvents(all);
-  const results = await Promise.all(events.map((event) => compareEvent(client, event, all, signal)));
+  const compare = async (event: EtcdEvent): Promise<Comparison> => {
+    const result = await compareEvent(client, event, signal);
+    return result === 'never-there' ? judgeAbsence(event, all, end.revision) : result;
+  };
+  const results = await Promise.all(events.map(compare));
   const different = events.findLast((_, index) => results[index] === 'different');
   if (different !== undefined) {
     const reason = `revision ${different.modRevision} has other writes than were archived`;
@@ -61,7 +67,9 @@ export async function checkHistory(
 
 /** One transaction can delete a range and write a key in it, in either order. A read shows only the key's last event. */
 function selectFinalEvents(events: readonly EtcdEvent[]): readonly EtcdEvent[] {
-  return events.filter((event, index) => !events.slice(index + 1).some((later) => hasSameKeyAndRevision(later, event)));
+  return events.filter(
+    (event, index) => !events.slice(index + 1).some((later) => hasSameKeyAndRevision(later, event)),
+  );
 }
 
 function hasSameKeyAndRevision(one: EtcdEvent, other: EtcdEvent): boolean {
@@ -103,9 +111,8 @@ export function findContradiction(status: EtcdStatus, end: HistoryEnd): string |
 async function compareEvent(
   client: HistoryClient,
   event: EtcdEvent,
-  known: readonly EtcdEvent[],
   signal: AbortSignal,
-): Promise<'equal' | 'different' | 'compacted' | 'unknown'> {
+): Promise<Comparison | 'never-there'> {
   const { key, modRevision } = event;
 
   const found = await getUnlessCompacted(client, key, modRevision, signal);
@@ -121,10 +128,17 @@ async function compareEvent(
   // A key is also absent from a history that never had it.
   const before = await getUnlessCompacted(client, key, modRevision - 1n, signal);
   if (before === 'compacted') return 'compacted';
-  if (before !== null) return 'equal';
+  return before === null ? 'never-there' : 'equal';
+}
 
-  // The same transaction may have created it, with an event that is not among the known ones.
-  return known.some((other) => other.type === 'put' && hasSameKeyAndRevision(other, event)) ? 'equal' : 'unknown';
+/** A deleted key that etcd did not have before shows another history, unless the same transaction has created it. */
+function judgeAbsence(deletion: EtcdEvent, known: readonly EtcdEvent[], lastRevision: bigint): Comparison {
+  const siblings = known.filter(({ modRevision }) => modRevision === deletion.modRevision);
+  if (siblings.some((other) => other.type === 'put' && hasSameKeyAndRevision(other, deletion)))
+    return 'equal';
+
+  const isWhole = deletion.modRevision === lastRevision && siblings.length < EVENTS_MAX;
+  return isWhole ? 'different' : 'unknown';
 }
 
 function isResult(found: KeyValueFields, event: EtcdEvent): boolean {

@@ -1,7 +1,13 @@
 import { decodeKeyValue } from '../../etcd/messages.ts';
 import { encodeFields } from '../../etcd/protobuf.ts';
-import { openBackend } from '../backend/backend.ts';
-import { earlierOf, isTombstone, laterOf, revisionOf as revisionInKey } from '../backend/revision-key.ts';
+import { type EtcdBackend, openBackend } from '../backend/backend.ts';
+import {
+  earlierOf,
+  firstKeyOf,
+  isTombstone,
+  laterOf,
+  revisionOf as revisionInKey,
+} from '../backend/revision-key.ts';
 import { isDamage } from '../errors.ts';
 import { fullDataKey } from '../format/object-keys.ts';
 import type { Archive } from '../log/archive.ts';
@@ -10,6 +16,7 @@ import { databaseFile } from '../log/full-data.ts';
 import type { LogRun } from '../log/log-runs.ts';
 import { isDataError } from '../recovery/unusable-source.ts';
 import { type Ancestry, findAncestry, readLogs } from '../restore/ancestry.ts';
+import { readStoredEvents } from '../snapshot/stored-events.ts';
 import { type RaftPosition, readRaftPosition } from './raft-position.ts';
 
 /** What is known of the end of a history. A cluster that continues the history contradicts none of it. */
@@ -17,13 +24,16 @@ export interface HistoryEnd {
   readonly clusterId: string;
   /** 0 if nothing is archived. */
   readonly revision: bigint;
-  /** The last events of the log, and of a full backup that reaches further. */
+  /**
+   * The last events of the log, and of a full backup that reaches further. They have all of the last revision, or
+   * at least its last {@link EVENTS_MAX}.
+   */
   readonly events: readonly Uint8Array[];
   readonly position: RaftPosition | null;
 }
 
 /** More than one event is compared, because a client may repeat its last write after a restore. */
-const EVENTS_MAX = 16;
+export const EVENTS_MAX = 16;
 
 /** Adds the newer events to `last`, and drops those that are no longer compared. */
 export function keepLastEvents(last: Uint8Array[], newer: Iterable<Uint8Array>): void {
@@ -123,8 +133,13 @@ export async function readLastInFull(
   signal: AbortSignal,
 ): Promise<readonly Uint8Array[]> {
   const file = databaseFile(store, fullDataKey(document.epoch, name), document, signal);
-  const { keys } = await openBackend(file);
-  const { leaf } = await keys.rightEdge();
+  const backend = await openBackend(file);
+  const { leaf } = await backend.keys.rightEdge();
+
+  const first = firstKeyOf(backend.revision);
+  const beginsMidRevision =
+    leaf.count > 0 && Buffer.compare(leaf.key(0).subarray(0, first.length), first) > 0;
+  if (beginsMidRevision && leaf.count < EVENTS_MAX) return await readLastStored(backend, backend.revision);
 
   const events: Uint8Array[] = [];
   for (let index = Math.max(0, leaf.count - EVENTS_MAX); index < leaf.count; index += 1) {
@@ -133,6 +148,13 @@ export async function readLastInFull(
     if (keyValue.length > 0) events.push(encodeAsEvent(leaf.key(index), keyValue));
   }
   return events;
+}
+
+/** Returns the last of a database's events from this revision on. */
+export async function readLastStored(backend: EtcdBackend, from: bigint): Promise<readonly Uint8Array[]> {
+  const last: Uint8Array[] = [];
+  for await (const events of readStoredEvents(backend, from)) keepLastEvents(last, events);
+  return last;
 }
 
 const DELETE = 1n;

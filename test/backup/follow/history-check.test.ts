@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { checkedClient } from '../../../src/backup/follow/checked-client.ts';
 import { FollowedCluster } from '../../../src/backup/follow/followed-cluster.ts';
 import { checkHistory } from '../../../src/backup/follow/history-check.ts';
-import type { HistoryEnd } from '../../../src/backup/follow/history-end.ts';
+import { EVENTS_MAX, type HistoryEnd } from '../../../src/backup/follow/history-end.ts';
 import { assert } from '../../../src/base/assert.ts';
 import type { HistoryClient } from '../../../src/etcd/history-client.ts';
 import { EtcdError, type EtcdStatus, type StreamClient, type WatchResponse } from '../../../src/etcd/port.ts';
@@ -31,8 +31,8 @@ function createEtcd(writes: readonly Write[]): FollowedEtcd {
   return etcd;
 }
 
-function connect(etcd: FollowedEtcd): StreamClient & HistoryClient {
-  const [member] = etcd.members;
+function connect(etcd: FollowedEtcd, index = 0): StreamClient & HistoryClient {
+  const member = etcd.members[index];
   assert(member !== undefined, 'the cluster has a member');
 
   const clock = { sleep: () => Promise.resolve() };
@@ -82,8 +82,8 @@ describe('the last archived writes', () => {
 
     const verdict = await checkHistory(client, { ...end, events: end.events.slice(-1) }, signal);
     expect(verdict).toMatchObject({
-      kind: 'unchecked',
-      reason: 'the archive has no writes of revision 3 that can be compared',
+      kind: 'other',
+      reason: 'revision 3 has other writes than were archived',
     });
   });
 
@@ -128,9 +128,15 @@ describe('a transaction that changes one key twice', () => {
   ])('is recognised if it %s', async (_, writes) => {
     const { etcd, end } = createTransaction(writes);
     expect(await checkHistory(connect(etcd), end, signal)).toMatchObject({ kind: 'same' });
+  });
 
-    const onlyLast = { ...end, events: end.events.slice(-1) };
-    expect(await checkHistory(connect(etcd), onlyLast, signal)).not.toMatchObject({ kind: 'other' });
+  test('contradicts nothing if the puts of its deleted keys are not among the compared events', async () => {
+    const keys = Array.from({ length: EVENTS_MAX }, (_, at) => `key ${at}`);
+    const puts = keys.map((key): Write => [key, 'new']);
+    const { etcd, end } = createTransaction([...puts, ...keys.map((key): Write => [key, null])]);
+
+    const cutOff = { ...end, events: end.events.slice(-EVENTS_MAX) };
+    expect(await checkHistory(connect(etcd), cutOff, signal)).toMatchObject({ kind: 'unchecked' });
   });
 
   test('still shows another history by the key’s last event', async () => {
@@ -197,4 +203,28 @@ describe('the stored Raft position', () => {
   ])('allows for %s', async (_, answers) => {
     expect(await checkHistory(answerWith(...answers), END, signal)).toMatchObject({ kind: 'same' });
   });
+});
+
+test('a member that was replaced between two probes does not make the others look behind', async () => {
+  const etcd = new FollowedEtcd(2);
+  etcd.change(...A);
+  const [replaced] = etcd.members;
+  assert(replaced !== undefined, 'the cluster has members');
+
+  const cluster = new FollowedCluster({
+    endpoints: ['0', '1'],
+    connect: (url) => connect(etcd, Number(url)),
+    clock: createVirtualClock(),
+    log: silentLogger,
+  });
+  await cluster.compare(createEnd([A]), signal);
+
+  const stray = etcd.createEmpty();
+  etcd.write(100, stray);
+  etcd.restart(replaced, stray);
+  await cluster.probe(signal);
+  await expect(cluster.verify('0', signal)).rejects.toThrow('another history');
+
+  await cluster.probe(signal);
+  expect(cluster.view().map(({ state }) => state)).toEqual(['diverged', 'serving']);
 });
