@@ -6,6 +6,7 @@ import { type EtcdBackend, openBackend } from '../backend/backend.ts';
 import { laterOf } from '../backend/revision-key.ts';
 import { HASH_BYTES } from '../backend/snapshot-file.ts';
 import { ArchiveError } from '../errors.ts';
+import { readLastStored } from '../follow/history-end.ts';
 import { eventsSizeBytes } from '../format/batch.ts';
 import type { RevisionEvents } from '../format/events.ts';
 import { createHashCheck } from '../log/full-data.ts';
@@ -162,7 +163,7 @@ async function openSaved(file: LocalSnapshot, revisionMin: bigint): Promise<Etcd
 /** Each later watch must continue the snapshot, and not only the log before it (rule F2). */
 async function noteLastRevision(backend: EtcdBackend, client: StreamClient): Promise<void> {
   const from = laterOf(backend.revision, backend.compactRevision + 1n);
-  for await (const events of readStoredEvents(backend, from)) client.noteEvents?.(events);
+  client.noteEvents?.(await readLastStored(backend, from));
 }
 
 /** Queues the missed revisions, with the checks of a watch. Rejects if one is missing, or contradicts the log. */
