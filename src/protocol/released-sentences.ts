@@ -22,8 +22,9 @@ export function describeSynthesis(source: string, lastWriteMs: number | null): s
 }
 
 export function findLastWriteMs(reason: string): number | null {
-  const time = / and the log up to (\S+)$/.exec(reason)?.[1];
-  return time === undefined ? null : Date.parse(time);
+  const [, time = ''] = /^built from full backup \S+ and the log up to (\S+)$/.exec(reason) ?? [];
+  const atMs = Date.parse(time);
+  return Number.isNaN(atMs) ? null : atMs;
 }
 
 /** Begins a proxy's warning. Up to release 0.7, its status has no field for this. */

@@ -99,4 +99,11 @@ test('several members get the same cluster token only for the same data', async 
     expect(other.token).not.toBe(token);
     expect(other.ids).not.toBe(same.ids);
   }
+
+  // Another host may read a location whose full backup has other users.
+  await site.write('second', 20, { epoch: 2, authRevision: 2n });
+  const second = ['--archive', site.path('second'), '--key-file', site.path('config/second.key')];
+  const otherUsers = await restoreMember('a', '--to', '20', ...second);
+  expect(otherUsers.token).toMatch(/^restored-20-/);
+  expect(otherUsers.token).not.toBe(token);
 });

@@ -5,6 +5,9 @@ import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { fullName } from '../../src/backup/format/object-keys.ts';
 import { UNIT_STATE_DIR } from '../../src/protocol/options/follower-options.ts';
+import { loadFollowerState } from '../../src/runtime/follower/follower-state.ts';
+import { createSystemIds } from '../../src/runtime/machine/ids.ts';
+import { openFileStateStore } from '../../src/runtime/state/file-state-store.ts';
 import type { CliResult } from './run-cli.ts';
 import { pinEnd, TwoLocations, timeOf } from './two-locations.ts';
 
@@ -105,6 +108,22 @@ describe('the choice between two locations', () => {
     expect(reportOf(await site.restore('--json'))).toMatchObject({ revision: '20', notes });
     expect((await site.restore('--to', '25')).code).toBe(1);
     expect((await site.run('backup', 'list')).stdout).not.toContain('to 30');
+  });
+
+  test('without the first location, the follower’s state says which archive is meant', async (context) => {
+    const site = new TwoLocations(context);
+    await site.write('second', 30, { archiveId: 'a2' });
+
+    const store = await openFileStateStore(site.path('state'));
+    const { saveState } = await loadFollowerState(store, site.path('state'), createSystemIds());
+    context.onTestFinished(() => store.close());
+
+    await saveState({ id: 'f1', archive: { id: 'a1', place: site.path('first') } });
+    const refused = await site.restore();
+    expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('holds archive a2, not a1')]);
+
+    await saveState({ id: 'f1', archive: { id: 'a2', place: site.path('first') } });
+    expect(reportOf(await site.restore('--json'))).toMatchObject({ revision: '30' });
   });
 
   test('damage that shows only in the data leads to the second location, if that has the same', async (context) => {

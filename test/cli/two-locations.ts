@@ -72,7 +72,7 @@ export class TwoLocations {
   async write(
     location: 'first' | 'second',
     last: number,
-    { epoch: number = 1, archiveId = 'a1' } = {},
+    { epoch: number = 1, archiveId = 'a1', authRevision = 1n } = {},
   ): Promise<WrittenEpoch> {
     const store = await this.#open(location, location);
     const archive = await createArchive(store, { archiveId, owner: this.#owner, atMs: 1 }, never);
@@ -86,6 +86,7 @@ export class TwoLocations {
     await log.close();
 
     const member = createFakeMember();
+    member.authRevision = authRevision;
     member.write(FULL_REVISION - 1);
     const then = { ...clock, wallMs: () => timeOf(number, FULL_REVISION) };
     await takeFull(

@@ -59,8 +59,8 @@ export class Member {
     return this.#client;
   }
 
-  /** Resolves once the member answers a linearizable read. */
-  async start(more: Flags = {}): Promise<void> {
+  /** Starts the process, and waits for nothing. */
+  launch(more: Flags = {}): Server {
     const flags = {
       ...this.#setUp.flags,
       ...this.identity,
@@ -70,7 +70,12 @@ export class Member {
       'listen-metrics-urls': this.metricsUrl,
       ...more,
     };
-    const server = startServer(this.#context, [this.#setUp.binary.path, ...toArguments(flags)], {});
+    return startServer(this.#context, [this.#setUp.binary.path, ...toArguments(flags)], {});
+  }
+
+  /** Resolves once the member answers a linearizable read. */
+  async start(more: Flags = {}): Promise<void> {
+    const server = this.launch(more);
 
     await until(`${this.name} to serve`, WAIT_MS_MAX, async () => {
       server.assertRunning();

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { countOf } from '../../base/quantities.ts';
+import { findLastWriteMs } from '../../protocol/released-sentences.ts';
 import type { LaterWrites } from '../../runtime/archive/archive-place.ts';
 import { isPinName, timeText } from '../../runtime/history/moments.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
@@ -32,8 +33,9 @@ async function pin(name: string, wanted: string, flags: ArchiveFlags): Promise<v
   const pinned = await pinBackup(archive, request, never);
   const lacks = await writesAfter(archive, pinned, never);
   const { name: full, document } = pinned;
-  const { epoch, revision, startedAtMs } = document;
-  const text = `pin ${name} keeps full backup ${full}: revision ${revision ?? 'unknown'} of ${timeText(startedAtMs)}\n`;
+  const { epoch, revision, startedAtMs, reason } = document;
+  const time = timeText(findLastWriteMs(reason) ?? startedAtMs);
+  const text = `pin ${name} keeps full backup ${full}: revision ${revision ?? 'unknown'} of ${time}\n`;
   printResult(
     flags,
     { name, full, epoch, revision, startedAtMs, lacks },

@@ -39,5 +39,7 @@ export async function findBackupPlaces(
     ...placeOf(options.archiveCopy, options, 'archiveCopy'),
     ...placeValuesOf(options, 'archiveCopy', given),
   };
-  return { ...alone, stateDir, second, isNamed: false };
+  // A follower's state knows the first location by this spelling.
+  const first: ArchiveLocation = { ...given, archive: placeOf(given.archive, options).archive };
+  return { ...alone, first, second, stateDir, isNamed: false };
 }

@@ -5,6 +5,7 @@ import { describeError, hasCode } from '../../base/errors.ts';
 import { option, sentences } from '../../base/message.ts';
 import { type Ids, type StateStore, StateStoreError } from '../../base/ports.ts';
 import type { FollowerOptions, FollowerState } from '../../framework/follower/follower-ports.ts';
+import { readRecordIn } from '../state/file-state-store.ts';
 
 const recordSchema = z.object({
   follower: z.object({
@@ -15,6 +16,16 @@ const recordSchema = z.object({
     foreignArchiveId: z.string().optional(),
   }),
 });
+
+/** Returns the archive that the follower with this state directory has last opened. It takes no lock. */
+export async function readKnownArchive(directory: string): Promise<FollowerState['archive']> {
+  const stored = await readRecordIn(directory);
+  return stored === null ? null : (parseRecord(stored.bytes)?.archive ?? null);
+}
+
+function parseRecord(bytes: Uint8Array): FollowerState | null {
+  return recordSchema.safeParse(jsonOf(Buffer.from(bytes).toString())).data?.follower ?? null;
+}
 
 /** Rejects with a {@link StateStoreError} if the record is damaged, or is a scheduler's. */
 export async function loadFollowerState(
@@ -35,8 +46,8 @@ export async function loadFollowerState(
   };
   if (stored === null) return { state: { id: ids.uuid(), archive: null }, saveState };
 
-  const record = recordSchema.safeParse(jsonOf(Buffer.from(stored.bytes).toString()));
-  if (record.success) return { state: record.data.follower, saveState };
+  const state = parseRecord(stored.bytes);
+  if (state !== null) return { state, saveState };
 
   throw new StateStoreError('unreadable', `${directory} holds the state of a scheduler`, {
     hint: sentences`Give the follower a ${option('--state-dir')} of its own.`,

@@ -3,10 +3,12 @@ import { isFollowed } from '../../backup/follow/follower-names.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { type Position, readEpochEnds } from '../../backup/restore/epoch-ends.ts';
 import { boundedStore, limited } from '../../backup/store/bounded-store.ts';
+import { withDeadline } from '../../base/deadline.ts';
 import { CodedError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { runningClock } from '../../base/running-clock.ts';
 import { type ArchiveLocation, openArchiveToRead } from '../archive/archive-place.ts';
+import { readKnownArchive } from '../follower/follower-state.ts';
 import { createSystemClock } from '../machine/clock.ts';
 import { lookAtSpool, type SpoolLook } from './host-spools.ts';
 
@@ -70,13 +72,15 @@ export async function lookAtPlaces<T>(
   const looking = [lookAtLocation('first', first, { read, silenceMs, signal })];
   if (second !== null) looking.push(lookAtLocation('second', second, { read, silenceMs, signal }));
 
+  const looks = await Promise.all(looking);
+  const archiveId = await findArchiveId(looks, places, signal);
+
   const open: OpenLocation<T>[] = [];
   const failed: FailedLocation[] = [];
-  for (const look of await Promise.all(looking)) {
-    const known = open[0]?.archive;
+  for (const look of looks) {
     if ('error' in look) failed.push(look);
-    else if (known === undefined || known.id === look.archive.id) open.push(look);
-    else failed.push(asOtherArchive(look, known));
+    else if (archiveId === null || archiveId === look.archive.id) open.push(look);
+    else failed.push(asOtherArchive(look, archiveId));
   }
 
   return { open, failed, spools: await lookAtSpools(places, open[0]?.archive, signal) };
@@ -116,22 +120,49 @@ async function lookAtLocation<T>(
   }
 }
 
-function asOtherArchive({ name, place, archive }: OpenLocation<unknown>, known: Archive): FailedLocation {
-  const error = new ArchiveError('other-archive', `${place} holds archive ${archive.id}, not ${known.id}`);
+/** The first location says which archive is meant. If it fails, a follower on this host may remember what it held. */
+async function findArchiveId(
+  [first, second]: readonly (OpenLocation<unknown> | FailedLocation)[],
+  places: BackupPlaces,
+  signal: AbortSignal,
+): Promise<string | null> {
+  if (first !== undefined && 'archive' in first) return first.archive.id;
+  if (second === undefined || 'error' in second) return null;
+
+  const remembered: string[] = [];
+  for (const directory of listStateDirs(places, true)) {
+    // A state directory that cannot be read is named along with its spool.
+    const known = await withDeadline(clock, SILENCE_MS, signal, () => readKnownArchive(directory)).catch(
+      () => null,
+    );
+    if (known?.place === places.first.archive) remembered.push(known.id);
+  }
+  return remembered.includes(second.archive.id) ? second.archive.id : (remembered[0] ?? null);
+}
+
+function asOtherArchive({ name, place, archive }: OpenLocation<unknown>, wantedId: string): FailedLocation {
+  const error = new ArchiveError('other-archive', `${place} holds archive ${archive.id}, not ${wantedId}`);
   return { name, place, error };
 }
 
 async function lookAtSpools(
-  { stateDir, followerStateDirs, spoolKeyFile: keyFile }: BackupPlaces,
+  places: BackupPlaces,
   archive: Archive | undefined,
   signal: AbortSignal,
 ): Promise<readonly SpoolLook[]> {
-  const stateDirs = new Set(archive === undefined || isFollowed(archive) ? followerStateDirs : []);
-  if (stateDir !== null) stateDirs.add(stateDir);
-
+  const stateDirs = listStateDirs(places, archive === undefined || isFollowed(archive));
   const patience = { clock, callMsMax: SILENCE_MS };
-  const looking = [...stateDirs].map((directory) =>
-    lookAtSpool({ stateDir: directory, keyFile }, archive?.id ?? null, patience, signal),
+  const looking = stateDirs.map((stateDir) =>
+    lookAtSpool({ stateDir, keyFile: places.spoolKeyFile }, archive?.id ?? null, patience, signal),
   );
   return await Promise.all(looking);
+}
+
+function listStateDirs(
+  { stateDir, followerStateDirs }: BackupPlaces,
+  mayBeFollowed: boolean,
+): readonly string[] {
+  const stateDirs = new Set(mayBeFollowed ? followerStateDirs : []);
+  if (stateDir !== null) stateDirs.add(stateDir);
+  return [...stateDirs];
 }

@@ -1,8 +1,9 @@
 import { assertDefaultTarget } from '../../backup/follow/ended-history.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { isDataError } from '../../backup/recovery/unusable-source.ts';
-import { describePosition, newestEpoch, type Position } from '../../backup/restore/epoch-ends.ts';
+import { describePosition, newestEpoch } from '../../backup/restore/epoch-ends.ts';
 import { chooseLocations, type Offer, type Wish } from '../../backup/restore/location-choice.ts';
+import { describeLowerRevision } from '../../backup/restore/lower-revision.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import { planRestore, type RestorePlan } from '../../backup/restore/restore-plan.ts';
 import {
@@ -48,8 +49,6 @@ type Finding = Planning & {
 
 type Source = OpenLocation<Finding> & Offer;
 
-const RAISE_STEP = 1_000_000_000n;
-
 /** Restores from the backup location that has the target, or the most of it (rule F8). Rejects as `restoreTo` does. */
 export async function restoreFromPlaces(
   request: PlacesRequest,
@@ -75,8 +74,7 @@ export async function restoreFromPlaces(
   for (const note of explainChoice(best, sources, epoch)) onNote(note);
 
   try {
-    const outcome = await restoreFromFirstSound(chosen, request, control);
-    return { ...outcome, notes: [...outcome.notes, ...describeLowerRevision(outcome, sight)] };
+    return withRevisionNote(await restoreFromFirstSound(chosen, request, control), sight);
   } catch (error) {
     const untried = sources.filter((source) => !chosen.includes(source));
     if (isFaultOfLocation(error)) for (const note of untried.flatMap(describeAlternative)) onNote(note);
@@ -184,22 +182,10 @@ function isFaultOfLocation(error: unknown): boolean {
   return error instanceof ArchiveStoreError || isDataError(error);
 }
 
-/** Clients that have seen a higher revision than etcd's take stale data for current. */
-function describeLowerRevision(
-  { headRevision }: RestoreOutcome,
-  { open, spools }: Sight<unknown>,
-): readonly string[] {
-  const ends: Position[] = [
-    ...open.flatMap((location) => location.ends),
-    ...spools.flatMap(({ end }) => end ?? []),
-  ];
-  const [highest] = ends.sort((one, other) => Number(other.revision - one.revision));
-  if (highest === undefined || highest.revision <= BigInt(headRevision)) return [];
+function withRevisionNote(outcome: RestoreOutcome, { open, spools }: Sight<unknown>): RestoreOutcome {
+  const archived = open.flatMap(({ ends }) => ends);
+  const spooled = spools.flatMap(({ end }) => end ?? []);
 
-  // The cluster may have gone on after the last revision that is known, so leave at least half a step.
-  const raise = ((highest.revision + RAISE_STEP / 2n) / RAISE_STEP + 1n) * RAISE_STEP;
-  return [
-    `this data is at revision ${headRevision}, but the cluster has reached ${describePosition(highest)}. ` +
-      `If its clients are to use this data, restore with --raise-by ${raise}`,
-  ];
+  const note = describeLowerRevision(BigInt(outcome.headRevision), [...archived, ...spooled]);
+  return note === null ? outcome : { ...outcome, notes: [...outcome.notes, note] };
 }
