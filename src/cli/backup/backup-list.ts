@@ -45,10 +45,7 @@ function toJson({ open, failed }: Sight<ArchiveSurvey>, notes: readonly string[]
 }
 
 function render({ open }: Sight<ArchiveSurvey>, notes: readonly string[], paint: Paint): string {
-  const sections = open.map(({ name, found }) => {
-    const heading = name === 'second' ? `${paint('second backup location', 'bold')}\n` : '';
-    return heading + renderSurvey(found, paint);
-  });
+  const sections = open.map(({ name, found }) => renderSurvey(found, paint, name));
   const warnings = notes.map((note) => `${paint(`warning: ${printable(note)}`, 'yellow')}\n`);
 
   return [...sections, ...warnings].join('\n');

@@ -23,8 +23,12 @@ type VerifiedEpoch = Verification['epochs'][number];
 
 const NOT_READ = sentences`the data was not read: only \`${command('backup verify')}\` finds damage inside a file`;
 
-/** The output of `etcd-mesos backup list`. */
-export function renderSurvey(found: ArchiveSurvey, paint: Paint): string {
+/** One location in the output of `etcd-mesos backup list`. */
+export function renderSurvey(
+  found: ArchiveSurvey,
+  paint: Paint,
+  location: 'first' | 'second' = 'first',
+): string {
   const survey = printableAll(found);
   const head = `archive ${paint(survey.archiveId, 'bold')} of ${survey.owner} in ${survey.place}`;
   const { thinning, pins = [] } = survey.retention ?? {};
@@ -46,10 +50,12 @@ export function renderSurvey(found: ArchiveSurvey, paint: Paint): string {
   for (const pin of selectEndPins(survey, pins))
     lines.push('', paint(`warning: ${describeEndPin(pin)}`, 'yellow'));
 
-  return linesOf([
-    head,
-    ...(lines.length === 0 ? ['', 'the archive is empty'] : [paint(forReader(NOT_READ), 'dim'), ...lines]),
-  ]);
+  const heading = location === 'second' ? [paint('second backup location', 'bold'), head] : [head];
+  if (lines.length === 0) return linesOf([...heading, '', 'the archive is empty']);
+
+  // The advised command gets the options of the first location.
+  const advice = location === 'first' ? [paint(forReader(NOT_READ), 'dim')] : [];
+  return linesOf([...heading, ...advice, ...lines]);
 }
 
 const linesOf = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
