@@ -102,7 +102,7 @@ function watchDisks({ options, clock, log }: Parts, signal: AbortSignal): () => 
 
 async function createAccess({ options, etcd, clock }: Parts): Promise<FollowerOptions['access']> {
   const connector = { etcd: etcd.currentEndpoint, http: etcd.http };
-  // etcd may be away now. If its quota is larger, a full backup only yields less to the clients.
+  // etcd may be away now. The quota only caps the default of --archive-full-after.
   const upkeep = { ...options, quotaBytes: ETCD_QUOTA_DEFAULT_BYTES, authMs: AUTH_MS };
   const access = await createArchiveAccess(upkeep, clock, connector);
 
