@@ -31,5 +31,7 @@ test('`status` can name the follower that runs instead of a scheduler', async ()
   expect(await describeLocalFollower(command, follower)).toBeUndefined();
 
   await listenAt(follower);
-  expect(await describeLocalFollower(command, follower)).toMatch(new RegExp(`${follower}.*backup status`));
+  expect(String(await describeLocalFollower(command, follower))).toMatch(
+    new RegExp(`${follower}.*backup status`),
+  );
 });

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { commandName, type Message, sentences } from '../../base/message.ts';
 import { FOLLOWER_PORT } from '../../protocol/options/follower-options.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import type { ConnectionFlags } from '../common/scheduler-flags.ts';
@@ -23,9 +24,9 @@ export async function findArchiver(
 export async function describeLocalFollower(
   command: Command,
   follower?: string,
-): Promise<string | undefined> {
+): Promise<Message | undefined> {
   const archiver = await findArchiver(command, follower);
   if (archiver === command.opts<ConnectionFlags>().scheduler) return undefined;
 
-  return `A backup follower runs at ${archiver}. To see its state, run: etcd-mesos backup status`;
+  return sentences`A backup follower runs at ${archiver}. To see its state, run: ${commandName('backup status')}`;
 }

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { baseOf, parseHttpAddress } from '../../base/http-address.ts';
+import type { Message } from '../../base/message.ts';
 import type { SchedulerClient, SchedulerClientOptions } from '../../runtime/http/scheduler-client.ts';
 import { knownCircumstances, noteCircumstances } from './advised-options.ts';
 import { dcosMode } from './dcos-mode.ts';
@@ -87,7 +88,7 @@ export function etcdPasswordOption(): Option {
 /** Call this once in a command, because the token file may be a pipe. */
 export async function connect(
   { scheduler, tokenFile }: ConnectionFlags,
-  ifAbsent?: string,
+  ifAbsent?: Message,
 ): Promise<SchedulerClient> {
   const { createSchedulerClient, followerRoute } = await import('../../runtime/http/scheduler-client.ts');
   noteCircumstances({

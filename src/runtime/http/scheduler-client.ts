@@ -87,13 +87,13 @@ export interface SchedulerRoute {
   readonly onAbsence?: (error: SchedulerClientError, mayRepeat: boolean) => Promise<void>;
 }
 
-function directRoute(url: string, absenceAdvice: string | undefined): SchedulerRoute {
+function directRoute(url: string, absenceAdvice: Message | undefined): SchedulerRoute {
   return {
     base: url.replace(/\/+$/, ''),
     headers: (token) => (token === null ? {} : { authorization: `Bearer ${token}` }),
     hints: {
       unreachable: joinMessages([
-        absenceAdvice === undefined ? '' : `${absenceAdvice}\n`,
+        absenceAdvice === undefined ? '' : sentences`${absenceAdvice}\n`,
         'Set the scheduler’s address with --scheduler http://<host>:<port>, or with ETCD_MESOS_SCHEDULER.\n',
         sentences`If no scheduler is running, ask the members from its host: ${command('status --direct')}\n`,
         'From another host, or with another --framework-name or --state-dir, add the scheduler’s options.',
@@ -125,7 +125,7 @@ export interface SchedulerClientOptions {
   /** Whether to retry refused connections for two seconds, because the scheduler may be restarting. Default: false. */
   readonly retryDuringRestart?: boolean;
   /** Comes before the usual advice if the scheduler cannot be reached. */
-  readonly absenceAdvice?: string | undefined;
+  readonly absenceAdvice?: Message | undefined;
   /** The API token. Default: the token that a closed scheduler on this machine has generated, if there is one. */
   readonly token?: string | null;
   /** Where `token` comes from, for messages. */
