@@ -12,6 +12,7 @@ import type { Clock } from '../../src/base/ports.ts';
 import type { ArchiveAccess } from '../../src/framework/archiving/archive-access.ts';
 import { scheduleOf } from '../../src/protocol/options/schedule.ts';
 import { BUCKET_CAPABILITIES, DIRECTORY_CAPABILITIES } from '../../src/protocol/stores/capabilities.ts';
+import { createMemoryWorkDirectory } from '../backup/memory-work-directory.ts';
 import { testRestoreInMemory } from '../backup/test-restores.ts';
 import { createMemoryArchiveStore, type MemoryArchiveStore } from './memory-archive-store.ts';
 import type { ModelEtcd } from './model-etcd.ts';
@@ -104,6 +105,8 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
     proofMs: 20_000,
     authMs: 30_000,
     logBytesPerFull: random.pick([4_000, 1_000_000]),
+    // Half of the runs read even a short backlog from a snapshot.
+    backlogMin: grows ? 3 : 3_000,
   };
   const spoolBytesMax = random.pick([1_000, 1_000_000]);
   const spools = new Map<string, MemoryArchiveStore>();
@@ -242,6 +245,7 @@ export function createSimArchive(options: SimArchiveOptions): SimArchive {
         return store;
       },
       connect: (url) => streams.connect(host, url),
+      createSnapshotFile: () => createMemoryWorkDirectory().newFile('full'),
       openSpool: () => Promise.resolve(isSpooled ? { store: spoolOn(host), bytesMax: spoolBytesMax } : null),
       limits,
       fullSchedule: scheduleOf('0 * * * *'),
