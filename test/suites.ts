@@ -166,7 +166,7 @@ export const SUITES: readonly Suite[] = [
   scenarios('e2e/crash', 'long', { covers: [...LOOP, ...within('reconcile', 'cluster seats')] }),
   scenarios('kubernetes', 'long', {
     tools: ['kubernetes', 'networking', 'auger'],
-    covers: [...within('backup', 'history undo'), 'cli/history', 'runtime/history', 'proxy/gateway'],
+    covers: ['undo', 'cli/history', 'runtime/history', 'proxy/gateway'],
   }),
   scenarios('proxy/cluster', 'long', { tools: ['strace'], covers: ['proxy', 'cli/proxy', 'runtime/proxy'] }),
   scenarios('operations', 'long', {
@@ -204,7 +204,7 @@ export const SUITES: readonly Suite[] = [
     ],
   }),
   scenarios('archive', 'long', {
-    covers: ['backup', 'cli/backup', 'framework/archiving', 'runtime/archive'],
+    covers: ['backup', 'undo', 'cli/backup', 'framework/archiving', 'runtime/archive'],
   }),
   scenarios('archive/ailing-locations', 'long', {
     maxConcurrency: 2,

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { UndoFlags } from '../../src/cli/history/history-flags.ts';
 import { leftOutOf } from '../../src/cli/history/left-out.ts';
-import { at, object } from '../backup/undo/kube-values.ts';
-import { MemoryCluster } from '../backup/undo/memory-cluster.ts';
+import { at, object } from '../undo/kube-values.ts';
+import { MemoryCluster } from '../undo/memory-cluster.ts';
 
 test.for([
   [{}, expect.stringContaining('--cascade --prune') as string],

@@ -6,9 +6,9 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { object } from '../backup/undo/kube-values.ts';
 import { type CliResult, runCli } from '../cli/run-cli.ts';
 import { skipWithout } from '../needs.ts';
+import { object } from '../undo/kube-values.ts';
 import { etcdBinaries, scenarioEtcd } from './binaries.ts';
 import {
   ACCIDENT,

@@ -26,7 +26,7 @@ test('everything that a suite covers exists', () => {
 });
 
 test.for([
-  ['src/backup/undo/write-order.ts', ['kubernetes', 'archive']],
+  ['src/undo/kubernetes/write-order.ts', ['kubernetes', 'archive']],
   ['test/start/boot-systemd.sh', ['manual', 'start', 'follow']],
   ['docs/migrate.md', ['manual']],
   ['docs/glossary.md', []],

@@ -1,8 +1,8 @@
 import { describeError } from '../../base/errors.ts';
 import type { ArchivePoint } from '../../protocol/recovery/jobs.ts';
-import { whyBeyondArchive } from '../history/archive-end.ts';
 import type { Archive } from '../log/archive.ts';
 import { type Full, revisionOf } from '../log/full.ts';
+import { whyBeyondArchive } from '../restore/archive-end.ts';
 import { fullsToTry, planRestore } from '../restore/restore-plan.ts';
 import { targetOf } from '../restore/restore-target.ts';
 import { ArchivedHistory } from './archived-history.ts';

@@ -1,9 +1,9 @@
 import { type Command, Option } from 'commander';
+import { withAbsoluteTime } from '../../backup/restore/restore-target.ts';
 import { archiveLocationKind } from '../../protocol/options/archive-options.ts';
 import { PLACE_OPTIONS } from '../../protocol/stores/place-options.ts';
 import { URL_EXAMPLES } from '../../protocol/stores/store-kinds.ts';
 import type { ArchiveLocation } from '../../runtime/archive/archive-place.ts';
-import { withAbsoluteTime } from '../../runtime/history/moments.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
 import { integerParser, parserOf } from '../common/option-values.ts';
 

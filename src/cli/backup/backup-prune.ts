@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
+import { timeText } from '../../backup/restore/restore-target.ts';
 import { formatDuration, HOUR_MS, parseDurationMs } from '../../base/duration.ts';
 import { hasCode } from '../../base/errors.ts';
 import { countOf, formatBytes } from '../../base/quantities.ts';
@@ -13,7 +14,6 @@ import {
   thinningKind,
 } from '../../protocol/options/thinning.ts';
 import type { RemovalPlan, RetentionPolicy } from '../../runtime/archive/archive-place.ts';
-import { timeText } from '../../runtime/history/moments.ts';
 import { integerParser, parserOf } from '../common/option-values.ts';
 import { prettyJson } from '../common/output.ts';
 import { textOf } from '../common/text-layout.ts';

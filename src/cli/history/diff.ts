@@ -1,14 +1,7 @@
 import { bytesText } from '../../base/printable-text.ts';
-import {
-  type Change,
-  changeOf,
-  type Entry,
-  findScope,
-  type GivenScope,
-  mayDiffer,
-  type PastKeys,
-  pairsOf,
-} from '../../runtime/history/history.ts';
+import { type Change, changeOf, type Entry, pairsOf } from '../../undo/history/entry.ts';
+import { findScope, type GivenScope, mayDiffer } from '../../undo/history/history.ts';
+import type { PastKeys } from '../../undo/history/keys-at.ts';
 import type { HistoryFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
 import { bytesField, jsonArray, printAll, reading, remarkOnEnd, remarkOnEpochs } from './stream-output.ts';

@@ -1,15 +1,12 @@
 import { isUtf8 } from 'node:buffer';
 import { printable, quotedBytes } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
-import {
-  type Entry,
-  encodeFields,
-  findScope,
-  type GivenScope,
-  type PastKeys,
-} from '../../runtime/history/history.ts';
-import { findSnapshotScope } from '../../runtime/history/snapshot.ts';
+import { encodeFields } from '../../runtime/history/history.ts';
 import type { DiskKeys, DiskRequest } from '../../runtime/recovery/disk-keys.ts';
+import type { Entry } from '../../undo/history/entry.ts';
+import { findScope, type GivenScope } from '../../undo/history/history.ts';
+import type { PastKeys } from '../../undo/history/keys-at.ts';
+import { findSnapshotScope } from '../../undo/history/snapshot.ts';
 import type { FormatFlags, GetFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
 import { printAll, reading, readingSnapshot, remark, remarkOnEnd, remarkOnEpochs } from './stream-output.ts';

@@ -1,10 +1,13 @@
 import { isUtf8 } from 'node:buffer';
+import type { RestorePlan } from '../../backup/restore/restore-plan.ts';
+import { timeText } from '../../backup/restore/restore-target.ts';
 import { printable } from '../../base/printable-text.ts';
 import { quote } from '../../base/shell-quote.ts';
 import { placeFlagsOf } from '../../protocol/stores/place-options.ts';
-import type { GivenScope, HistoryItem, RestorePlan } from '../../runtime/history/history.ts';
-import { timeText } from '../../runtime/history/moments.ts';
-import { type SnapshotPoint, shownLocation } from '../../runtime/history/snapshot.ts';
+import { shownLocation } from '../../runtime/history/snapshot.ts';
+import type { HistoryItem } from '../../undo/history/changes.ts';
+import type { GivenScope } from '../../undo/history/history.ts';
+import type { SnapshotPoint } from '../../undo/history/snapshot.ts';
 import { knownCircumstances, missingOptions } from '../common/advised-options.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import type { HistoryFlags } from './history-flags.ts';

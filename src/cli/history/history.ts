@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { command, sentences } from '../../base/message.ts';
 import { snapshotLocationKind } from '../../protocol/options/recovery-options.ts';
-import type { GivenScope } from '../../runtime/history/history.ts';
 import { bytesOfArgument } from '../../runtime/machine/argument-bytes.ts';
+import type { GivenScope } from '../../undo/history/history.ts';
 import { addArchiveOptions, MOMENT, parseEpoch, parseMoment, WORK_DIR } from '../backup/archive-flags.ts';
 import { parseNonEmpty, parsePath, parserOf } from '../common/option-values.ts';
 import { forReader } from '../common/reader.ts';

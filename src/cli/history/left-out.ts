@@ -1,6 +1,8 @@
 import { printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
-import type { Cause, PreparedUndo, UndoPlan } from '../../runtime/history/undo.ts';
+import type { Cause } from '../../undo/kubernetes/misfits.ts';
+import type { UndoPlan } from '../../undo/plan.ts';
+import type { PreparedUndo } from '../../undo/ports.ts';
 import { paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { commandForKey, commandWith } from './undo-commands.ts';

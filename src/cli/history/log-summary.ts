@@ -1,23 +1,15 @@
+import { isFollowed } from '../../backup/follow/follower-names.ts';
+import { timeOfRevision } from '../../backup/restore/ancestry.ts';
+import { timeText } from '../../backup/restore/restore-target.ts';
 import { DAY_MS, formatDuration, MINUTE_MS } from '../../base/duration.ts';
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import { readFollowOptions } from '../../runtime/follower/follower-config.ts';
-import {
-  type FoundScope,
-  type Group,
-  type History,
-  type HistoryItem,
-  historyUpTo,
-  type Interval,
-  isContainer,
-  isFollowed,
-  type ListedDeletion,
-  type Period,
-  prefixOf,
-  Summary,
-  timeOfRevision,
-} from '../../runtime/history/history.ts';
-import { timeText } from '../../runtime/history/moments.ts';
+import { type Group, prefixOf } from '../../undo/causes/key-groups.ts';
+import { type HistoryItem, historyUpTo, type Period } from '../../undo/history/changes.ts';
+import type { FoundScope, History } from '../../undo/history/history.ts';
+import { isContainer } from '../../undo/kubernetes/types.ts';
+import { type Interval, type ListedDeletion, Summary } from '../../undo/summary/summary.ts';
 import { knownCircumstances } from '../common/advised-options.ts';
 import type { LogFlags } from './history-flags.ts';
 import { type Break, breakJson, breakText, type Options, undoCommand } from './history-text.ts';

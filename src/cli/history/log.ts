@@ -1,15 +1,10 @@
+import { describeEarlierEpoch } from '../../backup/follow/follower-names.ts';
+import { parseTarget, timeText } from '../../backup/restore/restore-target.ts';
 import { bytesText } from '../../base/printable-text.ts';
-import {
-  describeEarlierEpoch,
-  findScope,
-  type GivenScope,
-  type HistoryItem,
-  historyOf,
-  openReading,
-  periodOf,
-} from '../../runtime/history/history.ts';
-import { parseTarget, timeText } from '../../runtime/history/moments.ts';
+import { openReading } from '../../runtime/history/history.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { type HistoryItem, historyOf, periodOf } from '../../undo/history/changes.ts';
+import { findScope, type GivenScope } from '../../undo/history/history.ts';
 import type { LogFlags } from './history-flags.ts';
 import { breakJson, breakText } from './history-text.ts';
 import { summaryOf } from './log-summary.ts';

@@ -1,6 +1,7 @@
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
-import type { OtherValue, PreparedUndo } from '../../runtime/history/undo.ts';
+import type { PreparedUndo } from '../../undo/ports.ts';
+import type { OtherValue } from '../../undo/reading/other-values.ts';
 import { paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { bytesField } from './stream-output.ts';

@@ -1,6 +1,6 @@
 import { printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
-import type { PlannedStop } from '../../runtime/history/undo.ts';
+import type { PlannedStop } from '../../undo/ports.ts';
 import { paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { commandForKey } from './undo-commands.ts';

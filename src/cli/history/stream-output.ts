@@ -1,20 +1,15 @@
 import { isUtf8 } from 'node:buffer';
+import { timeOfRevision } from '../../backup/restore/ancestry.ts';
+import type { RestorePlan } from '../../backup/restore/restore-plan.ts';
+import { NO_HASH_NOTE } from '../../backup/restore/snapshot-check.ts';
 import { printableJson } from '../../base/printable-text.ts';
-import {
-  describeAmbiguities,
-  type History,
-  type PastKeys,
-  type RestorePlan,
-  timeOfRevision,
-  withHistory,
-} from '../../runtime/history/history.ts';
-import { parseTarget } from '../../runtime/history/moments.ts';
-import {
-  NO_HASH_NOTE,
-  type Snapshot,
-  type SnapshotRequest,
-  withSnapshot,
-} from '../../runtime/history/snapshot.ts';
+import { describeAmbiguities } from '../../backup/restore/revision-candidates.ts';
+import { parseTarget } from '../../backup/restore/restore-target.ts';
+import { withHistory } from '../../runtime/history/history.ts';
+import { type SnapshotRequest, withSnapshot } from '../../runtime/history/snapshot.ts';
+import type { History } from '../../undo/history/history.ts';
+import type { PastKeys } from '../../undo/history/keys-at.ts';
+import type { Snapshot } from '../../undo/history/snapshot.ts';
 import { progressOn } from '../backup/progress.ts';
 import { printNote } from '../common/output.ts';
 import { paragraph, textOf } from '../common/text-layout.ts';

@@ -1,4 +1,4 @@
-import type { PreparedUndo, UndoPoint, UndoReport } from '../../runtime/history/undo.ts';
+import type { PreparedUndo, UndoPoint, UndoReport } from '../../undo/ports.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { argumentsText, type CommandScope, type Options, undoCommand } from './history-text.ts';
 

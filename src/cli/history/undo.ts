@@ -1,22 +1,14 @@
+import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { describeError } from '../../base/errors.ts';
 import { command, sentences } from '../../base/message.ts';
 import { openExternalTarget } from '../../runtime/history/external-target.ts';
-import type { GivenScope } from '../../runtime/history/history.ts';
-import { parseTarget } from '../../runtime/history/moments.ts';
 import { shownLocation } from '../../runtime/history/snapshot.ts';
-import {
-  type ClusterPorts,
-  fallsShort,
-  openScheduledTarget,
-  runSnapshotUndo,
-  runUndo,
-  UndoError,
-  type UndoPoint,
-  type UndoReport,
-  type UndoRequest,
-  type UndoTarget,
-} from '../../runtime/history/undo.ts';
+import { openScheduledTarget, type UndoTarget } from '../../runtime/history/undo.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
+import type { GivenScope } from '../../undo/history/history.ts';
+import type { ClusterPorts, UndoPoint, UndoReport, UndoRequest } from '../../undo/ports.ts';
+import { fallsShort, runSnapshotUndo, runUndo } from '../../undo/undo.ts';
+import { UndoError } from '../../undo/undo-error.ts';
 import { progressOn } from '../backup/progress.ts';
 import { Questions } from '../common/confirm.ts';
 import { prettyJson, printLine } from '../common/output.ts';

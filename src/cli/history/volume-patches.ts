@@ -1,6 +1,6 @@
 import { printable } from '../../base/printable-text.ts';
 import { quote } from '../../base/shell-quote.ts';
-import type { VolumeSearch, VolumesAtStake } from '../../runtime/history/history.ts';
+import type { VolumeSearch, VolumesAtStake } from '../../undo/kubernetes/volumes-at-stake.ts';
 
 const RETAIN = `--patch ${quote('{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}')}`;
 

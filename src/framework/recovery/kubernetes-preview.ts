@@ -1,9 +1,3 @@
-import { etcdPrefixesAt } from '../../backup/history/changes.ts';
-import {
-  type EncryptionKeys,
-  encryptionKeysAt,
-  findRetiredKeys,
-} from '../../backup/history/encryption-keys.ts';
 import type { Archive } from '../../backup/log/archive.ts';
 import { planRestore, type RestorePlan } from '../../backup/restore/restore-plan.ts';
 import { withDeadline } from '../../base/deadline.ts';
@@ -12,6 +6,12 @@ import type { Clock } from '../../base/ports.ts';
 import { formatBytes } from '../../base/quantities.ts';
 import { isInUse, type PublishedArchive } from '../../protocol/api/archive-view.ts';
 import type { KubernetesPreview } from '../../protocol/api/recoveries.ts';
+import { etcdPrefixesAt } from '../../undo/history/changes.ts';
+import {
+  type EncryptionKeys,
+  encryptionKeysAt,
+  findRetiredKeys,
+} from '../../undo/kubernetes/encryption-keys.ts';
 import { requireArchive } from '../archiving/places.ts';
 import type { RestorePlaces } from '../archiving/restore-place.ts';
 

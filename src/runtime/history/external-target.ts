@@ -1,7 +1,5 @@
 import { checkHistory, type HistoryVerdict } from '../../backup/follow/history-check.ts';
 import { type HistoryEnd, readHistoryEnd } from '../../backup/follow/history-end.ts';
-import type { MemberSpace } from '../../backup/undo/undo-checks.ts';
-import { UndoError } from '../../backup/undo/undo-error.ts';
 import { withDeadline } from '../../base/deadline.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -13,6 +11,8 @@ import { type EtcdEndpoint, EtcdError } from '../../etcd/port.ts';
 import { ETCD_QUOTA_DEFAULT_BYTES, fetchQuotaMetric, quotaMethod } from '../../etcd/quota.ts';
 import { createUndoClient } from '../../etcd/undo-client.ts';
 import type { EtcdAccessOptions } from '../../protocol/options/etcd-access-options.ts';
+import type { MemberSpace } from '../../undo/refusals.ts';
+import { UndoError } from '../../undo/undo-error.ts';
 import { probeEtcd } from '../http/etcd-probe.ts';
 import { type ExternalEtcd, openExternalEtcd } from '../http/external-etcd.ts';
 import { createLogger } from '../log/logger.ts';

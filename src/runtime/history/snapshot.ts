@@ -1,10 +1,10 @@
 import { WorkFileError } from '../../backup/bolt/fill-work-file.ts';
-import { loadSnapshot, type Snapshot } from '../../backup/history/snapshot.ts';
 import { RestoreError } from '../../backup/restore/restore-error.ts';
 import type { RestoreProgress } from '../../backup/restore/restore-options.ts';
 import { boundedStream } from '../../backup/store/bounded-store.ts';
 import { describeError } from '../../base/errors.ts';
 import { OptionsError } from '../../protocol/options/option-sources.ts';
+import { loadSnapshot, type Snapshot } from '../../undo/history/snapshot.ts';
 import { findSnapshotIn } from '../archive/foreign-backups.ts';
 import { findSnapshotFile, STALL_MS, shownLocation } from '../archive/snapshot-location.ts';
 import { createHttpTransport } from '../http/http-transport.ts';
@@ -12,8 +12,6 @@ import { createSystemClock } from '../machine/clock.ts';
 import { interruptible } from '../restore/interruptible.ts';
 import { withPrivateFiles } from './private-files.ts';
 
-export { findSnapshotScope, type Snapshot, type SnapshotPoint } from '../../backup/history/snapshot.ts';
-export { NO_HASH_NOTE } from '../../backup/restore/snapshot-check.ts';
 export { shownLocation } from '../archive/snapshot-location.ts';
 
 export interface SnapshotRequest {

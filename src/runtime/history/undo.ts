@@ -1,28 +1,13 @@
-import { notServing } from '../../backup/undo/undo-error.ts';
-import type { UndoPorts } from '../../backup/undo/undo-ports.ts';
 import { createLogin } from '../../etcd/login.ts';
 import { createUndoClient } from '../../etcd/undo-client.ts';
 import type { UndoClient } from '../../etcd/undo-port.ts';
 import { COMMAND_CHARACTERS_MAX, UNDO_PATH, type UndoNotice } from '../../protocol/api/undo.ts';
 import type { PublishedView } from '../../protocol/api/view.ts';
+import type { UndoPorts } from '../../undo/ports.ts';
+import { notServing } from '../../undo/undo-error.ts';
 import { operatorCredentials } from '../http/operator-credentials.ts';
 import type { SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
-
-export type { Cause } from '../../backup/undo/misfits.ts';
-export type { OtherValue } from '../../backup/undo/other-values.ts';
-export { fallsShort, runSnapshotUndo, runUndo } from '../../backup/undo/undo.ts';
-export { UndoError } from '../../backup/undo/undo-error.ts';
-export type { KeyCount, Treatment, UndoPlan } from '../../backup/undo/undo-plan.ts';
-export type {
-  ClusterPorts,
-  PlannedStop,
-  PreparedUndo,
-  UndoPoint,
-  UndoReport,
-  UndoRequest,
-} from '../../backup/undo/undo-ports.ts';
-export type { Outcome } from '../../backup/undo/undo-writes.ts';
 
 /** The cluster that an undo writes to. */
 export interface UndoTarget extends Pick<UndoPorts, 'client' | 'view' | 'checkContinuity'> {

@@ -1,10 +1,10 @@
 import path from 'node:path';
 import { openBackend } from '../../backup/backend/backend.ts';
 import { checkStructure } from '../../backup/backend/check-structure.ts';
-import { keysIn, type PastKeys } from '../../backup/history/keys-at.ts';
-import { selectionOf } from '../../backup/history/selection.ts';
 import { SalvageError } from '../../backup/recovery/salvage-error.ts';
 import { exists } from '../../member/volume-files.ts';
+import { keysIn, type PastKeys } from '../../undo/history/keys-at.ts';
+import { selectionOf } from '../../undo/history/selection.ts';
 import { findEtcdProgram } from '../artifact/etcd-program.ts';
 import { openLocalFile } from '../machine/local-file.ts';
 import { withWorkDirectory } from '../machine/local-work-directory.ts';

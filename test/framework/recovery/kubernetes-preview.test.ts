@@ -5,9 +5,9 @@ import { resolveRestore } from '../../../src/framework/recovery/archive-queries.
 import type { PreviewPlaces } from '../../../src/framework/recovery/kubernetes-preview.ts';
 import type { KubernetesPreview } from '../../../src/protocol/api/recoveries.ts';
 import { createMemoryWorkDirectory } from '../../backup/memory-work-directory.ts';
-import { encrypted, object } from '../../backup/undo/kube-values.ts';
-import { type Changes, MemoryCluster } from '../../backup/undo/memory-cluster.ts';
-import { below } from '../../backup/undo/shop.ts';
+import { encrypted, object } from '../../undo/kube-values.ts';
+import { type Changes, MemoryCluster } from '../../undo/memory-cluster.ts';
+import { below } from '../../undo/shop.ts';
 import { clock } from '../../wait.ts';
 
 const HEARTBEAT = { 'masterleases/10.0.0.1': '' };

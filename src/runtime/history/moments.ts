@@ -1,1 +1,0 @@
-export { isPinName, parseTarget, timeText, withAbsoluteTime } from '../../backup/restore/restore-target.ts';

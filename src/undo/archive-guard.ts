@@ -1,0 +1,149 @@
+import { findAncestry } from '../backup/restore/ancestry.ts';
+import { whyBeyondArchive } from '../backup/restore/archive-end.ts';
+import type { RestorePlan } from '../backup/restore/restore-plan.ts';
+import { parseTarget } from '../backup/restore/restore-target.ts';
+import { command, sentences } from '../base/message.ts';
+import type { Clock } from '../base/ports.ts';
+import type { PublishedArchive } from '../protocol/api/archive-view.ts';
+import type { Reading } from './history/changes.ts';
+import type { History } from './history/history.ts';
+import { UndoError } from './undo-error.ts';
+
+/* Only the archive itself can say what it holds, because the command may have been given an old copy. */
+
+export interface ArchiveView {
+  readonly archive: Pick<PublishedArchive, 'id' | 'state' | 'archivedRevision'> | null;
+}
+
+/** Whether a cluster continues an epoch of the archive (rule F2). */
+export type Continuity =
+  | { readonly kind: 'same' }
+  | { readonly kind: 'unchecked' | 'other'; readonly reason: string };
+
+export interface ArchiveGuard {
+  readonly history: History;
+  /** Whether the cluster writes to this archive. */
+  readonly isOwnArchive: boolean;
+  readonly view: () => Promise<ArchiveView>;
+  /** Set if no scheduler says which archive is the cluster's. `null` means the newest epoch. */
+  readonly checkContinuity?: ((reading: Reading, epoch: number | null) => Promise<Continuity>) | undefined;
+  readonly clock: Clock;
+  readonly remark: (text: string) => void;
+}
+
+const WAIT_MS = 10_000;
+/** A working archiver may buffer revisions for up to a minute. */
+const BUFFERED_MS = 70_000;
+const POLL_MS = 500;
+
+/** Plans a moment once the archive is known to cover it. `known` is the cluster's revision. */
+export async function coveredPoint(
+  { moment, epoch }: { readonly moment: string; readonly epoch: number | undefined },
+  known: bigint,
+  guard: ArchiveGuard,
+): Promise<RestorePlan> {
+  const { history, isOwnArchive } = guard;
+  const target = parseTarget(moment);
+  if (!isOwnArchive) return await history.plan(moment, epoch);
+  return await awaitArchive(known, guard, async () => {
+    const { head, epoch: newest } = await findAncestry(history.archive, null, history.signal);
+    const isNewest = (number = newest.document.epoch): boolean => number === newest.document.epoch;
+    if (target.kind === 'revision' && isNewest(epoch) && head < target.revision && target.revision <= known)
+      return `the archive ends at revision ${head}, before revision ${target.revision}`;
+    const point = await history.plan(moment, epoch);
+    return (
+      (isNewest(point.ancestry.epoch.document.epoch) ? whyBeyondArchive(target, point, known) : null) ?? point
+    );
+  });
+}
+
+/** Resolves once the log has a revision of the cluster. Another cluster's archive is taken as it is. */
+export async function awaitRevision(known: bigint, guard: ArchiveGuard): Promise<void> {
+  if (guard.isOwnArchive) await coveredPoint({ moment: String(known), epoch: undefined }, known, guard);
+}
+
+/**
+ * Resolves once the archive can restore the values that the cluster had at revision `known`.
+ * @param lost ends the message of a refusal
+ */
+export async function awaitArchived(known: bigint, guard: ArchiveGuard, lost: string): Promise<void> {
+  if (!guard.isOwnArchive) {
+    throw new UndoError('not-archived', `the cluster does not write to this archive, ${lost}`, {
+      hint: 'Nothing was changed. Only missing keys can come back from this archive.',
+    });
+  }
+  await awaitArchive(known, guard, async () => {
+    const end = await guard.history.plan('head', undefined);
+    return end.revision >= known
+      ? end
+      : `the archive ends at revision ${end.revision}, but the cluster is at revision ${known}, ${lost}`;
+  });
+}
+
+/** Returns why nothing may be overwritten in a cluster that has no scheduler, or `null` if it may (rule F5). */
+export async function whyNoOverwrite(
+  point: RestorePlan,
+  known: bigint,
+  guard: ArchiveGuard,
+): Promise<string | null> {
+  if (!guard.isOwnArchive)
+    return (await whyNotContinued(point, guard)) ?? 'the archive has only just begun to follow this cluster';
+
+  try {
+    await awaitArchived(known, guard, 'so no follower seems to keep it up to date');
+  } catch (error) {
+    if (error instanceof UndoError) return error.message;
+    throw error;
+  }
+  return await whyNotContinued(point, guard);
+}
+
+/** Somebody may have restored or replaced the cluster while a question waited for its answer. */
+export async function checkStillContinued(point: RestorePlan, guard: ArchiveGuard): Promise<void> {
+  const why = await whyNotContinued(point, guard);
+  if (why !== null)
+    throw new UndoError('not-archived', why, { hint: 'Run this command again for a new preview.' });
+}
+
+/** The point's epoch has the past values, and the newest one must have those that are overwritten. */
+async function whyNotContinued(
+  point: RestorePlan,
+  { checkContinuity, history }: ArchiveGuard,
+): Promise<string | null> {
+  if (checkContinuity === undefined) return null;
+
+  const newest = await findAncestry(history.archive, null, history.signal);
+  for (const epoch of new Set([point.ancestry.epoch.document.epoch, newest.epoch.document.epoch])) {
+    const found = await checkContinuity(history, epoch);
+    if (found.kind === 'same') continue;
+
+    const verdict = found.kind === 'other' ? 'does not continue' : 'is not known to continue';
+    return `the cluster ${verdict} epoch ${epoch} of this archive: ${found.reason}`;
+  }
+  return null;
+}
+
+/** @param look resolves with a point, or with the reason to wait */
+async function awaitArchive(
+  known: bigint,
+  { history: { signal }, clock, remark, view }: ArchiveGuard,
+  look: () => Promise<RestorePlan | string>,
+): Promise<RestorePlan> {
+  const startMs = clock.monotonicMs();
+  let limitMs = WAIT_MS;
+  for (let found = await look(), isFirst = true; ; found = await look(), isFirst = false) {
+    if (typeof found !== 'string') return found;
+    const waitedMs = clock.monotonicMs() - startMs;
+    if (waitedMs >= limitMs) {
+      throw new UndoError('not-archived', found, {
+        hint: sentences`Nothing was changed. Check that --archive is not an old copy, and see ${command('backup status')}.`,
+      });
+    }
+    if (isFirst) remark('Waiting for the archive to catch up with the cluster.');
+    const { archive } = await view();
+    if (archive?.state === 'following' && BigInt(archive.archivedRevision) < known)
+      limitMs = Math.min(waitedMs + WAIT_MS, BUFFERED_MS);
+    await clock.sleep(POLL_MS, signal);
+    signal.throwIfAborted();
+  }
+}

@@ -1,0 +1,201 @@
+import type { KeyChange, Moment, RevisionChanges } from '../history/changes.ts';
+import { RecentMap } from '../history/recent-map.ts';
+import { isMarked, type KubeObject, objectOf } from '../kubernetes/objects.ts';
+import { isContainer } from '../kubernetes/types.ts';
+import { HiddenMarks, JUST_BEFORE_MS, type LastWrite } from './hidden-marks.ts';
+import { type GroupedKeys, groupKey, mergeKeys } from './key-groups.ts';
+import { type Birth, isSteady, type Lifetime, Lifetimes } from './lifetimes.ts';
+import { type Mark, Marks, type Start } from './marks.ts';
+import { Owners } from './owners.ts';
+
+/** All that one revision deletes. Kubernetes itself deletes one key at a time. */
+export interface Deleted {
+  readonly keys: GroupedKeys;
+  readonly count: number;
+  readonly start: Start;
+  /** Set if the key cannot be read, and its last write may have been either a mark or an edit. */
+  readonly doubt: LastWrite | null;
+  /** The keys with a lease and a known age. Locks may be among them. */
+  readonly leased: readonly { readonly key: Buffer; readonly lifetime: Lifetime }[];
+}
+
+export interface Findings {
+  /** The objects that the revision has marked for deletion. */
+  readonly marked: readonly Mark[];
+  readonly deleted: Deleted | null;
+}
+
+/** @param object the value that was written, if it is a Kubernetes object that does not expire */
+export type Visitor = (event: KeyChange, keys: GroupedKeys, object: KubeObject | null) => void;
+
+/** The keys that a revision has deleted so far. */
+interface Removal {
+  keys: GroupedKeys;
+  count: number;
+  leasedCount: number;
+  /** Of the first key. */
+  readonly birth: Birth | null;
+  readonly objects: KubeObject[];
+  readonly leased: Deleted['leased'][number][];
+}
+
+const EXPIRING = ['events', 'masterleases'];
+/** Of the keys that one revision deletes, only this many are remembered one by one. */
+const REMEMBERED_MAX = 10_000;
+
+/**
+ * Reads a log in order, and finds out when each deletion began: with the key's own mark, or with the start of the
+ * deletion that caused it, whichever is earlier (rule H10). Memory is bounded.
+ */
+export class CauseFinder {
+  readonly owners = new Owners();
+  readonly marks = new Marks();
+  readonly #lifetimes = new Lifetimes();
+  readonly #hiddenMarks = new HiddenMarks();
+  /** The log shows a key's lease only in its last write, and not in its deletion. */
+  readonly #leased = new RecentMap<true>();
+  readonly #etcdPrefixes: readonly string[];
+
+  constructor(etcdPrefixes: readonly string[]) {
+    this.#etcdPrefixes = etcdPrefixes;
+  }
+
+  read({ revision, atMs, events }: RevisionChanges, visit?: Visitor): Findings {
+    const now = { revision, atMs };
+    const marked: Mark[] = [];
+    let removal: Removal | null = null;
+
+    for (const event of events) {
+      const keys = groupKey(event.key, this.#etcdPrefixes);
+      if (event.change === 'deleted') {
+        removal = this.#addToRemoval(removal, event.key, keys, now);
+        visit?.(event, keys, null);
+        continue;
+      }
+
+      const object = this.#noteWrite(event, keys, now);
+      const mark = object && this.#findMark(event, object, keys, now);
+      if (mark) marked.push(mark);
+      visit?.(event, keys, object);
+    }
+
+    return { marked, deleted: removal && this.#explain(removal, now) };
+  }
+
+  /** Call this at a gap in the log, because nothing is known to have continued through it. */
+  cut(): void {
+    this.marks.clear();
+    this.#hiddenMarks.clear();
+  }
+
+  #noteWrite({ key, value, lease, change }: KeyChange, keys: GroupedKeys, now: Moment): KubeObject | null {
+    if (expires(keys)) return null;
+
+    if (change === 'created') this.#lifetimes.noteCreated(key.toString('latin1'), now);
+    if (lease !== 0n) this.#leased.set(key.toString('latin1'), true);
+    else if (!this.#leased.isEmpty) this.#leased.delete(key.toString('latin1'));
+
+    if (keys.object === null || keys.object.resource === 'leases') return null;
+    const object = objectOf(keys.object, value);
+    this.owners.note(object);
+    return object;
+  }
+
+  /** Returns the mark that this write has set, or may have set. */
+  #findMark(event: KeyChange, object: KubeObject, keys: GroupedKeys, now: Moment): Mark | null {
+    if (event.change === 'created') this.marks.noteCreated(object, now);
+    const findBirth = (): Birth | null => this.#lifetimes.birthOf(event.key.toString('latin1'));
+
+    if (object.uid === null && event.change === 'changed') {
+      if (!isContainer(object)) {
+        this.#hiddenMarks.noteChanged(object, findBirth(), event.version, now);
+        return null;
+      }
+      if (this.marks.continueGuess(object, now)) return null;
+      return this.marks.add(object, this.marks.attribute(object, now) ?? newStart(keys, now), now);
+    }
+
+    if (!isMarked(object)) {
+      this.marks.noteUnmarked(object, now);
+      return null;
+    }
+    if (this.marks.continueMark(object)) return null;
+
+    const start = this.marks.attribute(object, now) ?? {
+      ...newStart(keys, now),
+      isExpected: this.owners.isReplaceable(object, now),
+      lifetime: this.#lifetimes.count(findBirth(), keys, now),
+    };
+    return this.marks.add(object, start, now);
+  }
+
+  #addToRemoval(earlier: Removal | null, key: Buffer, keys: GroupedKeys, now: Moment): Removal {
+    const text = key.toString('latin1');
+    const birth = this.#lifetimes.birthOf(text);
+    const removal = earlier ?? { keys, count: 0, leasedCount: 0, birth, objects: [], leased: [] };
+    if (earlier !== null) removal.keys = mergeKeys(removal.keys, keys);
+    removal.count += 1;
+
+    const isLeased = expires(keys) || this.#leased.delete(text);
+    if (isLeased) removal.leasedCount += 1;
+    if (expires(keys) || removal.count > REMEMBERED_MAX) return removal;
+
+    this.#lifetimes.noteDeleted(text);
+    const lifetime = isLeased ? this.#lifetimes.measure(birth, keys, now) : null;
+    if (lifetime !== null) removal.leased.push({ key: Buffer.from(key), lifetime });
+    if (!isLeased && keys.object !== null) removal.objects.push(this.owners.recall(keys.object));
+    return removal;
+  }
+
+  #explain(removal: Removal, now: Moment): Deleted {
+    const { keys, count, objects, leased } = removal;
+    const object = keys.object && (objects[0] ?? this.owners.recall(keys.object));
+    const lastWrite = object && this.#hiddenMarks.take(object, now);
+    const start = this.#findStart(removal, object, lastWrite, now);
+
+    for (const each of objects) {
+      this.marks.noteDeleted(each, start, now);
+      this.owners.noteDeleted(each, now);
+    }
+
+    // A write after the start of the deletion is left out in any case, and an old one is hardly a mark.
+    const isInDoubt =
+      lastWrite !== null &&
+      lastWrite.revision <= start.revision &&
+      start.atMs - lastWrite.atMs <= JUST_BEFORE_MS;
+    return { keys, count, start, doubt: isInDoubt ? lastWrite : null, leased };
+  }
+
+  /** @param object set if the revision has deleted just one Kubernetes object */
+  #findStart(removal: Removal, object: KubeObject | null, lastWrite: LastWrite | null, now: Moment): Start {
+    const { keys, count, leasedCount, birth } = removal;
+    const marked = object && this.marks.startOf(object, now);
+    if (marked) return marked;
+
+    const lifetime = count === 1 ? this.#lifetimes.count(birth, keys, now) : null;
+    const cause = object && this.marks.attribute(object, now, isSteady(lifetime));
+    const wasMarkedFirst = cause && lastWrite?.isMark === 'certain' && lastWrite.revision < cause.revision;
+    if (cause && !wasMarkedFirst) return cause;
+
+    const began = lastWrite === null || lastWrite.isMark === 'unlikely' ? now : lastWrite;
+    const isExpected = leasedCount === count || (object !== null && this.owners.isReplaceable(object, now));
+    return { ...newStart(keys, began), count, lifetime, isExpected, isLeased: leasedCount === count };
+  }
+}
+
+function expires({ object }: GroupedKeys): boolean {
+  return object !== null && EXPIRING.includes(object.resource);
+}
+
+function newStart(keys: GroupedKeys, { revision, atMs }: Moment): Start {
+  return {
+    revision,
+    atMs,
+    keys,
+    count: 1,
+    lifetime: null,
+    isLeased: false,
+    isExpected: false,
+    hasDependents: false,
+  };
+}

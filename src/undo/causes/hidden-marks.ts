@@ -1,0 +1,62 @@
+import type { Moment } from '../history/changes.ts';
+import { RecentMap } from '../history/recent-map.ts';
+import type { ObjectKey } from '../kubernetes/keys.ts';
+import { CLAIMS, helmReleaseOf, isConfiguration, VOLUMES } from '../kubernetes/types.ts';
+import type { Birth } from './lifetimes.ts';
+
+/* In an encrypted value, the mark for deletion looks like any edit. This file guesses which of the two a write was. */
+
+/** A finalizer usually ends its work within this time. */
+export const JUST_BEFORE_MS = 60_000;
+/** Twice the time for which `helm uninstall` waits by default. */
+const HELM_MS = 600_000;
+
+/** The last write of a deleted object that cannot be read. */
+export interface LastWrite extends Moment {
+  /** `certain` if such an object always has a finalizer, so that a mark precedes its deletion. */
+  readonly isMark: 'certain' | 'likely' | 'unlikely';
+}
+
+interface Write extends Moment {
+  readonly key: string;
+  /** Whether it is the first change of a key that no undo has put back. */
+  readonly isFirst: boolean;
+}
+
+export class HiddenMarks {
+  /** All versions of a Helm release share an entry, because Helm marks only the one that it wrote last. */
+  readonly #writes = new RecentMap<Write>();
+
+  noteChanged(object: ObjectKey, birth: Birth | null, version: bigint, { revision, atMs }: Moment): void {
+    const isFirst = version === 2n && birth?.isRepeated === false;
+    this.#writes.set(entryName(object), { key: object.key, revision, atMs, isFirst });
+  }
+
+  /** Returns the last write of an object that has just been deleted, if the log has shown it. */
+  take(object: ObjectKey, now: Moment): LastWrite | null {
+    const name = entryName(object);
+    const write = this.#writes.get(name);
+    if (write?.key !== object.key) return null;
+
+    this.#writes.delete(name);
+    return { revision: write.revision, atMs: write.atMs, isMark: judge(object, write, now) };
+  }
+
+  clear(): void {
+    this.#writes.clear();
+  }
+}
+
+function entryName(object: ObjectKey): string {
+  return helmReleaseOf(object) ?? object.key;
+}
+
+function judge(object: ObjectKey, write: Write, now: Moment): LastWrite['isMark'] {
+  if (object.resource === CLAIMS || object.resource === VOLUMES) return 'certain';
+
+  const beforeMs = now.atMs - write.atMs;
+  // Helm creates a version as pending, and its first change says that it is deployed.
+  if (helmReleaseOf(object) !== null) return beforeMs <= HELM_MS && !write.isFirst ? 'likely' : 'unlikely';
+
+  return beforeMs <= JUST_BEFORE_MS && !isConfiguration(object) ? 'likely' : 'unlikely';
+}

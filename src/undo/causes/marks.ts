@@ -1,0 +1,186 @@
+import type { Moment } from '../history/changes.ts';
+import { RecentMap } from '../history/recent-map.ts';
+import type { ObjectKey } from '../kubernetes/keys.ts';
+import { fullNameOf, fullNamesOf, isTarget } from '../kubernetes/object-index.ts';
+import { hasOwner, type KubeObject } from '../kubernetes/objects.ts';
+import { JUST_BEFORE_MS } from './hidden-marks.ts';
+import type { GroupedKeys } from './key-groups.ts';
+import type { Lifetime } from './lifetimes.ts';
+
+/** The first step of a deletion. All that Kubernetes deletes as a result shares it. */
+export interface Start extends Moment {
+  /** What was deleted or marked first. */
+  readonly keys: GroupedKeys;
+  readonly count: number;
+  readonly lifetime: Lifetime | null;
+  /** Whether all of those keys had a lease. */
+  readonly isLeased: boolean;
+  /** Whether such keys expire, or are replaced by a controller. */
+  readonly isExpected: boolean;
+  /** Whether it has taken objects with it that lie outside the group of its keys. */
+  hasDependents: boolean;
+}
+
+/** An object that is marked for deletion, or was until a short time ago. */
+export interface Mark {
+  object: KubeObject;
+  readonly start: Start;
+  state: 'marked' | 'deleted' | 'stopped';
+  /** When the state began. For `stopped`, when the deletion last reached an object. */
+  atMs: number;
+  /**
+   * Any change of an encrypted Namespace or definition may be its mark. That is `suspected` at first, and `likely` once
+   * something has happened that follows from a mark.
+   */
+  evidence: 'read' | 'likely' | 'suspected';
+}
+
+/** Kubernetes deletes a dependent within this time. The pods of a node take the longest. */
+export const CASCADE_MS = 120_000;
+/** A pass of the namespace controller goes on after its mark is removed. It has ended after this long without an effect. */
+export const PASS_PAUSE_MS = 10_000;
+/** The namespace controller begins 5 seconds after the mark, and writes the Namespace's status when it has to wait. */
+const STATUS_MS = { min: 3_000, max: 15_000 } as const;
+/** kube-apiserver admits new objects until its cache shows the mark. */
+const ADMITTED_MS = 2_000;
+
+/** The objects whose deletion can cause that of others. */
+export class Marks {
+  /** By full name, and then by resource. */
+  readonly #marks = new RecentMap<Map<string, Mark>>();
+
+  add(object: KubeObject, start: Start, now: Moment): Mark {
+    const evidence = object.uid === null ? 'suspected' : 'read';
+    return this.#put({ object, start, state: 'marked', atMs: now.atMs, evidence });
+  }
+
+  /** Notes a write that shows a mark. Returns whether the object had it before. */
+  continueMark(object: KubeObject): boolean {
+    const mark = this.#ownMark(object);
+    if (mark !== undefined) mark.object = object;
+    return mark !== undefined;
+  }
+
+  /** Notes a write that cannot be read. Returns whether an earlier one remains the better guess for the mark. */
+  continueGuess(object: KubeObject, now: Moment): boolean {
+    const mark = this.#ownMark(object);
+    if (mark === undefined) return false;
+
+    // kube-apiserver never writes the same bytes twice. An undo does, to show that it has removed the mark.
+    const isRepeated = mark.object.digest === object.digest;
+    mark.object = object;
+    if (isRepeated) stop(mark, now);
+    if (isRepeated || mark.evidence !== 'suspected') return true;
+
+    const afterMs = now.atMs - mark.atMs;
+    if (afterMs > STATUS_MS.max) return false;
+    if (object.isNamespace && afterMs >= STATUS_MS.min) mark.evidence = 'likely';
+    return true;
+  }
+
+  noteUnmarked(object: KubeObject, now: Moment): void {
+    const mark = this.#ownMark(object);
+    if (mark !== undefined) stop(mark, now);
+  }
+
+  /** Nothing can be created in a terminating Namespace or under a terminating definition, so that refutes a guess. */
+  noteCreated(object: KubeObject, now: Moment): void {
+    this.#forget(object);
+
+    for (const mark of this.#targetsOf(object)) {
+      if (mark.evidence === 'read' || now.atMs - mark.atMs <= ADMITTED_MS) continue;
+      if (mark.evidence === 'suspected') this.#forget(mark.object);
+      else if (mark.state === 'marked') stop(mark, now);
+    }
+  }
+
+  noteDeleted(object: KubeObject, start: Start, now: Moment): void {
+    this.#put({ object, start, state: 'deleted', atMs: now.atMs, evidence: 'read' });
+  }
+
+  /** The start of the deletion for which this object itself is marked. */
+  startOf(object: ObjectKey, now: Moment): Start | null {
+    const mark = this.#ownMark(object);
+    return mark !== undefined && isRecent(mark, now) ? mark.start : null;
+  }
+
+  /** The earliest deletion of something that the object needs. */
+  findCause(object: KubeObject, now: Moment): Mark | undefined {
+    const causes = this.#targetsOf(object).filter((mark) => isRecent(mark, now));
+    return causes.sort((left, right) => Number(left.start.revision - right.start.revision))[0];
+  }
+
+  /**
+   * Counts the object's mark or deletion as the result of its cause, if it has one.
+   * @param isRoutine whether it would have happened anyway, so that only a certain cause counts
+   */
+  attribute(object: KubeObject, now: Moment, isRoutine = false): Start | null {
+    const cause = this.findCause(object, now);
+    if (cause === undefined) return null;
+    if (isRoutine && (cause.evidence === 'suspected' || cause.state === 'stopped')) return null;
+
+    if (cause.evidence === 'suspected') cause.evidence = 'likely';
+    if (cause.state === 'stopped') cause.atMs = now.atMs;
+
+    const { group } = cause.start.keys;
+    const isOutside = group.kind === 'prefix' || (group.name !== object.namespace && hasOwner(object));
+    if (isOutside) cause.start.hasDependents = true;
+    return cause.start;
+  }
+
+  /** The objects whose deletion is under way, or for a Namespace that cannot be read, may be. */
+  standing(now: Pick<Moment, 'atMs'>): Mark[] {
+    return this.#marks
+      .values()
+      .flatMap((byResource) => [...byResource.values()])
+      .filter((mark) => mark.state === 'marked' && isRecent(mark, now))
+      .filter(({ object, evidence }) => evidence !== 'suspected' || object.isNamespace);
+  }
+
+  clear(): void {
+    this.#marks.clear();
+  }
+
+  /** The marks of what the object refers to. A claim outlives its volume. */
+  #targetsOf(object: KubeObject): Mark[] {
+    const marks: Mark[] = [];
+    for (const reference of object.references) {
+      if (reference.role === 'volume') continue;
+
+      for (const name of fullNamesOf(object, reference)) {
+        for (const mark of this.#marks.get(name)?.values() ?? [])
+          if (isTarget({ resource: mark.object.resource, uid: null }, reference)) marks.push(mark);
+      }
+    }
+    return marks;
+  }
+
+  #ownMark(object: ObjectKey): Mark | undefined {
+    const mark = this.#marks.get(fullNameOf(object))?.get(object.resource);
+    return mark?.state === 'marked' ? mark : undefined;
+  }
+
+  #put(mark: Mark): Mark {
+    const name = fullNameOf(mark.object);
+    const byResource = this.#marks.get(name) ?? new Map<string, Mark>();
+    this.#marks.set(name, byResource.set(mark.object.resource, mark));
+    return mark;
+  }
+
+  #forget(object: ObjectKey): void {
+    this.#marks.get(fullNameOf(object))?.delete(object.resource);
+  }
+}
+
+function stop(mark: Mark, now: Moment): void {
+  mark.state = 'stopped';
+  mark.atMs = now.atMs;
+}
+
+/** Whether a mark can still cause deletions. */
+function isRecent({ state, atMs, evidence }: Mark, now: Pick<Moment, 'atMs'>): boolean {
+  const ageMs = now.atMs - atMs;
+  if (state === 'deleted') return ageMs <= CASCADE_MS;
+  if (state === 'stopped') return ageMs <= PASS_PAUSE_MS;
+  return evidence !== 'suspected' || ageMs <= JUST_BEFORE_MS;
+}

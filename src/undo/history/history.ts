@@ -1,0 +1,101 @@
+import { type Ancestry, withHoles } from '../../backup/restore/ancestry.ts';
+import { RestoreError } from '../../backup/restore/restore-error.ts';
+import type { RestorePlan } from '../../backup/restore/restore-plan.ts';
+import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
+import { ETCD_PREFIX_DEFAULT } from '../kubernetes/keys.ts';
+import { changedKeysIn } from './changed-keys.ts';
+import { etcdPrefixesAt, type HistoryItem, historyOf, type Reading } from './changes.ts';
+import type { PastKeys } from './keys-at.ts';
+import { type Scope, type Selection, selectionOf } from './selection.ts';
+
+/** The keys that a command line selects. */
+export interface GivenScope {
+  readonly kind: Scope['kind'];
+  readonly text: Scope['text'];
+  /** If absent, the prefix is looked for in the archive. */
+  readonly etcdPrefix: string | undefined;
+}
+
+export interface FoundScope {
+  readonly scope: Scope;
+  readonly selection: Selection;
+  readonly etcdPrefixes: readonly string[];
+}
+
+/** An open archive, for one command. */
+export interface History extends Reading {
+  readonly work: WorkDirectory;
+  /** Rejects with a `RestoreError` if the archive does not cover the moment. */
+  plan(moment: string, epoch: number | undefined): Promise<RestorePlan>;
+  /** The keys can be read until the command ends. */
+  keysAt(plan: RestorePlan, selection: Selection): Promise<PastKeys>;
+}
+
+/** The keys at one revision, from an archive or from a snapshot file. */
+export interface PastState extends Pick<History, 'work' | 'signal'> {
+  readonly revision: bigint;
+  /** The keys can be read until the command ends. */
+  keys(selection: Selection): Promise<PastKeys>;
+  /** Is empty without a log. */
+  laterChanges(selection: Selection): AsyncIterable<HistoryItem> | Iterable<HistoryItem>;
+}
+
+export function stateAt(history: History, plan: RestorePlan): PastState {
+  const { ancestry, revision } = plan;
+  return {
+    work: history.work,
+    signal: history.signal,
+    revision,
+    keys: (selection) => history.keysAt(plan, selection),
+    laterChanges: (selection) =>
+      historyOf({ ancestry, after: revision, last: ancestry.head }, selection, history),
+  };
+}
+
+/**
+ * Finds out where Kubernetes kept its objects at `revision`, if that matters.
+ * @param options.needsPrefixes whether it matters even if the scope is not a namespace
+ */
+export async function findScope(
+  given: GivenScope,
+  reading: Reading,
+  options: { readonly ancestry: Ancestry; readonly revision: bigint; readonly needsPrefixes: boolean },
+): Promise<FoundScope> {
+  const { ancestry, revision, needsPrefixes } = options;
+  return await resolveScope(given, needsPrefixes, () => etcdPrefixesAt(ancestry, revision, reading));
+}
+
+/** Like {@link findScope}, for any way to find the prefixes. */
+export async function resolveScope(
+  given: GivenScope,
+  needsPrefixes: boolean,
+  findPrefixes: () => Promise<readonly string[]>,
+): Promise<FoundScope> {
+  const { kind, text } = given;
+  const isKnown = given.etcdPrefix !== undefined || (kind !== 'namespace' && !needsPrefixes);
+  const found = isKnown ? [] : await findPrefixes();
+  const [etcdPrefix = given.etcdPrefix ?? ETCD_PREFIX_DEFAULT, ...others] = found;
+  if (kind === 'namespace' && others.length > 0) {
+    throw new RestoreError('bad-target', `several Kubernetes clusters use this etcd: ${found.join(', ')}`, {
+      hint: 'Select one with --etcd-prefix.',
+    });
+  }
+  const scope: Scope = kind === 'namespace' ? { kind, text: String(text), etcdPrefix } : { kind, text };
+  return { scope, selection: selectionOf(scope), etcdPrefixes: [etcdPrefix, ...others] };
+}
+
+/** Narrows a selection to the keys that can differ between two points, if the log leads from one to the other. */
+export async function mayDiffer(
+  history: Reading,
+  from: RestorePlan,
+  to: RestorePlan,
+  selection: Selection,
+): Promise<Selection> {
+  const span = { after: from.revision, last: to.revision };
+  if (from.ancestry.epoch.document.epoch !== to.ancestry.epoch.document.epoch || span.after > span.last)
+    return selection;
+  const ancestry = await withHoles(history.archive, to.ancestry, span, history.signal);
+  if (!ancestry.runs.some(({ after, last }) => after <= span.after && span.last <= last)) return selection;
+  const changed = await changedKeysIn(span, ancestry, selection, history);
+  return { ...selection, has: (key) => changed(key) !== null };
+}

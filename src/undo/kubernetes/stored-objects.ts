@@ -1,0 +1,78 @@
+import type { UndoClient } from '../../etcd/undo-port.ts';
+import type { Entry } from '../history/entry.ts';
+import { type Selection, selectionOf } from '../history/selection.ts';
+import { presentKeys } from '../reading/present-keys.ts';
+import { type ObjectKey, objectKeyOf } from './keys.ts';
+import { ObjectIndex } from './object-index.ts';
+import { type KubeObject, objectOf } from './objects.ts';
+
+export type StoredObject = KubeObject & Pick<Entry, 'createRevision' | 'modRevision' | 'lease'>;
+
+/** Returns `null` unless the key has the form of an object's key. */
+export function storedObjectOf(entry: Entry | null, etcdPrefixes: readonly string[]): StoredObject | null {
+  const key = entry && objectKeyOf(entry.key, etcdPrefixes);
+  if (entry === null || key === null) return null;
+  const { createRevision, modRevision, lease } = entry;
+  return { ...objectOf(key, entry.value), createRevision, modRevision, lease };
+}
+
+/** Nothing refers to an Event, and most keys can be Events. */
+export const canMatter = (key: ObjectKey | null): boolean => key !== null && key.resource !== 'events';
+
+/** Reads the objects of the running cluster. A value is read again only if it has changed. */
+export class LivingObjects {
+  readonly #known = new Map<string, StoredObject>();
+  readonly #client: UndoClient;
+  readonly #etcdPrefixes: readonly string[];
+  readonly #signal: AbortSignal;
+
+  constructor(client: UndoClient, etcdPrefixes: readonly string[], signal: AbortSignal) {
+    this.#client = client;
+    this.#etcdPrefixes = etcdPrefixes;
+    this.#signal = signal;
+  }
+
+  async look(isWanted: (key: ObjectKey) => boolean): Promise<Map<string, StoredObject>> {
+    const found = new Map<string, StoredObject>();
+    const has = (bytes: Buffer, modRevision: bigint): boolean => {
+      const key = objectKeyOf(bytes, this.#etcdPrefixes);
+      if (key === null || !isWanted(key)) return false;
+      const known = this.#known.get(key.key);
+      if (known?.modRevision === modRevision) found.set(key.key, known);
+      return known?.modRevision !== modRevision;
+    };
+    for (const etcdPrefix of this.#etcdPrefixes)
+      for await (const object of this.below(etcdPrefix, has)) found.set(object.key, object);
+    return found;
+  }
+
+  async *below(
+    path: string,
+    has: (key: Buffer, modRevision: bigint) => boolean,
+  ): AsyncGenerator<StoredObject> {
+    const range = selectionOf({ kind: 'prefix', text: `${path}/` });
+    for await (const entry of presentKeys(this.#client, { ...range, has }, this.#signal)) {
+      const object = storedObjectOf(entry, this.#etcdPrefixes);
+      if (object === null) continue;
+      this.#known.set(object.key, object);
+      yield object;
+    }
+  }
+}
+
+/** Adds the objects that depend on the selected ones, directly or through others. */
+export function withDependents(selection: Selection, objects: readonly StoredObject[]): Selection {
+  const index = new ObjectIndex(objects);
+  const links = objects.flatMap((object) =>
+    object.references
+      .filter(({ role }) => role !== 'volume')
+      .map((reference) => ({ dependent: object.key, target: index.find(object, reference)?.key })),
+  );
+  const dependents = Map.groupBy(links, ({ target }) => target);
+  const keys = new Set(objects.map(({ key }) => key).filter((key) => selection.has(Buffer.from(key))));
+  for (const key of keys) for (const { dependent } of dependents.get(key) ?? []) keys.add(dependent);
+  return {
+    ...selectionOf({ kind: 'prefix', text: '' }),
+    has: (key) => selection.has(key) || keys.has(key.toString()),
+  };
+}

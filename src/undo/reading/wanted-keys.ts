@@ -1,0 +1,181 @@
+import { RestoreError } from '../../backup/restore/restore-error.ts';
+import { changedKeysIn } from '../history/changed-keys.ts';
+import { revisionsIn } from '../history/changes.ts';
+import { type Entry, pairsOf } from '../history/entry.ts';
+import { type PastKeys, spool } from '../history/keys-at.ts';
+import type { Selection } from '../history/selection.ts';
+import type { UndoChoices, UndoPlanOptions } from '../plan.ts';
+import { nameKey, type OtherValue, type OtherValues } from './other-values.ts';
+import { digestOf, findSecondLives } from './second-lives.ts';
+import { type KeyDeletion, type TracedKeys, type TraceOptions, tracePeriod } from './traced-keys.ts';
+
+/* Decides which value each key is to get, and names the keys for which the operator may have meant another (rule H10). */
+
+/** Nobody misses the short-lived keys that came and went within the period. */
+const EXAMPLES_MAX = 5;
+
+/** How far the log is read beyond what an undo needs, to name keys. So many writes of Kubernetes' take about 80 s. */
+const COMPARED_REVISIONS_MAX = 1_000_000n;
+
+export interface WantedKeys
+  extends Pick<UndoPlanOptions, 'past' | 'selection' | 'onWrite'>,
+    Pick<UndoChoices, 'until' | 'deletions'> {
+  /** Complete once the undo is planned. */
+  readonly others: OtherValues;
+  /** Why `others` may lack keys, or `null`. */
+  readonly notCompared: string | null;
+  close(): Promise<void>;
+}
+
+interface Request extends Pick<UndoChoices, 'prune' | 'expired'> {
+  readonly beforeDeletion: boolean;
+  readonly scope: { readonly kind: string };
+}
+
+/** @param past the selected keys at the point */
+export async function findWantedKeys(
+  options: TraceOptions,
+  past: PastKeys,
+  request: Request,
+): Promise<WantedKeys> {
+  if (request.beforeDeletion) return await keysBeforeDeletion(options, past, request);
+  return await keysAtPoint(options, past, request);
+}
+
+/** Without a log, nothing is known of other values. */
+export function keysWithoutLog(past: PastKeys, selection: Selection): WantedKeys {
+  return {
+    past,
+    selection,
+    until: null,
+    deletions: null,
+    others: new Map(),
+    notCompared: null,
+    onWrite: () => undefined,
+    close: async () => undefined,
+  };
+}
+
+async function keysAtPoint(options: TraceOptions, past: PastKeys, request: Request): Promise<WantedKeys> {
+  const { history, selection, until: revision } = options;
+  const { keys, ancestry, after } = await tracePeriod(options, past, COMPARED_REVISIONS_MAX);
+  const others: OtherValues = new Map();
+  if (!request.prune) nameNewKeys(keys, others);
+  others.delete('routine');
+
+  const onWrite = (key: Buffer, isMissing: boolean): void => {
+    const deletion = isMissing ? keys.find(key) : null;
+    if (deletion?.isChanged) nameKey(others, { why: 'changed', key, revision: deletion.before });
+  };
+
+  let until: WantedKeys['until'] = null;
+  if (revision !== null)
+    until = {
+      revision,
+      existed: await changedKeysIn({ after, last: revision }, ancestry, selection, history),
+    };
+
+  const close = async (): Promise<void> => undefined;
+  return { past, selection, until, deletions: null, others, notCompared: keys.problem, onWrite, close };
+}
+
+/** Selects the keys whose deletion began in the period, each with the value that it had then. */
+async function keysBeforeDeletion(
+  options: TraceOptions,
+  past: PastKeys,
+  request: Request,
+): Promise<WantedKeys> {
+  const { history, selection, until: revision } = options;
+  const period = await tracePeriod(options, past);
+  const { keys } = period;
+  if (keys.problem !== null) {
+    throw new RestoreError('unreachable', `the deletions of this period are not known: ${keys.problem}`, {
+      hint: 'Choose a period without a gap, or leave out --before-deletion to get the values at --to.',
+    });
+  }
+
+  const findWanted = (key: Buffer): KeyDeletion | null => {
+    const deletion = keys.find(key);
+    return deletion === null || deletion.isNew || isLeftAsRoutine(deletion, request) ? null : deletion;
+  };
+
+  const wanted = { ...selection, has: (key: Buffer) => findWanted(key) !== null };
+
+  const others: OtherValues = new Map();
+  for await (const { key } of past) {
+    const deletion = keys.find(key);
+    const beforeMark = deletion === null ? keys.beforePossibleMark(key) : null;
+    if (beforeMark !== null) nameKey(others, { why: 'mayBeMarked', key, revision: beforeMark });
+    if (deletion !== null && !wanted.has(key))
+      nameKey(others, { why: 'routine', key, revision: deletion.before });
+  }
+  nameNewKeys(keys, others);
+
+  const secondLives = await findSecondLives(options, period, wanted, COMPARED_REVISIONS_MAX);
+  const changed = await spool(await history.work.newFile('result'), history.signal, async (note) => {
+    for await (const changes of revisionsIn(period, period.ancestry, selection, history)) {
+      for (const { key, keyValue } of changes.events) {
+        const deletion = findWanted(key);
+        if (deletion !== null && changes.revision <= deletion.before) await note(key, keyValue);
+      }
+    }
+  });
+
+  /** The revision at which a key got another value in a second life. Each is known before its key is planned. */
+  const newer = new Map<string, bigint>();
+  async function* values(): AsyncGenerator<Entry> {
+    for await (const { key, before, after } of pairsOf(past, changed)) {
+      if (before === null || !wanted.has(key)) continue;
+
+      const entry = after ?? before;
+      const name = key.toString('latin1');
+      const life = secondLives.lives.get(name);
+      if (life !== undefined && life.digest !== digestOf(entry.value)) newer.set(name, life.revision);
+      yield entry;
+    }
+  }
+
+  const onWrite = (key: Buffer, isMissing: boolean): void => {
+    const deletion = keys.find(key);
+    if (deletion?.doubtfulWrite != null)
+      nameKey(others, guessAbout(key, deletion.before, deletion.doubtfulWrite));
+
+    const written = newer.get(key.toString('latin1'));
+    if (isMissing && written !== undefined) nameKey(others, { why: 'deletedTwice', key, revision: written });
+  };
+  const existed = (key: Buffer): boolean => (newer.get(key.toString('latin1')) ?? 0n) > period.last;
+
+  return {
+    past: values(),
+    selection: wanted,
+    until: revision === null ? null : { revision, existed },
+    deletions: keys,
+    others,
+    notCompared: secondLives.problem,
+    onWrite,
+    close: changed.close,
+  };
+}
+
+/** A lock that has been released must not come back. But whoever names a single key wants it. */
+function isLeftAsRoutine({ isSteady, start }: KeyDeletion, { scope, expired }: Request): boolean {
+  return scope.kind !== 'key' && (isSteady || (start.isLeased && !expired));
+}
+
+function nameNewKeys(keys: TracedKeys, others: OtherValues): void {
+  for (const { key, revision } of keys.newKeys) {
+    const deletion = keys.find(key);
+    if (deletion === null) continue;
+
+    const why = deletion.isSteady || deletion.start.isLeased ? 'routine' : 'created';
+    // A key that was created after its Namespace was marked has no value from before that.
+    const other = { why, key, revision: deletion.isChanged ? deletion.before : revision } as const;
+    nameKey(others, other, why === 'routine' ? EXAMPLES_MAX : undefined);
+  }
+}
+
+/** @param before the revision whose value the key gets */
+function guessAbout(key: Buffer, before: bigint, write: bigint): OtherValue {
+  if (write > before) return { why: 'guessedMark', key, revision: write };
+  return { why: 'guessedEdit', key, revision: write - 1n };
+}

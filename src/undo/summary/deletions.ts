@@ -1,0 +1,231 @@
+import { earlierOf, laterOf } from '../../backup/backend/revision-key.ts';
+import type { Deleted } from '../causes/causes.ts';
+import { commonGroup, type Group } from '../causes/key-groups.ts';
+import { isSteady } from '../causes/lifetimes.ts';
+import type { Mark, Start } from '../causes/marks.ts';
+import type { Moment } from '../history/changes.ts';
+import { RecentMap } from '../history/recent-map.ts';
+
+/** Deletions in one group that followed each other closely, and those that Kubernetes made as a result. */
+export interface Deletion {
+  readonly group: Group;
+  readonly keys: number;
+  /** The revision just before the first key was deleted or marked. */
+  readonly before: bigint;
+  readonly last: bigint;
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** The key of the cluster-wide object that caused it all, if there is just one. */
+  readonly origin: string | null;
+  /** Whether objects outside the group may have gone with it. */
+  readonly hasDependents: boolean;
+  /** Whether the keys have expired, or a controller or a steady deleter has replaced them. */
+  readonly isRoutine: boolean;
+  /** The objects that are marked, and still exist. */
+  readonly underWay: readonly Mark[];
+}
+
+/**
+ * A part of a deletion: keys of one kind and of a similar age. The parts are put together only at the end, because a
+ * steady deleter's first deletions look like an accident.
+ */
+interface Run extends Mutable<Omit<Deletion, 'isRoutine' | 'underWay'>> {
+  readonly first: Start;
+  /** When its latest start was. What Kubernetes deletes as a result can be much later. */
+  lastStartMs: number;
+  starts: number;
+  /** The keys of those starts. */
+  startKeys: number;
+  underWay: Mark[];
+}
+type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+
+/** A deletion has ended after this long without another start. */
+const QUIET_MS = 10_000;
+/** A run that has gone on for this long is not the beginning of another one. */
+const LONG_RUN_MS = 20_000;
+/** Revisions belong to different deletions if one deletes this many times more keys. */
+const JUMP = 10;
+const LISTED_MAX = 20;
+/** Routine deletions only fill the list up to this length. */
+const ROUTINE_MAX = 5;
+const KEPT_MAX = 1_000;
+
+/** Collects the starts that a `CauseFinder` reports into deletions. Memory is bounded. */
+export class DeletionList {
+  readonly #runOfStart = new WeakMap<Start, Run>();
+  /** By group, kind and age. */
+  readonly #latest = new RecentMap<Run>();
+  /** By group, the latest run that may be an accident. */
+  readonly #latestAccident = new RecentMap<Run>();
+  #kept = new Set<Run>();
+  #dropped = 0;
+
+  noteMarked({ start }: Mark): void {
+    this.#runOf(start);
+  }
+
+  noteDeleted({ start, count }: Deleted, now: Moment): void {
+    const run = this.#runOf(start);
+    run.keys += count;
+    run.last = now.revision;
+    run.toMs = now.atMs;
+    run.hasDependents ||= start.hasDependents;
+
+    this.#kept.add(run);
+    if (this.#kept.size <= 2 * KEPT_MAX) return;
+    this.#dropped += this.#kept.size - KEPT_MAX;
+    this.#kept = new Set(rank(this.#kept).slice(0, KEPT_MAX));
+  }
+
+  /** Call this at a gap in the log. */
+  cut(): void {
+    this.#latest.clear();
+    this.#latestAccident.clear();
+  }
+
+  /** Lists the deletions that are under way, then the largest accidents, then some routine ones. Call it only once. */
+  finish(underWay: readonly Mark[]): { listed: Deletion[]; unlisted: number } {
+    for (const mark of underWay) {
+      const run = this.#runOf(mark.start);
+      if (isRoutine(run)) continue;
+      run.underWay.push(mark);
+      run.hasDependents ||= mark.start.hasDependents;
+      this.#kept.add(run);
+    }
+
+    const all = rank(mergeRuns(this.#kept));
+    const listed = all
+      .filter((run, at) => at < (isRoutine(run) ? ROUTINE_MAX : LISTED_MAX))
+      .sort((left, right) => urgency(left) - urgency(right) || right.keys - left.keys)
+      .map((run) => ({ ...run, isRoutine: isRoutine(run) }));
+    return { listed, unlisted: this.#dropped + all.length - listed.length };
+  }
+
+  #runOf(start: Start): Run {
+    const run = this.#runOfStart.get(start) ?? this.#accidentBehind(start) ?? this.#continueRun(start);
+    this.#runOfStart.set(start, run);
+    return run;
+  }
+
+  /** What controllers delete in a namespace just after an accident is part of it, although its owner is not known. */
+  #accidentBehind(start: Start): Run | undefined {
+    const { keys, isExpected, lifetime, atMs } = start;
+    if (!isExpected || keys.group.kind !== 'namespace' || isSteady(lifetime)) return undefined;
+
+    const accident = this.#latestAccident.get(keys.groupId);
+    const isRecent = accident !== undefined && atMs - accident.lastStartMs <= QUIET_MS;
+    return isRecent && !isRoutine(accident) ? accident : undefined;
+  }
+
+  #continueRun(start: Start): Run {
+    const { keys, isExpected, lifetime } = start;
+    const id = `${keys.groupId} ${keys.object?.resource} ${lifetime?.ageClass} ${isExpected}`;
+    const known = this.#latest.get(id);
+    let run = newRun(start);
+    if (known !== undefined && continues(known, run)) run = extend(known, run);
+
+    this.#latest.set(id, run);
+    if (!isRoutine(run) && !isOfNamespace(run)) this.#latestAccident.set(keys.groupId, run);
+    return run;
+  }
+}
+
+function newRun(start: Start): Run {
+  const { revision, atMs, keys, count, isExpected } = start;
+  const isClusterWide = keys.group.kind === 'prefix' && !isExpected;
+  const origin = isClusterWide ? (keys.object?.key ?? null) : null;
+
+  return {
+    first: start,
+    group: keys.group,
+    keys: 0,
+    before: revision - 1n,
+    last: revision,
+    fromMs: atMs,
+    toMs: atMs,
+    lastStartMs: atMs,
+    starts: 1,
+    startKeys: count,
+    origin,
+    hasDependents: origin !== null,
+    underWay: [],
+  };
+}
+
+function isRoutine({ first }: Run): boolean {
+  return first.isExpected || isSteady(first.lifetime);
+}
+
+function isOfNamespace({ first }: Run): boolean {
+  return first.keys.object?.isNamespace === true;
+}
+
+function continues(earlier: Run, later: Run): boolean {
+  // The deletion of a Namespace is one of its own, unless another must be stopped together with it.
+  const areUnderWay = earlier.underWay.length > 0 && later.underWay.length > 0;
+  if ((isOfNamespace(earlier) || isOfNamespace(later)) && !areUnderWay) return false;
+
+  const growth = later.startKeys / later.starts / (earlier.startKeys / earlier.starts);
+  const isAlike = growth <= JUMP && growth >= 1 / JUMP;
+  const isClose = later.fromMs - earlier.lastStartMs <= QUIET_MS;
+  return isAlike && isClose && isRoutine(earlier) === isRoutine(later);
+}
+
+/** Adds `later` to `run`, and returns that. */
+function extend(run: Run, later: Run): Run {
+  run.group = commonGroup(run.group, later.group);
+  run.origin = null;
+  run.keys += later.keys;
+  run.starts += later.starts;
+  run.startKeys += later.startKeys;
+  run.hasDependents ||= later.hasDependents;
+  run.underWay.push(...later.underWay);
+
+  // A guessed mark can lie before the starts that the log has shown earlier.
+  run.before = earlierOf(run.before, later.before);
+  run.last = laterOf(run.last, later.last);
+  run.fromMs = Math.min(run.fromMs, later.fromMs);
+  run.toMs = Math.max(run.toMs, later.toMs);
+  run.lastStartMs = Math.max(run.lastStartMs, later.lastStartMs);
+  return run;
+}
+
+/** Puts together the runs of each group that followed each other closely. */
+function mergeRuns(runs: Iterable<Run>): Run[] {
+  const byTime = [...runs].sort((left, right) => Number(left.before - right.before));
+  const merged: Run[] = [];
+
+  for (const group of Map.groupBy(byTime, ({ first }) => first.keys.groupId).values()) {
+    const parts: Run[] = [];
+    for (const run of group) {
+      const earlier = parts.findLast((each) => continues(each, run) && !isBackground(each, run));
+      if (earlier === undefined) parts.push(run);
+      else extend(earlier, run);
+    }
+    merged.push(...parts);
+  }
+  return merged;
+}
+
+/** Whether a run had been going on for a long time when another began. Its keys may be too old to show a turnover. */
+function isBackground(run: Run, other: Run): boolean {
+  return !isRoutine(run) && Math.min(run.lastStartMs, other.fromMs) - run.fromMs > LONG_RUN_MS;
+}
+
+/** Nothing in a Namespace can be saved before the Namespace is. */
+function urgency(run: Run): number {
+  if (run.underWay.some(({ object }) => object.isNamespace)) return 0;
+  if (run.underWay.length > 0) return 1;
+  return isRoutine(run) ? 3 : 2;
+}
+
+/** By urgency, and then the largest deletion of each group before the second of any. */
+function rank(runs: Iterable<Run>): Run[] {
+  const bySize = [...runs].sort((left, right) => right.keys - left.keys || right.fromMs - left.fromMs);
+  const groups = Map.groupBy(bySize, (run) => `${urgency(run)} ${run.first.keys.groupId}`);
+  const largest = new Set([...groups.values()].map(([first]) => first));
+
+  const tier = (run: Run): number => 2 * urgency(run) + (largest.has(run) ? 0 : 1);
+  return bySize.sort((left, right) => tier(left) - tier(right));
+}
