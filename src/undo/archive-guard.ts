@@ -20,13 +20,21 @@ export type Continuity =
   | { readonly kind: 'same' }
   | { readonly kind: 'unchecked' | 'other'; readonly reason: string };
 
+/** Who knows which archive is the cluster's. */
+export type TargetKind =
+  | { readonly kind: 'scheduled' }
+  /** An etcd without a scheduler can only be compared with an epoch. `null` means the newest. */
+  | {
+      readonly kind: 'external';
+      checkContinuity(reading: Reading, epoch: number | null): Promise<Continuity>;
+    };
+
 export interface ArchiveGuard {
   readonly history: History;
   /** Whether the cluster writes to this archive. */
   readonly isOwnArchive: boolean;
   readonly view: () => Promise<ArchiveView>;
-  /** Set if no scheduler says which archive is the cluster's. `null` means the newest epoch. */
-  readonly checkContinuity?: ((reading: Reading, epoch: number | null) => Promise<Continuity>) | undefined;
+  readonly target: TargetKind;
   readonly clock: Clock;
   readonly remark: (text: string) => void;
 }
@@ -108,13 +116,13 @@ export async function checkStillContinued(point: RestorePlan, guard: ArchiveGuar
 /** The point's epoch has the past values, and the newest one must have those that are overwritten. */
 async function whyNotContinued(
   point: RestorePlan,
-  { checkContinuity, history }: ArchiveGuard,
+  { target, history }: ArchiveGuard,
 ): Promise<string | null> {
-  if (checkContinuity === undefined) return null;
+  if (target.kind === 'scheduled') return null;
 
   const newest = await findAncestry(history.archive, null, history.signal);
   for (const epoch of new Set([point.ancestry.epoch.document.epoch, newest.epoch.document.epoch])) {
-    const found = await checkContinuity(history, epoch);
+    const found = await target.checkContinuity(history, epoch);
     if (found.kind === 'same') continue;
 
     const verdict = found.kind === 'other' ? 'does not continue' : 'is not known to continue';

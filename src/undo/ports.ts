@@ -2,33 +2,18 @@ import type { RestorePlan } from '../backup/restore/restore-plan.ts';
 import type { Clock } from '../base/ports.ts';
 import type { UndoClient } from '../etcd/undo-port.ts';
 import type { UndoNotice } from '../protocol/api/undo.ts';
-import type { ArchiveGuard, ArchiveView } from './archive-guard.ts';
-import type { GivenScope, History } from './history/history.ts';
+import type { ArchiveView, TargetKind } from './archive-guard.ts';
+import type { History } from './history/history.ts';
 import type { Scope } from './history/selection.ts';
-import type { SnapshotPoint } from './history/snapshot.ts';
 import type { VolumesAtStake } from './kubernetes/volumes-at-stake.ts';
-import type { UndoChoices, UndoPlan } from './plan.ts';
+import type { UndoPlan } from './plan.ts';
 import type { WantedKeys } from './reading/wanted-keys.ts';
 import type { MemberSpace } from './refusals.ts';
+import type { UndoPoint } from './request.ts';
 import type { Unmarking } from './stop-deletion.ts';
 import type { UndoResult } from './write.ts';
 
-/* What an undo is asked for, what it needs, and what it reports. */
-
-/** The moment whose keys come back. */
-export type UndoPoint = RestorePlan | SnapshotPoint;
-
-export interface UndoRequest extends Omit<UndoChoices, 'until' | 'deletions' | 'stopped' | 'isOnlyMissing'> {
-  readonly scope: GivenScope;
-  /** Whether the objects that depend on the selected ones are selected too. */
-  readonly cascade: boolean;
-  readonly to: string;
-  readonly until: string | undefined;
-  readonly epoch: number | undefined;
-  /** Selects the keys whose deletion began between the two moments, each with the value that it had then. */
-  readonly beforeDeletion: boolean;
-  readonly isDryRun: boolean;
-}
+/* What an undo needs, and what it reports. */
 
 /** The cluster, its scheduler if it has one, and the person who runs the undo. */
 export interface ClusterPorts {
@@ -46,8 +31,9 @@ export interface ClusterPorts {
   readonly onProgress: (done: number, total: number) => void;
 }
 
-export interface UndoPorts extends ClusterPorts, Pick<ArchiveGuard, 'checkContinuity'> {
+export interface UndoPorts extends ClusterPorts {
   readonly history: History;
+  readonly target: TargetKind;
 }
 
 export interface PlannedStop {

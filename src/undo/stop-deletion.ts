@@ -120,7 +120,7 @@ export class DeletionStop {
 
     // Nothing else would tell a later reader of the log that an encrypted object is no longer marked.
     const ifModRevision = found === 'written' ? answer.revision : found.modRevision;
-    if (object.uid === null && isContainer(object))
+    if (!object.isReadable && isContainer(object))
       await client.writeIf([{ ...write, ifModRevision }], history.signal);
   }
 
@@ -153,7 +153,7 @@ export class DeletionStop {
     const recent = suspects.filter(({ object }) => hasChangedSince(object, point.revision));
     // A claim that cannot be read counts as marked only together with its Namespace.
     const isWorthTracing =
-      this.stopped.size > 0 || recent.some(({ object }) => object.uid !== null || isContainer(object));
+      this.stopped.size > 0 || recent.some(({ object }) => object.isReadable || isContainer(object));
     if (recent.length === 0 || !isWorthTracing) return [];
 
     await awaitRevision(lastWriteOf(recent), guard);
@@ -176,7 +176,7 @@ export class DeletionStop {
     const { point, selection } = this.#options;
     const first = start.keys.object;
     if (start.revision <= point.revision) return false;
-    if (object.uid === null && !isOpenGuess && !this.stopped.has(first?.key ?? '')) return false;
+    if (!object.isReadable && !isOpenGuess && !this.stopped.has(first?.key ?? '')) return false;
     if (selection.has(Buffer.from(object.key))) return true;
 
     // The log does not show every owner. So a cascade leaves out only what is known to have begun elsewhere.
@@ -198,7 +198,7 @@ export class DeletionStop {
 
   /** Returns `null` if the value is right as it is. */
   async #valueWithoutMark({ object, entry }: Suspect, { before }: KeyDeletion): Promise<Buffer | null> {
-    if (object.uid !== null) return unmarkedValue(object, entry.value);
+    if (object.isReadable) return unmarkedValue(object, entry.value);
 
     const past = await this.#readPast(entry.key, before);
     return past === undefined || past.value.equals(entry.value) ? null : past.value;
@@ -292,7 +292,7 @@ function mayBeMarked(object: StoredObject, { value }: Entry, since: bigint): boo
   if (object.encryptionKey === null || !hasChangedSince(object, since)) return false;
 
   // A Namespace may have lost its finalizer after an earlier attempt had removed its mark.
-  return object.uid === null || (object.isNamespace && unmarkedValue(object, value) !== null);
+  return !object.isReadable || (object.isNamespace && unmarkedValue(object, value) !== null);
 }
 
 function lastWriteOf(all: readonly { readonly object: StoredObject }[]): bigint {

@@ -2,11 +2,14 @@ import type { Clock } from '../base/ports.ts';
 import { EtcdError } from '../etcd/port.ts';
 import type { UndoClient, WriteOutcomes } from '../etcd/undo-port.ts';
 import { bufferOf } from './history/entry.ts';
+import { countKey, type KeyCount } from './key-counts.ts';
 import type { Cause, Step } from './kubernetes/misfits.ts';
 import { isMarked } from './kubernetes/objects.ts';
-import { countKey, type KeyCount, type PlannedWrite, type UndoPlan, type WriteKind } from './plan.ts';
+import type { UndoPlan } from './plan.ts';
+import type { PlannedWrite, PlannedWrites } from './planned-writes.ts';
 import type { FitCheck, Verdict } from './reading/fit-check.ts';
 import { REQUEST_BYTES } from './refusals.ts';
+import type { WriteKind } from './treatment.ts';
 
 export type Outcome =
   | WriteKind
@@ -44,23 +47,27 @@ export interface WriteOptions {
 /** etcd's default limit is 128 operations, and nesting takes one of them. */
 const TRANSACTION_WRITES = 127;
 /** A controller that objects to an object acts within this time. */
-const OBSERVE_MS = 5_000;
+export const OBSERVE_MS = 5_000;
 
 /**
  * Makes the plan's writes, each only if its key is still as the plan saw it, and each object only if it still fits the
- * cluster. Then looks whether the objects have lasted. Repeating a write is harmless.
+ * cluster. Repeating a write is harmless.
  * @param startRevision the cluster's revision before the first write
  */
 export async function writeUndo(
   plan: UndoPlan,
-  { fit, startRevision }: { readonly fit: FitCheck; readonly startRevision: bigint },
+  {
+    fit,
+    writes,
+    startRevision,
+  }: { readonly fit: FitCheck; readonly writes: PlannedWrites; readonly startRevision: bigint },
   result: UndoResult,
   options: WriteOptions,
 ): Promise<void> {
   const { clock, onProgress, signal } = options;
   let done = 0;
   const writeAll = async (numbers: readonly number[], onWritten?: Writing['onWritten']): Promise<void> => {
-    for await (const batch of batchesOf(plan, numbers)) {
+    for await (const batch of batchesOf(writes, numbers)) {
       await writeTogether(batch, result, { ...options, onWritten });
       done += batch.length;
       onProgress(done, plan.count);
@@ -98,18 +105,12 @@ export async function writeUndo(
     }
     if (unwritten.size > 0) verdict = null;
   }
-  if (!plan.stages.some(({ steps }) => steps.some(({ wanted }) => wanted !== null))) return;
-  await clock.sleep(OBSERVE_MS, signal);
-  for (const key of await fit.deletedAgain()) {
-    result.deletedAgain.push(key);
-    countKey(result.outcomes, 'deletedAgain', key);
-  }
 }
 
-async function* batchesOf(plan: UndoPlan, numbers: readonly number[]): AsyncGenerator<PlannedWrite[]> {
+async function* batchesOf(writes: PlannedWrites, numbers: readonly number[]): AsyncGenerator<PlannedWrite[]> {
   let [batch, batchBytes]: [PlannedWrite[], number] = [[], 0];
   for (const number of numbers) {
-    const write = await plan.write(number);
+    const write = await writes.read(number);
     const sizeBytes = 3 * write.key.length + (write.put?.value.length ?? 0);
     if (batch.length === TRANSACTION_WRITES || (batch.length > 0 && batchBytes + sizeBytes > REQUEST_BYTES)) {
       yield batch;

@@ -6,7 +6,7 @@ import { expect, onTestFinished } from 'vitest';
 import { createUndoClient } from '../../src/etcd/undo-client.ts';
 import { openDirectoryArchiveStore } from '../../src/runtime/archive/directory-archive-store.ts';
 import { withHistory } from '../../src/runtime/history/history.ts';
-import type { UndoRequest } from '../../src/undo/ports.ts';
+import type { UndoRequest } from '../../src/undo/request.ts';
 import { runUndo } from '../../src/undo/undo.ts';
 import { archiveEtcd, createArchiveTarget } from '../archive/archiving.ts';
 import { startLoneEtcd } from '../archive/lone-etcd.ts';
@@ -93,6 +93,7 @@ export async function startUndoWorld(binary: EtcdBinary, more: readonly string[]
       const report = await withHistory({ archive }, ignore, (history) =>
         runUndo(request, {
           ...{ history, client: writer, clock, preview: ignore, remark: ignore, onProgress: ignore },
+          target: { kind: 'scheduled' },
           view: async () => ({
             archive: { id: history.archive.id, state: 'following', archivedRevision: '0' },
             members: [{ dbSizeBytes: 0, dbSizeInUseBytes: 0, quotaBytes: 2 ** 30 }],

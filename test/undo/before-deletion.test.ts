@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { fallsShort } from '../../src/undo/check.ts';
 import type { UndoReport } from '../../src/undo/ports.ts';
-import { fallsShort } from '../../src/undo/undo.ts';
 import { at, encrypted, helmRelease, object, terminating } from './kube-values.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 import { ALL, below, shopWith, short } from './shop.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { fallsShort } from '../../src/undo/check.ts';
 import type { UndoReport } from '../../src/undo/ports.ts';
-import { fallsShort } from '../../src/undo/undo.ts';
 import { at, boundTo, encrypted, object, terminating } from './kube-values.ts';
 import type { Changes } from './memory-cluster.ts';
 import { ALL, below, shopWith, short, storyOf } from './shop.ts';

@@ -6,7 +6,8 @@ import type { UndoClient } from '../../src/etcd/undo-port.ts';
 import type { Entry } from '../../src/undo/history/entry.ts';
 import type { History } from '../../src/undo/history/history.ts';
 import { keysAt } from '../../src/undo/history/keys-at.ts';
-import type { UndoPorts, UndoReport, UndoRequest } from '../../src/undo/ports.ts';
+import type { UndoPorts, UndoReport } from '../../src/undo/ports.ts';
+import type { UndoRequest } from '../../src/undo/request.ts';
 import { runUndo } from '../../src/undo/undo.ts';
 import type { ModelRecord } from '../backup/backend/history-model.ts';
 import { createMemoryWorkDirectory } from '../backup/memory-work-directory.ts';
@@ -119,6 +120,7 @@ export class MemoryCluster {
           onProgress: ignore,
         },
         clock: { wallMs: () => 1e6, monotonicMs: () => this.#elapsedMs, sleep },
+        target: { kind: 'scheduled' },
         view: async () => this.view,
         audit: async ({ stage }) => void this.story.push(stage),
         protect: ignore,

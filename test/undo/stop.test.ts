@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
+import { fallsShort } from '../../src/undo/check.ts';
 import { objectKeyOf } from '../../src/undo/kubernetes/keys.ts';
 import { objectOf } from '../../src/undo/kubernetes/objects.ts';
 import { unmarkedValue } from '../../src/undo/kubernetes/unmarked-value.ts';
 import type { VolumesAtStake } from '../../src/undo/kubernetes/volumes-at-stake.ts';
-import { fallsShort } from '../../src/undo/undo.ts';
 import { at, boundTo, encrypted, object, terminating } from './kube-values.ts';
 import type { MemoryCluster } from './memory-cluster.ts';
 import { ALL, below, shopWith, storyOf } from './shop.ts';

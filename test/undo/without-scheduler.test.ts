@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Continuity } from '../../src/undo/archive-guard.ts';
+import { fallsShort } from '../../src/undo/check.ts';
 import type { UndoPorts } from '../../src/undo/ports.ts';
-import { fallsShort } from '../../src/undo/undo.ts';
 import { at, object, terminating } from './kube-values.ts';
 import { MemoryCluster } from './memory-cluster.ts';
 import { below, shopWith, storyOf } from './shop.ts';
@@ -12,7 +12,10 @@ const OTHER: Continuity = { kind: 'other', reason: 'it was restored' };
 const SHOP = { kind: 'namespace', text: 'shop', etcdPrefix: '/registry' } as const;
 
 function withoutScheduler(cluster: MemoryCluster, verdict: () => Continuity): Partial<UndoPorts> {
-  return { view: async () => ({ ...cluster.view, archive: null }), checkContinuity: async () => verdict() };
+  return {
+    view: async () => ({ ...cluster.view, archive: null }),
+    target: { kind: 'external', checkContinuity: async () => verdict() },
+  };
 }
 
 async function afterAccident(): Promise<MemoryCluster> {

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { parseTarget } from '../../runtime/history/moments.ts';
+import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { endDespiteHungFiles } from '../../runtime/machine/hung-files.ts';
 import type { PlacesRequest } from '../../runtime/restore/restore-from-places.ts';
 import type {

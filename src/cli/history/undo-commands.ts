@@ -1,4 +1,5 @@
-import type { PreparedUndo, UndoPoint, UndoReport } from '../../undo/ports.ts';
+import type { PreparedUndo, UndoReport } from '../../undo/ports.ts';
+import type { UndoPoint } from '../../undo/request.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { argumentsText, type CommandScope, type Options, undoCommand } from './history-text.ts';
 

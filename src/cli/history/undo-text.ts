@@ -1,8 +1,9 @@
 import { statusLine } from '../../assessment/phrase.ts';
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
-import type { KeyCount, Treatment } from '../../undo/plan.ts';
+import type { KeyCount } from '../../undo/key-counts.ts';
 import type { PreparedUndo, UndoReport } from '../../undo/ports.ts';
+import type { Treatment } from '../../undo/treatment.ts';
 import type { Outcome } from '../../undo/write.ts';
 import { plain } from '../common/colours.ts';
 import { labelledLines, paragraph } from '../common/text-layout.ts';

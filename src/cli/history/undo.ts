@@ -5,9 +5,11 @@ import { openExternalTarget } from '../../runtime/history/external-target.ts';
 import { shownLocation } from '../../runtime/history/snapshot.ts';
 import { openScheduledTarget, type UndoTarget } from '../../runtime/history/undo.ts';
 import { createSystemClock } from '../../runtime/machine/clock.ts';
+import { fallsShort } from '../../undo/check.ts';
 import type { GivenScope } from '../../undo/history/history.ts';
-import type { ClusterPorts, UndoPoint, UndoReport, UndoRequest } from '../../undo/ports.ts';
-import { fallsShort, runSnapshotUndo, runUndo } from '../../undo/undo.ts';
+import type { ClusterPorts, UndoReport } from '../../undo/ports.ts';
+import type { UndoPoint, UndoRequest } from '../../undo/request.ts';
+import { runSnapshotUndo, runUndo } from '../../undo/undo.ts';
 import { UndoError } from '../../undo/undo-error.ts';
 import { progressOn } from '../backup/progress.ts';
 import { Questions } from '../common/confirm.ts';
@@ -59,7 +61,7 @@ async function openTarget(scope: GivenScope, flags: UndoFlags): Promise<UndoTarg
 }
 
 async function undoInto(target: UndoTarget, scope: GivenScope, flags: UndoFlags): Promise<UndoReport | null> {
-  const { client, view, notify, checkContinuity } = target;
+  const { client, view, notify } = target;
   const request = requestOf(scope, flags);
   if (notify === null) remark('Without a scheduler, no audit log records this undo.');
 
@@ -95,7 +97,7 @@ async function undoInto(target: UndoTarget, scope: GivenScope, flags: UndoFlags)
   return await reading(flags, async (history) => {
     await remarkOnEpochs(history, [flags.to, flags.until], flags);
     return await withPorts(history.signal, (ports) =>
-      runUndo(request, { ...ports, history, checkContinuity }),
+      runUndo(request, { ...ports, history, target: target.target }),
     );
   });
 }

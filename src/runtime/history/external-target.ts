@@ -60,8 +60,11 @@ export async function openExternalTarget(
     client,
     view,
     notify: null,
-    checkContinuity: async ({ archive, signal }, epoch) =>
-      await checkAnyMember(endpoints, await readHistoryEnd(archive, epoch, signal), clock, signal),
+    target: {
+      kind: 'external',
+      checkContinuity: async ({ archive, signal }, epoch) =>
+        await checkAnyMember(endpoints, await readHistoryEnd(archive, epoch, signal), clock, signal),
+    },
     close: async () => {
       client.close();
       await etcd.close();

@@ -10,7 +10,7 @@ import type { SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
 
 /** The cluster that an undo writes to. */
-export interface UndoTarget extends Pick<UndoPorts, 'client' | 'view' | 'checkContinuity'> {
+export interface UndoTarget extends Pick<UndoPorts, 'client' | 'view' | 'target'> {
   readonly name: string;
   /** Writes to the audit log, if there is one. */
   readonly notify: ((notice: UndoNotice) => Promise<void>) | null;
@@ -32,6 +32,7 @@ export async function openScheduledTarget(
   const client = await reachCluster(scheduler, view, passwordFile);
   return {
     name: view.framework.name,
+    target: { kind: 'scheduled' },
     client,
     view: () => scheduler.view(),
     notify,

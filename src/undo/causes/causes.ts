@@ -106,7 +106,7 @@ export class CauseFinder {
     if (event.change === 'created') this.marks.noteCreated(object, now);
     const findBirth = (): Birth | null => this.#lifetimes.birthOf(event.key.toString('latin1'));
 
-    if (object.uid === null && event.change === 'changed') {
+    if (!object.isReadable && event.change === 'changed') {
       if (!isContainer(object)) {
         this.#hiddenMarks.noteChanged(object, findBirth(), event.version, now);
         return null;

@@ -50,7 +50,7 @@ export class Marks {
   readonly #marks = new RecentMap<Map<string, Mark>>();
 
   add(object: KubeObject, start: Start, now: Moment): Mark {
-    const evidence = object.uid === null ? 'suspected' : 'read';
+    const evidence = object.isReadable ? 'read' : 'suspected';
     return this.#put({ object, start, state: 'marked', atMs: now.atMs, evidence });
   }
 

@@ -40,8 +40,8 @@ export interface Surroundings {
 }
 
 /** Whether an object cannot be read, although its references decide over data. */
-export const isBlind = ({ uid, resource }: StoredObject): boolean =>
-  uid === null && (resource === CLAIMS || KEPT_BY.has(resource));
+export const isBlind = ({ isReadable, resource }: StoredObject): boolean =>
+  !isReadable && (resource === CLAIMS || KEPT_BY.has(resource));
 
 /** The claim of a volume or the snapshot of a content, if the data would be erased without it. */
 export const keeperOf = ({ references }: StoredObject): Reference | undefined =>
@@ -163,7 +163,7 @@ class Outlook {
   ): boolean {
     if (object === null) return false;
     if (mark === null || object.marks.includes(mark)) return true;
-    return object.uid === null && known !== undefined && this.#around.isSame(known, object);
+    return !object.isReadable && known !== undefined && this.#around.isSame(known, object);
   }
 
   #whyUnmet(object: StoredObject, reference: Reference): Cause | null {

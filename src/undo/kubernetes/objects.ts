@@ -8,7 +8,9 @@ import { type Fields, helmReleaseOf, type Reference, relationsOf } from './types
 
 /** What a stored Kubernetes object says about its place in the cluster. */
 export interface KubeObject extends ObjectKey {
-  /** `null` if the value cannot be read. Then only its key shows what it refers to. */
+  /** If the value is encrypted or in an unknown format, only its key shows what it refers to. */
+  readonly isReadable: boolean;
+  /** `null` if the value cannot be read. */
   readonly uid: string | null;
   /** A hash of a value that cannot be read. */
   readonly digest: string | null;
@@ -54,7 +56,7 @@ export function objectOf(key: ObjectKey, value: Buffer): KubeObject {
     ) {
       const isTerminating = metadata.each('deletionTimestamp:9').length > 0;
       const { versions, ...relations } = relationsOf(key, stored);
-      const plain = { uid: uid ?? '', digest: null, encryptionKey: 'identity' };
+      const plain = { isReadable: true, uid: uid ?? '', digest: null, encryptionKey: 'identity' };
       const helmStatus = helmReleaseOf(key) === null ? null : readHelmStatus(metadata);
       return { ...key, ...plain, isTerminating, helmStatus, ...relations, marks: [plain.uid, ...versions] };
     }
@@ -64,7 +66,7 @@ export function objectOf(key: ObjectKey, value: Buffer): KubeObject {
   const encryptionKey = CBOR_OR_YAML.test(header) ? 'identity' : encryptionKeyOf(value);
   const { references } = relationsOf(key, fieldsOf(null));
   const unread = { uid: null, digest: hash('sha256', value), isTerminating: false, marks: [], holds: [] };
-  return { ...key, ...unread, helmStatus: null, encryptionKey, references };
+  return { ...key, ...unread, isReadable: false, helmStatus: null, encryptionKey, references };
 }
 
 /** Returns the provider and the name of the key, such as `aescbc:v1:key1`, if kube-apiserver has encrypted the value. */

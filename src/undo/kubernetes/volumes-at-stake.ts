@@ -35,14 +35,14 @@ export function findVolumesAtStake(
     const volumes = storage.filter(({ resource }) => resource === VOLUMES);
 
     const bound = new Set(claims.flatMap(volumeNames));
-    const readable = new Set(volumes.flatMap(({ uid, name }) => (uid === null ? [] : name)));
+    const readable = new Set(volumes.flatMap(({ isReadable, name }) => (isReadable ? name : [])));
     for (const name of bound) if (!readable.has(name)) names.add(name);
     for (const volume of volumes) {
       const isReached = bound.has(volume.name) || volume.key === object.key || isClaimedIn(volume, object);
       if (isReached && isErasable(volume)) names.add(volume.name);
     }
 
-    for (const claim of claims) if (claim.uid === null) searched.add(claim.namespace);
+    for (const claim of claims) if (!claim.isReadable) searched.add(claim.namespace);
     if (!isClaimOrVolume(object) && !isKnown(object.namespace)) searched.add(object.namespace);
   }
 
@@ -54,7 +54,7 @@ function mayGoWith(claim: KubeObject, marked: KubeObject): boolean {
   if (isClaimOrVolume(marked)) return claim.key === marked.key;
   if (marked.namespace !== null && marked.namespace !== claim.namespace) return false;
 
-  return marked.isNamespace || claim.uid === null || claim.references.some(({ role }) => role === 'owner');
+  return marked.isNamespace || !claim.isReadable || claim.references.some(({ role }) => role === 'owner');
 }
 
 function volumeNames({ references }: KubeObject): string[] {
@@ -62,8 +62,8 @@ function volumeNames({ references }: KubeObject): string[] {
 }
 
 /** A volume whose policy is `Retain` does not depend on its claim. */
-function isErasable({ uid, references }: KubeObject): boolean {
-  return uid === null || references.some(({ role }) => role === 'claim');
+function isErasable({ isReadable, references }: KubeObject): boolean {
+  return !isReadable || references.some(({ role }) => role === 'claim');
 }
 
 function isClaimedIn({ references }: KubeObject, marked: KubeObject): boolean {

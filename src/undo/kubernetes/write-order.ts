@@ -183,7 +183,7 @@ function lowestLevelOf(object: StoredObject, newGroups: ReadonlySet<string>): nu
   if (object.resource === API_SERVICES && newGroups.has(apiGroupOf(object))) return LEVELS.data;
   if (object.isNamespace) return LEVELS.namespace;
   if (object.resource === VOLUMES) return LEVELS.data;
-  if (object.uid !== null || object.resource === DEFINITIONS) return 0;
+  if (object.isReadable || object.resource === DEFINITIONS) return 0;
   if (object.resource === CONTENTS) return LEVELS.data;
 
   const tier = 1 + UNREAD_ORDER.findIndex((resources) => resources.includes(object.resource));
@@ -201,5 +201,5 @@ function goesWith(object: StoredObject, { role }: Reference, target: StoredObjec
   if (role !== 'owner') return role === 'snapshot';
 
   const comesLate = target.isNamespace || target.resource === DEFINITIONS;
-  return target.uid !== null && !hasOwner(target) && !comesLate && target.namespace === object.namespace;
+  return target.isReadable && !hasOwner(target) && !comesLate && target.namespace === object.namespace;
 }

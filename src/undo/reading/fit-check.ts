@@ -132,7 +132,7 @@ export class FitCheck {
   }
 
   readonly #isSame = (past: StoredObject, living: StoredObject): boolean =>
-    past.uid !== null && living.uid !== null
+    past.isReadable && living.isReadable
       ? past.uid === living.uid
       : past.digest === living.digest ||
         past.createRevision === living.createRevision ||
@@ -188,7 +188,7 @@ export class FitCheck {
     this.#past = past;
     // An earlier undo may have put a claim back, and Kubernetes may have changed it since.
     const unread = new Map(
-      past.flatMap((each) => (each.uid === null && each.resource === CLAIMS ? [[each.key, each]] : [])),
+      past.flatMap((each) => (!each.isReadable && each.resource === CLAIMS ? [[each.key, each]] : [])),
     );
     if (unread.size === 0) return past;
     for await (const item of state.laterChanges({ ...all, has: (key) => unread.has(key.toString()) })) {

@@ -225,7 +225,7 @@ export class TracedKeys {
       }
 
       const trace = known ?? this.#put(key, { firstWrite: revision, isNew: change === 'created', end: null });
-      if (change === 'changed' && object?.uid === null) this.#suspect(trace, object, changes);
+      if (change === 'changed' && object?.isReadable === false) this.#suspect(trace, object, changes);
     };
     const { marked, deleted } = this.#causes.read(changes, visit);
 
@@ -245,7 +245,7 @@ export class TracedKeys {
   /** `helm uninstall --keep-history` marks a release and then deletes its objects, but keeps the release. */
   #noteHelm(change: Change, { groupId }: GroupedKeys, object: KubeObject | null, now: Moment): void {
     const { revision, atMs } = now;
-    if (change === 'changed' && object?.uid === null && helmReleaseOf(object) !== null)
+    if (change === 'changed' && object?.isReadable === false && helmReleaseOf(object) !== null)
       this.#helmWrites.set(groupId, { key: object.key, revision, atMs });
 
     const isInPeriod = this.#period.after < revision && revision <= this.#period.last;

@@ -4,7 +4,8 @@ import { revisionsIn } from '../history/changes.ts';
 import { type Entry, pairsOf } from '../history/entry.ts';
 import { type PastKeys, spool } from '../history/keys-at.ts';
 import type { Selection } from '../history/selection.ts';
-import type { UndoChoices, UndoPlanOptions } from '../plan.ts';
+import type { UndoRequest } from '../request.ts';
+import type { Choices } from '../treatment.ts';
 import { nameKey, type OtherValue, type OtherValues } from './other-values.ts';
 import { digestOf, findSecondLives } from './second-lives.ts';
 import { type KeyDeletion, type TracedKeys, type TraceOptions, tracePeriod } from './traced-keys.ts';
@@ -17,26 +18,23 @@ const EXAMPLES_MAX = 5;
 /** How far the log is read beyond what an undo needs, to name keys. So many writes of Kubernetes' take about 80 s. */
 const COMPARED_REVISIONS_MAX = 1_000_000n;
 
-export interface WantedKeys
-  extends Pick<UndoPlanOptions, 'past' | 'selection' | 'onWrite'>,
-    Pick<UndoChoices, 'until' | 'deletions'> {
+export interface WantedKeys extends Pick<Choices, 'until' | 'deletions'> {
+  readonly past: AsyncIterable<Entry>;
+  readonly selection: Selection;
+  /** Is called for each key that is to be written. */
+  readonly onWrite: (key: Buffer, isMissing: boolean) => void;
   /** Complete once the undo is planned. */
   readonly others: OtherValues;
   /** Why `others` may lack keys, or `null`. */
   readonly notCompared: string | null;
-  close(): Promise<void>;
-}
-
-interface Request extends Pick<UndoChoices, 'prune' | 'expired'> {
-  readonly beforeDeletion: boolean;
-  readonly scope: { readonly kind: string };
+  readonly close: () => Promise<void>;
 }
 
 /** @param past the selected keys at the point */
 export async function findWantedKeys(
   options: TraceOptions,
   past: PastKeys,
-  request: Request,
+  request: UndoRequest,
 ): Promise<WantedKeys> {
   if (request.beforeDeletion) return await keysBeforeDeletion(options, past, request);
   return await keysAtPoint(options, past, request);
@@ -56,7 +54,7 @@ export function keysWithoutLog(past: PastKeys, selection: Selection): WantedKeys
   };
 }
 
-async function keysAtPoint(options: TraceOptions, past: PastKeys, request: Request): Promise<WantedKeys> {
+async function keysAtPoint(options: TraceOptions, past: PastKeys, request: UndoRequest): Promise<WantedKeys> {
   const { history, selection, until: revision } = options;
   const { keys, ancestry, after } = await tracePeriod(options, past, COMPARED_REVISIONS_MAX);
   const others: OtherValues = new Map();
@@ -83,7 +81,7 @@ async function keysAtPoint(options: TraceOptions, past: PastKeys, request: Reque
 async function keysBeforeDeletion(
   options: TraceOptions,
   past: PastKeys,
-  request: Request,
+  request: UndoRequest,
 ): Promise<WantedKeys> {
   const { history, selection, until: revision } = options;
   const period = await tracePeriod(options, past);
@@ -158,7 +156,7 @@ async function keysBeforeDeletion(
 }
 
 /** A lock that has been released must not come back. But whoever names a single key wants it. */
-function isLeftAsRoutine({ isSteady, start }: KeyDeletion, { scope, expired }: Request): boolean {
+function isLeftAsRoutine({ isSteady, start }: KeyDeletion, { scope, expired }: UndoRequest): boolean {
   return scope.kind !== 'key' && (isSteady || (start.isLeased && !expired));
 }
 

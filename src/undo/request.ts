@@ -1,0 +1,25 @@
+import type { RestorePlan } from '../backup/restore/restore-plan.ts';
+import type { GivenScope } from './history/history.ts';
+import type { SnapshotPoint } from './history/snapshot.ts';
+
+/** The moment whose keys come back. */
+export type UndoPoint = RestorePlan | SnapshotPoint;
+
+/** What the command line asks for. */
+export interface UndoRequest {
+  readonly scope: GivenScope;
+  /** Whether the objects that depend on the selected ones are selected too. */
+  readonly cascade: boolean;
+  readonly to: string;
+  readonly until: string | undefined;
+  readonly epoch: number | undefined;
+  /** Selects the keys whose deletion began between the two moments, each with the value that it had then. */
+  readonly beforeDeletion: boolean;
+  readonly overwrite: boolean;
+  readonly prune: boolean;
+  /** Whether keys whose lease has ended come back, without a lease. */
+  readonly expired: boolean;
+  /** The encryption keys that kube-apiserver is known to have. */
+  readonly encryptionKeys: readonly string[];
+  readonly isDryRun: boolean;
+}
