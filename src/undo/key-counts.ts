@@ -5,9 +5,14 @@ export interface KeyCount {
 }
 const EXAMPLES_MAX = 100;
 
-export function countKey<K>(counts: Map<K, KeyCount>, kind: K, key: Uint8Array | string): void {
+export function countKey<K>(
+  counts: Map<K, KeyCount>,
+  kind: K,
+  key: Uint8Array | string,
+  listsAll = false,
+): void {
   const known = counts.get(kind) ?? { count: 0, keys: [] };
   known.count += 1;
-  if (known.keys.length < EXAMPLES_MAX) known.keys.push(Buffer.from(key));
+  if (listsAll || known.keys.length < EXAMPLES_MAX) known.keys.push(Buffer.from(key));
   counts.set(kind, known);
 }

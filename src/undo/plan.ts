@@ -1,22 +1,24 @@
 import { countKey, type KeyCount } from './key-counts.ts';
-import { type Cause, keeperOf, type Step } from './kubernetes/misfits.ts';
-import { ObjectIndex } from './kubernetes/object-index.ts';
-import { CLAIMS, VOLUMES } from './kubernetes/types.ts';
+import type { Cause, Step } from './kubernetes/misfits.ts';
+import type { StoredObject } from './kubernetes/stored-objects.ts';
 import { type Stage, stagesOf } from './kubernetes/write-order.ts';
 import type { Findings } from './read.ts';
+import type { RecreatedKey } from './reading/compare.ts';
+import { findRemarks, type Remark } from './remarks.ts';
 import type { Treatment } from './treatment.ts';
 
-/** Objects that come back, but not whole or not in a known order, and keys that come back without their lease. */
-export type Remark = 'unmarked' | 'volumeClaim' | 'ownerWasGone' | 'nodePort' | 'encrypted' | 'withoutLease';
-
 export interface UndoPlan {
+  /** Every selected key. Of each treatment, the keys that are no objects come first. */
   readonly treatments: ReadonlyMap<Treatment, KeyCount>;
+  /** Those of them that are Kubernetes' objects, unless they are as they were. */
+  readonly objects: ReadonlyMap<Treatment, readonly StoredObject[]>;
   readonly remarks: ReadonlyMap<Remark, KeyCount>;
   /** Every key that is `unsafe`. */
   readonly leftOut: ReadonlyMap<Step, Cause>;
+  readonly recreated: readonly RecreatedKey[];
   readonly bringsBackNamespace: boolean;
   readonly count: number;
-  /** The size of the keys and values that are written. */
+  /** The size of the keys and values that are written, at most. */
   readonly sizeBytes: number;
   /** The numbers of the writes that are not Kubernetes objects. */
   readonly plainWrites: readonly number[];
@@ -24,35 +26,50 @@ export interface UndoPlan {
 }
 
 /** Decides what is written, and in which order. It is pure. */
-export function planUndo({ comparison, misfits: leftOut, writes }: Findings): UndoPlan {
+export function planUndo(findings: Findings): UndoPlan {
+  const { comparison, misfits, controlled, living, writes } = findings;
   const { steps, plainWrites } = comparison;
-  const treatments = comparison.treatments;
-  const remarks = new Map<Remark, KeyCount>(comparison.withoutLease);
-  const kept = steps.filter((step) => !leftOut.has(step));
-  for (const { key } of leftOut.keys()) countKey(treatments, 'unsafe', key);
-  const returning = new ObjectIndex(kept.flatMap(({ wanted, found }) => (found === null && wanted) || []));
-  for (const { key, wanted, found } of kept) {
-    const keeper = wanted && keeperOf(wanted);
-    const claim = keeper && returning.find(wanted, keeper);
-    if (claim?.references.some((each) => each.role === 'owner' && returning.find(claim, each)))
-      countKey(remarks, 'ownerWasGone', key);
-    countKey(treatments, wanted === null ? 'prune' : found === null ? 'bringBack' : 'revert', key);
-    if (wanted !== null && found?.isTerminating) countKey(remarks, 'unmarked', key);
-    if (wanted?.isReadable === false) countKey(remarks, 'encrypted', key);
-    if (wanted?.resource === CLAIMS) countKey(remarks, 'volumeClaim', key);
-    const volume = wanted?.references.find(({ role }) => role === 'volume');
-    if (wanted && volume) countKey(remarks, 'volumeClaim', `${wanted.etcdPrefix}/${VOLUMES}/${volume.name}`);
-    if (wanted?.holds.some((value) => value.startsWith('node port') && !found?.holds.includes(value)))
-      countKey(remarks, 'nodePort', key);
-  }
+  const kept = steps.filter((step) => !misfits.has(step));
+  const objects = sortObjects(findings);
+
+  const treatments = new Map<Treatment, KeyCount>();
+  for (const [treatment, { count, keys }] of comparison.treatments)
+    treatments.set(treatment, { count, keys: [...keys] });
+  for (const [treatment, all] of objects) for (const { key } of all) countKey(treatments, treatment, key);
+
   return {
     treatments,
-    remarks,
-    leftOut,
-    plainWrites,
-    stages: stagesOf(kept),
+    objects,
+    remarks: new Map([...comparison.withoutLease, ...findRemarks(kept, living)]),
+    leftOut: new Map([...misfits].filter(([, cause]) => cause.kind !== 'controlled')),
+    recreated: comparison.recreated.filter(({ object }) => object === null || !controlled.has(object)),
+    bringsBackNamespace: kept.some(({ wanted, found }) => wanted?.isNamespace === true && found === null),
     count: plainWrites.length + kept.length,
     sizeBytes: writes.sizeBytes,
-    bringsBackNamespace: kept.some(({ wanted, found }) => wanted?.isNamespace === true && found === null),
+    plainWrites,
+    stages: stagesOf(kept),
   };
+}
+
+function sortObjects({ comparison, misfits, controlled }: Findings): Map<Treatment, StoredObject[]> {
+  const objects = new Map<Treatment, StoredObject[]>();
+  const add = (treatment: Treatment, object: StoredObject): void => {
+    const all = objects.get(treatment) ?? [];
+    all.push(object);
+    objects.set(treatment, all);
+  };
+
+  for (const { treatment, object } of comparison.unwritten)
+    add(controlled.has(object) ? 'controlled' : treatment, object);
+  for (const step of comparison.steps) {
+    const object = step.wanted ?? step.found;
+    if (object !== null) add(treatmentOfStep(step, misfits.get(step)), object);
+  }
+  return objects;
+}
+
+function treatmentOfStep({ wanted, found }: Step, cause: Cause | undefined): Treatment {
+  if (cause !== undefined) return cause.kind === 'controlled' ? 'controlled' : 'unsafe';
+  if (wanted === null) return 'prune';
+  return found === null ? 'bringBack' : 'revert';
 }

@@ -7,7 +7,7 @@ import type { History } from './history/history.ts';
 import type { Scope } from './history/selection.ts';
 import type { VolumesAtStake } from './kubernetes/volumes-at-stake.ts';
 import type { UndoPlan } from './plan.ts';
-import type { WantedKeys } from './reading/wanted-keys.ts';
+import type { Findings } from './read.ts';
 import type { MemberSpace } from './refusals.ts';
 import type { UndoPoint } from './request.ts';
 import type { Unmarking } from './stop-deletion.ts';
@@ -24,7 +24,7 @@ export interface ClusterPorts {
   readonly protect: (volumes: VolumesAtStake) => void;
   previewStop(planned: PlannedStop): void;
   confirmStop(planned: PlannedStop): Promise<boolean>;
-  onStopped(keys: readonly string[]): void;
+  onStopped(keys: readonly string[], etcdPrefixes: readonly string[]): void;
   preview(prepared: PreparedUndo): void;
   confirm(prepared: PreparedUndo): Promise<boolean>;
   readonly remark: (text: string) => void;
@@ -39,11 +39,14 @@ export interface UndoPorts extends ClusterPorts {
 export interface PlannedStop {
   readonly scope: Scope;
   readonly point: RestorePlan;
+  readonly etcdPrefixes: readonly string[];
   readonly unmarkings: readonly Unmarking[];
 }
 
-export interface PreparedUndo extends Pick<WantedKeys, 'others' | 'notCompared'> {
+export interface PreparedUndo
+  extends Pick<Findings, 'others' | 'notCompared' | 'unknownNames' | 'deletedLater'> {
   readonly scope: Scope;
+  readonly etcdPrefixes: readonly string[];
   readonly point: UndoPoint;
   readonly plan: UndoPlan;
   /** Whether the archive will have the cluster's present keys, which are needed to take the undo back. */

@@ -49,7 +49,7 @@ export async function putBack(
 
 async function show(
   { scope, point, state, log, etcdPrefixes, whyOnlyMissing }: Selected,
-  { others, notCompared }: Findings,
+  { others, notCompared, unknownNames, deletedLater }: Findings,
   plan: UndoPlan,
   ports: ClusterPorts,
 ): Promise<PreparedUndo> {
@@ -63,7 +63,18 @@ async function show(
   });
 
   const isOwnArchive = log?.guard.isOwnArchive === true;
-  const prepared = { scope, point, plan, others, notCompared, isOwnArchive, whyOnlyMissing };
+  const prepared = {
+    scope,
+    etcdPrefixes,
+    point,
+    plan,
+    others,
+    notCompared,
+    unknownNames,
+    deletedLater,
+    isOwnArchive,
+    whyOnlyMissing,
+  };
   ports.preview(prepared);
   return prepared;
 }
@@ -156,7 +167,7 @@ async function tryRevision({ client, clock }: ClusterPorts): Promise<bigint | nu
 }
 
 function findInverse(
-  { request, scope, log }: Selected,
+  { scope, reach, log }: Selected,
   plan: UndoPlan,
   before: bigint,
   last: bigint | null,
@@ -164,7 +175,7 @@ function findInverse(
   if (log?.guard.isOwnArchive !== true || last === null || last <= before) return null;
 
   // What controllers have created since must not outlive a Namespace that is deleted again.
-  const isWhole = (scope.kind === 'namespace' || request.cascade) && plan.bringsBackNamespace;
+  const isWhole = (scope.kind === 'namespace' || reach !== null) && plan.bringsBackNamespace;
   return { to: before, until: isWhole ? undefined : last };
 }
 

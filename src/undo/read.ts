@@ -1,17 +1,30 @@
 import type { UndoClient } from '../etcd/undo-port.ts';
 import { awaitRevision } from './archive-guard.ts';
+import type { PastKeys } from './history/keys-at.ts';
+import { namedBy, type Selection, selectionOf } from './history/selection.ts';
+import type { ControlledPods } from './kubernetes/controlled-pods.ts';
 import type { Cause, Step } from './kubernetes/misfits.ts';
+import type { ObjectName } from './kubernetes/names.ts';
+import type { StoredObject } from './kubernetes/stored-objects.ts';
 import type { PlannedWrites } from './planned-writes.ts';
 import { type Comparison, compare } from './reading/compare.ts';
 import { FitCheck } from './reading/fit-check.ts';
+import { type TraceOptions, tracePeriod } from './reading/traced-keys.ts';
 import { findWantedKeys, keysWithoutLog, type WantedKeys } from './reading/wanted-keys.ts';
-import { checkPastNamespace } from './refusals.ts';
-import type { Selected } from './select.ts';
+import { checkPastNamespace, checkPastObjects } from './refusals.ts';
+import type { Selected, UndoLog } from './select.ts';
 
 /** All that the backup and the running cluster say about the selected keys. */
 export interface Findings extends Pick<WantedKeys, 'others' | 'notCompared'> {
   readonly comparison: Comparison;
   readonly misfits: ReadonlyMap<Step, Cause>;
+  /** The objects of the cluster that the steps touch or refer to. */
+  readonly living: ReadonlyMap<string, StoredObject>;
+  readonly controlled: ControlledPods;
+  /** The names of `--object` that no object had at the point. */
+  readonly unknownNames: readonly ObjectName[];
+  /** The keys that a misfit needs, but whose deletion began after `--until`, and so was no part of the accident. */
+  readonly deletedLater: ReadonlySet<string>;
   readonly writes: PlannedWrites;
   /** Judges the steps again while they are written. */
   readonly fit: FitCheck;
@@ -30,37 +43,79 @@ export async function readFindings(
   selected: Selected,
   { client, stopped, writes }: ReadOptions,
 ): Promise<Findings> {
-  const { request, state, etcdPrefixes } = selected;
-  const fit = new FitCheck({ state, client, etcdPrefixes });
+  const { request, scope, reach, state, log, etcdPrefixes } = selected;
+  const fit = new FitCheck({ state, client, etcdPrefixes, isNamed: namedBy(scope) });
 
-  const wanted = await readWantedKeys(selected, fit, client);
-  const comparison = await compare({ selected, wanted, stopped, client, writes }).finally(wanted.close);
-
-  const { steps } = comparison;
-  const lostKeys = await fit.lostKeys(steps, request.encryptionKeys);
-  const misfits = steps.length === 0 ? lostKeys : (await fit.judge(steps, lostKeys)).misfits;
-  return { comparison, misfits, writes, fit, others: wanted.others, notCompared: wanted.notCompared };
-}
-
-async function readWantedKeys(selected: Selected, fit: FitCheck, client: UndoClient): Promise<WantedKeys> {
-  const { request, scope, state, log, etcdPrefixes } = selected;
-  const selection = request.cascade
-    ? await fit.cascade(selected.selection, request.prune)
-    : selected.selection;
+  const selection =
+    reach === null ? selected.selection : await fit.cascade(selected.selection, reach, request.prune);
   if (request.beforeDeletion && log?.until === null)
     await awaitRevision(await client.revision(state.signal), log.guard);
   const past = await state.keys(selection);
+  const unknownNames = await checkPast(selected, past);
+
+  const wanted =
+    log === null
+      ? keysWithoutLog(past, selection)
+      : await findWantedKeys(traceOptions(log, selection, etcdPrefixes), past, request, namedBy(scope));
+  const comparison = await compare({ selected, wanted, stopped, client, writes }).finally(wanted.close);
+
+  const { steps, unwritten } = comparison;
+  const lostKeys = await fit.lostKeys(steps, request.encryptionKeys);
+  const { misfits, living } =
+    steps.length === 0
+      ? { misfits: lostKeys, living: new Map<string, StoredObject>() }
+      : await fit.judge(steps, lostKeys);
+  for (const step of steps)
+    if (misfits.get(step)?.kind !== 'controlled') wanted.onWrite(Buffer.from(step.key), step.found === null);
+
+  return {
+    comparison,
+    misfits,
+    living,
+    controlled: fit.controlledAmong([...living.values(), ...unwritten.map(({ object }) => object)]),
+    unknownNames,
+    deletedLater: await findDeletedLater(selected, misfits.values()),
+    others: wanted.others,
+    notCompared: wanted.notCompared,
+    writes,
+    fit,
+  };
+}
+
+/** Refuses a scope that did not exist at the point. Returns the names that did not, if others did. */
+async function checkPast({ request, scope, state, log }: Selected, past: PastKeys): Promise<ObjectName[]> {
+  const { revision } = state;
+  if (scope.kind === 'object') return request.prune ? [] : await checkPastObjects(scope, past, revision);
 
   // With a prefix that was only guessed, a missing namespace may mean that the guess is wrong.
   const mayBeAbsent = request.prune && request.scope.etcdPrefix !== undefined;
   if (scope.kind === 'namespace')
-    await checkPastNamespace(scope, past, { revision: state.revision, mayBeAbsent, hasLog: log !== null });
+    await checkPastNamespace(scope, past, { revision, mayBeAbsent, hasLog: log !== null });
+  return [];
+}
 
-  if (log === null) return keysWithoutLog(past, selection);
-  const { guard, point, until } = log;
-  return await findWantedKeys(
-    { history: guard.history, point, until, selection, etcdPrefixes },
-    past,
-    request,
-  );
+async function findDeletedLater(
+  { log, etcdPrefixes }: Selected,
+  causes: Iterable<Cause>,
+): Promise<Set<string>> {
+  const needed = new Set<string>();
+  for (const cause of causes)
+    if (cause.kind === 'needs' && cause.state === 'gone' && cause.undoFirst !== null)
+      needed.add(cause.undoFirst);
+  if (log?.until == null || needed.size === 0) return new Set();
+
+  const selection = {
+    ...selectionOf({ kind: 'prefix', text: '' }),
+    has: (key: Buffer) => needed.has(key.toString()),
+  };
+  const { keys } = await tracePeriod(traceOptions(log, selection, etcdPrefixes));
+  return new Set([...needed].filter((key) => keys.problem === null && keys.find(Buffer.from(key)) === null));
+}
+
+function traceOptions(
+  { guard, point, until }: UndoLog,
+  selection: Selection,
+  etcdPrefixes: readonly string[],
+): TraceOptions {
+  return { history: guard.history, point, until, selection, etcdPrefixes };
 }

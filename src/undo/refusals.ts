@@ -3,7 +3,8 @@ import { formatBytes } from '../base/quantities.ts';
 import type { UndoClient } from '../etcd/undo-port.ts';
 import { asEntry, type Entry } from './history/entry.ts';
 import type { Scope } from './history/selection.ts';
-import { namespaceKeyOf } from './kubernetes/keys.ts';
+import { namespaceKeyOf, type ObjectKey, objectKeyOf } from './kubernetes/keys.ts';
+import { matchNames, nameText, type ObjectName } from './kubernetes/names.ts';
 import { storedObjectOf } from './kubernetes/stored-objects.ts';
 import type { UndoPlan } from './plan.ts';
 import { notServing, UndoError } from './undo-error.ts';
@@ -39,6 +40,30 @@ export async function checkPastNamespace(
   throw new UndoError('no-namespace', `${what} at revision ${revision}`, {
     hint: sentences`To find the revision just before its deletion, run ${command('backup log --namespace', name, '--summary')}.`,
   });
+}
+
+/** Returns the names that no object had, unless that holds for all. */
+export async function checkPastObjects(
+  { names, etcdPrefix }: Scope & { readonly kind: 'object' },
+  past: AsyncIterable<Entry>,
+  revision: bigint,
+): Promise<ObjectName[]> {
+  const isNamed = matchNames(names);
+  const found: ObjectKey[] = [];
+  for await (const { key } of past) {
+    const object = objectKeyOf(key, [etcdPrefix]);
+    if (object !== null && isNamed(object)) found.push(object);
+  }
+
+  const unknown = names.filter((name) => !found.some(matchNames([name])));
+  if (found.length > 0) return unknown;
+  throw new UndoError(
+    'no-object',
+    `there was no ${unknown.map(nameText).join(' and no ')} at revision ${revision}`,
+    {
+      hint: sentences`Check the kind and the namespace. To find what was deleted, and when, run ${command('backup log --summary')}.`,
+    },
+  );
 }
 
 /** @param whyNoStop why this undo could not have stopped a deletion, or `null` */

@@ -22,4 +22,6 @@ export interface UndoRequest {
   /** The encryption keys that kube-apiserver is known to have. */
   readonly encryptionKeys: readonly string[];
   readonly isDryRun: boolean;
+  /** Whether the plan is to name every key, and not only the first ones. */
+  readonly listsAll: boolean;
 }

@@ -4,6 +4,7 @@ import { type ArchiveGuard, coveredPoint, whyNoOverwrite } from './archive-guard
 import { findScope, type PastState, stateAt } from './history/history.ts';
 import type { Scope, Selection } from './history/selection.ts';
 import { findSnapshotScope, type Snapshot } from './history/snapshot.ts';
+import type { Reach } from './kubernetes/stored-objects.ts';
 import type { ClusterPorts, UndoPorts } from './ports.ts';
 import type { UndoPoint, UndoRequest } from './request.ts';
 import { protectSelectedVolumes } from './stop-deletion.ts';
@@ -21,6 +22,8 @@ export interface Selected<Log extends UndoLog | null = UndoLog | null> {
   readonly request: UndoRequest;
   readonly scope: Scope;
   readonly selection: Selection;
+  /** Which other objects go with those of `selection`, if any. */
+  readonly reach: Reach | null;
   readonly etcdPrefixes: readonly string[];
   readonly point: UndoPoint;
   readonly state: PastState;
@@ -44,6 +47,7 @@ export async function selectInSnapshot(
     request,
     scope,
     selection,
+    reach: findReach(request),
     etcdPrefixes,
     point: snapshot,
     state: snapshot,
@@ -80,12 +84,18 @@ export async function selectInArchive(request: UndoRequest, ports: UndoPorts): P
     request,
     scope,
     selection,
+    reach: findReach(request),
     etcdPrefixes,
     point,
     state,
     log: { guard, point, until },
     whyOnlyMissing,
   };
+}
+
+function findReach({ cascade, scope }: UndoRequest): Reach | null {
+  if (cascade) return 'dependents';
+  return scope.kind === 'object' ? 'owned' : null;
 }
 
 async function createGuard({ history, target, view, clock, remark }: UndoPorts): Promise<ArchiveGuard> {

@@ -5,8 +5,9 @@ import { type ArchiveGuard, awaitArchived, awaitRevision } from './archive-guard
 import { PASS_PAUSE_MS } from './causes/marks.ts';
 import { asEntry, bufferOf, type Entry } from './history/entry.ts';
 import { type Selection, selectionOf } from './history/selection.ts';
+import { isEphemeralClaim } from './kubernetes/controlled-pods.ts';
 import { namespaceKeyOf } from './kubernetes/keys.ts';
-import { LivingObjects, type StoredObject, storedObjectOf } from './kubernetes/stored-objects.ts';
+import { LivingObjects, type Reach, type StoredObject, storedObjectOf } from './kubernetes/stored-objects.ts';
 import { CLAIMS, DEFINITIONS, isContainer, VOLUMES } from './kubernetes/types.ts';
 import { unmarkedValue } from './kubernetes/unmarked-value.ts';
 import { findVolumesAtStake, type VolumesAtStake } from './kubernetes/volumes-at-stake.ts';
@@ -23,7 +24,7 @@ import { type KeyDeletion, type TracedKeys, type TraceOptions, tracePeriod } fro
 export interface StopOptions extends TraceOptions {
   readonly client: UndoClient;
   readonly guard: ArchiveGuard;
-  readonly cascade: boolean;
+  readonly reach: Reach | null;
   /** Is called as soon as an object is seen to be marked, before anything that could wait or refuse. */
   readonly protect: (volumes: VolumesAtStake) => void;
 }
@@ -125,9 +126,9 @@ export class DeletionStop {
   }
 
   async #findSuspects(): Promise<Suspect[]> {
-    const { client, history, point, selection, etcdPrefixes, cascade } = this.#options;
+    const { client, history, point, selection, etcdPrefixes, reach } = this.#options;
     const has = (key: Buffer, modRevision: bigint): boolean =>
-      (cascade || selection.has(key)) && this.#cleared.get(key.toString()) !== modRevision;
+      (reach !== null || selection.has(key)) && this.#cleared.get(key.toString()) !== modRevision;
 
     const suspects: Suspect[] = [];
     for (const resource of STOPPED_RESOURCES) {
@@ -173,11 +174,13 @@ export class DeletionStop {
   }
 
   #isPartOfAccident(object: StoredObject, { start, isOpenGuess }: KeyDeletion): boolean {
-    const { point, selection } = this.#options;
+    const { point, selection, reach } = this.#options;
     const first = start.keys.object;
     if (start.revision <= point.revision) return false;
     if (!object.isReadable && !isOpenGuess && !this.stopped.has(first?.key ?? '')) return false;
     if (selection.has(Buffer.from(object.key))) return true;
+
+    if (reach === 'owned') return first !== null && selection.has(Buffer.from(first.key));
 
     // The log does not show every owner. So a cascade leaves out only what is known to have begun elsewhere.
     if (first === null) return true;
@@ -288,6 +291,8 @@ function hasChangedSince({ createRevision, modRevision }: StoredObject, revision
 }
 
 function mayBeMarked(object: StoredObject, { value }: Entry, since: bigint): boolean {
+  // It ends with its pod, and would keep a new pod of the same name from starting.
+  if (isEphemeralClaim(object)) return false;
   if (object.isTerminating) return true;
   if (object.encryptionKey === null || !hasChangedSince(object, since)) return false;
 

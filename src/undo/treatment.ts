@@ -29,6 +29,8 @@ export type Treatment =
   | 'changedLater'
   /** The key would be reverted or pruned, but `isOnlyMissing` is set. */
   | 'notArchived'
+  /** A controller makes the object: it is a pod, was made for one, or follows from an object that is reverted. */
+  | 'controlled'
   /** The write would do harm, or Kubernetes would delete the object again. */
   | 'unsafe';
 

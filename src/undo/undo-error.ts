@@ -5,6 +5,8 @@ import { command, sentences } from '../base/message.ts';
 export class UndoError extends CodedError<
   /** The namespace did not exist at the chosen moment, or was already being deleted. */
   | 'no-namespace'
+  /** None of the objects that `--object` names existed at the chosen moment. */
+  | 'no-object'
   /** Kubernetes is still deleting the namespace, and that did not begin in the chosen period. */
   | 'namespace-terminating'
   /** The archive does not hold the chosen moment yet, or the values that would be overwritten or deleted. */

@@ -24,10 +24,9 @@ export async function runSnapshotUndo(
  */
 export async function runUndo(request: UndoRequest, ports: UndoPorts): Promise<UndoReport | null> {
   const selected = await selectInArchive(request, ports);
-  const { scope, selection, etcdPrefixes, whyOnlyMissing } = selected;
+  const { scope, selection, reach, etcdPrefixes, whyOnlyMissing } = selected;
   const { guard, point, until } = selected.log;
   const { history, client, protect } = ports;
-  const { cascade } = request;
   const stop = new DeletionStop({
     history,
     point,
@@ -37,13 +36,13 @@ export async function runUndo(request: UndoRequest, ports: UndoPorts): Promise<U
     guard,
     client,
     protect,
-    cascade,
+    reach,
   });
 
   const unmarkings = whyOnlyMissing === null ? await stop.plan() : [];
   if (unmarkings.length === 0) return { ...(await putBack(selected, ports, new Set())), stop: null };
 
-  const planned = { scope, point, unmarkings };
+  const planned = { scope, point, etcdPrefixes, unmarkings };
   ports.previewStop(planned);
   if (request.isDryRun) {
     const keys = new Set(unmarkings.map(({ object }) => object.key));
@@ -67,7 +66,7 @@ export async function runUndo(request: UndoRequest, ports: UndoPorts): Promise<U
 async function stopDeletion(
   stop: DeletionStop,
   keys: number,
-  { point, state }: Selected,
+  { point, state, etcdPrefixes }: Selected,
   ports: ClusterPorts,
 ): Promise<void> {
   const revisionBefore = String(await ports.client.revision(state.signal));
@@ -94,7 +93,7 @@ async function stopDeletion(
       },
     );
   }
-  ports.onStopped([...stop.stopped]);
+  ports.onStopped([...stop.stopped], etcdPrefixes);
 }
 
 function unfinished(state: string, cause: unknown): UndoError {

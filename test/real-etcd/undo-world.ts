@@ -86,6 +86,7 @@ export async function startUndoWorld(binary: EtcdBinary, more: readonly string[]
         cascade: false,
         beforeDeletion: false,
         isDryRun: false,
+        listsAll: false,
         encryptionKeys: [],
         ...given,
       };

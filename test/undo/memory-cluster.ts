@@ -107,6 +107,7 @@ export class MemoryCluster {
         cascade: false,
         beforeDeletion: false,
         isDryRun: false,
+        listsAll: false,
         encryptionKeys: [],
         ...defaults,
         ...request,

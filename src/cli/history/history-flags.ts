@@ -1,3 +1,4 @@
+import type { ObjectName } from '../../undo/kubernetes/names.ts';
 import type { ArchiveFlags } from '../backup/archive-flags.ts';
 import type { ConnectionFlags } from '../common/scheduler-flags.ts';
 import type { EndpointFlags } from './endpoint-flags.ts';
@@ -7,6 +8,7 @@ export interface HistoryFlags extends ArchiveFlags {
   readonly snapshot?: string;
   readonly prefix?: Buffer | true;
   readonly namespace?: string;
+  readonly object?: readonly ObjectName[];
   readonly etcdPrefix?: string;
   readonly epoch?: number;
   readonly workDir?: string;
@@ -35,6 +37,7 @@ export interface UndoFlags extends HistoryFlags, ConnectionFlags, EndpointFlags 
   readonly overwrite?: true;
   readonly prune?: true;
   readonly includeExpired?: true;
+  readonly list?: true;
   readonly dryRun?: true;
   readonly yes?: true;
 }

@@ -6,8 +6,9 @@ import { quote } from '../../base/shell-quote.ts';
 import { placeFlagsOf } from '../../protocol/stores/place-options.ts';
 import { shownLocation } from '../../runtime/history/snapshot.ts';
 import type { HistoryItem } from '../../undo/history/changes.ts';
-import type { GivenScope } from '../../undo/history/history.ts';
+import type { ScopeArguments } from '../../undo/history/history.ts';
 import type { SnapshotPoint } from '../../undo/history/snapshot.ts';
+import { objectArgument } from '../../undo/kubernetes/names.ts';
 import { knownCircumstances, missingOptions } from '../common/advised-options.ts';
 import { dcosMode } from '../common/dcos-mode.ts';
 import type { HistoryFlags } from './history-flags.ts';
@@ -21,11 +22,10 @@ export function pointText(
   return `revision ${revision} of epoch ${ancestry.epoch.document.epoch}${atMs === null ? '' : ` (${timeText(atMs)})`}`;
 }
 
-export type CommandScope = Pick<GivenScope, 'kind' | 'text'>;
 export type Options = Readonly<Record<string, string | Buffer | number | bigint | true | undefined>>;
 
 /** Returns a `backup undo` command line that reaches the same backup and cluster as this command. */
-export function undoCommand(flags: HistoryFlags, scope: CommandScope, options: Options): string {
+export function undoCommand(flags: HistoryFlags, scope: ScopeArguments, options: Options): string {
   const connection =
     options['endpoints'] === undefined ? missingOptions('backup undo', knownCircumstances()) : '';
   const program = dcosMode()?.programFor('backup undo') ?? 'etcd-mesos';
@@ -42,7 +42,13 @@ function sourceOptions(flags: HistoryFlags): Options {
   return { archive, ...placeFlagsOf(flags) };
 }
 
-export function argumentsText({ kind, text }: CommandScope, options: Options, more = ''): string {
+export function argumentsText(scope: ScopeArguments, options: Options, more = ''): string {
+  if (scope.kind === 'object') {
+    const objects = scope.names.map((name) => optionsText({ object: objectArgument(name) }));
+    return `${objects.join(' ')} ${optionsText(options)}${more}`;
+  }
+
+  const { kind, text } = scope;
   if (kind !== 'key') return optionsText({ [kind]: text, ...options }) + more;
   return `${optionsText(options)}${more}${String(text).startsWith('-') ? ' --' : ''} ${wordOf(text)}`;
 }

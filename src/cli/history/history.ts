@@ -3,6 +3,7 @@ import { command, sentences } from '../../base/message.ts';
 import { snapshotLocationKind } from '../../protocol/options/recovery-options.ts';
 import { bytesOfArgument } from '../../runtime/machine/argument-bytes.ts';
 import type { GivenScope } from '../../undo/history/history.ts';
+import { isNamespaced, type ObjectName, parseObjectName } from '../../undo/kubernetes/names.ts';
 import { addArchiveOptions, MOMENT, parseEpoch, parseMoment, WORK_DIR } from '../backup/archive-flags.ts';
 import { parseNonEmpty, parsePath, parserOf } from '../common/option-values.ts';
 import { forReader } from '../common/reader.ts';
@@ -29,7 +30,10 @@ export function registerHistory(backup: Command): void {
       parseMoment,
     )
     .option('--to <moment>', MOMENT, parseMoment, 'head')
-    .option('--summary', 'Count the changes by time and prefix, and show the largest deletions')
+    .option(
+      '--summary',
+      'Count the changes by time and prefix, and show the largest deletions and the latest edits',
+    )
     .addOption(new Option('--values', VALUES).conflicts('summary'))
     .action(async (key: Buffer | undefined, flags: LogFlags) => {
       await (await import('./log.ts')).printLog(scopeOf(log, key, flags) ?? everything(flags), flags);
@@ -38,7 +42,8 @@ export function registerHistory(backup: Command): void {
     .description('Print keys as they were at some moment, as etcdctl get does')
     .option('--at <moment>', MOMENT, parseMoment, 'head');
   addKeyFormats(get).action(async (key: Buffer | undefined, flags: GetFlags) => {
-    const scope = scopeOf(get, key, flags) ?? get.error('error: specify a key, --prefix or --namespace');
+    const scope =
+      scopeOf(get, key, flags) ?? get.error('error: specify a key, --prefix, --namespace or --object');
     await (await import('./get.ts')).printKeys(scope, flags);
   });
   const diff = backup
@@ -105,6 +110,7 @@ function registerUndo(undo: Command): void {
       'Encryption keys that kube-apiserver can read although no object uses them, such as aescbc:v1:key1',
       parseKeyNames,
     )
+    .option('--list', 'Name every key in the preview')
     .addOption(new Option('--dry-run', 'Show the preview, and change nothing').conflicts('yes'))
     .option('--yes', 'Do not ask for confirmation');
   undo.on('option:snapshot', () => {
@@ -117,8 +123,9 @@ function registerUndo(undo: Command): void {
       '\nExit code: 0 on success, 1 if the undo is refused, declined or unfinished, or if an object is left out as harmful, stays marked for deletion or is deleted again, 2 for invalid input.',
     )
     .action(async (key: Buffer | undefined, flags: UndoFlags) => {
-      const scope = scopeOf(undo, key, flags) ?? undo.error('error: specify a key, --prefix or --namespace');
-      if (scope.text.length === 0) {
+      const scope =
+        scopeOf(undo, key, flags) ?? undo.error('error: specify a key, --prefix, --namespace or --object');
+      if (scope.kind === 'prefix' && scope.text.length === 0) {
         const way =
           flags.endpoints === undefined
             ? sentences`use ${command('restore --into-cluster')}`
@@ -140,6 +147,14 @@ function addScope(command: Command, otherwise?: string): Command {
     .addOption(
       new Option('--namespace <name>', 'Select a Kubernetes namespace and its objects')
         .argParser(parseNamespace)
+        .conflicts('prefix'),
+    )
+    .addOption(
+      new Option(
+        '--object <kind/name>',
+        'Select a Kubernetes object, such as deployment/shop/web, or deployment/web with --namespace. An undo also selects what it owns. Repeatable',
+      )
+        .argParser(parseObject)
         .conflicts('prefix'),
     )
     .option(
@@ -181,6 +196,13 @@ const everything = ({ etcdPrefix }: HistoryFlags): GivenScope => ({ kind: 'prefi
 /** Returns `null` if the command line selects nothing. */
 function scopeOf(command: Command, key: Buffer | undefined, flags: HistoryFlags): GivenScope | null {
   const { prefix, namespace, etcdPrefix } = flags;
+  if (flags.object !== undefined) {
+    if (key !== undefined)
+      command.error('error: specify either a key or --object. For several objects, repeat --object');
+    const names = flags.object.map((name) => placeObject(command, name, namespace ?? null));
+    return { kind: 'object', names, etcdPrefix };
+  }
+
   if (key !== undefined && (namespace !== undefined || prefix instanceof Buffer))
     command.error('error: specify only one of a key, a prefix and a namespace');
   if (namespace !== undefined) return { kind: 'namespace', text: namespace, etcdPrefix };
@@ -188,6 +210,28 @@ function scopeOf(command: Command, key: Buffer | undefined, flags: HistoryFlags)
   if (key === undefined) return prefix === undefined ? null : command.error('error: --prefix needs a prefix');
   if (key.length === 0 && prefix === undefined) command.error('error: the key is empty');
   return { kind: prefix === true ? 'prefix' : 'key', text: key, etcdPrefix };
+}
+
+/** As for kubectl, `--namespace` does not apply to a cluster-wide kind. There is no default namespace, though. */
+function placeObject(command: Command, object: ObjectName, namespace: string | null): ObjectName {
+  const { kind, name } = object;
+  const placed = { kind, namespace: object.namespace ?? namespace, name };
+  const needsNamespace = isNamespaced(object);
+
+  if (needsNamespace === false && object.namespace !== null)
+    command.error(`error: ${kind} is a cluster-wide kind. Write --object ${kind}/NAME`);
+  if (needsNamespace === true && placed.namespace === null)
+    command.error(
+      `error: ${kind} is a kind with a namespace. Add --namespace, or write --object ${kind}/NAMESPACE/NAME`,
+    );
+  return needsNamespace === false ? object : placed;
+}
+
+function parseObject(text: string, earlier: readonly ObjectName[] = []): readonly ObjectName[] {
+  const name = parseObjectName(text);
+  if (name === null)
+    throw new InvalidArgumentError('It must be KIND/NAME or KIND/NAMESPACE/NAME, such as secret/shop/db.');
+  return [...earlier, name];
 }
 
 export function parseKey(text: string): Buffer {

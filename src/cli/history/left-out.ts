@@ -1,10 +1,12 @@
 import { printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { Cause } from '../../undo/kubernetes/misfits.ts';
+import { keyText } from '../../undo/kubernetes/names.ts';
 import type { UndoPlan } from '../../undo/plan.ts';
 import type { PreparedUndo } from '../../undo/ports.ts';
 import { paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
+import { shownKey } from './object-lists.ts';
 import { commandForKey, commandWith } from './undo-commands.ts';
 import { retainCommand } from './volume-patches.ts';
 
@@ -34,6 +36,9 @@ const ROLES: Readonly<Record<Role, readonly [name: string, harm: string]>> = {
   ],
 };
 const STATES = { gone: 'is gone', terminating: 'is being deleted', different: 'is not the same any more' };
+/** Nothing here shows whether the machine still runs. A Node without one would take pods that never start. */
+const NODE_GONE =
+  'If its machine still runs, restart its kubelet, which registers it again, and repeat this undo. Otherwise create the pods anew.';
 const REMEDIES = {
   gone: { advice: 'Bring it back', options: { cascade: true } },
   terminating: { advice: 'Stop its deletion now', options: { cascade: true, 'before-deletion': true } },
@@ -49,21 +54,32 @@ export function leftOutOf(causes: UndoPlan['leftOut'], undo: PreparedUndo, flags
   }));
 }
 
-export const leftOutLines = (all: readonly LeftOut[]): string[] =>
+export const leftOutLines = (all: readonly LeftOut[], etcdPrefixes: readonly string[]): string[] =>
   all.flatMap(({ keys, reason, command }) => [
     '',
     `${countOf(keys.length, 'key')} LEFT OUT:`,
-    ...keys.map((key) => `    ${printable(key)}`),
+    ...keys.map((key) => `    ${shownKey(key, etcdPrefixes)}`),
     ...paragraph(reason),
     ...(command === null ? [] : [`  ${printable(command)}`]),
   ]);
 
 function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftOut, 'keys'> {
+  const show = (key: string): string => keyText(key, undo.etcdPrefixes);
   switch (cause.kind) {
     case 'needs': {
       const { role, target, state, undoFirst } = cause;
       const [name, harm] = ROLES[role];
-      const why = `They need ${name} ${target}, which ${STATES[state]}: ${harm}.`;
+      const shown = show(target);
+      const what = shown === target || role === 'owner' ? `${name} ${shown}` : shown;
+      const why = `They need ${what}, which ${STATES[state]}: ${harm}.`;
+      if (role === 'node' && state === 'gone') return { reason: `${why} ${NODE_GONE}`, command: null };
+      if (undoFirst !== null && undo.deletedLater.has(undoFirst)) {
+        const later = `The deletion of ${show(undoFirst)} began after --until, and may have been meant.`;
+        return {
+          reason: `${why} ${later} If not, undo it first: backup log --summary lists it.`,
+          command: null,
+        };
+      }
       if (undoFirst === null) {
         const step =
           flags.snapshot === undefined
@@ -79,7 +95,7 @@ function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftO
       };
     }
     case 'needed': {
-      const why = `${cause.by} stays, and without ${ROLES[cause.role][0]}, ${ROLES[cause.role][1]}.`;
+      const why = `${show(cause.by)} stays, and without ${ROLES[cause.role][0]}, ${ROLES[cause.role][1]}.`;
       if (cause.role === 'claim') {
         return {
           reason: `${why} Protect the volume, and then repeat this undo:`,
@@ -98,8 +114,13 @@ function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftO
     }
     case 'taken':
       return {
-        reason: `The ${cause.value} now belongs to ${cause.by}. Create the object anew, or free that and repeat this undo:`,
+        reason: `The ${cause.value} now belongs to ${show(cause.by)}. Create the object anew, or free that and repeat this undo:`,
         command: commandWith(undo, flags, {}),
+      };
+    case 'controlled':
+      return {
+        reason: 'They were made for a pod that has ended. Its controller makes new ones.',
+        command: null,
       };
     case 'encryptionKey':
       return {

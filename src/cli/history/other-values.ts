@@ -1,9 +1,10 @@
-import { bytesText, printable } from '../../base/printable-text.ts';
+import { printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
 import type { PreparedUndo } from '../../undo/ports.ts';
 import type { OtherValue } from '../../undo/reading/other-values.ts';
 import { paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
+import { shownKey } from './object-lists.ts';
 import { bytesField } from './stream-output.ts';
 import { commandForKey, commandWith } from './undo-commands.ts';
 
@@ -35,7 +36,7 @@ export function otherValueLines(undo: PreparedUndo, flags: UndoFlags): string[] 
 
     lines.push('', ...paragraph(`${countOf(named.count, 'key')}: ${REASONS[why]}:`));
     for (const other of named.first) {
-      lines.push(`    ${bytesText(other.key)}`);
+      lines.push(`    ${shownKey(other.key, undo.etcdPrefixes)}`);
       if (why !== 'routine' && why !== 'changed')
         lines.push(`      ${printable(commandFor(other, undo, flags))}`);
     }

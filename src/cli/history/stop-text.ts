@@ -3,6 +3,7 @@ import { countOf } from '../../base/quantities.ts';
 import type { PlannedStop } from '../../undo/ports.ts';
 import { paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
+import { shownKey } from './object-lists.ts';
 import { commandForKey } from './undo-commands.ts';
 
 /* What an undo prints about its first phase, which stops the deletions that are under way. */
@@ -19,7 +20,7 @@ export function stopPreviewLines(planned: PlannedStop, flags: UndoFlags): string
   ];
 
   for (const { object, doubtfulWrite } of unmarkings) {
-    lines.push(`    ${printable(object.key)}`);
+    lines.push(`    ${shownKey(object.key, planned.etcdPrefixes)}`);
     if (doubtfulWrite === null) continue;
 
     const command = commandForKey(object.key, planned, flags, { to: doubtfulWrite, overwrite: true });
@@ -29,9 +30,9 @@ export function stopPreviewLines(planned: PlannedStop, flags: UndoFlags): string
   return [...lines, ''];
 }
 
-export function stoppedLines(keys: readonly string[]): string[] {
+export function stoppedLines(keys: readonly string[], etcdPrefixes: readonly string[]): string[] {
   if (keys.length === 0) return ['The deletion had ended before a mark could be removed.', ''];
 
   const heading = `${countOf(keys.length, 'key')}: no longer marked, and the deletion has not gone on for some seconds`;
-  return [heading, ...keys.map((key) => `    ${printable(key)}`), ''];
+  return [heading, ...keys.map((key) => `    ${shownKey(key, etcdPrefixes)}`), ''];
 }

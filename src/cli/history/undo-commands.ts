@@ -1,7 +1,8 @@
+import type { ScopeArguments } from '../../undo/history/history.ts';
 import type { PreparedUndo, UndoReport } from '../../undo/ports.ts';
 import type { UndoPoint } from '../../undo/request.ts';
 import type { UndoFlags } from './history-flags.ts';
-import { argumentsText, type CommandScope, type Options, undoCommand } from './history-text.ts';
+import { argumentsText, type Options, undoCommand } from './history-text.ts';
 
 /* The command lines that an undo prints. */
 
@@ -11,30 +12,43 @@ export function momentOf(point: UndoPoint): Options {
 }
 
 /** The options that repeat this undo. */
-export const repetitionOf = (scope: CommandScope, flags: UndoFlags, moment: Options): string =>
+export const repetitionOf = (scope: ScopeArguments, flags: UndoFlags, moment: Options): string =>
   argumentsText(scope, { ...choicesOf(flags), ...moment });
 
 /** This undo once more, with further options. */
 export const commandWith = ({ scope, point }: PreparedUndo, flags: UndoFlags, more: Options): string =>
   commandOf(scope, flags, { ...choicesOf(flags), ...momentOf(point), ...more });
 
-/** The undo of one key, to the same moment. */
-export function commandForKey(
-  key: string | Buffer,
+/** The undo of other keys, to the same moment. */
+export function commandForScope(
+  scope: ScopeArguments,
   { point }: Pick<PreparedUndo, 'point'>,
   flags: UndoFlags,
   more: Options,
 ): string {
   const { 'etcd-prefix': etcdPrefix, 'apiserver-has-key': keys } = choicesOf(flags);
-  const options = { 'etcd-prefix': etcdPrefix, ...momentOf(point), ...more, 'apiserver-has-key': keys };
-  return commandOf({ kind: 'key', text: key }, flags, options);
+  return commandOf(scope, flags, {
+    'etcd-prefix': etcdPrefix,
+    ...momentOf(point),
+    ...more,
+    'apiserver-has-key': keys,
+  });
+}
+
+export function commandForKey(
+  key: string | Buffer,
+  undo: Pick<PreparedUndo, 'point'>,
+  flags: UndoFlags,
+  more: Options,
+): string {
+  return commandForScope({ kind: 'key', text: key }, undo, flags, more);
 }
 
 /** The command that takes back the writes of this undo, and leaves later writes of others alone. */
 export function inverseOf({ scope, done }: UndoReport, flags: UndoFlags): string | null {
   if (done?.inverse == null) return null;
   return commandOf(scope, flags, {
-    'etcd-prefix': scope.kind === 'namespace' ? scope.etcdPrefix || '/' : flags.etcdPrefix,
+    'etcd-prefix': 'etcdPrefix' in scope ? scope.etcdPrefix || '/' : flags.etcdPrefix,
     cascade: flags.cascade,
     ...done.inverse,
     overwrite: true,
@@ -55,7 +69,7 @@ function choicesOf(flags: UndoFlags): Options {
   };
 }
 
-const commandOf = (scope: CommandScope, flags: UndoFlags, options: Options): string =>
+const commandOf = (scope: ScopeArguments, flags: UndoFlags, options: Options): string =>
   undoCommand(flags, scope, {
     ...options,
     endpoints: flags.endpoints?.join(','),

@@ -1,16 +1,31 @@
 import { statusLine } from '../../assessment/phrase.ts';
 import { bytesText, printable } from '../../base/printable-text.ts';
 import { countOf } from '../../base/quantities.ts';
+import { quote } from '../../base/shell-quote.ts';
+import type { Scope } from '../../undo/history/selection.ts';
 import type { KeyCount } from '../../undo/key-counts.ts';
-import type { PreparedUndo, UndoReport } from '../../undo/ports.ts';
-import type { Treatment } from '../../undo/treatment.ts';
+import {
+  isNamespaced,
+  nameObject,
+  nameText,
+  objectArgument,
+  parseObjectName,
+} from '../../undo/kubernetes/names.ts';
+import { hasOwner } from '../../undo/kubernetes/objects.ts';
+import type { UndoPlan } from '../../undo/plan.ts';
+import type { DoneUndo, PreparedUndo } from '../../undo/ports.ts';
+import { isWrite, type Treatment } from '../../undo/treatment.ts';
 import type { Outcome } from '../../undo/write.ts';
 import { plain } from '../common/colours.ts';
 import { labelledLines, paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
 import { leftOutLines, leftOutOf } from './left-out.ts';
+import { accountFor, shownKey } from './object-lists.ts';
 import { otherValueLines } from './other-values.ts';
+import { recreatedLines } from './recreated-keys.ts';
+import { bytesField } from './stream-output.ts';
+import { remarkLines } from './undo-remarks.ts';
 
 const PLANNED: Readonly<Record<Treatment, string>> = {
   bringBack: 'missing now, and will be put back',
@@ -26,6 +41,7 @@ const PLANNED: Readonly<Record<Treatment, string>> = {
   terminating: 'left out, because Kubernetes was already deleting them (choose an earlier --to)',
   notArchived: 'NOT reverted or deleted, because only missing keys can come back',
   unsafe: 'LEFT OUT, because they do not fit the cluster as it is now (see below)',
+  controlled: 'left to the controllers, which make their own pods',
   same: 'already as they were, so nothing is written',
 };
 
@@ -59,88 +75,122 @@ const NOT_BACK: readonly Treatment[] = [
   'leaseEnded',
   'terminating',
 ];
+const ONLY_COUNTED: readonly Outcome[] = ['bringBack', 'revert', 'prune', 'unsafe', 'deletedAgain'];
 const SHORT_LIST = 10;
+const LONG_LIST = 100;
+const NAMES_IN_HEAD = 3;
 
 const NOTHING_DELETED =
   'No deletion of a key that existed at --to began in this period, apart from routine ones.';
 const FOREIGN_ARCHIVE =
   'WARNING: the cluster does not write to this archive. The keys may be another cluster’s, and this archive cannot ' +
   'take the undo back.';
-const NAMESPACE_LIMITS =
-  'This does not bring back cluster-wide objects (PersistentVolumes, CustomResourceDefinitions, ClusterRoles and ' +
-  'their bindings), what an aggregated API server keeps below another prefix, the contents of volumes, or anything ' +
-  'that a finalizer removed, such as a load balancer.';
+const LIST_HINT = 'To see every key, add --list.';
 
 export function previewLines(undo: PreparedUndo, cluster: string, flags: UndoFlags): readonly string[] {
-  const { scope, point, plan, whyOnlyMissing } = undo;
-  const planned = whyOnlyMissing === null ? PLANNED : PLANNED_ONLY_MISSING;
-  const shown = bytesText(Buffer.from(scope.text));
-  const keys =
-    scope.kind === 'namespace'
-      ? `namespace ${shown}, below ${scope.etcdPrefix || '/'}`
-      : `${scope.kind} ${shown}`;
-  const remarked = (
-    kind: Parameters<typeof plan.remarks.get>[0],
-    text: (count: number) => string,
-  ): readonly string[] => {
-    const found = plan.remarks.get(kind);
-    return found === undefined ? [] : ['', ...paragraph(text(found.count)), ...keyLines(found)];
-  };
-  return [
-    ...labelledLines(
-      [
-        statusLine('cluster', cluster),
-        statusLine('keys', flags.cascade === true ? `${keys}, and all dependents` : keys),
-        statusLine(
-          'back to',
-          flags.beforeDeletion
-            ? `each key’s deletion, if that began after ${pointText(point)}`
-            : pointText(point),
-        ),
-      ],
-      plain,
+  const { scope, point, plan, unknownNames } = undo;
+  const keys = scopeText(scope, undo.etcdPrefixes);
+  const moment = pointText(point);
+  const head = [
+    statusLine('cluster', cluster),
+    statusLine('keys', flags.cascade === true ? `${keys}, and all dependents` : keys),
+    statusLine(
+      'back to',
+      flags.beforeDeletion ? `each key’s deletion, if that began after ${moment}` : moment,
     ),
+  ];
+
+  return [
+    ...labelledLines(head, plain),
     ...warningLines(undo),
     '',
-    ...(plan.treatments.size === 0
-      ? [flags.beforeDeletion ? NOTHING_DELETED : 'No such keys existed then, and none exist now.']
-      : countLines(planned, plan.treatments, ['same', 'unsafe'], flags.beforeDeletion ? NOT_BACK : [])),
+    ...unknownNames.map((name) => printable(`There was no ${nameText(name)} at --to.`)),
+    ...(plan.treatments.size === 0 ? emptyLines(undo, flags) : treatmentLines(undo, flags)),
+    ...recreatedLines(undo, flags),
     ...otherValueLines(undo, flags),
-    ...remarked(
-      'withoutLease',
-      (count) => `${countOf(count, 'key')} will have no lease, and will never expire:`,
-    ),
-    ...remarked(
-      'unmarked',
-      () =>
-        'These lose their mark for deletion, but a controller may remember it and delete what they own. Afterwards, ' +
-        'RESTART kube-controller-manager, and any operator that has a finalizer on them:',
-    ),
-    ...remarked(
-      'encrypted',
-      (count) =>
-        `${countOf(count, 'object')} cannot be read, probably because Kubernetes encrypts them. They are copied as they ` +
-        'are, and kube-apiserver must still have their key. Their owners and addresses cannot be checked:',
-    ),
-    ...remarked(
-      'volumeClaim',
-      () => 'Check these claims and their volumes. The contents of an erased volume do not come back:',
-    ),
-    ...remarked(
-      'ownerWasGone',
-      () =>
-        'If the garbage collector is still busy with the accident, it takes owners that come back for gone, and ' +
-        'Kubernetes would ERASE these. To be sure, restart kube-controller-manager before you go on:',
-    ),
-    ...remarked(
-      'nodePort',
-      (count) =>
-        `For up to 3 minutes, Kubernetes may give the node ports of ${countOf(count, 'Service')} to a new one:`,
-    ),
-    ...(scope.kind === 'namespace' && flags.cascade !== true ? ['', ...paragraph(NAMESPACE_LIMITS)] : []),
-    ...leftOutLines(leftOutOf(plan.leftOut, undo, flags)),
+    ...remarkLines(undo, flags.list ? Number.POSITIVE_INFINITY : SHORT_LIST),
+    ...leftOutLines(leftOutOf(plan.leftOut, undo, flags), undo.etcdPrefixes),
     '',
   ];
+}
+
+function scopeText(scope: Scope, etcdPrefixes: readonly string[]): string {
+  if (scope.kind === 'object') {
+    const { names } = scope;
+    const named =
+      names.length > NAMES_IN_HEAD ? countOf(names.length, 'object') : names.map(nameText).join(', ');
+    return `${printable(named)} and what ${names.length === 1 ? 'it owns' : 'they own'}`;
+  }
+
+  const shown = bytesText(Buffer.from(scope.text));
+  if (scope.kind === 'namespace') return `namespace ${shown}, below ${scope.etcdPrefix || '/'}`;
+  const name = scope.kind === 'key' ? shownKey(scope.text, etcdPrefixes) : shown;
+  return name === shown ? `${scope.kind} ${shown}` : name;
+}
+
+function emptyLines({ scope }: PreparedUndo, flags: UndoFlags): readonly string[] {
+  let finding = 'No such keys existed then, and none exist now.';
+  if (flags.until !== undefined) finding = 'No such key has changed between --to and --until.';
+  if (flags.beforeDeletion) finding = NOTHING_DELETED;
+
+  const name = scope.kind === 'key' ? parseObjectName(String(scope.text)) : null;
+  if (name === null || isNamespaced(name) === null) return [finding];
+
+  const namespace = name.namespace ?? (isNamespaced(name) ? 'NAMESPACE' : null);
+  const option = `--object ${printable(quote(objectArgument({ ...name, namespace })))}`;
+  return [finding, `The argument is taken as an etcd key. For a Kubernetes object, write ${option}`];
+}
+
+function treatmentLines({ plan, etcdPrefixes, whyOnlyMissing }: PreparedUndo, flags: UndoFlags): string[] {
+  const texts = whyOnlyMissing === null ? PLANNED : PLANNED_ONLY_MISSING;
+  const lines: string[] = [];
+  let hidesWrites = false;
+
+  for (const treatment of Object.keys(texts) as Treatment[]) {
+    const found = plan.treatments.get(treatment);
+    if (found === undefined) continue;
+    lines.push(`${countOf(found.count, 'key')}: ${texts[treatment]}`);
+    if (treatment === 'same' || treatment === 'unsafe' || (treatment === 'controlled' && !flags.list))
+      continue;
+
+    const objects = plan.objects.get(treatment) ?? [];
+    const plainKeys = plainKeysOf(plan, treatment);
+    if (flags.list) {
+      const names = objects.map(({ key }) => shownKey(key, etcdPrefixes));
+      for (const name of [...plainKeys.keys.map(bytesText), ...names]) lines.push(`    ${name}`);
+      continue;
+    }
+
+    const namesMax = flags.beforeDeletion && NOT_BACK.includes(treatment) ? LONG_LIST : SHORT_LIST;
+    const listed = [
+      ...keyLines(plainKeys, namesMax, bytesText),
+      ...accountFor(objects, isWrite(treatment) ? Number.POSITIVE_INFINITY : namesMax),
+    ];
+    for (const line of listed) lines.push(line);
+
+    const isCounted =
+      plainKeys.count > namesMax || objects.some((each) => hasOwner(each) || each.resource === 'events');
+    hidesWrites ||= isWrite(treatment) && isCounted;
+  }
+  return hidesWrites ? [...lines, LIST_HINT] : lines;
+}
+
+function plainKeysOf(plan: UndoPlan, treatment: Treatment): KeyCount {
+  const { count: all = 0, keys = [] } = plan.treatments.get(treatment) ?? {};
+  const count = all - (plan.objects.get(treatment)?.length ?? 0);
+  return { count, keys: keys.slice(0, count) };
+}
+
+/** Every selected key that is not as it was. */
+export function listJson({ plan }: PreparedUndo): object[] {
+  const treatments = [...plan.treatments.keys()].filter((treatment) => treatment !== 'same');
+  return treatments.flatMap((treatment) => [
+    ...plainKeysOf(plan, treatment).keys.map((key) => ({ ...bytesField('key', key), treatment })),
+    ...(plan.objects.get(treatment) ?? []).map((object) => {
+      const name = nameObject(object);
+      return { key: object.key, treatment, object: name === null ? undefined : objectArgument(name) };
+    }),
+  ]);
 }
 
 function warningLines({ isOwnArchive, whyOnlyMissing }: PreparedUndo): readonly string[] {
@@ -152,44 +202,27 @@ function warningLines({ isOwnArchive, whyOnlyMissing }: PreparedUndo): readonly 
   return ['', ...paragraph(`WARNING: ${whyOnlyMissing}. ${limits}`)];
 }
 
-export function resultLines(
-  { plan }: PreparedUndo,
-  done: NonNullable<UndoReport['done']>,
-): readonly string[] {
-  return [
-    ...(plan.leftOut.size === 0
-      ? []
-      : [`${countOf(plan.leftOut.size, 'key')}: LEFT OUT, as the preview says`]),
-    ...(done.outcomes.size === 0 ? ['No write was confirmed.'] : []),
-    ...countLines(DONE, done.outcomes, ['bringBack', 'revert', 'prune', 'unsafe', 'deletedAgain']),
-    ...done.deletedAgain.map((key) => `    ${printable(key)}`),
-  ];
+export function resultLines({ plan, etcdPrefixes }: PreparedUndo, done: DoneUndo): readonly string[] {
+  const show = (key: Buffer | string): string => shownKey(key, etcdPrefixes);
+  const lines: string[] = [];
+  if (plan.leftOut.size > 0)
+    lines.push(`${countOf(plan.leftOut.size, 'key')}: LEFT OUT, as the preview says`);
+  if (done.outcomes.size === 0) lines.push('No write was confirmed.');
+
+  for (const outcome of Object.keys(DONE) as Outcome[]) {
+    const found = done.outcomes.get(outcome);
+    if (found === undefined) continue;
+
+    lines.push(`${countOf(found.count, 'key')}: ${DONE[outcome]}`);
+    if (!ONLY_COUNTED.includes(outcome)) lines.push(...keyLines(found, SHORT_LIST, show));
+  }
+  return [...lines, ...done.deletedAgain.map((key) => `    ${show(key)}`)];
 }
 
-/**
- * @param unlisted the kinds whose keys are only counted
- * @param whole the kinds of which all known keys are listed
- */
-function countLines<K extends string>(
-  texts: Readonly<Record<K, string>>,
-  counts: ReadonlyMap<K, KeyCount>,
-  unlisted: readonly K[],
-  whole: readonly K[] = [],
-): readonly string[] {
-  return (Object.keys(texts) as K[]).flatMap((kind) => {
-    const found = counts.get(kind);
-    if (found === undefined) return [];
-    return [
-      `${countOf(found.count, 'key')}: ${texts[kind]}`,
-      ...(unlisted.includes(kind) ? [] : keyLines(found, whole.includes(kind))),
-    ];
-  });
-}
-
-function keyLines({ count, keys: known }: KeyCount, isWhole = false): readonly string[] {
-  const keys = isWhole ? known : known.slice(0, SHORT_LIST);
-  const rest = count > keys.length ? [`and ${count - keys.length} more`] : [];
-  return [...keys.map(bytesText), ...rest].map((line) => `    ${line}`);
+function keyLines({ count, keys }: KeyCount, namesMax: number, show: (key: Buffer) => string): string[] {
+  const names = keys.slice(0, namesMax).map(show);
+  if (count > names.length) names.push(`and ${count - names.length} more`);
+  return names.map((name) => `    ${name}`);
 }
 
 export const countsJson = (counts: ReadonlyMap<string, KeyCount>): Record<string, number> =>

@@ -23,7 +23,7 @@ import { otherValuesJson } from './other-values.ts';
 import { RELAPSE, stopPreviewLines, stoppedLines } from './stop-text.ts';
 import { reading, readingSnapshot, remark, remarkOnEpochs } from './stream-output.ts';
 import { inverseOf, momentOf, repetitionOf } from './undo-commands.ts';
-import { countsJson, previewLines, resultLines } from './undo-text.ts';
+import { countsJson, listJson, previewLines, resultLines } from './undo-text.ts';
 import { PROTECT_FIRST, retainCommands } from './volume-patches.ts';
 
 /** Runs `etcd-mesos backup undo`. */
@@ -115,6 +115,7 @@ function requestOf(scope: GivenScope, flags: UndoFlags): UndoRequest {
     expired: flags.includeExpired === true,
     encryptionKeys: flags.apiserverHasKey ?? [],
     isDryRun: flags.dryRun === true,
+    listsAll: flags.list === true || flags.json === true,
   };
 }
 
@@ -137,8 +138,8 @@ function dialogue(
     },
     previewStop: (planned) => print(stopPreviewLines(planned, flags)),
     confirmStop: () => questions.ask(`Stop this deletion in the cluster ${cluster} now?`),
-    onStopped: (keys) => {
-      print(stoppedLines(keys));
+    onStopped: (keys, etcdPrefixes) => {
+      print(stoppedLines(keys, etcdPrefixes));
       refusal = 'Nothing more was changed.';
     },
     preview: (prepared) => print(previewLines(prepared, cluster, flags)),
@@ -162,16 +163,27 @@ function report(undo: UndoReport, flags: UndoFlags): void {
     const to = pointJson(point);
     const preview = { preview: countsJson(plan.treatments), leftOut: leftOutOf(plan.leftOut, undo, flags) };
     const otherValues = otherValuesJson(undo, flags);
-    const json = { to, stop, whyOnlyMissing: whyOnlyMissing ?? undefined, ...preview, otherValues, result };
+    const runsAgain = plan.remarks.get('runsAgain')?.keys.map(String) ?? [];
+    const list = listJson(undo);
+    const json = {
+      to,
+      stop,
+      whyOnlyMissing: whyOnlyMissing ?? undefined,
+      ...preview,
+      otherValues,
+      runsAgain,
+      list,
+      result,
+    };
     process.stdout.write(`${prettyJson(json)}\n`);
   } else if (done === null) printLine(nothingWrittenText(undo));
   else {
-    process.stdout.write(textOf([...resultLines(undo, done), ...leftOutLines(leftOut)]));
+    process.stdout.write(textOf([...resultLines(undo, done), ...leftOutLines(leftOut, undo.etcdPrefixes)]));
     if (inverse === null) return;
+    const reach =
+      undo.scope.kind === 'namespace' ? 'in the namespace' : 'of ALL keys that this command selects';
     printLine(
-      done.inverse?.until === undefined
-        ? 'To undo this, and every later change in the namespace:'
-        : 'To undo this:',
+      done.inverse?.until === undefined ? `To undo this, and every later change ${reach}:` : 'To undo this:',
     );
     printLine(`  ${inverse}`);
   }

@@ -1,7 +1,7 @@
 import type { KeyChange, Moment, RevisionChanges } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
 import { isMarked, type KubeObject, objectOf } from '../kubernetes/objects.ts';
-import { isContainer } from '../kubernetes/types.ts';
+import { isContainer, VOLUMES } from '../kubernetes/types.ts';
 import { HiddenMarks, JUST_BEFORE_MS, type LastWrite } from './hidden-marks.ts';
 import { type GroupedKeys, groupKey, mergeKeys } from './key-groups.ts';
 import { type Birth, isSteady, type Lifetime, Lifetimes } from './lifetimes.ts';
@@ -13,6 +13,10 @@ export interface Deleted {
   readonly keys: GroupedKeys;
   readonly count: number;
   readonly start: Start;
+  /** How many of the keys an undo would bring back. */
+  readonly returning: number;
+  /** The keys in Latin-1 whose return shows an undo, because no controller makes them. Of very many, a sample. */
+  readonly awaited: readonly string[];
   /** Set if the key cannot be read, and its last write may have been either a mark or an edit. */
   readonly doubt: LastWrite | null;
   /** The keys with a lease and a known age. Locks may be among them. */
@@ -36,6 +40,8 @@ interface Removal {
   /** Of the first key. */
   readonly birth: Birth | null;
   readonly objects: KubeObject[];
+  /** Those without a lease that are no objects, in Latin-1. An undo writes the last key last. */
+  readonly plainKeys: string[];
   readonly leased: Deleted['leased'][number][];
 }
 
@@ -124,6 +130,7 @@ export class CauseFinder {
     const start = this.marks.attribute(object, now) ?? {
       ...newStart(keys, now),
       isExpected: this.owners.isReplaceable(object, now),
+      isNameable: !this.owners.isMadeAnew(object),
       lifetime: this.#lifetimes.count(findBirth(), keys, now),
     };
     return this.marks.add(object, start, now);
@@ -132,12 +139,22 @@ export class CauseFinder {
   #addToRemoval(earlier: Removal | null, key: Buffer, keys: GroupedKeys, now: Moment): Removal {
     const text = key.toString('latin1');
     const birth = this.#lifetimes.birthOf(text);
-    const removal = earlier ?? { keys, count: 0, leasedCount: 0, birth, objects: [], leased: [] };
+    const removal = earlier ?? {
+      keys,
+      count: 0,
+      leasedCount: 0,
+      birth,
+      objects: [],
+      plainKeys: [],
+      leased: [],
+    };
     if (earlier !== null) removal.keys = mergeKeys(removal.keys, keys);
     removal.count += 1;
 
     const isLeased = expires(keys) || this.#leased.delete(text);
     if (isLeased) removal.leasedCount += 1;
+    if (!isLeased && keys.object === null)
+      removal.plainKeys[Math.min(removal.plainKeys.length, REMEMBERED_MAX)] = text;
     if (expires(keys) || removal.count > REMEMBERED_MAX) return removal;
 
     this.#lifetimes.noteDeleted(text);
@@ -153,6 +170,13 @@ export class CauseFinder {
     const lastWrite = object && this.#hiddenMarks.take(object, now);
     const start = this.#findStart(removal, object, lastWrite, now);
 
+    // A volume that went with its claim has been erased.
+    const isErased = object?.resource === VOLUMES && start.keys.object?.key !== object.key;
+    const wanted = isErased ? [] : objects.filter((each) => !this.owners.isMadeAnew(each));
+    const returning = count - removal.leasedCount - (objects.length - wanted.length);
+    const handMade = wanted.filter((each) => !this.owners.isReplaceable(each, now));
+    const awaited = [...removal.plainKeys, ...handMade.map(({ key }) => Buffer.from(key).toString('latin1'))];
+
     for (const each of objects) {
       this.marks.noteDeleted(each, start, now);
       this.owners.noteDeleted(each, now);
@@ -163,7 +187,7 @@ export class CauseFinder {
       lastWrite !== null &&
       lastWrite.revision <= start.revision &&
       start.atMs - lastWrite.atMs <= JUST_BEFORE_MS;
-    return { keys, count, start, doubt: isInDoubt ? lastWrite : null, leased };
+    return { keys, count, start, returning, awaited, doubt: isInDoubt ? lastWrite : null, leased };
   }
 
   /** @param object set if the revision has deleted just one Kubernetes object */
@@ -196,6 +220,7 @@ function newStart(keys: GroupedKeys, { revision, atMs }: Moment): Start {
     lifetime: null,
     isLeased: false,
     isExpected: false,
+    isNameable: keys.object !== null && keys.object.resource !== 'pods',
     hasDependents: false,
   };
 }

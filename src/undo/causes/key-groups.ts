@@ -1,4 +1,5 @@
 import { type ObjectKey, objectKeyOf } from '../kubernetes/keys.ts';
+import { findKind } from '../kubernetes/kinds.ts';
 
 /** Keys that belong together: those of a Kubernetes namespace, or else those that start with `prefix`. */
 export type Group =
@@ -12,6 +13,8 @@ export interface GroupedKeys {
   readonly group: Group;
   /** `null` unless this is one key, in the form of a Kubernetes object's. */
   readonly object: ObjectKey | null;
+  /** `null` unless all the keys are objects of one Kubernetes, of kinds that kubectl has names for. */
+  readonly etcdPrefix: string | null;
 }
 
 const SEPARATORS = /[/:]/g;
@@ -19,25 +22,28 @@ const SEPARATORS = /[/:]/g;
 /** A key outside a namespace belongs with the keys that share its first two segments, such as `/app/users/`. */
 export function groupKey(key: Buffer, etcdPrefixes: readonly string[]): GroupedKeys {
   const object = objectKeyOf(key, etcdPrefixes);
+  const etcdPrefix = object !== null && findKind(object.resource) !== null ? object.etcdPrefix : null;
   if (object?.namespace != null) {
-    const { namespace: name, etcdPrefix } = object;
-    return { groupId: `n${etcdPrefix}/${name}`, group: { kind: 'namespace', name, etcdPrefix }, object };
+    const group: Group = { kind: 'namespace', name: object.namespace, etcdPrefix: object.etcdPrefix };
+    return { groupId: `n${object.etcdPrefix}/${object.namespace}`, group, object, etcdPrefix };
   }
 
   const group: Group = { kind: 'prefix', prefix: Buffer.from(key) };
-  if (object !== null) return { groupId: `p${object.etcdPrefix}/${object.resource}`, group, object };
+  if (object !== null)
+    return { groupId: `p${object.etcdPrefix}/${object.resource}`, group, object, etcdPrefix };
 
   const text = key.toString('latin1');
   const [first = 0, second = first] = segmentEnds(text);
-  return { groupId: `p${text.slice(0, second)}`, group, object };
+  return { groupId: `p${text.slice(0, second)}`, group, object, etcdPrefix };
 }
 
 /** What one revision deletes is one deletion, even if it spans several groups. */
 export function mergeKeys(left: GroupedKeys, right: GroupedKeys): GroupedKeys {
   const group = commonGroup(left.group, right.group);
-  if (left.groupId === right.groupId) return { groupId: left.groupId, group, object: null };
+  const etcdPrefix = left.etcdPrefix === right.etcdPrefix ? left.etcdPrefix : null;
+  if (left.groupId === right.groupId) return { groupId: left.groupId, group, object: null, etcdPrefix };
 
-  return { groupId: `p${prefixOf(group).toString('latin1')}`, group, object: null };
+  return { groupId: `p${prefixOf(group).toString('latin1')}`, group, object: null, etcdPrefix };
 }
 
 /** The smallest group that contains both. */

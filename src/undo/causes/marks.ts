@@ -17,6 +17,8 @@ export interface Start extends Moment {
   readonly isLeased: boolean;
   /** Whether such keys expire, or are replaced by a controller. */
   readonly isExpected: boolean;
+  /** Whether a command may name its object. An undo would take a controlled pod's name for the wish to get it back. */
+  readonly isNameable: boolean;
   /** Whether it has taken objects with it that lie outside the group of its keys. */
   hasDependents: boolean;
 }

@@ -1,5 +1,12 @@
 import type { Moment } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
+import {
+  findController,
+  isPodController,
+  isPodOwner,
+  NameStems,
+  retentionOwners,
+} from '../kubernetes/controlled-pods.ts';
 import type { ObjectKey } from '../kubernetes/keys.ts';
 import { hasOwner, type KubeObject, objectOf } from '../kubernetes/objects.ts';
 import { API_SERVICES, apiGroupOf, DEFINITIONS, type Reference, ROUTINE } from '../kubernetes/types.ts';
@@ -12,8 +19,14 @@ export class Owners {
   readonly #references = new RecentMap<readonly Reference[]>();
   /** When a definition of each API group was last deleted. The group's APIService goes with its last definition. */
   readonly #undefinedAtMs = new RecentMap<number>();
+  readonly #controllers = new NameStems(new RecentMap());
+  /** As the latest write of a pod shows. A deletion in the log has no value that would. */
+  #arePodsEncrypted = false;
 
   note(object: KubeObject): void {
+    if (object.resource === 'pods') this.#arePodsEncrypted = !object.isReadable;
+    if (isPodController(object)) this.#controllers.add(object);
+
     const dependsOnMore = object.references.some(({ role }) => role === 'owner' || role === 'claim');
     if (dependsOnMore) this.#references.set(object.key, object.references);
     else this.#references.delete(object.key);
@@ -27,14 +40,23 @@ export class Owners {
 
   noteDeleted(object: ObjectKey, now: Moment): void {
     this.#references.delete(object.key);
+    if (isPodController(object)) this.#controllers.add(object);
     if (object.resource === DEFINITIONS) this.#undefinedAtMs.set(apiGroupOf(object), now.atMs);
+  }
+
+  /** Whether an undo leaves the object away, because it is a controlled pod or was made for a pod (rule H12). */
+  isMadeAnew(object: KubeObject): boolean {
+    if (object.resource !== 'pods')
+      return object.references.some(isPodOwner) && retentionOwners(object).length === 0;
+    if (findController(object) !== undefined) return true;
+    return this.#arePodsEncrypted && this.#controllers.find(object) !== undefined;
   }
 
   /** Whether it is a controller's daily work to delete such an object. */
   isReplaceable(object: KubeObject, now: Moment): boolean {
     switch (object.resource) {
       case 'pods':
-        return hasOwner(object);
+        return hasOwner(object) || this.isMadeAnew(object);
       case 'jobs':
         // A CronJob's Jobs have a time in their name.
         return /-\d{8}$/.test(object.name);

@@ -3,18 +3,21 @@ import { RestoreError } from '../../backup/restore/restore-error.ts';
 import type { RestorePlan } from '../../backup/restore/restore-plan.ts';
 import type { WorkDirectory } from '../../backup/restore/work-directory.ts';
 import { ETCD_PREFIX_DEFAULT } from '../kubernetes/keys.ts';
+import type { ObjectName } from '../kubernetes/names.ts';
 import { changedKeysIn } from './changed-keys.ts';
 import { etcdPrefixesAt, type HistoryItem, historyOf, type Reading } from './changes.ts';
 import type { PastKeys } from './keys-at.ts';
 import { type Scope, type Selection, selectionOf } from './selection.ts';
 
 /** The keys that a command line selects. */
-export interface GivenScope {
-  readonly kind: Scope['kind'];
-  readonly text: Scope['text'];
+export type ScopeArguments =
+  | { readonly kind: 'key' | 'prefix' | 'namespace'; readonly text: string | Buffer }
+  | { readonly kind: 'object'; readonly names: readonly ObjectName[] };
+
+export type GivenScope = ScopeArguments & {
   /** If absent, the prefix is looked for in the archive. */
   readonly etcdPrefix: string | undefined;
-}
+};
 
 export interface FoundScope {
   readonly scope: Scope;
@@ -71,17 +74,24 @@ export async function resolveScope(
   needsPrefixes: boolean,
   findPrefixes: () => Promise<readonly string[]>,
 ): Promise<FoundScope> {
-  const { kind, text } = given;
-  const isKnown = given.etcdPrefix !== undefined || (kind !== 'namespace' && !needsPrefixes);
+  const isOfKubernetes = given.kind === 'namespace' || given.kind === 'object';
+  const isKnown = given.etcdPrefix !== undefined || (!isOfKubernetes && !needsPrefixes);
   const found = isKnown ? [] : await findPrefixes();
   const [etcdPrefix = given.etcdPrefix ?? ETCD_PREFIX_DEFAULT, ...others] = found;
-  if (kind === 'namespace' && others.length > 0) {
+  if (isOfKubernetes && others.length > 0) {
     throw new RestoreError('bad-target', `several Kubernetes clusters use this etcd: ${found.join(', ')}`, {
       hint: 'Select one with --etcd-prefix.',
     });
   }
-  const scope: Scope = kind === 'namespace' ? { kind, text: String(text), etcdPrefix } : { kind, text };
+  const scope = scopeBelow(etcdPrefix, given);
   return { scope, selection: selectionOf(scope), etcdPrefixes: [etcdPrefix, ...others] };
+}
+
+function scopeBelow(etcdPrefix: string, given: ScopeArguments): Scope {
+  if (given.kind === 'object') return { kind: 'object', names: given.names, etcdPrefix };
+
+  const { kind, text } = given;
+  return kind === 'namespace' ? { kind, text: String(text), etcdPrefix } : { kind, text };
 }
 
 /** Narrows a selection to the keys that can differ between two points, if the log leads from one to the other. */

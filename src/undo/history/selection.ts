@@ -1,20 +1,24 @@
 import { objectKeyOf } from '../kubernetes/keys.ts';
+import { matchNames, type ObjectName } from '../kubernetes/names.ts';
 
 /** The keys that a command works on. An empty prefix selects all keys. */
 export type Scope =
   | { readonly kind: 'key' | 'prefix'; readonly text: string | Buffer }
-  | { readonly kind: 'namespace'; readonly text: string; readonly etcdPrefix: string };
+  | { readonly kind: 'namespace'; readonly text: string; readonly etcdPrefix: string }
+  | { readonly kind: 'object'; readonly names: readonly ObjectName[]; readonly etcdPrefix: string };
 
 export interface Selection {
   /** All selected keys lie in the range [from, to). As in etcd, a `to` of one zero byte means no upper limit. */
   readonly from: Buffer;
   readonly to: Buffer;
-  has(key: Buffer): boolean;
+  readonly has: (key: Buffer) => boolean;
 }
 
 const ZERO = Buffer.from([0]);
 
 export function selectionOf(scope: Scope): Selection {
+  if (scope.kind === 'object') return withNames(scope.names, scope.etcdPrefix);
+
   const bytes = Buffer.from(scope.text);
   if (scope.kind === 'prefix') return withPrefix(bytes);
   if (scope.kind !== 'namespace')
@@ -25,6 +29,20 @@ export function selectionOf(scope: Scope): Selection {
     ...all,
     has: (key) => key.includes(bytes) && objectKeyOf(key, prefixes)?.namespace === scope.text,
   };
+}
+
+/** Returns a test for whether the scope asks for this very key, and not for a group that has it. */
+export function namedBy(scope: Scope): (key: Buffer) => boolean {
+  return scope.kind === 'key' || scope.kind === 'object' ? selectionOf(scope).has : () => false;
+}
+
+function withNames(names: readonly ObjectName[], etcdPrefix: string): Selection {
+  const isNamed = matchNames(names);
+  const has = (key: Buffer): boolean => {
+    const object = objectKeyOf(key, [etcdPrefix]);
+    return object !== null && isNamed(object);
+  };
+  return { ...withPrefix(Buffer.from(`${etcdPrefix}/`)), has };
 }
 
 /** The smallest key that is greater than `key`. */

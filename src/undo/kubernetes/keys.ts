@@ -26,8 +26,10 @@ export function objectKeyOf(key: Buffer, etcdPrefixes: readonly string[]): Objec
   const [etcdPrefix] = etcdPrefixes
     .filter((each) => text.startsWith(`${each}/`))
     .sort((a, b) => b.length - a.length);
-  const [, resource, namespace = null, name] = OBJECT.exec(text.slice(etcdPrefix?.length)) ?? [];
-  if (etcdPrefix === undefined || resource === undefined || name === undefined) return null;
+  if (etcdPrefix === undefined) return null;
+
+  const [, resource, namespace = null, name] = OBJECT.exec(text.slice(etcdPrefix.length)) ?? [];
+  if (resource === undefined || name === undefined) return null;
   const isNamespace = resource === 'namespaces' && namespace === null;
   return { key: text, etcdPrefix, resource, name, namespace: isNamespace ? name : namespace, isNamespace };
 }

@@ -1,3 +1,4 @@
+import { type ControlledPods, findController, isEphemeralClaim, isPodOwner } from './controlled-pods.ts';
 import { ObjectIndex } from './object-index.ts';
 import type { StoredObject } from './stored-objects.ts';
 import { apiGroupOf, CLAIMS, DEFINITIONS, KEPT_BY, type Reference, ROUTINE, type Role } from './types.ts';
@@ -25,7 +26,11 @@ export type Cause =
     }
   | { readonly kind: 'needed'; readonly role: Role | 'unread'; readonly by: string }
   | { readonly kind: 'taken'; readonly value: string; readonly by: string }
-  | { readonly kind: 'encryptionKey'; readonly name: string };
+  | { readonly kind: 'encryptionKey'; readonly name: string }
+  /** It is a pod that a controller makes, or was made for one. That is no failure (rule H12). */
+  | { readonly kind: 'controlled' };
+
+const CONTROLLED: Cause = { kind: 'controlled' };
 
 /** The objects that some steps can touch. */
 export interface Surroundings {
@@ -33,6 +38,7 @@ export interface Surroundings {
   /** The objects at the chosen moment, as far as they were read. */
   readonly past: readonly StoredObject[];
   readonly isPastWhole: boolean;
+  readonly controlled: ControlledPods;
   /** Whether two values at one key are known to be the same object. */
   isSame(past: StoredObject, living: StoredObject): boolean;
   /** An object that was created after this revision may lose its owner, because controllers refill what is pruned. */
@@ -64,7 +70,7 @@ export function findMisfits(steps: readonly Step[], around: Surroundings, misfit
     count = misfits.size;
     outlook.unreadNeeds.clear();
     for (const step of steps) {
-      const cause = step.wanted === null || misfits.has(step) ? null : outlook.whyNotPut(step.wanted);
+      const cause = misfits.has(step) ? null : outlook.whyNot(step);
       if (cause !== null) misfits.set(step, cause);
     }
     for (const object of around.living.values()) outlook.protect(object);
@@ -98,7 +104,45 @@ class Outlook {
     this.#removals = steps.filter(({ wanted, found }) => found && !(wanted && around.isSame(wanted, found)));
   }
 
-  whyNotPut(object: StoredObject): Cause | null {
+  whyNot({ wanted, found }: Step): Cause | null {
+    if (wanted !== null) return this.#isMadeAnew(wanted) ? CONTROLLED : this.#whyNotPut(wanted);
+    return found !== null && this.#isKeptByOwner(found) ? CONTROLLED : null;
+  }
+
+  /** Whether a past object is a controlled pod, or the ephemeral claim of one that is gone. */
+  #isMadeAnew(object: StoredObject): boolean {
+    const { controlled, living } = this.#around;
+    if (controlled.has(object)) return true;
+
+    const pod = this.#podOfClaim(object, this.#then);
+    return pod !== undefined && (living.get(pod)?.isTerminating ?? true);
+  }
+
+  /** Whether a living object is a controlled pod, or was made for one, and its owner stays. */
+  #isKeptByOwner(object: StoredObject): boolean {
+    const { controlled, living, isSame } = this.#around;
+    const owner = controlled.has(object) ? this.#controllerOf(object) : this.#podOfClaim(object, this.#now);
+    const now = living.get(owner ?? '');
+    const after = now && this.#after(now.key);
+    return Boolean(after && isSame(after, now));
+  }
+
+  #controllerOf(pod: StoredObject): string | undefined {
+    const reference = findController(pod);
+    return (reference ? this.#now.find(pod, reference) : this.#around.controlled.guessController(pod))?.key;
+  }
+
+  /** The key of the controlled pod for which a PVC or a ResourceClaim was made. */
+  #podOfClaim(claim: StoredObject, index: ObjectIndex<StoredObject>): string | undefined {
+    const { controlled } = this.#around;
+    if (!claim.isReadable) return controlled.guessPod(claim)?.key;
+    if (!isEphemeralClaim(claim) && claim.resource !== 'resourceclaims') return undefined;
+
+    const owners = claim.references.filter(isPodOwner).flatMap((owner) => index.find(claim, owner) ?? []);
+    return owners.find((pod) => controlled.has(pod))?.key;
+  }
+
+  #whyNotPut(object: StoredObject): Cause | null {
     for (const value of object.holds) {
       const by = this.#holders.get(`${object.etcdPrefix} ${value}`) ?? object.key;
       if (by !== object.key && this.#after(by) !== null) return { kind: 'taken', value, by };
@@ -132,8 +176,10 @@ class Outlook {
         (follows && this.#misfits.get(follows)) ?? { kind: 'needed', role, by: object.key },
       );
     };
+    // Whoever prunes a controller means its pods to end.
+    const unneeded = this.#around.controlled.has(object) ? 'owner' : 'service';
     const links = object.references.flatMap((reference) => {
-      const target = reference.role === 'service' ? undefined : this.#now.find(object, reference);
+      const target = reference.role === unneeded ? undefined : this.#now.find(object, reference);
       if (target === undefined || !this.#meets(target, reference, target)) return [];
       const isLost = !this.#meets(this.#after(target.key), reference, target);
       return [{ role: reference.role, step: isLost ? this.#active(target.key) : undefined }];
@@ -213,7 +259,8 @@ class Outlook {
     if (this.unreadNeeds.has(id)) return this.unreadNeeds.get(id) ?? null;
     let cause: Cause | null = null;
     for (const other of past) {
-      if (other.etcdPrefix !== object.etcdPrefix || !mayNeed(object, other)) continue;
+      if (other.etcdPrefix !== object.etcdPrefix || !mayNeed(object, other) || this.#isMadeAnew(other))
+        continue;
       const after = this.#after(other.key);
       const lasts = after !== null && !after.isTerminating && (other.isNamespace || isSame(other, after));
       if (!lasts) cause = this.#lack('unread', other.key, other);
@@ -229,6 +276,7 @@ class Outlook {
     // A guess must show as such, whatever keeps its target out.
     const inherited = role === 'unread' ? undefined : step && this.#misfits.get(step);
     if (inherited !== undefined) return inherited;
+    if (past !== undefined && this.#isMadeAnew(past)) return CONTROLLED;
     const after = this.#after(key);
     const state = after === null ? 'gone' : after.isTerminating ? 'terminating' : 'different';
     const undoFirst =

@@ -1,10 +1,8 @@
 import { hash } from 'node:crypto';
-import { jsonOf } from '../../base/body.ts';
 import { EtcdError } from '../../etcd/port.ts';
-import { decodeFields } from '../../etcd/protobuf.ts';
-import { bufferOf } from '../history/entry.ts';
+import { Fields, NO_FIELDS, PROTOBUF } from './fields.ts';
 import type { ObjectKey } from './keys.ts';
-import { type Fields, helmReleaseOf, type Reference, relationsOf } from './types.ts';
+import { helmReleaseOf, type Reference, relationsOf } from './types.ts';
 
 /** What a stored Kubernetes object says about its place in the cluster. */
 export interface KubeObject extends ObjectKey {
@@ -35,7 +33,6 @@ export const isMarked = ({ isTerminating, helmStatus }: KubeObject): boolean =>
 
 const HELM_MARKS = ['uninstalling', 'uninstalled'] as const;
 
-export const PROTOBUF = 'k8s\0';
 const CBOR_OR_YAML = /^(?:\xd9\xd9\xf7|apiVersion: )/;
 const ENCRYPTED = /^k8s:enc:(\w+:v\d+:[^:]+):/;
 const HEADER_BYTES_MAX = 300;
@@ -44,29 +41,48 @@ const HEADER_BYTES_MAX = 300;
 export function objectOf(key: ObjectKey, value: Buffer): KubeObject {
   const header = value.toString('latin1', 0, HEADER_BYTES_MAX);
   try {
-    const stored = header.startsWith(PROTOBUF)
-      ? fieldsOf(value.subarray(PROTOBUF.length)).each('raw:2')[0]
-      : fieldsOf(header.startsWith('{') ? jsonOf(value.toString()) : null);
-    const [metadata] = stored?.each('metadata:1') ?? [];
-    const [uid] = metadata?.texts('uid:5') ?? [];
-    if (
-      stored !== undefined &&
-      metadata !== undefined &&
-      (uid !== undefined || header.startsWith(PROTOBUF))
-    ) {
-      const isTerminating = metadata.each('deletionTimestamp:9').length > 0;
-      const { versions, ...relations } = relationsOf(key, stored);
-      const plain = { isReadable: true, uid: uid ?? '', digest: null, encryptionKey: 'identity' };
-      const helmStatus = helmReleaseOf(key) === null ? null : readHelmStatus(metadata);
-      return { ...key, ...plain, isTerminating, helmStatus, ...relations, marks: [plain.uid, ...versions] };
-    }
+    const stored = Fields.ofValue(value);
+    const [metadata] = stored.each('metadata:1');
+    const [uid = header.startsWith(PROTOBUF) ? '' : null] = metadata?.texts('uid:5') ?? [];
+    if (metadata !== undefined && uid !== null) return readObject(key, stored, metadata, uid);
   } catch (error) {
     if (!(error instanceof EtcdError)) throw error;
   }
-  const encryptionKey = CBOR_OR_YAML.test(header) ? 'identity' : encryptionKeyOf(value);
-  const { references } = relationsOf(key, fieldsOf(null));
-  const unread = { uid: null, digest: hash('sha256', value), isTerminating: false, marks: [], holds: [] };
-  return { ...key, ...unread, isReadable: false, helmStatus: null, encryptionKey, references };
+
+  return {
+    ...key,
+    isReadable: false,
+    uid: null,
+    digest: hash('sha256', value),
+    encryptionKey: CBOR_OR_YAML.test(header) ? 'identity' : encryptionKeyOf(value),
+    isTerminating: false,
+    helmStatus: null,
+    references: relationsOf(key, NO_FIELDS).references,
+    marks: [],
+    holds: [],
+  };
+}
+
+function readObject(key: ObjectKey, stored: Fields, metadata: Fields, uid: string): KubeObject {
+  const { references, holds, versions } = relationsOf(key, stored);
+  // The fields are spelled out, because a summary reads millions of objects, and spreading takes longer than the rest.
+  return {
+    key: key.key,
+    etcdPrefix: key.etcdPrefix,
+    resource: key.resource,
+    name: key.name,
+    namespace: key.namespace,
+    isNamespace: key.isNamespace,
+    isReadable: true,
+    uid,
+    digest: null,
+    encryptionKey: 'identity',
+    isTerminating: metadata.each('deletionTimestamp:9').length > 0,
+    helmStatus: helmReleaseOf(key) === null ? null : readHelmStatus(metadata),
+    references,
+    marks: [uid, ...versions],
+    holds,
+  };
 }
 
 /** Returns the provider and the name of the key, such as `aescbc:v1:key1`, if kube-apiserver has encrypted the value. */
@@ -82,21 +98,12 @@ function readHelmStatus(metadata: Fields): KubeObject['helmStatus'] {
   return HELM_MARKS.find((mark) => mark === status) ?? null;
 }
 
-/** @param message the bytes of a protobuf message, or parsed JSON */
-function fieldsOf(message: unknown): Fields {
-  const at = (path: string): unknown[] =>
-    path.split('.').reduce((nodes, step) => nodes.flatMap((node) => childrenOf(node, step)), [message]);
-  return {
-    each: (path) => at(path).map(fieldsOf),
-    texts: (path) =>
-      at(path)
-        .map((node) => String(node instanceof Uint8Array ? bufferOf(node) : node))
-        .filter((text) => text !== ''),
-  };
-}
-
-function childrenOf(node: unknown, step: string): readonly unknown[] {
-  const [name = '', number] = step.split(':');
-  if (node instanceof Uint8Array) return decodeFields(node).get(Number(number)) ?? [];
-  return typeof node === 'object' && node !== null ? [Reflect.get(node, name) ?? []].flat() : [];
+/** Reads more from a value than a {@link KubeObject} has. Returns `null` if that part is malformed. */
+export function readFrom<T>(value: Buffer, read: (stored: Fields) => T): T | null {
+  try {
+    return read(Fields.ofValue(value));
+  } catch (error) {
+    if (error instanceof EtcdError) return null;
+    throw error;
+  }
 }

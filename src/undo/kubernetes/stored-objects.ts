@@ -2,18 +2,25 @@ import type { UndoClient } from '../../etcd/undo-port.ts';
 import type { Entry } from '../history/entry.ts';
 import { type Selection, selectionOf } from '../history/selection.ts';
 import { presentKeys } from '../reading/present-keys.ts';
+import { possibleSetKeys } from './controlled-pods.ts';
+import { type Effect, findEffect } from './effects.ts';
 import { type ObjectKey, objectKeyOf } from './keys.ts';
 import { ObjectIndex } from './object-index.ts';
-import { type KubeObject, objectOf } from './objects.ts';
+import { type KubeObject, objectOf, readFrom } from './objects.ts';
+import { ENDPOINTS, type Role, SERVICES } from './types.ts';
 
-export type StoredObject = KubeObject & Pick<Entry, 'createRevision' | 'modRevision' | 'lease'>;
+export interface StoredObject extends KubeObject, Pick<Entry, 'createRevision' | 'modRevision' | 'lease'> {
+  readonly effect: Effect | null;
+}
 
 /** Returns `null` unless the key has the form of an object's key. */
 export function storedObjectOf(entry: Entry | null, etcdPrefixes: readonly string[]): StoredObject | null {
   const key = entry && objectKeyOf(entry.key, etcdPrefixes);
   if (entry === null || key === null) return null;
   const { createRevision, modRevision, lease } = entry;
-  return { ...objectOf(key, entry.value), createRevision, modRevision, lease };
+  const object = objectOf(key, entry.value);
+  const effect = readFrom(entry.value, (stored) => findEffect(object, stored));
+  return { ...object, createRevision, modRevision, lease, effect };
 }
 
 /** Nothing refers to an Event, and most keys can be Events. */
@@ -60,14 +67,29 @@ export class LivingObjects {
   }
 }
 
-/** Adds the objects that depend on the selected ones, directly or through others. */
-export function withDependents(selection: Selection, objects: readonly StoredObject[]): Selection {
+/** Which objects go with the selected ones: those that they own or contain, or all that depend on them. */
+export type Reach = 'owned' | 'dependents';
+
+const FOLLOWED_ROLES: Readonly<Record<Reach, readonly Role[]>> = {
+  owned: ['owner', 'namespace', 'definition', 'service'],
+  dependents: ['owner', 'namespace', 'definition', 'service', 'node', 'claim', 'snapshot'],
+};
+
+/** Adds the objects that go with the selected ones, directly or through others. */
+export function withDependents(
+  selection: Selection,
+  objects: readonly StoredObject[],
+  reach: Reach,
+): Selection {
   const index = new ObjectIndex(objects);
-  const links = objects.flatMap((object) =>
-    object.references
-      .filter(({ role }) => role !== 'volume')
-      .map((reference) => ({ dependent: object.key, target: index.find(object, reference)?.key })),
-  );
+  const links = objects.flatMap((object) => {
+    const followed = object.references.filter(({ role }) => FOLLOWED_ROLES[reach].includes(role));
+    const targets = [
+      ...followed.map((reference) => index.find(object, reference)?.key),
+      ...ownersByName(object),
+    ];
+    return targets.map((target) => ({ dependent: object.key, target }));
+  });
   const dependents = Map.groupBy(links, ({ target }) => target);
   const keys = new Set(objects.map(({ key }) => key).filter((key) => selection.has(Buffer.from(key))));
   for (const key of keys) for (const { dependent } of dependents.get(key) ?? []) keys.add(dependent);
@@ -75,4 +97,12 @@ export function withDependents(selection: Selection, objects: readonly StoredObj
     ...selectionOf({ kind: 'prefix', text: '' }),
     has: (key) => selection.has(key) || keys.has(key.toString()),
   };
+}
+
+/** Nothing but the name ties Endpoints to their Service, and most claims to their StatefulSet. */
+function ownersByName(object: ObjectKey): string[] {
+  const { etcdPrefix, resource, namespace, name } = object;
+  return resource === ENDPOINTS
+    ? [`${etcdPrefix}/${SERVICES}/${namespace}/${name}`]
+    : possibleSetKeys(object);
 }

@@ -1,13 +1,7 @@
+import type { Fields } from './fields.ts';
 import type { ObjectKey } from './keys.ts';
 
 /* What Kubernetes' own types refer to, and which of their values are unique. */
-
-/** Reads a stored object. A step of a path is a field's JSON name and its protobuf number, such as `spec:2`. */
-export interface Fields {
-  each(path: string): readonly Fields[];
-  /** Leaves out empty values. */
-  texts(path: string): readonly string[];
-}
 
 export type Role =
   /** The garbage collector deletes an object whose owners are all gone. */
@@ -37,14 +31,16 @@ export interface Reference {
   readonly mark: string | null;
 }
 
+export const STATEFUL_SETS = 'statefulsets';
 export const CLAIMS = 'persistentvolumeclaims';
 export const VOLUMES = 'persistentvolumes';
 export const CONTENTS = 'snapshot.storage.k8s.io/volumesnapshotcontents';
 const SNAPSHOTS = 'snapshot.storage.k8s.io/volumesnapshots';
 export const DEFINITIONS = 'apiextensions.k8s.io/customresourcedefinitions';
 export const API_SERVICES = 'apiregistration.k8s.io/apiservices';
-const SERVICES = 'services/specs';
-const NODES = 'minions';
+export const SERVICES = 'services/specs';
+export const ENDPOINTS = 'services/endpoints';
+export const NODES = 'minions';
 
 /** Whether Kubernetes deletes all that this object contains before it deletes the object. */
 export const isContainer = ({ isNamespace, resource }: ObjectKey): boolean =>
@@ -112,15 +108,7 @@ const TYPES = new Map<string, (object: Fields) => Partial<Relations>>(
 
 /** The resources that Kubernetes itself creates and deletes all day. */
 export const ROUTINE: ReadonlySet<string> = new Set([
-  ...[
-    'events',
-    'leases',
-    'masterleases',
-    'services/endpoints',
-    'endpointslices',
-    'ipaddresses',
-    'replicasets',
-  ],
+  ...['events', 'leases', 'masterleases', ENDPOINTS, 'endpointslices', 'ipaddresses', 'replicasets'],
   ...[
     'controllerrevisions',
     'jobs',

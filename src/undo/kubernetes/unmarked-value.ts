@@ -1,6 +1,8 @@
 import { decodeFields, encodeFields, type ProtoField, type ProtoValue } from '../../etcd/protobuf.ts';
 import { bufferOf } from '../history/entry.ts';
-import { type KubeObject, PROTOBUF } from './objects.ts';
+import { retentionOwners } from './controlled-pods.ts';
+import { Fields, PROTOBUF } from './fields.ts';
+import type { KubeObject } from './objects.ts';
 import { DEFINITIONS } from './types.ts';
 
 /*
@@ -43,7 +45,10 @@ const NAMESPACE_EDITS: readonly Edit[] = [
 ];
 
 const DEFINITION_EDITS: readonly Edit[] = [
-  filter('status:3.conditions:1', (condition) => typeOfCondition(condition) !== 'Terminating'),
+  filter(
+    'status:3.conditions:1',
+    (condition) => !new Fields(condition).texts('type:1').includes('Terminating'),
+  ),
 ];
 
 /**
@@ -51,10 +56,28 @@ const DEFINITION_EDITS: readonly Edit[] = [
  * @param object what `value` holds. It must be readable.
  */
 export function unmarkedValue(object: KubeObject, value: Buffer): Buffer | null {
-  const edits = [...COMMON_EDITS];
+  const edits = [...COMMON_EDITS, ...retentionEdits(object)];
   if (object.isNamespace) edits.push(...NAMESPACE_EDITS);
   if (object.resource === DEFINITIONS) edits.push(...DEFINITION_EDITS);
+  return editValue(value, edits);
+}
 
+/**
+ * Frees a StatefulSet's claim from the set and its pod, so that it can be written before the set, and outlasts the pod.
+ * The set's controller adds the owner again that its policy asks for. Returns `null` for any other value.
+ */
+export function disownedClaim(object: KubeObject, value: Buffer): Buffer | null {
+  const edits = retentionEdits(object);
+  return edits.length === 0 ? null : editValue(value, edits);
+}
+
+function retentionEdits(object: KubeObject): Edit[] {
+  return retentionOwners(object).map(({ mark }) =>
+    filter('metadata:1.ownerReferences:13', (owner) => new Fields(owner).texts('uid:4')[0] !== mark),
+  );
+}
+
+function editValue(value: Buffer, edits: readonly Edit[]): Buffer | null {
   const header = Buffer.from(PROTOBUF);
   if (value.subarray(0, header.length).equals(header)) {
     const stored = value.subarray(header.length);
@@ -126,9 +149,4 @@ function asProtoValue(value: unknown): ProtoValue {
 
 function textOf(value: unknown): string {
   return String(value instanceof Uint8Array ? bufferOf(value) : value);
-}
-
-function typeOfCondition(condition: unknown): string {
-  if (condition instanceof Uint8Array) return textOf(decodeFields(condition).get(1)?.[0]);
-  return textOf(Reflect.get(Object(condition), 'type'));
 }

@@ -1,3 +1,4 @@
+import { possibleSetKeys } from './controlled-pods.ts';
 import type { Step } from './misfits.ts';
 import { ObjectIndex } from './object-index.ts';
 import { hasOwner } from './objects.ts';
@@ -30,6 +31,7 @@ const UNREAD_ORDER = [
   ['replicasets', 'jobs'],
   ['pods'],
   [CLAIMS],
+  ['controllerrevisions'],
 ];
 /** The lowest level of an object. Chains of references are far shorter than the distances. */
 const LEVELS = { unread: 100, data: 200, namespace: 300 } as const;
@@ -44,7 +46,7 @@ const RANK_STEP = 1 / (2 * DEPTH_MAX);
  * Prunes come first, volumes before all others, and dependents before their owners. Then each object is written after
  * what it refers to, with two exceptions. A missing definition follows its objects: once their kind is served, the
  * garbage collector deletes what an absent one owns. And Namespaces are last: while one is missing, no controller can
- * create an object in the place of an old one.
+ * create an object in the place of an old one. A StatefulSet is never there without its claims, for the same reason.
  */
 export function stagesOf(steps: readonly Step[]): Stage[] {
   const pruned: Item[] = [];
@@ -114,12 +116,23 @@ class Positions {
   readonly #ages: ReadonlyMap<Item, number>;
   /** The API groups of the definitions that come back. */
   readonly #newGroups: ReadonlySet<string>;
+  readonly #setOfClaim = new Map<Item, Item>();
+  readonly #claimsOfSet: ReadonlyMap<Item | undefined, readonly Item[]>;
   readonly #known = new Map<Item, Position>();
 
   constructor(byAge: readonly Item[]) {
     this.#index = new ObjectIndex(byAge);
     this.#ages = new Map(byAge.map((item, age) => [item, age]));
     this.#newGroups = new Set(byAge.filter(isNewDefinition).map(apiGroupOf));
+
+    const byKey = new Map(byAge.map((item) => [item.key, item]));
+    for (const item of byAge) {
+      const set = possibleSetKeys(item)
+        .map((key) => byKey.get(key))
+        .find(Boolean);
+      if (set !== undefined) this.#setOfClaim.set(item, set);
+    }
+    this.#claimsOfSet = Map.groupBy(this.#setOfClaim.keys(), (claim) => this.#setOfClaim.get(claim));
   }
 
   find(item: Item, depth: number): Position {
@@ -128,18 +141,13 @@ class Positions {
 
     const age = this.#ages.get(item) ?? 0;
     let level = lowestLevelOf(item, this.#newGroups);
-    let rank = age;
+    // The age of an encrypted claim must not part it from its set.
+    let rank = !item.isReadable && this.#setOfClaim.has(item) ? 0 : age;
     let needsDiscovery = false;
     // A cycle of owners ends at this provisional position.
     this.#known.set(item, { level, rank, needsDiscovery });
 
-    for (const reference of depth > DEPTH_MAX ? [] : item.references) {
-      // A Namespace and a volume are written after the objects that refer to them.
-      if (reference.role === 'namespace' || reference.role === 'volume') continue;
-      const target = this.#index.find(item, reference);
-      if (target === undefined) continue;
-
-      const next = this.#after(item, reference, target, depth);
+    for (const next of depth > DEPTH_MAX ? [] : this.#limits(item, depth)) {
       if (next.level > level || (next.level === level && next.rank > rank)) {
         level = next.level;
         rank = next.rank || age;
@@ -152,9 +160,32 @@ class Positions {
     return position;
   }
 
+  /** The earliest positions that the object's relations allow. */
+  *#limits(item: Item, depth: number): Generator<Position> {
+    for (const reference of item.references) {
+      // A Namespace and a volume are written after the objects that refer to them.
+      if (reference.role === 'namespace' || reference.role === 'volume') continue;
+      const target = this.#index.find(item, reference);
+      if (target !== undefined) yield this.#after(item, reference, target, depth);
+    }
+
+    // A set follows its claims. But it may own an encrypted one, so it waits for that one's turn, and goes just before it.
+    for (const claim of this.#claimsOfSet.get(item) ?? []) {
+      if (claim.isReadable) yield this.#directlyAfter(claim, depth);
+      else yield { level: lowestLevelOf(claim, this.#newGroups), rank: 0, needsDiscovery: false };
+    }
+    const set = this.#setOfClaim.get(item);
+    if (set !== undefined && !item.isReadable) yield this.#directlyAfter(set, depth);
+  }
+
+  #directlyAfter(target: Item, depth: number): Position {
+    const { level, rank } = this.find(target, depth + 1);
+    return { level, rank: rank + RANK_STEP, needsDiscovery: false };
+  }
+
   /** The earliest position that one reference allows. The rank 0 allows any within the level. */
   #after(item: Item, reference: Reference, target: Item, depth: number): Position {
-    const { level, rank } = this.find(target, depth + 1);
+    const { level } = this.find(target, depth + 1);
     if (reference.role === 'definition' && isNewDefinition(target))
       return { level, rank: 0, needsDiscovery: false };
 
@@ -163,7 +194,7 @@ class Positions {
     const isOwnerOfNewKind = reference.role === 'owner' && this.#isOfNewKind(target);
     if (isOwnerOfNewKind) return { level: level + 1, rank: 0, needsDiscovery: hasOwner(target) };
 
-    if (goesWith(item, reference, target)) return { level, rank: rank + RANK_STEP, needsDiscovery: false };
+    if (goesWith(item, reference, target)) return this.#directlyAfter(target, depth);
     return { level: level + 1, rank: 0, needsDiscovery: false };
   }
 

@@ -1,17 +1,29 @@
 import type { UndoClient } from '../../etcd/undo-port.ts';
-import { pairsOf } from '../history/entry.ts';
+import { type Entry, type Pair, pairsOf } from '../history/entry.ts';
+import { namedBy } from '../history/selection.ts';
 import { countKey, type KeyCount } from '../key-counts.ts';
 import type { Step } from '../kubernetes/misfits.ts';
-import { storedObjectOf } from '../kubernetes/stored-objects.ts';
+import { hasOwner, isMarked } from '../kubernetes/objects.ts';
+import { type StoredObject, storedObjectOf } from '../kubernetes/stored-objects.ts';
+import { disownedClaim } from '../kubernetes/unmarked-value.ts';
 import type { PlannedWrites } from '../planned-writes.ts';
 import type { Selected } from '../select.ts';
 import { type Choices, isWrite, type Treatment, treatmentOf } from '../treatment.ts';
 import { presentKeys } from './present-keys.ts';
 import type { WantedKeys } from './wanted-keys.ts';
 
+/** A key that was created again after `--until`, which keeps `--overwrite` from it. */
+export interface RecreatedKey {
+  readonly key: Buffer;
+  readonly object: StoredObject | null;
+  /** The key has the wanted value at this revision. */
+  readonly revision: bigint;
+  readonly modRevision: bigint;
+}
+
 /** How the running cluster differs from the wanted keys. */
 export interface Comparison {
-  /** All keys but those of `steps`. */
+  /** All keys but those of `steps` and `unwritten`. */
   readonly treatments: Map<Treatment, KeyCount>;
   /** The keys that would come back without their lease. */
   readonly withoutLease: Map<'withoutLease', KeyCount>;
@@ -19,6 +31,9 @@ export interface Comparison {
   readonly plainWrites: number[];
   /** The writes of Kubernetes objects, which may yet prove not to fit. */
   readonly steps: Step[];
+  /** The objects that differ, but are left as they are. */
+  readonly unwritten: { readonly treatment: Treatment; readonly object: StoredObject }[];
+  readonly recreated: RecreatedKey[];
 }
 
 interface CompareOptions {
@@ -30,6 +45,12 @@ interface CompareOptions {
   readonly writes: PlannedWrites;
 }
 
+/** A key's two values, and the objects that they are if Kubernetes wrote either. */
+interface Difference extends Pair {
+  readonly wanted: StoredObject | null;
+  readonly found: StoredObject | null;
+}
+
 export async function compare({
   selected,
   wanted,
@@ -37,8 +58,7 @@ export async function compare({
   client,
   writes,
 }: CompareOptions): Promise<Comparison> {
-  const { request, etcdPrefixes, whyOnlyMissing } = selected;
-  const { signal } = selected.state;
+  const { request, scope, state, etcdPrefixes, whyOnlyMissing } = selected;
   const { until, deletions } = wanted;
   const choices: Choices = { overwrite: request.overwrite, prune: request.prune, until, deletions, stopped };
   const comparison: Comparison = {
@@ -46,40 +66,80 @@ export async function compare({
     withoutLease: new Map(),
     plainWrites: [],
     steps: [],
+    unwritten: [],
+    recreated: [],
   };
-  const isAlive = leaseCheck(client, signal);
+  const isAlive = leaseCheck(client, state.signal);
+  const isNamed = namedBy(scope);
 
   for await (const { key, before, after } of pairsOf(
     wanted.past,
-    presentKeys(client, wanted.selection, signal),
+    presentKeys(client, wanted.selection, state.signal),
   )) {
     if (until?.existed(key) === null) continue;
     const hasEnded = before !== null && before.lease !== after?.lease && !(await isAlive(before.lease));
-    const put = hasEnded ? { ...before, lease: 0n } : before;
+    const pair = { key, before: hasEnded ? { ...before, lease: 0n } : before, after };
 
-    let treatment = treatmentOf({ key, before: put, after }, choices, etcdPrefixes);
-    if (whyOnlyMissing !== null && after !== null && isWrite(treatment)) treatment = 'notArchived';
-    const object = isWrite(treatment) ? storedObjectOf(put, etcdPrefixes) : null;
-    if (object?.isTerminating === true) treatment = 'terminating';
-    else if (isWrite(treatment) && hasEnded && !request.expired) treatment = 'leaseEnded';
-    if (!isWrite(treatment)) {
+    let treatment = treatmentOf(pair, choices, etcdPrefixes);
+    if (treatment === 'same') {
       countKey(comparison.treatments, treatment, key);
       continue;
     }
 
-    const write = await writes.add(key, after?.modRevision ?? 0n, put);
-    if (hasEnded) countKey(comparison.withoutLease, 'withoutLease', key);
-    wanted.onWrite(key, after === null);
+    const difference = readDifference(pair, etcdPrefixes);
+    if (isWrite(treatment)) {
+      if (selected.reach === 'owned' && !isNamed(key) && followsItsOwner(difference))
+        treatment = 'controlled';
+      else if (whyOnlyMissing !== null && after !== null) treatment = 'notArchived';
+      else if (difference.wanted?.isTerminating === true) treatment = 'terminating';
+      else if (hasEnded && !request.expired) treatment = 'leaseEnded';
+    }
 
-    const found = storedObjectOf(after, etcdPrefixes);
-    if ((object?.encryptionKey ?? found?.encryptionKey ?? null) !== null) {
-      comparison.steps.push({ key: key.toString(), write, wanted: object, found });
+    const object = difference.wanted ?? difference.found;
+    if (object === null) countKey(comparison.treatments, treatment, key, request.listsAll);
+    else if (!isWrite(treatment)) comparison.unwritten.push({ treatment, object });
+
+    if (treatment === 'changedLater' && after !== null && isRecreated(difference, request.overwrite)) {
+      const deletion = deletions?.find(key);
+      const revision = deletion?.isChanged ? deletion.before : state.revision;
+      comparison.recreated.push({ key: Buffer.from(key), object, revision, modRevision: after.modRevision });
+    }
+    if (!isWrite(treatment)) continue;
+
+    const write = await writes.add(key, after?.modRevision ?? 0n, difference.before);
+    if (hasEnded) countKey(comparison.withoutLease, 'withoutLease', key);
+    if (object !== null) {
+      comparison.steps.push({ key: object.key, write, wanted: difference.wanted, found: difference.found });
     } else {
       comparison.plainWrites.push(write);
-      countKey(comparison.treatments, treatment, key);
+      wanted.onWrite(key, after === null);
     }
   }
   return comparison;
+}
+
+function readDifference({ key, before, after }: Pair, etcdPrefixes: readonly string[]): Difference {
+  const then = storedObjectOf(before, etcdPrefixes);
+  const found = storedObjectOf(after, etcdPrefixes);
+  const isObject = (then?.encryptionKey ?? found?.encryptionKey ?? null) !== null;
+  if (!isObject) return { key, before, after, wanted: null, found: null };
+
+  const value = before && then && disownedClaim(then, before.value);
+  if (before === null || value === null) return { key, before, after, wanted: then, found };
+
+  const disowned: Entry = { ...before, value };
+  return { key, before: disowned, after, wanted: storedObjectOf(disowned, etcdPrefixes), found };
+}
+
+/** The old status of a ReplicaSet, for example, would make its Deployment end the pods that serve too early. */
+function followsItsOwner({ wanted, found }: Difference): boolean {
+  return found !== null && found.uid === wanted?.uid && hasOwner(found) && !isMarked(found);
+}
+
+/** What an earlier undo has put back counts only if the operator has asked to overwrite. */
+function isRecreated({ before, after, wanted, found }: Difference, overwrite: boolean): boolean {
+  if (before === null || before.createRevision === after?.createRevision) return false;
+  return overwrite || !wanted?.uid || wanted.uid !== found?.uid;
 }
 
 const LEASES_REMEMBERED = 100_000;

@@ -1,6 +1,7 @@
 import type { UndoClient } from '../../etcd/undo-port.ts';
 import type { PastState } from '../history/history.ts';
 import { type Selection, selectionOf } from '../history/selection.ts';
+import { ControlledPods } from '../kubernetes/controlled-pods.ts';
 import { type ObjectKey, objectKeyOf } from '../kubernetes/keys.ts';
 import { type Cause, findMisfits, isBlind, keeperOf, type Step } from '../kubernetes/misfits.ts';
 import { fullNameOf, fullNamesOf, ObjectIndex } from '../kubernetes/object-index.ts';
@@ -8,6 +9,7 @@ import { objectOf } from '../kubernetes/objects.ts';
 import {
   canMatter,
   LivingObjects,
+  type Reach,
   type StoredObject,
   storedObjectOf,
   withDependents,
@@ -18,12 +20,16 @@ export interface FitOptions {
   readonly state: PastState;
   readonly client: UndoClient;
   readonly etcdPrefixes: readonly string[];
+  /** Whether the operator has asked for this very key. */
+  readonly isNamed: (key: Buffer) => boolean;
 }
 
 export interface Verdict {
   readonly misfits: ReadonlyMap<Step, Cause>;
   /** The steps whose key somebody has written since the plan. */
   readonly overtaken: ReadonlySet<Step>;
+  /** The objects of the cluster that the steps touch or refer to. */
+  readonly living: ReadonlyMap<string, StoredObject>;
 }
 
 const NEVER = 2n ** 63n;
@@ -44,9 +50,15 @@ export class FitCheck {
   }
 
   /** Adds what depended on the selected objects, and with `isPruning` also what depends on them now. */
-  async cascade(selection: Selection, isPruning: boolean): Promise<Selection> {
+  async cascade(selection: Selection, reach: Reach, isPruning: boolean): Promise<Selection> {
     const living = isPruning ? (await this.#living.look(canMatter)).values() : [];
-    return withDependents(selection, [...(await this.#readPast()), ...living]);
+    return withDependents(selection, [...(await this.#readPast()), ...living], reach);
+  }
+
+  /** Knows these objects, and those of the past if it has been read. */
+  controlledAmong(objects: Iterable<StoredObject>): ControlledPods {
+    const isNamed = (key: string): boolean => this.#options.isNamed(Buffer.from(key));
+    return new ControlledPods([...(this.#past ?? []), ...objects], isNamed);
   }
 
   /**
@@ -103,7 +115,8 @@ export class FitCheck {
     );
     const misfits = new Map(known);
     const isPastWhole = this.#past !== null;
-    const around = { living, past, isPastWhole, startRevision, isSame: this.#isSame };
+    const controlled = this.controlledAmong([...wanted, ...living.values()]);
+    const around = { living, past, isPastWhole, controlled, startRevision, isSame: this.#isSame };
     findMisfits(
       steps.filter((step) => !overtaken.has(step)),
       around,
@@ -111,8 +124,9 @@ export class FitCheck {
     );
     const needsPast =
       [...misfits.values()].some(({ kind }) => kind === 'needs') ||
+      wanted.some(({ resource, isReadable }) => resource === 'pods' && !isReadable) ||
       (wanted.some(({ resource }) => KEPT_BY.has(resource)) && [...past, ...living.values()].some(isBlind));
-    if (isPastWhole || !needsPast) return { misfits, overtaken };
+    if (isPastWhole || !needsPast) return { misfits, overtaken, living };
     await this.#readPast();
     return await this.judge(steps, known, startRevision);
   }

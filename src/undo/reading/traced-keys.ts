@@ -46,6 +46,8 @@ export interface KeyDeletion {
 interface Trace {
   readonly firstWrite: bigint | null;
   readonly isNew: boolean;
+  /** Set for a new Event or controlled pod, which nobody misses. */
+  readonly isTransient?: boolean;
   /** Its first mark or deletion. */
   end: { readonly revision: bigint; readonly start: Start; readonly doubt: LastWrite | null } | null;
   /** A write that cannot be read, while the object or something that it needs seemed to be marked. */
@@ -224,7 +226,11 @@ export class TracedKeys {
         return;
       }
 
-      const trace = known ?? this.#put(key, { firstWrite: revision, isNew: change === 'created', end: null });
+      const isNew = change === 'created';
+      const isTransient =
+        isNew &&
+        (keys.object?.resource === 'events' || (object !== null && this.#causes.owners.isMadeAnew(object)));
+      const trace = known ?? this.#put(key, { firstWrite: revision, isNew, isTransient, end: null });
       if (change === 'changed' && object?.isReadable === false) this.#suspect(trace, object, changes);
     };
     const { marked, deleted } = this.#causes.read(changes, visit);
@@ -278,10 +284,10 @@ export class TracedKeys {
   }
 
   /** Whether this is the key's first mark or deletion. */
-  #isEnding(key: Buffer, { end, isNew }: Trace, revision: bigint): boolean {
+  #isEnding(key: Buffer, { end, isNew, isTransient }: Trace, revision: bigint): boolean {
     if (end !== null) return false;
 
-    if (isNew && this.newKeys.length < NEW_KEYS_MAX)
+    if (isNew && !isTransient && this.newKeys.length < NEW_KEYS_MAX)
       this.newKeys.push({ key: Buffer.from(key), revision: revision - 1n });
     return true;
   }

@@ -4,6 +4,7 @@ import { revisionsIn } from '../history/changes.ts';
 import { type Entry, pairsOf } from '../history/entry.ts';
 import { type PastKeys, spool } from '../history/keys-at.ts';
 import type { Selection } from '../history/selection.ts';
+import { objectKeyOf } from '../kubernetes/keys.ts';
 import type { UndoRequest } from '../request.ts';
 import type { Choices } from '../treatment.ts';
 import { nameKey, type OtherValue, type OtherValues } from './other-values.ts';
@@ -30,13 +31,17 @@ export interface WantedKeys extends Pick<Choices, 'until' | 'deletions'> {
   readonly close: () => Promise<void>;
 }
 
-/** @param past the selected keys at the point */
+/**
+ * @param past the selected keys at the point
+ * @param isNamed whether the operator has asked for this very key
+ */
 export async function findWantedKeys(
   options: TraceOptions,
   past: PastKeys,
   request: UndoRequest,
+  isNamed: (key: Buffer) => boolean,
 ): Promise<WantedKeys> {
-  if (request.beforeDeletion) return await keysBeforeDeletion(options, past, request);
+  if (request.beforeDeletion) return await keysBeforeDeletion(options, past, request, isNamed);
   return await keysAtPoint(options, past, request);
 }
 
@@ -82,6 +87,7 @@ async function keysBeforeDeletion(
   options: TraceOptions,
   past: PastKeys,
   request: UndoRequest,
+  isNamed: (key: Buffer) => boolean,
 ): Promise<WantedKeys> {
   const { history, selection, until: revision } = options;
   const period = await tracePeriod(options, past);
@@ -94,7 +100,8 @@ async function keysBeforeDeletion(
 
   const findWanted = (key: Buffer): KeyDeletion | null => {
     const deletion = keys.find(key);
-    return deletion === null || deletion.isNew || isLeftAsRoutine(deletion, request) ? null : deletion;
+    if (deletion === null || deletion.isNew) return null;
+    return isRoutine(deletion, request) && !isNamed(key) ? null : deletion;
   };
 
   const wanted = { ...selection, has: (key: Buffer) => findWanted(key) !== null };
@@ -104,7 +111,8 @@ async function keysBeforeDeletion(
     const deletion = keys.find(key);
     const beforeMark = deletion === null ? keys.beforePossibleMark(key) : null;
     if (beforeMark !== null) nameKey(others, { why: 'mayBeMarked', key, revision: beforeMark });
-    if (deletion !== null && !wanted.has(key))
+    const isEvent = objectKeyOf(key, options.etcdPrefixes)?.resource === 'events';
+    if (deletion !== null && !wanted.has(key) && !isEvent)
       nameKey(others, { why: 'routine', key, revision: deletion.before });
   }
   nameNewKeys(keys, others);
@@ -156,8 +164,8 @@ async function keysBeforeDeletion(
 }
 
 /** A lock that has been released must not come back. But whoever names a single key wants it. */
-function isLeftAsRoutine({ isSteady, start }: KeyDeletion, { scope, expired }: UndoRequest): boolean {
-  return scope.kind !== 'key' && (isSteady || (start.isLeased && !expired));
+function isRoutine({ isSteady, start }: KeyDeletion, { expired }: UndoRequest): boolean {
+  return isSteady || (start.isLeased && !expired);
 }
 
 function nameNewKeys(keys: TracedKeys, others: OtherValues): void {

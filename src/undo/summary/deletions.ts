@@ -5,10 +5,13 @@ import { isSteady } from '../causes/lifetimes.ts';
 import type { Mark, Start } from '../causes/marks.ts';
 import type { Moment } from '../history/changes.ts';
 import { RecentMap } from '../history/recent-map.ts';
+import type { ObjectKey } from '../kubernetes/keys.ts';
 
 /** Deletions in one group that followed each other closely, and those that Kubernetes made as a result. */
 export interface Deletion {
   readonly group: Group;
+  /** That of the Kubernetes whose objects the keys are, or `null`. */
+  readonly etcdPrefix: string | null;
   readonly keys: number;
   /** The revision just before the first key was deleted or marked. */
   readonly before: bigint;
@@ -23,16 +26,36 @@ export interface Deletion {
   readonly isRoutine: boolean;
   /** The objects that are marked, and still exist. */
   readonly underWay: readonly Mark[];
+  /** How many of the keys an undo would bring back. */
+  readonly returning: number;
+  readonly comeback: Comeback;
+  /** The first of its starts, and of those that controllers made just after them. Plain keys have none. */
+  readonly roots: readonly Root[];
+  readonly hasAllRoots: boolean;
+  /** When its latest start was. What Kubernetes deletes as a result can be much later. */
+  readonly lastStartMs: number;
 }
+
+export interface Root extends Moment {
+  /** `null` for a range of keys. */
+  readonly object: ObjectKey | null;
+  readonly isNameable: boolean;
+  /** Whether a controller seems to have deleted it because of another root. */
+  readonly isFollower: boolean;
+}
+
+/** What has become of the keys whose return would show an undo. */
+export type Comeback = Record<'missing' | Return, number>;
+/** A key is `unknown` if its value does not show whether it is the old one. */
+export type Return = 'putBack' | 'recreated' | 'unknown';
 
 /**
  * A part of a deletion: keys of one kind and of a similar age. The parts are put together only at the end, because a
  * steady deleter's first deletions look like an accident.
  */
-interface Run extends Mutable<Omit<Deletion, 'isRoutine' | 'underWay'>> {
+interface Run extends Mutable<Omit<Deletion, 'isRoutine' | 'underWay' | 'roots'>> {
   readonly first: Start;
-  /** When its latest start was. What Kubernetes deletes as a result can be much later. */
-  lastStartMs: number;
+  roots: Root[];
   starts: number;
   /** The keys of those starts. */
   startKeys: number;
@@ -43,12 +66,13 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 /** A deletion has ended after this long without another start. */
 const QUIET_MS = 10_000;
 /** A run that has gone on for this long is not the beginning of another one. */
-const LONG_RUN_MS = 20_000;
+export const LONG_RUN_MS = 20_000;
 /** Revisions belong to different deletions if one deletes this many times more keys. */
 const JUMP = 10;
 const LISTED_MAX = 20;
 /** Routine deletions only fill the list up to this length. */
 const ROUTINE_MAX = 5;
+const ROOTS_MAX = 100;
 const KEPT_MAX = 1_000;
 
 /** Collects the starts that a `CauseFinder` reports into deletions. Memory is bounded. */
@@ -58,6 +82,8 @@ export class DeletionList {
   readonly #latest = new RecentMap<Run>();
   /** By group, the latest run that may be an accident. */
   readonly #latestAccident = new RecentMap<Run>();
+  /** By key in Latin-1, the deletions that may be accidents, until the key is created again. */
+  readonly #missing = new RecentMap<Run>();
   #kept = new Set<Run>();
   #dropped = 0;
 
@@ -65,17 +91,39 @@ export class DeletionList {
     this.#runOf(start);
   }
 
-  noteDeleted({ start, count }: Deleted, now: Moment): void {
+  noteDeleted({ start, count, returning, awaited }: Deleted, now: Moment): void {
     const run = this.#runOf(start);
     run.keys += count;
+    run.returning += returning;
     run.last = now.revision;
     run.toMs = now.atMs;
     run.hasDependents ||= start.hasDependents;
+    if (!isRoutine(run)) {
+      run.comeback.missing += awaited.length;
+      for (const key of awaited) this.#missing.set(key, run);
+    }
 
     this.#kept.add(run);
     if (this.#kept.size <= 2 * KEPT_MAX) return;
     this.#dropped += this.#kept.size - KEPT_MAX;
     this.#kept = new Set(rank(this.#kept).slice(0, KEPT_MAX));
+  }
+
+  /**
+   * Returns how the key has come back, or `null` if no deletion was waiting for it.
+   * @param judge gets the time at which the key's deletion began
+   */
+  noteCreated(key: Buffer, judge: (deletedMs: number) => Return): Return | null {
+    if (this.#missing.isEmpty) return null;
+    const text = key.toString('latin1');
+    const run = this.#missing.get(text);
+    if (run === undefined) return null;
+
+    const how = judge(run.lastStartMs);
+    this.#missing.delete(text);
+    run.comeback.missing -= 1;
+    run.comeback[how] += 1;
+    return how;
   }
 
   /** Call this at a gap in the log. */
@@ -84,8 +132,8 @@ export class DeletionList {
     this.#latestAccident.clear();
   }
 
-  /** Lists the deletions that are under way, then the largest accidents, then some routine ones. Call it only once. */
-  finish(underWay: readonly Mark[]): { listed: Deletion[]; unlisted: number } {
+  /** Returns those that are under way, then the likely accidents, then the routine ones. Call it only once. */
+  finish(underWay: readonly Mark[]): { ranked: Deletion[]; dropped: number } {
     for (const mark of underWay) {
       const run = this.#runOf(mark.start);
       if (isRoutine(run)) continue;
@@ -94,12 +142,8 @@ export class DeletionList {
       this.#kept.add(run);
     }
 
-    const all = rank(mergeRuns(this.#kept));
-    const listed = all
-      .filter((run, at) => at < (isRoutine(run) ? ROUTINE_MAX : LISTED_MAX))
-      .sort((left, right) => urgency(left) - urgency(right) || right.keys - left.keys)
-      .map((run) => ({ ...run, isRoutine: isRoutine(run) }));
-    return { listed, unlisted: this.#dropped + all.length - listed.length };
+    const ranked = rank(mergeRuns(this.#kept)).map((run) => ({ ...run, isRoutine: isRoutine(run) }));
+    return { ranked, dropped: this.#dropped };
   }
 
   #runOf(start: Start): Run {
@@ -115,7 +159,10 @@ export class DeletionList {
 
     const accident = this.#latestAccident.get(keys.groupId);
     const isRecent = accident !== undefined && atMs - accident.lastStartMs <= QUIET_MS;
-    return isRecent && !isRoutine(accident) ? accident : undefined;
+    if (!isRecent || isRoutine(accident)) return undefined;
+
+    if (start.isNameable && !start.isLeased) addRoots(accident, [rootOf(start, true)]);
+    return accident;
   }
 
   #continueRun(start: Start): Run {
@@ -139,6 +186,7 @@ function newRun(start: Start): Run {
   return {
     first: start,
     group: keys.group,
+    etcdPrefix: keys.etcdPrefix,
     keys: 0,
     before: revision - 1n,
     last: revision,
@@ -150,7 +198,21 @@ function newRun(start: Start): Run {
     origin,
     hasDependents: origin !== null,
     underWay: [],
+    returning: 0,
+    comeback: { missing: 0, putBack: 0, recreated: 0, unknown: 0 },
+    roots: keys.etcdPrefix !== null ? [rootOf(start, false)] : [],
+    hasAllRoots: true,
   };
+}
+
+function rootOf({ revision, atMs, keys, isNameable }: Start, isFollower: boolean): Root {
+  return { revision, atMs, object: keys.object, isNameable, isFollower };
+}
+
+function addRoots(run: Run, roots: readonly Root[]): void {
+  const room = ROOTS_MAX - run.roots.length;
+  run.roots.push(...roots.slice(0, room));
+  run.hasAllRoots &&= roots.length <= room;
 }
 
 function isRoutine({ first }: Run): boolean {
@@ -181,6 +243,11 @@ function extend(run: Run, later: Run): Run {
   run.startKeys += later.startKeys;
   run.hasDependents ||= later.hasDependents;
   run.underWay.push(...later.underWay);
+  run.returning += later.returning;
+  for (const state of ['missing', 'putBack', 'recreated', 'unknown'] as const)
+    run.comeback[state] += later.comeback[state];
+  run.hasAllRoots &&= later.hasAllRoots;
+  addRoots(run, later.roots);
 
   // A guessed mark can lie before the starts that the log has shown earlier.
   run.before = earlierOf(run.before, later.before);
@@ -214,10 +281,19 @@ function isBackground(run: Run, other: Run): boolean {
 }
 
 /** Nothing in a Namespace can be saved before the Namespace is. */
+export function urgencyOf(deletion: Pick<Deletion, 'underWay' | 'isRoutine'>): number {
+  if (deletion.underWay.some(({ object }) => object.isNamespace)) return 0;
+  if (deletion.underWay.length > 0) return 1;
+  return deletion.isRoutine ? 3 : 2;
+}
+
 function urgency(run: Run): number {
-  if (run.underWay.some(({ object }) => object.isNamespace)) return 0;
-  if (run.underWay.length > 0) return 1;
-  return isRoutine(run) ? 3 : 2;
+  return urgencyOf({ underWay: run.underWay, isRoutine: isRoutine(run) });
+}
+
+/** The first of a ranked list that are worth showing. */
+export function shortlist<T extends Pick<Deletion, 'isRoutine'>>(ranked: readonly T[]): T[] {
+  return ranked.filter((each, at) => at < (each.isRoutine ? ROUTINE_MAX : LISTED_MAX));
 }
 
 /** By urgency, and then the largest deletion of each group before the second of any. */

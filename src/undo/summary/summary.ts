@@ -2,12 +2,16 @@ import { isDataError } from '../../backup/recovery/unusable-source.ts';
 import { CauseFinder, type Visitor } from '../causes/causes.ts';
 import { commonGroup, type Group, type GroupedKeys } from '../causes/key-groups.ts';
 import type { Mark } from '../causes/marks.ts';
-import type { HistoryItem, RevisionChanges } from '../history/changes.ts';
+import type { HistoryItem, KeyChange, Moment, RevisionChanges } from '../history/changes.ts';
 import type { Change } from '../history/entry.ts';
 import { RecentMap } from '../history/recent-map.ts';
-import type { KubeObject } from '../kubernetes/objects.ts';
+import { isEphemeralClaim } from '../kubernetes/controlled-pods.ts';
+import { type KubeObject, readFrom } from '../kubernetes/objects.ts';
+import { NODES } from '../kubernetes/types.ts';
 import { findVolumesAtStake, isClaimOrVolume, type VolumesAtStake } from '../kubernetes/volumes-at-stake.ts';
-import { type Deletion, DeletionList } from './deletions.ts';
+import { type Accident, findAccidents, importance, rootObjects } from './accidents.ts';
+import { type Deletion, DeletionList, type Return, shortlist, urgencyOf } from './deletions.ts';
+import { type Edit, EditList } from './edits.ts';
 
 export interface Tally extends Record<Change, number> {
   group: Group;
@@ -23,6 +27,22 @@ export interface ListedDeletion extends Deletion {
   readonly volumes: VolumesAtStake;
 }
 
+export interface ListedAccident extends Accident {
+  /** Whether it is of nodes that had all been cordoned, as they are before somebody removes them on purpose. */
+  readonly wasDrained: boolean;
+  readonly volumes: VolumesAtStake;
+}
+
+/** What a summary has found in its period. */
+export interface Conclusions {
+  /** The deletions that are under way or most likely accidents. */
+  readonly listed: readonly ListedDeletion[];
+  /** The same with the bursts joined, and the number of those that are not listed. */
+  readonly accidents: readonly ListedAccident[];
+  readonly unlisted: number;
+  readonly edits: readonly Edit[];
+}
+
 /** More groups than this in one interval are counted together. */
 const GROUPS_MAX = 10_000;
 
@@ -31,11 +51,13 @@ export class Summary {
   readonly #intervalMs: number;
   readonly #causes: CauseFinder;
   readonly #deletions = new DeletionList();
+  readonly #edits = new EditList();
   readonly #tallies = new Map<string, Tally>();
   /** The claims and volumes that the log has shown. */
   readonly #storage = new RecentMap<KubeObject>();
   /** The log has shown every claim of these namespaces, because it has shown their creation. */
   readonly #newNamespaces = new RecentMap<true>();
+  readonly #cordonedNodes = new RecentMap<true>();
   #fromMs = 0;
   #lastMs = 0;
 
@@ -48,8 +70,14 @@ export class Summary {
   async recall(earlier: AsyncIterable<HistoryItem> | Iterable<HistoryItem>): Promise<void> {
     try {
       for await (const item of earlier) {
-        if (item.kind === 'changes') this.#read(item, this.#noteStorage);
-        else this.cut();
+        if (item.kind !== 'changes') {
+          this.cut();
+          continue;
+        }
+        this.#read(item, (event, keys, object) => {
+          this.#noteObject(event, keys, object);
+          this.#noteEdit(event, keys, object, item, false);
+        });
       }
     } catch (error) {
       if (!isDataError(error)) throw error;
@@ -65,7 +93,11 @@ export class Summary {
 
     const { marked, deleted } = this.#read(changes, (event, keys, object) => {
       if (event.change !== 'deleted') this.#count(keys, event.change, 1);
-      this.#noteStorage(event, keys, object);
+      this.#noteObject(event, keys, object);
+
+      const judge = (deletedMs: number): Return => judgeReturn(event, object, deletedMs, changes);
+      const how = event.change === 'created' ? this.#deletions.noteCreated(event.key, judge) : null;
+      this.#noteEdit(event, keys, object, changes, how === null);
     });
 
     for (const mark of marked) this.#deletions.noteMarked(mark);
@@ -80,6 +112,7 @@ export class Summary {
   cut(): void {
     this.#causes.cut();
     this.#deletions.cut();
+    this.#edits.cut();
     this.#newNamespaces.clear();
   }
 
@@ -93,21 +126,41 @@ export class Summary {
   }
 
   /**
-   * The deletions that are under way or most likely accidents, and the number of the others. Call it only once.
+   * Call it only once.
    * @param hasSeenClaims whether the selection of keys has included the claims of its namespaces
    */
-  finish(hasSeenClaims = true): { readonly listed: readonly ListedDeletion[]; readonly unlisted: number } {
+  finish(hasSeenClaims = true): Conclusions {
     const underWay = this.#causes.marks.standing({ atMs: this.#lastMs }).filter(canBeStopped);
-    const { listed, unlisted } = this.#deletions.finish(underWay);
+    const { ranked, dropped } = this.#deletions.finish(underWay);
+    const all = findAccidents(ranked);
 
     const storage = this.#storage.values();
     const isKnown = (name: string | null): boolean =>
       hasSeenClaims && name !== null && this.#newNamespaces.get(name) === true;
-    const withVolumes = listed.map((deletion) => {
+    const withVolumes = <T extends Pick<Deletion, 'underWay'>>(
+      deletion: T,
+    ): T & { volumes: VolumesAtStake } => {
       const marked = deletion.underWay.map(({ object }) => object);
       return { ...deletion, volumes: findVolumesAtStake(marked, storage, isKnown) };
-    });
-    return { listed: withVolumes, unlisted };
+    };
+
+    const listed = shortlist(ranked).sort(
+      (left, right) => urgencyOf(left) - urgencyOf(right) || right.keys - left.keys,
+    );
+    const accidents = shortlist(all).sort(
+      (left, right) => importance(left) - importance(right) || right.keys - left.keys,
+    );
+    return {
+      listed: listed.map(withVolumes),
+      accidents: accidents.map((each) => ({ ...withVolumes(each), wasDrained: this.#wasDrained(each) })),
+      unlisted: dropped + all.length - accidents.length,
+      edits: this.#edits.finish(),
+    };
+  }
+
+  #wasDrained({ isOfNodes, deletions }: Accident): boolean {
+    const nodes = isOfNodes ? deletions.flatMap(rootObjects) : [];
+    return nodes.length > 0 && nodes.every(({ name }) => this.#cordonedNodes.get(name));
   }
 
   #read(changes: RevisionChanges, visit: Visitor): ReturnType<CauseFinder['read']> {
@@ -115,9 +168,25 @@ export class Summary {
     return this.#causes.read(changes, visit);
   }
 
-  readonly #noteStorage: Visitor = ({ change }, { object: key }, object) => {
+  #noteEdit(
+    event: KeyChange,
+    keys: GroupedKeys,
+    object: KubeObject | null,
+    now: Moment,
+    isListed: boolean,
+  ): void {
+    if (object !== null && event.lease === 0n) this.#edits.noteWrite(event, object, now, isListed);
+    else if (event.change === 'deleted' && keys.object !== null) this.#edits.noteDeleted(keys.object);
+  }
+
+  readonly #noteObject: Visitor = ({ change, value }, { object: key }, object) => {
     if (key === null) return;
     if (key.isNamespace && change === 'created') this.#newNamespaces.set(key.name, true);
+    if (object?.resource === NODES) {
+      if (readFrom(value, (node) => node.isTrue('spec:2.unschedulable:4')))
+        this.#cordonedNodes.set(key.name, true);
+      else this.#cordonedNodes.delete(key.name);
+    }
     if (!isClaimOrVolume(key)) return;
 
     if (object === null) this.#storage.delete(key.key);
@@ -135,5 +204,17 @@ export class Summary {
 
 /** A kubelet stops a marked pod whatever becomes of the mark. Helm keeps a finished release on request. */
 function canBeStopped({ object }: Mark): boolean {
-  return object.resource !== 'pods' && object.helmStatus !== 'uninstalled';
+  return object.resource !== 'pods' && !isEphemeralClaim(object) && object.helmStatus !== 'uninstalled';
+}
+
+/** kube-apiserver gives a new object the present time, in whole seconds. An undo gives it its old one. */
+function judgeReturn(
+  { value }: KeyChange,
+  object: KubeObject | null,
+  deletedMs: number,
+  now: Moment,
+): Return {
+  const createdMs = object && readFrom(value, (stored) => stored.timeMs('metadata:1.creationTimestamp:8'));
+  if (createdMs === null) return 'unknown';
+  return createdMs <= deletedMs && now.atMs - deletedMs >= 1000 ? 'putBack' : 'recreated';
 }

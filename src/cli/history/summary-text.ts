@@ -1,0 +1,139 @@
+import { timeText } from '../../backup/restore/restore-target.ts';
+import { bytesText, printable } from '../../base/printable-text.ts';
+import { countOf } from '../../base/quantities.ts';
+import { type Group, prefixOf } from '../../undo/causes/key-groups.ts';
+import { findKind } from '../../undo/kubernetes/kinds.ts';
+import { objectText } from '../../undo/kubernetes/names.ts';
+import { type Accident, rootObjects } from '../../undo/summary/accidents.ts';
+import type { Deletion } from '../../undo/summary/deletions.ts';
+import type { Edit } from '../../undo/summary/edits.ts';
+import type { Conclusions, ListedAccident } from '../../undo/summary/summary.ts';
+import { countKinds, namesByKind } from './object-lists.ts';
+import type { SummaryCommands } from './summary-commands.ts';
+import { PROTECT_FIRST, retainCommands } from './volume-patches.ts';
+
+/* The end of a summary: the deletions, the edits and the creations. */
+
+const UNDER_WAY = 'Deletions that are UNDER WAY at the end of this period, and can be stopped:';
+const NO_DELETION = 'The archive shows no deletion of these keys in this period.';
+const BAD_WRITE =
+  'To revert a bad write, find its revision with backup log, and undo its key with --overwrite.';
+const OUTCOMES: Readonly<Record<NonNullable<Accident['outcome']>, string>> = {
+  undone: 'undone already',
+  recreated: 'created again',
+  unknown: 'undone already, or created again',
+};
+const NAMES_IN_HEADING = 2;
+const NAMES_PER_KIND = 30;
+
+export function conclusionLines(
+  { accidents, unlisted, edits }: Conclusions,
+  commands: SummaryCommands,
+  etcdPrefixes: readonly string[],
+): string[] {
+  const changes = edits.filter(({ change }) => change === 'changed');
+  const creations = edits.filter(({ change }) => change === 'created');
+  // A routine deletion is most likely the result of whatever else is listed.
+  const hasSuspect = changes.length > 0 || accidents.some(({ isRoutine }) => !isRoutine);
+  const lines: string[] = [];
+
+  for (const [isUnderWay, group] of Map.groupBy(accidents, ({ underWay }) => underWay.length > 0)) {
+    lines.push('', isUnderWay ? UNDER_WAY : 'The largest deletions:');
+    for (const accident of group) {
+      const command = isWorthUndoing(accident, hasSuspect) ? commands.forAccident(accident) : null;
+      lines.push('', ...accidentLines(accident, command, etcdPrefixes).map((line) => `  ${line}`));
+    }
+  }
+  if (unlisted > 0)
+    lines.push('', `To see ${countOf(unlisted, 'more deletion')}, select fewer keys or a shorter time.`);
+  if (accidents.length === 0) lines.push('', NO_DELETION);
+  if (accidents.length === 0 && changes.length === 0) lines.push(BAD_WRITE);
+
+  if (changes.length > 0)
+    lines.push('', 'The latest edits. A command also reverts the later edits of its object:');
+  for (const edit of changes)
+    lines.push('', `  ${editText(edit)}`, `  ${printable(commands.forEdit(edit) ?? '')}`);
+
+  if (creations.length > 0)
+    lines.push('', 'The latest creations:', '', ...creations.map((edit) => `  ${editText(edit)}`));
+  return lines;
+}
+
+function isWorthUndoing(
+  { underWay, returning, outcome, isRoutine, wasDrained }: ListedAccident,
+  hasSuspect: boolean,
+): boolean {
+  if (underWay.length > 0) return true;
+  return returning > 0 && outcome !== 'undone' && !wasDrained && !(isRoutine && hasSuspect);
+}
+
+function editText({ object, atMs, revision }: Edit): string {
+  return `${printable(objectText(object))} at ${timeText(atMs)}, revision ${revision}`;
+}
+
+function accidentLines(
+  accident: ListedAccident,
+  command: string | null,
+  etcdPrefixes: readonly string[],
+): string[] {
+  const { keys, underWay, isRoutine } = accident;
+  const { heading, names } = describe(accident, etcdPrefixes);
+  const lines: string[] = [];
+
+  if (underWay.length > 0)
+    lines.push(
+      `${countOf(underWay.length, 'key')} marked for deletion, and ${keys} deleted so far: ${heading}`,
+    );
+  else {
+    const label = labelOf(accident);
+    lines.push(`${countOf(keys, 'key')}: ${heading}${label === null ? '' : ` (${label})`}`);
+  }
+  if (!isRoutine) lines.push(...names);
+  lines.push(`at ${timeText(accident.fromMs)}, just after revision ${accident.before}`);
+
+  const isGuess = underWay.length > 0 && underWay.every(({ evidence }) => evidence !== 'read');
+  if (isGuess)
+    lines.push('This is a GUESS, because the value is encrypted. Ask kubectl whether it is terminating.');
+
+  const patches = retainCommands(accident.volumes);
+  if (patches.length > 0) lines.push(PROTECT_FIRST, ...patches);
+  if (command === null) return lines;
+
+  if (accident.isOfNodes) lines.push('Undo this only if the machine still runs:');
+  return [...lines, printable(command)];
+}
+
+function labelOf({ isRoutine, outcome, wasDrained }: ListedAccident): string | null {
+  if (isRoutine) return 'routine';
+  if (outcome !== null) return OUTCOMES[outcome];
+  return wasDrained ? 'cordoned first, so probably removed on purpose' : null;
+}
+
+/** Says what was deleted. If that is more than a heading can name, `names` has the lines that do. */
+function describe(
+  { deletions }: Accident,
+  etcdPrefixes: readonly string[],
+): { heading: string; names: string[] } {
+  const isNamed = ({ roots, hasAllRoots }: Deletion): boolean =>
+    hasAllRoots && roots.length > 0 && roots.every(({ object }) => object !== null);
+  const objects = deletions.filter(isNamed).flatMap(rootObjects);
+  const places = deletions
+    .filter((deletion) => !isNamed(deletion))
+    .map(({ group }) => `${group.kind === 'namespace' ? 'in ' : ''}${groupText(group, etcdPrefixes)}`);
+
+  const isShort = objects.length <= NAMES_IN_HEADING;
+  const parts = isShort ? objects.map((object) => printable(objectText(object))) : countKinds(objects);
+  const heading = [...parts, ...new Set(places)].join(', ');
+  return { heading, names: isShort ? [] : namesByKind(objects, NAMES_PER_KIND) };
+}
+
+export function groupText(group: Group, etcdPrefixes: readonly string[]): string {
+  if (group.kind === 'namespace') return `namespace ${printable(group.name)}`;
+  const prefix = prefixOf(group);
+  if (prefix.length === 0) return 'with no common prefix';
+
+  const start = `${etcdPrefixes[0]}/`;
+  const isBelow = etcdPrefixes.length === 1 && String(prefix).startsWith(start);
+  const kind = isBelow ? findKind(String(prefix).slice(start.length, -1)) : null;
+  return kind === null ? bytesText(prefix) : printable(kind.plural);
+}

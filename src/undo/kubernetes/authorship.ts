@@ -1,0 +1,47 @@
+import type { Fields } from './fields.ts';
+import type { ObjectKey } from './keys.ts';
+import { hasStatus } from './kinds.ts';
+
+/*
+ * Tells what somebody has asked for from what Kubernetes has added. The log has no value from before a write, but each
+ * value has `managedFields`, which say who last wrote which fields, and when.
+ */
+
+export interface Authorship {
+  /** A checksum of the labels, the annotations, and all outside the metadata and the status. */
+  readonly content: number;
+  /** Checksums of the `managedFields` of clients, and of those of Kubernetes and of the status. `0` if there are none. */
+  readonly byClients: number;
+  readonly bySystem: number;
+  /** The latest time in the `managedFields`, and in those of `bySystem`. */
+  readonly writtenMs: number;
+  readonly systemWrittenMs: number;
+}
+
+const SYSTEM_MANAGER =
+  /^(kube-(apiserver|controller-manager|scheduler)|kubelet|k3s|clusterrole-aggregation-controller|api-priority-and-fairness.*)$/;
+/** The controller writes this annotation together with a Deployment's status. */
+const REVISION = 'deployment.kubernetes.io/revision';
+
+export function readAuthorship(object: ObjectKey, stored: Fields): Authorship {
+  let content = stored.checksum(0, hasStatus(object) ? ['metadata:1', 'status:3'] : ['metadata:1']);
+  for (const label of stored.each('metadata:1.labels:11')) content = label.checksum(content);
+  // Annotations are one object in JSON, and a list of pairs in protobuf.
+  for (const annotation of stored.each('metadata:1.annotations:12'))
+    if (!annotation.texts('key:1').includes(REVISION)) content = annotation.checksum(content, [REVISION]);
+
+  const found = { content, byClients: 0, bySystem: 0, writtenMs: 0, systemWrittenMs: 0 };
+  for (const entry of stored.each('metadata:1.managedFields:17')) {
+    const timeMs = entry.timeMs('time:4') ?? 0;
+    found.writtenMs = Math.max(found.writtenMs, timeMs);
+
+    if (
+      entry.texts('subresource:8').includes('status') ||
+      SYSTEM_MANAGER.test(entry.texts('manager:1')[0] ?? '')
+    ) {
+      found.bySystem = entry.checksum(found.bySystem);
+      found.systemWrittenMs = Math.max(found.systemWrittenMs, timeMs);
+    } else found.byClients = entry.checksum(found.byClients);
+  }
+  return found;
+}

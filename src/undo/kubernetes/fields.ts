@@ -1,0 +1,105 @@
+import { crc32 } from 'node:zlib';
+import { jsonOf } from '../../base/body.ts';
+import { decodeFields, type ProtoFields } from '../../etcd/protobuf.ts';
+import { bufferOf } from '../history/entry.ts';
+
+export const PROTOBUF = 'k8s\0';
+
+/**
+ * Reads a stored object in protobuf or JSON. A step of a path is a field's JSON name and its protobuf number, such as
+ * `spec:2`. A part is decoded when it is first read, which throws an `EtcdError` if it is malformed.
+ */
+export class Fields {
+  /** The bytes of a protobuf message, parsed JSON, or a scalar of either. */
+  readonly #node: unknown;
+  #decoded: ProtoFields | undefined;
+  #children: Map<string, readonly Fields[]> | undefined;
+
+  constructor(node: unknown) {
+    this.#node = node;
+  }
+
+  /** A value in any other format has no fields. */
+  static ofValue(value: Buffer): Fields {
+    const header = value.toString('latin1', 0, PROTOBUF.length);
+    if (header === PROTOBUF) return new Fields(value.subarray(PROTOBUF.length)).each('raw:2')[0] ?? NO_FIELDS;
+    return header.startsWith('{') ? new Fields(jsonOf(value.toString())) : NO_FIELDS;
+  }
+
+  each(path: string): readonly Fields[] {
+    const dot = path.indexOf('.');
+    if (dot < 0) return this.#step(path);
+
+    const rest = path.slice(dot + 1);
+    return this.#step(path.slice(0, dot)).flatMap((child) => child.each(rest));
+  }
+
+  /** Leaves out empty values. */
+  texts(path: string): readonly string[] {
+    return this.each(path)
+      .map((child) => String(child.#node instanceof Uint8Array ? bufferOf(child.#node) : child.#node))
+      .filter((text) => text !== '');
+  }
+
+  isTrue(path: string): boolean {
+    return this.each(path).some((child) => child.#node === true || child.#node === 1n);
+  }
+
+  /** Kubernetes stores whole seconds. */
+  timeMs(path: string): number | null {
+    const [time] = this.each(path);
+    if (time === undefined) return null;
+
+    const ms =
+      typeof time.#node === 'string' ? Date.parse(time.#node) : 1000 * Number(time.texts('seconds:1')[0]);
+    return Number.isNaN(ms) ? null : ms;
+  }
+
+  /** Continues a checksum with all fields but some. */
+  checksum(earlier: number, without: readonly string[] = []): number {
+    const node = this.#node;
+    if (!(node instanceof Uint8Array)) {
+      const names = without.map((step) => step.split(':')[0]);
+      const kept = Object.entries(node ?? {}).filter(([name]) => !names.includes(name));
+      return kept.length === 0 ? earlier : crc32(JSON.stringify(kept), earlier);
+    }
+    if (without.length === 0) return crc32(node, earlier);
+
+    const numbers = without.map(numberOf);
+    let sum = earlier;
+    for (const [number, values] of this.#decode(node)) {
+      if (numbers.includes(number)) continue;
+      for (const value of values)
+        sum = crc32(typeof value === 'bigint' ? String(value) : value, (sum + number) >>> 0);
+    }
+    return sum;
+  }
+
+  #step(step: string): readonly Fields[] {
+    const known = this.#children?.get(step);
+    if (known !== undefined) return known;
+
+    const children = this.#nodesAt(step).map((node) => new Fields(node));
+    this.#children ??= new Map();
+    this.#children.set(step, children);
+    return children;
+  }
+
+  #nodesAt(step: string): readonly unknown[] {
+    const node = this.#node;
+    if (node instanceof Uint8Array) return this.#decode(node).get(numberOf(step)) ?? [];
+    if (typeof node !== 'object' || node === null) return [];
+    return [Reflect.get(node, step.split(':')[0] ?? '') ?? []].flat();
+  }
+
+  #decode(bytes: Uint8Array): ProtoFields {
+    this.#decoded ??= decodeFields(bytes);
+    return this.#decoded;
+  }
+}
+
+export const NO_FIELDS = new Fields(null);
+
+function numberOf(step: string): number {
+  return Number(step.slice(step.indexOf(':') + 1));
+}

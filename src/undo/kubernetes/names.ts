@@ -1,0 +1,79 @@
+import { type ObjectKey, objectKeyOf } from './keys.ts';
+import { findBuiltIn, findKind, pluralOf } from './kinds.ts';
+
+/** An object as kubectl spells it. */
+export interface ObjectName {
+  /** In lower case, such as `deploy`, `deployments.apps` or `widget.example.com`. */
+  readonly kind: string;
+  readonly namespace: string | null;
+  readonly name: string;
+}
+
+const NAME = /^([a-z][a-z\d.-]*)[/ ](?:([a-z\d-]+)\/)?([^/]+)$/i;
+const BUILT_IN_GROUP =
+  /^(v\d\w*\.?)?(|apps|batch|policy|autoscaling|(?!.*(gateway|snapshot))[a-z.]+\.k8s\.io)$/;
+
+/** Takes `KIND/NAME` and `KIND/NAMESPACE/NAME`, also with a space after the kind. Returns `null` for anything else. */
+export function parseObjectName(text: string): ObjectName | null {
+  const [, kind, namespace = null, name] = NAME.exec(text) ?? [];
+  if (kind === undefined || name === undefined) return null;
+  return { kind: kind.toLowerCase(), namespace, name };
+}
+
+/** Returns `null` for a custom resource, where only the definition could tell. */
+export function isNamespaced({ kind }: ObjectName): boolean | null {
+  return findOwnKind(kind)?.isNamespaced ?? null;
+}
+
+/** Returns `null` if kubectl has no name for it. */
+export function nameObject({ resource, namespace, name, isNamespace }: ObjectKey): ObjectName | null {
+  const kind = findKind(resource);
+  return kind && { kind: kind.singular, namespace: isNamespace ? null : namespace, name };
+}
+
+/** As `--object` takes it. */
+export function objectArgument({ kind, namespace, name }: ObjectName): string {
+  return namespace === null ? `${kind}/${name}` : `${kind}/${namespace}/${name}`;
+}
+
+/** Such as `deployment shop/web`. */
+export function nameText(name: ObjectName): string {
+  return objectArgument(name).replace('/', ' ');
+}
+
+/** The object's name, or else its key. */
+export function objectText(object: ObjectKey): string {
+  const name = nameObject(object);
+  return name === null ? object.key : nameText(name);
+}
+
+/** Like {@link objectText}, for any key. A name would be ambiguous if several control planes share the cluster. */
+export function keyText(key: string, etcdPrefixes: readonly string[]): string {
+  const object = etcdPrefixes.length === 1 ? objectKeyOf(Buffer.from(key), etcdPrefixes) : null;
+  return object === null ? key : objectText(object);
+}
+
+/** Returns a test for whether an object has one of the names. */
+export function matchNames(names: readonly ObjectName[]): (object: ObjectKey) => boolean {
+  const byPlace = Map.groupBy(names, ({ namespace, name }) => `${namespace}/${name}`);
+  return ({ resource, namespace, name, isNamespace }) => {
+    const candidates = byPlace.get(`${isNamespace ? null : namespace}/${name}`) ?? [];
+    return candidates.some(({ kind }) => isSpellingOf(kind, resource));
+  };
+}
+
+function findOwnKind(kind: string): ReturnType<typeof findBuiltIn> {
+  const [word = '', ...group] = kind.split('.');
+  return BUILT_IN_GROUP.test(group.join('.')) ? findBuiltIn(word) : undefined;
+}
+
+function isSpellingOf(kind: string, resource: string): boolean {
+  const own = findOwnKind(kind);
+  if (own !== undefined) return own.resource === resource;
+
+  const [word = '', ...rest] = kind.split('.');
+  const typedGroup = rest.join('.');
+  const [group, plural] = resource.split('/');
+  const isOfGroup = ['', group].includes(typedGroup) || typedGroup.replace(/^v\d\w*\./, '') === group;
+  return isOfGroup && (plural === word || plural === pluralOf(word));
+}

@@ -1,0 +1,133 @@
+import type { KeyChange, Moment } from '../history/changes.ts';
+import { RecentMap } from '../history/recent-map.ts';
+import { type Authorship, readAuthorship } from '../kubernetes/authorship.ts';
+import type { ObjectKey } from '../kubernetes/keys.ts';
+import { findKind, hasStatus } from '../kubernetes/kinds.ts';
+import { hasOwner, isMarked, type KubeObject, readFrom } from '../kubernetes/objects.ts';
+import { helmReleaseOf, NODES, ROUTINE } from '../kubernetes/types.ts';
+
+/** A write with which somebody has changed or created an object that has no owner. */
+export interface Edit extends Moment {
+  readonly object: ObjectKey;
+  readonly change: 'changed' | 'created';
+}
+
+/** One object, from its creation or its first write in the log to its deletion. */
+interface Life {
+  /** `null` if the value cannot be read. */
+  authorship: Authorship | null;
+  /** The number of its latest edits that followed each other closely, and the time of the last. */
+  streak: number;
+  editedMs: number;
+  /** The latest ones in the period. */
+  edits: Edit[];
+}
+
+const LISTED_MAX = { changed: 10, created: 5 } as const;
+/** An object is rewritten all the time once it has had more edits than this in a row, with at most this pause. */
+const STEADY = { edits: 5, pauseMs: 360_000 } as const;
+/** A time in a value belongs to its write if the two differ by no more than the clocks may. */
+const SKEW_MS = 60_000;
+const KEPT_MAX = 1_000;
+
+/** Finds the latest edits in a log. Memory is bounded. */
+export class EditList {
+  readonly #lives = new RecentMap<Life>();
+  /** The objects with edits, the least recently edited first. */
+  readonly #edited = new Set<Life>();
+
+  /** @param isListed false for a write that only tells what the object is like */
+  noteWrite({ change, value }: KeyChange, object: KubeObject, now: Moment, isListed: boolean): void {
+    if (!isHandMade(object)) return;
+    const authorship = object.isReadable ? readFrom(value, (stored) => readAuthorship(object, stored)) : null;
+    const known = change === 'created' ? undefined : this.#lives.get(object.key);
+    const earlier = known?.authorship ?? null;
+
+    const life = known ?? { authorship, streak: 0, editedMs: 0, edits: [] };
+    life.authorship = authorship;
+    this.#lives.set(object.key, life);
+
+    if (change === 'created') {
+      if (isListed && !isMadeBySystem(object, authorship)) this.#add(life, object, change, now);
+    } else if (isEdit(object, earlier, authorship, now)) {
+      life.streak = now.atMs - life.editedMs <= STEADY.pauseMs ? life.streak + 1 : 1;
+      life.editedMs = now.atMs;
+      if (isListed) this.#add(life, object, 'changed', now);
+    }
+  }
+
+  noteDeleted({ key }: ObjectKey): void {
+    const life = this.#lives.get(key);
+    if (life === undefined) return;
+
+    this.#lives.delete(key);
+    this.#edited.delete(life);
+  }
+
+  /** Call this at a gap in the log, which may hide any write. */
+  cut(): void {
+    for (const life of this.#lives.values()) life.authorship = null;
+  }
+
+  /** The latest edits, and then the latest creations, each with the newest first. */
+  finish(): Edit[] {
+    const all = [...this.#edited].flatMap(({ edits }) => edits);
+    // Nodes are cordoned and labelled all day, often because an accident has emptied them.
+    const isOfNode = ({ object }: Edit): number => Number(object.resource === NODES);
+    all.sort((left, right) => isOfNode(left) - isOfNode(right) || Number(right.revision - left.revision));
+
+    const latest = (change: Edit['change']): Edit[] =>
+      all.filter((edit) => edit.change === change).slice(0, LISTED_MAX[change]);
+    return [...latest('changed'), ...latest('created')];
+  }
+
+  #add(life: Life, object: ObjectKey, change: Edit['change'], { revision, atMs }: Moment): void {
+    this.#edited.delete(life);
+    if (life.streak > STEADY.edits) {
+      life.edits = [];
+      return;
+    }
+
+    life.edits = [...life.edits.slice(1 - STEADY.edits), { object, change, revision, atMs }];
+    this.#edited.add(life);
+    if (this.#edited.size <= 2 * KEPT_MAX) return;
+
+    // Many creations must not push out an edit.
+    const byChange = Map.groupBy(this.#edited, ({ edits }) => edits.at(-1)?.change);
+    for (const lives of byChange.values())
+      for (const old of lives.slice(0, -KEPT_MAX / 2)) this.#edited.delete(old);
+  }
+}
+
+/** Kubernetes binds a pod without a trace in its `managedFields`, and hardly anything else in a pod can be changed. */
+function isHandMade(object: KubeObject): boolean {
+  const { resource } = object;
+  if (resource === 'pods' || (ROUTINE.has(resource) && resource !== 'jobs') || hasOwner(object)) return false;
+  return (
+    object.encryptionKey !== null &&
+    !isMarked(object) &&
+    findKind(resource) !== null &&
+    helmReleaseOf(object) === null
+  );
+}
+
+function isMadeBySystem({ resource, name }: ObjectKey, authorship: Authorship | null): boolean {
+  // These two are in every namespace, and may not show who has made them.
+  if (`${resource}/${name}` === 'serviceaccounts/default' || name === 'kube-root-ca.crt') return true;
+  if (authorship === null) return false;
+  return authorship.byClients === 0 && authorship.bySystem !== 0;
+}
+
+function isEdit(
+  object: ObjectKey,
+  earlier: Authorship | null,
+  later: Authorship | null,
+  now: Moment,
+): boolean {
+  if (later === null) return !hasStatus(object);
+  if (earlier === null)
+    return later.systemWrittenMs < later.writtenMs || now.atMs - later.systemWrittenMs > SKEW_MS;
+
+  const isBySystem = later.bySystem !== earlier.bySystem && later.byClients === earlier.byClients;
+  return later.content !== earlier.content && !isBySystem;
+}
