@@ -23,19 +23,28 @@ const RANDOM_SCENARIOS = [
 
 /** `overload` is last, because one of its rounds can use up a short hunt. */
 export const USUAL_TARGETS: readonly string[] = ['fuzzers', ...RANDOM_SCENARIOS, 'overload'];
-export const HUNT_TARGETS: readonly string[] = ['fuzzers', 'overload', 'accidents', ...SCENARIO_NAMES];
+export const HUNT_TARGETS: readonly string[] = [
+  'fuzzers',
+  'overload',
+  'accidents',
+  'serving',
+  ...SCENARIO_NAMES,
+];
 
 const suitesNamed = (...names: readonly string[]): readonly Suite[] =>
   SUITES.filter(({ name }) => names.includes(name));
 const OVERLOADED_SUITES = suitesNamed('smoke', 'e2e', 'real-etcd');
 /** Random deletions under real Kubernetes and among plain keys, each followed by the undo that the summary proposes. */
 const ACCIDENT_FILES = ['test/kubernetes/accidents.test.ts', 'test/real-etcd/accidents.test.ts'];
+/** The same with real kubelets, judged by what serves. */
+const SERVING_FILES = ['test/kubernetes/serving-undo.test.ts'];
 
 /** The suites whose programs a hunt needs. */
 export function suitesToHunt(targets: readonly string[]): Suite[] {
   const suites: Suite[] = [];
   if (targets.includes('overload')) suites.push(...OVERLOADED_SUITES);
   if (targets.includes('accidents')) suites.push(...suitesNamed(...ACCIDENT_FILES.map(ownerOf)));
+  if (targets.includes('serving')) suites.push(...suitesNamed(...SERVING_FILES.map(ownerOf)));
   return suites;
 }
 
@@ -66,6 +75,7 @@ export function roundOf(target: string, seed: number, { cores, versions }: Machi
   if (target === 'fuzzers')
     return tests(random.shuffle(seededFiles()).slice(0, FUZZERS_PER_CORE * cores), {});
   if (target === 'accidents') return tests(ACCIDENT_FILES, {});
+  if (target === 'serving') return tests(SERVING_FILES, {});
   if (target === 'overload') {
     const etcd = versions.length > 0 ? random.pick(versions) : USUAL_ETCD;
     return tests([random.pick(OVERLOADED_SUITES.flatMap(filesOf))], { OVERLOAD: 'true', TEST_ETCD: etcd });

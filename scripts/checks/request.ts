@@ -65,7 +65,7 @@ first tier:    ${FIRST.join(' ')}
 integration:   ${namesIn('integration').join(' ')}
 long suites:   ${namesIn('long').join(' ')}
 only by name:  ${namesIn('named').join(' ')}
-hunt targets:  ${USUAL_TARGETS.join(' ')}; by name also accidents, or another scenario of the simulation
+hunt targets:  ${USUAL_TARGETS.join(' ')}; by name also accidents, serving, or another scenario of the simulation
 
 To run one file: npx vitest run FILE
 Exit codes: 0 if nothing failed, 1 if something failed or no test ran, 2 for wrong arguments,

@@ -1,10 +1,10 @@
 import { isUtf8 } from 'node:buffer';
 import { timeOfRevision } from '../../backup/restore/ancestry.ts';
 import type { RestorePlan } from '../../backup/restore/restore-plan.ts';
+import { parseTarget } from '../../backup/restore/restore-target.ts';
+import { describeAmbiguities } from '../../backup/restore/revision-candidates.ts';
 import { NO_HASH_NOTE } from '../../backup/restore/snapshot-check.ts';
 import { printableJson } from '../../base/printable-text.ts';
-import { describeAmbiguities } from '../../backup/restore/revision-candidates.ts';
-import { parseTarget } from '../../backup/restore/restore-target.ts';
 import { withHistory } from '../../runtime/history/history.ts';
 import { type SnapshotRequest, withSnapshot } from '../../runtime/history/snapshot.ts';
 import type { History } from '../../undo/history/history.ts';

@@ -122,7 +122,8 @@ function describe(
     .map(({ group }) => `${group.kind === 'namespace' ? 'in ' : ''}${groupText(group, etcdPrefixes)}`);
 
   const isShort = objects.length <= NAMES_IN_HEADING;
-  const parts = isShort ? objects.map((object) => printable(objectText(object))) : countKinds(objects);
+  let parts = isShort ? objects.map((object) => printable(objectText(object))) : countKinds(objects);
+  if (parts.length > NAMES_IN_HEADING) parts = [countOf(objects.length, 'object')];
   const heading = [...parts, ...new Set(places)].join(', ');
   return { heading, names: isShort ? [] : namesByKind(objects, NAMES_PER_KIND) };
 }

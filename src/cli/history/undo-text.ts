@@ -41,7 +41,7 @@ const PLANNED: Readonly<Record<Treatment, string>> = {
   terminating: 'left out, because Kubernetes was already deleting them (choose an earlier --to)',
   notArchived: 'NOT reverted or deleted, because only missing keys can come back',
   unsafe: 'LEFT OUT, because they do not fit the cluster as it is now (see below)',
-  controlled: 'left to the controllers, which make their own pods',
+  controlled: 'left to their controllers, such as pods that are made anew',
   same: 'already as they were, so nothing is written',
 };
 

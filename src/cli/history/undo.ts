@@ -97,7 +97,7 @@ async function undoInto(target: UndoTarget, scope: GivenScope, flags: UndoFlags)
   return await reading(flags, async (history) => {
     await remarkOnEpochs(history, [flags.to, flags.until], flags);
     return await withPorts(history.signal, (ports) =>
-      runUndo(request, { ...ports, history, target: target.target }),
+      runUndo(request, { ...ports, history, target: target.oversight }),
     );
   });
 }

@@ -60,7 +60,7 @@ export async function openExternalTarget(
     client,
     view,
     notify: null,
-    target: {
+    oversight: {
       kind: 'external',
       checkContinuity: async ({ archive, signal }, epoch) =>
         await checkAnyMember(endpoints, await readHistoryEnd(archive, epoch, signal), clock, signal),

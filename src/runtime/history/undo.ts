@@ -10,7 +10,8 @@ import type { SchedulerClient } from '../http/scheduler-client.ts';
 import { createSystemClock } from '../machine/clock.ts';
 
 /** The cluster that an undo writes to. */
-export interface UndoTarget extends Pick<UndoPorts, 'client' | 'view' | 'target'> {
+export interface UndoTarget extends Pick<UndoPorts, 'client' | 'view'> {
+  readonly oversight: UndoPorts['target'];
   readonly name: string;
   /** Writes to the audit log, if there is one. */
   readonly notify: ((notice: UndoNotice) => Promise<void>) | null;
@@ -32,7 +33,7 @@ export async function openScheduledTarget(
   const client = await reachCluster(scheduler, view, passwordFile);
   return {
     name: view.framework.name,
-    target: { kind: 'scheduled' },
+    oversight: { kind: 'scheduled' },
     client,
     view: () => scheduler.view(),
     notify,
