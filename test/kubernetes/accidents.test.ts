@@ -20,6 +20,7 @@ import {
   update,
   useClaim,
 } from './tenant.ts';
+import { namesObject, WRITTEN_LISTS } from './undo-output.ts';
 import { startUndoTrial, type UndoTrial } from './undo-trial.ts';
 
 /*
@@ -124,7 +125,7 @@ async function runAccident(
       const now = await stateOf(api, object);
       if (isDeepStrictEqual(now, state)) continue;
       // Only a value that cannot be read is an excuse.
-      const isNamed = encrypted.length > 0 && warnings(output).includes(`/registry/${object.key}\n`);
+      const isNamed = encrypted.length > 0 && namesObject(warnings(output), object.key);
       expect(isNamed, `${object.key} was ${JSON.stringify(state)}, and is ${JSON.stringify(now)}`).toBe(true);
     }
     if (accident === 'helm') await trial.shell(release.upgrade);
@@ -219,8 +220,6 @@ async function awaitGone(api: KubeClient, { key, path }: Located): Promise<void>
   await until(`${key} to be gone`, 2 * PHASE_MS_MAX, async () => (await read(api, path)) === null);
 }
 
-const PUT_BACK = /^.*(will be put back|will be REVERTED|cannot be checked:|come back:)\n( {4}.*\n)*/gm;
-
-const putBack = (output: string): string => output.match(PUT_BACK)?.join('') ?? '';
+const putBack = (output: string): string => output.match(WRITTEN_LISTS)?.join('') ?? '';
 /** A list of what will be written is no warning. */
-const warnings = (output: string): string => output.replace(PUT_BACK, '');
+const warnings = (output: string): string => output.replace(WRITTEN_LISTS, '');

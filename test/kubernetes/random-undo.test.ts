@@ -7,6 +7,7 @@ import { createChance, type RandomStream } from '../sim/prng.ts';
 import { clock, runUntilStopped, until } from '../wait.ts';
 import type { KubeClient } from './kube-client.ts';
 import { buildCluster, type Made, make, read } from './random-cluster.ts';
+import { namesObject, WRITTEN_LISTS } from './undo-output.ts';
 import { startUndoTrial } from './undo-trial.ts';
 
 /**
@@ -81,7 +82,9 @@ test(`SEED=${SEED}: the proposed undo of ${JSON.stringify(accident)} does no dam
 
   await archived();
   const summary = await runCli(['backup', 'log', '--summary', '--from', from], environment);
-  const commands = [...summary.stdout.matchAll(/^ {2}etcd-mesos (backup undo .*)$/gm)].map(
+  // The edits are those of others, who mean them.
+  const [deletions = ''] = summary.stdout.split('The latest edits');
+  const commands = [...deletions.matchAll(/^ {2}etcd-mesos (backup undo .*)$/gm)].map(
     ([, line = '']) => line,
   );
   expect(commands, summary.stdout).not.toEqual([]);
@@ -104,7 +107,7 @@ test(`SEED=${SEED}: the proposed undo of ${JSON.stringify(accident)} does no dam
     const { code, stdout, stderr } = await runCli(args, environment, null, 2 * PHASE_MS_MAX);
     expect(code, stdout + stderr).toBe(/LEFT OUT|DELETED them AGAIN/.test(stdout) ? 1 : 0);
     // Only the owner of an encrypted object can be gone unnoticed.
-    expect(stdout).not.toMatch(/AGAIN\n( {4}.*\n)* {4}\/registry\/(?!secrets|persistentvolumeclaims)/);
+    expect(stdout).not.toMatch(/AGAIN\n( {4}.*\n)* {4}(?!secret |persistentvolumeclaim )/);
     report += `$ ${command}\n${stdout}`;
   }
   console.log(`${mediaType}, encrypted: ${encrypted.join(', ')}\n${summary.stdout}${report}`);
@@ -117,14 +120,11 @@ test(`SEED=${SEED}: the proposed undo of ${JSON.stringify(accident)} does no dam
   const services = await api.json<{ items: { spec: { clusterIP: string } }[] }>('GET', '/api/v1/services');
   expect(new Set(services.items.map(({ spec }) => spec.clusterIP)).size).toBe(services.items.length);
   // A list of what will be written is no warning.
-  const warnings = report.replace(
-    /^.*(will be put back|cannot be checked:|come back:|you go on:|new one:)\n( {4}.*\n)*/gm,
-    '',
-  );
+  const warnings = report.replace(WRITTEN_LISTS, '');
   const back = await livingOf(made);
-  const isNamed = (key: string): boolean => warnings.includes(`/registry/${key}\n`);
+  const isNamed = (key: string): boolean => namesObject(warnings, key);
   // The report names the claim of an erased volume, and warns that the data does not come back.
-  const erased = volumes.filter((volume) => !intact.includes(volume) && report.includes(volume.claimKey));
+  const erased = volumes.filter((volume) => !intact.includes(volume) && namesObject(report, volume.claimKey));
   const lost = made.filter(
     (each) => !back.includes(each) && !isNamed(each.key) && !erased.some(({ object }) => object === each),
   );

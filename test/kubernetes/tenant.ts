@@ -161,19 +161,38 @@ export async function stateOf(api: KubeClient, { path }: Located): Promise<objec
 /** Returns the summary, and its commands for one tenant. */
 export async function proposals(trial: UndoTrial, { name }: Tenant, from: string) {
   await trial.archived();
-  const summary = await runCli(['backup', 'log', '--summary', '--from', from], trial.environment);
-  expect(summary.code, summary.stderr).toBe(0);
+  const summarise = async (...more: readonly string[]): Promise<string> => {
+    const summary = await runCli(['backup', 'log', '--summary', '--from', from, ...more], trial.environment);
+    expect(summary.code, summary.stderr).toBe(0);
+    return summary.stdout;
+  };
+  const isOwn = (text: string): boolean => new RegExp(`\\b${name}\\b`).test(text);
 
-  const sections = summary.stdout.split('\n\n').filter((text) => /^ {2}\d+ keys?\b/.test(text));
-  const own = sections.filter(
-    (text) => new RegExp(`\\b${name}\\b`).test(text) && !text.includes('(routine)'),
-  );
-  const lines = own.flatMap((text) => text.split('\n').map((line) => line.trim()));
+  const sections = (await summarise()).split('\n\n').filter((text) => /^ {2}\d+ keys?\b/.test(text));
+  const summary = sections.filter((text) => isOwn(text) && !text.includes('(routine)')).join('\n\n');
+  let lines = summary.split('\n').map((line) => line.trim());
+
+  // The accidents of several tenants can fall into one burst, but each tenant may undo only its own.
+  if (!(summary.match(/--(object|prefix) \S+/g) ?? []).every(isOwn)) {
+    const rows = JSON.parse(await summarise('--json')) as Row[];
+    const own = rows.filter(
+      ({ kind, routine, command }) => kind === 'deletion' && !routine && isOwn(command ?? ''),
+    );
+    lines = own.flatMap(({ protect, command }) => [...protect, command ?? '']);
+  }
+
   return {
-    summary: own.join('\n\n'),
+    summary,
     patches: lines.filter((line) => line.includes('kubectl patch')),
     undos: lines.filter((line) => line.startsWith('etcd-mesos backup undo')),
   };
+}
+
+interface Row {
+  readonly kind: string;
+  readonly routine: boolean;
+  readonly protect: readonly string[];
+  readonly command: string | null;
 }
 
 export async function runUndo(

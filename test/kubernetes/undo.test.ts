@@ -23,9 +23,7 @@ const CORE = '/api/v1/namespaces/shop';
 const APPS = '/apis/apps/v1/namespaces/shop';
 const WIDGETS = '/apis/example.com/v1/namespaces/shop/widgets';
 const LISTS = [
-  ...['services', 'secrets', 'pods', 'serviceaccounts', 'persistentvolumeclaims'].map(
-    (name) => `${CORE}/${name}`,
-  ),
+  ...['services', 'secrets', 'serviceaccounts', 'persistentvolumeclaims'].map((name) => `${CORE}/${name}`),
   ...[`${APPS}/deployments`, `${APPS}/replicasets`, WIDGETS],
 ];
 /** The garbage collector acts within seconds. */
@@ -87,7 +85,7 @@ test('a deleted namespace comes back with one command, while another keeps worki
     /^ {2}etcd-mesos (backup undo --namespace shop --to \d+ .*)$/m.exec(summary.stdout) ?? [];
   const output = await trial.command(...command.split(' '), '--yes');
   console.log(summary.stdout, output);
-  expect(output).toMatch(/cannot be read[\s\S]*secrets\/shop\/[\s\S]*persistentvolumeclaims\/shop\/data/);
+  expect(output).toMatch(/persistentvolumeclaim shop\/data[\s\S]*cannot be read[\s\S]*secret shop\//);
 
   await clock.sleep(OBSERVE_MS);
   expect(await objectsOf(api)).toEqual(before);
@@ -95,6 +93,7 @@ test('a deleted namespace comes back with one command, while another keeps worki
   expect(pids('kube-')).toEqual(processes);
   expect(trial.record().seats.map(({ task }) => task)).toEqual(record.seats.map(({ task }) => task));
   // The controllers work in the namespace again.
+  expect(await list(api, `${CORE}/pods`)).toHaveLength(3);
   const scale = await api.json<object>('GET', `${APPS}/deployments/web/scale`);
   await api.json('PUT', `${APPS}/deployments/web/scale`, { ...scale, spec: { replicas: 4 } });
   await until('a fourth pod', PHASE_MS_MAX, async () => (await list(api, `${CORE}/pods`)).length === 4);

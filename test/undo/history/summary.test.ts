@@ -1,47 +1,18 @@
 import { expect, test } from 'vitest';
 import { RestoreError } from '../../../src/backup/restore/restore-error.ts';
 import { prefixOf } from '../../../src/undo/causes/key-groups.ts';
-import type { Change } from '../../../src/undo/history/entry.ts';
-import { type ListedDeletion, Summary } from '../../../src/undo/summary/summary.ts';
+import { Summary } from '../../../src/undo/summary/summary.ts';
 import { at, boundTo, encrypted, helmRelease, object, terminating } from '../kube-values.ts';
-
-type Step = readonly [
-  second: number,
-  change: Change,
-  keys: readonly string[],
-  value?: object | string,
-  lease?: bigint,
-];
-
-/** The first step is revision 2. The period begins with the step at index `from`. */
-async function summarise(steps: readonly Step[], from = 0): Promise<readonly ListedDeletion[]> {
-  const log = steps.map(([second, change, keys, value = {}, lease = 0n], index) => {
-    const revision = BigInt(index + 2);
-    const events = keys.map((key) => ({
-      change,
-      keyValue: Buffer.of(),
-      key: Buffer.from(key),
-      value: Buffer.from(typeof value === 'string' ? value : JSON.stringify(value)),
-      lease,
-      version: 3n,
-    }));
-    return { kind: 'changes', revision, atMs: second * 1000, events } as const;
-  });
-  const summary = new Summary(60_000, ['/registry']);
-  await summary.recall(log.slice(0, from));
-  for (const changes of log.slice(from)) summary.add(changes);
-  return summary.finish().listed;
-}
+import { create, gone, many, put, type Step, summarise } from './steps.ts';
 
 async function deletionsIn(steps: readonly Step[], from = 0): Promise<string[]> {
-  return (await summarise(steps, from)).map(({ group, keys, before, origin, hasDependents, isRoutine }) => {
-    const what = origin ?? (group.kind === 'namespace' ? group.name : String(prefixOf(group)));
-    return `${keys} of ${what} after ${before}${hasDependents ? ', cascade' : ''}${isRoutine ? ', routine' : ''}`;
-  });
+  return (await summarise(steps, from)).listed.map(
+    ({ group, keys, before, origin, hasDependents, isRoutine }) => {
+      const what = origin ?? (group.kind === 'namespace' ? group.name : String(prefixOf(group)));
+      return `${keys} of ${what} after ${before}${hasDependents ? ', cascade' : ''}${isRoutine ? ', routine' : ''}`;
+    },
+  );
 }
-
-const many = (count: number, nameOf: (index: number) => string): string[] =>
-  Array.from({ length: count }, (_, index) => nameOf(index));
 
 test('a mass deletion stands out from steady deletions under the same prefix', async () => {
   const churn = many(5, (n) => `/app/jobs/${n}`).map((key, second): Step => [second, 'deleted', [key]]);
@@ -78,8 +49,6 @@ test('the deletion of a namespace begins when it is marked, and lasts until it i
   ).toEqual(['3 of shop after 3', '1 of shop after 2']);
 });
 
-const put = (second: number, path: string, value: string): Step => [second, 'changed', [at(path)], value];
-const gone = (second: number, path: string): Step => [second, 'deleted', [at(path)]];
 const CLAIM = 'persistentvolumeclaims/shop/data';
 
 test('the deletion of any object begins when it is marked, however long its finalizer takes', async () => {
@@ -213,8 +182,6 @@ test('a damaged log before the period does not prevent a summary', async () => {
   await expect(new Summary(60_000, []).recall(damaged)).resolves.toBeUndefined();
 });
 
-const create = (second: number, path: string, value: string): Step => [second, 'created', [at(path)], value];
-
 /** A short-lived object every two seconds. */
 const churn = (kind: string, fromSecond: number, count: number): Step[] =>
   many(count, String).flatMap((n): Step[] => {
@@ -283,7 +250,9 @@ test.for([
 );
 
 test('a deletion that is under way is listed first, with the volumes that would be erased', async () => {
-  const [first] = await summarise([
+  const {
+    listed: [first],
+  } = await summarise([
     create(0, 'namespaces/shop', object('shop')),
     create(0, 'persistentvolumes/disk', object('disk', [], boundTo('data'))),
     create(0, 'persistentvolumes/kept', object('kept', [], boundTo('logs', 'logs', 'Retain'))),
@@ -294,7 +263,9 @@ test('a deletion that is under way is listed first, with the volumes that would 
 });
 
 test('the volumes of a namespace that is older than the log are left to kubectl', async () => {
-  const [first] = await summarise([put(0, 'namespaces/shop', terminating('shop'))]);
+  const {
+    listed: [first],
+  } = await summarise([put(0, 'namespaces/shop', terminating('shop'))]);
   expect(first?.volumes).toEqual({ names: [], searches: [{ namespace: 'shop' }] });
 });
 
@@ -304,7 +275,7 @@ test.for([
 ] as const)(
   'after %s Namespace was stopped, a later deletion in it is one of its own',
   async ([, mark, unmarks]) => {
-    const listed = await summarise([
+    const { listed } = await summarise([
       put(0, 'namespaces/shop', mark),
       gone(5, 'secrets/shop/a'),
       ...unmarks.map((value) => put(20, 'namespaces/shop', value)),
@@ -320,7 +291,7 @@ test.for([
 
 test('an edit of an encrypted Namespace is no deletion if something is then created in it', async () => {
   const steps = [put(0, 'namespaces/shop', encrypted('label')), create(5, 'secrets/shop/a', encrypted('a'))];
-  expect(await summarise(steps)).toEqual([]);
+  expect((await summarise(steps)).listed).toEqual([]);
 });
 
 test.for([
@@ -329,7 +300,7 @@ test.for([
 ] as const)(
   'a namespace that is deleted %i s after its claim is stopped with it, or first',
   async ([seconds, starts]) => {
-    const listed = await summarise([
+    const { listed } = await summarise([
       put(0, CLAIM, terminating('c')),
       put(seconds, 'namespaces/shop', terminating('shop')),
     ]);

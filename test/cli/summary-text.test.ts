@@ -1,0 +1,189 @@
+import { describe, expect, test } from 'vitest';
+import type { LogFlags } from '../../src/cli/history/history-flags.ts';
+import { SummaryCommands } from '../../src/cli/history/summary-commands.ts';
+import { conclusionsJson } from '../../src/cli/history/summary-json.ts';
+import { conclusionLines } from '../../src/cli/history/summary-text.ts';
+import { create, gone, many, put, type Step, summarise } from '../undo/history/steps.ts';
+import { at, encrypted, object, terminating } from '../undo/kube-values.ts';
+
+const COMMANDS = new SummaryCommands({ archive: '/a', to: 'head' } as LogFlags, ['/registry'], {});
+
+async function textOf(steps: readonly Step[], from = 0): Promise<string> {
+  return conclusionLines(await summarise(steps, from), COMMANDS, ['/registry']).join('\n');
+}
+
+/** The arguments of the proposed commands. */
+async function proposed(steps: readonly Step[], from = 0): Promise<string[]> {
+  return Array.from(
+    (await textOf(steps, from)).matchAll(/backup undo (.*) --archive/g),
+    ([, line = '']) => line,
+  );
+}
+
+const podEnds = (second: number, name: string): Step[] => [
+  put(second, `pods/shop/${name}`, terminating(name, ['apps/v1 ReplicaSet/web-1'])),
+  gone(second, `pods/shop/${name}`),
+];
+
+describe('bursts', () => {
+  const ADD_ON = [gone(0, 'clusterroles/a'), gone(1, 'secrets/shop/a'), gone(3, 'priorityclasses/a')];
+
+  test('deletions at most two seconds apart get one command, and a later one gets its own', async () => {
+    expect(await proposed([...ADD_ON, gone(5.1, 'secrets/bank/a')])).toEqual([
+      '--object clusterrole/a --object secret/shop/a --object priorityclass/a --cascade --to 1 --until 4 --before-deletion',
+      '--namespace bank --to 4 --until 5 --before-deletion',
+    ]);
+  });
+
+  test('a burst is a row of its own in JSON, and its deletions keep theirs', async () => {
+    expect([...conclusionsJson(await summarise(ADD_ON), COMMANDS)]).toMatchObject([
+      { kind: 'deletion', command: expect.stringContaining(at('priorityclasses/a')) as string },
+      { kind: 'deletion', namespace: 'shop' },
+      { kind: 'deletion' },
+      { kind: 'burst', deleted: 3, objects: ['clusterrole/a', 'secret/shop/a', 'priorityclass/a'] },
+    ]);
+  });
+
+  test('a burst has more deletions than the list has room for', async () => {
+    const [command, ...others] = await proposed(
+      many(25, String).map((n) => gone(Number(n), `namespaces/n${n}`)),
+    );
+    expect([command?.match(/--object namespace/g)?.length, others]).toEqual([25, []]);
+  });
+
+  test('routine deletions and plain keys neither join nor bridge a pause', async () => {
+    const between: Step[] = [...podEnds(1.5, 'web-1-x'), [1.5, 'deleted', ['/app/a']]];
+    expect(await proposed([gone(0, 'secrets/red/a'), ...between, gone(3, 'secrets/blue/a')])).toHaveLength(3);
+  });
+
+  test('Nodes join only Nodes, and come after the other accidents', async () => {
+    expect(
+      await proposed([gone(0, 'minions/a'), gone(0, 'minions/b'), gone(1, 'deployments/shop/web')]),
+    ).toEqual([
+      '--namespace shop --to 3 --until 4 --before-deletion',
+      '--prefix /registry/minions/ --cascade --to 1 --until 3 --before-deletion',
+    ]);
+  });
+
+  test('a namespace is not proposed if it would select another deletion too', async () => {
+    const held = 'configmaps/shop/held';
+    const steps = [put(0, held, terminating('held')), gone(60, 'secrets/shop/leaked'), gone(120, held)];
+    expect(await proposed(steps)).toContain(
+      '--object configmap/shop/held --to 1 --until 4 --before-deletion',
+    );
+  });
+
+  test('a pod whose owner is unknown is never named', async () => {
+    const commands = await proposed([gone(0, 'pods/shop/web-1-x'), gone(0, 'clusterroles/a')]);
+    expect(commands).toEqual([
+      '--object namespace/shop --object clusterrole/a --cascade --to 1 --until 3 --before-deletion',
+    ]);
+  });
+});
+
+describe('a deletion gets no command', () => {
+  test('if only controlled pods went', async () => {
+    expect(await proposed([...podEnds(0, 'web-1-x'), ...podEnds(0, 'web-1-y')])).toEqual([]);
+  });
+
+  test('if only encrypted pods went that are named after a controller', async () => {
+    const writes = [
+      put(0, 'replicasets/shop/web-1', encrypted('set')),
+      put(0, 'pods/shop/web-1-x', encrypted('pod')),
+    ];
+    expect(await proposed([...writes, gone(1, 'pods/shop/web-1-x')])).toEqual([]);
+  });
+
+  test('if the node was cordoned first', async () => {
+    const cordon = put(0, 'minions/a', object('a', [], { spec: { unschedulable: true } }));
+    expect(await proposed([cordon, gone(60, 'minions/a')])).toEqual([]);
+  });
+});
+
+test.for([
+  ['undone already', 0, object('a', [], {}, { creationTimestamp: '1970-01-01T00:00:01Z' })],
+  ['created again', 1, object('b', [], {}, { creationTimestamp: '1970-01-01T00:01:00Z' })],
+  ['undone already, or created again', 1, encrypted('a')],
+] as const)('a deletion is marked as %s, with %i commands', async ([label, commands, value]) => {
+  const steps = [gone(10, 'secrets/shop/a'), create(60, 'secrets/shop/a', value)];
+  expect(await textOf(steps)).toContain(`1 key: secret shop/a (${label})`);
+  expect(await proposed(steps)).toHaveLength(commands);
+});
+
+test('a deletion is not marked while one of its keys is missing', async () => {
+  const steps: Step[] = [
+    [0, 'deleted', ['/app/a', '/app/b']],
+    [60, 'created', ['/app/a']],
+  ];
+  expect(await textOf(steps)).toContain('2 keys: /app/\n');
+});
+
+describe('edits', () => {
+  const WEB = 'deployments/shop/web';
+  const timeAt = (second: number): string => new Date(1000 * second).toISOString();
+  /** @param written the seconds at which a client and the controller last wrote */
+  const web = (replicas: number, ready: number, [client = 0, controller = 0]: readonly number[]): string =>
+    object(
+      'web',
+      [],
+      { spec: { replicas }, status: { ready } },
+      {
+        managedFields: [
+          { manager: 'kubectl', time: timeAt(client) },
+          { manager: 'kube-controller-manager', subresource: 'status', time: timeAt(controller) },
+        ],
+      },
+    );
+
+  test('an edit gets the command that reverts it, and the status updates around it do not', async () => {
+    const steps = [
+      put(100, WEB, web(2, 2, [0, 100])),
+      put(110, WEB, web(0, 2, [0, 100])),
+      put(111, WEB, web(0, 0, [0, 111])),
+    ];
+    expect(await proposed([...steps, ...podEnds(112, 'web-1-x')])).toEqual([
+      '--object deployment/shop/web --to 2 --overwrite',
+    ]);
+  });
+
+  test('an edit is found although the log does not have the value before it', async () => {
+    expect(await proposed([put(900, WEB, web(0, 2, [0, 100]))])).toHaveLength(1);
+  });
+
+  test('what Kubernetes writes into a spec is no edit', async () => {
+    const claim = (volumeName: string, ...managers: string[]): string =>
+      object(
+        'c',
+        [],
+        { spec: { volumeName } },
+        { managedFields: managers.map((manager) => ({ manager, time: timeAt(0) })) },
+      );
+    const path = 'persistentvolumeclaims/shop/data';
+    const text = await textOf([
+      create(0, path, claim('', 'kubectl')),
+      put(1, path, claim('disk', 'kubectl', 'kube-controller-manager')),
+    ]);
+    expect(text).toMatch(/The latest creations:\n\n {2}persistentvolumeclaim shop\/data at .*, revision 2$/);
+    expect(text).not.toContain('backup undo');
+  });
+
+  test('objects with an owner, and those that are rewritten all the time, are left out', async () => {
+    const busy = many(20, String).map((n) =>
+      put(Number(n), 'configmaps/shop/busy', object('busy', [], { data: { n } })),
+    );
+    const owned = put(30, 'secrets/shop/owned', object('owned', ['ClusterRole/a']));
+    expect(await proposed([put(0, 'secrets/shop/db', encrypted('new')), ...busy, owned])).toEqual([
+      '--object secret/shop/db --to 1 --overwrite',
+    ]);
+  });
+
+  test('the edit of a Namespace is reverted by its key, which leaves its contents alone', async () => {
+    expect(await textOf([put(900, 'namespaces/shop', object('shop'))])).toMatch(
+      /--to 1 --overwrite .* \/registry\/namespaces\/shop$/,
+    );
+  });
+
+  test('an edit before the period is not listed', async () => {
+    expect(await proposed([put(0, 'secrets/shop/db', object('db'))], 1)).toEqual([]);
+  });
+});
