@@ -58,6 +58,7 @@ test('the whole list has every key, as text and as JSON', async () => {
   const request = { to: cluster.delete(ALL), listsAll: true, isDryRun: true };
 
   expect((await preview(cluster, request)).match(/^ {4}\S/gm)).toHaveLength(305);
+  expect(await preview(cluster, request)).toContain('\n    replicaset shop/web-1\n');
   const list = listJson(await cluster.undo(ALL, request));
   expect(list).toHaveLength(305);
   expect(list).toContainEqual({

@@ -14,7 +14,9 @@ const COUNT_COLUMNS = 7;
 /** A key as people read it: the name of its object, if it has one. */
 export function shownKey(key: Buffer | string, etcdPrefixes: readonly string[]): string {
   if (typeof key !== 'string' && !isUtf8(key)) return bytesText(key);
-  return bytesText(Buffer.from(keyText(String(key), etcdPrefixes)));
+
+  const text = keyText(String(key), etcdPrefixes);
+  return text === String(key) ? bytesText(Buffer.from(key)) : printable(text);
 }
 
 /** Such as `2 deployments`, for each kind. */
