@@ -98,6 +98,21 @@ test('a controlled pod is neither overwritten nor pruned while its owner stays',
   expect([storyOf(cluster), keysOf(report, 'controlled').length, fallsShort(report)]).toEqual([[], 4, false]);
 });
 
+test('neither an adopted pod nor an EndpointSlice is overwritten', async () => {
+  const slice = (address: string): string =>
+    object('slice', ['Service/web'], { endpoints: [{ addresses: [address] }] });
+  const path = 'endpointslices/shop/web-x';
+  const cluster = await shopWith({
+    ...WEB,
+    'services/specs/shop/web': object('web'),
+    [path]: slice('old'),
+    [POD]: object('web-1-x'),
+  });
+
+  const to = cluster.change(below({ [POD]: WEB[POD], [path]: slice('new') }));
+  expect(keysOf(await cluster.undo(ALL, { to, overwrite: true }), 'controlled')).toEqual([path, POD]);
+});
+
 test('a controlled pod is pruned with its owner', async () => {
   const cluster = await shopWith({});
   const report = await cluster.undo(ALL, { to: cluster.change(below(WEB)), prune: true });

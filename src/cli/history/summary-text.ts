@@ -16,8 +16,7 @@ import { PROTECT_FIRST, retainCommands } from './volume-patches.ts';
 
 const UNDER_WAY = 'Deletions that are UNDER WAY at the end of this period, and can be stopped:';
 const NO_DELETION = 'The archive shows no deletion of these keys in this period.';
-const BAD_WRITE =
-  'To revert a bad write, find its revision with backup log, and undo its key with --overwrite.';
+const BAD_WRITE = 'To revert a bad write, find it with backup log, and undo it with --overwrite.';
 const OUTCOMES: Readonly<Record<NonNullable<Accident['outcome']>, string>> = {
   undone: 'undone already',
   recreated: 'created again',
@@ -47,7 +46,7 @@ export function conclusionLines(
   if (unlisted > 0)
     lines.push('', `To see ${countOf(unlisted, 'more deletion')}, select fewer keys or a shorter time.`);
   if (accidents.length === 0) lines.push('', NO_DELETION);
-  if (accidents.length === 0 && changes.length === 0) lines.push(BAD_WRITE);
+  if (!hasSuspect) lines.push('', BAD_WRITE);
 
   if (changes.length > 0)
     lines.push('', 'The latest edits. A command also reverts the later edits of its object:');

@@ -1,5 +1,6 @@
 import type { Fields } from './fields.ts';
-import type { KubeObject } from './objects.ts';
+import type { ObjectKey } from './keys.ts';
+import { readFrom } from './objects.ts';
 import { SERVICES } from './types.ts';
 
 /** What an object sets off outside etcd when it comes back. */
@@ -9,22 +10,21 @@ export type Effect = 'runs' | 'loadBalancer';
 const JOB_ENDS = new Set(['Complete', 'Failed', 'SuccessCriteriaMet', 'FailureTarget']);
 const POD_ENDS = new Set(['Succeeded', 'Failed']);
 
+const EFFECTS: ReadonlyMap<string, (stored: Fields) => Effect | null> = new Map(
+  Object.entries({
+    jobs: (job: Fields) =>
+      job.isTrue('spec:2.suspend:10') || job.each('status:3.conditions:1').some(endsJob) ? null : 'runs',
+    cronjobs: (cronJob: Fields) => (cronJob.isTrue('spec:2.suspend:4') ? null : 'runs'),
+    pods: (pod: Fields) => (POD_ENDS.has(pod.texts('status:3.phase:1')[0] ?? '') ? null : 'runs'),
+    [SERVICES]: (service: Fields) =>
+      service.texts('spec:2.type:4').includes('LoadBalancer') ? 'loadBalancer' : null,
+  }),
+);
+
 /** A value that cannot be read has no fields, so its Job or pod counts as unfinished. */
-export function findEffect({ resource }: KubeObject, stored: Fields): Effect | null {
-  switch (resource) {
-    case 'jobs':
-      return stored.isTrue('spec:2.suspend:10') || stored.each('status:3.conditions:1').some(endsJob)
-        ? null
-        : 'runs';
-    case 'cronjobs':
-      return stored.isTrue('spec:2.suspend:4') ? null : 'runs';
-    case 'pods':
-      return stored.texts('status:3.phase:1').some((phase) => POD_ENDS.has(phase)) ? null : 'runs';
-    case SERVICES:
-      return stored.texts('spec:2.type:4').includes('LoadBalancer') ? 'loadBalancer' : null;
-    default:
-      return null;
-  }
+export function findEffect({ resource }: ObjectKey, value: Buffer): Effect | null {
+  const read = EFFECTS.get(resource);
+  return read === undefined ? null : readFrom(value, read);
 }
 
 function endsJob(condition: Fields): boolean {

@@ -105,8 +105,10 @@ class Outlook {
   }
 
   whyNot({ wanted, found }: Step): Cause | null {
-    if (wanted !== null) return this.#isMadeAnew(wanted) ? CONTROLLED : this.#whyNotPut(wanted);
-    return found !== null && this.#isKeptByOwner(found) ? CONTROLLED : null;
+    if (wanted === null) return found !== null && this.#isKeptByOwner(found) ? CONTROLLED : null;
+
+    const isAdopted = found !== null && this.#around.controlled.has(found);
+    return isAdopted || this.#isMadeAnew(wanted) ? CONTROLLED : this.#whyNotPut(wanted);
   }
 
   /** Whether a past object is a controlled pod, or the ephemeral claim of one that is gone. */

@@ -6,7 +6,7 @@ import { possibleSetKeys } from './controlled-pods.ts';
 import { type Effect, findEffect } from './effects.ts';
 import { type ObjectKey, objectKeyOf } from './keys.ts';
 import { ObjectIndex } from './object-index.ts';
-import { type KubeObject, objectOf, readFrom } from './objects.ts';
+import { type KubeObject, objectOf } from './objects.ts';
 import { ENDPOINTS, type Role, SERVICES } from './types.ts';
 
 export interface StoredObject extends KubeObject, Pick<Entry, 'createRevision' | 'modRevision' | 'lease'> {
@@ -18,9 +18,8 @@ export function storedObjectOf(entry: Entry | null, etcdPrefixes: readonly strin
   const key = entry && objectKeyOf(entry.key, etcdPrefixes);
   if (entry === null || key === null) return null;
   const { createRevision, modRevision, lease } = entry;
-  const object = objectOf(key, entry.value);
-  const effect = readFrom(entry.value, (stored) => findEffect(object, stored));
-  return { ...object, createRevision, modRevision, lease, effect };
+  const effect = findEffect(key, entry.value);
+  return { ...objectOf(key, entry.value), createRevision, modRevision, lease, effect };
 }
 
 /** Nothing refers to an Event, and most keys can be Events. */

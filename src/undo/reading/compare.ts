@@ -4,7 +4,7 @@ import { namedBy } from '../history/selection.ts';
 import { countKey, type KeyCount } from '../key-counts.ts';
 import type { Step } from '../kubernetes/misfits.ts';
 import { hasOwner, isMarked } from '../kubernetes/objects.ts';
-import { type StoredObject, storedObjectOf } from '../kubernetes/stored-objects.ts';
+import { type Reach, type StoredObject, storedObjectOf } from '../kubernetes/stored-objects.ts';
 import { disownedClaim } from '../kubernetes/unmarked-value.ts';
 import type { PlannedWrites } from '../planned-writes.ts';
 import type { Selected } from '../select.ts';
@@ -88,8 +88,7 @@ export async function compare({
 
     const difference = readDifference(pair, etcdPrefixes);
     if (isWrite(treatment)) {
-      if (selected.reach === 'owned' && !isNamed(key) && followsItsOwner(difference))
-        treatment = 'controlled';
+      if (followsItsOwner(difference, selected.reach) && !isNamed(key)) treatment = 'controlled';
       else if (whyOnlyMissing !== null && after !== null) treatment = 'notArchived';
       else if (difference.wanted?.isTerminating === true) treatment = 'terminating';
       else if (hasEnded && !request.expired) treatment = 'leaseEnded';
@@ -131,9 +130,15 @@ function readDifference({ key, before, after }: Pair, etcdPrefixes: readonly str
   return { key, before: disowned, after, wanted: storedObjectOf(disowned, etcdPrefixes), found };
 }
 
-/** The old status of a ReplicaSet, for example, would make its Deployment end the pods that serve too early. */
-function followsItsOwner({ wanted, found }: Difference): boolean {
-  return found !== null && found.uid === wanted?.uid && hasOwner(found) && !isMarked(found);
+/**
+ * Whether an object that still exists is better left to its controller. The old status of a ReplicaSet would make its
+ * Deployment end the pods that serve too early. An old EndpointSlice has the addresses of pods that are gone, and its
+ * controller would wait for ever for the later generation that it has seen.
+ */
+function followsItsOwner({ wanted, found }: Difference, reach: Reach | null): boolean {
+  if (found === null || found.uid !== wanted?.uid || isMarked(found)) return false;
+  if (found.resource === 'endpointslices') return hasOwner(found) || !found.isReadable;
+  return reach === 'owned' && hasOwner(found);
 }
 
 /** What an earlier undo has put back counts only if the operator has asked to overwrite. */
