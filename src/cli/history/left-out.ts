@@ -7,6 +7,7 @@ import type { PreparedUndo } from '../../undo/ports.ts';
 import { paragraph } from '../common/text-layout.ts';
 import type { UndoFlags } from './history-flags.ts';
 import { shownKey } from './object-lists.ts';
+import { revertCommands } from './recreated-keys.ts';
 import { commandForKey, commandWith } from './undo-commands.ts';
 import { retainCommand } from './volume-patches.ts';
 
@@ -88,6 +89,11 @@ function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftO
         return { reason: `${why} The chosen moment is too late for it. ${step}`, command: null };
       }
       if (state !== 'gone' && undo.whyOnlyMissing !== null) return { reason: why, command: null };
+
+      const recreated = undo.plan.recreated.find(({ key }) => String(key) === undoFirst);
+      const [revert] = recreated && state === 'different' ? revertCommands([recreated], undo, flags) : [];
+      if (revert !== undefined) return { reason: `${why} Revert it:`, command: revert };
+
       const { advice, options } = REMEDIES[state];
       return {
         reason: `${why} ${advice}, and then repeat this undo:`,

@@ -35,7 +35,11 @@ function isMadeByController(object: NonNullable<RecreatedKey['object']>): boolea
 }
 
 /** `--prune` removes what the new objects own, such as a Service's new address, which would hold them in place. */
-function revertCommands(keys: readonly RecreatedKey[], undo: PreparedUndo, flags: UndoFlags): string[] {
+export function revertCommands(
+  keys: readonly RecreatedKey[],
+  undo: PreparedUndo,
+  flags: UndoFlags,
+): string[] {
   const commands: string[] = [];
   for (const [to, group] of Map.groupBy(keys, ({ revision }) => revision)) {
     const names = group.flatMap((key) => nameForPruning(key, undo) ?? []);
