@@ -69,9 +69,9 @@ test('after the first proposed undo, every application serves', { timeout: 30 * 
       shop: `shop-${index}`,
       random: createChance(SEED).stream(accident.command),
     };
-    await openShop(scene);
+    const closing = trial.kubectl('delete', 'namespace', `shop-${index - 1}`, '--ignore-not-found');
+    await Promise.all([closing, openShop(scene)]);
     await runAccident(scene, accident);
-    await trial.kubectl('delete', 'namespace', scene.shop);
   }
 });
 

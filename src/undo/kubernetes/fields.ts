@@ -36,9 +36,17 @@ export class Fields {
 
   /** Leaves out empty values. */
   texts(path: string): readonly string[] {
-    return this.each(path)
-      .map((child) => String(child.#node instanceof Uint8Array ? bufferOf(child.#node) : child.#node))
-      .filter((text) => text !== '');
+    const dot = path.lastIndexOf('.');
+    const parents = dot < 0 ? [this] : this.each(path.slice(0, dot));
+    const texts: string[] = [];
+
+    for (const parent of parents) {
+      for (const node of parent.#nodesAt(path.slice(dot + 1))) {
+        const text = String(node instanceof Uint8Array ? bufferOf(node) : node);
+        if (text !== '') texts.push(text);
+      }
+    }
+    return texts;
   }
 
   isTrue(path: string): boolean {
