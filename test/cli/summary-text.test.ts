@@ -30,7 +30,7 @@ describe('bursts', () => {
 
   test('deletions at most two seconds apart get one command, and a later one gets its own', async () => {
     expect(await proposed([...ADD_ON, gone(5.1, 'secrets/bank/a')])).toEqual([
-      '--object clusterrole/a --object secret/shop/a --object priorityclass/a --cascade --to 1 --until 4 --before-deletion',
+      '--object clusterrole/a --object secret/shop/a --object priorityclass/a --to 1 --until 4 --before-deletion',
       '--namespace bank --to 4 --until 5 --before-deletion',
     ]);
   });
@@ -76,7 +76,7 @@ describe('bursts', () => {
   test('a pod whose owner is unknown is never named', async () => {
     const commands = await proposed([gone(0, 'pods/shop/web-1-x'), gone(0, 'clusterroles/a')]);
     expect(commands).toEqual([
-      '--object namespace/shop --object clusterrole/a --cascade --to 1 --until 3 --before-deletion',
+      '--object namespace/shop --object clusterrole/a --to 1 --until 3 --before-deletion',
     ]);
   });
 });

@@ -27,15 +27,13 @@ export class SummaryCommands {
 
   forAccident(accident: Accident): string | null {
     const { selector, etcdPrefix } = accident;
-    const scope = selector.kind === 'object' ? selector : scopeOfGroup(selector);
-    return (
-      scope &&
-      this.#command(
-        scope,
-        selector.kind === 'namespace' ? selector.etcdPrefix : etcdPrefix,
-        deletionOptions(accident),
-      )
-    );
+    const options = deletionOptions(accident);
+    // What objects own or contain goes with them anyway. A Node does not own the pods that it takes along.
+    if (selector.kind === 'object')
+      return this.#command(selector, etcdPrefix, { ...options, cascade: accident.isOfNodes || undefined });
+
+    const scope = scopeOfGroup(selector);
+    return scope && this.#command(scope, selector.kind === 'namespace' ? selector.etcdPrefix : null, options);
   }
 
   /** Selects by key, prefix or namespace, as the rows of `--json` always have. */
