@@ -120,8 +120,13 @@ async function runAccident(scene: Scene, { command, ends }: Accident): Promise<v
   const [claimNow] = await list(scene, '/api/v1', 'persistentvolumeclaims');
   expect(claimNow?.metadata.uid, 'the database has its old claim').toBe(claim?.metadata.uid);
   await trial.kubectl('get', 'clusterrole', shop);
-  if (losesNode) await trial.kubectl('get', 'node', node);
   if (ends.includes('import')) await checkJobs(scene, output, ends);
+  if (!losesNode) return;
+
+  // A node's task ends when its Node is deleted. The next shop starts another, as Marathon would.
+  await trial.kubectl('get', 'node', node);
+  await scene.nodes.get(node)?.ended;
+  scene.nodes.delete(node);
 }
 
 async function checkJobs(scene: Scene, output: string, ends: readonly string[]): Promise<void> {
