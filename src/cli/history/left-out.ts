@@ -71,7 +71,7 @@ function explain(cause: Cause, undo: PreparedUndo, flags: UndoFlags): Omit<LeftO
       const { role, target, state, undoFirst } = cause;
       const [name, harm] = ROLES[role];
       const shown = show(target);
-      const what = shown === target || role === 'owner' ? `${name} ${shown}` : shown;
+      const what = shown === target || role === 'owner' ? `${name} ${shown}` : `the ${shown}`;
       const why = `They need ${what}, which ${STATES[state]}: ${harm}.`;
       if (role === 'node' && state === 'gone') return { reason: `${why} ${NODE_GONE}`, command: null };
       if (undoFirst !== null && undo.deletedLater.has(undoFirst)) {
