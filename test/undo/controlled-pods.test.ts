@@ -113,6 +113,17 @@ test('neither an adopted pod nor an EndpointSlice is overwritten', async () => {
   expect(keysOf(await cluster.undo(ALL, { to, overwrite: true }), 'controlled')).toEqual([path, POD]);
 });
 
+test('an EndpointSlice that its controller replaces is no failure', async () => {
+  const cluster = await shopWith({
+    'services/specs/shop/web': object('web'),
+    'endpointslices/shop/web-x': object('slice', ['Service/web']),
+  });
+  cluster.onPause = () => cluster.delete('endpointslices');
+
+  const report = await cluster.undo(ALL, { to: cluster.delete('web') });
+  expect([report.done?.written, fallsShort(report)]).toEqual([2, false]);
+});
+
 test('a controlled pod is pruned with its owner', async () => {
   const cluster = await shopWith({});
   const report = await cluster.undo(ALL, { to: cluster.change(below(WEB)), prune: true });

@@ -137,12 +137,18 @@ export class FitCheck {
     this.#putBackAt.set(wanted.key, revision);
   }
 
-  /** The written objects that are gone again, or are terminating. An object with a lease may have expired. */
+  /**
+   * The written objects that are gone again, or are terminating. An object with a lease may have expired,
+   * and a controller may have replaced an EndpointSlice with one that has the new pods.
+   */
   async deletedAgain(): Promise<string[]> {
     const living = await this.#living.look(({ key }) => this.#putBackAt.has(key));
     const lasts = (object: StoredObject, now = living.get(object.key)): boolean =>
       now !== undefined && !now.isTerminating && this.#isSame(object, now);
-    return this.#written.filter((object) => object.lease === 0n && !lasts(object)).map(({ key }) => key);
+    const mustLast = this.#written.filter(
+      ({ lease, resource }) => lease === 0n && resource !== 'endpointslices',
+    );
+    return mustLast.filter((object) => !lasts(object)).map(({ key }) => key);
   }
 
   readonly #isSame = (past: StoredObject, living: StoredObject): boolean =>
