@@ -71,8 +71,9 @@ async function duringPass(trial: UndoTrial): Promise<void> {
 
   const { summary, patches, undos } = await proposals(trial, tenant, from);
   for (const patch of patches) await trial.shell(patch);
-  // The pass takes the kinds in a random order, so it may have reached the claim already.
-  const hadData = existsSync(tenant.volume.file);
+  // The pass takes the kinds in a random order, so it may have deleted the claim already. Then the controller may
+  // have begun to erase the volume, and goes on whatever the policy is now.
+  const hasClaim = (await read(api, tenant.claim.path)) !== null;
   const undoing = runUndo(trial, undos[0] ?? expect.unreachable(summary));
   await until('the mark to be removed', PHASE_MS_MAX, async () => !(await isMarked(api, tenant.namespace)));
   signal('SIGCONT');
@@ -82,7 +83,8 @@ async function duringPass(trial: UndoTrial): Promise<void> {
   expect(code, output).toBe(0);
   // The state of the Namespace includes its finalizer, which the pass removes when it ends.
   expect(await statesOf(api, tenant)).toEqual(before);
-  expect([await countMaps(), existsSync(tenant.volume.file)]).toEqual([maps, hadData]);
+  expect(await countMaps()).toBe(maps);
+  if (hasClaim) expect(existsSync(tenant.volume.file)).toBe(true);
 }
 
 async function isMarked(api: KubeClient, { path }: Located): Promise<boolean> {
