@@ -62,14 +62,17 @@ test('what etcd has compacted is one gap, which the same snapshot closes', async
 });
 
 test('the missed revisions do not wait for the backup', async (context) => {
-  const { place, write, archive, expectLog } = await beginAbsence(context);
+  const { place, write, revision, archive, expectLog } = await beginAbsence(context);
   await write();
 
   const { store } = place.archive;
   const put: ArchiveStore['put'] = (key, content, options) =>
     key.endsWith('/data') ? new Promise(() => undefined) : store.put(key, content, options);
-  await archive({ archive: { ...place.archive, store: { ...store, put } } }).catchUp();
+  const { archiver } = archive({ archive: { ...place.archive, store: { ...store, put } } });
 
+  const newest = await revision();
+  await until('the log', WAIT_MS, () => archiver.status().archivedRevision === newest);
+  expect(archiver.status().fullWanted).toContain('were missed');
   await expectLog(2n, []);
 });
 

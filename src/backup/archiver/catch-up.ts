@@ -86,7 +86,7 @@ export class CatchUp implements BacklogReader {
   }
 
   async read(backlog: Backlog, signal: AbortSignal): Promise<void> {
-    const { connect, fulls, logger, stopping } = this.#options;
+    const { connect, fulls, clock, logger, stopping } = this.#options;
     const { status } = backlog;
     const { next } = backlog.position();
     const span = { from: String(next), to: status.revision };
@@ -100,7 +100,7 @@ export class CatchUp implements BacklogReader {
       const continuesLog = (await client.continuesAfter?.(next - 1n, signal)) ?? true;
       await snapshot.startSaving();
       backup = fulls.takeAlong(
-        { status, stream: snapshot },
+        { status, stream: snapshot, startedAtMs: clock.wallMs() },
         `revisions ${span.from} to ${span.to} were missed`,
         stopping,
       );

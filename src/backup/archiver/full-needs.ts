@@ -22,21 +22,17 @@ const REASON_CHARACTERS_MAX = 300;
 /** Only a backup ends the report of one that has failed. */
 export const REPEAT: Need = { reason: 'the last attempt has failed', verify: false, isMet: () => true };
 
+export function reaching(revision: bigint, reason: string): Need {
+  return { reason, verify: false, isMet: (full) => revisionOf(full) >= revision };
+}
+
 export function afterGap({ reason, from, to }: Gap): Need {
-  return {
-    reason: `revisions ${from} to ${to} are not in the log: ${reason}`,
-    verify: false,
-    isMet: (full) => revisionOf(full) >= BigInt(to),
-  };
+  return reaching(BigInt(to), `revisions ${from} to ${to} are not in the log: ${reason}`);
 }
 
 /** The backup must have the leases which were used up to `revision`. */
 export function forLeases(revision: bigint): Need {
-  return {
-    reason: 'the log lacks the TTLs of some leases',
-    verify: false,
-    isMet: (full) => revisionOf(full) >= revision,
-  };
+  return reaching(revision, 'the log lacks the TTLs of some leases');
 }
 
 /** The log does not record changes to users or roles. */

@@ -1,30 +1,18 @@
-import { backoffMs } from '../../base/backoff.ts';
+import { orAborted } from '../../base/deadline.ts';
 import { CodedError, describeError } from '../../base/errors.ts';
-import type { Clock, Logger } from '../../base/ports.ts';
-import type { StreamClient } from '../../etcd/port.ts';
+import type { Logger } from '../../base/ports.ts';
 import type { ArchiveWork } from '../../protocol/api/archive-view.ts';
 import type { Schedule } from '../../protocol/options/schedule.ts';
 import { laterOf } from '../backend/revision-key.ts';
 import { ArchiveError } from '../errors.ts';
 import type { Gap } from '../format/documents.ts';
-import type { Archive, Epoch } from '../log/archive.ts';
-import {
-  dropFull,
-  type Full,
-  type FullOptions,
-  type MemberSnapshot,
-  putSnapshot,
-  revisionOf,
-  scanFulls,
-  takeFull,
-} from '../log/full.ts';
+import type { Archive } from '../log/archive.ts';
+import { dropFull, type Full, revisionOf, scanFulls } from '../log/full.ts';
 import { findHoles } from '../log/log-runs.ts';
 import { weightAfter } from '../log/log-weight.ts';
 import type { LogWriter } from '../log/log-writer.ts';
 import { remembering } from '../log/segment-bytes.ts';
 import type { RestoreOptions } from '../restore/restore-options.ts';
-import type { CreateSnapshotFile } from '../snapshot/local-snapshot.ts';
-import { AbandonedSnapshotError } from '../snapshot/snapshot-stream.ts';
 import { forReading } from '../store/unreadable-parts.ts';
 import type { Pace, Rest } from '../upkeep/pace.ts';
 import {
@@ -35,11 +23,12 @@ import {
   forLeases,
   type Need,
   REPEAT,
+  reaching,
   readableBy,
   withAuthentication,
 } from './full-needs.ts';
+import { FullSource, type FullSourceOptions, type OfferedSnapshot } from './full-source.ts';
 import type { RestoreTester } from './restore-tester.ts';
-import { SnapshotHoldoff } from './snapshot-holdoff.ts';
 
 export interface KnownFull extends Full {
   /** When the backup passed a test restore, or `null` if it has not. */
@@ -48,14 +37,7 @@ export interface KnownFull extends Full {
   readonly failedTest?: { readonly atMs: number; readonly problem: string } | undefined;
 }
 
-export interface FullTakerOptions extends Pick<FullOptions, 'admitFull'> {
-  readonly archive: Archive;
-  readonly epoch: Epoch;
-  readonly generation: number;
-  /** Returns the URL of the member to back up, or `null` if no member is known. */
-  readonly member: (signal: AbortSignal) => Promise<string | null>;
-  readonly connect: (url: string) => StreamClient;
-  readonly clock: Clock;
+export interface FullTakerOptions extends FullSourceOptions {
   readonly logger: Logger;
   /** If `null`, full backups are taken only when they are needed or requested. */
   readonly schedule: Schedule | null;
@@ -69,7 +51,6 @@ export interface FullTakerOptions extends Pick<FullOptions, 'admitFull'> {
     onProgress: NonNullable<RestoreOptions['onProgress']>,
   ) => Promise<string | null>;
   readonly pace?: Pace | undefined;
-  readonly createSnapshotFile?: CreateSnapshotFile | undefined;
   readonly tester: Pick<RestoreTester, 'add' | 'testOf'>;
   /** See `ArchiverOptions.restored`. */
   readonly onFirstFull?: ((full: Full) => void) | undefined;
@@ -86,24 +67,19 @@ export interface FullTakerStatus {
   readonly problem: string | null;
 }
 
-/** The initial retry delay. Retries back off exponentially because each one may transfer the entire database. */
-const RETRY_FIRST_MS = 100;
-const RETRY_MAX_MS = 5 * 60_000;
 /** The maximum time between checks of the backup schedule, so that a wall-clock jump is noticed quickly. */
 const CLOCK_CHECK_MS_MAX = 60_000;
 
 /** An explicit backup request. If the backup fails, it is not retried. */
 interface PendingRequest extends FullRequest {
   readonly settle: (result: Full | Error) => void;
-  /** A snapshot that somebody else has opened, and will close. */
-  readonly snapshot?: MemberSnapshot;
 }
 
 /** Takes full backups one at a time, whether on a schedule, on request, or because the archive is incomplete. */
 export class FullTaker {
   work: ArchiveWork | undefined;
   readonly #options: FullTakerOptions;
-  readonly #holdoff: SnapshotHoldoff;
+  readonly #source: FullSource;
   #isTaking = false;
   #lastFull: Full | null = null;
   #needs: readonly Need[] = [];
@@ -119,7 +95,7 @@ export class FullTaker {
 
   constructor(options: FullTakerOptions) {
     this.#options = options;
-    this.#holdoff = new SnapshotHoldoff(options);
+    this.#source = new FullSource(options);
   }
 
   status(): FullTakerStatus {
@@ -194,7 +170,7 @@ export class FullTaker {
   }
 
   /** Takes a full backup as soon as possible. Rejects if that attempt fails, or when `signal` aborts. */
-  async now(request: Omit<PendingRequest, 'settle'>, signal: AbortSignal): Promise<Full> {
+  async now(request: FullRequest, signal: AbortSignal): Promise<Full> {
     return await new Promise<Full>((resolve, reject) => {
       const settle = (result: Full | Error): void => {
         signal.removeEventListener('abort', onAbort);
@@ -209,9 +185,17 @@ export class FullTaker {
     });
   }
 
-  /** Makes a full backup of a snapshot that is being taken anyway, unless one is under way. Never rejects. */
-  async takeAlong(snapshot: MemberSnapshot, reason: string, signal: AbortSignal): Promise<void> {
-    if (!this.#isTaking) await this.now({ reason, verify: false, snapshot }, signal).catch(() => undefined);
+  /**
+   * Makes a full backup of a snapshot that is being saved anyway, unless one is under way. Resolves once the snapshot is
+   * no longer needed, and never rejects.
+   */
+  async takeAlong(snapshot: OfferedSnapshot, reason: string, signal: AbortSignal): Promise<void> {
+    const need = reaching(BigInt(snapshot.status.revision), reason);
+    if (this.#isTaking || (this.#lastFull !== null && need.isMet(this.#lastFull, false))) return;
+
+    const released = this.#source.offer(snapshot);
+    this.#need(need);
+    await orAborted(signal, released).catch(() => undefined);
   }
 
   /**
@@ -220,7 +204,7 @@ export class FullTaker {
    */
   async run(signal: AbortSignal, delayMs = 0): Promise<void> {
     const { clock, onTaken } = this.#options;
-    if (delayMs > 0 && this.#requests.length === 0) {
+    if (delayMs > 0 && this.#requests.length === 0 && !this.#source.hasOffer) {
       this.#wake = new AbortController();
       await clock.sleep(delayMs, AbortSignal.any([signal, this.#wake.signal]));
     }
@@ -242,7 +226,7 @@ export class FullTaker {
         if (signal.aborted) return;
         if (!(error instanceof CodedError)) throw error;
         failures += 1;
-        const pauseMs = this.#holdoff.pauseMs ?? backoffMs(failures, RETRY_FIRST_MS, RETRY_MAX_MS);
+        const pauseMs = this.#source.pauseMs(failures);
         // A new backup request interrupts the backoff.
         await clock.sleep(pauseMs, AbortSignal.any([signal, this.#wake.signal]));
       }
@@ -301,6 +285,7 @@ export class FullTaker {
     const requests = this.#requests;
     this.#requests = [];
     const neededBefore = this.#needs;
+    const isNew = requests.length > 0 || !this.#source.hasOffer;
     const onFirst = this.#lastFull === null ? this.#options.onFirstFull : undefined;
     // Only a test that passes ends the failure of the backup before.
     const hasFailed = this.status().lastFull?.failedTest !== undefined;
@@ -309,7 +294,7 @@ export class FullTaker {
     const bytesBefore = this.#logBytes;
     this.#isTaking = true;
     try {
-      const full = await this.#take(reason, requests, signal);
+      const full = await this.#take(reason, requests.length > 0, signal);
       // Keep a backup that fails its test restore. The fault may lie with the scheduler's disk or with this release.
       const failure = verify ? await this.#verify(full, signal) : null;
       const isVerified = verify && failure === null;
@@ -324,7 +309,7 @@ export class FullTaker {
         reason,
         verified: isVerified,
       });
-      this.#needs = this.#needs.filter((need) => !need.isMet(full, neededBefore.includes(need)));
+      this.#needs = this.#needs.filter((need) => !need.isMet(full, isNew && neededBefore.includes(need)));
       if (failure === null) onFirst?.(full);
       else logger.warn('failed to verify a full backup', { problem: failure.message });
       for (const { settle } of requests) settle(failure ?? full);
@@ -339,23 +324,6 @@ export class FullTaker {
     }
   }
 
-  async #take(reason: string, requests: readonly PendingRequest[], signal: AbortSignal): Promise<Full> {
-    const snapshot = requests.find((request) => request.snapshot !== undefined)?.snapshot;
-
-    try {
-      if (snapshot !== undefined) return await putSnapshot({ ...this.#options, reason }, snapshot, signal);
-
-      if (this.#holdoff.pauseMs !== null) await this.#holdoff.lift(signal);
-      return await this.#takeFromMember(reason, requests.length > 0 ? undefined : this.#rest(), signal);
-    } catch (error) {
-      const isAbandoned = error instanceof AbandonedSnapshotError;
-      const isRepeated = isAbandoned || snapshot !== undefined;
-      if (isRepeated && !this.#needs.includes(REPEAT)) this.#needs = [...this.#needs, REPEAT];
-
-      throw isAbandoned ? this.#holdoff.begin(error) : error;
-    }
-  }
-
   /** A routine backup goes to full speed as soon as somebody waits for one, or the archive needs one. */
   #rest(): Rest | undefined {
     const rest = this.#options.pace?.rest;
@@ -367,18 +335,20 @@ export class FullTaker {
     );
   }
 
-  async #takeFromMember(reason: string, rest: Rest | undefined, signal: AbortSignal): Promise<Full> {
-    const { member, connect } = this.#options;
-    const url = await member(signal);
-    if (url === null) throw new ArchiveError('missing', 'no member is available to take a snapshot from');
-    const client = connect(url);
-    const onProgress = (doneBytes: number): void => {
-      this.work = { what: 'reading a full backup', memberUrl: url, doneBytes };
+  async #take(reason: string, isRequested: boolean, signal: AbortSignal): Promise<Full> {
+    const onProgress = (doneBytes: number, memberUrl: string): void => {
+      this.work = { what: 'reading a full backup', memberUrl, doneBytes };
     };
+
     try {
-      return await takeFull({ ...this.#options, client, reason, onProgress, rest }, signal);
-    } finally {
-      client.close();
+      if (this.#source.hasOffer && !isRequested) return await this.#source.storeOffer(reason, signal);
+      return await this.#source.takeNew(
+        { reason, onProgress, rest: isRequested ? undefined : this.#rest() },
+        signal,
+      );
+    } catch (error) {
+      if (this.#source.isHeldOff && !this.#needs.includes(REPEAT)) this.#needs = [...this.#needs, REPEAT];
+      throw error;
     }
   }
 

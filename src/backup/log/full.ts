@@ -44,6 +44,8 @@ export interface FullOptions {
   readonly generation: number;
   readonly clock: Clock;
   readonly reason: string;
+  /** When the snapshot was taken, if that was earlier. */
+  readonly startedAtMs?: number;
   readonly onProgress?: ((sizeBytes: number) => void) | undefined;
   /** Called when the data is stored. If it rejects, the data does not become a backup. */
   readonly admitFull?: ((full: Full, signal: AbortSignal) => Promise<void>) | undefined;
@@ -110,7 +112,7 @@ export async function putFull(
   const { archive, epoch, generation, clock } = options;
   const { store } = archive;
   const number = epoch.document.epoch;
-  const startedAtMs = clock.wallMs();
+  const startedAtMs = options.startedAtMs ?? clock.wallMs();
   const name = fullName(startedAtMs, generation);
   const key = fullDataKey(number, name);
   const hashes = createHashCheck(key);

@@ -88,7 +88,7 @@ export class SnapshotStream {
     this.#chunks = this.#readChunks();
   }
 
-  /** Yields the snapshot, once. Throws an `EtcdError`, or the reason of {@link abandoned}. */
+  /** Yields the snapshot: once, or as often as wanted if it is {@link saved}. Throws an `EtcdError`, or the reason of {@link abandoned}. */
   async *parts(): AsyncGenerator<Uint8Array, void, undefined> {
     for (let hasReadDisk = false; ; ) {
       this.abandoned.throwIfAborted();

@@ -27,6 +27,8 @@ export class AilingStore {
   ailment: Ailment | null = null;
   /** Called before each slice of a full backup, with the bytes that were sent before. */
   onUpload: ((sentBytes: number) => void) | null = null;
+  /** It has room for the log, but for no larger object than this. */
+  backupBytesMax = Number.POSITIVE_INFINITY;
   /** When it last took a byte of a full backup. */
   sentAtMs = 0;
   readonly #clock: Clock;
@@ -51,6 +53,7 @@ export class AilingStore {
         onSent?.();
       }
       sentBytes += part.byteLength;
+      if (sentBytes > this.backupBytesMax) throw new ArchiveStoreError('full', 'the store has no space');
       yield part;
     }
   }

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Ailment, Disk } from './ailing-store.ts';
+import { DATABASE_BYTES } from './held-etcd.ts';
 import { SlowStoreWorld } from './slow-store-world.ts';
 
 const MINUTE_MS = 60_000;
@@ -72,4 +73,31 @@ test('a store that hangs for minutes gets its backup from the disk, and one that
   expect(later.world.disk.filesLeft()).toBe(1);
   await later.world.run(2 * MINUTE_MS);
   expect(later.world.disk.filesLeft()).toBe(0);
+});
+
+test('a store without room for a backup gets ever fewer snapshots', async () => {
+  const world = new SlowStoreWorld({ seed: 1, disk: 'has room' });
+  world.bucket.backupBytesMax = DATABASE_BYTES - 1_000_000;
+  await world.start();
+
+  await world.run(3 * MINUTE_MS);
+  expect(world.etcd.snapshots).toBe(3);
+});
+
+test('the snapshot of a return waits on the disk until the store has room', async () => {
+  const world = new SlowStoreWorld({ seed: 1, disk: 'has room' });
+  await world.start();
+  await world.settle();
+  await world.stop();
+
+  world.etcd.model.write(3_100);
+  world.bucket.backupBytesMax = DATABASE_BYTES / 2;
+  const returnedAtMs = world.clock.wallMs();
+  await world.start();
+  await world.run(30 * MINUTE_MS);
+
+  world.bucket.backupBytesMax = Number.POSITIVE_INFINITY;
+  await world.settle();
+  expect(world.etcd.snapshots).toBe(2);
+  expect(world.archiver.status().lastFull?.document.startedAtMs).toBeLessThan(returnedAtMs + 1_000);
 });
