@@ -189,7 +189,8 @@ export class Follower {
     if (reason === null) {
       const verdict = await cluster.compare(await readClaimedEnd(context, claim, signal), signal);
       if (verdict === null) return null;
-      if (verdict.kind !== 'other') return claim;
+      if (verdict.kind === 'same' || (verdict.kind === 'unchecked' && !this.#standbyCheck.isInDoubt))
+        return claim;
       ({ reason } = verdict);
     }
 
@@ -270,7 +271,8 @@ export class Follower {
       );
     };
     // A rival's resignation does not cut the watch short, because that follower may only be restarting.
-    const resignedEpoch = this.#standbyCheck.hasRival ? NO_EPOCH : epoch.document.epoch;
+    const { hasRival, isInDoubt } = this.#standbyCheck;
+    const resignedEpoch = hasRival || isInDoubt ? NO_EPOCH : epoch.document.epoch;
     const watch = { archives: [archive], epoch: resignedEpoch, clock, onWatch, alwaysSigns: true };
     // The watch goes on for as long as the store is away, and the status must show that.
     const written = await withDeadline(clock, WATCH_MS + SIGN_MS, signal, (within) =>
@@ -327,6 +329,7 @@ export class Follower {
     await this.#memory.noteFollowed(claim.archive, epoch);
     this.#hasStarted = true;
     this.#standbyCheck.hasRival = false;
+    this.#standbyCheck.isInDoubt = false;
     this.#show('starting', null);
 
     const startMs = clock.monotonicMs();

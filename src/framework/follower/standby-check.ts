@@ -35,10 +35,15 @@ const READ_AGAIN_MS = 15_000;
 export class StandbyCheck {
   /** Whether another follower has been seen to write since this one's etcd began to contradict the archive. */
   hasRival = false;
+  /**
+   * Whether this follower's etcd has never shown the archive's history, and was ahead of a writer that lived. A twin that
+   * has compacted the evidence looks like that until it is refused.
+   */
+  isInDoubt = false;
   readonly #context: FollowerContext;
   readonly #memory: FollowerMemory;
   #reading: Reading | null = null;
-  /** The revision of this follower's members at each of the last signs of life. */
+  /** The revision of this follower's members at each of the last signs of life in the newest epoch. */
   #revisions: readonly bigint[] = [];
 
   constructor(context: FollowerContext, memory: FollowerMemory) {
@@ -86,8 +91,11 @@ export class StandbyCheck {
 
     if (after.verdict.kind !== 'other') {
       assertConditional(archive);
-      await this.#assertWriterKeepsUp(archive, after, signal);
-      return true;
+      const isWriterBehind = await this.#checkWriter(archive, after, signal);
+      const hasFollowed = this.#memory.followedEpoch(archive) === after.newest.epoch.document.epoch;
+
+      this.isInDoubt = isWriterBehind && after.verdict.kind === 'unchecked' && !hasFollowed;
+      return !this.isInDoubt;
     }
 
     // A sign from before the contradiction may be the last of a cluster that has been restored since.
@@ -105,6 +113,7 @@ export class StandbyCheck {
     if (verdict === null) return null;
 
     if (verdict.kind !== 'other') this.hasRival = false;
+    if (verdict.kind === 'same') this.isInDoubt = false;
     // Every etcd continues an archive without writes.
     if (verdict.kind === 'same' && end.revision > 1n)
       await this.#memory.noteFollowed(archive, newest.epoch.document.epoch);
@@ -118,19 +127,25 @@ export class StandbyCheck {
       last?.newest.epoch.hash === newest.epoch.hash && last.newest.header?.writer === newest.header?.writer;
     if (hasSameWriter && last.lastFull !== undefined && atMs - last.atMs < READ_AGAIN_MS) return last;
 
+    if (last?.newest.epoch.hash !== newest.epoch.hash) this.#revisions = [];
+
     const ancestry = await findAncestry(archive, newest.epoch.document.epoch, signal);
     const end = await readEndOfAncestry(archive, ancestry, signal);
     this.#reading = { newest, end, lastFull: ancestry.fulls.at(-1), atMs };
     return this.#reading;
   }
 
-  /** A member that has lost its data may start a cluster of its own with the same ID, and be the writer's only one. */
-  async #assertWriterKeepsUp(archive: Archive, comparison: Comparison, signal: AbortSignal): Promise<void> {
+  /**
+   * Resolves with whether the writer has yet to reach any revision that this follower has seen, and rejects if it stays
+   * so. A member that has lost its data may start a cluster of its own with the same ID, and be the writer's only one.
+   */
+  async #checkWriter(archive: Archive, comparison: Comparison, signal: AbortSignal): Promise<boolean> {
     this.#revisions = [...this.#revisions, this.#context.cluster.revision].slice(-SIGNS_BEHIND_MAX);
-    if (this.#revisions.length < SIGNS_BEHIND_MAX) return;
 
     const stored = await readRaftPosition(archive, signal);
-    if (stored === null || this.#revisions.some((ours) => ours <= BigInt(stored.position.revision))) return;
+    const isBehind =
+      stored !== null && this.#revisions.every((ours) => ours > BigInt(stored.position.revision));
+    if (!isBehind || this.#revisions.length < SIGNS_BEHIND_MAX) return isBehind;
 
     const conflict = this.#describeConflict(archive, comparison, 'that one stays at a lower revision');
     // An etcd that has all of the archived history would only continue the log.

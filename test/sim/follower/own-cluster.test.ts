@@ -142,6 +142,22 @@ test('a twin that has compacted the evidence is refused because the writer stays
   expect(stranger.isWriter).toBe(false);
 });
 
+test('such a twin is never healthy beside the writer, and never continues its epoch', async () => {
+  const { world, writer } = await startWorld();
+  const stranger = createStranger(world, 'a1', 100);
+  stranger.etcd.compact(stranger.etcd.revision);
+  stranger.start();
+  await world.run(30_000);
+  expect([stranger.isHealthy, stranger.refusal]).toEqual([false, null]);
+
+  await stop(world, writer);
+  await world.run(30_000);
+  expect(stranger.isWriter).toBe(false);
+
+  await world.runUntil('the twin writes', () => stranger.isWriter, 120_000);
+  expect(stranger.follower?.view()).toMatchObject({ epoch: 2, endPins: [{ name: 'end-of-epoch-1' }] });
+});
+
 test('a cloned machine does not take the writer for its own last process', async () => {
   const { world, writer } = await startWorld();
   const clone = createStranger(world, 'a1');
@@ -164,6 +180,22 @@ test('a history that cannot be compared contradicts nothing', async () => {
   expect(standby.isHealthy).toBe(true);
   await stop(world, writer);
   await awaitRole(world, standby, 'writer');
+});
+
+test('a standby does not hold the revisions of an ended epoch against the writer', async () => {
+  const { world } = await startWorld(2);
+  const standby = world.followers[1] ?? expect.unreachable();
+  standby.start();
+  await world.run(90_000, 30);
+
+  world.etcd.serve(world.etcd.createEmpty());
+  const hasNewEpoch = (): boolean => world.writers[0]?.follower?.view().epoch === 2;
+  await world.runUntil('a new epoch', hasNewEpoch, 60_000);
+
+  for (let seconds = 0; seconds < 60; seconds += 1) {
+    await world.run(1_000, Number(seconds % 3 === 0));
+    expect(standby.refusal).toBeNull();
+  }
 });
 
 describe('a standby of the archived cluster', () => {
