@@ -66,6 +66,18 @@ describe('the choice between two locations', () => {
     },
   );
 
+  test('a command that reads the history names a second location that has more', async (context) => {
+    const site = new TwoLocations(context);
+    await site.write('first', 20);
+    await site.write('second', 30);
+
+    const { code, stderr } = await site.run('backup', 'log', '--summary');
+    expect(code).toBe(0);
+    expect(stderr.replaceAll(/\s+/g, ' ')).toContain(
+      'has more than the first: it reaches revision 30 of epoch 1',
+    );
+  });
+
   test('the first is used if the second lags, and a failure names both', async (context) => {
     const site = new TwoLocations(context);
     await site.write('first', 30);

@@ -13,6 +13,6 @@ export function describeLowerRevision(restored: bigint, reached: readonly Positi
   const bumps = (highest.revision + REVISION_BUMP / 2n) / REVISION_BUMP + 1n;
   return (
     `this data is at revision ${restored}, but the cluster has reached ${describePosition(highest)}. ` +
-    `If its clients are to use this data, restore with --raise-by ${bumps * REVISION_BUMP}`
+    `If its clients are to use this data, remove it, and restore again with --raise-by ${bumps * REVISION_BUMP}`
   );
 }

@@ -8,10 +8,15 @@ import { findScope, type GivenScope } from '../../undo/history/history.ts';
 import type { LogFlags } from './history-flags.ts';
 import { breakJson, breakText } from './history-text.ts';
 import { summaryOf } from './log-summary.ts';
+import { besideSecondLocation } from './second-location.ts';
 import { bytesField, jsonArray, printAll, remark, remarkOnEnd, remarkOnEpochs } from './stream-output.ts';
 
 /** Runs `etcd-mesos backup log`. It needs no temporary files, so a signal may simply end it. */
 export async function printLog(given: GivenScope, flags: LogFlags): Promise<void> {
+  await besideSecondLocation(flags, () => printPeriod(given, flags));
+}
+
+async function printPeriod(given: GivenScope, flags: LogFlags): Promise<void> {
   const { signal } = new AbortController();
   const [from, to] = [flags.from === undefined ? null : parseTarget(flags.from), parseTarget(flags.to)];
   const reading = await openReading(flags, signal);

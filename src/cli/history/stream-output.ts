@@ -15,6 +15,7 @@ import { printNote } from '../common/output.ts';
 import { paragraph, textOf } from '../common/text-layout.ts';
 import type { HistoryFlags } from './history-flags.ts';
 import { pointText } from './history-text.ts';
+import { besideSecondLocation } from './second-location.ts';
 
 const CHUNK_BYTES = 64 * 1024;
 
@@ -80,14 +81,15 @@ export async function remarkOnEpochs(
 /** Opens the archive. On a terminal, shows progress while a full backup is read. */
 export async function reading<T>(flags: HistoryFlags, use: (history: History) => Promise<T>): Promise<T> {
   const progress = progressOn(process.stderr, { isWanted: process.stderr.isTTY === true });
-  return await withHistory(flags, progress.step, async (history) => {
+  const read = async (history: History): Promise<T> => {
     const keysAt = async (...args: Parameters<History['keysAt']>): Promise<PastKeys> => {
       const keys = await history.keysAt(...args).finally(progress.end);
       for (const { full, why } of keys.skipped) remark(`The full backup ${full} was not used: ${why}`);
       return keys;
     };
     return await use({ ...history, keysAt });
-  });
+  };
+  return await besideSecondLocation(flags, () => withHistory(flags, progress.step, read));
 }
 
 /** Like {@link reading}, for a snapshot file. */
